@@ -237,14 +237,14 @@ describe('a compaction', () => {
     await store.save(STATE, { append: [batch(10)] });
     store.fold(10);
     await store.save(STATE, { append: [batch(11, 'k', `"${'v'.repeat(20_000)}"`)] });
-    expect(await files()).not.toContain('state.tail.4');
+    expect(await files()).not.toContain('state.tail.3');
     await store.save(STATE, { append: [batch(12)] });
-    await compacted(4);
+    await compacted(3);
     await store.close();
-    expect(await files()).toEqual(['state', 'state.base.4', 'state.tail.4']);
+    expect(await files()).toEqual(['state', 'state.base.3', 'state.tail.3']);
   });
 
-  /** An open store with a large base, whose next save begins generation 4. */
+  /** An open store with a large base, whose next save begins generation 3. */
   async function grown(): Promise<FileStore> {
     await saved({ base: base(9, 2_000, 100) });
     const store = new FileStore(path, { compactAfterBytes: 0 });
@@ -257,10 +257,10 @@ describe('a compaction', () => {
   it('takes in no fold that comes while it writes, and stops no save', async () => {
     const store = await grown();
     let during = 0;
-    for (let seq = 11; seq === 11 || !isCompacted(4); seq += 1) {
+    for (let seq = 11; seq === 11 || !isCompacted(3); seq += 1) {
       await store.save(STATE, { append: [batch(seq, `new ${seq}`)] });
       store.fold(seq);
-      if (!existsSync(`${path}.base.4`)) during += 1;
+      if (!existsSync(`${path}.base.3`)) during += 1;
     }
     expect(during).toBeGreaterThan(0);
     await store.close();
@@ -272,12 +272,30 @@ describe('a compaction', () => {
   it.each(['a close', 'a new base'])('is given up for %s', async (what) => {
     const store = await grown();
     await store.save(STATE, { append: [batch(11)] });
-    while (!existsSync(`${path}.base.4.tmp`)) await turn();
+    while (!existsSync(`${path}.base.3.tmp`)) await turn();
     if (what === 'a new base') await store.save(STATE, { base: base(20, 1), append: [batch(21)] });
     await store.close();
-    expect(existsSync(`${path}.base.4`)).toBe(false);
+    expect(existsSync(`${path}.base.3`)).toBe(false);
     expect((await read())?.data?.base.revision.seq).toBe(what === 'a close' ? 10 : 20);
     expect((await files()).filter((name) => name.endsWith('.tmp'))).toEqual([]);
+  });
+
+  it('counts the changes from before the store was opened', async () => {
+    await saved({ append: [batch(1, 'k', `"${'v'.repeat(2_000)}"`)] });
+    const store = new FileStore(path, { compactAfterBytes: 1_000 });
+    await store.open(IP);
+    await store.save(STATE, { append: [batch(2)] });
+    expect(await files()).toContain('state.tail.2');
+    await store.close();
+  });
+
+  it('is not needed to open a store, so that a disk without room for a second copy still serves', async () => {
+    await saved({ base: base(9, 100, 100) }, { append: [batch(10)] });
+    const { ino } = await stat(`${path}.base.2`);
+    await writeFile(`${path}.base.3.tmp`, 'what filled the disk');
+    expect(await tailOf()).toEqual([10]);
+    expect(await files()).toEqual(['state', 'state.base.2', 'state.tail.2']);
+    expect((await stat(`${path}.base.2`)).ino).toBe(ino);
   });
 
   it('must have a limit of 0 or more', () => {

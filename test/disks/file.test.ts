@@ -248,7 +248,7 @@ describe('a file store that holds data, after a crash', () => {
     const { position = 0 } = append.step;
     const torn = new Map(model.torn(append.step, (place) => place < position + 30));
     torn
-      .set('state.base.1.tmp', Buffer.from('half a ba'))
+      .set('state.base.9.tmp', Buffer.from('half a ba'))
       .set('state.tail.1', Buffer.from('of a former generation'));
     const mending: Noted[] = [];
     const before = await withStore(torn, async (_, read) => pointOf(read));
@@ -263,7 +263,7 @@ describe('a file store that holds data, after a crash', () => {
         await withStore(image, async (_, read) => expect(pointOf(read)).toEqual(before));
       }
     }
-    expect(mending.filter(({ step }) => step.type === 'rename')).toHaveLength(2);
+    expect(mending.filter(({ step }) => step.type === 'rename')).toHaveLength(1);
     expect(mending.filter(({ step }) => step.type === 'remove').length).toBeGreaterThanOrEqual(2);
   });
 });

@@ -183,10 +183,13 @@ describe('a file that cannot be trusted is STORE_CORRUPT, never an empty store',
     });
   });
 
-  it.each(['{}', '{"format":1}'])('when its content is %s, though its checksum is right', async (text) => {
-    await writeFile(path, sealed(text));
-    expect(await codeOf(read())).toBe('STORE_CORRUPT');
-  });
+  it.each(['{}', '{{}', '{"format":1}'])(
+    'when its content is %s, though its checksum is right',
+    async (text) => {
+      await writeFile(path, sealed(text));
+      expect(await codeOf(read())).toBe('STORE_CORRUPT');
+    },
+  );
 
   it('and the message names the file, says why, and what to do', async () => {
     await writeFile(path, '');

@@ -25,6 +25,8 @@ export class DataFiles {
   #nextSequence: number;
   #tail: AppendedFile;
   #baseBytes = 0;
+  /** The length of the tail files that were found at the start, until a new generation begins. */
+  #loadedBytes = 0;
   /** The base file that is being written while saves go on. */
   #writing: Promise<void> | null = null;
   #stop = new AbortController();
@@ -49,19 +51,23 @@ export class DataFiles {
   }
 
   /**
-   * Reads the data, and begins a generation with it, because the process may have been killed before all of it was durable. So another process
+   * Reads the data, and writes the tail files anew, because the process may have been killed before they were durable. So another process
    * that has lost the lock, but still has the former tail file open, cannot write to the new one.
    *
    * @throws RaftError `STORE_CORRUPT`, `STORE_MISMATCH`, `STORE_TOO_NEW`; then the files have not changed
    */
   static async load(place: DataPlace): Promise<DataFiles> {
-    const { data, generation: last, nextSequence } = await readData(place.path, place.ip);
-    const tail = await newTail(place, last + 1);
-    const files = new DataFiles(place, data, last + 1, nextSequence, tail);
-    await files.#writeBase().catch(async (error) => {
-      await tail.close();
-      throw error;
-    });
+    const { path, ip } = place;
+    const { data, nextSequence, baseBytes, first, tails } = await readData(path, ip);
+    // This comes first, because an unfinished base file may have filled the disk.
+    await removeFormer(path, first);
+    for (const [at, lines] of tails.slice(0, -1).entries())
+      await replaceFile(tailOf(path, first + at), [lines]);
+    const last = first + tails.length - 1;
+    const tail = await AppendedFile.create(tailOf(path, last), tails.slice(-1));
+    const files = new DataFiles(place, data, last, nextSequence, tail);
+    files.#baseBytes = baseBytes;
+    files.#loadedBytes = tails.reduce((sum, { length }) => sum + length, 0);
     return files;
   }
 
@@ -99,7 +105,8 @@ export class DataFiles {
   }
 
   async #append(changes: OwnChanges): Promise<void> {
-    const isFull = this.#tail.grown > Math.max(this.#place.compactAfterBytes, this.#baseBytes);
+    const isFull =
+      this.#loadedBytes + this.#tail.grown > Math.max(this.#place.compactAfterBytes, this.#baseBytes);
     if (isFull && this.#writing === null) {
       await this.#beginGeneration();
       this.#writing = this.#writeMeanwhile();
@@ -124,6 +131,7 @@ export class DataFiles {
     const former = this.#tail;
     this.#tail = await newTail(this.#place, this.#generation + 1);
     this.#generation += 1;
+    this.#loadedBytes = 0;
     await former.close();
   }
 

@@ -5,6 +5,7 @@ import { dirname } from 'node:path';
 import { RaftError } from '../../core/errors.js';
 import type { StoredState } from '../../core/outputs.js';
 import type { DataChanges } from '../../core/registry/datum.js';
+import { parsed } from '../../node/decode/parse-json.js';
 import { KeptData } from '../../node/kept-data.js';
 import type { RaftStore, Stored } from '../../node/store.js';
 import { LockedPlace } from '../locked-place.js';
@@ -166,7 +167,7 @@ function decode(text: string, path: string): Content {
     throw new RaftError('STORE_CORRUPT', `${path} is no store of raftbeat, but another file`);
   if (sealed === undefined) throw corrupt(path, text === '' ? 'it is empty' : 'it is torn or no state file');
   if (sha256(sealed) !== checksum) throw corrupt(path, 'its checksum is wrong');
-  const content = JSON.parse(sealed) as Partial<Content>;
+  const content = (parsed(sealed) ?? {}) as Partial<Content>;
   checkFormat(path, content.format, FORMATS.withData);
   if (typeof content.ip !== 'string' || !isStoredState(content))
     throw corrupt(path, 'a field is out of bounds');

@@ -40,12 +40,15 @@ export interface TailRecord extends Omit<DataChanges, 'base'> {
 export interface Beginning {
   readonly data: KeptData;
   readonly nextSequence: number;
+  readonly baseBytes: number;
 }
 
 /** The contents of all data files. */
 export interface ReadData extends Beginning {
-  /** The newest one. */
-  readonly generation: number;
+  /** The generation of the newest base file. */
+  readonly first: number;
+  /** The complete lines of each tail file, from that generation on. */
+  readonly tails: readonly Buffer[];
   /** Whether a part of a record is at the end, which was never acknowledged. */
   readonly isTorn: boolean;
 }
@@ -87,7 +90,12 @@ export async function readData(path: string, ip: string): Promise<ReadData> {
   const bases = files.filter(({ kind }) => kind === 'base');
   const first = Math.max(1, ...bases.map((file) => file.generation));
   const beginning = bases.length === 0 ? null : await readBase(baseOf(path, first), first, ip);
-  let { data, nextSequence } = beginning ?? { data: new KeptData(), nextSequence: 1 };
+  let { data, nextSequence, baseBytes } = beginning ?? {
+    data: new KeptData(),
+    nextSequence: 1,
+    baseBytes: 0,
+  };
+  const tails: Buffer[] = [];
   let isTorn = false;
   for (let each = first; each <= generation; each += 1) {
     const reader = await LineReader.open(tailOf(path, each));
@@ -98,8 +106,9 @@ export async function readData(path: string, ip: string): Promise<ReadData> {
       await reader.rest();
     }
     isTorn ||= !reader.isAtEnd;
+    tails.push(reader.linesRead);
   }
-  return { data, nextSequence, generation, isTorn };
+  return { data, nextSequence, baseBytes, first, tails, isTorn };
 }
 
 async function readBase(path: string, generation: number, ip: string): Promise<Beginning> {
@@ -116,7 +125,8 @@ async function readBase(path: string, generation: number, ip: string): Promise<B
   }
   if (!reader.isAtEnd) throw reader.corrupt('something follows its last line');
   const { revision, stampFloor, nextSequence } = header;
-  return { data: new KeptData({ revision, stampFloor, datums }).change({ append }), nextSequence };
+  const data = new KeptData({ revision, stampFloor, datums }).change({ append });
+  return { data, nextSequence, baseBytes: reader.position };
 }
 
 function replay(data: KeptData, reader: LineReader, record: TailRecord): void {
@@ -129,9 +139,9 @@ function replay(data: KeptData, reader: LineReader, record: TailRecord): void {
   }
 }
 
-/** Removes the data files of all generations before `generation`. */
+/** Removes the data files of all generations before `generation`, and those that were never finished. */
 export async function removeFormer(path: string, generation: number): Promise<void> {
-  const former = (await findFiles(path)).filter((file) => file.generation < generation);
+  const former = (await findFiles(path)).filter((file) => file.isUnfinished || file.generation < generation);
   await removeFiles(former.map((file) => file.path));
 }
 
@@ -143,8 +153,8 @@ export async function removeFormer(path: string, generation: number): Promise<vo
 export async function removeUnused(path: string, ip: string): Promise<void> {
   const files = await findFiles(path);
   if (files.some(({ isUnfinished }) => !isUnfinished)) {
-    const { generation, nextSequence, isTorn } = await readData(path, ip);
-    if (generation > 1 || nextSequence > 1 || isTorn)
+    const { first, tails, nextSequence, isTorn } = await readData(path, ip);
+    if (first > 1 || tails.length > 1 || nextSequence > 1 || isTorn)
       throw corrupt(path, 'there are data files beside it that it does not mention');
   }
   await removeFiles(files.map((file) => file.path));

@@ -81,6 +81,10 @@ export class LineReader {
     return new LineReader(path, bytes);
   }
 
+  get linesRead(): Buffer {
+    return this.#bytes.subarray(0, this.position);
+  }
+
   get isAtEnd(): boolean {
     return this.position === this.#bytes.length;
   }
