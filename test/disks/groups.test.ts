@@ -324,19 +324,17 @@ describe('a save', () => {
     await store.close();
   });
 
-  it('reports that the log lost saves under the open store, and does not overwrite it', async () => {
+  it('writes the log anew without reading it, and so restores saves that it lost under the open store', async () => {
     const store = new FileGroupStore(directory, { compactAfterBytes: 0 });
     await store.open(IP);
     const { length } = readFileSync(store.path);
-    disk.note = ({ type }) => {
-      if (type === 'write') truncateSync(store.path, length);
-    };
-    const saveOn = async (): Promise<void> => {
-      for (let save = 1; ; save += 1) await store.save(statesOf(save));
-    };
-    await expect(saveOn()).rejects.toMatchObject({ code: 'STORE_CORRUPT' });
+    const lost = statesOf(1, 'n'.repeat(200));
+    await store.save(lost);
+    truncateSync(store.path, length);
+    await store.save(statesOf(2));
     await store.close();
-    expect(readFileSync(store.path)).toHaveLength(length);
+    expect(textOf(await store.open(IP))).toBe(textOf(new Map([...lost, ...statesOf(2)])));
+    await store.close();
   });
 });
 

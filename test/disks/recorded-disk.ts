@@ -22,12 +22,14 @@ export const disk: Disk = { note: null, bytesAtOnce: Number.POSITIVE_INFINITY, f
  */
 export function recorded(real: FileSystem, isOfStore: (name: string) => boolean): FileSystem {
   const note = (step: DiskStep): void => disk.note?.(step);
+  const opened = new Map<number, string>();
   const open = async (path: string, flags: string | number): Promise<object> => {
     const file = ++disk.files;
     const isDurable = typeof flags === 'number' && (flags & constants.O_DSYNC) !== 0;
     const writes = typeof flags === 'string' || (flags & constants.O_WRONLY) !== 0;
     if (writes) note({ type: 'open', file, name: basename(path), truncates: flags === 'w', isDurable });
     const handle = await real.open(path, flags);
+    opened.set(file, path);
     return {
       readFile: () => handle.readFile(),
       read: (...args: Parameters<typeof handle.read>) => handle.read(...args),
@@ -46,10 +48,12 @@ export function recorded(real: FileSystem, isOfStore: (name: string) => boolean)
         else note({ type: 'syncDirectory' });
       },
       datasync: async () => note({ type: 'sync', file }),
-      close: () => handle.close(),
+      close: () => handle.close().then(() => opened.delete(file)),
     };
   };
   const rename: FileSystem['rename'] = async (from, to) => {
+    // As on Windows.
+    if ([...opened.values()].includes(String(to))) throw new Error(`EPERM: ${to} is open`);
     await real.rename(from, to);
     note({ type: 'rename', from: basename(String(from)), to: basename(String(to)) });
   };

@@ -6,7 +6,7 @@ import { isGroupName } from '../../node/group-name.js';
 import { isPath, LockedPlace } from '../locked-place.js';
 import { isStoredState } from '../stored-state.js';
 import { AppendedFile } from './appended-file.js';
-import { corrupt, type FileStoreOptions, limitOf, readFileOrNull, unsound } from './files.js';
+import { type FileStoreOptions, limitOf, readFileOrNull, unsound } from './files.js';
 import { encodeHeader, encodeLine, encodeList, type LinePlace, LineReader } from './lines.js';
 
 /** Options of a `FileGroupStore`. */
@@ -57,7 +57,7 @@ export class FileGroupStore implements GroupStore {
         compactAfterBytes: this.#compactAfterBytes,
         checkLock,
       });
-      return [log, await log.writeAnew()];
+      return [log, await log.load()];
     }, lost);
   }
 
@@ -97,6 +97,8 @@ interface LogPlace {
 /** The log of an open store. When the saves take more room than the states, it is written anew. */
 class GroupLog {
   readonly #place: LogPlace;
+  /** The last entry of each group. Votes wait while the log is written anew, and reading it for that would take too long. */
+  readonly #newest = new Map<string, Entry>();
   #file: AppendedFile | null = null;
   #nextSequence = 1;
   #failure: unknown = null;
@@ -106,21 +108,24 @@ class GroupLog {
   }
 
   /**
-   * Reads the log, and replaces it by a file with the present states alone. So no state has to be kept in memory, and all that is returned is
-   * durable, even if the process that saved it was killed half-way. That process may still have the former file open, but not this one.
+   * Reads the log, and writes it anew. So all that is returned is durable, even if the process that saved it was killed half-way. That
+   * process may still have the former file open, but not this one.
    *
    * @throws RaftError `STORE_CORRUPT`, `STORE_MISMATCH`, `STORE_TOO_NEW`; then the log has not changed
    */
-  async writeAnew(): Promise<Map<string, StoredState>> {
-    const { path, ip, checkLock } = this.#place;
-    const { states, nextSequence } = await readLog(path, ip);
-    const former = this.#file;
-    if (former !== null && nextSequence !== this.#nextSequence)
-      throw corrupt(path, 'saves have vanished from it');
-    this.#file = await AppendedFile.create(path, linesOf(ip, states, nextSequence), checkLock);
+  async load(): Promise<Map<string, StoredState>> {
+    const { states, nextSequence } = await readLog(this.#place.path, this.#place.ip);
     this.#nextSequence = nextSequence;
-    await former?.close();
+    for (const named of states) this.#newest.set(named[0], entryOf(named));
+    await this.#writeAnew();
     return states;
+  }
+
+  async #writeAnew(): Promise<void> {
+    const { path, ip, checkLock } = this.#place;
+    // Windows does not replace a file that is open.
+    await this.close();
+    this.#file = await AppendedFile.create(path, linesOf(ip, this.#newest, this.#nextSequence), checkLock);
   }
 
   /** After a failure it refuses: it is unknown what is on the disk, and a sync that is repeated may succeed although data was lost. */
@@ -128,9 +133,10 @@ class GroupLog {
     if (this.#failure !== null) throw unsound(this.#place.path, this.#failure);
     try {
       const { grown = 0, begin = 0 } = this.#file ?? {};
-      if (grown > Math.max(this.#place.compactAfterBytes, begin)) await this.writeAnew();
+      if (grown > Math.max(this.#place.compactAfterBytes, begin)) await this.#writeAnew();
       await this.#file?.append(encodeLine({ generation: SAVES, sequence: this.#nextSequence }, entries));
       this.#nextSequence += 1;
+      for (const entry of entries) this.#newest.set(entry[0], entry);
     } catch (cause) {
       this.#failure = cause;
       throw cause;
@@ -167,14 +173,10 @@ function entryOf([name, { term, voteFor, promisedMs, learner }]: readonly [strin
   return learner === undefined ? entry : [...entry, learner];
 }
 
-function* linesOf(
-  ip: string,
-  states: ReadonlyMap<string, StoredState>,
-  nextSequence: number,
-): Generator<Buffer> {
-  const header: Header = { groups: states.size, nextSequence };
+function* linesOf(ip: string, entries: ReadonlyMap<string, Entry>, nextSequence: number): Generator<Buffer> {
+  const header: Header = { groups: entries.size, nextSequence };
   yield encodeHeader('groups', LIVE, ip, header);
-  yield* encodeList(LIVE, [...states].map(entryOf));
+  yield* encodeList(LIVE, entries.values());
 }
 
 /** Reads a log, with other work in between. Ignores a save at the end that was not written completely. */
