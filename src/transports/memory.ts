@@ -1,44 +1,109 @@
 import { RaftError } from '../core/errors.js';
+import type { RaftRequest } from '../core/messages.js';
 import { keyOf } from '../core/spelling.js';
-import { type Bus, type BusListener, BusTransport } from './bus.js';
+import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../node/transport.js';
 
 /** A network within one process, for tests. */
 export class MemoryNetwork {
-  readonly #listeners = new Map<string, BusListener>();
+  readonly #receivers = new Map<string, Receive>();
 
   /** Returns a new transport for a node on this network. */
   transport(): MemoryTransport {
     return new MemoryTransport(this);
   }
 
-  /** @internal Returns the access of one transport to this network. */
-  bus(): Bus {
-    const listeners = this.#listeners;
-    let own = '';
-    return {
-      async open(local, listener) {
-        if (listeners.has(keyOf(local)))
-          throw new RaftError('DUPLICATE_PEER', `${local} is already on this network`, { ip: local });
-        own = keyOf(local);
-        listeners.set(own, listener);
-      },
-      send(message) {
-        for (const ip of message.to ?? listeners.keys()) {
-          const listener = listeners.get(keyOf(ip));
-          if (listener !== undefined) listener.heard(structuredClone(message));
-          else queueMicrotask(() => listeners.get(own)?.unheard(ip));
-        }
-      },
-      async close() {
-        listeners.delete(own);
-      },
-    };
+  /** @internal */
+  attach(ip: string, receive: Receive): void {
+    if (this.#receivers.has(keyOf(ip)))
+      throw new RaftError('DUPLICATE_PEER', `${ip} is already on this network`, { ip });
+    this.#receivers.set(keyOf(ip), receive);
+  }
+
+  /** @internal */
+  detach(ip: string): void {
+    this.#receivers.delete(keyOf(ip));
+  }
+
+  /** @internal */
+  receiver(ip: string): Receive {
+    const receive = this.#receivers.get(keyOf(ip));
+    if (receive === undefined) throw new RaftError('UNREACHABLE', `nobody listens at ${ip}`, { ip });
+    return receive;
   }
 }
 
+interface Running {
+  readonly ip: string;
+  readonly stopped: AbortController;
+  /** End the requests under way. They do not listen to `stopped`, because platforms warn of a signal with many listeners. */
+  readonly ends: Set<() => void>;
+}
+
 /** Carries requests within one process, as copies. Create it by `MemoryNetwork.transport`. */
-export class MemoryTransport extends BusTransport {
+export class MemoryTransport implements Transport {
+  readonly #network: MemoryNetwork;
+  #running: Running | null = null;
+
   constructor(network: MemoryNetwork) {
-    super(network.bus(), true);
+    this.#network = network;
   }
+
+  /** @throws RaftError `INVALID_STATE` if it is in use, `DUPLICATE_PEER` if another transport has this ip */
+  async start(local: string, receive: Receive): Promise<void> {
+    if (this.#running !== null)
+      throw new RaftError('INVALID_STATE', 'this transport is in use: give each node its own');
+    this.#network.attach(local, receive);
+    this.#running = { ip: local, stopped: new AbortController(), ends: new Set() };
+  }
+
+  /** @throws RaftError `UNREACHABLE`, `ABORTED` (by `signal`, or because the transport stopped), `NOT_RUNNING` */
+  async request(to: string, request: RaftRequest, { signal }: RequestOptions): Promise<unknown> {
+    return this.#carry(to, request, signal);
+  }
+
+  /** Does not report peers that cannot be reached, since most media would not notice them. Cannot be aborted. */
+  broadcast(to: readonly string[], request: RaftRequest, { answered }: BroadcastOptions): void {
+    for (const ip of to) {
+      this.#carry(ip, request, null).then(
+        (reply) => answered(ip, reply),
+        () => {},
+      );
+    }
+  }
+
+  async stop(): Promise<void> {
+    if (this.#running === null) return;
+    const { ip, stopped, ends } = this.#running;
+    this.#running = null;
+    this.#network.detach(ip);
+    stopped.abort();
+    for (const end of ends) end();
+  }
+
+  async #carry(to: string, request: RaftRequest, signal: AbortSignal | null): Promise<unknown> {
+    if (this.#running === null) throw new RaftError('NOT_RUNNING', 'the transport does not run');
+    const { ip, stopped, ends } = this.#running;
+    if (signal?.aborted === true) throw aborted(to);
+    const receive = this.#network.receiver(to);
+    return new Promise((resolve, reject) => {
+      const end = (): void => {
+        forget();
+        reject(aborted(to));
+      };
+      const forget = (): void => {
+        ends.delete(end);
+        signal?.removeEventListener('abort', end);
+      };
+      ends.add(end);
+      signal?.addEventListener('abort', end);
+      receive(structuredClone(request), ip, stopped.signal)
+        .then((reply) => structuredClone(reply))
+        .finally(forget)
+        .then(resolve, reject);
+    });
+  }
+}
+
+function aborted(to: string): RaftError {
+  return new RaftError('ABORTED', `the request to ${to} was aborted`, { ip: to });
 }

@@ -363,7 +363,7 @@ const NO_WAIT = 'Stopping does not wait for an answer that never comes';
 /** The faults, and the rules that each of them breaks. It may break others, too. */
 const BROKEN: readonly (readonly [what: string, make: Make, rules: readonly string[]])[] = [
   ['answers in the order of the requests', (network) => new InOrder(network), [OWN_REPLY]],
-  ['is deaf to the signal', (network) => new DeafToAbort(network), [ABORT]],
+  ['is deaf to the signal', (network) => new DeafToAbort(network), [ABORT, NO_WAIT]],
   ['sends what is aborted', (network) => new SendsAborted(network), [ABORTED]],
   ['delivers to everybody', (network) => new Broadcasts(network), [REACHES]],
   ['delivers to the wrong peer', (network) => new Misdelivers(network), [REACHES]],

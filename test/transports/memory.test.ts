@@ -1,5 +1,5 @@
 import { MemoryNetwork } from 'raftbeat';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 
 test('a transport with many requests under way makes the platform warn of nothing', async () => {
   const warnings: unknown[] = [];
@@ -21,4 +21,16 @@ test('a transport with many requests under way makes the platform warn of nothin
   await asker?.stop();
   const outcomes = await Promise.allSettled(asked);
   expect(new Set(outcomes.map(({ status }) => status))).toEqual(new Set(['rejected']));
+});
+
+test('any number of requests at once are answered, without a timer that would keep a test from ending', async () => {
+  const setTimer = vi.spyOn(globalThis, 'setInterval');
+  onTestFinished(() => setTimer.mockRestore());
+  const network = new MemoryNetwork();
+  const [a, b] = [network.transport(), network.transport()];
+  const answer = async () => ({ successor: 'c' });
+  await Promise.all([a.start('a', answer), b.start('b', answer)]);
+  expect(setTimer).not.toHaveBeenCalled();
+  const ask = () => a.request('b', { type: 'resign' }, { signal: new AbortController().signal });
+  expect(await Promise.all(Array.from({ length: 1_500 }, ask))).toEqual(Array(1_500).fill(await answer()));
 });
