@@ -170,7 +170,7 @@ export class Leading {
     this.#failure = null;
     const run = this.#run;
     await Promise.race([this.#work(job, options), run.failure.next()]);
-    if (run.error !== null) throw run.error;
+    if (run.error !== null && options.signal?.aborted !== true) throw run.error;
   }
 
   async #work(

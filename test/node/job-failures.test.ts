@@ -168,6 +168,21 @@ describe('a node that stops by itself', () => {
     await rejected;
   });
 
+  test('does not reject a whileLeader that its caller has aborted before', async () => {
+    const lab = new Lab([A], { registry: true, handoverMs: L });
+    const { node, store } = (await lab.elect()).leader;
+    const aborter = new AbortController();
+    const endsAfterFailure = () => new Promise((resolve) => node.once('error', resolve));
+    const ended = node.whileLeader(endsAfterFailure, { signal: aborter.signal });
+    const result = ended.catch((error) => error);
+    await lab.advance(1);
+    aborter.abort();
+    store.saveFault = { how: 'reject', cause: new Error('full') };
+    void node.publish('key', 1).catch(() => {});
+    await lab.advance(2 * L);
+    expect(await result).toBeUndefined();
+  });
+
   test('rejects whileLeader also when its job has returned long ago', async () => {
     const lab = new Lab([A], { registry: true });
     const { node, store } = lab.peer(A);

@@ -240,15 +240,19 @@ describe('A server that is given', () => {
     expect((await received(deaf)).length).toBeLessThan(reply.message.length);
   });
 
-  test('keeps the connection of a client that gets its answer while the transport stops', async () => {
+  test('keeps the connection of a client that gets its answer during a stop, though another one is cut off', async () => {
     const server = http.createServer(app('theirs'));
     const ip = await listening(server);
     const events = new EventEmitter();
-    const { transport } = await serve({ server }, async () => {
+    const { transport } = await serve({ server }, async (request) => {
+      if (Object(request).type === 'leader') return { code: 'INTERNAL', message: 'x'.repeat(30_000_000) };
       events.emit('arrival');
       await once(events, 'answer');
       return SNAPSHOT;
     });
+    const deaf = dial(ip).pause();
+    deaf.write('GET /raft/leader HTTP/1.1\r\nHost: b\r\n\r\n');
+    await once(deaf, 'readable');
     const asking = dial(ip);
     asking.write('GET /raft/peer HTTP/1.1\r\nHost: b\r\n\r\n');
     await once(events, 'arrival');

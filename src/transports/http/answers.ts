@@ -74,7 +74,7 @@ export abstract class Inbound {
     };
     // Some clients do not read their answers, or wait for an earlier one.
     const cut = (): void => {
-      for (const [socket] of open) socket.destroy();
+      for (const [socket, res] of open) if (!res.writableFinished) socket.destroy();
     };
     const timers = [setTimeout(refuse, GRACE_MS), setTimeout(cut, 2 * GRACE_MS)];
     const over = ([socket, res]: [Socket, ServerResponse]): Promise<void> =>

@@ -31,18 +31,14 @@ export class Links {
   /** All connections that have not ended, including those that were replaced. */
   readonly #all = new Set<Link>();
   readonly #stopped = new AbortController();
-  readonly #looker: NodeJS.Timeout;
+  readonly #pingMs: number;
+  #looker: NodeJS.Timeout | undefined;
 
   /** @param pingMs how often to check that the other ends are still there, in ms */
   constructor(local: string, dial: Dial, pingMs: number) {
     this.#local = local;
     this.#dial = dial;
-    const look = (): void => {
-      for (const link of this.#all) link.look();
-    };
-    // After a pause of this process, first read what came meanwhile. Otherwise the other ends would be given up.
-    this.#looker = setInterval(() => setImmediate(look), pingMs);
-    this.#looker.unref();
+    this.#pingMs = pingMs;
   }
 
   /**
@@ -62,6 +58,11 @@ export class Links {
 
   /** Adds a new connection. It is used as soon as the other end has proven who it is. */
   add(link: Link): void {
+    const look = (): void => {
+      for (const each of this.#all) each.look();
+    };
+    // After a pause of this process, first read what came meanwhile. Otherwise the other ends would be given up.
+    this.#looker ??= setInterval(() => setImmediate(look), this.#pingMs).unref();
     this.#all.add(link);
     link.onEnd = () => {
       this.#all.delete(link);
