@@ -35,8 +35,11 @@ const GRAIN_MS = 2;
 export function newHostTime(clock: Clock, gained: (ms: number) => void): () => number {
   let knownAheadMs = clock.wallNow() - clock.now();
   return () => {
-    const now = clock.now();
-    const wallAheadMs = clock.wallNow() - now;
+    const before = clock.now();
+    const wall = clock.wallNow();
+    // A pause between the two readings, as for a garbage collection, is no gain: the monotonic clock has counted it, too.
+    const now = wall - before - knownAheadMs > GRAIN_MS ? clock.now() : before;
+    const wallAheadMs = wall - now;
     const gainedMs = wallAheadMs - knownAheadMs;
     if (gainedMs > GRAIN_MS) gained(gainedMs);
     // After the wall clock is set back, count from its new time, so that what it gains afterwards counts in full.

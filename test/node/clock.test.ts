@@ -40,6 +40,25 @@ describe('the time of a host', () => {
     expect(gained).toEqual([3, 3]);
   });
 
+  test.each([
+    [0, []],
+    [30, [30]],
+  ])(
+    'takes a pause between its two readings for no gain, and still sees a gain of %d ms',
+    (aheadMs, expected) => {
+      const shown = { now: 1_000, pauseMs: 0, aheadMs: 0 };
+      const wallNow = () => {
+        shown.now += shown.pauseMs;
+        return 49_000 + shown.now + shown.aheadMs;
+      };
+      const gained: number[] = [];
+      const time = newHostTime({ ...systemClock, now: () => shown.now, wallNow }, (ms) => gained.push(ms));
+      Object.assign(shown, { pauseMs: 20, aheadMs });
+      expect(time()).toBe(1_020);
+      expect(gained).toEqual(expected);
+    },
+  );
+
   test('counts from where the wall clock was set back to', () => {
     const { look, gained } = host();
     look(1_000, 40_000);
