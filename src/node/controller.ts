@@ -12,12 +12,13 @@ import type { NacosDoneReply } from '../core/nacos/messages.js';
 import { type PeerSnapshot, RaftPeer } from '../core/peer.js';
 import type { ReadReply, WriteReply, WritesReply, WritesRequest } from '../core/registry/messages.js';
 import type { MembersWrite, Write } from '../core/registry/writes.js';
-import { decodeBeat, decodeRequest, decodeVote } from './decode/decode.js';
+import { decodeBeat, decodeRequest, decodeType, decodeVote } from './decode/decode.js';
 import { MAX_FORWARDED } from './limits.js';
 import type { Submit } from './mailbox.js';
 import type { RaftMetrics } from './metrics-reply.js';
 import { type NacosRegistry, nacosDatums } from './nacos/registry.js';
 import type { HoldReply, LeaderReply, MembersReply, RaftReply, StateReply } from './replies.js';
+import type { Receive } from './transport.js';
 
 /** The calls that are answered later: once a write is committed, a read is certain, a follower is gone or an order was taken. */
 export interface LateCalls {
@@ -211,6 +212,22 @@ export class RaftController {
     return { changed: true };
   }
 }
+
+/**
+ * Returns `receive` for senders that may not give orders. It wraps `receive`, because a flag would get lost in a program's own wrapper,
+ * and anybody could give orders then. A request that has no type is no order: `receive` says what is wrong with it.
+ */
+export function withoutOrders(receive: Receive): Receive {
+  return (raw, from, gone) =>
+    ORDERS.has(decodeType(raw)) ? Promise.resolve(NO_ORDERS) : receive(raw, from, gone);
+}
+
+/** The requests that only operators send. */
+const ORDERS: ReadonlySet<string | null> = new Set<RaftRequest['type']>(['resign', 'members']);
+const NO_ORDERS: ErrorReply = {
+  code: 'UNAUTHORIZED',
+  message: 'this peer takes orders only with a secret, or with remoteOrders: true',
+};
 
 const TOO_MANY: ErrorReply = { code: 'BUSY', message: `more than ${MAX_FORWARDED} writes in one request` };
 

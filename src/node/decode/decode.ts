@@ -96,6 +96,15 @@ export function decodeRequest(raw: unknown): RaftRequest {
   }
 }
 
+/** Reads only the type of a request, as `decodeRequest` does; null if it has none. */
+export function decodeType(raw: unknown): string | null {
+  try {
+    return new Fields(raw, 'request', 'BAD_REQUEST').text('type', 20);
+  } catch {
+    return null;
+  }
+}
+
 function tooNew(format: number): RaftError {
   const message = `the request has format ${format}, but this peer reads only format ${MESSAGE_FORMAT}: it runs an older version of raftbeat, which has to be updated`;
   return new RaftError('UNSUPPORTED', message);

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type ErrorReply, RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
+import { withoutOrders } from '../../node/controller.js';
 import type { LightSignal, Receive, RequestOptions, Transport } from '../../node/transport.js';
 import { type RequestHandler, refuseUpgrade, send, type UpgradeHandler, written } from './answers.js';
 import { type HttpHost, hostFor } from './host.js';
@@ -148,18 +149,3 @@ async function shutDown({ host, client, inbound }: Running): Promise<void> {
 }
 
 const NOT_RUNNING: ErrorReply = { code: 'NOT_RUNNING', message: 'this peer does not run' };
-
-const NO_ORDERS: ErrorReply = {
-  code: 'UNAUTHORIZED',
-  message: 'this peer takes orders only with a secret, or with remoteOrders: true',
-};
-
-/** Refuses the requests that only operators send. */
-function withoutOrders(receive: Receive): Receive {
-  return (request, from, gone) => {
-    const { type } = Object(request);
-    return type === 'resign' || type === 'members'
-      ? Promise.resolve(NO_ORDERS)
-      : receive(request, from, gone);
-  };
-}
