@@ -81,7 +81,10 @@ export class HostBeats {
     if (seat.ledVersion > 0 && self.state !== 'LEADER') this.unlead(seat);
   }
 
-  /** The core was elected: its first beat goes out at the end of this turn. */
+  /**
+   * The core was elected: its first beat goes out at the end of this turn. A silent host gets only the regular beats, because each one
+   * repeats all changes that it has missed: after its crash those are thousands.
+   */
   lead(seat: Seat): void {
     if (seat.ledVersion > 0 || seat.core.peers.self.state !== 'LEADER') return;
     this.led.add(seat);
@@ -91,7 +94,7 @@ export class HostBeats {
     this.#isFlushing = true;
     queueMicrotask(() => {
       this.#isFlushing = false;
-      this.beat();
+      this.beat(this.followers.filter(({ isSilent }) => !isSilent));
     });
   }
 
@@ -114,11 +117,11 @@ export class HostBeats {
     seat.follows = null;
   }
 
-  beat(): void {
+  beat(to: readonly FollowerHost[] = this.followers): void {
     const now = this.#host.now();
     this.#host.endLeases(now);
     if (this.led.size === 0) return;
-    for (const follower of this.followers) {
+    for (const follower of to) {
       follower.isAskedAgain = false;
       if (follower.lacks > this.led.size + SPARE_CHANGES) this.#copyAnew(follower);
       this.#beatTo(follower, now);

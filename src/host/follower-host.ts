@@ -23,6 +23,8 @@ export class FollowerHost {
   news = 0;
   /** Since when it has answered each beat; infinity when it did not answer the last one. */
   upSince: number = Infinity;
+  /** Whether its last beat failed. */
+  isSilent = false;
   /** Whether its beat was sent a second time, because it held another list than expected. */
   isAskedAgain = false;
   #process = -1;
@@ -81,6 +83,7 @@ export class FollowerHost {
   answered({ process, sentAt, version }: BeatsReply, sentVersion: number, now: number): boolean {
     if (process === this.#process && sentAt < this.sentAt) return false;
     this.#process = process;
+    this.isSilent = false;
     this.version = version;
     for (const [group, changedBy] of this.#changed) {
       if (changedBy > version) break;
@@ -104,6 +107,7 @@ export class FollowerHost {
 
   failed(): void {
     this.upSince = Infinity;
+    this.isSilent = true;
   }
 
   /** Returns its newest answer, as if it were that of a single group. */

@@ -248,7 +248,7 @@ export class HostDriver implements RunningHost {
   changed(seat: Seat): void {
     this.beats.changed(seat);
     this.#schedule(seat);
-    this.#setAlarm();
+    if (seat.due < this.#alarm.at) this.#setAlarm();
   }
 
   /** Notes when the core is due. While it waits for a save or for answers, that is when the wait is over. */

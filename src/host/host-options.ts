@@ -1,6 +1,6 @@
 import { checkOption, RaftError } from '../core/errors.js';
 import { Membership } from '../core/membership.js';
-import type { Timing } from '../core/timing.js';
+import { resolveTiming, type Timing } from '../core/timing.js';
 import { hasMethods, type RaftNodeOptions, type ResolvedOptions, resolveOptions } from '../node/options.js';
 import { type GroupStore, MemoryGroupStore } from './group-store.js';
 
@@ -64,6 +64,6 @@ export function resolveHostOptions(options: RaftHostOptions): ResolvedHostOption
   // meanwhile, nor those that failed try again at once.
   const { leaderTimeoutMs } = resolved.timing;
   const { staggerMs = leaderTimeoutMs, randomMs = leaderTimeoutMs } = options;
-  const timing = { ...resolved.timing, staggerMs, randomMs };
+  const timing = resolveTiming({ ...resolved.timing, staggerMs, randomMs });
   return { ...resolved, members: Membership.of(resolved.members), store, balance, timing };
 }

@@ -1,5 +1,6 @@
 import { RaftError } from '../core/errors.js';
 import type { GroupRequest } from '../core/messages.js';
+import { leaseMs } from '../core/timing.js';
 import { decodeGroupReplies } from '../node/decode/groups.js';
 import { inputOf } from '../node/exchange.js';
 import type { Input } from '../node/mailbox.js';
@@ -17,6 +18,12 @@ const MAX_LETTERS = 250;
 const MAX_WINDOW = 1_000;
 const MIN_WINDOW = 50;
 
+/**
+ * With so many messages under way, further requests wait for an answer or for the next beat, and then share a message. Over HTTP each
+ * message needs a connection of its own, and a busy Node process accepts only one new connection in each turn of its event loop.
+ */
+const MAX_MESSAGES = 2;
+
 const TOO_MANY = new RaftError('BUSY', 'too many requests of groups are waiting for their answers');
 
 /**
@@ -29,9 +36,13 @@ export class Outbox {
   readonly #to: string;
   readonly #host: RunningHost;
   #waiting: Letter[] = [];
+  /** When the oldest of them began to wait for other messages; null if none had to. */
+  #heldSince: number | null = null;
   /** Requests of groups that recover from an empty store. They are sent when there is room, because they are not urgent. */
   readonly #asking = new Map<Seat, GroupRequest>();
   #isFlushing = false;
+  /** Since the last beat: how many messages have no answer yet, and whether one found the host gone. Older ones must hold nothing up. */
+  #recent = { messages: 0, isGone: false };
   /** How many requests have no answer yet, and the most that may have none. */
   #open = 0;
   #window = MAX_WINDOW / 4;
@@ -53,24 +64,30 @@ export class Outbox {
     return now < this.#pausedUntil ? 0 : Math.max(0, this.#window - this.#open - this.#waiting.length);
   }
 
-  /** Sends `request` of the group of `seat` at the end of this turn. */
+  /** Sends `request` of the group of `seat` at the end of this turn, or with the next message that may leave. */
   put(seat: Seat, request: GroupRequest): void {
+    // A candidate need not learn that its request is lost. After a crash that would be thousands of inputs.
+    if (request.type === 'vote' && this.#recent.isGone) return;
     if (request.type === 'peer' && request.id !== undefined) {
       // A group that recovers repeats its request until it is answered.
       if (this.#asking.has(seat)) return;
       this.#asking.set(seat, request);
-    } else this.#waiting.push({ seat, request });
+    } else {
+      if (this.#recent.messages >= MAX_MESSAGES) this.#heldSince ??= this.#host.options.clock.now();
+      this.#waiting.push({ seat, request });
+    }
     seat.letters++;
     this.#flushLater();
   }
 
-  /** Sends waiting requests if there is room again. */
+  /** Called at each beat. Sends waiting requests if there is room again. */
   flush(): void {
-    if (this.#asking.size > 0) this.#flushLater();
+    this.#recent = { messages: 0, isGone: false };
+    if (this.#asking.size > 0 || this.#waiting.length > 0) this.#flushLater();
   }
 
   #flushLater(): void {
-    if (this.#isFlushing) return;
+    if (this.#isFlushing || this.#recent.messages >= MAX_MESSAGES) return;
     this.#isFlushing = true;
     queueMicrotask(() => {
       this.#isFlushing = false;
@@ -82,7 +99,11 @@ export class Outbox {
     const letters = this.#waiting;
     this.#waiting = [];
     const opening = letters.filter(isOpening);
-    const room = Math.floor(this.roomAt(this.#host.now()));
+    const now = this.#host.now();
+    // The wait here is part of the time limit. A peer that lost its store relies on it: no vote that was asked for L ago still counts.
+    const leftMs = Math.floor(leaseMs(this.#host.options.timing) - (now - (this.#heldSince ?? now)));
+    this.#heldSince = null;
+    const room = Math.floor(this.roomAt(now));
     const asking = [...this.#asking].slice(0, Math.max(0, room - opening.length));
     for (const [seat] of asking) this.#asking.delete(seat);
     const sent = [
@@ -91,16 +112,25 @@ export class Outbox {
       ...asking.map(([seat, request]) => ({ seat, request })),
     ];
     this.#open += sent.length;
-    for (let at = 0; at < sent.length; at += MAX_LETTERS) this.#send(sent.slice(at, at + MAX_LETTERS));
+    for (let at = 0; at < sent.length; at += MAX_LETTERS)
+      this.#send(sent.slice(at, at + MAX_LETTERS), leftMs);
     if (opening.length <= room) return;
     for (const letter of opening.slice(room)) this.#refuse(letter, TOO_MANY);
     this.#host.answersCame();
   }
 
-  #send(letters: readonly Letter[]): void {
+  #send(letters: readonly Letter[], leftMs: number): void {
     const requests = letters.map(({ seat, request }) => ({ group: seat.name, request }));
-    const failed = (error: RaftError): void => {
+    const recent = this.#recent;
+    recent.messages++;
+    const over = (): void => {
+      recent.messages--;
       this.#open -= letters.length;
+      this.#flushLater();
+    };
+    const failed = (error: RaftError): void => {
+      over();
+      recent.isGone = error.code === 'UNREACHABLE';
       this.#window = Math.max(MIN_WINDOW, this.#window / 2);
       this.#pausedUntil = this.#host.now() + this.#host.options.timing.heartbeatMs;
       for (const letter of letters) this.#refuse(letter, error);
@@ -114,13 +144,13 @@ export class Outbox {
         failed(error as RaftError);
         return;
       }
-      this.#open -= letters.length;
+      over();
       this.#window = Math.min(MAX_WINDOW, this.#window + letters.length);
       for (const [at, letter] of letters.entries()) this.#deliver(letter, replies[at]);
-      this.#flushLater();
       this.#host.answersCame();
     };
-    this.#host.requests.begin([this.#to], { type: 'groups', requests }, answered, failed);
+    if (leftMs <= 0) failed(TOO_MANY);
+    else this.#host.requests.begin([this.#to], { type: 'groups', requests }, answered, failed, leftMs);
   }
 
   #deliver({ seat, request }: Letter, reply: unknown): void {

@@ -73,7 +73,8 @@ async function allLed(asked: readonly string[], since: number, gone?: string): P
     const isGone = looks.every(({ led }) => gone === undefined || (led[gone] ?? 0) === 0);
     const ledAt = looks.map((look) => look.allLedAt);
     if (isGone && ledAt.every((at) => at !== null && at > since)) return Math.max(...(ledAt as number[]));
-    await delay(25);
+    // The hosts note the time themselves. Asking them often would take the processor from them.
+    await delay(250);
   }
 }
 

@@ -1,6 +1,7 @@
 import { RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import type { RaftCore } from '../../src/core/core.js';
+import { resolveTiming } from '../../src/core/timing.js';
 import { HostBeats } from '../../src/host/beats.js';
 import type { RaftGroup } from '../../src/host/group.js';
 import type { HostDriver } from '../../src/host/host-driver.js';
@@ -71,7 +72,13 @@ describe('a core that refuses an input that it accepted before', () => {
 describe('what waits to be sent', () => {
   test('goes out together at the end of its turn, and not at all when the host has stopped', async () => {
     const { begun, requests } = noted();
-    const driver = { requests, isRunning: true, now: () => 1, answersCame: () => {} };
+    const driver = {
+      options: { timing: resolveTiming() },
+      requests,
+      isRunning: true,
+      now: () => 1,
+      answersCame: () => {},
+    };
     const outbox = new Outbox('b:1', driver as unknown as HostDriver);
     for (const id of [1, 2]) outbox.put(seatOf({}), { type: 'peer', id });
     await settle();

@@ -1,0 +1,92 @@
+import { RaftError } from 'raftbeat';
+import { describe, expect, test } from 'vitest';
+import type { GroupRequests } from '../../src/core/messages.js';
+import { resolveTiming } from '../../src/core/timing.js';
+import { Outbox } from '../../src/host/outbox.js';
+import type { RunningHost, Seat } from '../../src/host/seat.js';
+import { A, B, C, H, L, peer, settle } from '../node/virtual.js';
+import { checkHosts, HostLab, leads } from './lab.js';
+
+checkHosts();
+
+type Message = [string[], GroupRequests, (reply: unknown) => void, (error: RaftError) => void, number];
+
+/** An outbox whose requests have 500 ms, with two messages under way. */
+async function busy() {
+  const messages: Message[] = [];
+  const clock = { ms: 0, now: () => clock.ms };
+  const outbox = new Outbox(B, {
+    isRunning: true,
+    now: clock.now,
+    answersCame: () => {},
+    options: { clock, timing: resolveTiming({ clockDrift: 0 }) },
+    requests: { begin: (...message: Message) => messages.push(message) },
+  } as unknown as RunningHost);
+  const ask = async (name: string) => {
+    const seat = { name, letters: 0, deliver: () => {} } as unknown as Seat;
+    outbox.put(seat, { type: 'vote', peer: peer(A) });
+    await settle();
+    return seat;
+  };
+  const beatAt = (ms: number) => {
+    clock.ms = ms;
+    outbox.flush();
+    return settle();
+  };
+  await ask('first');
+  await ask('second');
+  const [, , answer, fail] = messages[0] as Message;
+  const later = () =>
+    messages.slice(2).map(([, { requests }, , , ms]) => `${requests.map(({ group }) => group)} in ${ms} ms`);
+  return { ask, beatAt, answer, fail, later };
+}
+
+describe('While two messages to a host are under way, further requests', () => {
+  test('wait for an answer, and then share a message', async () => {
+    const { ask, answer, later } = await busy();
+    await ask('x');
+    await ask('y');
+    expect(later()).toEqual([]);
+    answer({ replies: [{ ...peer(B), granted: true }] });
+    await settle();
+    expect(later()).toEqual(['x,y in 500 ms']);
+  });
+
+  test('leave with the next beat at the latest, and their wait is part of their time limit', async () => {
+    const { ask, beatAt, later } = await busy();
+    await ask('x');
+    await beatAt(80);
+    await ask('y');
+    expect(later()).toEqual(['x in 420 ms', 'y in 500 ms']);
+  });
+
+  test('fail unsent if the process was paused beyond their time limit', async () => {
+    const { ask, beatAt, later } = await busy();
+    const seat = await ask('x');
+    await beatAt(500);
+    expect(later()).toEqual([]);
+    expect(seat.letters).toBe(0);
+  });
+});
+
+test.each([
+  ['UNREACHABLE', 'only from the next beat on', ['y in 500 ms']],
+  ['TIMEOUT', 'as before', ['x in 500 ms', 'y in 500 ms']],
+] as const)('After %s a host is asked for votes %s', async (code, _, expected) => {
+  const { ask, beatAt, fail, later } = await busy();
+  fail(new RaftError(code, 'no answer'));
+  await ask('x');
+  await beatAt(100);
+  await ask('y');
+  expect(later()).toEqual(expected);
+});
+
+test('A host that is gone gets only the regular beats, however many groups are elected meanwhile', async () => {
+  const hosts = new HostLab([A, B, C], { groups: 60 });
+  await hosts.spread();
+  hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : null));
+  const since = hosts.now;
+  await hosts.advance(2 * L);
+  expect(leads(hosts.site(A).raft).length).toBeGreaterThan(20);
+  expect(hosts.sent(A, 'beats').filter(({ to, at }) => to === C && at > since)).toHaveLength((2 * L) / H);
+});
