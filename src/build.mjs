@@ -21,8 +21,8 @@ await build({
   plugins: [{ name: 'status-page', load }],
   output: {
     dir: 'dist',
-    // V8 compiles a text faster if all of its characters are of one byte.
-    charset: 'ascii',
+    // Docstrings are in the types. Here they would be a third of the text that each import reads.
+    comments: { jsdoc: false },
     chunkFileNames: 'shared/[name].js',
     minifyInternalExports: false,
     codeSplitting: {
