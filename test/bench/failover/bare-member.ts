@@ -1,6 +1,6 @@
 /**
  * The least that beats can cost: the first process sends the others the JSON of a beat each 100 ms, and they answer with that of
- * an answer, over `node:http` or plain TCP. Nobody elects, checks or saves anything.
+ * an answer, over `node:http`, `ws` or plain TCP. Nobody elects, checks or saves anything.
  */
 import { Agent, createServer, request } from 'node:http';
 import { connect, createServer as createTcpServer, type Socket } from 'node:net';
@@ -58,6 +58,26 @@ function overTcp(): () => void {
   };
 }
 
+async function overWebSockets(): Promise<() => void> {
+  // Imported here, so that it does not count for the memory of the other two.
+  const { WebSocket, WebSocketServer } = await import('ws');
+  new WebSocketServer({ host, port: Number(port) }).on('connection', (socket) =>
+    socket.on('message', (data) => socket.send(answerTo(`${data}`))),
+  );
+  const sockets = new Map<string, InstanceType<typeof WebSocket>>();
+  const dial = (other: string) =>
+    new WebSocket(`ws://${other}`)
+      .on('message', (data) => JSON.parse(`${data}`))
+      .on('error', () => sockets.delete(other));
+  return () => {
+    for (const other of others) {
+      const socket = sockets.get(other);
+      if (socket === undefined) sockets.set(other, dial(other));
+      else if (socket.readyState === WebSocket.OPEN) socket.send(beat());
+    }
+  };
+}
+
 function overHttp(): () => void {
   const read = (stream: NodeJS.ReadableStream, whole: (text: string) => void): void => {
     const chunks: Buffer[] = [];
@@ -98,7 +118,8 @@ function overHttp(): () => void {
 serveMember(
   {
     start: async () => {
-      const send = options.transport === 'tcp' ? overTcp() : overHttp();
+      const media = { http: overHttp, tcp: overTcp, websocket: overWebSockets };
+      const send = await media[(options.transport ?? 'http') as keyof typeof media]();
       if (isFirst) setInterval(send, HEARTBEAT_MS);
     },
     leads: () => isFirst,

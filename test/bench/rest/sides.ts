@@ -39,6 +39,7 @@ export function sides(directory: string, count: number): readonly Side[] {
     }),
     new Processes({ ...common, name: 'liferaft', program: program('liferaft'), options: LIFERAFT }),
     new Processes({ ...bare, name: 'the same JSON, bare node:http' }),
+    new Processes({ ...bare, name: 'the same JSON, bare ws', options: { transport: 'websocket' } }),
     new Processes({ ...bare, name: 'the same JSON, bare TCP', options: { transport: 'tcp' } }),
     new EtcdAtRest(`${directory}/servers-${count}`, count),
   ];
