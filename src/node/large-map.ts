@@ -1,7 +1,7 @@
 /** V8 grows a map by rehashing all of it at once. For so many keys that takes some 20 ms, and for a million 80 ms. */
 const MOST_IN_PART = 2 ** 18;
 
-/** A map that grows to `size` keys without blocking the process. */
+/** A map that grows to `size` keys in short steps. */
 export function mapFor<Key, Value>(size: number): Map<Key, Value> {
   return size > MOST_IN_PART ? new LargeMap() : new Map();
 }

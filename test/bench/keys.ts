@@ -1,0 +1,99 @@
+// What many keys cost one process: opening a large store, and listeners on single keys.
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { monitorEventLoopDelay } from 'node:perf_hooks';
+import { setTimeout as delay, setImmediate as turn } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { MemoryNetwork, MemoryStore, RaftNode, type RaftStore, type StoredDatum } from 'raftbeat';
+import { FileStore } from 'raftbeat/file';
+import { directoryOfRun } from './bounds.js';
+import { median, VALUE_BYTES } from './registry/load.js';
+import { Machine } from './report.js';
+
+const { values } = parseArgs({
+  options: {
+    stored: { type: 'string', default: '1000000' },
+    rounds: { type: 'string', default: '7' },
+    json: { type: 'string', default: join(tmpdir(), 'raftbeat-bench-keys.json') },
+  },
+});
+const KEYS = 100_000;
+const LISTENERS = 10_000;
+const WRITERS = 256;
+const VALUE = 'x'.repeat(VALUE_BYTES - 2);
+
+const machine = new Machine();
+const result = { ...(await listening(Number(values.rounds))), ...(await opening(Number(values.stored))) };
+console.table(result);
+machine.report(values.json, result);
+
+function newNode(store: RaftStore): RaftNode {
+  const transport = new MemoryNetwork().transport();
+  return new RaftNode({ ip: 'a', members: ['a'], transport, store, registry: true }).on('warning', () => {});
+}
+
+/** Two lone nodes in memory take turns, so that neither a disk nor a network hides what listeners cost. */
+async function listening(rounds: number): Promise<object> {
+  const [plain, heard] = [newNode(new MemoryStore()), newNode(new MemoryStore())];
+  for (const node of [plain, heard]) {
+    await node.start();
+    await node.waitForLeader();
+    await msToWriteAll(node);
+  }
+  // Otherwise the garbage of these writes is collected while listeners are added.
+  globalThis.gc?.();
+  const from = performance.now();
+  for (let at = 0; at < LISTENERS; at++) heard.listen(`key/${at}`, () => {});
+  await turn();
+  const addedMs = performance.now() - from;
+  const ratios: number[] = [];
+  while (ratios.length < rounds) ratios.push((await msToWriteAll(plain)) / (await msToWriteAll(heard)));
+  await Promise.all([plain.stop(), heard.stop()]);
+  return {
+    [`adding ${LISTENERS} listeners beside ${KEYS} keys, ms`]: Math.round(addedMs),
+    'writes a second with them, divided by those without': Number(median(ratios).toFixed(2)),
+  };
+}
+
+async function msToWriteAll(node: RaftNode): Promise<number> {
+  const from = performance.now();
+  let next = 0;
+  const write = async (): Promise<void> => {
+    while (next < KEYS) await node.publish(`key/${next++}`, VALUE);
+  };
+  await Promise.all(Array.from({ length: WRITERS }, write));
+  await turn();
+  return performance.now() - from;
+}
+
+async function opening(count: number): Promise<object> {
+  const path = join(directoryOfRun(), 'store');
+  await fill(new FileStore(path), count);
+  globalThis.gc?.();
+  const node = newNode(new FileStore(path));
+  const loop = monitorEventLoopDelay({ resolution: 1 });
+  loop.enable();
+  const from = performance.now();
+  await node.start();
+  const ms = performance.now() - from;
+  // The monitor notices the last block only when its timer runs again.
+  await delay(10);
+  loop.disable();
+  if (node.getDatum(`key/${count}`) === null) throw new Error('the store has lost a key');
+  await node.stop();
+  return {
+    [`opening a store of ${count} keys, ms`]: Math.round(ms),
+    'the longest block of the event loop meanwhile, ms': Math.round(loop.max / 1e6),
+  };
+}
+
+async function fill(store: RaftStore, count: number): Promise<void> {
+  const datums = new Map<string, StoredDatum>();
+  const value = JSON.stringify(VALUE);
+  for (let seq = 1; seq <= count; seq++)
+    datums.set(`key/${seq}`, { key: `key/${seq}`, value, timestamp: 1, revision: { term: 1, seq } });
+  await store.open('a');
+  const base = { revision: { term: 1, seq: count }, stampFloor: 1, datums };
+  await store.save({ term: 1, voteFor: 'a', promisedMs: 0 }, { base });
+  await store.close();
+}
