@@ -1,13 +1,5 @@
+import type { Problem, Step } from './linearizable-problem.js';
 import { afterAnswer, afterEffect, type KeyState, type RegistryOperation, UNUSED } from './registry-model.js';
-
-/** The operations on one key, for which an order is wanted. */
-interface Problem {
-  /** The operations that must have a place in the order, by the times of their calls. */
-  readonly steps: readonly RegistryOperation[];
-  readonly ranks: readonly number[];
-  /** Writes with an unknown outcome. Those in one pool are interchangeable, and are used in the order of their calls. */
-  readonly pools: readonly (readonly RegistryOperation[])[];
-}
 
 /** A place in the search: the operations done so far, and the resulting state of the key. */
 interface Place {
@@ -17,6 +9,8 @@ interface Place {
   readonly ahead: bigint;
   readonly ranked: number;
   readonly used: readonly number[];
+  /** The state before a write of unknown outcome, if the last one done was such; else null. */
+  readonly unwritten: KeyState | null;
   /** The last operation, and the place before it; null at the start. */
   readonly last: { readonly op: RegistryOperation; readonly place: Place } | null;
 }
@@ -30,73 +24,34 @@ export interface Order {
 /**
  * The first order found, null if there is none.
  *
- * @param operations those on one key that may have had an effect
- * @param known those of them whose answers count, in the order of their returns; what was called after the last of them is
- *   left out, and of all others the outcome is taken for unknown
  * @param budget places visited at most; 'unknown' when they were not enough
  */
-export function search(
-  operations: readonly RegistryOperation[],
-  known: readonly RegistryOperation[],
-  budget: number,
-): Order | null | 'unknown' {
-  const problem = problemOf(operations, known);
+export function search(problem: Problem, budget: number): Order | null | 'unknown' {
   const used = problem.pools.map(() => 0);
-  const places: Place[] = [{ state: UNUSED, from: 0, ahead: 0n, ranked: 0, used, last: null }];
-  const seen = new Map<string, (readonly number[])[]>();
+  const places: Place[] = [
+    { state: UNUSED, from: 0, ahead: 0n, ranked: 0, used, unwritten: null, last: null },
+  ];
+  const known = new Map<string, number[][]>();
   for (let visited = 0; ; visited++) {
     const place = places.pop();
     if (place === undefined) return null;
     if (place.from === problem.steps.length) return { operations: path(place), state: place.state };
     if (visited === budget) return 'unknown';
-    for (const next of nextPlaces(place, problem)) if (isNew(next, seen)) places.push(next);
+    for (const next of nextPlaces(place, problem)) if (isNew(next, problem, known)) places.push(next);
   }
-}
-
-function problemOf(operations: readonly RegistryOperation[], known: readonly RegistryOperation[]): Problem {
-  const answered = new Set(known);
-  const end = known.at(-1)?.return ?? 0;
-  const sorted = operations.toSorted((one, other) => one.call - other.call);
-  const ranks = known.flatMap((op) => rankOf(op) ?? []).toSorted((one, other) => one - other);
-  const read = new Set(known.map(({ output }) => (typeof output === 'object' ? output?.value : null)));
-  const unknown = sorted.filter((op) => !answered.has(op) && op.type !== 'read' && op.call <= end);
-  // Writes with equal effects, as far as any read shows.
-  const pools = groupBy(unknown, (op) => {
-    const value = op.type === 'publish' && read.has(op.value) ? op.value : null;
-    return JSON.stringify([op.type, op.type === 'read' ? null : op.ifTimestamp, value]);
-  });
-  return { steps: sorted.filter((op) => answered.has(op)), ranks, pools: [...pools.values()] };
-}
-
-/** Groups `items` by `keyOf`, and keeps their order. */
-export function groupBy<T, K>(items: readonly T[], keyOf: (item: T) => K): Map<K, T[]> {
-  const groups = new Map<K, T[]>();
-  for (const item of items) {
-    const group = groups.get(keyOf(item));
-    if (group === undefined) groups.set(keyOf(item), [item]);
-    else group.push(item);
-  }
-  return groups;
-}
-
-/**
- * Answers with timestamps can only come in their order, publications before reads: twice the timestamp, plus 1 for a read.
- * null: an answer without a timestamp.
- */
-function rankOf({ output }: RegistryOperation): number | null {
-  if (typeof output === 'number') return 2 * output;
-  return typeof output === 'object' && output !== null ? 2 * output.timestamp + 1 : null;
 }
 
 /**
  * Whether no place is known with the same future or a larger one: the same answers are left and the state is the same, but
- * no pool is fuller here.
+ * no pool is fuller here. A write on condition of a timestamp that is gone has no future and counts as not done.
  */
-function isNew({ state, from, ahead, used }: Place, seen: Map<string, (readonly number[])[]>): boolean {
-  const identity = JSON.stringify([from, ahead.toString(36), state]);
-  const others = seen.get(identity) ?? [];
+function isNew(place: Place, { pools }: Problem, known: Map<string, number[][]>): boolean {
+  const { state, from, ahead, unwritten } = place;
+  const identity = JSON.stringify([from, ahead.toString(36), state, unwritten]);
+  const used = place.used.map((count, at) => (isPast(pools[at]?.[0], state) ? 0 : count));
+  const others = known.get(identity) ?? [];
   if (others.some((other) => other.every((count, at) => count <= (used[at] ?? 0)))) return false;
-  seen.set(identity, [...others, used]);
+  known.set(identity, [...others, used]);
   return true;
 }
 
@@ -108,37 +63,55 @@ function nextPlaces(place: Place, { steps, ranks, pools }: Problem): Place[] {
   const nexts: Place[] = [];
   let end = Infinity;
   for (let at = place.from; ; at++) {
-    const op = steps[at];
-    if (op === undefined || op.call > end) break;
+    const step = steps[at];
+    if (step === undefined || step.op.call > end) break;
     if ((place.ahead >> BigInt(at - place.from)) & 1n) continue;
-    end = Math.min(end, op.return ?? Infinity);
-    const rank = rankOf(op);
-    if (rank !== null && rank !== ranks[place.ranked]) continue;
-    const state = afterAnswer(place.state, op);
-    if (state === undefined) continue;
-    const next = placeAfter(place, at, op, state);
+    end = Math.min(end, step.by);
+    if (step.rank !== null && step.rank !== ranks[place.ranked]) continue;
+    const state = afterAnswer(place.state, step.op);
+    if (state === undefined || isNeedless(place, step.op)) continue;
+    const next = placeAfterStep(place, at, step, state);
     if (state === place.state) return [next];
     nexts.push(next);
   }
   pools.forEach((pool, at) => {
-    const count = place.used[at] ?? 0;
-    const op = pool[count];
+    const op = pool[place.used[at] ?? 0];
     const state = op && op.call <= end ? afterEffect(place.state, op) : undefined;
-    if (op && state)
-      nexts.push({ ...place, state, used: place.used.with(at, count + 1), last: { op, place } });
+    if (op && state) nexts.push(placeAfterWrite(place, at, op, state));
   });
-  // The next timestamp of an answer must still be able to come: they never go down.
-  const mayGoOn = ({ state, ranked }: Place): boolean => (ranks[ranked] ?? Infinity) > 2 * state.timestamp;
-  return nexts.filter(mayGoOn).reverse();
+  return nexts.filter((next) => mayGoOn(next, ranks)).reverse();
 }
 
-/** @param at the index of `op` among the steps */
-function placeAfter(place: Place, at: number, op: RegistryOperation, state: KeyState): Place {
+function placeAfterStep(place: Place, at: number, { source, rank }: Step, state: KeyState): Place {
   let { from, ahead, ranked } = place;
   ahead |= 1n << BigInt(at - from);
   for (; ahead & 1n; ahead >>= 1n) from++;
-  if (rankOf(op) !== null) ranked++;
-  return { state, from, ahead, ranked, used: place.used, last: { op, place } };
+  if (rank !== null) ranked++;
+  return { state, from, ahead, ranked, used: place.used, unwritten: null, last: { op: source, place } };
+}
+
+function placeAfterWrite(place: Place, pool: number, op: RegistryOperation, state: KeyState): Place {
+  const used = place.used.with(pool, (place.used[pool] ?? 0) + 1);
+  return { ...place, state, used, unwritten: place.state, last: { op, place } };
+}
+
+/**
+ * Whether the answer would have been the same before the last write with an unknown outcome. Then that write can take effect
+ * later, or not at all. This does not hold for a conflict, whose answer names timestamps that are not there.
+ */
+function isNeedless({ unwritten }: Place, op: RegistryOperation): boolean {
+  const after = unwritten === null ? undefined : afterAnswer(unwritten, op);
+  return op.output === 'CONFLICT' ? after !== undefined && after === unwritten : after !== undefined;
+}
+
+function isPast(op: RegistryOperation | undefined, { timestamp }: KeyState): boolean {
+  const condition = op?.type === 'read' ? undefined : op?.ifTimestamp;
+  return condition !== undefined && condition > 0 && condition < timestamp;
+}
+
+/** Whether the next timestamp of an answer can still come: they never go down. */
+function mayGoOn({ state, ranked }: Place, ranks: readonly number[]): boolean {
+  return (ranks[ranked] ?? Infinity) > 2 * state.timestamp;
 }
 
 function path(place: Place): RegistryOperation[] {

@@ -1,4 +1,5 @@
-import { groupBy, type Order, search } from './linearizable-search.js';
+import { groupBy, problem } from './linearizable-problem.js';
+import { type Order, search } from './linearizable-search.js';
 import { type KeyState, type RegistryOperation, UNUSED } from './registry-model.js';
 
 /** How long to search. */
@@ -38,7 +39,7 @@ export function checkLinearizable(
   const keys: string[] = [];
   const effective = history.filter((op) => op.return === null || op.output !== 'FAILED');
   for (const [key, operations] of groupBy(effective, (op) => op.key)) {
-    const found = search(operations, answers(operations), budget);
+    const found = search(problem(operations, answers(operations)), budget);
     if (found === null) return { ok: false, key, ...explained(operations, budget) };
     if (found === 'unknown') keys.push(key);
   }
@@ -60,7 +61,7 @@ function explained(
   let good = 0;
   for (let bad = known.length; bad - good > 1; ) {
     const middle = (good + bad) >> 1;
-    const found = search(operations, known.slice(0, middle), budget);
+    const found = search(problem(operations, known.slice(0, middle)), budget);
     if (found === null || found === 'unknown') bad = middle;
     else [good, order] = [middle, found];
   }
