@@ -63,6 +63,11 @@ export class CountedWorld extends World {
     super.answers(from, request, reply, arrival);
   }
 
+  /** Here only its own work makes a process a second leader. To look at a thousand others after each message would take minutes. */
+  override worked(process: Process): void {
+    if (process.node?.state === 'LEADER') super.worked(process);
+  }
+
   /** Runs until `holds` is true, and returns how long that took. @throws Error if it took longer than `ms`, or broke a rule */
   async until(holds: () => boolean, ms: number): Promise<number> {
     const { scheduler } = this;
