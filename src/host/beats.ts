@@ -87,6 +87,8 @@ export class HostBeats {
    */
   lead(seat: Seat): void {
     if (seat.ledVersion > 0 || seat.core.peers.self.state !== 'LEADER') return;
+    // A host that leads nothing sends no beats, and so does not know who is silent.
+    if (this.led.size === 0) for (const follower of this.followers) follower.isSilent = false;
     this.led.add(seat);
     seat.ledVersion = this.#changeList(seat);
     for (const { apart } of this.followers) apart.add(seat);

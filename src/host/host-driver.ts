@@ -229,8 +229,12 @@ export class HostDriver implements RunningHost {
   #electionsAt(now: number): number {
     if (this.#isStopping) return 0;
     const { voters } = this.options.members;
-    const rooms = voters.flatMap(({ ip }) => this.#outboxes.get(ip)?.roomAt(now) ?? []);
-    return rooms.sort((a, b) => b - a)[Math.floor(voters.length / 2) - 1] ?? Infinity;
+    const needed = Math.floor(voters.length / 2);
+    const all = voters.flatMap(({ ip }) => this.#outboxes.get(ip) ?? []);
+    const answering = all.filter(({ isAnswering }) => isAnswering);
+    // A dead host always has room. Groups that asked only that one would lose their election, and try again up to L later.
+    const rooms = (answering.length < needed ? all : answering).map((outbox) => outbox.roomAt(now));
+    return rooms.sort((a, b) => b - a)[needed - 1] ?? Infinity;
   }
 
   /** Sends requests of a core. Its first beat makes it one of the groups that this host leads. */

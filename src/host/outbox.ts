@@ -33,6 +33,8 @@ const TOO_MANY = new RaftError('BUSY', 'too many requests of groups are waiting 
  * thousands of groups that stand for election together would make each other's answers late.
  */
 export class Outbox {
+  /** False from a message that failed until one is answered. */
+  isAnswering = true;
   readonly #to: string;
   readonly #host: RunningHost;
   #waiting: Letter[] = [];
@@ -89,14 +91,18 @@ export class Outbox {
   #flushLater(): void {
     if (this.#isFlushing || this.#recent.messages >= MAX_MESSAGES) return;
     this.#isFlushing = true;
-    queueMicrotask(() => {
+    const flush = (): void => {
       this.#isFlushing = false;
       if (this.#host.isRunning) this.#flush();
-    });
+    };
+    // Messages that have arrived meanwhile may make held requests needless.
+    if (this.#heldSince === null) queueMicrotask(flush);
+    else this.#host.options.clock.afterMail(flush);
   }
 
   #flush(): void {
-    const letters = this.#waiting;
+    const outdated = this.#waiting.filter(isOutdated);
+    const letters = this.#waiting.filter((letter) => !isOutdated(letter));
     this.#waiting = [];
     const opening = letters.filter(isOpening);
     const now = this.#host.now();
@@ -114,23 +120,24 @@ export class Outbox {
     this.#open += sent.length;
     for (let at = 0; at < sent.length; at += MAX_LETTERS)
       this.#send(sent.slice(at, at + MAX_LETTERS), leftMs);
-    if (opening.length <= room) return;
-    for (const letter of opening.slice(room)) this.#refuse(letter, TOO_MANY);
-    this.#host.answersCame();
+    const unsent = [...outdated, ...opening.slice(room)];
+    for (const letter of unsent) this.#refuse(letter, TOO_MANY);
+    if (unsent.length > 0) this.#host.answersCame();
   }
 
   #send(letters: readonly Letter[], leftMs: number): void {
     const requests = letters.map(({ seat, request }) => ({ group: seat.name, request }));
     const recent = this.#recent;
     recent.messages++;
-    const over = (): void => {
+    const over = (error?: RaftError): void => {
       recent.messages--;
+      recent.isGone = error?.code === 'UNREACHABLE';
+      this.isAnswering = error === undefined;
       this.#open -= letters.length;
       this.#flushLater();
     };
     const failed = (error: RaftError): void => {
-      over();
-      recent.isGone = error.code === 'UNREACHABLE';
+      over(error);
       this.#window = Math.max(MIN_WINDOW, this.#window / 2);
       this.#pausedUntil = this.#host.now() + this.#host.options.timing.heartbeatMs;
       for (const letter of letters) this.#refuse(letter, error);
@@ -174,4 +181,13 @@ export class Outbox {
 /** Whether this request begins an exchange, and can be sent later as well. Requests that follow an answer cannot. */
 function isOpening({ request }: Letter): boolean {
   return request.type === 'peer' || (request.type === 'vote' && request.preVote === true);
+}
+
+/** Whether the round or the term that this request belongs to has ended while it waited. */
+function isOutdated({ seat, request }: Letter): boolean {
+  if (request.type === 'peer') return false;
+  const { self, state } = seat.core;
+  if (request.type === 'transfer') return request.peer.term !== self.term;
+  if (!seat.isRunning || request.round !== state.round?.number) return true;
+  return request.preVote !== true && (self.state !== 'CANDIDATE' || request.peer.term !== self.term);
 }

@@ -4,7 +4,7 @@ import type { GroupRequests } from '../../src/core/messages.js';
 import { resolveTiming } from '../../src/core/timing.js';
 import { Outbox } from '../../src/host/outbox.js';
 import type { RunningHost, Seat } from '../../src/host/seat.js';
-import { A, B, C, H, L, peer, settle } from '../node/virtual.js';
+import { A, B, C, H, HOLD, L, peer, settle } from '../node/virtual.js';
 import { checkHosts, HostLab, leads } from './lab.js';
 
 checkHosts();
@@ -14,7 +14,7 @@ type Message = [string[], GroupRequests, (reply: unknown) => void, (error: RaftE
 /** An outbox whose requests have 500 ms, with two messages under way. */
 async function busy() {
   const messages: Message[] = [];
-  const clock = { ms: 0, now: () => clock.ms };
+  const clock = { ms: 0, now: () => clock.ms, afterMail: (run: () => void) => queueMicrotask(run) };
   const outbox = new Outbox(B, {
     isRunning: true,
     now: clock.now,
@@ -23,7 +23,8 @@ async function busy() {
     requests: { begin: (...message: Message) => messages.push(message) },
   } as unknown as RunningHost);
   const ask = async (name: string) => {
-    const seat = { name, letters: 0, deliver: () => {} } as unknown as Seat;
+    const core = { self: { ...peer(A), state: 'CANDIDATE' }, state: { round: null } };
+    const seat = { name, core, isRunning: true, letters: 0, deliver: () => {} } as unknown as Seat;
     outbox.put(seat, { type: 'vote', peer: peer(A) });
     await settle();
     return seat;
@@ -60,6 +61,16 @@ describe('While two messages to a host are under way, further requests', () => {
     expect(later()).toEqual(['x in 420 ms', 'y in 500 ms']);
   });
 
+  test('are not sent once their election is over', async () => {
+    const { ask, beatAt, later } = await busy();
+    const seat = await ask('x');
+    await ask('y');
+    seat.core.self.state = 'LEADER';
+    await beatAt(0);
+    expect(later()).toEqual(['y in 500 ms']);
+    expect(seat.letters).toBe(0);
+  });
+
   test('fail unsent if the process was paused beyond their time limit', async () => {
     const { ask, beatAt, later } = await busy();
     const seat = await ask('x');
@@ -89,4 +100,19 @@ test('A host that is gone gets only the regular beats, however many groups are e
   await hosts.advance(2 * L);
   expect(leads(hosts.site(A).raft).length).toBeGreaterThan(20);
   expect(hosts.sent(A, 'beats').filter(({ to, at }) => to === C && at > since)).toHaveLength((2 * L) / H);
+});
+
+test('Groups wait for room at a slow host, instead of standing for election before a dead one alone', async () => {
+  const hosts = new HostLab([{ ip: A, priority: 9 }, { ip: B, priority: 0 }, C], { groups: 400 });
+  hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : HOLD));
+  await hosts.start();
+  await hosts.advance(1.8 * L);
+  const askedOf = (ip: string) =>
+    hosts
+      .sent(A, 'groups')
+      .filter(({ to }) => to === ip)
+      .flatMap(({ request }) => (request as GroupRequests).requests.map(({ group }) => group));
+  const living = new Set(askedOf(B));
+  expect(living.size).toBe(250);
+  expect(askedOf(C).filter((group) => !living.has(group))).toEqual([]);
 });
