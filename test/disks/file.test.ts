@@ -267,3 +267,20 @@ describe('a file store that holds data, after a crash', () => {
     expect(mending.filter(({ step }) => step.type === 'remove').length).toBeGreaterThanOrEqual(2);
   });
 });
+
+it('a store that loses its lock while it opens replaces no file of the next holder', async () => {
+  const store = new FileStore(join(directory, 'state'));
+  await store.open(IP);
+  await store.save(
+    { term: 1, voteFor: null, promisedMs: 0 },
+    { append: [{ revision: { term: 1, seq: 1 }, ops: [] }] },
+  );
+  await store.close();
+  const steps: string[] = [];
+  disk.note = ({ type }) => {
+    steps.push(type);
+    if (type === 'sync') rmSync(`${store.path}.lock`);
+  };
+  await expect(store.open(IP)).rejects.toMatchObject({ code: 'STORE_FAILED' });
+  expect(steps).not.toContain('rename');
+});

@@ -56,15 +56,16 @@ export class DataFiles {
    *
    * @throws RaftError `STORE_CORRUPT`, `STORE_MISMATCH`, `STORE_TOO_NEW`; then the files have not changed
    */
-  static async load(place: DataPlace): Promise<DataFiles> {
+  static async load(place: DataPlace, checkLock: () => Promise<void>): Promise<DataFiles> {
     const { path, ip } = place;
     const { data, nextSequence, baseBytes, first, tails } = await readData(path, ip);
+    await checkLock();
     // This comes first, because an unfinished base file may have filled the disk.
     await removeFormer(path, first);
     for (const [at, lines] of tails.slice(0, -1).entries())
-      await replaceFile(tailOf(path, first + at), [lines]);
+      await replaceFile(tailOf(path, first + at), [lines], checkLock);
     const last = first + tails.length - 1;
-    const tail = await AppendedFile.create(tailOf(path, last), tails.slice(-1));
+    const tail = await AppendedFile.create(tailOf(path, last), tails.slice(-1), checkLock);
     const files = new DataFiles(place, data, last, nextSequence, tail);
     files.#baseBytes = baseBytes;
     files.#loadedBytes = tails.reduce((sum, { length }) => sum + length, 0);

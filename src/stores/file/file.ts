@@ -82,13 +82,13 @@ export class FileStore implements RaftStore {
    *   `STORE_MISMATCH`, `STORE_TOO_NEW`, `STORE_FAILED`
    */
   open(ip: string, lost?: (error: RaftError) => void): Promise<Stored | null> {
-    return this.#place.open(async () => {
+    return this.#place.open(async (checkLock) => {
       const { path } = this;
       const content = await load(path, ip);
       const state = content === null ? null : stateOf(content);
       const place = { path, ip, compactAfterBytes: this.#compactAfterBytes };
       const opened: Opened = { place, data: null, saved: JSON.stringify(state) };
-      if (content?.format === FORMATS.withData) opened.data = await DataFiles.load(place);
+      if (content?.format === FORMATS.withData) opened.data = await DataFiles.load(place, checkLock);
       else await removeUnused(path, ip);
       return [opened, state && opened.data ? { ...state, data: await opened.data.copy() } : state];
     }, lost);

@@ -63,7 +63,7 @@ export class FileGroupStore implements GroupStore {
 
   /**
    * @throws RaftError `STORE_FAILED`, also if the store is not open or has lost its lock, and always after a write has failed;
-   *   `STORE_CORRUPT` if somebody else has changed the log; `INTERNAL` if a name or a state is out of bounds. Then nothing was saved
+   *   `INTERNAL` if a name or a state is out of bounds. Then nothing was saved
    */
   async save(states: ReadonlyMap<string, StoredState>): Promise<void> {
     for (const [name, state] of states) {
