@@ -66,6 +66,11 @@ const rules: Rules<GroupStore> = {
   'a save of no groups changes nothing': (bench) => readsBack(bench, [FIRST, new Map()]),
   'names in any letters, of up to 256 characters, are kept apart': (bench) =>
     readsBack(bench, [new Map(ODD_NAMES.map((name, at) => [name, stateAt(at)]))]),
+  'a thousand saves in sequence leave the last of each group': (bench) =>
+    readsBack(
+      bench,
+      Array.from({ length: 1_000 }, (_, at) => new Map([[`group-${at % 7}`, stateAt(at)]])),
+    ),
   'ten thousand groups are kept': (bench) => readsBack(bench, [groups(10_000, 0), groups(3_000, 10_000)]),
   'saves that overlap are done in their order': async (bench) => {
     const store = await bench.opened();

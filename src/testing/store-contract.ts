@@ -85,7 +85,7 @@ export const stateRules: Rules<StateStore> = {
     expectState(await bench.readAfter(store), LATER, 'after a save of the reopened store');
   },
   'two places know nothing of each other': async (bench) => {
-    await saved(bench);
+    await (await bench.opened()).save(STATE);
     await bench.newPlace();
     expectState(await bench.newStore().open(IP), null, 'at a second place, when only the first was saved to');
   },

@@ -141,6 +141,7 @@ export const dataRules: Rules = {
     await store.save(LATER, { append: batches(1, 2) });
     const read = await bench.readAfter(store);
     expectState(read, LATER, 'when it was saved with data');
+    expectData(read, NOTHING, batches(1, 2), 'when it was saved with a new state');
   },
   'a map and a list that were changed after the save leave the store unaffected': async (bench) => {
     const store = await bench.opened();

@@ -320,8 +320,15 @@ async function checkRejects(promise: Promise<unknown>, what: string): Promise<vo
 
 /** Compares values of JSON. */
 function checkSame(actual: unknown, expected: unknown, what: string): void {
-  const [came, wanted] = [show(actual), show(expected)];
-  check(came === wanted, `${what}: expected ${wanted}, got ${came}`);
+  check(isSame(actual, expected), `${what}: expected ${show(expected)}, got ${show(actual)}`);
+}
+
+function isSame(a: unknown, b: unknown): boolean {
+  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return Object.is(a, b);
+  if (Array.isArray(a) !== Array.isArray(b)) return false;
+  const [left, right] = [new Map(Object.entries(a)), new Map(Object.entries(b))];
+  if (left.size !== right.size) return false;
+  return [...left].every(([key, value]) => right.has(key) && isSame(value, right.get(key)));
 }
 
 /** Changes everything within `value` that can be changed. */

@@ -65,7 +65,7 @@ const faults = {
   'forgets the groups that a save does not name': [LAST, 'a save of no groups changes nothing'],
   'takes a save of no groups for a reset': ['a save of no groups changes nothing'],
   'keeps the first save of a group': [LAST, FIELDS, HUNDRED],
-  'loses every hundredth save': [HUNDRED],
+  'loses every hundredth save': [HUNDRED, 'a thousand saves in sequence leave the last of each group'],
   'cuts names to 255 characters': [NAMES],
   'takes letters for their lower case': [NAMES],
   'keeps names in an object': [NAMES],

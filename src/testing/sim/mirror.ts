@@ -62,8 +62,9 @@ export class Mirror {
     const node = this.#node();
     const { datums, revision } = this.held;
     const shown = [...node.keys(), ...node.keys(RESERVED_PREFIX)];
-    const keys = shown.length < datums.size ? [...shown, ...datums.keys()] : shown;
-    const key = keys.find((each) => !isSame(datums.get(each) ?? null, node.getDatum(each)));
+    const unlisted =
+      shown.length < datums.size ? [...datums.keys()].filter((key) => !shown.includes(key)) : [];
+    const key = unlisted[0] ?? shown.find((each) => !isSame(datums.get(each) ?? null, node.getDatum(each)));
     if (key !== undefined) {
       const what = `shows ${show(node.getDatum(key))} of ${key}, not ${show(datums.get(key) ?? null)}`;
       this.#report('BASE', `${what}, at base ${nameOf(revision)}`);
