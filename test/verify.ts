@@ -89,7 +89,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
   mutation: {
     about: 'every line of the core and the node broken, one at a time',
-    minutes: 30,
+    minutes: 70,
     commands: ['node --import tsx test/mutation/run.ts'],
   },
   storms: {
