@@ -203,6 +203,10 @@ async function main(): Promise<void> {
   console.log(
     `${Math.round(virtualMs / wallMs)} times real time with ${workers} of at most ${MAX_WORKERS} workers; ${Math.round(virtualMs / cpuMs)} times by processor time`,
   );
+  if (process.argv.length === 2)
+    console.log(
+      'Longer runs:  npm run sim -- --seeds 20000 [--seed S] [--elections | --registry | --groups N]',
+    );
   if (violations > 0) process.exitCode = 1;
 }
 
