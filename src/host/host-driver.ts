@@ -292,7 +292,7 @@ export class HostDriver implements RunningHost {
     if (now >= this.#beatDue) {
       this.#beatDue = now + this.options.timing.heartbeatMs;
       this.beats.beat();
-      for (const outbox of this.#outboxes.values()) outbox.flush();
+      for (const outbox of this.#outboxes.values()) outbox.atBeat();
     }
     const isMore = this.#look(this.#elections, now, Math.min(MAX_AT_ONCE, this.#electionsAt(now)));
     if (isMore && this.#electionsAt(now) > 0) this.options.clock.afterMail(() => this.#lookAtAll());

@@ -82,8 +82,8 @@ export class Outbox {
     this.#flushLater();
   }
 
-  /** Called at each beat. Sends waiting requests if there is room again. */
-  flush(): void {
+  /** Stops waiting for older messages, and sends waiting requests if there is room again. */
+  atBeat(): void {
     this.#recent = { messages: 0, isGone: false };
     if (this.#asking.size > 0 || this.#waiting.length > 0) this.#flushLater();
   }

@@ -31,7 +31,7 @@ async function busy() {
   };
   const beatAt = (ms: number) => {
     clock.ms = ms;
-    outbox.flush();
+    outbox.atBeat();
     return settle();
   };
   await ask('first');

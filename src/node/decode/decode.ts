@@ -36,6 +36,8 @@ import { MAX_DATUMS, readDatumKey, readNacosRequest } from './nacos.js';
  */
 export const MESSAGE_FORMAT = 1;
 
+const MAX_TYPE_LENGTH = 20;
+
 /**
  * Reads a request that came from outside.
  *
@@ -45,7 +47,7 @@ export function decodeRequest(raw: unknown): RaftRequest {
   const fields = new Fields(raw, 'request', 'BAD_REQUEST');
   const format = fields.has('v') ? fields.integer('v') : MESSAGE_FORMAT;
   if (format > MESSAGE_FORMAT) throw tooNew(format);
-  const type = fields.text('type', 20);
+  const type = fields.text('type', MAX_TYPE_LENGTH);
   switch (type) {
     case 'beat':
       return { type, ...readBeat(fields) };
@@ -99,7 +101,7 @@ export function decodeRequest(raw: unknown): RaftRequest {
 /** Reads only the type of a request, as `decodeRequest` does; null if it has none. */
 export function decodeType(raw: unknown): string | null {
   try {
-    return new Fields(raw, 'request', 'BAD_REQUEST').text('type', 20);
+    return new Fields(raw, 'request', 'BAD_REQUEST').text('type', MAX_TYPE_LENGTH);
   } catch {
     return null;
   }
@@ -189,7 +191,7 @@ function readAction(fields: Fields): MembersRequest['action'] {
 function readOfGroup(fields: Fields): GroupRequests['requests'][number] {
   const group = fields.group('group');
   const request = fields.object('request');
-  return { group, request: readGroupRequest(request.text('type', 20), request) };
+  return { group, request: readGroupRequest(request.text('type', MAX_TYPE_LENGTH), request) };
 }
 
 /** Reads a request that both nodes and groups get. */
