@@ -1,6 +1,6 @@
 import { elected } from './leader.js';
 import type { Vote, VoteReply } from './messages.js';
-import type { PeerSnapshot } from './peer.js';
+import { type PeerSnapshot, reportedBy } from './peer.js';
 import { type Core, newestOf, type PreVoteRound, save, send, snapshot } from './state.js';
 
 // How a follower becomes the leader. When its election timeout ends, it first asks whether it would win (pre-vote), and only
@@ -27,8 +27,8 @@ function askForVotes(core: Core, vote: Vote): void {
 /** Counts a reply to a vote or a pre-vote. After a refusal by a promise, tries again when that ends, if it is earlier than planned. */
 export function answered(core: Core, from: string, reply: VoteReply): void {
   if (reply.round !== undefined) countPreVote(core, from, reply);
-  else if (reply.granted) decide(core, { ...reply, ip: from });
-  else core.peers.update({ ...reply, ip: from });
+  else if (reply.granted) decide(core, reportedBy(from, reply));
+  else core.peers.update(reportedBy(from, reply));
   const isOpen = core.state.round !== null || core.self.state === 'CANDIDATE';
   if (!reply.granted && reply.promiseMs !== undefined && isOpen)
     core.state.electionDue = Math.min(core.state.electionDue, core.state.now + reply.promiseMs);

@@ -1,5 +1,6 @@
 import { Lease } from './lease.js';
 import type { Beat, BeatReply, DatumKey } from './messages.js';
+import { reportedBy } from './peer.js';
 import { isSameIp } from './spelling.js';
 import {
   type Core,
@@ -54,7 +55,7 @@ export function sendData(core: Core, isBeat: boolean): void {
 
 /** Extends the lease, commits what a majority now holds, and goes on sending data. */
 export function answered(core: Core, from: string, reply: BeatReply): void {
-  core.peers.update(reply.ip === from ? reply : { ...reply, ip: from });
+  core.peers.update(reportedBy(from, reply));
   if (core.self.state !== 'LEADER' || reply.requestTerm !== core.self.term) return;
   const { sentAt, data, learner } = reply;
   if (sentAt !== undefined && learner === undefined)

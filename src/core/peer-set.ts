@@ -3,7 +3,7 @@ import { LeaderElectFinishedEvent, LeaderLostEvent, MakeLeaderEvent, StateChange
 import { endQuestion, type FormerLeaders, record, recount, toAsk } from './former-leaders.js';
 import { type Dues, Heard } from './heard.js';
 import { checkIp, type Member, Membership, type Standpoint } from './membership.js';
-import { type PeerSnapshot, type PeerState, RaftPeer } from './peer.js';
+import { type PeerSnapshot, type PeerState, RaftPeer, reportedBy } from './peer.js';
 import { Pending } from './pending.js';
 import { RULES, type Rules, type RulesName } from './rules.js';
 import { isSameIp } from './spelling.js';
@@ -384,7 +384,7 @@ export class RaftPeerSet extends Pending {
 
   /** Stores the answer of a former leader, unless something newer was heard of it since it was asked (D14). */
   receivedPeer(from: string, peer: PeerSnapshot): void {
-    if (endQuestion(this.state, from)) this.update({ ...peer, ip: from });
+    if (endQuestion(this.state, from)) this.update(reportedBy(from, peer));
   }
 
   /** Records a former leader that did not answer as a follower, so that not every beat asks it again (D14). */

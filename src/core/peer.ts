@@ -61,3 +61,12 @@ export class RaftPeer implements PeerSnapshot {
     };
   }
 }
+
+/**
+ * The state that `ip` reports in a reply, whatever ip it names there (D6). It is written out, so that all snapshots have one shape:
+ * with the many shapes of replies, V8 would search for each field of each beat by its name.
+ */
+export function reportedBy(ip: string, reply: PeerSnapshot): PeerSnapshot {
+  const { voteFor, term, leaderDueMs, heartbeatDueMs, state } = reply;
+  return { ip, voteFor, term, leaderDueMs, heartbeatDueMs, state };
+}
