@@ -1,5 +1,5 @@
 import { elected } from './leader.js';
-import type { Vote, VoteReply } from './messages.js';
+import type { Draft, Vote, VoteReply } from './messages.js';
 import { type PeerSnapshot, reportedBy } from './peer.js';
 import { type Core, newestOf, type PreVoteRound, save, send, snapshot } from './state.js';
 
@@ -12,16 +12,16 @@ export function openRound(core: Core): void {
   const own = core.peers.isVoter(core.self.ip) ? [core.self.ip] : [];
   core.state.round = { number: core.state.roundNumber, grants: new Set(own) };
   core.state.electionDue = core.timeouts.retryAfter(core.state.now);
-  const peer = { ...snapshot(core), term: core.self.term + 1 };
-  askForVotes(core, { peer, preVote: true, round: core.state.roundNumber });
+  const peer: Draft<PeerSnapshot> = snapshot(core);
+  peer.term++;
+  const round = core.state.roundNumber;
+  askForVotes(core, { type: 'vote', peer, preVote: true, round, revision: newestOf(core) });
   closeRoundIfWon(core, core.state.round);
 }
 
-function askForVotes(core: Core, vote: Vote): void {
-  const revision = newestOf(core);
+function askForVotes(core: Core, vote: { readonly type: 'vote' } & Vote): void {
   const membersRevision = core.registry?.datums.membersRevision;
-  const news = membersRevision === undefined ? {} : { membersRevision };
-  send(core, core.peers.otherVoters, { type: 'vote', ...vote, revision, ...news });
+  send(core, core.peers.otherVoters, membersRevision === undefined ? vote : { ...vote, membersRevision });
 }
 
 /** Counts a reply to a vote or a pre-vote. After a refusal by a promise, tries again when that ends, if it is earlier than planned. */
@@ -56,7 +56,8 @@ export function campaign(core: Core, transfer: boolean): void {
     ? core.timeouts.retryAfter(core.state.now)
     : core.timeouts.after(core.state.now + core.timing.leaderTimeoutMs);
   const peer = snapshot(core);
-  askForVotes(core, transfer ? { peer, transfer } : { peer });
+  const revision = newestOf(core);
+  askForVotes(core, transfer ? { type: 'vote', peer, transfer, revision } : { type: 'vote', peer, revision });
 }
 
 export function decide(core: Core, reply: PeerSnapshot): void {

@@ -19,20 +19,19 @@ export function record(former: FormerLeaders, peer: RaftPeer, state: PeerState):
 
 /** Returns whom to ask now: those that are still recorded as LEADER beside `leader`. */
 export function toAsk(former: FormerLeaders, heard: Heard, leader: string): readonly string[] {
-  const asked = former.fetching ?? new Map<string, boolean>();
-  former.fetching = asked;
-  const ips = markedOf(heard).filter((ip) => ip !== leader && !asked.has(ip));
-  for (const ip of ips) asked.set(ip, true);
+  former.fetching ??= new Map();
+  const ips: string[] = [];
+  for (const { ip, state } of heard.others()) {
+    if (state !== 'LEADER' || ip === leader || former.fetching.has(ip)) continue;
+    former.fetching.set(ip, true);
+    ips.push(ip);
+  }
   return ips;
-}
-
-function markedOf(heard: Heard): readonly string[] {
-  return heard.others().flatMap(({ ip, state }) => (state === 'LEADER' ? [ip] : []));
 }
 
 /** Forgets those that are no longer heard, after a change of the members. */
 export function recount(former: FormerLeaders, heard: Heard): void {
-  former.markedLeaders = markedOf(heard).length;
+  former.markedLeaders = heard.others().filter(({ state }) => state === 'LEADER').length;
   for (const ip of former.fetching?.keys() ?? []) if (!heard.contains(ip)) former.fetching?.delete(ip);
 }
 

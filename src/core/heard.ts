@@ -35,7 +35,8 @@ export class Heard {
 
   /** All of which something was heard. */
   all(): readonly RaftPeer[] {
-    return [...this.#members.filter((peer) => peer !== null), ...(this.#strangers?.values() ?? [])];
+    const members = this.#members.filter((peer) => peer !== null);
+    return this.#strangers === null ? members : [...members, ...this.#strangers.values()];
   }
 
   others(): readonly RaftPeer[] {

@@ -65,12 +65,12 @@ export class Lease {
    * @param needed how many of these voters make a majority with the leader
    */
   begin(now: number, others: readonly string[], voters: readonly string[], needed: number): void {
-    this.state.sentAt = NEVER;
-    this.state.lostAt = NEVER;
     this.state.electedAt = now;
     this.state.isGained = false;
     this.state.isOver = false;
-    this.changeMembers(others, voters, needed);
+    this.state.sentAt = others.map(() => -Infinity);
+    this.state.lostAt = this.state.sentAt.slice();
+    this.#setMembers(others, voters, needed);
   }
 
   /** Changes the members. The acknowledgements of those that remain still count. */
@@ -78,6 +78,10 @@ export class Lease {
     const places = others.map((ip) => this.state.others.indexOf(ip));
     this.state.lostAt = places.map((at) => this.state.lostAt[at] ?? -Infinity);
     this.state.sentAt = places.map((at) => this.state.sentAt[at] ?? -Infinity);
+    this.#setMembers(others, voters, needed);
+  }
+
+  #setMembers(others: readonly string[], voters: readonly string[], needed: number): void {
     this.state.others = others;
     this.state.voters = voters.map((ip) => others.indexOf(ip));
     this.state.needed = needed;

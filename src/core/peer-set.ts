@@ -287,7 +287,7 @@ export class RaftPeerSet extends Pending {
 
   #changeLeader(candidate: PeerSnapshot): void {
     this.loseLeader();
-    this.state.leader = candidate.ip === this.self.ip ? this.self : RaftPeer.from(candidate).snapshot();
+    this.state.leader = candidate.ip === this.self.ip ? this.self : reportedBy(candidate.ip, candidate);
     this.announceLeader();
   }
 

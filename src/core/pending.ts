@@ -11,8 +11,9 @@ export class Pending extends Emitter<RaftEvents> {
 
   /** Queues an output. */
   output(output: Output): void {
-    this.#outputs ??= [];
-    this.#outputs.push(output);
+    // An empty list would grow to seventeen places, and most inputs have one output.
+    if (this.#outputs === null) this.#outputs = [output];
+    else this.#outputs.push(output);
   }
 
   /** @internal Whether a save is queued. */

@@ -101,7 +101,7 @@ export class ElectionTimeouts {
 }
 
 function comesBefore(a: Ranked, b: Ranked, lastLeader: string | null, election: string): boolean {
-  if (a.ip === lastLeader) return false;
+  if (a === b || a.ip === lastLeader) return false;
   if (b.ip === lastLeader) return true;
   if (a.priority !== b.priority) return a.priority > b.priority;
   const byHash = hash(`${election}:${keyOf(a.ip)}`) - hash(`${election}:${keyOf(b.ip)}`);

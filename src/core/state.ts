@@ -229,12 +229,8 @@ function saveState(core: Core, promisedMs: number, data: DataChanges | null): vo
     term > last.term || last.voteFor === null || voteFor === last.voteFor || core.peers.isNacos,
     'a vote never changes within its term',
   );
-  core.state.saving = {
-    term,
-    voteFor,
-    promisedMs: Math.max(promisedMs, last.promisedMs),
-    ...(learner === undefined ? {} : { learner }),
-  };
+  const state = { term, voteFor, promisedMs: Math.max(promisedMs, last.promisedMs) };
+  core.state.saving = learner === undefined ? state : { ...state, learner };
   // After its first election a cluster is no longer new, and its founders can be forgotten. Not with a registry: a founder that
   // is still recovering must be able to learn that there was no data that it could have lost.
   if (term > 0 && core.registry === null) core.state.founders = NOBODY;
@@ -243,7 +239,8 @@ function saveState(core: Core, promisedMs: number, data: DataChanges | null): vo
 
 export function queueSave(core: Core, data: DataChanges | null): void {
   core.state.openSaves++;
-  core.peers.output({ type: 'save', state: core.state.saving, ...(data === null ? {} : { data }) });
+  const state = core.state.saving;
+  core.peers.output(data === null ? { type: 'save', state } : { type: 'save', state, data });
 }
 
 /**

@@ -3,7 +3,7 @@ import type { Beats } from '../core/messages.js';
 import { isSameIp, keyOf } from '../core/spelling.js';
 import { decodeBeatsReply } from '../node/decode/groups.js';
 import type { BeatsReply, RefusedBeat } from '../node/replies.js';
-import { FollowerHost } from './follower-host.js';
+import { FollowerHost, MANY_CHANGES } from './follower-host.js';
 import { LeaderHost } from './leader-host.js';
 import type { RunningHost, Seat } from './seat.js';
 
@@ -57,6 +57,10 @@ export class HostBeats {
     if (follows !== null) {
       if (follows.news > toldUpTo) core.receivedBeat(follows.beatOf(seat.name), follows.beatAt);
     } else if (seat.ledVersion > 0) {
+      // The lease of a group that rests has had no gap, or it would have been woken. Its core must not find one between two distant answers.
+      if (seat.isResting && toldUpTo < this.#news)
+        for (const { ip, sentAt, answeredAt } of this.followers)
+          core.state.lease.acknowledged(ip, sentAt, answeredAt);
       for (const follower of this.followers) {
         if (follower.news <= toldUpTo || follower.apart.has(seat)) continue;
         core.receivedBeatReply(follower.ip, follower.replyOf(core.peers.self.term), follower.answeredAt);
@@ -65,10 +69,9 @@ export class HostBeats {
     seat.toldUpTo = this.#news;
   }
 
-  /** The earliest time at which a group that follows can be due if it has not received the newest beat yet; otherwise null. */
-  dueOf({ follows, toldUpTo }: Seat): number | null {
-    if (follows === null || follows.news <= toldUpTo) return null;
-    return follows.beatAt + Math.max(this.#host.options.timing.leaderTimeoutMs, follows.leaderTimeoutMs);
+  /** Whether the last beat to `ip` could not be delivered. A host that leads nothing sends none, and does not know. */
+  isGone(ip: string): boolean {
+    return this.led.size > 0 && this.followers.find((follower) => follower.ip === ip)?.isGone === true;
   }
 
   /** Updates which host the group follows, or whether it leads, after an input of its core. */
@@ -82,13 +85,14 @@ export class HostBeats {
   }
 
   /**
-   * The core was elected: its first beat goes out at the end of this turn. A silent host gets only the regular beats, because each one
-   * repeats all changes that it has missed: after its crash those are thousands.
+   * The core was elected: its first beat goes out at the end of this turn. Each beat repeats all changes that its receiver has not
+   * acknowledged, and after a crash those are thousands. So a silent host gets only the regular beats, and a busy one first has to answer.
    */
   lead(seat: Seat): void {
     if (seat.ledVersion > 0 || seat.core.peers.self.state !== 'LEADER') return;
     // A host that leads nothing sends no beats, and so does not know who is silent.
-    if (this.led.size === 0) for (const follower of this.followers) follower.isSilent = false;
+    if (this.led.size === 0)
+      for (const follower of this.followers) follower.isSilent = follower.isGone = false;
     this.led.add(seat);
     seat.ledVersion = this.#changeList(seat);
     for (const { apart } of this.followers) apart.add(seat);
@@ -96,7 +100,7 @@ export class HostBeats {
     this.#isFlushing = true;
     queueMicrotask(() => {
       this.#isFlushing = false;
-      this.beat(this.followers.filter(({ isSilent }) => !isSilent));
+      this.beat(this.followers.filter(({ isSilent, awaited }) => !isSilent && !isLong(awaited)));
     });
   }
 
@@ -164,13 +168,14 @@ export class HostBeats {
     const seat = this.#host.seats.get(group);
     if (seat?.follows !== leader) return;
     this.tell(seat);
+    this.#host.wake(seat);
     seat.follows = null;
   }
 
   /** Passes a beat to each group that does not follow yet. Returns those that refuse it. */
   async #handInAll(leader: LeaderHost): Promise<readonly RefusedBeat[]> {
     const refused: RefusedBeat[] = [];
-    const handedIn: Promise<void>[] = [];
+    const handedIn: (Promise<void> | null)[] = [];
     // Changes of this set during the loop count, too, because the newest list is in force.
     for (const group of leader.apart) {
       handedIn.push(this.#handIn(leader, group, refused));
@@ -182,21 +187,21 @@ export class HostBeats {
   }
 
   /** Hands a beat to the core of a group that does not follow yet. */
-  async #handIn(leader: LeaderHost, group: string, refused: RefusedBeat[]): Promise<void> {
+  #handIn(leader: LeaderHost, group: string, refused: RefusedBeat[]): Promise<void> | null {
     const seat = this.#host.seats.get(group);
     // A list can name many groups that are unknown here, and an error for each would cost more than everything else.
     if (seat === undefined || seat.isSaving) {
       refused.push({ group, code: seat === undefined ? 'UNKNOWN_GROUP' : 'BUSY' });
-      return;
+      return null;
     }
-    try {
-      const beat = leader.beatOf(group);
-      await seat.submit((core, now) => core.receivedBeat(beat, now));
-      this.#join(leader, seat);
-    } catch (error) {
-      const { code, term } = error as RaftError;
-      refused.push(term === undefined ? { group, code } : { group, code, term });
-    }
+    const beat = leader.beatOf(group);
+    return seat
+      .submit((core, now) => core.receivedBeat(beat, now))
+      .then(
+        () => this.#join(leader, seat),
+        ({ code, term }: RaftError) =>
+          void refused.push(term === undefined ? { group, code } : { group, code, term }),
+      );
   }
 
   /** The core has accepted a beat, so the next ones stand for this group, too. */
@@ -218,8 +223,13 @@ export class HostBeats {
     const changes = follower.changes(newest, this.#termOf);
     // The number of the process also says which copy of the list this is about: the other host forgets any former one.
     const beats: Beats = { ip, process: this.#process + copies, leaderTimeoutMs, sentAt, ...changes };
-    const failed = (): void => follower.failed();
+    follower.awaited = beats;
+    const failed = (error?: RaftError): void => {
+      if (follower.awaited === beats) follower.awaited = null;
+      follower.failed(error?.code === 'UNREACHABLE');
+    };
     const answered = (raw: unknown): void => {
+      if (follower.awaited === beats) follower.awaited = null;
       const reply = replyTo(beats, raw);
       if (reply === null) failed();
       else if (follower.copies === copies) this.#answered(follower, beats, reply, beats.version < newest);
@@ -243,7 +253,9 @@ export class HostBeats {
     else if (counts) {
       this.#accepted(follower, sent, reply, now);
       // Only the first answer to a part asks for the next one; the same part may be in later beats, too.
-      if (isPart && follower.version > version) this.#beatTo(follower, now);
+      const hasMore = isPart && follower.version > version;
+      const heldUp = isLong(sent) && follower.awaited === null && follower.lacks > 0;
+      if (hasMore || heldUp) this.#beatTo(follower, now);
       return;
     }
     if (reply.version === sent.version || follower.isAskedAgain) return;
@@ -283,6 +295,7 @@ export class HostBeats {
   #setApart({ apart }: FollowerHost, seat: Seat): void {
     if (apart.has(seat)) return;
     this.tell(seat);
+    this.#host.wake(seat);
     apart.add(seat);
   }
 
@@ -293,6 +306,10 @@ export class HostBeats {
     const beat = { type: 'beat', peer: seat.core.peers.self.snapshot(), datums: [] } as const;
     seat.deliver((core, now) => core.requestFailed(by, beat, error, now));
   }
+}
+
+function isLong(beats: Beats | null): boolean {
+  return beats !== null && beats.led.length > MANY_CHANGES;
 }
 
 /** Whether the group is on the list of `beats`. */

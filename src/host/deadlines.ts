@@ -9,21 +9,18 @@ export interface Due {
 /** A binary heap of deadlines, the earliest first. Each item knows its index, so that it can be moved. */
 export class Deadlines<Item extends Due> {
   readonly #heap: Item[] = [];
+  /** Their deadlines once more, side by side in memory: thousands of items are too far apart to be compared quickly. */
+  readonly #dues: number[] = [];
 
   /** When the first item is due; infinity when there is none. */
   get first(): number {
-    return this.#heap[0]?.due ?? Infinity;
+    return this.#dues[0] ?? Infinity;
   }
 
   /** Sets the deadline of `item`, and adds it if it is new. */
   set(item: Item, due: number): void {
-    if (item.place < 0) {
-      item.place = this.#heap.length;
-      this.#heap.push(item);
-    }
     item.due = due;
-    this.#rise(item);
-    this.#sink(item);
+    this.#settle(item, due, item.place < 0 ? this.#heap.length : item.place);
   }
 
   /** Removes `item`, if it is in the heap. */
@@ -31,45 +28,42 @@ export class Deadlines<Item extends Due> {
     const { place } = item;
     if (place < 0) return;
     item.place = -1;
-    const last = this.#heap.pop();
-    if (last === undefined || last === item) return;
-    this.#put(last, place);
-    this.#rise(last);
-    this.#sink(last);
+    const last = this.#heap.pop() as Item;
+    const due = this.#dues.pop() as number;
+    if (last !== item) this.#settle(last, due, place);
   }
 
   /** Removes and returns the first item if it is due at `now`. */
   take(now: number): Item | null {
     const first = this.#heap[0];
-    if (first === undefined || first.due > now) return null;
+    if (first === undefined || this.first > now) return null;
     this.delete(first);
     return first;
   }
 
-  #rise(item: Item): void {
-    while (item.place > 0) {
-      const above = (item.place - 1) >> 1;
-      const parent = this.#heap[above] as Item;
-      if (parent.due <= item.due) return;
-      this.#put(parent, item.place);
-      this.#put(item, above);
+  /** Moves the gap at `from` up or down to where `due` belongs, and fills it with `item`. */
+  #settle(item: Item, due: number, from: number): void {
+    let gap = from;
+    for (let next = this.#towards(due, gap); next !== gap; next = this.#towards(due, gap)) {
+      this.#put(this.#heap[next] as Item, this.#dues[next] as number, gap);
+      gap = next;
     }
+    this.#put(item, due, gap);
   }
 
-  #sink(item: Item): void {
-    for (;;) {
-      const left = this.#heap[2 * item.place + 1];
-      const right = this.#heap[2 * item.place + 2];
-      const child = right !== undefined && left !== undefined && right.due < left.due ? right : left;
-      if (child === undefined || child.due >= item.due) return;
-      const below = child.place;
-      this.#put(child, item.place);
-      this.#put(item, below);
-    }
+  /** The parent of `place` if it is later than `due`, else its earlier child if that is before `due`, else `place`. */
+  #towards(due: number, place: number): number {
+    const dues = this.#dues;
+    const parent = (place - 1) >> 1;
+    if (place > 0 && (dues[parent] as number) > due) return parent;
+    let child = 2 * place + 1;
+    if (child + 1 < dues.length && (dues[child + 1] as number) < (dues[child] as number)) child++;
+    return child < dues.length && (dues[child] as number) < due ? child : place;
   }
 
-  #put(item: Item, place: number): void {
+  #put(item: Item, due: number, place: number): void {
     item.place = place;
     this.#heap[place] = item;
+    this.#dues[place] = due;
   }
 }

@@ -6,6 +6,8 @@ import type { Seat } from './seat.js';
 const MAX_TEXT = 2 ** 18;
 /** How many code units an entry takes besides its name. */
 const ENTRY_TEXT = 32;
+/** To repeat more changes than these in a beat costs more than to wait for a round trip. */
+export const MANY_CHANGES = 50;
 
 /** Another host as a follower of groups that are led here: its copy of their list, and the beats that it has acknowledged. */
 export class FollowerHost {
@@ -25,6 +27,10 @@ export class FollowerHost {
   upSince: number = Infinity;
   /** Whether its last beat failed. */
   isSilent = false;
+  /** Whether its last beat could not even be delivered, as after its crash. */
+  isGone = false;
+  /** The newest beat, until it is answered or has failed. */
+  awaited: Beats | null = null;
   /** Whether its beat was sent a second time, because it held another list than expected. */
   isAskedAgain = false;
   #process = -1;
@@ -58,6 +64,8 @@ export class FollowerHost {
   ): Pick<Beats, 'since' | 'version' | 'led' | 'unled'> {
     const led: LedGroup[] = [];
     const unled: string[] = [];
+    // Such a beat stands for nothing. It only asks whether the host is back, and which version it holds.
+    if (this.isGone && this.lacks > MANY_CHANGES) return { since: version, version, led, unled };
     const since = this.version;
     let text = 0;
     let upTo = since;
@@ -83,7 +91,7 @@ export class FollowerHost {
   answered({ process, sentAt, version }: BeatsReply, sentVersion: number, now: number): boolean {
     if (process === this.#process && sentAt < this.sentAt) return false;
     this.#process = process;
-    this.isSilent = false;
+    this.isSilent = this.isGone = false;
     this.version = version;
     for (const [group, changedBy] of this.#changed) {
       if (changedBy > version) break;
@@ -105,7 +113,8 @@ export class FollowerHost {
     return this.upSince <= now - 2 * leaderTimeoutMs && this.answeredAt > now - leaderTimeoutMs;
   }
 
-  failed(): void {
+  failed(isGone: boolean): void {
+    this.isGone = isGone;
     this.upSince = Infinity;
     this.isSilent = true;
   }

@@ -21,8 +21,10 @@ import { Deadlines } from './deadlines.js';
 import type { RaftGroup } from './group.js';
 import type { ResolvedHostOptions } from './host-options.js';
 import { Outbox } from './outbox.js';
+import { Resting } from './resting.js';
 import { Saver } from './saver.js';
 import { GroupPeers, type RunningHost, Seat } from './seat.js';
+import { specimens } from './specimens.js';
 
 const debug = createDebug('raftbeat:host');
 
@@ -43,6 +45,7 @@ export class HostDriver implements RunningHost {
   readonly seats: Map<string, Seat> = new Map();
   /** Reads the clock. */
   readonly now: () => number;
+  readonly specimens: readonly object[] = specimens();
   aheadMs = 0;
   isRunning = true;
   readonly #counts: Counts;
@@ -52,6 +55,7 @@ export class HostDriver implements RunningHost {
   /** The deadlines of leading groups, and of all others: expired leases must end before an answer is processed. */
   readonly #leases = new Deadlines<Seat>();
   readonly #elections = new Deadlines<Seat>();
+  readonly #resting: Resting;
   #awaitingAnswers: (() => void)[] = [];
   #beatDue: number;
   #balanceDue: number;
@@ -79,6 +83,7 @@ export class HostDriver implements RunningHost {
     const others = members.ips.filter((one) => one !== ip);
     this.#outboxes = new Map(others.map((other) => [other, new Outbox(other, this)]));
     this.beats = new HostBeats(this, others);
+    this.#resting = new Resting(this, this.beats.followers);
     this.#alarm = new Alarm(clock, this.now, () => this.#lookAtAll());
     const now = this.now();
     this.#beatDue = now + timing.heartbeatMs;
@@ -218,7 +223,14 @@ export class HostDriver implements RunningHost {
     this.#setAlarm();
   }
 
+  wake(seat: Seat): void {
+    if (!seat.isResting) return;
+    this.beats.tell(seat);
+    this.#schedule(seat);
+  }
+
   endLeases(now: number): void {
+    this.#resting.wake(now);
     this.#look(this.#leases, now);
   }
 
@@ -252,7 +264,7 @@ export class HostDriver implements RunningHost {
   changed(seat: Seat): void {
     this.beats.changed(seat);
     this.#schedule(seat);
-    if (seat.due < this.#alarm.at) this.#setAlarm();
+    if (seat.place === 0 && seat.due < this.#alarm.at) this.#setAlarm();
   }
 
   /** Notes when the core is due. While it waits for a save or for answers, that is when the wait is over. */
@@ -260,6 +272,7 @@ export class HostDriver implements RunningHost {
     const deadlines = seat.core.peers.self.state === 'LEADER' ? this.#leases : this.#elections;
     if (seat.deadlines !== deadlines) seat.deadlines?.delete(seat);
     seat.deadlines = deadlines;
+    seat.isResting = false;
     const due = seat.core.nextDeadline();
     if (seat.isSaving || due === Infinity) deadlines.delete(seat);
     else deadlines.set(seat, due + this.#patienceMs(seat));
@@ -276,7 +289,7 @@ export class HostDriver implements RunningHost {
   #setAlarm(): void {
     if (!this.isRunning || !this.#isStarted) return;
     const due = Math.min(this.#leases.first, this.#electionDue(), this.#beatDue, this.#balanceDue);
-    this.#alarm.set(due);
+    this.#alarm.set(Math.min(due, this.#resting.due));
   }
 
   /** Without room, groups wait for answers, or for the next beat. The clock is read only if that may matter. */
@@ -312,14 +325,9 @@ export class HostDriver implements RunningHost {
 
   /** If there is news that the core has not got yet, it is due later than it knows. */
   #lookAt(seat: Seat, now: number): void {
-    const due = this.beats.dueOf(seat);
-    if (due !== null && due > now) {
-      this.#elections.set(seat, due);
-      return;
-    }
     this.beats.tell(seat);
     if (!seat.isSaving && seat.core.nextDeadline() <= now) seat.deliver(tick);
-    else this.#schedule(seat);
+    else if (!this.#resting.takes(seat, now)) this.#schedule(seat);
   }
 
   // ---- Balance

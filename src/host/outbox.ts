@@ -11,8 +11,8 @@ interface Letter {
   readonly request: GroupRequest;
 }
 
-/** How many requests to send in one message. With more, other messages would wait too long at the receiver. */
-const MAX_LETTERS = 250;
+/** How many requests to send in one message. With more, the receiver would have to parse it in turns. */
+const MAX_LETTERS = 200;
 
 /** How many requests may wait for the answer of one host, at most and at least. */
 const MAX_WINDOW = 1_000;
@@ -24,6 +24,7 @@ const MIN_WINDOW = 50;
  */
 const MAX_MESSAGES = 2;
 
+const GONE = new RaftError('UNREACHABLE', 'the last beat did not reach this host');
 const TOO_MANY = new RaftError('BUSY', 'too many requests of groups are waiting for their answers');
 
 /**
@@ -33,8 +34,7 @@ const TOO_MANY = new RaftError('BUSY', 'too many requests of groups are waiting 
  * thousands of groups that stand for election together would make each other's answers late.
  */
 export class Outbox {
-  /** False from a message that failed until one is answered. */
-  isAnswering = true;
+  #hasFailed = false;
   readonly #to: string;
   readonly #host: RunningHost;
   #waiting: Letter[] = [];
@@ -56,6 +56,11 @@ export class Outbox {
     this.#host = host;
   }
 
+  /** False from a message that failed until one is answered, and while beats do not reach the host. */
+  get isAnswering(): boolean {
+    return !this.#hasFailed && !this.#host.beats.isGone(this.#to);
+  }
+
   /** Whether no request waits for an answer. Requests that wait for room do not count, because they may do so for ever. */
   get isEmpty(): boolean {
     return this.#open === 0 && this.#waiting.length === 0;
@@ -69,7 +74,11 @@ export class Outbox {
   /** Sends `request` of the group of `seat` at the end of this turn, or with the next message that may leave. */
   put(seat: Seat, request: GroupRequest): void {
     // A candidate need not learn that its request is lost. After a crash that would be thousands of inputs.
-    if (request.type === 'vote' && this.#recent.isGone) return;
+    if (request.type === 'vote' && (this.#recent.isGone || this.#host.beats.isGone(this.#to))) return;
+    if (request.type === 'peer' && request.id === undefined && this.#host.beats.isGone(this.#to)) {
+      seat.deliver((core, now) => core.requestFailed(this.#to, request, GONE, now));
+      return;
+    }
     if (request.type === 'peer' && request.id !== undefined) {
       // A group that recovers repeats its request until it is answered.
       if (this.#asking.has(seat)) return;
@@ -132,7 +141,7 @@ export class Outbox {
     const over = (error?: RaftError): void => {
       recent.messages--;
       recent.isGone = error?.code === 'UNREACHABLE';
-      this.isAnswering = error === undefined;
+      this.#hasFailed = error !== undefined;
       this.#open -= letters.length;
       this.#flushLater();
     };

@@ -27,7 +27,7 @@ export interface RunningHost {
   readonly requests: Requests;
   readonly saver: Saver;
   readonly seats: ReadonlyMap<string, Seat>;
-  readonly beats: { tell(seat: Seat): void };
+  readonly beats: { tell(seat: Seat): void; isGone(ip: string): boolean };
   /** Whether it takes input: until its stop, or a failure. */
   readonly isRunning: boolean;
   /** How many ms lease time is ahead of the clock. */
@@ -37,6 +37,8 @@ export interface RunningHost {
   send(seat: Seat, output: Output): void;
   /** Called after each input of a core, and after each save. */
   changed(seat: Seat): void;
+  /** Gives a group that rests its news, and its own deadline again. */
+  wake(seat: Seat): void;
   /** Ends the leases that are over. */
   endLeases(now: number): void;
   /** Called when requests were answered or refused, so that there may be room for others. */
@@ -60,6 +62,8 @@ export class Seat extends Mailbox implements Due {
   place = -1;
   /** The heap that contains its deadline. */
   deadlines: Deadlines<Seat> | null = null;
+  /** Whether it is in no heap, because it shares the deadline of others; see `Resting`. */
+  isResting = false;
   /** The host whose beats stand for those of this group, while it follows it. */
   follows: LeaderHost | null = null;
   /** The version of the list of led groups that added it; 0 while it is not led here. */

@@ -106,8 +106,9 @@ export abstract class Mailbox {
       reject(this.notRunning());
       return;
     }
-    this.#mail.push({ input, resolve: resolve as Mail['resolve'], reject, result: undefined, refusal: null });
-    if (!this.#isHandling) this.#handleAll();
+    const mail = { input, resolve: resolve as Mail['resolve'], reject, result: undefined, refusal: null };
+    if (this.#isHandling) this.#mail.push(mail);
+    else this.#handleAll(mail);
   }
 
   /** Calls `emit` when everything that follows from the present input is done. If this peer stops before, only if `isOwed`. */
@@ -133,9 +134,9 @@ export abstract class Mailbox {
   }
 
   /** Handles one mail after the other. If something has to be saved, the others wait for that. */
-  #handleAll(): void {
+  #handleAll(first: Mail | undefined): void {
     this.#isHandling = true;
-    for (let mail = this.#mail.shift(); mail !== undefined; mail = this.#mail.shift()) {
+    for (let mail = first; mail !== undefined; mail = this.#mail.shift()) {
       this.#inHand = mail;
       try {
         const now = this.now();
@@ -149,7 +150,7 @@ export abstract class Mailbox {
         }
         const outputs = this.#take();
         if (outputs.some(isDurable)) {
-          void this.#saveAndCarryOut(mail, outputs).then(() => this.#handleAll());
+          void this.#saveAndCarryOut(mail, outputs).then(() => this.#handleAll(this.#mail.shift()));
           return;
         }
         this.changed();

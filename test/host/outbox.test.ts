@@ -19,6 +19,7 @@ async function busy() {
     isRunning: true,
     now: clock.now,
     answersCame: () => {},
+    beats: { isGone: () => false },
     options: { clock, timing: resolveTiming({ clockDrift: 0 }) },
     requests: { begin: (...message: Message) => messages.push(message) },
   } as unknown as RunningHost);

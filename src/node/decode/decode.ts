@@ -38,6 +38,8 @@ export const MESSAGE_FORMAT = 1;
 
 const MAX_TYPE_LENGTH = 20;
 
+type RequestOf<Type> = Extract<RaftRequest, { readonly type: Type }>;
+
 /**
  * Reads a request that came from outside.
  *
@@ -50,7 +52,7 @@ export function decodeRequest(raw: unknown): RaftRequest {
   const type = fields.text('type', MAX_TYPE_LENGTH);
   switch (type) {
     case 'beat':
-      return { type, ...readBeat(fields) };
+      return readBeat(fields);
     case 'vote':
     case 'transfer':
     case 'peer':
@@ -114,12 +116,14 @@ function tooNew(format: number): RaftError {
 
 /** Reads a vote request. @throws RaftError `BAD_REQUEST` naming the field */
 export function decodeVote(raw: unknown): Vote {
-  return readVote(new Fields(raw, 'vote', 'BAD_REQUEST'));
+  const { type: _, ...vote } = readVote(new Fields(raw, 'vote', 'BAD_REQUEST'));
+  return vote;
 }
 
 /** Reads a beat. @throws RaftError `BAD_REQUEST` naming the field */
 export function decodeBeat(raw: unknown): Beat {
-  return readBeat(new Fields(raw, 'beat', 'BAD_REQUEST'));
+  const { type: _, ...beat } = readBeat(new Fields(raw, 'beat', 'BAD_REQUEST'));
+  return beat;
 }
 
 /** Reads the answer to a vote request. */
@@ -163,8 +167,8 @@ export function decodeHoldReply(raw: unknown): HoldReply {
   return { held: true };
 }
 
-function readVote(fields: Fields): Vote {
-  const vote: Draft<Vote> = { peer: readPeer(fields.object('peer')) };
+function readVote(fields: Fields): RequestOf<'vote'> {
+  const vote: Draft<RequestOf<'vote'>> = { type: 'vote', peer: readPeer(fields.object('peer')) };
   if (fields.has('preVote')) vote.preVote = fields.boolean('preVote');
   if (fields.has('round')) vote.round = fields.integer('round');
   if (fields.has('transfer')) vote.transfer = fields.boolean('transfer');
@@ -173,9 +177,13 @@ function readVote(fields: Fields): Vote {
   return vote;
 }
 
-function readBeat(fields: Fields): Beat {
+function readBeat(fields: Fields): RequestOf<'beat'> {
   const peer = readPeer(fields.object('peer'));
-  const beat: Draft<Beat> = { peer, datums: fields.list('datums', MAX_DATUMS, readDatumKey) };
+  const beat: Draft<RequestOf<'beat'>> = {
+    type: 'beat',
+    peer,
+    datums: fields.list('datums', MAX_DATUMS, readDatumKey),
+  };
   if (fields.has('leaderTimeoutMs')) beat.leaderTimeoutMs = fields.number('leaderTimeoutMs', 1, MAX_MS);
   if (fields.has('sentAt')) beat.sentAt = fields.number('sentAt');
   if (fields.has('data')) beat.data = readBeatData(fields.object('data'));
@@ -198,7 +206,7 @@ function readOfGroup(fields: Fields): GroupRequests['requests'][number] {
 function readGroupRequest(type: string, fields: Fields): GroupRequest {
   switch (type) {
     case 'vote':
-      return { type, ...readVote(fields) };
+      return readVote(fields);
     case 'transfer':
       return { type, peer: readPeer(fields.object('peer')) };
     case 'peer':

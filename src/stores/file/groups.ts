@@ -190,7 +190,8 @@ async function readLog(
   const reader = new LineReader(path, bytes);
   const read = async (place: LinePlace): Promise<void> => {
     for (const [name, term, voteFor, promisedMs, learner] of reader.next(place) as readonly Entry[]) {
-      const state = { term, voteFor, promisedMs, ...(learner === undefined ? {} : { learner }) };
+      const state =
+        learner === undefined ? { term, voteFor, promisedMs } : { term, voteFor, promisedMs, learner };
       if (!isGroupName(name) || !isStoredState(state)) throw reader.corrupt('a field is out of bounds');
       states.set(name, state);
     }

@@ -1,7 +1,7 @@
 import type { Beat, BeatReply, Membership } from 'raftbeat';
 import type { Draft } from '../../../src/core/messages.js';
 import { resolveTiming } from '../../../src/core/timing.js';
-import { decodeBeat, decodeBeatReply } from '../../../src/node/decode/decode.js';
+import { decodeBeatReply, decodeRequest } from '../../../src/node/decode/decode.js';
 import { acknowledgement, follower, leader, membersOf, READY_AT, snapshot, started } from './cores.js';
 import type { Case } from './rounds.js';
 
@@ -17,13 +17,13 @@ export function inputs(count: number): readonly [beat: Case, vote: Case, ...Case
 
 /** What does not depend on the members. */
 export function others(): readonly Case[] {
-  const beat = JSON.parse(JSON.stringify(beatOf(membersOf(3))));
+  const beat = JSON.parse(JSON.stringify({ type: 'beat', ...beatOf(membersOf(3)) }));
   const text = JSON.stringify(beat);
   const reply = JSON.parse(JSON.stringify(acknowledgement(membersOf(3).ips[1] as string, READY_AT)));
   return [
     leads(),
-    { name: 'decode of a beat', run: repeat(() => decodeBeat(beat)) },
-    { name: 'decode of a beat from its JSON', run: repeat(() => decodeBeat(JSON.parse(text))) },
+    { name: 'decode of a beat', run: repeat(() => decodeRequest(beat)) },
+    { name: 'decode of a beat from its JSON', run: repeat(() => decodeRequest(JSON.parse(text))) },
     { name: "decode of a beat's reply", run: repeat(() => decodeBeatReply(reply)) },
   ];
 }
