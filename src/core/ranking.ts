@@ -109,7 +109,7 @@ function comesBefore(a: Ranked, b: Ranked, lastLeader: string | null, election: 
 }
 
 /** FNV-1a with a final mix. Without the mix, ips that differ in one digit would be in the same order in every term. */
-function hash(text: string): number {
+export function hash(text: string): number {
   let value = 0x811c9dc5;
   for (let at = 0; at < text.length; at++) value = Math.imul(value ^ text.charCodeAt(at), 0x01000193);
   value = Math.imul(value ^ (value >>> 16), 0x85ebca6b);

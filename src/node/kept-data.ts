@@ -13,7 +13,7 @@ import { sizeOfOp } from '../core/registry/datums.js';
 import { mapFor } from './large-map.js';
 
 /** How many datums to copy before others have their turn. */
-const COPIED_AT_ONCE = 10_000;
+const COPIED_AT_ONCE = 2_000;
 
 interface OwnBase extends Base {
   readonly datums: Map<string, StoredDatum>;
@@ -34,12 +34,13 @@ export async function copyInTurns(
   { base, tail }: StoredData,
   turn: () => Promise<unknown>,
 ): Promise<{ readonly stored: StoredData; readonly ownSize: number }> {
-  const datums = mapFor<string, StoredDatum>(base.datums.size);
+  const datums = mapFor<StoredDatum>(base.datums.size);
   let ownSize = 0;
+  let count = 0;
   for (const [key, datum] of base.datums) {
     datums.set(key, datum);
     ownSize += sizeOfOp(datum);
-    if (datums.size % COPIED_AT_ONCE === 0) await turn();
+    if (++count % COPIED_AT_ONCE === 0) await turn();
   }
   return { stored: { base: { ...base, datums }, tail: [...tail] }, ownSize };
 }

@@ -21,6 +21,7 @@ import { mapFor } from '../node/large-map.js';
 import type { RaftStore, Stored } from '../node/store.js';
 import { checkFormat, corrupt, readFileOrNull, syncDirectory, unsound } from './file/files.js';
 import { LockedPlace } from './locked-place.js';
+import { parseStored } from './parse-stored.js';
 import { checkOwner, isStoredState, stateOf } from './stored-state.js';
 
 const FORMAT = 1;
@@ -180,11 +181,12 @@ async function readData(
   path: string,
 ): Promise<StoredData> {
   const { entryCount } = datums.getStats() as { readonly entryCount: number };
-  const map = mapFor<string, StoredDatum>(entryCount);
+  const map = mapFor<StoredDatum>(entryCount);
+  let count = 0;
   for (const { value } of datums.getRange()) {
-    const datum = JSON.parse(value) as StoredDatum;
+    const datum = parseStored(value) as StoredDatum;
     map.set(datum.key, datum);
-    if (map.size % READ_AT_ONCE === 0) await turn();
+    if (++count % READ_AT_ONCE === 0) await turn();
   }
   const batches = [...tail.getRange()].map(({ value }) => JSON.parse(value) as Batch);
   const { seq } = base.revision;

@@ -1,12 +1,15 @@
 // What many keys cost one process: opening a large store, and listeners on single keys.
+
+import { execFileSync } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { monitorEventLoopDelay } from 'node:perf_hooks';
-import { setTimeout as delay, setImmediate as turn } from 'node:timers/promises';
+import { setImmediate as turn } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { MemoryNetwork, MemoryStore, RaftNode, type RaftStore, type StoredDatum } from 'raftbeat';
 import { FileStore } from 'raftbeat/file';
 import { directoryOfRun } from './bounds.js';
+import type { Opening } from './keys/open.js';
 import { median, VALUE_BYTES } from './registry/load.js';
 import { Machine } from './report.js';
 
@@ -23,7 +26,8 @@ const WRITERS = 256;
 const VALUE = 'x'.repeat(VALUE_BYTES - 2);
 
 const machine = new Machine();
-const result = { ...(await listening(Number(values.rounds))), ...(await opening(Number(values.stored))) };
+const rounds = Number(values.rounds);
+const result = { ...(await listening(rounds)), ...(await opening(Number(values.stored), rounds)) };
 console.table(result);
 machine.report(values.json, result);
 
@@ -66,24 +70,19 @@ async function msToWriteAll(node: RaftNode): Promise<number> {
   return performance.now() - from;
 }
 
-async function opening(count: number): Promise<object> {
+/** Each time in a new process, as at the start of a service: a heap that was large before would be spared its collections. */
+async function opening(count: number, rounds: number): Promise<object> {
   const path = join(directoryOfRun(), 'store');
   await fill(new FileStore(path), count);
-  globalThis.gc?.();
-  const node = newNode(new FileStore(path));
-  const loop = monitorEventLoopDelay({ resolution: 1 });
-  loop.enable();
-  const from = performance.now();
-  await node.start();
-  const ms = performance.now() - from;
-  // The monitor notices the last block only when its timer runs again.
-  await delay(10);
-  loop.disable();
-  if (node.getDatum(`key/${count}`) === null) throw new Error('the store has lost a key');
-  await node.stop();
+  const program = fileURLToPath(new URL('keys/open.mjs', import.meta.url));
+  const open = (): Opening =>
+    JSON.parse(`${execFileSync(process.execPath, [program, path, `key/${count}`])}`);
+  const runs = Array.from({ length: rounds }, open);
+  const all = (name: keyof Opening): string => runs.map((run) => Math.round(run[name])).join(', ');
   return {
-    [`opening a store of ${count} keys, ms`]: Math.round(ms),
-    'the longest block of the event loop meanwhile, ms': Math.round(loop.max / 1e6),
+    [`opening a store of ${count} keys, ms`]: all('ms'),
+    'the longest block of the event loop meanwhile, ms': all('blockMs'),
+    'the longest garbage collection, ms': all('collectionMs'),
   };
 }
 

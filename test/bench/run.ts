@@ -23,7 +23,7 @@ const ETCD = ['etcd', 'etcd-server'] as const;
 const PARTS: Readonly<Record<string, Part>> = {
   hot: { programs: ['hot-path'], needs: [], short: [] },
   import: { programs: ['import'], needs: [], short: ['--runs', '10'] },
-  keys: { programs: ['keys'], needs: [], short: ['--stored', '50000', '--rounds', '1'] },
+  keys: { programs: ['keys', 'keys/open'], needs: [], short: ['--stored', '50000', '--rounds', '1'] },
   rest: {
     programs: ['rest', ...MEMBERS],
     needs: [ETCD, ['ss', 'iproute2']],

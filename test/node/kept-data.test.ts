@@ -72,9 +72,9 @@ test('Frozen data stays as it is until it thaws, whatever is committed meanwhile
   expect(keysIn(data.copy())).toEqual(['1,2,3', '4,5']);
 });
 
-test('A large copy lets others have their turn after each 10,000 datums, and knows its size', async () => {
+test('A large copy lets others have their turn after each 2,000 datums, and knows its size', async () => {
   const datums = new Map(
-    Array.from({ length: 25_000 }, (_, at) => {
+    Array.from({ length: 5_000 }, (_, at) => {
       const key = String(at);
       return [key, { key, value: '1', timestamp: 1, revision: { term: 1, seq: 1 } }];
     }),

@@ -32,7 +32,7 @@ export interface Base {
   readonly revision: Revision;
   /** New keys start above this timestamp, so that a key that was removed and set again never repeats one. */
   readonly stampFloor: number;
-  /** By key. A large store returns a subclass of `Map`, which `structuredClone` sees as empty: copy it with `new Map(datums)`. */
+  /** By key, in no particular order. A large store returns a subclass of `Map`, which `structuredClone` sees as empty: copy it with `new Map(datums)`. */
   readonly datums: ReadonlyMap<string, StoredDatum>;
 }
 

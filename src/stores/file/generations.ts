@@ -114,7 +114,7 @@ export async function readData(path: string, ip: string): Promise<ReadData> {
 async function readBase(path: string, generation: number, ip: string): Promise<Beginning> {
   const reader = await LineReader.open(path);
   const header = reader.header('base', generation, ip) as BaseHeader;
-  const datums = mapFor<string, StoredDatum>(header.datums);
+  const datums = mapFor<StoredDatum>(header.datums);
   const append: Batch[] = [];
   for (let sequence = 1; datums.size + append.length < header.datums + header.batches; sequence += 1) {
     for (const item of reader.next({ generation, sequence }) as (StoredDatum | Batch)[]) {

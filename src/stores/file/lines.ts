@@ -1,5 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
+import { parseStored } from '../parse-stored.js';
 import { checkOwner } from '../stored-state.js';
 import { checkFormat, corrupt, readFileOrNull } from './files.js';
 
@@ -109,7 +110,7 @@ export class LineReader {
     const json = jsonOf(line, place);
     if (json === null) throw this.corrupt(`line ${place.sequence} is damaged or missing`);
     this.position = end + 1;
-    return JSON.parse(json.toString());
+    return parseStored(json.toString());
   }
 
   /** Call it after each line: it lets other work of the process have its turn now and then. */
