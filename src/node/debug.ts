@@ -1,5 +1,8 @@
+// biome-ignore-all assist/source/organizeImports: `before-debug.ts` must run first
 import { takeBack } from './before-debug.js';
-
-export { default as createDebug } from 'debug';
+import debug from 'debug';
 
 takeBack();
+
+// Not a re-export: a bundler would skip this file then, and with it the lent `require`.
+export const createDebug: typeof debug = debug;
