@@ -33,17 +33,21 @@ const GRAIN_MS = 2;
  * monotonic clock may stand still (section 3, lease). Then it calls `gained` with the ms that the wall clock has gained since the last call.
  */
 export function newHostTime(clock: Clock, gained: (ms: number) => void): () => number {
-  let knownAheadMs = clock.wallNow() - clock.now();
+  let knownAheadMs = -clock.now() + clock.wallNow();
+  // A pause between two readings, as for a garbage collection, is neither a gain nor a loss. So a loss goes by the reading before that of
+  // the wall clock, and a gain by one after it.
   return () => {
     const before = clock.now();
     const wall = clock.wallNow();
-    // A pause between the two readings, as for a garbage collection, is no gain: the monotonic clock has counted it, too.
-    const now = wall - before - knownAheadMs > GRAIN_MS ? clock.now() : before;
-    const wallAheadMs = wall - now;
-    const gainedMs = wallAheadMs - knownAheadMs;
-    if (gainedMs > GRAIN_MS) gained(gainedMs);
     // After the wall clock is set back, count from its new time, so that what it gains afterwards counts in full.
-    if (gainedMs > GRAIN_MS || gainedMs < 0) knownAheadMs = wallAheadMs;
+    knownAheadMs = Math.min(knownAheadMs, wall - before);
+    if (wall - before - knownAheadMs <= GRAIN_MS) return before;
+    const now = clock.now();
+    const gainedMs = wall - now - knownAheadMs;
+    if (gainedMs > GRAIN_MS) {
+      knownAheadMs = wall - now;
+      gained(gainedMs);
+    }
     return now;
   };
 }

@@ -67,6 +67,20 @@ describe('the time of a host', () => {
   });
 });
 
+test('Pauses of the process between any readings of the two clocks are no gain, then or later', () => {
+  const gains: number[] = [];
+  for (let pauses = 0; pauses < 2 ** 8; pauses++) {
+    let [ms, readings] = [0, 0];
+    const now = (): number => {
+      ms += 10 * ((pauses >> readings++) & 1);
+      return ms;
+    };
+    const read = newHostTime({ ...systemClock, now, wallNow: () => 5_000 + now() }, (ms) => gains.push(ms));
+    for (let count = 0; count < 5; count++) read();
+  }
+  expect(gains).toEqual([]);
+});
+
 describe('the clock of the system', () => {
   afterEach(() => {
     vi.unstubAllGlobals();
