@@ -4,6 +4,7 @@
  */
 import { Agent, createServer, request } from 'node:http';
 import { connect, createServer as createTcpServer, type Socket } from 'node:net';
+import { readLines } from './bare-transport.js';
 import { memberArguments, serveMember } from './member.js';
 
 const HEARTBEAT_MS = 100;
@@ -23,16 +24,6 @@ function beat(): string {
 function answerTo(text: string): string {
   const { sentAt } = JSON.parse(text) as { readonly sentAt: number };
   return JSON.stringify({ ...peer, state: 'FOLLOWER', requestTerm: 1, sentAt });
-}
-
-/** Calls `whole` with each line that arrives. */
-function readLines(socket: Socket, whole: (line: string) => void): void {
-  let rest = '';
-  socket.setEncoding('utf8').on('data', (text: string) => {
-    const lines = `${rest}${text}`.split('\n');
-    rest = lines.pop() ?? '';
-    for (const line of lines) whole(line);
-  });
 }
 
 /** Serves answers, and returns what sends a beat to all others. */

@@ -4,13 +4,15 @@ import { RaftNode, type Transport } from 'raftbeat';
 import { FileStore } from 'raftbeat/file';
 import { HttpTransport } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
+import { BareTransport } from './bare-transport.js';
 import { memberArguments, serveMember } from './member.js';
 
 const POLL_MS = 5;
 
 const { ip, ips, directory, options } = memberArguments();
 const { transport: kind = 'http', ...others } = options;
-const transport = watched(kind === 'websocket' ? new WebSocketTransport() : new HttpTransport());
+const transports = { http: HttpTransport, websocket: WebSocketTransport, tcp: BareTransport };
+const transport = watched(new transports[kind as keyof typeof transports]());
 let holds = false;
 let beats = 0;
 let lastBeat: { readonly beat: unknown; readonly answer: unknown } | null = null;

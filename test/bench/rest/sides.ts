@@ -37,6 +37,7 @@ export function sides(directory: string, count: number): readonly Side[] {
       name: 'raftbeat, websocket',
       options: { ...RAFTBEAT, transport: 'websocket' },
     }),
+    new Processes({ ...raftbeat, name: 'raftbeat, bare TCP', options: { ...RAFTBEAT, transport: 'tcp' } }),
     new Processes({ ...common, name: 'liferaft', program: program('liferaft'), options: LIFERAFT }),
     new Processes({ ...bare, name: 'the same JSON, bare node:http' }),
     new Processes({ ...bare, name: 'the same JSON, bare ws', options: { transport: 'websocket' } }),
