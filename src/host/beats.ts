@@ -3,7 +3,7 @@ import type { Beats } from '../core/messages.js';
 import { isSameIp, keyOf } from '../core/spelling.js';
 import { decodeBeatsReply } from '../node/decode/groups.js';
 import type { BeatsReply, RefusedBeat } from '../node/replies.js';
-import { FollowerHost, MANY_CHANGES } from './follower-host.js';
+import { FollowerHost } from './follower-host.js';
 import { LeaderHost } from './leader-host.js';
 import type { RunningHost, Seat } from './seat.js';
 
@@ -12,6 +12,12 @@ const MAX_AT_ONCE = 2_000;
 
 /** How many changes of the list to keep for a host that does not answer, besides one for each group that is led here. */
 const SPARE_CHANGES = 100_000;
+
+/** To repeat more changes than these in another beat costs more than to wait for a round trip. */
+const MANY_CHANGES = 50;
+
+/** After so many failed beats in a row a host counts as gone. Single ones also fail on the way to a host that an election needs. */
+const GONE_AFTER = 3;
 
 /**
  * Sends and receives the beats of all groups between hosts. One message stands for the beats of all groups that its sender
@@ -69,9 +75,9 @@ export class HostBeats {
     seat.toldUpTo = this.#news;
   }
 
-  /** Whether the last beat to `ip` could not be delivered. A host that leads nothing sends none, and does not know. */
+  /** Whether `ip` has failed to answer several beats. A host that leads nothing sends none, and does not know. */
   isGone(ip: string): boolean {
-    return this.led.size > 0 && this.followers.find((follower) => follower.ip === ip)?.isGone === true;
+    return this.led.size > 0 && this.followers.some((host) => host.ip === ip && host.failures >= GONE_AFTER);
   }
 
   /** Updates which host the group follows, or whether it leads, after an input of its core. */
@@ -91,8 +97,7 @@ export class HostBeats {
   lead(seat: Seat): void {
     if (seat.ledVersion > 0 || seat.core.peers.self.state !== 'LEADER') return;
     // A host that leads nothing sends no beats, and so does not know who is silent.
-    if (this.led.size === 0)
-      for (const follower of this.followers) follower.isSilent = follower.isGone = false;
+    if (this.led.size === 0) for (const follower of this.followers) follower.failures = 0;
     this.led.add(seat);
     seat.ledVersion = this.#changeList(seat);
     for (const { apart } of this.followers) apart.add(seat);
@@ -100,7 +105,7 @@ export class HostBeats {
     this.#isFlushing = true;
     queueMicrotask(() => {
       this.#isFlushing = false;
-      this.beat(this.followers.filter(({ isSilent, awaited }) => !isSilent && !isLong(awaited)));
+      this.beat(this.followers.filter(({ failures, awaited }) => failures === 0 && !isLong(awaited)));
     });
   }
 
@@ -224,9 +229,9 @@ export class HostBeats {
     // The number of the process also says which copy of the list this is about: the other host forgets any former one.
     const beats: Beats = { ip, process: this.#process + copies, leaderTimeoutMs, sentAt, ...changes };
     follower.awaited = beats;
-    const failed = (error?: RaftError): void => {
+    const failed = (): void => {
       if (follower.awaited === beats) follower.awaited = null;
-      follower.failed(error?.code === 'UNREACHABLE');
+      follower.failed();
     };
     const answered = (raw: unknown): void => {
       if (follower.awaited === beats) follower.awaited = null;

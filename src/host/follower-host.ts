@@ -6,8 +6,6 @@ import type { Seat } from './seat.js';
 const MAX_TEXT = 2 ** 18;
 /** How many code units an entry takes besides its name. */
 const ENTRY_TEXT = 32;
-/** To repeat more changes than these in a beat costs more than to wait for a round trip. */
-export const MANY_CHANGES = 50;
 
 /** Another host as a follower of groups that are led here: its copy of their list, and the beats that it has acknowledged. */
 export class FollowerHost {
@@ -25,10 +23,8 @@ export class FollowerHost {
   news = 0;
   /** Since when it has answered each beat; infinity when it did not answer the last one. */
   upSince: number = Infinity;
-  /** Whether its last beat failed. */
-  isSilent = false;
-  /** Whether its last beat could not even be delivered, as after its crash. */
-  isGone = false;
+  /** How many beats have failed since its last answer. */
+  failures = 0;
   /** The newest beat, until it is answered or has failed. */
   awaited: Beats | null = null;
   /** Whether its beat was sent a second time, because it held another list than expected. */
@@ -64,8 +60,6 @@ export class FollowerHost {
   ): Pick<Beats, 'since' | 'version' | 'led' | 'unled'> {
     const led: LedGroup[] = [];
     const unled: string[] = [];
-    // Such a beat stands for nothing. It only asks whether the host is back, and which version it holds.
-    if (this.isGone && this.lacks > MANY_CHANGES) return { since: version, version, led, unled };
     const since = this.version;
     let text = 0;
     let upTo = since;
@@ -91,7 +85,7 @@ export class FollowerHost {
   answered({ process, sentAt, version }: BeatsReply, sentVersion: number, now: number): boolean {
     if (process === this.#process && sentAt < this.sentAt) return false;
     this.#process = process;
-    this.isSilent = this.isGone = false;
+    this.failures = 0;
     this.version = version;
     for (const [group, changedBy] of this.#changed) {
       if (changedBy > version) break;
@@ -113,10 +107,9 @@ export class FollowerHost {
     return this.upSince <= now - 2 * leaderTimeoutMs && this.answeredAt > now - leaderTimeoutMs;
   }
 
-  failed(isGone: boolean): void {
-    this.isGone = isGone;
+  failed(): void {
     this.upSince = Infinity;
-    this.isSilent = true;
+    this.failures++;
   }
 
   /** Returns its newest answer, as if it were that of a single group. */

@@ -24,7 +24,6 @@ const MIN_WINDOW = 50;
  */
 const MAX_MESSAGES = 2;
 
-const GONE = new RaftError('UNREACHABLE', 'the last beat did not reach this host');
 const TOO_MANY = new RaftError('BUSY', 'too many requests of groups are waiting for their answers');
 
 /**
@@ -56,7 +55,7 @@ export class Outbox {
     this.#host = host;
   }
 
-  /** False from a message that failed until one is answered, and while beats do not reach the host. */
+  /** False from a message that failed until one is answered, and while the host answers no beats. */
   get isAnswering(): boolean {
     return !this.#hasFailed && !this.#host.beats.isGone(this.#to);
   }
@@ -75,10 +74,6 @@ export class Outbox {
   put(seat: Seat, request: GroupRequest): void {
     // A candidate need not learn that its request is lost. After a crash that would be thousands of inputs.
     if (request.type === 'vote' && (this.#recent.isGone || this.#host.beats.isGone(this.#to))) return;
-    if (request.type === 'peer' && request.id === undefined && this.#host.beats.isGone(this.#to)) {
-      seat.deliver((core, now) => core.requestFailed(this.#to, request, GONE, now));
-      return;
-    }
     if (request.type === 'peer' && request.id !== undefined) {
       // A group that recovers repeats its request until it is answered.
       if (this.#asking.has(seat)) return;

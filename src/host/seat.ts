@@ -19,6 +19,13 @@ export class GroupPeers extends RaftPeerSet {
     this.seat?.note(name, event);
     return true;
   }
+
+  /** A former leader that is known to be gone is not asked for its state: thousands of groups would do that after its crash. */
+  override output(output: Output): void {
+    const isForFormerLeader = output.type === 'fetchPeer' && output.id === undefined;
+    if (isForFormerLeader && this.seat?.isGone(output.from) === true) this.fetchFailed(output.from);
+    else super.output(output);
+  }
 }
 
 /** A running host, as its seats and its messages to other hosts see it. */
@@ -92,6 +99,10 @@ export class Seat extends Mailbox implements Due {
   /** How many ms of this peer's lease are left; 0 if it does not lead. */
   leaseLeftMs(): number {
     return this.isLeader() ? this.core.leaseLeftMs(this.#host.now()) : 0;
+  }
+
+  isGone(ip: string): boolean {
+    return this.#host.beats.isGone(ip);
   }
 
   /** Hands this leadership over to `to`, once its jobs have ended. */

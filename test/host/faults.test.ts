@@ -78,7 +78,6 @@ describe('what waits to be sent', () => {
       isRunning: true,
       now: () => 1,
       answersCame: () => {},
-      beats: { isGone: () => false },
     };
     const outbox = new Outbox('b:1', driver as unknown as HostDriver);
     for (const id of [1, 2]) outbox.put(seatOf({}), { type: 'peer', id });

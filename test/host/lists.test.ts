@@ -259,7 +259,7 @@ describe('an answer to beats', () => {
     expect(host.upSince).toBe(20);
     host.answered(answer({ sentAt: 30 }), 5, 31);
     expect(host.upSince).toBe(20);
-    host.failed(false);
+    host.failed();
     expect(host.upSince).toBe(Number.POSITIVE_INFINITY);
     host.answered(answer({ sentAt: 40 }), 5, 41);
     expect(host.upSince).toBe(41);
@@ -274,7 +274,7 @@ describe('an answer to beats', () => {
     expect(host.isSteady(21 + 2 * L, L)).toBe(false);
     host.accepted(40, 21 + 2 * L, 3);
     expect(host.isSteady(22 + 2 * L, L)).toBe(true);
-    host.failed(false);
+    host.failed();
     expect(host.isSteady(22 + 2 * L, L)).toBe(false);
   });
 

@@ -1,6 +1,6 @@
 import { RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import type { GroupRequests } from '../../src/core/messages.js';
+import type { Beats, GroupRequests } from '../../src/core/messages.js';
 import { resolveTiming } from '../../src/core/timing.js';
 import { Outbox } from '../../src/host/outbox.js';
 import type { RunningHost, Seat } from '../../src/host/seat.js';
@@ -116,4 +116,52 @@ test('Groups wait for room at a slow host, instead of standing for election befo
   const living = new Set(askedOf(B));
   expect(living.size).toBe(250);
   expect(askedOf(C).filter((group) => !living.has(group))).toEqual([]);
+});
+
+test('A host that answers no beats is asked neither for votes nor for its state', async () => {
+  const hosts = new HostLab([A, B, C], { groups: 60 });
+  await hosts.spread();
+  hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : null));
+  const since = hosts.now;
+  await hosts.advance(2 * L);
+  expect(leads(hosts.site(A).raft).length + leads(hosts.site(B).raft).length).toBe(60);
+  expect(hosts.sent(A, 'groups').filter(({ to, at }) => to === C && at > since)).toEqual([]);
+});
+
+test('A host that has missed two beats is still asked for its vote', async () => {
+  const hosts = new HostLab([A, B, C], { groups: 6, balance: false });
+  await hosts.elect();
+  const [name = ''] = leads(hosts.site(B).raft);
+  expect(leads(hosts.site(A).raft)).not.toEqual([]);
+  hosts.network.treat((from, _to, { type }) =>
+    from === A && type === 'beats' ? { does: 'reject', cause: 'reset' } : null,
+  );
+  const before = hosts.sent(A, 'beats').length;
+  await hosts.until(() => hosts.sent(A, 'beats').length >= before + 4);
+  await hosts.group(B, name).resign(A);
+  await hosts.advance(H / 10);
+  expect(hosts.group(A, name).state).toBe('LEADER');
+});
+
+test('Groups that are elected while a long list is under way get their first beat together, when it is answered', async () => {
+  const hosts = new HostLab([A, B, C], { groups: 300, balance: false });
+  await hosts.elect();
+  const beats = () => hosts.sent(A, 'beats').filter(({ to }) => to === C);
+  const regular = beats().length;
+  await hosts.until(() => beats().length > regular);
+  const before = beats().length;
+  hosts.network.treat((from, to, { type }) =>
+    from === A && to === C && type === 'beats' ? { does: 'carry', replyMs: H / 4 } : null,
+  );
+  const names = leads(hosts.site(B).raft);
+  for (const some of [names.slice(0, 60), names.slice(60, 61), names.slice(61, 62)]) {
+    await Promise.all(some.map((name) => hosts.group(B, name).resign(A)));
+    await hosts.advance(1);
+  }
+  await hosts.advance(H / 2);
+  expect(
+    beats()
+      .slice(before)
+      .map(({ request }) => (request as Beats).led.length),
+  ).toEqual([60, 2]);
 });
