@@ -1,6 +1,7 @@
 import { RaftCore } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
-import { A, B, C, H, L, LOSE } from '../node/virtual.js';
+import { leaseMs, resolveTiming } from '../../src/core/timing.js';
+import { A, B, C, H, L, LOSE, TIMING } from '../node/virtual.js';
 import { checkHosts, HostLab, leads } from './lab.js';
 
 checkHosts();
@@ -52,7 +53,8 @@ test.each([
 test('A group that rests loses its lease when the other hosts leave it, though they answer for all others', async () => {
   const { hosts, led, lostAt } = await resting();
   await Promise.all([B, C].map((ip) => hosts.group(ip, led[0]).leave()));
-  await hosts.advance(L);
+  const acknowledged = hosts.sent(A, 'beats').at(-1)!;
+  await hosts.advance(acknowledged.at + Math.ceil(leaseMs(resolveTiming(TIMING))) + 1 - hosts.now);
   expect(lostAt(A)).toEqual([led[0]]);
 });
 
