@@ -80,6 +80,10 @@ export class HostBeats {
     return this.led.size > 0 && this.followers.some((host) => host.ip === ip && host.failures >= GONE_AFTER);
   }
 
+  get isAnyGone(): boolean {
+    return this.followers.some(({ ip }) => this.isGone(ip));
+  }
+
   /** Updates which host the group follows, or whether it leads, after an input of its core. */
   changed(seat: Seat): void {
     const { self } = seat.core.peers;

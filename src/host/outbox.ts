@@ -17,6 +17,8 @@ const MAX_LETTERS = 200;
 /** How many requests may wait for the answer of one host, at most and at least. */
 const MAX_WINDOW = 1_000;
 const MIN_WINDOW = 50;
+/** The most while a host is gone. All groups that stand first must begin within L then, or the next in order stand, too, and split the votes. */
+const FAILOVER_WINDOW = 2_500;
 
 /**
  * With so many messages under way, further requests wait for an answer or for the next beat, and then share a message. Over HTTP each
@@ -67,7 +69,8 @@ export class Outbox {
 
   /** How many more requests may be sent at `now`, besides those that wait. */
   roomAt(now: number): number {
-    return now < this.#pausedUntil ? 0 : Math.max(0, this.#window - this.#open - this.#waiting.length);
+    const window = this.#window === MAX_WINDOW && this.#host.beats.isAnyGone ? FAILOVER_WINDOW : this.#window;
+    return now < this.#pausedUntil ? 0 : Math.max(0, window - this.#open - this.#waiting.length);
   }
 
   /** Sends `request` of the group of `seat` at the end of this turn, or with the next message that may leave. */

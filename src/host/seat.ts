@@ -34,7 +34,7 @@ export interface RunningHost {
   readonly requests: Requests;
   readonly saver: Saver;
   readonly seats: ReadonlyMap<string, Seat>;
-  readonly beats: { tell(seat: Seat): void; isGone(ip: string): boolean };
+  readonly beats: { tell(seat: Seat): void; isGone(ip: string): boolean; readonly isAnyGone: boolean };
   /** Whether it takes input: until its stop, or a failure. */
   readonly isRunning: boolean;
   /** How many ms lease time is ahead of the clock. */

@@ -5,21 +5,21 @@ import { resolveTiming } from '../../src/core/timing.js';
 import { Outbox } from '../../src/host/outbox.js';
 import type { RunningHost, Seat } from '../../src/host/seat.js';
 import { A, B, C, H, HOLD, L, peer, settle } from '../node/virtual.js';
-import { checkHosts, HostLab, leads } from './lab.js';
+import { checkHosts, HostLab, leads, namesOf } from './lab.js';
 
 checkHosts();
 
 type Message = [string[], GroupRequests, (reply: unknown) => void, (error: RaftError) => void, number];
 
 /** An outbox whose requests have 500 ms, with two messages under way. */
-async function busy() {
+async function busy(isAnyGone = false) {
   const messages: Message[] = [];
   const clock = { ms: 0, now: () => clock.ms, afterMail: (run: () => void) => queueMicrotask(run) };
   const outbox = new Outbox(B, {
     isRunning: true,
     now: clock.now,
     answersCame: () => {},
-    beats: { isGone: () => false },
+    beats: { isGone: () => false, isAnyGone },
     options: { clock, timing: resolveTiming({ clockDrift: 0 }) },
     requests: { begin: (...message: Message) => messages.push(message) },
   } as unknown as RunningHost);
@@ -40,7 +40,7 @@ async function busy() {
   const [, , answer, fail] = messages[0] as Message;
   const later = () =>
     messages.slice(2).map(([, { requests }, , , ms]) => `${requests.map(({ group }) => group)} in ${ms} ms`);
-  return { ask, beatAt, answer, fail, later };
+  return { outbox, messages, ask, beatAt, answer, fail, later };
 }
 
 describe('While two messages to a host are under way, further requests', () => {
@@ -164,4 +164,16 @@ test('Groups that are elected while a long list is under way get their first bea
       .slice(before)
       .map(({ request }) => (request as Beats).led.length),
   ).toEqual([60, 2]);
+});
+
+test.each([
+  [1_000, 'all hosts are there', false],
+  [2_500, 'another one is gone', true],
+])('A host that answers in time may get up to %i requests at once while %s', async (most, _, isAnyGone) => {
+  const { outbox, messages, ask, beatAt } = await busy(isAnyGone);
+  await Promise.all(namesOf(2_500).map(ask));
+  await beatAt(0);
+  for (const [, { requests }, answer] of messages)
+    answer({ replies: requests.map(() => ({ ...peer(B), granted: true })) });
+  expect(outbox.roomAt(0)).toBe(most);
 });
