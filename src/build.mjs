@@ -5,8 +5,8 @@
 import { readFileSync } from 'node:fs';
 import { build } from 'rolldown';
 
-const { exports, imports, bin } = JSON.parse(readFileSync('package.json', 'utf8'));
-const files = Object.values({ ...exports, ...imports }).flatMap((target) => target.default ?? []);
+const { exports, bin } = JSON.parse(readFileSync('package.json', 'utf8'));
+const files = Object.values(exports).flatMap((target) => target.default ?? []);
 const names = [...files, bin.raftbeat, './dist/cli/demo/peer.js'].map((file) =>
   file.slice('./dist/'.length, -'.js'.length),
 );
@@ -18,7 +18,7 @@ await build({
   preserveEntrySignatures: 'allow-extension',
   // The package is free of side effects for its users. Within it, `before-debug.ts` and `before-ws.ts` have one.
   treeshake: { moduleSideEffects: (file) => file.endsWith('.ts') },
-  plugins: [{ name: 'raftbeat', load, resolveId }],
+  plugins: [{ name: 'status-page', load }],
   output: {
     dir: 'dist',
     // Docstrings are in the types. Here they would be a third of the text that each import reads.
@@ -29,7 +29,7 @@ await build({
       groups: [
         // Files of their own, as they must run before a package that is imported.
         { name: 'before-ws', test: /before-ws/, priority: 4, includeDependenciesRecursively: false },
-        { name: 'before-debug', test: /before-debug/, priority: 3, includeDependenciesRecursively: false },
+        { name: 'before-debug', test: /before-debug|lend-require/, priority: 3 },
         // Apart from the node, so that a bundle which uses only the protocol stays small.
         { name: 'core', test: /core\/(?:core|peer-set)\.ts/, priority: 2 },
         { name: 'node', test: /src\/index\.ts/, priority: 1 },
@@ -37,22 +37,6 @@ await build({
     },
   },
 });
-
-// Before Node imports a CommonJS package, it searches its files for exports. For `debug` that is a seventh of the import of `raftbeat`.
-// So Node requires it through this file, and only bundlers get `node/debug.ts`.
-await build({
-  input: 'src/node/lend-require.ts',
-  output: {
-    file: imports['#debug'].node,
-    format: 'cjs',
-    comments: { jsdoc: false },
-    footer: "const takeBack = lendRequire();\nexports.createDebug = require('debug');\ntakeBack();",
-  },
-});
-
-function resolveId(name) {
-  return name.endsWith('/debug.js') ? { id: '#debug', external: true } : null;
-}
 
 /** Writes the status page into the module that otherwise reads it from its file. */
 function load(file) {

@@ -19,7 +19,7 @@ const ALLOWED = [
   /^LICENSE$/,
   /^CHANGELOG\.md$/,
   /^src\/docs\/[\w-]+\.md$/,
-  /^dist\/(?:[\w-]+\/)*[\w-]+(?:\.c?js|\.d\.ts)$/,
+  /^dist\/(?:[\w-]+\/)*[\w-]+(?:\.js|\.d\.ts)$/,
 ];
 
 test('the package contains only the build and the documents', () => {
@@ -29,7 +29,7 @@ test('the package contains only the build and the documents', () => {
 
 test('each file of the package was built of a source that is there', () => {
   const built = paths.filter((path) => path.startsWith('dist/') && !path.startsWith('dist/shared/'));
-  const sources = built.map((path) => path.replace('dist/', 'src/').replace(/(?:\.d\.ts|\.c?js)$/, '.ts'));
+  const sources = built.map((path) => path.replace('dist/', 'src/').replace(/(?:\.d\.ts|\.js)$/, '.ts'));
   expect(sources.filter((source) => !existsSync(root + source))).toEqual([]);
 });
 
