@@ -304,6 +304,7 @@ export class HostBeats {
   #setApart({ apart }: FollowerHost, seat: Seat): void {
     if (apart.has(seat)) return;
     this.tell(seat);
+    // As long as it rests, each answer extends its lease, even one that refuses it.
     this.#host.wake(seat);
     apart.add(seat);
   }

@@ -45,6 +45,7 @@ export class HostDriver implements RunningHost {
   readonly seats: Map<string, Seat> = new Map();
   /** Reads the clock. */
   readonly now: () => number;
+  /** Nobody reads them: they only have to stay alive. */
   readonly specimens: readonly object[] = specimens();
   aheadMs = 0;
   isRunning = true;

@@ -44,8 +44,8 @@ export class Outbox {
   /** Requests of groups that recover from an empty store. They are sent when there is room, because they are not urgent. */
   readonly #asking = new Map<Seat, GroupRequest>();
   #isFlushing = false;
-  /** Since the last beat: how many messages have no answer yet, and whether one found the host gone. Older ones must hold nothing up. */
-  #recent = { messages: 0, isGone: false };
+  /** Since the last beat: how many messages have no answer yet, and whether one could not reach the host. Older ones must hold nothing up. */
+  #recent = { messages: 0, isUnreachable: false };
   /** How many requests have no answer yet, and the most that may have none. */
   #open = 0;
   #window = MAX_WINDOW / 4;
@@ -76,7 +76,7 @@ export class Outbox {
   /** Sends `request` of the group of `seat` at the end of this turn, or with the next message that may leave. */
   put(seat: Seat, request: GroupRequest): void {
     // A candidate need not learn that its request is lost. After a crash that would be thousands of inputs.
-    if (request.type === 'vote' && (this.#recent.isGone || this.#host.beats.isGone(this.#to))) return;
+    if (request.type === 'vote' && (this.#recent.isUnreachable || this.#host.beats.isGone(this.#to))) return;
     if (request.type === 'peer' && request.id !== undefined) {
       // A group that recovers repeats its request until it is answered.
       if (this.#asking.has(seat)) return;
@@ -91,7 +91,7 @@ export class Outbox {
 
   /** Stops waiting for older messages, and sends waiting requests if there is room again. */
   atBeat(): void {
-    this.#recent = { messages: 0, isGone: false };
+    this.#recent = { messages: 0, isUnreachable: false };
     if (this.#asking.size > 0 || this.#waiting.length > 0) this.#flushLater();
   }
 
@@ -138,7 +138,7 @@ export class Outbox {
     recent.messages++;
     const over = (error?: RaftError): void => {
       recent.messages--;
-      recent.isGone = error?.code === 'UNREACHABLE';
+      recent.isUnreachable = error?.code === 'UNREACHABLE';
       this.#hasFailed = error !== undefined;
       this.#open -= letters.length;
       this.#flushLater();
