@@ -105,12 +105,22 @@ export type { Timing } from './core/timing.js';
 export { type GroupStore, MemoryGroupStore } from './host/group-store.js';
 export { recoverCluster } from './host/recover.js';
 export type { Recovery } from './host/recovery.js';
-export type { Clock } from './node/clock.js';
 export { type LateCalls, type MemberChanges, RaftController, type Watch } from './node/controller.js';
-export type { JobOptions, LeaderContext, WaitOptions } from './node/leading.js';
-export type { Datum, DatumListener, KeyPattern } from './node/listeners.js';
-export type { Submit } from './node/mailbox.js';
-export { MemoryStore } from './node/memory-store.js';
+export type { NacosChange, NacosData } from './node/nacos/data.js';
+export type { NacosRegistry } from './node/nacos/registry.js';
+export type { NacosDatumStore } from './node/nacos/store.js';
+export { RaftNode, type RaftNodeEvents } from './node/node.js';
+export type { PresetName, RaftNodeOptions } from './node/options.js';
+export type { AddPeerOptions, Published, WriteOptions } from './node/registry/client.js';
+export type { Datum, DatumListener, KeyPattern } from './node/registry/watchers.js';
+export type { Clock } from './runtime/clock.js';
+export type { RaftWarning } from './runtime/health/warnings.js';
+export type { JobOptions, LeaderContext, WaitOptions } from './runtime/jobs/job-runner.js';
+export type { Submit } from './runtime/mailbox.js';
+export { MemoryStore } from './runtime/store/memory-store.js';
+export type { RaftStore, Stored } from './runtime/store/store.js';
+export type { BroadcastOptions, Receive, RequestOptions, Transport } from './runtime/transport.js';
+export { MemoryNetwork, MemoryTransport } from './transports/memory.js';
 export type {
   CommonMetrics,
   Health,
@@ -124,13 +134,7 @@ export type {
   SaveMetrics,
   SentMetrics,
   Tally,
-} from './node/metrics-reply.js';
-export type { NacosChange, NacosData } from './node/nacos/data.js';
-export type { NacosRegistry } from './node/nacos/registry.js';
-export type { NacosDatumStore } from './node/nacos/store.js';
-export { RaftNode, type RaftNodeEvents } from './node/node.js';
-export type { PresetName, RaftNodeOptions } from './node/options.js';
-export type { AddPeerOptions, Published, WriteOptions } from './node/registry-client.js';
+} from './wire/metrics-reply.js';
 export type {
   BeatsReply,
   GroupReplies,
@@ -142,8 +146,4 @@ export type {
   RefusedBeat,
   ResignReply,
   StateReply,
-} from './node/replies.js';
-export type { RaftStore, Stored } from './node/store.js';
-export type { BroadcastOptions, Receive, RequestOptions, Transport } from './node/transport.js';
-export type { RaftWarning } from './node/warnings.js';
-export { MemoryNetwork, MemoryTransport } from './transports/memory.js';
+} from './wire/replies.js';

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
 const HERE = new URL('.', import.meta.url);
-const CASES = new URL('../../test/scenarios/cases/', import.meta.url);
+const CASES = new URL('../../test/unit/scenarios/cases/', import.meta.url);
 const STYLE = /<link rel="stylesheet" href="(.*?)">/g;
 
 /** Writes the page to `file`. It is complete: it loads no other file. */

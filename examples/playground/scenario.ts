@@ -1,7 +1,7 @@
-import { L, LEASE } from '../../test/core/cluster.js';
-import { Scenario } from '../../test/scenarios/commands.js';
-import type { Process } from '../../test/scenarios/process.js';
-import type { Mail, World } from '../../test/scenarios/world.js';
+import { L, LEASE } from '../../test/unit/core/cluster.js';
+import { Scenario } from '../../test/unit/scenarios/commands.js';
+import type { Process } from '../../test/unit/scenarios/process.js';
+import type { Mail, World } from '../../test/unit/scenarios/world.js';
 import { modeOf, votesOf } from './cluster.js';
 import type { LinkFault, MessageKind, MessageView, PeerView, Picture } from './picture.js';
 import { readScript, type ScriptLine } from './script.js';

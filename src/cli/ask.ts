@@ -1,12 +1,12 @@
 import { RaftError } from '../core/errors.js';
 import type { RaftRequest } from '../core/messages.js';
-import { readRevision } from '../node/decode/data.js';
-import type { Fields } from '../node/decode/fields.js';
-import type { Health } from '../node/metrics-reply.js';
-import { REFUSALS, replyFields } from '../node/refusal.js';
-import type { StateReply } from '../node/replies.js';
-import { HttpClient, HttpExchange, type HttpExchangeOptions } from '../transports/http/exchange.js';
+import { HttpClient, HttpExchange, type HttpExchangeOptions } from '../transports/http/client.js';
 import { settingsOf } from '../transports/http/options.js';
+import { readRevision } from '../wire/data.js';
+import { REFUSALS, replyFields } from '../wire/error-reply.js';
+import type { Fields } from '../wire/fields.js';
+import type { Health } from '../wire/metrics-reply.js';
+import type { StateReply } from '../wire/replies.js';
 import type { Address } from './address.js';
 import type { Asking } from './options.js';
 

@@ -1,8 +1,8 @@
 import { parseArgs } from 'node:util';
 import { RaftError, textOf } from '../core/errors.js';
 import { keyOf } from '../core/spelling.js';
-import type { Health } from '../node/metrics-reply.js';
 import { parseEndpoint } from '../transports/http/wire.js';
+import type { Health } from '../wire/metrics-reply.js';
 import { type Address, readAddress } from './address.js';
 import { askState, type View } from './ask.js';
 import { bad, type Command, plain } from './command.js';

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { RaftError } from '../core/errors.js';
 import { RaftNode } from '../node/node.js';
-import type { Receive, Transport } from '../node/transport.js';
+import type { Receive, Transport } from '../runtime/transport.js';
 import { FileStore } from '../stores/file/file.js';
 import { HttpTransport } from '../transports/http/http.js';
 import { bad, type Command, plain } from './command.js';

@@ -1,8 +1,8 @@
 import { Emitter } from '../core/emitter.js';
 import { checkOption, RaftError, refuseUnknown, textOf } from '../core/errors.js';
-import { createDebug } from '../node/debug.js';
-import type { WaitOptions } from '../node/leading.js';
-import { Waiters } from '../node/waiters.js';
+import { createDebug } from '../runtime/debug/debug.js';
+import type { WaitOptions } from '../runtime/jobs/job-runner.js';
+import { Waiters } from '../runtime/waiters.js';
 import { checkFound, type Find, type FoundPeer } from './find.js';
 
 const debug = createDebug('raftbeat:discovery');

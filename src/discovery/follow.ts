@@ -1,8 +1,8 @@
 import { checkOption, refuseUnknown, textOf } from '../core/errors.js';
 import type { MembersRequest } from '../core/messages.js';
-import { createDebug } from '../node/debug.js';
-import type { LeaderContext, WaitOptions } from '../node/leading.js';
 import type { RaftNode } from '../node/node.js';
+import { createDebug } from '../runtime/debug/debug.js';
+import type { LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.js';
 import type { Discovery } from './discovery.js';
 
 const debug = createDebug('raftbeat:discovery');

@@ -1,6 +1,6 @@
 import type { Member } from '../core/membership.js';
-import type { FollowerHost } from './follower-host.js';
-import type { Seat } from './seat.js';
+import type { Seat } from './group-replica.js';
+import type { FollowerHost } from './heartbeats/remote-follower.js';
 
 const MAX_AT_ONCE = 100;
 

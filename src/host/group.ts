@@ -3,7 +3,7 @@ import { Emitter } from '../core/emitter.js';
 import type { RaftError } from '../core/errors.js';
 import type { MakeLeaderEvent, RaftEvents } from '../core/events.js';
 import type { PeerSnapshot, PeerState } from '../core/peer.js';
-import { notRunning } from '../node/failures.js';
+import { notRunning } from '../runtime/errors.js';
 import {
   type JobOptions,
   type LeaderContext,
@@ -11,8 +11,8 @@ import {
   type LeadingOptions,
   type LeadingPeer,
   type WaitOptions,
-} from '../node/leading.js';
-import type { Seat } from './seat.js';
+} from '../runtime/jobs/job-runner.js';
+import type { Seat } from './group-replica.js';
 
 export interface GroupHost {
   readonly ip: string;

@@ -1,10 +1,10 @@
 import { RaftError } from '../core/errors.js';
 import type { GroupRequest } from '../core/messages.js';
 import { leaseMs } from '../core/timing.js';
-import { decodeGroupReplies } from '../node/decode/groups.js';
-import { inputOf } from '../node/exchange.js';
-import type { Input } from '../node/mailbox.js';
-import type { RunningHost, Seat } from './seat.js';
+import { inputOf } from '../runtime/dispatcher.js';
+import type { Input } from '../runtime/mailbox.js';
+import { decodeGroupReplies } from '../wire/groups.js';
+import type { RunningHost, Seat } from './group-replica.js';
 
 interface Letter {
   readonly seat: Seat;

@@ -1,6 +1,6 @@
 import { RaftError } from '../core/errors.js';
 import type { StoredState } from '../core/outputs.js';
-import type { RaftStore } from '../node/store.js';
+import type { RaftStore } from '../runtime/store/store.js';
 import type { GroupStore } from './group-store.js';
 import { type Recovery, recover } from './recovery.js';
 

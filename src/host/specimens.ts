@@ -6,8 +6,8 @@ import {
 } from '../core/events.js';
 import { RaftPeer } from '../core/peer.js';
 import { NO_REVISION } from '../core/revision.js';
-import { decodeRequest, decodeVoteReply } from '../node/decode/decode.js';
-import { Fields } from '../node/decode/fields.js';
+import { decodeRequest, decodeVoteReply } from '../wire/decode.js';
+import { Fields } from '../wire/fields.js';
 
 /**
  * Returns one object of each shape that exists only during elections, for a host to keep. When V8 collects the last object of a shape, it

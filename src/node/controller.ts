@@ -12,13 +12,13 @@ import type { NacosDoneReply } from '../core/nacos/messages.js';
 import { type PeerSnapshot, RaftPeer } from '../core/peer.js';
 import type { ReadReply, WriteReply, WritesReply, WritesRequest } from '../core/registry/messages.js';
 import type { MembersWrite, Write } from '../core/registry/writes.js';
-import { decodeBeat, decodeRequest, decodeType, decodeVote } from './decode/decode.js';
-import { MAX_FORWARDED } from './limits.js';
-import type { Submit } from './mailbox.js';
-import type { RaftMetrics } from './metrics-reply.js';
+import type { Submit } from '../runtime/mailbox.js';
+import type { Receive } from '../runtime/transport.js';
+import { decodeBeat, decodeRequest, decodeType, decodeVote } from '../wire/decode.js';
+import { MAX_FORWARDED } from '../wire/limits.js';
+import type { RaftMetrics } from '../wire/metrics-reply.js';
+import type { HoldReply, LeaderReply, MembersReply, RaftReply, StateReply } from '../wire/replies.js';
 import { type NacosRegistry, nacosDatums } from './nacos/registry.js';
-import type { HoldReply, LeaderReply, MembersReply, RaftReply, StateReply } from './replies.js';
-import type { Receive } from './transport.js';
 
 /** The calls that are answered later: once a write is committed, a read is certain, a follower is gone or an order was taken. */
 export interface LateCalls {

@@ -1,10 +1,10 @@
 import type { RaftPeerSet } from '../core/peer-set.js';
 import type { Datums } from '../core/registry/datums.js';
 import { NO_REVISION } from '../core/revision.js';
-import type { Counts } from './counts.js';
+import type { Counts } from '../runtime/health/counters.js';
+import { healthOf } from '../runtime/health/health.js';
+import type { PeerMetrics, RaftMetrics } from '../wire/metrics-reply.js';
 import type { Driver } from './driver.js';
-import { healthOf } from './health.js';
-import type { PeerMetrics, RaftMetrics } from './metrics-reply.js';
 import type { ResolvedOptions } from './options.js';
 
 export interface NodeNow {

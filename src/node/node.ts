@@ -10,33 +10,14 @@ import type { PeerSnapshot, PeerState } from '../core/peer.js';
 import { RaftPeerSet } from '../core/peer-set.js';
 import type { Datums } from '../core/registry/datums.js';
 import { Registry } from '../core/registry/registry.js';
-import { RaftController, type Watch } from './controller.js';
-import { Counts } from './counts.js';
-import { createDebug } from './debug.js';
-import { Driver, type DriverHooks } from './driver.js';
-import { ExitSignals } from './exit-signals.js';
-import { notRunning } from './failures.js';
-import { copyInTurns } from './kept-data.js';
-import { Leaderless } from './leaderless.js';
-import {
-  type JobOptions,
-  type LeaderContext,
-  Leading,
-  type LeadingPeer,
-  type WaitOptions,
-} from './leading.js';
-import { closeAll, Lifecycle } from './lifecycle.js';
-import { type Datum, type DatumListener, type KeyPattern, Listeners, matches, toDatum } from './listeners.js';
-import { metricsOf } from './metrics.js';
-import type { RaftMetrics } from './metrics-reply.js';
-import { type NacosChange, NacosData } from './nacos/data.js';
-import { Namesake } from './namesake.js';
-import { type RaftNodeOptions, type ResolvedOptions, resolveOptions } from './options.js';
-import { type AddPeerOptions, type Published, RegistryClient, type WriteOptions } from './registry-client.js';
-import type { Stored } from './store.js';
-import { reportStrangers } from './strangers.js';
-import type { Receive } from './transport.js';
-import { Unheard } from './unheard.js';
+import { createDebug } from '../runtime/debug/debug.js';
+import { notRunning } from '../runtime/errors.js';
+import { ExitSignals } from '../runtime/exit-signals.js';
+import { Counts } from '../runtime/health/counters.js';
+import { Namesake } from '../runtime/health/duplicate-id.js';
+import { Leaderless } from '../runtime/health/no-leader.js';
+import { Unheard } from '../runtime/health/stderr-fallback.js';
+import { reportStrangers } from '../runtime/health/unknown-peer.js';
 import {
   emptyStoreText,
   largeRegistryText,
@@ -44,7 +25,33 @@ import {
   NACOS_RULES,
   noMembersText,
   type RaftWarning,
-} from './warnings.js';
+} from '../runtime/health/warnings.js';
+import {
+  type JobOptions,
+  type LeaderContext,
+  Leading,
+  type LeadingPeer,
+  type WaitOptions,
+} from '../runtime/jobs/job-runner.js';
+import { closeAll, Lifecycle } from '../runtime/lifecycle.js';
+import { copyInTurns } from '../runtime/store/registry-state.js';
+import type { Stored } from '../runtime/store/store.js';
+import type { Receive } from '../runtime/transport.js';
+import type { RaftMetrics } from '../wire/metrics-reply.js';
+import { RaftController, type Watch } from './controller.js';
+import { Driver, type DriverHooks } from './driver.js';
+import { metricsOf } from './metrics.js';
+import { type NacosChange, NacosData } from './nacos/data.js';
+import { type RaftNodeOptions, type ResolvedOptions, resolveOptions } from './options.js';
+import { type AddPeerOptions, type Published, RegistryClient, type WriteOptions } from './registry/client.js';
+import {
+  type Datum,
+  type DatumListener,
+  type KeyPattern,
+  Listeners,
+  matches,
+  toDatum,
+} from './registry/watchers.js';
 
 const debug = createDebug('raftbeat:node');
 

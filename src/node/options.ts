@@ -4,14 +4,14 @@ import { REGISTRY_LIMITS, type RegistryLimits } from '../core/registry/limits.js
 import { RULES, type RulesName } from '../core/rules.js';
 import { isSameIp } from '../core/spelling.js';
 import { MAX_MS, resolveTiming, type Timing } from '../core/timing.js';
-import { type Clock, systemClock } from './clock.js';
-import { MAX_KEY_LENGTH, MAX_VALUE_LENGTH } from './decode/data.js';
-import { ownProcess } from './exit-signals.js';
-import { MESSAGE_FRAME_BYTES } from './limits.js';
-import { MemoryStore } from './memory-store.js';
+import { type Clock, systemClock } from '../runtime/clock.js';
+import { ownProcess } from '../runtime/exit-signals.js';
+import { MemoryStore } from '../runtime/store/memory-store.js';
+import type { RaftStore } from '../runtime/store/store.js';
+import type { Transport } from '../runtime/transport.js';
+import { MAX_KEY_LENGTH, MAX_VALUE_LENGTH } from '../wire/data.js';
+import { MESSAGE_FRAME_BYTES } from '../wire/limits.js';
 import type { NacosDatumStore } from './nacos/store.js';
-import type { RaftStore } from './store.js';
-import type { Transport } from './transport.js';
 
 /** Times that fit together, by name. */
 export type PresetName = 'lan' | 'wan' | 'nacos';

@@ -1,5 +1,5 @@
 import type { RaftErrorCode } from '../core/errors.js';
-import type { HostMetrics, LinkMetrics, RaftMetrics, Tally } from '../node/metrics-reply.js';
+import type { HostMetrics, LinkMetrics, RaftMetrics, Tally } from '../wire/metrics-reply.js';
 
 /** A `RaftNode` or a `RaftHost`. */
 export interface Watched {

@@ -1,7 +1,7 @@
 /** @module raftbeat/prometheus */
 
 import { Counter, Gauge, type Registry } from 'prom-client';
-import type { HostMetrics, RaftMetrics } from '../node/metrics-reply.js';
+import type { HostMetrics, RaftMetrics } from '../wire/metrics-reply.js';
 import { INSTRUMENTS, type Instrument, type Watched } from './instruments.js';
 
 export type { Watched } from './instruments.js';

@@ -16,9 +16,9 @@ import {
   type StoredData,
   type StoredDatum,
 } from '../core/registry/datum.js';
-import { checkChanges, type OwnChanges } from '../node/kept-data.js';
-import { mapFor } from '../node/large-map.js';
-import type { RaftStore, Stored } from '../node/store.js';
+import { mapFor } from '../runtime/store/large-map.js';
+import { checkChanges, type OwnChanges } from '../runtime/store/registry-state.js';
+import type { RaftStore, Stored } from '../runtime/store/store.js';
 import { checkFormat, corrupt, readFileOrNull, syncDirectory, unsound } from './file/files.js';
 import { LockedPlace } from './locked-place.js';
 import { parseStored } from './parse-stored.js';

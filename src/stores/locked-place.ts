@@ -2,7 +2,7 @@ import { dirname, resolve } from 'node:path';
 import { assert, checkOption, RaftError } from '../core/errors.js';
 import type { StoredState } from '../core/outputs.js';
 import type { DataChanges } from '../core/registry/datum.js';
-import { copyChanges, type OwnChanges } from '../node/kept-data.js';
+import { copyChanges, type OwnChanges } from '../runtime/store/registry-state.js';
 import { makeDirectory, patiently } from './file/files.js';
 import { FileLock } from './lock.js';
 import { isStoredState, stateOf } from './stored-state.js';

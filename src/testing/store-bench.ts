@@ -1,5 +1,5 @@
 import type { StoredState } from '../core/outputs.js';
-import type { RaftStore } from '../node/store.js';
+import type { RaftStore } from '../runtime/store/store.js';
 import { type ContractCase, check } from './contract.js';
 
 /** Creates places for the stores under test. */

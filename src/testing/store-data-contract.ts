@@ -7,7 +7,7 @@ import {
   type StoredData,
   type StoredDatum,
 } from '../core/registry/datum.js';
-import type { Stored } from '../node/store.js';
+import type { Stored } from '../runtime/store/store.js';
 import { check, show } from './contract.js';
 import { HeldData } from './sim/held-data.js';
 import { type Bench, expectState, IP, LATER, type Rules, STATE } from './store-bench.js';

@@ -1,7 +1,7 @@
 import type { Beat, RaftRequest } from '../core/messages.js';
 import type { PeerSnapshot } from '../core/peer.js';
-import type { RaftReply, StateReply } from '../node/replies.js';
-import type { Receive, Transport } from '../node/transport.js';
+import type { Receive, Transport } from '../runtime/transport.js';
+import type { RaftReply, StateReply } from '../wire/replies.js';
 import { type ContractCase, check, show } from './contract.js';
 
 /** How long a case waits for what should happen at once, in ms. */

@@ -1,7 +1,7 @@
 /** @module raftbeat/broadcast */
 
 import { checkOption, refuseUnknown } from '../core/errors.js';
-import { type Bus, type BusListener, type BusMessage, BusTransport } from './bus.js';
+import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
 
 /** The options of a {@link BroadcastTransport}. */
 export interface BroadcastTransportOptions {

@@ -2,7 +2,7 @@
 
 import { EventEmitter } from 'node:events';
 import { checkOption, refuseUnknown } from '../core/errors.js';
-import { type Bus, type BusListener, type BusMessage, BusTransport, isBusMessage } from './bus.js';
+import { type Bus, type BusListener, type BusMessage, BusTransport, isBusMessage } from './shared/bus.js';
 
 /** The part of a `ChildProcess`, a `Worker` of `node:cluster`, or `process` that is used here. */
 export interface IpcPort {

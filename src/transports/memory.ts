@@ -1,7 +1,7 @@
 import { RaftError } from '../core/errors.js';
 import type { RaftRequest } from '../core/messages.js';
 import { keyOf } from '../core/spelling.js';
-import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../node/transport.js';
+import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../runtime/transport.js';
 
 /** A network within one process, for tests. */
 export class MemoryNetwork {

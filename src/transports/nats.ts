@@ -1,9 +1,9 @@
 /** @module raftbeat/nats */
 
 import { checkOption, RaftError, refuseUnknown } from '../core/errors.js';
-import { parsed } from '../node/decode/parse-json.js';
-import { soleOf, subscribed, wellFormed } from './broker.js';
-import { type Bus, type BusListener, type BusMessage, BusTransport } from './bus.js';
+import { parsed } from '../wire/parse-json.js';
+import { soleOf, subscribed, wellFormed } from './shared/broker.js';
+import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
 
 /** The options of a {@link NatsTransport}. */
 export interface NatsTransportOptions {

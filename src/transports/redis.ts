@@ -3,9 +3,9 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { checkOption, RaftError, refuseUnknown } from '../core/errors.js';
-import { parsed } from '../node/decode/parse-json.js';
-import { soleOf, subscribed, wellFormed } from './broker.js';
-import { type Bus, type BusListener, type BusMessage, BusTransport } from './bus.js';
+import { parsed } from '../wire/parse-json.js';
+import { soleOf, subscribed, wellFormed } from './shared/broker.js';
+import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
 
 /** How often a peer publishes a message to itself, in ms, and how many of them in a row may be lost before it reconnects. */
 const ECHO_MS = 500;

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { areInstalled } from '../debian.js';
+import { areInstalled } from '../support/debian.js';
 
 interface Part {
   /** The programs that are built for it: itself, and the processes that it starts. */

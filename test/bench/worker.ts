@@ -2,7 +2,7 @@ import { type ChildProcess, type ForkOptions, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import { endWithParent } from '../parent.js';
+import { endWithParent } from '../support/parent.js';
 
 /** How long a process may take to write its profile, in ms. */
 const PATIENCE_MS = 5_000;

@@ -4,8 +4,8 @@ import type { RaftRequest } from '../../core/messages.js';
 import type { NacosDatums } from '../../core/nacos/datums.js';
 import type { NacosDatum, NacosPublish, NacosRemove, NacosValue } from '../../core/nacos/messages.js';
 import type { NacosWrittenOutput } from '../../core/outputs.js';
-import { decodeDoneReply, decodePublish } from '../decode/nacos.js';
-import type { Submit } from '../mailbox.js';
+import type { Submit } from '../../runtime/mailbox.js';
+import { decodeDoneReply, decodePublish } from '../../wire/nacos.js';
 
 const MAX_WAITING = 1_000;
 

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import type { StoredData } from '../../core/registry/datum.js';
-import { KeptData, type OwnChanges } from '../../node/kept-data.js';
+import { KeptData, type OwnChanges } from '../../runtime/store/registry-state.js';
 import { AppendedFile } from './appended-file.js';
 import { replaceFile, unsound } from './files.js';
 import { baseOf, linesOfBase, readData, removeFormer, type TailRecord, tailOf } from './generations.js';

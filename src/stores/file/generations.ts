@@ -2,8 +2,8 @@ import { readdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Batch, DataChanges, StoredData, StoredDatum } from '../../core/registry/datum.js';
 import type { Revision } from '../../core/revision.js';
-import { KeptData } from '../../node/kept-data.js';
-import { mapFor } from '../../node/large-map.js';
+import { mapFor } from '../../runtime/store/large-map.js';
+import { KeptData } from '../../runtime/store/registry-state.js';
 import { corrupt, removeFiles } from './files.js';
 import { encodeHeader, encodeList, LineReader } from './lines.js';
 

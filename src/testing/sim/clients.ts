@@ -1,4 +1,4 @@
-import type { WriteOptions } from '../../node/registry-client.js';
+import type { WriteOptions } from '../../node/registry/client.js';
 import { checkLinearizable } from '../linearizable.js';
 import type { RegistryOperation } from '../registry-model.js';
 import { nameOf } from './held-data.js';

@@ -1,6 +1,6 @@
 import type { StoredDatum } from '../../core/registry/datum.js';
 import type { RegistryLimits } from '../../core/registry/limits.js';
-import type { Stored } from '../../node/store.js';
+import type { Stored } from '../../runtime/store/store.js';
 import type { ClientOptions } from './clients.js';
 import { SimRandom } from './random.js';
 

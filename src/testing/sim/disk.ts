@@ -1,7 +1,7 @@
 import type { StoredState } from '../../core/outputs.js';
 import type { DataChanges } from '../../core/registry/datum.js';
 import type { GroupStore } from '../../host/group-store.js';
-import type { RaftStore, Stored } from '../../node/store.js';
+import type { RaftStore, Stored } from '../../runtime/store/store.js';
 import { HeldData } from './held-data.js';
 import type { SimHost } from './host.js';
 import type { Mirror } from './mirror.js';

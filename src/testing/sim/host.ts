@@ -1,4 +1,4 @@
-import type { Clock } from '../../node/clock.js';
+import type { Clock } from '../../runtime/clock.js';
 import type { SimRandom } from './random.js';
 import { type Scheduler, settle } from './scheduler.js';
 

@@ -1,7 +1,7 @@
 import type { Base, Batch, DataChanges, StoredData, StoredDatum } from '../../core/registry/datum.js';
 import { MEMBERS_KEY } from '../../core/registry/members.js';
 import type { Revision } from '../../core/revision.js';
-import type { Datum } from '../../node/listeners.js';
+import type { Datum } from '../../node/registry/watchers.js';
 import type { Report } from './checks.js';
 import { HeldData, listOf, nameOf } from './held-data.js';
 

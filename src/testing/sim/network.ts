@@ -1,6 +1,6 @@
 import type { RaftRequest } from '../../core/messages.js';
-import type { RaftReply } from '../../node/replies.js';
-import type { Receive } from '../../node/transport.js';
+import type { Receive } from '../../runtime/transport.js';
+import type { RaftReply } from '../../wire/replies.js';
 import type { LinkWeather } from './faults.js';
 import type { SimHost } from './host.js';
 import { SimRandom } from './random.js';

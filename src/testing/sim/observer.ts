@@ -1,6 +1,6 @@
 import type { Beats, RaftRequest, VoteReply } from '../../core/messages.js';
 import type { PeerSnapshot } from '../../core/peer.js';
-import type { BeatsReply, GroupReplies, RaftReply } from '../../node/replies.js';
+import type { BeatsReply, GroupReplies, RaftReply } from '../../wire/replies.js';
 import { BeatLists } from './beat-lists.js';
 import { rounded } from './faults.js';
 import { Ledger } from './ledger.js';

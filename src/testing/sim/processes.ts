@@ -1,5 +1,5 @@
 import type { MakeLeaderEvent } from '../../core/events.js';
-import type { Transport } from '../../node/transport.js';
+import type { Transport } from '../../runtime/transport.js';
 import type { SimDisk } from './disk.js';
 import { SimHost } from './host.js';
 import { Mirror } from './mirror.js';

@@ -2,7 +2,7 @@ import type { Member } from '../../core/membership.js';
 import type { StoredState } from '../../core/outputs.js';
 import type { RegistryLimits } from '../../core/registry/limits.js';
 import type { RaftHostOptions } from '../../host/host-options.js';
-import type { Stored } from '../../node/store.js';
+import type { Stored } from '../../runtime/store/store.js';
 import type { CheckName, Report, Violation } from './checks.js';
 import { SimDisk } from './disk.js';
 import type { FaultTrigger } from './faults.js';

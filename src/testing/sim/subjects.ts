@@ -1,9 +1,9 @@
 import type { PeerSnapshot, PeerState } from '../../core/peer.js';
 import type { RaftHostOptions } from '../../host/host-options.js';
-import type { LeaderContext } from '../../node/leading.js';
-import type { Datum, DatumListener, KeyPattern } from '../../node/listeners.js';
 import type { RaftNodeOptions } from '../../node/options.js';
-import type { Published, WriteOptions } from '../../node/registry-client.js';
+import type { Published, WriteOptions } from '../../node/registry/client.js';
+import type { Datum, DatumListener, KeyPattern } from '../../node/registry/watchers.js';
+import type { LeaderContext } from '../../runtime/jobs/job-runner.js';
 
 /** The part of a peer that the simulator uses: of a node, or of one group of a host. */
 export interface SimPeer {

@@ -1,6 +1,6 @@
 import type { Beats, RaftRequest, Vote, VoteReply } from '../../core/messages.js';
 import type { StoredState } from '../../core/outputs.js';
-import type { RaftReply } from '../../node/replies.js';
+import type { RaftReply } from '../../wire/replies.js';
 import { Ballots } from './ballots.js';
 import type { Report } from './checks.js';
 import type { FaultTrigger } from './faults.js';

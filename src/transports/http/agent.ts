@@ -3,8 +3,8 @@ import { Agent, type RequestOptions } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
-import type { LightSignal } from '../../node/transport.js';
-import { connect } from '../connect.js';
+import type { LightSignal } from '../../runtime/transport.js';
+import { connect } from '../shared/connect.js';
 import type { Endpoint } from './wire.js';
 
 /** How long to keep a connection that had no request yet, in ms. A Node server closes it after five seconds. */

@@ -2,7 +2,7 @@ import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type ErrorReply, RaftError } from '../../core/errors.js';
-import type { RaftReply } from '../../node/replies.js';
+import type { RaftReply } from '../../wire/replies.js';
 import { AUTH_HEADER } from './auth.js';
 import { Bodies } from './bodies.js';
 import { CONTENT_TYPE, statusOf } from './wire.js';

@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
 import { RaftError } from '../../core/errors.js';
-import { isShort, parseJsonInTurns } from '../../node/decode/parse-json.js';
+import { isShort, parseJsonInTurns } from '../../wire/parse-json.js';
 
 /** How much memory all bodies that are being read may take together, and those that wait to be parsed, as a multiple of the largest one. */
 const MAX_TOGETHER = 8;

@@ -1,8 +1,8 @@
 /** @module raftbeat/http */
 
-import type { Receive } from '../../node/transport.js';
-import { HttpClient } from './exchange.js';
-import { HttpInbound } from './inbound.js';
+import type { Receive } from '../../runtime/transport.js';
+import { HttpClient } from './client.js';
+import { HttpInbound } from './handler.js';
 import type { HttpSettings } from './options.js';
 import { type HttpParts, HttpServed } from './served.js';
 

@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { RaftError } from '../../core/errors.js';
 import { errorReply } from '../../node/controller.js';
-import type { Receive } from '../../node/transport.js';
 import { statusPage } from '../../observe/status-page.js';
+import type { Receive } from '../../runtime/transport.js';
 import type { HttpReply } from './answers.js';
 import { isSame } from './auth.js';
 

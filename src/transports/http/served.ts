@@ -2,9 +2,8 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type ErrorReply, RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { withoutOrders } from '../../node/controller.js';
-import type { LightSignal, Receive, RequestOptions, Transport } from '../../node/transport.js';
+import type { LightSignal, Receive, RequestOptions, Transport } from '../../runtime/transport.js';
 import { type RequestHandler, refuseUpgrade, send, type UpgradeHandler, written } from './answers.js';
-import { type HttpHost, hostFor } from './host.js';
 import {
   BODY_LIMIT_BYTES,
   type HttpSettings,
@@ -12,6 +11,7 @@ import {
   settingsOf,
   validate,
 } from './options.js';
+import { type HttpHost, hostFor } from './server.js';
 import { checkEndpoint } from './wire.js';
 
 /** The parts of a running transport. */

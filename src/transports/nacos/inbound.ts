@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { RaftRequest } from '../../core/messages.js';
-import type { RaftReply } from '../../node/replies.js';
-import type { Receive } from '../../node/transport.js';
+import type { Receive } from '../../runtime/transport.js';
+import type { RaftReply } from '../../wire/replies.js';
 import { type HttpReply, Inbound, nameOf } from '../http/answers.js';
 import { mediaType } from '../http/wire.js';
 import { writeRefusal, writeReply } from './replies.js';

@@ -1,8 +1,8 @@
 /** @module raftbeat/nacos */
 
 import { RaftError } from '../../core/errors.js';
-import type { Receive } from '../../node/transport.js';
-import { HttpExchange } from '../http/exchange.js';
+import type { Receive } from '../../runtime/transport.js';
+import { HttpExchange } from '../http/client.js';
 import type { HttpSettings, HttpTransportOptions } from '../http/options.js';
 import { type HttpParts, HttpServed } from '../http/served.js';
 import { NacosInbound } from './inbound.js';

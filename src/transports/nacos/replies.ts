@@ -2,8 +2,8 @@ import { type ErrorReply, RaftError, type RaftErrorCode } from '../../core/error
 import type { RaftRequest } from '../../core/messages.js';
 import type { NacosDatumsReply } from '../../core/nacos/messages.js';
 import type { PeerSnapshot } from '../../core/peer.js';
-import { parseJson } from '../../node/decode/parse-json.js';
-import type { LeaderReply, RaftReply, StateReply } from '../../node/replies.js';
+import { parseJson } from '../../wire/parse-json.js';
+import type { LeaderReply, RaftReply, StateReply } from '../../wire/replies.js';
 import type { HttpReply } from '../http/answers.js';
 import { peerFields, wirePeer } from './json.js';
 

@@ -2,7 +2,7 @@ import { promisify } from 'node:util';
 import * as zlib from 'node:zlib';
 import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
-import type { HttpOutgoing } from '../http/exchange.js';
+import type { HttpOutgoing } from '../http/client.js';
 import { peerFields, urlProofJson, wirePeer } from './json.js';
 
 const gzip = promisify(zlib.gzip);

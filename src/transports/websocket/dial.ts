@@ -1,12 +1,12 @@
 import type { IncomingMessage } from 'node:http';
 import type { createConnection as createSocket } from 'node:net';
 import { RaftError, textOf } from '../../core/errors.js';
-import { connect } from '../connect.js';
-import { aborted } from '../conversation.js';
 import { refuseUpgrade, type UpgradeHandler } from '../http/answers.js';
-import { unreachable } from '../http/exchange.js';
+import { unreachable } from '../http/client.js';
 import type { HttpSettings } from '../http/options.js';
 import { parseEndpoint } from '../http/wire.js';
+import { connect } from '../shared/connect.js';
+import { aborted } from '../shared/rpc-channel.js';
 import { WebSocket, WebSocketServer } from '../ws.js';
 import type { Handshake, Introduced } from './handshake.js';
 

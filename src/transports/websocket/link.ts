@@ -2,9 +2,9 @@ import { setImmediate as turn } from 'node:timers/promises';
 import type { RawData, WebSocket } from 'ws';
 import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
-import { isShort, parsed, parseJsonInTurns } from '../../node/decode/parse-json.js';
-import type { LightSignal, Receive } from '../../node/transport.js';
-import { Conversation, type Frame } from '../conversation.js';
+import type { LightSignal, Receive } from '../../runtime/transport.js';
+import { isShort, parsed, parseJsonInTurns } from '../../wire/parse-json.js';
+import { Conversation, type Frame } from '../shared/rpc-channel.js';
 import type { Seal } from './seal.js';
 
 /** How much the other end may leave unread, as a multiple of the largest message. If it is more, that end has stopped reading. */

@@ -1,7 +1,7 @@
 import type { RaftRequest } from '../../core/messages.js';
 import { isSameIp, keyOf } from '../../core/spelling.js';
-import type { LightSignal } from '../../node/transport.js';
-import { aborted, stopped } from '../conversation.js';
+import type { LightSignal } from '../../runtime/transport.js';
+import { aborted, stopped } from '../shared/rpc-channel.js';
 import type { Link } from './link.js';
 
 /** How long to wait before dialing a peer again that could not be reached, in ms: at first, and at most. */

@@ -3,9 +3,9 @@
 import { randomBytes } from 'node:crypto';
 import type { WebSocket } from 'ws';
 import { checkOption } from '../../core/errors.js';
-import type { Receive } from '../../node/transport.js';
+import type { Receive } from '../../runtime/transport.js';
 import { refuseUpgrade, type UpgradeHandler } from '../http/answers.js';
-import { HttpInbound } from '../http/inbound.js';
+import { HttpInbound } from '../http/handler.js';
 import type { HttpSettings, HttpTransportOptions } from '../http/options.js';
 import { type HttpParts, HttpServed } from '../http/served.js';
 import { dial, take } from './dial.js';

@@ -1,4 +1,4 @@
-import { REDIS, Server } from '../../brokers/server.js';
+import { REDIS, Server } from '../../integration/brokers/server.js';
 import type { Candidate } from './candidate.js';
 import { EtcdServers } from './etcd-servers.js';
 import { Processes, program, type Service } from './processes.js';

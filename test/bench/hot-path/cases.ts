@@ -1,7 +1,7 @@
 import type { Beat, BeatReply, Membership } from 'raftbeat';
 import type { Draft } from '../../../src/core/messages.js';
 import { resolveTiming } from '../../../src/core/timing.js';
-import { decodeBeatReply, decodeRequest } from '../../../src/node/decode/decode.js';
+import { decodeBeatReply, decodeRequest } from '../../../src/wire/decode.js';
 import { acknowledgement, follower, leader, membersOf, READY_AT, snapshot, started } from './cores.js';
 import type { Case } from './rounds.js';
 

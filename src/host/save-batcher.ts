@@ -1,0 +1,48 @@
+import type { RaftError } from '../core/errors.js';
+import type { StoredState } from '../core/outputs.js';
+import { stored } from '../runtime/errors.js';
+import type { GroupStore } from './group-store.js';
+
+interface Write {
+  readonly states: Map<string, StoredState>;
+  readonly done: Promise<void>;
+}
+
+/** Saves the states of many groups. Only one write runs at a time; states that arrive meanwhile share the next one. */
+export class Saver {
+  readonly #store: Pick<GroupStore, 'save'>;
+  #next: Write | null = null;
+  #last: Promise<void> = Promise.resolve();
+  #error: RaftError | null = null;
+
+  constructor(store: Pick<GroupStore, 'save'>) {
+    this.#store = store;
+  }
+
+  /**
+   * Saves the state of `group`. Wait for its last save before you call this again.
+   *
+   * @throws RaftError `STORE_FAILED`, or the RaftError of the store
+   */
+  save(group: string, state: StoredState): Promise<void> {
+    this.#next ??= this.#begin();
+    this.#next.states.set(group, state);
+    return this.#next.done;
+  }
+
+  /** Begins no further write, because the store will be closed. What waits for one is rejected with `error`. */
+  stop(error: RaftError): void {
+    this.#error = error;
+  }
+
+  #begin(): Write {
+    const states = new Map<string, StoredState>();
+    const done = this.#last.then(() => {
+      this.#next = null;
+      if (this.#error !== null) throw this.#error;
+      return stored(() => this.#store.save(states));
+    });
+    this.#last = done.catch(() => {});
+    return { states, done };
+  }
+}

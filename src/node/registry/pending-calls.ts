@@ -1,0 +1,96 @@
+import type { RaftCore } from '../../core/core.js';
+import { RaftError } from '../../core/errors.js';
+import type { AnswerOutput } from '../../core/outputs.js';
+import type { ReadReply, WriteReply } from '../../core/registry/messages.js';
+import { type MembersWrite, outcomeUnknown, type Write } from '../../core/registry/writes.js';
+import type { Submit } from '../../runtime/mailbox.js';
+
+/** The most writes and reads whose outcome is open. */
+const MAX_CALLS = 10_000;
+
+interface Caller {
+  readonly resolve: (result: never) => void;
+  readonly reject: (error: RaftError) => void;
+  readonly isWrite: boolean;
+}
+
+/** Writes and reads on this peer while it leads. Their outcome comes after their turn, when a majority has answered. */
+export class Calls {
+  readonly #post: Submit;
+  readonly #callers = new Map<number, Caller>();
+  #last = 0;
+  /** Writes that wait for their turn. The core takes all of them at once, and they are saved together. */
+  #writes: Write[] = [];
+
+  constructor(post: Submit) {
+    this.#post = post;
+  }
+
+  get size(): number {
+    return this.#callers.size;
+  }
+
+  /** Returns a promise for each write, which resolves when it is committed. @throws RaftError as `RaftCore.write`, `BUSY`, `OUTCOME_UNKNOWN` */
+  write(writes: readonly Omit<Write, 'id'>[]): readonly Promise<WriteReply>[] {
+    const othersWait = this.#writes.length > 0;
+    const outcomes = writes.map((write) =>
+      this.#open<WriteReply>(true, (id) => this.#writes.push({ ...write, id })),
+    );
+    // Wait for the end of this turn: callers whose last writes were just committed may write again at once.
+    if (!othersWait && this.#writes.length > 0) queueMicrotask(() => this.#postWrites());
+    return outcomes;
+  }
+
+  /** Reads everything that was committed before the call. @throws RaftError as `RaftCore.read`, `BUSY` */
+  read(key: string): Promise<ReadReply> {
+    return this.#ask<ReadReply>(false, (core, id, now) => core.read(id, key, now));
+  }
+
+  /** Resolves when the change is committed. @throws RaftError as `RaftCore.changeMembers`, `BUSY`, `OUTCOME_UNKNOWN` */
+  changeMembers(asked: Omit<MembersWrite, 'id'>): Promise<WriteReply> {
+    return this.#ask<WriteReply>(true, (core, id, now) => core.changeMembers({ ...asked, id }, now));
+  }
+
+  /** The core has the outcome of a call. */
+  ended({ id, result }: Pick<AnswerOutput, 'id' | 'result'>): void {
+    const caller = this.#callers.get(id);
+    this.#callers.delete(id);
+    if (result instanceof RaftError) caller?.reject(result);
+    else caller?.resolve(result as never);
+  }
+
+  /** Ends all calls: reads with `error`, and writes with `OUTCOME_UNKNOWN`. */
+  abortAll(error: RaftError): void {
+    for (const [id, { isWrite }] of this.#callers)
+      this.ended({ id, result: isWrite ? outcomeUnknown() : error });
+  }
+
+  #open<T>(isWrite: boolean, begin: (id: number) => void): Promise<T> {
+    if (this.#callers.size >= MAX_CALLS)
+      return Promise.reject(new RaftError('BUSY', 'too many writes and reads wait'));
+    return new Promise<T>((resolve, reject) => {
+      this.#last++;
+      this.#callers.set(this.#last, { resolve, reject, isWrite });
+      begin(this.#last);
+    });
+  }
+
+  #ask<T>(isWrite: boolean, input: (core: RaftCore, id: number, now: number) => void): Promise<T> {
+    return this.#open<T>(isWrite, (id) => {
+      this.#post((core, now) => input(core, id, now)).catch((result: RaftError) =>
+        this.ended({ id, result }),
+      );
+    });
+  }
+
+  #postWrites(): void {
+    const handIn = (core: RaftCore, now: number): void => {
+      core.write(this.#writes, now);
+      this.#writes = [];
+    };
+    // If the input is refused, none of the writes was made.
+    this.#post(handIn).catch((result: RaftError) => {
+      for (const { id } of this.#writes.splice(0)) this.ended({ id, result });
+    });
+  }
+}

@@ -1,0 +1,35 @@
+import type { StoredState } from '../../core/outputs.js';
+import type { DataChanges } from '../../core/registry/datum.js';
+import { copyChanges, KeptData } from './registry-state.js';
+import type { RaftStore, Stored } from './store.js';
+
+/**
+ * Keeps everything in memory, and nothing longer than this object. A peer that restarts has forgotten its term and vote, and takes part
+ * again only when the others have reported their terms (section 3, empty store).
+ */
+export class MemoryStore implements RaftStore {
+  readonly durable = false;
+  #state: StoredState | null = null;
+  #data: KeptData | null = null;
+
+  async open(): Promise<Stored | null> {
+    if (this.#state === null) return null;
+    return this.#data === null ? { ...this.#state } : { ...this.#state, data: this.#data.copy() };
+  }
+
+  /** @throws RaftError `INTERNAL` when `data` would cut what is committed, or leave a gap */
+  async save(state: StoredState, data?: DataChanges): Promise<void> {
+    if (data !== undefined) {
+      const kept = this.#data ?? new KeptData();
+      kept.check(data);
+      this.#data = kept.change(copyChanges(data));
+    }
+    this.#state = { ...state };
+  }
+
+  fold(seq: number): void {
+    this.#data?.fold(seq);
+  }
+
+  async close(): Promise<void> {}
+}

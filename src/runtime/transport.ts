@@ -1,0 +1,75 @@
+import type { RaftError } from '../core/errors.js';
+import type { RaftRequest } from '../core/messages.js';
+import type { RaftReply } from '../wire/replies.js';
+
+/**
+ * Handles one inbound request, and checks it completely. Never rejects: a refusal is an `ErrorReply`.
+ *
+ * @param from a name of the sender, for logs only
+ * @param gone aborted if the sender disconnects before its answer. `releaseOnDisconnect` needs it; leave it out if you cannot notice that
+ */
+export type Receive = (request: unknown, from: string, gone?: AbortSignal) => Promise<RaftReply>;
+
+/** What our own transports use of an `AbortSignal`. */
+export interface LightSignal {
+  readonly aborted: boolean;
+  readonly reason: unknown;
+  addEventListener(event: 'abort', listener: () => void, options?: { readonly once: boolean }): void;
+  removeEventListener(event: 'abort', listener: () => void): void;
+}
+
+/** Options of one outbound request. */
+export interface RequestOptions {
+  /** Aborted when nobody waits for the answer any more. */
+  readonly signal: AbortSignal;
+  /** @internal Does the same as `signal` for a fraction of its price. Copies of these options do not have it. */
+  readonly light?: LightSignal;
+}
+
+/** Options of one publication. */
+export interface BroadcastOptions extends RequestOptions {
+  /**
+   * Must be called with each answer, refusals included, and with the ip of the peer that gave it. A lease depends on that ip. Peers that
+   * do not answer are left out.
+   */
+  readonly answered: (from: string, reply: unknown) => void;
+}
+
+/**
+ * Carries requests between peers. Requests and replies are plain JSON objects. A transport need not look into them, and may lose,
+ * delay, repeat and reorder them. The caller checks what it returns.
+ */
+export interface Transport {
+  /** The longest request that it can carry, in bytes. `publish` refuses values that are longer. @default no limit */
+  readonly maxRequestBytes?: number | undefined;
+
+  /** Throws if this transport can never reach a peer named `ip`. The message says what to write instead. */
+  checkPeer?(ip: string): void;
+
+  /**
+   * Starts to serve requests to the peer `local`, and passes each of them to `receive`.
+   *
+   * @param failed must be called with a problem that somebody has to solve before the transport works again; the node emits it as `error`
+   * @throws RaftError `INVALID_STATE` if it was started before, or another error if it cannot serve this address
+   */
+  start(local: string, receive: Receive, failed?: (error: RaftError) => void): Promise<void>;
+
+  /**
+   * Asks the peer `to`; resolves with its answer, be it a refusal.
+   *
+   * @throws if there is no answer: the peer cannot be reached, `signal` was aborted, or the transport does not run
+   */
+  request(to: string, request: RaftRequest, options: RequestOptions): Promise<unknown>;
+
+  /**
+   * Publishes `request` once for all of `to`. Leave it out if the medium cannot do that. A leader then sends a beat without data as one
+   * message, however many peers listen. Others may receive it, too. Each peer answers it like any request.
+   */
+  broadcast?(to: readonly string[], request: RaftRequest, options: BroadcastOptions): void;
+
+  /**
+   * Stops serving, rejects all open requests, and closes all connections; resolves when that is done. Safe to call more than once, and
+   * before the start. The transport can be started again afterwards.
+   */
+  stop(): Promise<void>;
+}

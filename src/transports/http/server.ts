@@ -1,0 +1,165 @@
+import { createServer as createHttpServer, type RequestListener, type Server } from 'node:http';
+import { createServer as createHttpsServer, type Server as TlsServer } from 'node:https';
+import type { TlsOptions } from 'node:tls';
+import { RaftError } from '../../core/errors.js';
+import { type RequestHandler, refuseUpgrade, type UpgradeHandler } from './answers.js';
+import { CLIENT_IDLE_MS } from './client.js';
+import { Connections } from './connections.js';
+import type { HttpTransportOptions } from './options.js';
+import { checkEndpoint, type Endpoint, parseEndpoint } from './wire.js';
+
+/** How long a client may take to send a request, or for a handshake, in ms. A beat has only a few hundred bytes. */
+const SLOW_CLIENT_MS = 5_000;
+
+export interface HttpHost {
+  open(): Promise<void>;
+  /** Takes no more requests, and closes everything once all are `answered`; resolves when the port is free. */
+  close(answered: Promise<void>): Promise<void>;
+}
+
+/** The requests below a path, and what answers them. */
+interface Mounted {
+  readonly path: string;
+  readonly handler: RequestHandler;
+  /** Accepts connections that are upgraded. */
+  readonly upgrade: UpgradeHandler | undefined;
+}
+
+/** Returns the server for these options, or null if requests come only through a handler that is mounted elsewhere. */
+export function hostFor(
+  { server, listen = server === undefined, bind, tls }: HttpTransportOptions,
+  local: string,
+  mounted: Mounted,
+): HttpHost | null {
+  if (server !== undefined) return mount(server, mounted);
+  if (!listen) return null;
+  if (bind?.host === undefined || bind.port === undefined) checkEndpoint('ip', local);
+  const own = { ...parseEndpoint(local), ...bind } as Endpoint;
+  return new OwnServer(own, tls ?? null, mounted);
+}
+
+class OwnServer implements HttpHost {
+  readonly #endpoint: Endpoint;
+  readonly #server: Server | TlsServer;
+  readonly #connections: Connections;
+
+  constructor(endpoint: Endpoint, tls: TlsOptions | null, { handler, upgrade }: Mounted) {
+    this.#endpoint = endpoint;
+    const limits = {
+      headersTimeout: SLOW_CLIENT_MS,
+      requestTimeout: SLOW_CLIENT_MS,
+      connectionsCheckingInterval: 1_000,
+      keepAliveTimeout: 2 * CLIENT_IDLE_MS,
+    };
+    this.#connections = new Connections(handler);
+    const { received } = this.#connections;
+    this.#server =
+      tls === null
+        ? createHttpServer(limits, received)
+        : createHttpsServer({ handshakeTimeout: SLOW_CLIENT_MS, ...tls, ...limits }, received);
+    this.#server.on('connection', (socket) => this.#connections.add(socket));
+    if (upgrade === undefined) return;
+    const take = orRefused(this.#server, upgrade);
+    this.#server.on('upgrade', (...args: Parameters<UpgradeHandler>) => {
+      this.#connections.upgraded(args[0]);
+      take(...args);
+    });
+  }
+
+  open(): Promise<void> {
+    const { host, port } = this.#endpoint;
+    return new Promise((resolve, reject) => {
+      // Keep this listener: a later error means that one connection could not be accepted, and peers ask again.
+      this.#server.on('error', (cause) => {
+        reject(new RaftError('UNREACHABLE', `cannot listen at ${host}:${port}: ${cause.message}`, { cause }));
+      });
+      // Without a host Node listens at `::`, or at all IPv4 addresses if the system has no IPv6.
+      const at = host === '::' ? { port } : { host, port };
+      // Exclusive, because the workers of a node:cluster would otherwise share the port, and only one of them is this peer.
+      this.#server.listen({ ...at, exclusive: true }, resolve);
+    });
+  }
+
+  async close(answered: Promise<void>): Promise<void> {
+    const closed = new Promise((resolve) => this.#server.close(resolve));
+    await answered;
+    this.#connections.close();
+    await closed;
+  }
+}
+
+/** Puts `mounted` on somebody else's server, before its own request listeners. */
+function mount(server: Server | TlsServer, mounted: Mounted): HttpHost {
+  const door = doors.get(server) ?? new FrontDoor(server);
+  doors.set(server, door);
+  return {
+    open: async () => door.add(mounted),
+    close: (answered) => {
+      door.remove(mounted);
+      return answered;
+    },
+  };
+}
+
+/** Refuses an upgrade that `upgrade` does not accept, unless somebody else listens for upgrades. */
+function orRefused(server: Server | TlsServer, upgrade: UpgradeHandler) {
+  return (...args: Parameters<UpgradeHandler>): void => {
+    if (upgrade(...args) || server.listenerCount('upgrade') > 1) return;
+    refuseUpgrade(args[1], { code: 'BAD_REQUEST', message: 'there is nothing to upgrade to' });
+  };
+}
+
+/** One front door for each server, because several transports may be mounted on it, and removed in any order. */
+const doors = new WeakMap<Server | TlsServer, FrontDoor>();
+
+class FrontDoor {
+  readonly #server: Server | TlsServer;
+  readonly #mounted = new Map<string, Mounted>();
+  /** One listener for all that is mounted. Several would each leave it to the others to refuse an upgrade that is for nobody. */
+  readonly #onUpgrade: ReturnType<typeof orRefused>;
+
+  /**
+   * Takes each request before the server's listeners are called. One more listener could not keep a request from the others, and they would
+   * answer those of peers, too. This stays for good, because somebody else may replace `emit` after it; without a transport it changes nothing.
+   */
+  constructor(server: Server | TlsServer) {
+    this.#server = server;
+    this.#onUpgrade = orRefused(server, (...args) =>
+      [...this.#mounted.values()].some(({ upgrade }) => upgrade?.(...args)),
+    );
+    const emit: (event: string, ...args: unknown[]) => boolean = server.emit.bind(server);
+    server.emit = (event: string, ...args: unknown[]): boolean => {
+      if (event !== 'request' || this.#mounted.size === 0) return emit(event, ...args);
+      const [req, res] = args as Parameters<RequestListener>;
+      // Each transport is asked in turn. What is for none of them goes to the server's own listeners.
+      let next = server.listenerCount(event) > 0 ? (): void => void emit(event, ...args) : undefined;
+      for (const { handler } of this.#mounted.values()) {
+        const then = next;
+        next = () => handler(req, res, then);
+      }
+      next?.();
+      return true;
+    };
+  }
+
+  add(mounted: Mounted): void {
+    const { path } = mounted;
+    if (this.#mounted.has(path)) {
+      throw new RaftError('DUPLICATE_PEER', `another transport is mounted at ${path} of this server`);
+    }
+    this.#mounted.set(path, mounted);
+    this.#listenForUpgrades();
+  }
+
+  remove(mounted: Mounted): void {
+    if (this.#mounted.get(mounted.path) === mounted) this.#mounted.delete(mounted.path);
+    this.#listenForUpgrades();
+  }
+
+  /** Without a listener for upgrades, a server answers such requests like any other. */
+  #listenForUpgrades(): void {
+    this.#server.off('upgrade', this.#onUpgrade);
+    const takesAny = [...this.#mounted.values()].some(({ upgrade }) => upgrade !== undefined);
+    if (takesAny) this.#server.on('upgrade', this.#onUpgrade);
+  }
+}

@@ -1,0 +1,217 @@
+import { RaftError, shortText } from '../core/errors.js';
+import type {
+  Beat,
+  BeatReply,
+  Draft,
+  GroupRequest,
+  GroupRequests,
+  MembersRequest,
+  PeerReply,
+  RaftRequest,
+  Vote,
+  VoteReply,
+} from '../core/messages.js';
+import { MAX_MS } from '../core/timing.js';
+import {
+  MAX_ITEMS,
+  MAX_KEY_LENGTH,
+  readBeatData,
+  readDataReply,
+  readListedKey,
+  readMember,
+  readRevision,
+  readWrites,
+} from './data.js';
+import { replyFields } from './error-reply.js';
+import { Fields, readPeer } from './fields.js';
+import { MAX_GROUP_REQUESTS, readBeats } from './groups.js';
+import { MAX_DATUMS, readDatumKey, readNacosRequest } from './nacos.js';
+import type { HoldReply } from './replies.js';
+
+/**
+ * The format of requests, which they carry as `v`; without it they have format 1. The answer has the same format as its request.
+ *
+ * New fields that older peers can ignore, and new types of requests, which they refuse, need no new format. A change that they would
+ * misread does. They refuse it, too, and the sender can ask again in the older format. Version 0.1.0 never looks at `v`.
+ */
+export const MESSAGE_FORMAT = 1;
+
+const MAX_TYPE_LENGTH = 20;
+
+type RequestOf<Type> = Extract<RaftRequest, { readonly type: Type }>;
+
+/**
+ * Reads a request that came from outside.
+ *
+ * @throws RaftError `BAD_REQUEST` naming the field; `UNSUPPORTED` when a newer version may know what it is
+ */
+export function decodeRequest(raw: unknown): RaftRequest {
+  const fields = new Fields(raw, 'request', 'BAD_REQUEST');
+  const format = fields.has('v') ? fields.integer('v') : MESSAGE_FORMAT;
+  if (format > MESSAGE_FORMAT) throw tooNew(format);
+  const type = fields.text('type', MAX_TYPE_LENGTH);
+  switch (type) {
+    case 'beat':
+      return readBeat(fields);
+    case 'vote':
+    case 'transfer':
+    case 'peer':
+      return readGroupRequest(type, fields);
+    case 'writes':
+      return { type, ...readWrites(fields) };
+    case 'read':
+      return { type, key: fields.text('key', MAX_KEY_LENGTH) };
+    case 'member':
+      return { type, ...readMember(fields) };
+    case 'hold':
+      return { type, ip: fields.ip('ip'), wait: fields.boolean('wait') };
+    case 'beats':
+      return { type, ...readBeats(fields) };
+    case 'groups':
+      return { type, requests: fields.list('requests', MAX_GROUP_REQUESTS, readOfGroup) };
+    case 'keys':
+      return {
+        type,
+        from: fields.integer('from'),
+        ...(fields.has('at') ? { at: readRevision(fields.object('at')) } : {}),
+      };
+    case 'datums':
+      return {
+        type,
+        at: readRevision(fields.object('at')),
+        keys: fields.list('keys', MAX_ITEMS, readListedKey),
+      };
+    case 'leader':
+    case 'state':
+    case 'metrics':
+      return { type };
+    case 'resign':
+      return fields.has('to') ? { type, to: fields.ip('to') } : { type };
+    case 'members':
+      return { type, action: readAction(fields), ip: fields.ip('ip') };
+    case 'nacosGet':
+    case 'nacosCommit':
+    case 'nacosDelete':
+    case 'nacosPublish':
+    case 'nacosRemove':
+      return readNacosRequest(type, fields);
+    default:
+      throw new RaftError('UNSUPPORTED', `this peer knows no request of the type ${shortText(type)}`);
+  }
+}
+
+/** Reads only the type of a request, as `decodeRequest` does; null if it has none. */
+export function decodeType(raw: unknown): string | null {
+  try {
+    return new Fields(raw, 'request', 'BAD_REQUEST').text('type', MAX_TYPE_LENGTH);
+  } catch {
+    return null;
+  }
+}
+
+function tooNew(format: number): RaftError {
+  const message = `the request has format ${format}, but this peer reads only format ${MESSAGE_FORMAT}: it runs an older version of raftbeat, which has to be updated`;
+  return new RaftError('UNSUPPORTED', message);
+}
+
+/** Reads a vote request. @throws RaftError `BAD_REQUEST` naming the field */
+export function decodeVote(raw: unknown): Vote {
+  const { type: _, ...vote } = readVote(new Fields(raw, 'vote', 'BAD_REQUEST'));
+  return vote;
+}
+
+/** Reads a beat. @throws RaftError `BAD_REQUEST` naming the field */
+export function decodeBeat(raw: unknown): Beat {
+  const { type: _, ...beat } = readBeat(new Fields(raw, 'beat', 'BAD_REQUEST'));
+  return beat;
+}
+
+/** Reads the answer to a vote request. */
+export function decodeVoteReply(raw: unknown): VoteReply {
+  const fields = replyFields(raw);
+  const reply = readPeer(fields) as Draft<VoteReply>;
+  reply.granted = fields.boolean('granted');
+  if (fields.has('round')) reply.round = fields.integer('round');
+  if (fields.has('promiseMs')) reply.promiseMs = fields.number('promiseMs', 1, MAX_MS);
+  return reply;
+}
+
+/** Reads the answer to a beat. */
+export function decodeBeatReply(raw: unknown): BeatReply {
+  const fields = replyFields(raw);
+  const reply = readPeer(fields) as Draft<BeatReply>;
+  reply.requestTerm = fields.integer('requestTerm');
+  if (fields.has('sentAt')) reply.sentAt = fields.number('sentAt');
+  if (fields.has('data')) reply.data = readDataReply(fields.object('data'));
+  if (fields.has('learner')) reply.learner = fields.integer('learner');
+  return reply;
+}
+
+/** Reads the answer to a peer fetch. */
+export function decodePeerReply(raw: unknown): PeerReply {
+  const fields = replyFields(raw);
+  return {
+    ...readPeer(fields),
+    ...(fields.has('id') ? { id: fields.integer('id') } : {}),
+    ...(fields.has('empty') ? { empty: fields.boolean('empty') } : {}),
+    ...(fields.has('rejoinId') ? { rejoinId: fields.integer('rejoinId') } : {}),
+    ...(fields.has('founder') ? { founder: fields.boolean('founder') } : {}),
+    ...(fields.has('learner') ? { learner: fields.integer('learner') } : {}),
+    ...(fields.has('promisedMs') ? { promisedMs: fields.number('promisedMs', 0, MAX_MS) } : {}),
+  };
+}
+
+/** Reads the answer to a request to be held. */
+export function decodeHoldReply(raw: unknown): HoldReply {
+  if (!replyFields(raw).boolean('held')) throw new RaftError('BAD_REPLY', 'reply.held: expected true');
+  return { held: true };
+}
+
+function readVote(fields: Fields): RequestOf<'vote'> {
+  const vote: Draft<RequestOf<'vote'>> = { type: 'vote', peer: readPeer(fields.object('peer')) };
+  if (fields.has('preVote')) vote.preVote = fields.boolean('preVote');
+  if (fields.has('round')) vote.round = fields.integer('round');
+  if (fields.has('transfer')) vote.transfer = fields.boolean('transfer');
+  if (fields.has('revision')) vote.revision = readRevision(fields.object('revision'));
+  if (fields.has('membersRevision')) vote.membersRevision = readRevision(fields.object('membersRevision'));
+  return vote;
+}
+
+function readBeat(fields: Fields): RequestOf<'beat'> {
+  const peer = readPeer(fields.object('peer'));
+  const beat: Draft<RequestOf<'beat'>> = {
+    type: 'beat',
+    peer,
+    datums: fields.list('datums', MAX_DATUMS, readDatumKey),
+  };
+  if (fields.has('leaderTimeoutMs')) beat.leaderTimeoutMs = fields.number('leaderTimeoutMs', 1, MAX_MS);
+  if (fields.has('sentAt')) beat.sentAt = fields.number('sentAt');
+  if (fields.has('data')) beat.data = readBeatData(fields.object('data'));
+  return beat;
+}
+
+function readAction(fields: Fields): MembersRequest['action'] {
+  const action = fields.text('action', 20);
+  if (action === 'addPeer' || action === 'promote' || action === 'removePeer') return action;
+  throw fields.wrong('action', 'addPeer, promote or removePeer', action);
+}
+
+function readOfGroup(fields: Fields): GroupRequests['requests'][number] {
+  const group = fields.group('group');
+  const request = fields.object('request');
+  return { group, request: readGroupRequest(request.text('type', MAX_TYPE_LENGTH), request) };
+}
+
+/** Reads a request that both nodes and groups get. */
+function readGroupRequest(type: string, fields: Fields): GroupRequest {
+  switch (type) {
+    case 'vote':
+      return readVote(fields);
+    case 'transfer':
+      return { type, peer: readPeer(fields.object('peer')) };
+    case 'peer':
+      return fields.has('id') ? { type, id: fields.integer('id') } : { type };
+    default:
+      throw fields.wrong('type', 'vote, transfer or peer', type);
+  }
+}

@@ -1,0 +1,64 @@
+import { RaftError, type RaftErrorCode, shortText } from '../core/errors.js';
+import { Fields } from './fields.js';
+
+/** The longest message that is accepted from another peer, in characters. */
+const MAX_MESSAGE_LENGTH = 1_000;
+const MAX_CODE_LENGTH = 50;
+
+/**
+ * Returns the fields of an answer. All functions `decode...Reply` begin with this.
+ *
+ * @throws the refusal that it is, or RaftError `BAD_REPLY` naming the field
+ */
+export function replyFields(raw: unknown, refusals: ReadonlySet<string> = REFUSALS): Fields {
+  const fields = new Fields(raw, 'reply', 'BAD_REPLY');
+  const refusal = readRefusal(fields, refusals);
+  if (refusal !== null) throw refusal;
+  return fields;
+}
+
+/** Returns the refusal in these fields, or null if it is none. */
+export function readRefusal(fields: Fields, refusals: ReadonlySet<string> = REFUSALS): RaftError | null {
+  if (!fields.has('code')) return null;
+  const message = fields.text('message', MAX_MESSAGE_LENGTH);
+  const code = fields.text('code', MAX_CODE_LENGTH);
+  if (!refusals.has(code))
+    return new RaftError('BAD_REPLY', `unknown refusal ${shortText(code)}: ${message}`);
+  return new RaftError(
+    code as RaftErrorCode,
+    message,
+    fields.has('term') ? { term: fields.integer('term') } : {},
+  );
+}
+
+/** Returns the code of one refusal of many, or `BAD_REPLY` for a code that only a newer version knows. */
+export function readRefusalCode(fields: Fields): RaftErrorCode {
+  const code = fields.text('code', MAX_CODE_LENGTH) as RaftErrorCode;
+  return REFUSALS.has(code) ? code : 'BAD_REPLY';
+}
+
+export const REFUSALS: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
+  'BAD_REQUEST',
+  'BAD_TARGET',
+  'BUSY',
+  'CONFLICT',
+  'CONFLICTING_LEADER',
+  'DUPLICATE_PEER',
+  'GONE',
+  'INTERNAL',
+  'INVALID_STATE',
+  'NOT_A_VOTER',
+  'NOT_LEADER',
+  'NOT_RUNNING',
+  'NO_LEADER',
+  'OUTCOME_UNKNOWN',
+  'OUT_OF_DATE',
+  'REFUSED_TRANSFER',
+  'REJOINING',
+  'STORE_FAILED',
+  'TOO_LARGE',
+  'UNAUTHORIZED',
+  'UNKNOWN_GROUP',
+  'UNKNOWN_PEER',
+  'UNSUPPORTED',
+]);

@@ -1,0 +1,188 @@
+import { RaftError, type RaftErrorCode, shortText } from '../core/errors.js';
+import { MAX_IP_LENGTH } from '../core/membership.js';
+import type { NacosValue } from '../core/nacos/messages.js';
+import type { PeerSnapshot, PeerState } from '../core/peer.js';
+import { MAX_MS } from '../core/timing.js';
+import { GROUP_NAME, isGroupName } from './group-name.js';
+
+const STATES: readonly PeerState[] = ['FOLLOWER', 'CANDIDATE', 'LEADER'];
+
+/** How deep the value of a datum may be nested: JSON.stringify needs stack for each level. */
+const MAX_DEPTH = 100;
+
+/**
+ * Reads the fields of an object that came from outside. It reads only own fields, checks the type and the bounds of each, and ignores
+ * all fields that nobody asks for.
+ */
+export class Fields {
+  readonly #source: object;
+  readonly #name: string;
+  readonly #code: RaftErrorCode;
+  readonly #parent: Fields | null;
+  readonly #item: number | null;
+
+  /** @param parent the object whose field `name` this is; with `item`, it is an item of that list */
+  constructor(
+    source: unknown,
+    name: string,
+    code: RaftErrorCode,
+    parent: Fields | null = null,
+    item: number | null = null,
+  ) {
+    this.#source = source as object;
+    this.#name = name;
+    this.#code = code;
+    this.#parent = parent;
+    this.#item = item;
+    if (typeof source === 'object' && source !== null && !Array.isArray(source)) return;
+    throw new RaftError(code, `${this.#path}: expected an object, got ${shortText(source)}`);
+  }
+
+  /** Whether the field is there; null counts as absent, as in the original's JSON. */
+  has(name: string): boolean {
+    return this.#value(name) !== undefined;
+  }
+
+  integer(name: string, max: number = Number.MAX_SAFE_INTEGER): number {
+    const value = this.#value(name);
+    if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0 && value <= max) return value;
+    throw this.wrong(name, `an integer from 0 to ${max}`, value);
+  }
+
+  number(
+    name: string,
+    min: number = -Number.MAX_SAFE_INTEGER,
+    max: number = Number.MAX_SAFE_INTEGER,
+  ): number {
+    const value = this.#value(name);
+    if (typeof value === 'number' && value >= min && value <= max) return value;
+    throw this.wrong(name, `a number from ${min} to ${max}`, value);
+  }
+
+  boolean(name: string): boolean {
+    const value = this.#value(name);
+    if (typeof value === 'boolean') return value;
+    throw this.wrong(name, 'true or false', value);
+  }
+
+  text(name: string, maxLength: number): string {
+    const value = this.#value(name);
+    if (typeof value === 'string' && value.length <= maxLength) return value;
+    throw this.wrong(name, `a text of at most ${maxLength} characters`, value);
+  }
+
+  ip(name: string): string {
+    const value = this.#value(name);
+    if (typeof value === 'string' && value.length <= MAX_IP_LENGTH && /^[^\s\p{Cc}]+$/u.test(value))
+      return value;
+    throw this.wrong(
+      name,
+      `a text such as 'host:port' of 1 to ${MAX_IP_LENGTH} characters without blanks`,
+      value,
+    );
+  }
+
+  group(name: string): string {
+    const value = this.#value(name);
+    if (isGroupName(value)) return value;
+    throw this.wrong(name, GROUP_NAME, value);
+  }
+
+  state(name: string): PeerState {
+    const value = this.#value(name);
+    if (STATES.includes(value as PeerState)) return value as PeerState;
+    throw this.wrong(name, `one of ${STATES}`, value);
+  }
+
+  texts(name: string, maxItems: number, maxLength: number): readonly string[] {
+    const value = this.#value(name);
+    const isText = (item: unknown): item is string => typeof item === 'string' && item.length <= maxLength;
+    // Not `every`: it would skip the holes of a sparse list.
+    if (Array.isArray(value) && value.length <= maxItems && Array.from(value).every(isText)) return value;
+    throw this.wrong(name, `a list of at most ${maxItems} texts of at most ${maxLength} characters`, value);
+  }
+
+  json(name: string): NacosValue {
+    const value = this.#value(name);
+    if (isJsonObject(value) && isJson(value, MAX_DEPTH)) return value;
+    throw this.wrong(name, `a JSON object at most ${MAX_DEPTH} deep`, value);
+  }
+
+  object(name: string): Fields {
+    return new Fields(this.#value(name), name, this.#code, this);
+  }
+
+  list<T>(name: string, maxLength: number, read: (fields: Fields) => T): readonly T[] {
+    const items = this.items(name, maxLength);
+    const all: T[] = [];
+    // Not `map`: it would skip the holes of a sparse list.
+    for (let at = 0; at < items.length; at++)
+      all.push(read(new Fields(items[at], name, this.#code, this, at)));
+    return all;
+  }
+
+  /** Returns the items of a list, unchecked. */
+  items(name: string, maxLength: number): readonly unknown[] {
+    const value = this.#value(name);
+    if (Array.isArray(value) && value.length <= maxLength) return value;
+    throw this.wrong(name, `a list of at most ${maxLength}`, value);
+  }
+
+  /** Does the same as `list`, but returns null for each item that is wrong. */
+  maybe<T>(name: string, maxLength: number, read: (fields: Fields) => T): readonly (T | null)[] {
+    return Array.from(this.items(name, maxLength), (item: unknown) => {
+      try {
+        return read(new Fields(item, name, this.#code));
+      } catch (error) {
+        if (!(error instanceof RaftError)) throw error;
+        return null;
+      }
+    });
+  }
+
+  #value(name: string): unknown {
+    if (!Object.hasOwn(this.#source, name)) return undefined;
+    return (this.#source as Record<string, unknown>)[name] ?? undefined;
+  }
+
+  /** Computed only for errors, because messages have many fields. */
+  get #path(): string {
+    const path = this.#parent === null ? this.#name : `${this.#parent.#path}.${this.#name}`;
+    return this.#item === null ? path : `${path}[${this.#item}]`;
+  }
+
+  wrong(name: string, expected: string, came: unknown): RaftError {
+    return new RaftError(this.#code, `${this.#path}.${name}: expected ${expected}, got ${shortText(came)}`);
+  }
+}
+
+export function readPeer(fields: Fields): PeerSnapshot {
+  return {
+    ip: fields.ip('ip'),
+    voteFor: fields.has('voteFor') ? fields.ip('voteFor') : null,
+    term: fields.integer('term'),
+    leaderDueMs: fields.number('leaderDueMs', -MAX_MS, MAX_MS),
+    heartbeatDueMs: fields.number('heartbeatDueMs', -MAX_MS, MAX_MS),
+    state: fields.state('state'),
+  };
+}
+
+function isJsonObject(value: unknown): value is NacosValue {
+  if (typeof value !== 'object' || value === null) return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === Object.prototype || prototype === null;
+}
+
+/** Loops, makes no lists, and asks last whose a field is: there may be hundreds of thousands of objects. */
+function isJson(value: unknown, depth: number): boolean {
+  if (typeof value === 'number') return Number.isFinite(value);
+  if (value === null || typeof value === 'string' || typeof value === 'boolean') return true;
+  if (depth === 0) return false;
+  if (Array.isArray(value)) {
+    for (let at = 0; at < value.length; at++) if (!isJson(value[at], depth - 1)) return false;
+    return true;
+  }
+  if (!isJsonObject(value)) return false;
+  for (const name in value) if (!isJson(value[name], depth - 1) && Object.hasOwn(value, name)) return false;
+  return true;
+}

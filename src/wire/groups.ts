@@ -1,0 +1,52 @@
+import { RaftError } from '../core/errors.js';
+import type { Beats, LedGroup } from '../core/messages.js';
+import { MAX_MS } from '../core/timing.js';
+import { readRefusalCode, replyFields } from './error-reply.js';
+import type { Fields } from './fields.js';
+import { MAX_GROUP_LENGTH } from './group-name.js';
+import type { BeatsReply, RefusedBeat } from './replies.js';
+
+export const MAX_GROUPS = 100_000;
+
+export const MAX_GROUP_REQUESTS = 1_000;
+
+export function readBeats(fields: Fields): Beats {
+  return {
+    ip: fields.ip('ip'),
+    process: fields.integer('process'),
+    leaderTimeoutMs: fields.number('leaderTimeoutMs', 1, MAX_MS),
+    sentAt: fields.number('sentAt'),
+    since: fields.integer('since'),
+    version: fields.integer('version'),
+    led: fields.list('led', MAX_GROUPS, readLedGroup),
+    unled: fields.texts('unled', MAX_GROUPS, MAX_GROUP_LENGTH),
+  };
+}
+
+/** Reads the answer to the beats of a host. */
+export function decodeBeatsReply(raw: unknown): BeatsReply {
+  const fields = replyFields(raw);
+  return {
+    process: fields.integer('process'),
+    sentAt: fields.number('sentAt'),
+    version: fields.integer('version'),
+    refused: fields.list('refused', MAX_GROUPS, readRefusedBeat),
+  };
+}
+
+/** Reads the answers to `count` requests of groups. Each of them still has to be checked. */
+export function decodeGroupReplies(raw: unknown, count: number): readonly unknown[] {
+  const replies = replyFields(raw).items('replies', MAX_GROUP_REQUESTS);
+  if (replies.length === count) return replies;
+  throw new RaftError('BAD_REPLY', `reply.replies: expected ${count}, got ${replies.length}`);
+}
+
+function readLedGroup(fields: Fields): LedGroup {
+  return { group: fields.group('group'), term: fields.integer('term') };
+}
+
+function readRefusedBeat(fields: Fields): RefusedBeat {
+  const code = readRefusalCode(fields);
+  const group = fields.group('group');
+  return fields.has('term') ? { group, code, term: fields.integer('term') } : { group, code };
+}

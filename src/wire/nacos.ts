@@ -1,0 +1,69 @@
+import { RaftError, type RaftErrorCode } from '../core/errors.js';
+import type { DatumKey } from '../core/messages.js';
+import type {
+  NacosDatum,
+  NacosDatumsReply,
+  NacosDoneReply,
+  NacosPublish,
+  NacosRequest,
+} from '../core/nacos/messages.js';
+import { MAX_KEY_LENGTH } from './data.js';
+import { REFUSALS, replyFields } from './error-reply.js';
+import { Fields, readPeer } from './fields.js';
+
+/** The most keys in one beat. Original peers name all their keys, two for each service. */
+export const MAX_DATUMS = 100_000;
+
+/**
+ * Reads a request to publish, whether it came from another peer or from a caller.
+ *
+ * @throws RaftError `BAD_REQUEST` naming the field
+ */
+export function decodePublish(raw: unknown): NacosPublish {
+  const fields = new Fields(raw, 'publish', 'BAD_REQUEST');
+  return { ...readKey(fields), value: fields.json('value') };
+}
+
+/** Reads the answer to `nacosGet`. As in the original, a datum that is wrong is ignored, and its key is asked for again. */
+export function decodeNacosDatumsReply(raw: unknown): NacosDatumsReply {
+  return { datums: replyFields(raw).maybe('datums', MAX_DATUMS, readDatum) };
+}
+
+/** Reads an answer that says nothing but that the request was done. */
+export function decodeDoneReply(raw: unknown): NacosDoneReply {
+  const fields = replyFields(raw, FORWARD_REFUSALS);
+  if (!fields.boolean('done')) throw new RaftError('BAD_REPLY', 'reply.done: expected true');
+  return { done: true };
+}
+
+/** Further reasons why a forwarded request can fail at the leader. */
+const FORWARD_REFUSALS: ReadonlySet<string> = new Set<RaftErrorCode>([...REFUSALS, 'TIMEOUT', 'UNREACHABLE']);
+
+/** Reads a request that exists only under the rules of Nacos. */
+export function readNacosRequest(type: NacosRequest['type'], fields: Fields): NacosRequest {
+  switch (type) {
+    case 'nacosGet':
+      return { type, keys: fields.texts('keys', MAX_DATUMS, MAX_KEY_LENGTH) };
+    case 'nacosCommit':
+      return { type, datum: readDatum(fields.object('datum')), source: readPeer(fields.object('source')) };
+    case 'nacosDelete':
+      return { type, key: fields.text('key', MAX_KEY_LENGTH), source: readPeer(fields.object('source')) };
+    case 'nacosPublish':
+      return { type, ...readKey(fields), value: fields.json('value') };
+    case 'nacosRemove':
+      return { type, ...readKey(fields) };
+  }
+}
+
+function readKey(fields: Fields): { readonly key: string; readonly forwarded?: boolean } {
+  const key = fields.text('key', MAX_KEY_LENGTH);
+  return fields.has('forwarded') ? { key, forwarded: fields.boolean('forwarded') } : { key };
+}
+
+export function readDatumKey(fields: Fields): DatumKey {
+  return { key: fields.text('key', MAX_KEY_LENGTH), timestamp: fields.integer('timestamp') };
+}
+
+function readDatum(fields: Fields): NacosDatum {
+  return { ...readDatumKey(fields), value: fields.json('value') };
+}

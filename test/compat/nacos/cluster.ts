@@ -1,0 +1,171 @@
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { isDeepStrictEqual } from 'node:util';
+import type { PeerSnapshot } from 'raftbeat';
+import { until } from '../../support/runs.js';
+import { freeAddresses } from '../../unit/transports/ports.js';
+
+export type Kind = 'original' | 'raftbeat';
+export const META = 'com.alibaba.nacos.naming.domains.meta.public##';
+
+/** How long to wait for an answer, in ms. After that a peer is asked again, or counts as gone. */
+const ANSWER_MS = 10_000;
+/** In memory if possible. Then changes that are published at once leave close together, and may overtake each other. */
+const DISKS = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
+/** A build of raftbeat to use instead of these sources. */
+const { RAFTBEAT_DIST = '' } = process.env;
+
+/** Peers of both kinds, each a process with its own disk. */
+export class MixedCluster implements AsyncDisposable {
+  readonly ips: readonly string[];
+  readonly warnings: string[] = [];
+  readonly #kinds: ReadonlyMap<string, Kind>;
+  readonly #folder = mkdtempSync(join(DISKS, 'raftbeat-nacos-'));
+  readonly #running = new Map<string, ChildProcess>();
+
+  private constructor(ips: readonly string[], kinds: readonly Kind[]) {
+    this.ips = ips;
+    this.#kinds = new Map(ips.map((ip, at) => [ip, kinds[at] as Kind]));
+  }
+
+  static async of(...kinds: readonly Kind[]): Promise<MixedCluster> {
+    return new MixedCluster(await freeAddresses(kinds.length), kinds);
+  }
+
+  get live(): readonly string[] {
+    return [...this.#running.keys()];
+  }
+
+  kindOf(ip: string): Kind {
+    return this.#kinds.get(ip) as Kind;
+  }
+
+  async start(...ips: readonly string[]): Promise<void> {
+    await Promise.all(
+      ips.map(async (ip) => {
+        const program = fileURLToPath(new URL(`${this.kindOf(ip)}.ts`, import.meta.url));
+        const child = fork(program, [ip, this.ips.join(), this.#diskOf(ip), RAFTBEAT_DIST], {
+          execArgv: ['--import', 'tsx'],
+        });
+        this.#running.set(ip, child);
+        child.on('message', (message: string | { warning: { code: string } }) => {
+          if (typeof message === 'object') this.warnings.push(message.warning.code);
+        });
+        await once(child, 'message');
+      }),
+    );
+  }
+
+  async kill(ip: string): Promise<void> {
+    const child = this.#running.get(ip);
+    this.#running.delete(ip);
+    child?.kill('SIGKILL');
+    if (child?.exitCode === null && child.signalCode === null) await once(child, 'exit');
+  }
+
+  /** Kills `ip`, and starts it again with an empty disk. */
+  async killForGood(ip: string): Promise<void> {
+    await this.kill(ip);
+    rmSync(this.#diskOf(ip), { recursive: true, force: true });
+  }
+
+  /** Publishes a service at `ip`. Throws the answer if that is a refusal. */
+  async publish(ip: string, key: string, value: unknown): Promise<void> {
+    const body = JSON.stringify({ key, value });
+    const response = await this.#ask(ip, 'datum', { method: 'POST', body });
+    const text = await response.text();
+    if (!response.ok) throw new Error(`${response.status} ${text}`);
+  }
+
+  /** Returns the values that `ip` holds under `keys`; null for each that it lacks. */
+  async values(ip: string, keys: readonly string[]): Promise<readonly unknown[]> {
+    const values: unknown[] = [];
+    for (let at = 0; at < keys.length; at += 20) {
+      const batch = encodeURIComponent(keys.slice(at, at + 20).join());
+      const datums = await (await this.#ask(ip, `datum?keys=${batch}`)).json();
+      values.push(...(datums as ({ value: unknown } | null)[]).map((datum) => datum?.value ?? null));
+    }
+    return values;
+  }
+
+  async peer(ip: string): Promise<PeerSnapshot> {
+    return (await (await this.#ask(ip, 'peer')).json()) as PeerSnapshot;
+  }
+
+  /** Waits until all live peers follow the same one. */
+  async leader(): Promise<string> {
+    let leaders: readonly (string | null)[] = [];
+    return until(
+      async () => {
+        leaders = await Promise.all(this.live.map((ip) => this.#leaderOf(ip).catch(() => null)));
+        const [leader = null] = leaders;
+        return leader !== null && new Set(leaders).size === 1 && this.live.includes(leader) && leader;
+      },
+      () => `one leader, not ${leaders}`,
+    );
+  }
+
+  /** Makes a peer of this kind lead: leaders of the other kind are killed, and come back. */
+  async leaderOf(kind: Kind): Promise<string> {
+    for (;;) {
+      const leader = await this.leader();
+      if (this.kindOf(leader) === kind) return leader;
+      await this.kill(leader);
+      await this.leader();
+      await this.start(leader);
+    }
+  }
+
+  /**
+   * Waits until all peers hold the same under `keys`, and none has a higher term than the leader: such a peer could take over with older
+   * data. Returns what they hold.
+   */
+  settled(keys: readonly string[]): Promise<readonly unknown[]> {
+    let seen = '';
+    return until(
+      async () => {
+        const peers = await Promise.all(this.ips.map((ip) => this.peer(ip)));
+        const held = await Promise.all(this.ips.map((ip) => this.values(ip, keys)));
+        const missing = held.map((values) => values.filter((value) => value === null).length);
+        seen = peers
+          .map(({ ip, state, term }, at) => `${this.kindOf(ip)} ${state} ${term} lacks ${missing[at]}`)
+          .join(', ');
+        const leaders = peers.filter(({ state }) => state === 'LEADER');
+        const highest = Math.max(...peers.map(({ term }) => term));
+        const isSame = held.every((values) => isDeepStrictEqual(values, held[0]));
+        return isSame && leaders.length === 1 && leaders[0]?.term === highest && (held[0] ?? null);
+      },
+      () => `peers that agree: ${seen}`,
+    );
+  }
+
+  /** Returns the difference between the highest and the lowest term. */
+  async termGap(): Promise<number> {
+    const terms = await Promise.all(this.ips.map(async (ip) => (await this.peer(ip)).term));
+    return Math.max(...terms) - Math.min(...terms);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.live.map((ip) => this.kill(ip)));
+    rmSync(this.#folder, { recursive: true, force: true });
+  }
+
+  /** Returns the leader that `ip` follows. */
+  async #leaderOf(ip: string): Promise<string | null> {
+    const { leader } = (await (await this.#ask(ip, 'leader')).json()) as { leader: string };
+    return (JSON.parse(leader) as PeerSnapshot | null)?.ip ?? null;
+  }
+
+  #diskOf(ip: string): string {
+    return join(this.#folder, ip.replace(':', '-'));
+  }
+
+  #ask(ip: string, path: string, init: RequestInit = {}): Promise<Response> {
+    const signal = AbortSignal.timeout(ANSWER_MS);
+    return fetch(`http://${ip}/nacos/v1/ns/raft/${path}`, { ...init, signal });
+  }
+}

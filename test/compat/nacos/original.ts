@@ -1,0 +1,247 @@
+/**
+ * A stand-in for an original peer, in its own process: `original.ts IP MEMBERS FILE`. It behaves like the model that replays the recordings.
+ * Around that are the original's HTTP, with headers of at most 8 KB as in Tomcat, its lock, and its disk. Its clock runs ten times as fast.
+ */
+import { appendFileSync, existsSync, readFileSync } from 'node:fs';
+import { createServer, type IncomingMessage } from 'node:http';
+import { setTimeout as delay } from 'node:timers/promises';
+import { gunzipSync, gzipSync } from 'node:zlib';
+import type { PeerSnapshot } from 'raftbeat';
+import { endWithParent } from '../../support/parent.js';
+import type { Operation, Step } from '../traces/format.js';
+import { type Expectation, expect } from '../traces/original.js';
+import type { Outcome, Sent } from '../traces/outcome.js';
+import { loadState, type World } from '../traces/world.js';
+import { readAsFastjson } from './fastjson.js';
+
+const [ip = '', members = '', file = ''] = process.argv.slice(2);
+const BASE = '/nacos/v1/ns/raft';
+const TICK_MS = 50;
+const PUBLISH_TIMEOUT_MS = 5_000;
+/** Tomcat serves each request in its own thread. Within this time, in ms, a later one may overtake an earlier one. */
+const THREADS_MS = 20;
+
+/** The disk holds one line for each change of a datum or of the term. */
+type Line = {
+  readonly key: string;
+  readonly timestamp: number;
+  readonly value: string | null;
+  readonly term: number;
+};
+
+const world = load();
+/** Only one change is published or removed at a time, and waits for a majority. */
+let lock: Promise<unknown> = Promise.resolve();
+let requests = 0;
+
+function load(): World {
+  const datums = new Map<string, { timestamp: number; value: string | null }>();
+  const lines = existsSync(file) ? readFileSync(file, 'utf8').trimEnd().split('\n') : [];
+  const stored = lines.map((line) => JSON.parse(line) as Line);
+  for (const { key, timestamp, value } of stored) {
+    if (value === null) datums.delete(key);
+    else datums.set(key, { timestamp, value });
+  }
+  const term = stored.at(-1)?.term ?? 0;
+  const dues = () => ({ leaderDueMs: Math.random() * 15_000, heartbeatDueMs: Math.random() * 5_000 });
+  const fresh = (peer: string) =>
+    ({ voteFor: null, term: peer === ip ? term : 0, state: 'FOLLOWER', ...dues() }) as const;
+  const peers = Object.fromEntries(members.split(',').map((peer) => [peer, fresh(peer)]));
+  const rest = { standalone: false, version: '1.2.1', sendBeatOnly: false, localTerm: term, oldMembers: [] };
+  return { local: ip, ...rest, ...loadState({ leader: null, peers }), datums, pending: new Map() };
+}
+
+/** Takes a step, stores the changes, and sends the requests. Changes of data are sent by the holder of the lock. */
+function take(operation: Operation, transport: Step['transport'] = {}): Outcome {
+  const draws = Array.from({ length: 8 }, () => Math.floor(Math.random() * 5_000));
+  const step = { ...operation, draws, transport, outcome: {}, after: { leader: null, peers: {} } } as Step;
+  const expectation = expect(world, step, new Set());
+  const { stored, sent } = expectation.outcome;
+  for (const line of stored) store(line.split(' ')[1] ?? '');
+  for (const request of sent) if (!isChange(request)) void ask(request, expectation);
+  return expectation.outcome;
+}
+
+function store(key: string): void {
+  const { timestamp, value } = world.datums.get(key) ?? { timestamp: 0, value: null };
+  appendFileSync(file, `${JSON.stringify({ key, timestamp, value, term: world.peers.get(ip)?.term })}\n`);
+}
+
+const isChange = ({ what }: Sent): boolean => what === 'commit' || what === 'delete';
+
+// ---- What it asks
+
+/** Sends a request, and handles the answer as another step. */
+async function ask(request: Sent, { asked, beat }: Pick<Expectation, 'asked' | 'beat'>): Promise<boolean> {
+  const { to, what, peer } = request;
+  const id = ++requests;
+  const term = peer?.term ?? 0;
+  world.pending.set(id, {
+    target: to,
+    what,
+    term,
+    captured: asked.get(to) ?? null,
+    beat,
+    isForgotten: false,
+  });
+  try {
+    const response = await fetch(`http://${to}${BASE}/${pathOf(request)}`, bodyOf(request));
+    const text = await response.text();
+    const body = what === 'datums' && response.ok ? JSON.stringify(readDatums(text)) : text;
+    take({ op: 'peerReply', in: { request: id, status: response.status, body } });
+    return response.ok;
+  } catch {
+    if (world.pending.has(id)) take({ op: 'peerReplyError', in: { request: id } });
+    return false;
+  }
+}
+
+function pathOf({ what, peer, about }: Sent): string {
+  if (what === 'vote') return `vote?encoding=UTF-8&vote=${encodeURIComponent(written(peer))}&nofix=1&`;
+  if (what === 'datums') return `datum?keys=${encodeURIComponent((about as string[]).join(','))}`;
+  return isChange({ what } as Sent) ? 'datum/commit' : what;
+}
+
+function bodyOf({ what, peer, about }: Sent): RequestInit {
+  const headers = { 'user-agent': 'Nacos-Server', 'content-type': 'application/json; charset=UTF-8' };
+  if (what === 'vote') return { method: 'POST', headers };
+  if (what === 'beat') {
+    const beat = `{"peer":${written(peer)},"datums":${JSON.stringify(about)}}`;
+    return { method: 'POST', headers, body: gzipSync(JSON.stringify({ beat })) };
+  }
+  if (!isChange({ what } as Sent)) return { headers };
+  const body = `{"datum":${writtenDatum(about as Datum)},"source":${written(peer)}}`;
+  return { method: what === 'commit' ? 'POST' : 'DELETE', headers, body };
+}
+
+/** Publishes or removes as the leader, and waits until a majority has accepted it. A follower forwards the request. */
+async function change(method: 'POST' | 'DELETE', key: string, value: string | null): Promise<void> {
+  const { leader } = world;
+  if (leader === null) throw new Error('java.lang.NullPointerException: null');
+  if (leader.ip !== ip) {
+    const query = method === 'POST' ? '' : `?key=${encodeURIComponent(encodeURIComponent(key))}`;
+    const body = method === 'POST' ? `{"key":${JSON.stringify(key)},"value":${value}}` : null;
+    const response = await fetch(`http://${leader.ip}${BASE}/datum${query}`, { method, body });
+    if (!response.ok) throw new Error(`leader failed, caused by: ${await response.text()}`);
+    return;
+  }
+  const taken = Object.fromEntries([...world.peers.keys()].map((peer) => [peer, '200']));
+  const operation =
+    value === null ? { op: 'signalDelete', in: { key } } : { op: 'signalPublish', in: { key, value } };
+  const { result, sent } = take(operation as never, taken);
+  if ('error' in result) throw new Error(`java.lang.IllegalStateException: ${result.error}`);
+  const told = sent.filter(isChange).map((request) => ask(request, { asked: new Map(), beat: null }));
+  if (value !== null && !(await majorityOf(told)))
+    throw new Error(
+      `java.lang.IllegalStateException: data publish failed, caused failed to notify majority, key=${key}`,
+    );
+}
+
+function majorityOf(told: readonly Promise<boolean>[]): Promise<boolean> {
+  return new Promise((resolve) => {
+    let missing = Math.floor(world.peers.size / 2);
+    const count = (isTaken: boolean): void => {
+      if (isTaken && --missing === 0) resolve(true);
+    };
+    for (const each of told) void each.then(count);
+    setTimeout(() => resolve(missing <= 0), PUBLISH_TIMEOUT_MS);
+  });
+}
+
+// ---- What it answers
+
+async function answer(request: IncomingMessage): Promise<string> {
+  const { pathname, searchParams } = new URL(request.url ?? '', 'http://original');
+  const chunks: Buffer[] = [];
+  for await (const chunk of request) chunks.push(chunk as Buffer);
+  const body = Buffer.concat(chunks);
+  switch (`${request.method} ${pathname.slice(BASE.length + 1)}`) {
+    case 'POST vote':
+      return replied({ op: 'receivedVote', in: { remote: JSON.parse(searchParams.get('vote') ?? '') } });
+    case 'POST beat': {
+      const { beat } = JSON.parse(decoded(decoded(gunzipSync(body).toString()))) as { beat: string };
+      return replied({ op: 'receivedBeat', in: { beat: JSON.parse(beat) } });
+    }
+    case 'GET peer':
+      return replied({ op: 'getPeer' });
+    case 'GET leader':
+      return JSON.stringify({ leader: world.leader === null ? 'null' : written(world.leader) });
+    case 'GET state':
+      return `{"services":0,"peers":[${[...world.peers.values()].map(written)}]}`;
+    case 'GET datum': {
+      const { result } = take({ op: 'datumGet', in: { keys: searchParams.get('keys') ?? '' } });
+      if ('error' in result) throw new Error(result.error);
+      return `[${(result.value as (Datum | null)[]).map((datum) => (datum === null ? 'null' : writtenDatum(datum)))}]`;
+    }
+    case 'POST datum/commit': {
+      await delay(Math.random() * THREADS_MS);
+      const { datum, source } = JSON.parse(decoded(body.toString()));
+      const value = readAsFastjson(datum.key, JSON.stringify(datum.value));
+      return replied({ op: 'onPublish', in: { datum: { ...datum, value: value as never }, source } });
+    }
+    case 'DELETE datum/commit': {
+      const { datum, source } = JSON.parse(decoded(decoded(body.toString())));
+      return replied({ op: 'onDelete', in: { key: datum.key, source } });
+    }
+    case 'POST datum': {
+      const { key, value } = JSON.parse(decoded(body.toString()));
+      return inTurn(() => change('POST', key, readAsFastjson(key, JSON.stringify(value))));
+    }
+    case 'DELETE datum':
+      return inTurn(() => change('DELETE', decoded(searchParams.get('key') ?? ''), null));
+    default:
+      throw new Error('not found');
+  }
+}
+
+function replied(operation: Operation): string {
+  const { result } = take(operation);
+  if ('error' in result) throw new Error(result.error);
+  return result.value === null ? 'ok' : written(result.value as PeerSnapshot);
+}
+
+async function inTurn(act: () => Promise<void>): Promise<string> {
+  const done = lock.then(act);
+  lock = done.catch(() => {});
+  await done;
+  return 'ok';
+}
+
+// ---- JSON: a value is kept as its text
+
+type Datum = { readonly key: string; readonly timestamp: number; readonly value: string | null };
+
+const writtenDatum = ({ key, timestamp, value }: Datum): string =>
+  `{"key":${JSON.stringify(key)},"timestamp":${timestamp},"value":${value}}`;
+
+/** A peer that was restarted and has not voted yet writes an empty text. */
+const written = (peer: PeerSnapshot | null): string =>
+  JSON.stringify({ ...peer, voteFor: peer?.voteFor ?? '' });
+
+const decoded = (text: string): string => decodeURIComponent(text.replaceAll('+', ' '));
+
+/** If fastjson refuses one value, the whole batch is lost. */
+function readDatums(text: string): readonly (Datum | null)[] {
+  const datums = JSON.parse(text) as readonly ({ key: string; timestamp: number; value: unknown } | null)[];
+  return datums.map((datum) =>
+    datum === null ? null : { ...datum, value: readAsFastjson(datum.key, JSON.stringify(datum.value)) },
+  );
+}
+
+createServer({ maxHeaderSize: 8_192 }, async (request, response) => {
+  const type = 'application/json;charset=UTF-8';
+  try {
+    const text = await answer(request);
+    response.writeHead(200, { 'content-type': type }).end(text);
+  } catch (error) {
+    const { message } = error as Error;
+    const status = /^(out of date beat|invalid state|Param|URI)/.test(message) ? 400 : 500;
+    response.writeHead(status, { 'content-type': type }).end(message);
+  }
+}).listen(Number(ip.split(':')[1]), '127.0.0.1', () => process.send?.('ready'));
+
+setInterval(() => {
+  take({ op: 'masterElectionTick', in: { times: 1 } });
+  take({ op: 'heartBeatTick', in: { times: 1 } });
+}, TICK_MS);
+endWithParent();

@@ -1,0 +1,31 @@
+import { until } from '../../support/runs.js';
+import { META, type MixedCluster } from './cluster.js';
+
+/** How many publish at once. */
+const PUBLISHERS = 10;
+
+/** Publish one datum after the other at a leader, until that fails. */
+export class Publishers {
+  readonly acknowledged: string[] = [];
+  /** Resolved when all have failed. */
+  readonly ended: Promise<unknown>;
+  #published = 0;
+
+  constructor(cluster: MixedCluster, leader: string) {
+    const publish = async (): Promise<never> => {
+      for (;;) {
+        const name = `${META}s${this.#published++}`;
+        await cluster.publish(leader, name, { name });
+        this.acknowledged.push(name);
+      }
+    };
+    this.ended = Promise.allSettled(Array.from({ length: PUBLISHERS }, publish));
+  }
+
+  async acknowledge(count: number): Promise<void> {
+    await until(
+      () => this.acknowledged.length >= count,
+      () => `${count} acknowledged datums, not ${this.acknowledged.length}`,
+    );
+  }
+}

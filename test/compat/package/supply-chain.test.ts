@@ -1,0 +1,67 @@
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { expect, test } from 'vitest';
+import { parse } from 'yaml';
+
+const root = fileURLToPath(new URL('../../../', import.meta.url));
+const read = (path: string): string => readFileSync(join(root, path), 'utf8');
+
+/** A package as it stands in the lock file. */
+interface Locked {
+  readonly integrity?: string;
+  readonly resolved?: string;
+  readonly dev?: boolean;
+}
+
+const { '': _, ...locked }: Record<string, Locked> = JSON.parse(read('package-lock.json')).packages;
+/** The two that we depend on, and what one of them does. */
+const SHIPPED = ['debug', 'eventemitter3', 'ms'];
+
+test('three packages are installed with this one', () => {
+  const shipped = Object.keys(locked).filter((path) => locked[path]?.dev !== true);
+  expect(shipped).toEqual(SHIPPED.map((name) => `node_modules/${name}`));
+});
+
+test('the lock file pins each package by its hash, and names no place where it was found', () => {
+  const loose = Object.entries(locked).filter(
+    ([, { integrity, resolved }]) => !integrity?.startsWith('sha512-') || resolved !== undefined,
+  );
+  expect(loose).toEqual([]);
+});
+
+test('the bill of materials has them, with their hashes', () => {
+  const script = ['--import', 'tsx', 'test/compat/package/sbom.ts'];
+  const { metadata, components } = JSON.parse(
+    execFileSync(process.execPath, script, { cwd: root, encoding: 'utf8' }),
+  );
+  const { version } = JSON.parse(read('package.json'));
+  expect(metadata.component.purl).toBe(`pkg:npm/raftbeat@${version}`);
+  expect(components.map(({ name }: { readonly name: string }) => name)).toEqual(SHIPPED);
+  for (const { name, hashes } of components) {
+    const hash = Buffer.from(hashes[0].content, 'hex').toString('base64');
+    expect(`sha512-${hash}`).toBe(locked[`node_modules/${name}`]?.integrity);
+  }
+});
+
+test('nothing is packed for a release while an installed package has a known vulnerability', () => {
+  const steps: readonly { readonly run?: string }[] = parse(read('.github/workflows/release.yml')).jobs.pack
+    .steps;
+  const runs = steps.flatMap(({ run }) => run ?? []);
+  expect(runs).toContain('npm audit --omit=dev');
+  expect(runs.indexOf('npm audit --omit=dev')).toBeLessThan(runs.indexOf('npm pack'));
+});
+
+test('nothing that development needs runs where the package is published, and each action is pinned', () => {
+  const { permissions, jobs } = parse(read('.github/workflows/release.yml'));
+  expect(permissions).toEqual({});
+  expect(jobs.pack.permissions).toEqual({ contents: 'read' });
+  const steps: readonly { readonly run?: string; readonly uses?: string }[] = jobs.publish.steps;
+  expect(steps.flatMap(({ run }) => run?.split(' ').slice(0, 2).join(' ') ?? [])).toEqual([
+    'npm publish',
+    'gh release',
+  ]);
+  for (const { uses } of [...jobs.pack.steps, ...steps])
+    if (uses !== undefined) expect(uses).toMatch(/^actions\/[\w-]+@[\da-f]{40}$/);
+});

@@ -1,0 +1,38 @@
+import type { NacosDatum, NacosValue } from 'raftbeat';
+import { briefKey, isInstanceListKey } from '../../../src/core/nacos/keys.js';
+
+/** A datum in the form in which it is compared. */
+export interface Marked {
+  readonly key: string;
+  readonly timestamp: number;
+  /** The mark that recordings contain instead of a value: `I:<ips>` or `S:<token>`; null for none. */
+  readonly value: string | null;
+}
+
+/** Returns the mark of a value. */
+export function markOf(key: string, value: NacosValue | string | null | undefined): string | null {
+  if (value === null || value === undefined || typeof value === 'string') return value ?? null;
+  if (!isInstanceListKey(key)) return `S:${value['token']}`;
+  const instances = (value['instanceList'] ?? []) as readonly { readonly ip: string }[];
+  return `I:${instances.map(({ ip }) => ip)}`;
+}
+
+/** Returns a datum with a mark instead of its value. */
+export function marked({
+  key,
+  timestamp,
+  value,
+}: Omit<NacosDatum, 'value'> & { readonly value?: NacosValue | string | null }): Marked {
+  return { key, timestamp, value: markOf(key, value) };
+}
+
+/** Sorts datums by key, because the original returns them in the order of a hash map. */
+export function byKey<T extends { readonly key: string }>(datums: readonly T[]): readonly T[] {
+  return datums.toSorted((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0));
+}
+
+/** Returns a key of a beat in the form in which it is compared. */
+export const named = ({ key, timestamp }: { readonly key: string; readonly timestamp: number }) => ({
+  key: briefKey(key),
+  timestamp,
+});

@@ -1,0 +1,162 @@
+import { createHash } from 'node:crypto';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { open as openDatabase } from 'lmdb';
+import type { RaftStore } from 'raftbeat';
+import * as file from 'raftbeat/file';
+import * as lmdb from 'raftbeat/lmdb';
+import * as nacos from 'raftbeat/nacos';
+import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
+import type { DataChanges } from '../../../src/core/registry/datum.js';
+import { encodeLine, LineReader } from '../../../src/stores/file/lines.js';
+import { makeDirectory } from '../../unit/stores/places.js';
+import { Previous, RELEASED } from './previous.js';
+
+const previous = RELEASED.map((version) => new Previous(version));
+afterAll(() => {
+  for (const version of previous) version[Symbol.dispose]();
+});
+
+/** The stores of one version. */
+type Stores = Pick<typeof file, 'FileStore' | 'FileGroupStore'> &
+  Pick<typeof lmdb, 'LmdbStore'> &
+  Pick<typeof nacos, 'NacosDatumFiles'>;
+
+const NEW: Stores = { ...file, ...lmdb, ...nacos };
+const OLD: readonly Stores[] = await Promise.all(
+  previous.map(async (version) => ({
+    ...(await version.import<typeof file>('./file')),
+    ...(await version.import<typeof lmdb>('./lmdb')),
+    ...(await version.import<typeof nacos>('./nacos')),
+  })),
+);
+
+const IP = 'a:1';
+
+let directory: string;
+let removeDirectory: () => Promise<void>;
+beforeEach(async () => {
+  [directory, removeDirectory] = await makeDirectory();
+});
+afterEach(() => removeDirectory());
+
+/** Opens a store, and saves `term` there; resolves with the terms that it held. */
+type Use = (stores: Stores, term: number) => Promise<readonly number[]>;
+
+const stateOf = (term: number) => ({ term, voteFor: IP, promisedMs: 500 });
+const opOf = (seq: number) => ({ key: `${seq}`, value: `${seq}`, timestamp: 1 });
+const upTo = (last: number): readonly number[] => Array.from({ length: last }, (_, at) => at + 1);
+
+/** Appends a batch for each term, and each third time brings all that was before it as a new base. */
+function dataOf(seq: number): DataChanges {
+  const append = [{ revision: { term: 1, seq }, ops: [opOf(seq)] }];
+  if (seq % 3 !== 0) return { append };
+  const datums = upTo(seq - 1).map((each) => ({ ...opOf(each), revision: { term: 1, seq: each } }));
+  const base = {
+    revision: { term: 1, seq: seq - 1 },
+    stampFloor: 1,
+    datums: new Map(datums.map((it) => [it.key, it])),
+  };
+  return { base, append };
+}
+
+async function useData(store: RaftStore, term: number): Promise<readonly number[]> {
+  const data = (await store.open(IP))?.data;
+  await store.save(stateOf(term), dataOf(term));
+  await store.close();
+  const keys = [
+    ...(data?.base.datums.keys() ?? []),
+    ...(data?.tail ?? []).flatMap(({ ops }) => ops.map(({ key }) => key)),
+  ];
+  return keys.map(Number).toSorted((a, b) => a - b);
+}
+
+const USES: Readonly<Record<string, Use>> = {
+  'a state file': async ({ FileStore }, term) => {
+    const store = new FileStore(join(directory, 'state'));
+    const stored = await store.open(IP);
+    await store.save(stateOf(term));
+    await store.close();
+    return upTo(stored?.term ?? 0);
+  },
+  'a state file with data': ({ FileStore }, term) => useData(new FileStore(join(directory, 'state')), term),
+  'an LMDB database': ({ LmdbStore }, term) => useData(new LmdbStore(join(directory, 'state')), term),
+  'the log of many groups': async ({ FileGroupStore }, term) => {
+    const store = new FileGroupStore(directory);
+    const stored = await store.open(IP);
+    await store.save(new Map([[`${term}`, stateOf(term)]]));
+    await store.close();
+    return [...stored.values()].map((state) => state.term);
+  },
+  'the datums of the original': async ({ NacosDatumFiles }, term) => {
+    const store = new NacosDatumFiles(directory);
+    const stored = await store.open();
+    await store.write({ key: `${term}`, value: { term }, timestamp: term });
+    return stored.map(({ timestamp }) => timestamp).toSorted((a, b) => a - b);
+  },
+};
+
+describe.each(RELEASED)('This version and %s', (version) => {
+  const old = OLD[RELEASED.indexOf(version)] as Stores;
+
+  test.each(Object.keys(USES))('read each what the other wrote to %s, and go on with it', async (name) => {
+    const use = USES[name] as Use;
+    for (const [at, stores] of [old, old, old, NEW, NEW, NEW, old, NEW].entries())
+      expect(await use(stores, at + 1)).toEqual(upTo(at));
+  });
+});
+
+/** Has a file say that it is of a format that is not known yet, and whatever else comes with that. */
+type Renew = (path: string) => unknown;
+
+const NEXT = { format: 99, term: 'in letters', value: 7 };
+
+function renewState(path: string): void {
+  const content = JSON.stringify({ ...JSON.parse(readFileSync(path, 'utf8')).content, ...NEXT });
+  const checksum = createHash('sha256').update(content).digest('hex');
+  writeFileSync(path, `{"checksum":"${checksum}","content":${content}}\n`);
+}
+
+function renewHeader(path: string): void {
+  const bytes = readFileSync(path);
+  const place = { generation: Number(/\d*$/.exec(path)), sequence: 0 };
+  const reader = new LineReader(path, bytes);
+  const header = encodeLine(place, { ...(reader.next(place) as object), ...NEXT });
+  writeFileSync(path, Buffer.concat([header, bytes.subarray(reader.position)]));
+}
+
+async function renewDatabase(path: string): Promise<void> {
+  const root = openDatabase<string, string>(path, { noSubdir: true, encoding: 'string' });
+  await root.put('store', JSON.stringify({ ...JSON.parse(root.get('store') ?? ''), ...NEXT }));
+  await root.close();
+}
+
+describe('A file of a version that is not known yet is refused, and left as it is:', () => {
+  test.each<[store: string, file: RegExp, renew: Renew]>([
+    ['a state file', /^state$/, renewState],
+    ['a state file with data', /^state$/, renewState],
+    ['a state file with data', /^state\.tail/, renewHeader],
+    ['a state file with data', /^state\.base/, renewHeader],
+    ['an LMDB database', /^state$/, renewDatabase],
+    ['the log of many groups', /^groups$/, renewHeader],
+    ['the datums of the original', /json$/, (path) => writeFileSync(path, JSON.stringify(NEXT))],
+  ])('%s, %s', async (store, file, renew) => {
+    const use = USES[store] as Use;
+    for (const term of [1, 2, 3]) await use(NEW, term);
+    const path = join(directory, readdirSync(directory).find((name) => file.test(name)) ?? '');
+    await renew(path);
+    const all = (): unknown =>
+      readdirSync(directory)
+        .filter((name) => !name.endsWith('-lock'))
+        .map((name) => [name, readFileSync(join(directory, name), 'base64')]);
+    const before = all();
+    await expect(use(NEW, 4)).rejects.toMatchObject({
+      code: 'STORE_TOO_NEW',
+      message: expect.stringContaining(
+        'a newer version of raftbeat wrote it, in format 99, and this one reads',
+      ),
+    });
+    expect(all()).toEqual(before);
+    for (const old of OLD) await expect(use(old, 4)).rejects.toMatchObject({ name: 'RaftError' });
+  });
+});

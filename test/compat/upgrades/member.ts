@@ -1,0 +1,53 @@
+/** The program of a member, of whatever version: a peer with its store in a file, and clients of its registry. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
+import { serve } from '../../bench/worker.js';
+import { believe } from '../../stress/chaos/beliefs.js';
+import { useRegistry } from '../../stress/chaos/clients.js';
+import { Journal } from '../../stress/chaos/records.js';
+import { noted } from '../../stress/chaos/spoken.js';
+
+/** `dist`: the package that it runs, as built. */
+const [dist = '', directory = '', ip = '', ...members] = process.argv.slice(2);
+const { exports } = JSON.parse(readFileSync(join(dist, '../package.json'), 'utf8'));
+const load = (entry: string) => import(pathToFileURL(join(dist, '..', exports[entry].default)).href);
+const { RaftNode }: typeof import('raftbeat') = await load('.');
+const { FileStore }: typeof import('raftbeat/file') = await load('./file');
+const { HttpTransport }: typeof import('raftbeat/http') = await load('./http');
+
+const journal = new Journal(join(directory, `${ip}.jsonl`));
+journal.write({ is: 'start', disk: 0 });
+const raft = new RaftNode({
+  ip,
+  members,
+  transport: noted(ip, new HttpTransport({ secret: 'shared by both versions' }), journal),
+  store: new FileStore(join(directory, ip)),
+  registry: true,
+});
+raft.on('error', ({ code, message }) => journal.write({ is: 'error', code, message }));
+
+/** Tries until there is a leader that does it. */
+async function insist<T>(does: () => Promise<T>): Promise<T> {
+  for (;;) {
+    try {
+      return await does();
+    } catch {
+      await delay(20);
+    }
+  }
+}
+
+const calls = {
+  start: async () => {
+    await raft.start();
+    believe(raft, journal);
+    useRegistry(raft, journal);
+  },
+  stop: async () => raft.stop(),
+  publish: async (key: string) => insist(() => raft.publish(key, ip)),
+  read: async (key: string) => insist(() => raft.readDatum(key)),
+};
+export type MemberCalls = typeof calls;
+serve(calls);

@@ -1,0 +1,37 @@
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+
+/** The released versions, each as `npm pack` made it: a release adds its own. */
+export const RELEASED = ['0.1.0', '0.2.0'] as const;
+/** In the folder of the packages, so that unpacked versions find those that they need. */
+const CACHE = fileURLToPath(new URL('../../../node_modules/.cache/raftbeat/', import.meta.url));
+
+/** A released version, by default the last one. It stays unpacked until this is disposed of. */
+export class Previous implements Disposable {
+  /** The folder of the package. */
+  readonly root: string;
+  /** The folder with its build. */
+  readonly dist: string;
+  readonly #directory: string;
+
+  constructor(version: (typeof RELEASED)[number] = '0.2.0') {
+    mkdirSync(CACHE, { recursive: true });
+    this.#directory = mkdtempSync(join(CACHE, 'previous-'));
+    this.root = join(this.#directory, 'package');
+    this.dist = join(this.root, 'dist');
+    const packed = fileURLToPath(new URL(`raftbeat-${version}.tgz`, import.meta.url));
+    execFileSync('tar', ['-xzf', packed, '-C', this.#directory]);
+  }
+
+  /** Returns the exports of a subpath such as `./http`. The types are those of this version. */
+  async import<Exports>(subpath: string): Promise<Exports> {
+    const { exports } = JSON.parse(readFileSync(join(this.root, 'package.json'), 'utf8'));
+    return import(pathToFileURL(join(this.root, exports[subpath].default)).href);
+  }
+
+  [Symbol.dispose](): void {
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+}

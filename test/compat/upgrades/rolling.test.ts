@@ -1,0 +1,84 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { build } from 'esbuild';
+import { afterAll, expect, test } from 'vitest';
+import { Worker } from '../../bench/worker.js';
+import { check } from '../../stress/chaos/check.js';
+import { readLines } from '../../stress/chaos/records.js';
+import { Run, until } from '../../support/runs.js';
+import { freeAddresses } from '../../unit/transports/ports.js';
+import type { MemberCalls } from './member.js';
+import { Previous } from './previous.js';
+
+const CALM = { rounds: [], taken: [], refused: 0, undone: [], accidents: [] };
+
+const previous = new Previous();
+const OLD = previous.dist;
+const NEW = fileURLToPath(new URL('../../../dist', import.meta.url));
+const directory = await mkdtemp(join(tmpdir(), 'raftbeat-upgrade-'));
+const program = join(directory, 'member.mjs');
+const ips = await freeAddresses(3);
+const members = new Map<string, Worker<MemberCalls>>();
+
+afterAll(async () => {
+  for (const ip of ips) await kill(ip);
+  await rm(directory, { recursive: true, force: true });
+  previous[Symbol.dispose]();
+});
+
+async function start(ip: string, dist: string): Promise<void> {
+  const member = new Worker<MemberCalls>(program, [dist, directory, ip, ...ips]);
+  members.set(ip, member);
+  await member.ask('start');
+}
+
+async function stop(ip: string): Promise<void> {
+  await members.get(ip)?.ask('stop');
+  await kill(ip);
+}
+
+async function kill(ip: string): Promise<void> {
+  await members.get(ip)?.killed();
+}
+
+/** Waits until all members agree, as the manual says, by the command of the version `dist`. */
+async function agreed(dist: string): Promise<void> {
+  const asks = async (): Promise<boolean> => {
+    await using run = new Run([join(dist, 'cli/main.js'), 'state', ...ips]);
+    return (await run.ends()) === 0;
+  };
+  await until(asks, () => 'a leader whom all know');
+}
+
+test('Members that are upgraded one by one, and then set back, lose nothing, and never does one lead beside another', async () => {
+  const member = fileURLToPath(new URL('member.ts', import.meta.url));
+  await build({ entryPoints: [member], outfile: program, bundle: true, platform: 'node', format: 'esm' });
+  await Promise.all(ips.map((ip) => start(ip, OLD)));
+  await agreed(OLD);
+  const published = new Map<string, string>();
+  const publish = async (ip: string): Promise<void> => {
+    const key = `of ${ip}, ${published.size}`;
+    await members.get(ip)?.ask('publish', key);
+    published.set(key, ip);
+  };
+  for (const [dist, end] of [
+    [NEW, stop],
+    // A member that goes back to the old version may have crashed.
+    [OLD, kill],
+  ] as const) {
+    for (const ip of ips) {
+      await publish(ip);
+      await end(ip);
+      await start(ip, dist);
+      await agreed(dist);
+      await publish(ip);
+    }
+  }
+  for (const [key, value] of published)
+    for (const member of members.values()) expect(await member.ask('read', key)).toMatchObject({ value });
+  for (const ip of ips) await stop(ip);
+  const journals = new Map(ips.map((ip) => [ip, readLines(join(directory, `${ip}.jsonl`))]));
+  expect(check(journals, CALM)).toEqual({ violations: [], undecided: 0 });
+});

@@ -1,0 +1,52 @@
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { afterAll, describe, expect, test } from 'vitest';
+import { Previous } from './previous.js';
+import { surfaceOf } from './surface.js';
+
+const previous = new Previous();
+afterAll(() => previous[Symbol.dispose]());
+
+const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
+const missing = (before: Iterable<string>, now: ReadonlySet<string>): readonly string[] =>
+  [...before].filter((name) => !now.has(name));
+
+describe('A program that was written for the last release', () => {
+  const before = surfaceOf(previous.root);
+  const now = surfaceOf(ROOT);
+
+  test('finds each export, member, option, event and error code', () => {
+    for (const known of [
+      '. RaftNode.whileLeader',
+      ". RaftErrorCode 'BUSY'",
+      './http HttpTransportOptions.secret',
+      '. RaftEvents.makeLeader',
+    ])
+      expect(before.names).toContain(known);
+    expect(missing(before.names, now.names)).toEqual([]);
+  });
+
+  test('has nothing more to give', () => {
+    expect(before.required).toContain('. RaftNodeOptions.ip');
+    expect(missing(now.required, before.required)).toEqual([]);
+  });
+
+  test('finds each command and flag of the command line', () => {
+    const flags = (root: string): ReadonlySet<string> => {
+      const help = (...command: readonly string[]): string =>
+        execFileSync(process.execPath, [join(root, 'dist/cli/main.js'), ...command, '--help'], {
+          encoding: 'utf8',
+        });
+      const commands = [...help().matchAll(/^ {2}raftbeat ([a-z]+)/gm)].map(([, name]) => name as string);
+      return new Set(
+        commands.flatMap((name) => [
+          name,
+          ...(help(name).match(/--[a-z][\w-]*/g) ?? []).map((flag) => `${name} ${flag}`),
+        ]),
+      );
+    };
+    expect(flags(previous.root)).toContain('state --json');
+    expect(missing(flags(previous.root), flags(ROOT))).toEqual([]);
+  });
+});

@@ -1,0 +1,69 @@
+import {
+  BroadcastTransport,
+  type BroadcastTransportChannel,
+  type BroadcastTransportOptions,
+} from 'raftbeat/broadcast';
+import { ClusterTransport } from 'raftbeat/cluster';
+import { HttpTransport } from 'raftbeat/http';
+import { transportContract } from 'raftbeat/testing';
+import { WebSocketTransport } from 'raftbeat/websocket';
+import { afterAll, describe, test } from 'vitest';
+import { channels, hub, overMedium, overTcp } from '../../unit/transports/harnesses.js';
+import { inTurn } from './in-turn.js';
+import { Previous } from './previous.js';
+
+const previous = new Previous();
+afterAll(() => previous[Symbol.dispose]());
+
+const load = <Exports>(name: string): Promise<Exports> => previous.import(`./${name}`);
+const http = await load<typeof import('raftbeat/http')>('http');
+const websocket = await load<typeof import('raftbeat/websocket')>('websocket');
+const broadcast = await load<typeof import('raftbeat/broadcast')>('broadcast');
+const cluster = await load<typeof import('raftbeat/cluster')>('cluster');
+
+const Http = inTurn(http.HttpTransport, HttpTransport);
+const WebSocket = inTurn(websocket.WebSocketTransport, WebSocketTransport);
+const Broadcast = inTurn(broadcast.BroadcastTransport, BroadcastTransport);
+const Cluster = inTurn(cluster.ClusterTransport, ClusterTransport);
+const secret = 'sixteen characters at least';
+
+/** A channel of the next version, which says more around each message, and besides what only it knows. */
+function nextChannel(channel: BroadcastTransportChannel): BroadcastTransportChannel {
+  return {
+    postMessage: (message) => {
+      const { frame } = message as { readonly frame: object };
+      channel.postMessage({ ...(message as object), frame: { rumour: 1 } });
+      channel.postMessage({ ...(message as object), later: 1, frame: { ...frame, later: [1] } });
+    },
+    addEventListener: (type, listener) => channel.addEventListener(type, listener),
+    removeEventListener: (type, listener) => channel.removeEventListener(type, listener),
+  };
+}
+
+type ChannelOptions = Required<BroadcastTransportOptions>;
+
+class NextBroadcastTransport extends BroadcastTransport {
+  constructor({ channel }: ChannelOptions) {
+    super({ channel: nextChannel(channel) });
+  }
+}
+
+const NextBroadcast = inTurn<ChannelOptions, BroadcastTransport>(BroadcastTransport, NextBroadcastTransport);
+
+describe.each([
+  ['HttpTransport', 'the previous version', overTcp(() => new Http({ secret }))],
+  ['WebSocketTransport', 'the previous version', overTcp(() => new WebSocket({ secret }))],
+  [
+    'BroadcastTransport',
+    'the previous version',
+    overMedium(() => channels((channel) => new Broadcast({ channel }))),
+  ],
+  ['ClusterTransport', 'the previous version', overMedium(() => hub((port) => new Cluster({ port })))],
+  [
+    'BroadcastTransport',
+    'the next version',
+    overMedium(() => channels((channel) => new NextBroadcast({ channel }))),
+  ],
+] as const)('%s keeps the contract between %s and this:', (_transport, _version, harness) => {
+  for (const { name, run } of transportContract(harness)) test(name, run);
+});

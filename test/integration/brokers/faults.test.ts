@@ -1,0 +1,167 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { connect } from '@nats-io/transport-node';
+import { Cluster, Redis } from 'ioredis';
+import { type RaftError, RaftNode } from 'raftbeat';
+import { NatsTransport } from 'raftbeat/nats';
+import { RedisTransport } from 'raftbeat/redis';
+import { describe, expect, test, vi } from 'vitest';
+import { isInstalled } from '../../support/debian.js';
+import { PATIENCE_MS } from '../../support/patience.js';
+import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../unit/transports/http-kit.js';
+import { freeAddress } from '../../unit/transports/ports.js';
+import { wayTo } from '../../unit/transports/way.js';
+import { NATS, type Program, REDIS, Server } from './server.js';
+
+/** A server that is ended after the test. */
+async function serverOf({ name, args }: Program, ...more: readonly string[]): Promise<Server> {
+  const server = await Server.start({ name, args: (port) => [...args(port), ...more] });
+  cleanups.push(() => server.end());
+  return server;
+}
+
+describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis', () => {
+  function clientOf(address: string): Redis {
+    const client = new Redis(`redis://${address}`, { retryStrategy: () => 50, maxRetriesPerRequest: null });
+    cleanups.push(() => client.disconnect());
+    return client.on('error', () => {});
+  }
+
+  /** A transport that is stopped after the test. */
+  function transportOf(client: Redis | Cluster, subscriber: Redis | Cluster): RedisTransport {
+    const transport = new RedisTransport({ client, subscriber });
+    cleanups.push(() => transport.stop());
+    return transport;
+  }
+
+  test('connects its subscriber anew when that hears nothing, though its connection seems to be open', async () => {
+    const { address } = await serverOf(REDIS);
+    const way = await wayTo(address);
+    const a = transportOf(clientOf(address), clientOf(address));
+    const b = transportOf(clientOf(address), clientOf(way.ip));
+    await Promise.all([a.start('a', answerPeer), b.start('b', answerPeer)]);
+    way.lose();
+    const ask = () => a.request('b', PEER, { signal: AbortSignal.timeout(200) });
+    await vi.waitFor(async () => expect(await ask()).toEqual(SNAPSHOT), PATIENCE_MS);
+    expect(way.connections).toBe(2);
+  });
+
+  test('reports that a client is closed for good', async () => {
+    const { address } = await serverOf(REDIS);
+    const client = clientOf(address);
+    const failed = vi.fn<(error: RaftError) => void>();
+    await transportOf(client, clientOf(address)).start('a', answerPeer, failed);
+    client.disconnect();
+    await vi.waitFor(() => expect(failed).toHaveBeenCalledTimes(1), PATIENCE_MS);
+    expect(failed.mock.calls[0]?.[0].message).toContain('closed for good');
+  });
+
+  test('refuses a client of a replica, and a subscriber that does not hear the client', async () => {
+    const [primary, other] = [await serverOf(REDIS), await serverOf(REDIS)];
+    const replica = await serverOf(REDIS, '--replicaof', '127.0.0.1', String(primary.port));
+    const startOf = (client: Server, subscriber: Server) =>
+      rejection(transportOf(clientOf(client.address), clientOf(subscriber.address)).start('a', answerPeer));
+    expect((await startOf(replica, replica)).message).toContain('replica');
+    expect((await startOf(primary, other)).message).toContain('expected to receive what client publishes');
+  });
+
+  test.each(['replica', 'cluster'])(
+    'carries writes where not all who listen are counted: %s',
+    async (kind) => {
+      const { client, subscriber } = kind === 'cluster' ? await redisCluster() : await withReplica();
+      const members = ['a', 'b', 'c'];
+      const nodes = members.map(
+        (ip) => new RaftNode({ ip, members, registry: true, transport: transportOf(client(), subscriber()) }),
+      );
+      cleanups.push(() => Promise.all(nodes.map((node) => node.stop())));
+      await Promise.all(nodes.map((node) => node.start()));
+      await Promise.all(nodes.map((node) => node.waitForLeader()));
+      for (let write = 0; write < 30; write++)
+        expect(await nodes[write % 3]?.publish(`${write}`, write)).toMatchObject({ timestamp: 1 });
+    },
+  );
+
+  async function withReplica() {
+    const primary = await serverOf(REDIS);
+    const replica = await serverOf(REDIS, '--replicaof', '127.0.0.1', String(primary.port));
+    const admin = clientOf(replica.address);
+    await vi.waitFor(async () => expect(await admin.info()).toContain('master_link_status:up'), PATIENCE_MS);
+    return { client: () => clientOf(primary.address), subscriber: () => clientOf(replica.address) };
+  }
+
+  /** Three servers, each with a third of the slots. */
+  async function redisCluster() {
+    const folder = mkdtempSync(join(tmpdir(), 'raftbeat-redis-'));
+    cleanups.push(() => rmSync(folder, { recursive: true, force: true }));
+    const servers: Server[] = [];
+    const admins: Redis[] = [];
+    for (const [first, last] of [
+      [0, 5_999],
+      [6_000, 11_999],
+      [12_000, 16_383],
+    ] as const) {
+      const [, busPort = ''] = (await freeAddress()).split(':');
+      const place = ['--dir', folder, '--cluster-config-file', `${first}.conf`, '--cluster-port', busPort];
+      const server = await serverOf(REDIS, '--bind', '127.0.0.1', '--cluster-enabled', 'yes', ...place);
+      servers.push(server);
+      admins.push(clientOf(server.address));
+      await admins.at(-1)?.cluster('ADDSLOTSRANGE', first, last);
+      await admins[0]?.call('CLUSTER', 'MEET', '127.0.0.1', server.port, busPort);
+    }
+    const isWhole = async () => {
+      const infos = await Promise.all(admins.map((admin) => admin.cluster('INFO')));
+      for (const info of infos) expect(info).toMatch(/state:ok.*known_nodes:3/s);
+    };
+    await vi.waitFor(isWhole, PATIENCE_MS);
+    const client = () => {
+      const all = new Cluster(servers.map(({ port }) => ({ host: '127.0.0.1', port })));
+      cleanups.push(() => all.disconnect());
+      return all.on('error', () => {});
+    };
+    return { client, subscriber: client };
+  }
+});
+
+describe.skipIf(!(await isInstalled('nats-server')))('The transport over NATS', () => {
+  /** A server with one user, who may do what `permissions` says. */
+  async function serverFor(permissions: string): Promise<Server> {
+    const folder = mkdtempSync(join(tmpdir(), 'raftbeat-nats-'));
+    cleanups.push(() => rmSync(folder, { recursive: true, force: true }));
+    const user = `{ user: "a", password: "a", permissions: ${permissions} }`;
+    writeFileSync(join(folder, 'nats.conf'), `authorization { users: [ ${user} ] }`);
+    return serverOf(NATS, '-c', join(folder, 'nats.conf'));
+  }
+
+  async function transportTo({ address }: Server, options: object = {}) {
+    const connection = await connect({ servers: address, user: 'a', pass: 'a', ...options });
+    const transport = new NatsTransport({ connection });
+    cleanups.push(async () => {
+      await transport.stop();
+      await connection.close();
+    });
+    return transport;
+  }
+
+  test('does not start where it may not subscribe', async () => {
+    const server = await serverFor('{ publish: ">", subscribe: ["other.>"] }');
+    const error = await rejection((await transportTo(server)).start('a', answerPeer));
+    expect(error).toMatchObject({ code: 'UNREACHABLE', message: expect.stringContaining('raftbeat.all') });
+  });
+
+  test('reports that it may not publish', async () => {
+    const server = await serverFor('{ publish: ["other.>"], subscribe: ">" }');
+    const transport = await transportTo(server);
+    const error = await new Promise((resolve) => void transport.start('a', answerPeer, resolve));
+    expect(error).toMatchObject({ code: 'UNREACHABLE', message: expect.stringContaining('raftbeat.all') });
+  });
+
+  test('reports that the connection is closed for good', async () => {
+    const server = await serverOf(NATS);
+    const transport = await transportTo(server, { maxReconnectAttempts: 1, reconnectTimeWait: 10 });
+    const failed = new Promise((resolve) => void transport.start('a', answerPeer, resolve));
+    await rejection(transport.request('nobody', PEER, { signal: AbortSignal.timeout(PATIENCE_MS) }));
+    await server.end();
+    expect(await failed).toMatchObject({ message: expect.stringContaining('maxReconnectAttempts: -1') });
+  });
+});

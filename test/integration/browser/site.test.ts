@@ -1,0 +1,50 @@
+import { execFile } from 'node:child_process';
+import { readdirSync } from 'node:fs';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { closeBrowser, openPage } from './chromium.js';
+
+const ROOT = new URL('../../../', import.meta.url);
+const SITE = new URL('.docs/', ROOT);
+const PHONE = { width: 390, height: 844 };
+
+beforeAll(() => promisify(execFile)('npm', ['run', 'docs'], { cwd: ROOT }), 600_000);
+afterAll(closeBrowser);
+
+test('the home of the site leads to a start, a playground that runs, the manual, and the API', async () => {
+  const home = new URL('index.html', SITE).href;
+  const page = await openPage(home);
+  for (const [name, shown] of [
+    ['Start', 'pre:has-text("whileLeader")'],
+    ['Playground', '.peer[data-leads="true"]'],
+    ['Manual', 'td a:text-is("Getting started")'],
+    ['API', 'a:text-is("RaftNode")'],
+  ] as const) {
+    await page.goto(home);
+    await page.locator('.col-content').getByRole('link', { name, exact: true }).click();
+    await page.locator(shown).first().waitFor();
+  }
+});
+
+test('the search finds a page of the manual by a word in its text', async () => {
+  const page = await openPage(new URL('index.html', SITE).href);
+  await page.locator('#tsd-search-trigger').click();
+  await page.locator('#tsd-search-input').fill('autoscaling');
+  await page.locator('#tsd-search-results a', { hasText: 'Deployment' }).click();
+  await page.locator('h2', { hasText: 'Autoscaling' }).waitFor();
+});
+
+test('on a phone wide tables and code scroll, and no page of the manual does so sideways', async () => {
+  const page = await openPage('about:blank', PHONE);
+  const pages = readdirSync(new URL('documents/', SITE));
+  let scrolling = 0;
+  for (const name of pages) {
+    await page.goto(new URL(`documents/${name}`, SITE).href);
+    expect(await page.evaluate('document.documentElement.scrollWidth'), name).toBe(PHONE.width);
+    scrolling += await page
+      .locator('.table')
+      .evaluateAll((tables) => tables.filter((table) => table.scrollWidth > table.clientWidth).length);
+  }
+  expect(pages.length).toBeGreaterThan(20);
+  expect(scrolling).toBeGreaterThan(0);
+});

@@ -1,0 +1,96 @@
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { isAlive, Run, until } from '../../support/runs.js';
+
+let directory: string;
+
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'raftbeat-test-'));
+});
+
+afterEach(async () => {
+  await rm(directory, { recursive: true, force: true });
+});
+
+test('the demo shows what it promises, and leaves nothing behind', async () => {
+  await using demo = runDemo();
+  expect(await demo.ends(), demo.output).toBe(0);
+
+  const story = demo.lines.map((line) => line.replace(/^ *[\d.]+ s {2}127\.0\.0\.1:\d+ |pid \d+$/g, ''));
+  expect(story.slice(0, -6)).toEqual([
+    ...['starts, ', 'starts, ', 'starts, ', 'leads, and works'],
+    'is asked to end, as at a deploy: SIGTERM, in the middle of a step',
+    ...['leads, and works', 'starts, ', 'follows'],
+    'is killed: kill -9, in the middle of a step',
+    ...['leads, and works', 'starts, ', 'follows'],
+    'is paused: SIGSTOP, in the middle of a step',
+    ...['leads, and works', 'goes on: SIGCONT', 'follows'],
+  ]);
+  expect(demo.lines.slice(-6)).toEqual([
+    expect.stringMatching(/^SIGTERM -> next leader +\d+ ms {3}the step was finished$/),
+    expect.stringMatching(/^SIGKILL -> next leader +\d+ ms {3}the step was cut$/),
+    expect.stringMatching(/^SIGSTOP -> next leader +\d+ ms {3}the late write of the step was refused$/),
+    'after SIGCONT its first statement knew that the lease was gone',
+    expect.stringMatching(/^\d+ steps, 0 of them begun without the lease$/),
+    'ok',
+  ]);
+  expect(new Set(pidsOf(demo)).size).toBe(5);
+  await expectNothingLeft(demo);
+});
+
+test.each([
+  ['SIGINT', 'while one of its processes is stopped', / is paused: SIGSTOP/, 130],
+  ['SIGINT', 'while its processes start', /(pid \d+[\s\S]*){3}/, 130],
+  ['SIGTERM', 'while all is well', / leads/, 143],
+] as const)('%s %s ends the demo, and leaves nothing behind', async (signal, _, when, exitCode) => {
+  await using demo = runDemo();
+  await demo.says(when);
+  demo.signal(signal);
+  expect(await demo.ends(), demo.output).toBe(exitCode);
+  await expectNothingLeft(demo);
+});
+
+test('the demo fails when a process dies that should not, and leaves nothing behind', async () => {
+  await using demo = runDemo();
+  await demo.says(/ leads/);
+  const [victim = Number.NaN] = pidsOf(demo);
+  process.kill(victim, 'SIGKILL');
+  expect(await demo.ends(), demo.output).toBe(1);
+  expect(demo.lines.at(-1)).toMatch(/^NOT OK: the process of 127\.0\.0\.1:\d+ ended unexpectedly: SIGKILL$/);
+  await expectNothingLeft(demo);
+});
+
+test('its processes end with the demo, also when that is killed', async () => {
+  await using demo = runDemo();
+  await demo.says(/ leads/);
+  demo.signal('SIGKILL');
+  expect(await demo.ends()).toBe(null);
+  await until(
+    () => !pidsOf(demo).some(isAlive),
+    () => `the end of ${pidsOf(demo).filter(isAlive)}`,
+  );
+});
+
+test('a process whose demo ended before it had begun ends, too', async () => {
+  const peer = fork('dist/cli/demo/peer.js', ['127.0.0.1:1', '127.0.0.1:1', join(directory, 'peer')]);
+  peer.disconnect();
+  expect(await once(peer, 'exit')).toEqual([0, null]);
+});
+
+function runDemo(): Run {
+  return new Run(['dist/cli/main.js', 'demo'], { TMPDIR: directory });
+}
+
+function pidsOf({ output }: Run): number[] {
+  return [...output.matchAll(/ pid (\d+)\n/g)].map(([, pid]) => Number(pid));
+}
+
+async function expectNothingLeft(demo: Run): Promise<void> {
+  expect(pidsOf(demo).filter(isAlive)).toEqual([]);
+  const files = await readdir(directory);
+  expect(files.filter((name) => name.startsWith('raftbeat-'))).toEqual([]);
+}

@@ -1,0 +1,83 @@
+import { RaftNode } from 'raftbeat';
+import { HttpTransport } from 'raftbeat/http';
+import { expect, test } from 'vitest';
+import { until } from '../../support/runs.js';
+import { freeAddresses } from '../../unit/transports/ports.js';
+import { cleanups, cluster, raftbeat, SECRET } from './kit.js';
+
+const KNOWN = { RAFTBEAT_SECRET: SECRET };
+
+test('members adds, promotes and removes a peer, whichever member is asked', async () => {
+  const { leader, followers } = await cluster({ secret: SECRET }, { registry: true });
+  const [ip = ''] = await freeAddresses(1);
+  const transport = new HttpTransport({ secret: SECRET });
+  const joiner = new RaftNode({ ip, members: [], transport, registry: true });
+  cleanups.push(() => joiner.stop());
+  await joiner.start();
+  const change = (...args: readonly string[]) => raftbeat(['members', followers[0].ip, ...args], KNOWN);
+  const told = (): unknown => leader.members.find((member) => member.ip === ip);
+
+  expect(await change('--add', ip)).toEqual({
+    code: 0,
+    stdout: `${ip} is a member now, and receives all data; promote it to give it a vote\n`,
+    stderr: '',
+  });
+  expect(told()).toMatchObject({ observer: true });
+  expect((await raftbeat(['state', ip])).stdout).toContain(' OBSERVER ');
+
+  await until(
+    async () => (await change('--promote', ip, '--json')).stdout === `{"promote":"${ip}"}\n`,
+    () => 'a promotion',
+  );
+  expect(told()).toMatchObject({ observer: false });
+
+  expect(await change('--remove', ip)).toMatchObject({ code: 0, stdout: expect.stringContaining('stop it') });
+  expect(told()).toBeUndefined();
+});
+
+test.each([
+  ['by one who does not know the secret', { secret: SECRET }, true, {}, 'not signed with the secret'],
+  ['where there is no secret', {}, true, {}, 'only with a secret, or with remoteOrders: true'],
+  ['without a registry', { secret: SECRET }, false, KNOWN, 'only a cluster with a registry'],
+  ['for a peer that is no member', { secret: SECRET }, true, KNOWN, 'nobody:1 is no member'],
+])('members is refused %s, and changes nothing', async (_, options, registry, env, why) => {
+  const { leader, members } = await cluster(options, { registry });
+  const { code, stdout, stderr } = await raftbeat(['members', leader.ip, '--remove', 'nobody:1'], env);
+  expect([code, stdout]).toEqual([1, '']);
+  expect(stderr).toContain(why);
+  expect(leader.members.map(({ ip }) => ip)).toEqual(members);
+});
+
+test('members waits for a leader, for as long as --timeout says', async () => {
+  const { leader, followers } = await cluster({ secret: SECRET }, { registry: true });
+  const [other, asked] = followers;
+  await Promise.all([leader.stop(), other.stop()]);
+  await until(
+    () => asked.leader === null,
+    () => 'the loss of the leader',
+  );
+  const change = ['members', asked.ip, '--remove', leader.ip];
+  const inVain = await raftbeat([...change, '--timeout', '1000'], KNOWN);
+  expect([inVain.code, inVain.stderr]).toEqual([1, expect.stringContaining('no leader')]);
+  const done = raftbeat([...change, '--timeout', '50000'], KNOWN);
+  await other.start();
+  expect(await done).toMatchObject({ code: 0 });
+});
+
+test('members waits for the new peer, and for the member that it asks', async () => {
+  const { leader } = await cluster({ secret: SECRET }, { registry: true });
+  const [ip = ''] = await freeAddresses(1);
+  const joiner = new RaftNode({
+    ip,
+    members: [],
+    transport: new HttpTransport({ secret: SECRET }),
+    registry: true,
+  });
+  cleanups.push(() => joiner.stop());
+  const add = (asked: string, timeout: string) =>
+    raftbeat(['members', asked, '--add', ip, '--timeout', timeout], KNOWN);
+  for (const asked of [leader.ip, ip]) expect((await add(asked, '500')).stderr).toContain(`${ip}`);
+  const done = add(leader.ip, '50000');
+  await joiner.start();
+  expect(await done).toMatchObject({ code: 0 });
+});

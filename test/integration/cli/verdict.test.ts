@@ -1,0 +1,65 @@
+import { expect, test } from 'vitest';
+import { judge, Ledger, type Step, type Strike } from '../../../src/cli/demo/ledger.js';
+
+function step(fencingToken: number, begin: number, changes: Partial<Step> = {}): Step {
+  return { ip: `${fencingToken}:1`, fencingToken, begin, end: begin + 100, outcome: 'done', ...changes };
+}
+
+function strike(signal: Strike['signal'], fencingToken: number, at: number): Strike {
+  return { signal, fencingToken, at };
+}
+
+const STEPS = [
+  step(1, 0),
+  step(2, 112),
+  step(2, 212, { end: null, outcome: 'cut' }),
+  step(3, 800),
+  step(3, 900, { end: 2_400, outcome: 'refused' }),
+  step(4, 1_480),
+];
+
+const GOOD = {
+  steps: STEPS,
+  strikes: [strike('SIGTERM', 1, 50), strike('SIGKILL', 2, 262), strike('SIGSTOP', 3, 950)],
+  wokeAsLeader: false,
+};
+
+test('the verdict finds no fault in what ought to happen', () => {
+  expect(judge(GOOD)).toEqual({
+    summary: [
+      'SIGTERM -> next leader    62 ms   the step was finished',
+      'SIGKILL -> next leader   538 ms   the step was cut',
+      'SIGSTOP -> next leader   530 ms   the late write of the step was refused',
+      'after SIGCONT its first statement knew that the lease was gone',
+      '6 steps, 0 of them begun without the lease',
+    ],
+    faults: [],
+  });
+});
+
+test.each<[string, number, Partial<Step>]>([
+  ['after SIGTERM the step was cut', 0, { end: null, outcome: 'cut' }],
+  ['after SIGTERM two processes worked at the same time, for 0.001 ms', 0, { end: 112.0005 }],
+  ['after SIGSTOP the step was finished', 4, { outcome: 'done' }],
+  ['1 steps were begun without the lease', 5, { begin: 850 }],
+])('the verdict finds a fault: %s', (fault, at, changes) => {
+  const steps = STEPS.with(at, { ...(STEPS[at] as Step), ...changes });
+  expect(judge({ ...GOOD, steps }).faults).toEqual([fault]);
+});
+
+test('the verdict finds a fault when a stopped process takes itself for the leader', () => {
+  expect(judge({ ...GOOD, wokeAsLeader: true }).faults).toEqual([
+    'after SIGCONT a process took itself for the leader',
+  ]);
+});
+
+test('the ledger refuses a result whose fencing token is lower than an accepted one', () => {
+  const ledger = new Ledger();
+  ledger.begins('a:1', 1, 0);
+  ledger.begins('b:1', 2, 600);
+  ledger.writes('b:1', 700);
+  ledger.writes('a:1', 701);
+  ledger.begins('b:1', 2, 702);
+  ledger.ended('b:1');
+  expect(ledger.steps.map(({ outcome }) => outcome)).toEqual(['refused', 'done', 'cut']);
+});

@@ -1,0 +1,60 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { RaftNode } from 'raftbeat';
+import { HttpTransport } from 'raftbeat/http';
+import { expect, test } from 'vitest';
+import { Run, runExample } from '../../support/runs.js';
+import { freeAddresses } from '../../unit/transports/ports.js';
+import { cleanups, raftbeat, SECRET } from './kit.js';
+
+/** The addresses of two servers and a witness, its command line, and a folder for what they keep. */
+async function site() {
+  const folder = mkdtempSync(join(tmpdir(), 'raftbeat-witness-'));
+  cleanups.push(() => rmSync(folder, { recursive: true, force: true }));
+  const ips = await freeAddresses(3);
+  const [a = '', b = '', witness = ''] = ips;
+  const args = ['witness', witness, '--members', ips.join(), '--data', join(folder, 'witness')];
+  return { a, b, witness, args, folder };
+}
+
+test('With a witness either of two servers may be killed, and the other one leads', async () => {
+  const { a, b, witness, args, folder } = await site();
+  const serverAt = async (ip: string): Promise<Run> => {
+    const [HOST = '', PORT] = ip.split(':');
+    const [, ADMIN_PORT] = (await freeAddresses(1))[0]?.split(':') ?? [];
+    const MEMBERS = `${a} ${b} ${witness}`;
+    const env = { POD: ip, MEMBERS, WITNESS: witness, HOST, PORT, ADMIN_PORT, DATA: join(folder, ip) };
+    return runExample('deployment/service.ts', [], { ...env, RAFTBEAT_SECRET: SECRET });
+  };
+  await using voter = new Run(['dist/cli/main.js', ...args], { RAFTBEAT_SECRET: SECRET });
+  await using first = await serverAt(a);
+  await using second = await serverAt(b);
+  await Promise.all([first, second].map((server) => server.says(/ leads term \d/)));
+  first.signal('SIGKILL');
+  await first.ends();
+  await second.says(new RegExp(`${b} leads term `));
+  await using again = await serverAt(a);
+  await again.says(new RegExp(`${b} leads term `));
+  second.signal('SIGKILL');
+  await again.says(new RegExp(`${a} leads term `));
+  expect(voter.output).not.toContain(`${witness} leads`);
+});
+
+test('A witness refuses a cluster with a registry', async () => {
+  const { a, b, witness, args } = await site();
+  const nodes = [a, b].map(
+    (ip) =>
+      new RaftNode({
+        ip,
+        members: [a, b, { ip: witness, priority: 0 }],
+        transport: new HttpTransport({ secret: SECRET }),
+        bootstrap: true,
+        registry: true,
+      }),
+  );
+  cleanups.push(() => Promise.all(nodes.map((node) => node.stop())));
+  await Promise.all(nodes.map((node) => node.start()));
+  const { code, stderr } = await raftbeat(args, { RAFTBEAT_SECRET: SECRET });
+  expect([code, stderr]).toEqual([1, expect.stringContaining('have a registry')]);
+});

@@ -1,0 +1,40 @@
+import { execFile } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { expect, test } from 'vitest';
+import { isInstalled } from '../../support/debian.js';
+
+const FOLDER = fileURLToPath(new URL('../../../examples/deployment/', import.meta.url));
+const run = promisify(execFile);
+
+test.skipIf(!(await isInstalled('systemd-analyze', 'systemd')))(
+  'systemd has nothing to say against the units, and starts them however often they fail',
+  async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'raftbeat-units-'));
+    try {
+      for (const name of ['raftbeat@.service', 'raftbeat-witness.service']) {
+        const unit = readFileSync(join(FOLDER, name), 'utf8');
+        expect(unit).toMatch(/^StartLimitIntervalSec=0$/m);
+        // The programs are not at their places here.
+        writeFileSync(join(folder, name), unit.replace(/^ExecStart=\S+/m, `ExecStart=${process.execPath}`));
+        const { stdout, stderr } = await run('systemd-analyze', ['verify', join(folder, name)]);
+        expect(stdout + stderr).toBe('');
+      }
+    } finally {
+      rmSync(folder, { recursive: true, force: true });
+    }
+  },
+);
+
+test.skipIf(!(await isInstalled('docker-compose')))(
+  'Compose reads its file: two servers and a witness',
+  async () => {
+    const env = { ...process.env, RAFTBEAT_SECRET: 'a secret of some length' };
+    const args = ['-f', join(FOLDER, 'compose.yaml'), 'config', '--services'];
+    const { stdout } = await run('docker-compose', args, { env });
+    expect(stdout.trim().split('\n').sort()).toEqual(['billing-0', 'billing-1', 'witness']);
+  },
+);

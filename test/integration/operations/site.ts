@@ -1,0 +1,185 @@
+import { execFile } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import type { RaftReply, RaftRequest } from 'raftbeat';
+import { HttpTransport } from 'raftbeat/http';
+import { buildProgram } from '../../support/bundled.js';
+
+const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+const HERE = fileURLToPath(new URL('.', import.meta.url));
+/** In the folder of the packages, so that the service finds them. */
+const PLACE = join(ROOT, 'node_modules/.cache/raftbeat');
+const MANUAL = readFileSync(join(ROOT, 'src/docs/operations.md'), 'utf8');
+const UNIT = readFileSync(join(ROOT, 'examples/deployment/raftbeat@.service'), 'utf8');
+const SECRET = 'a secret of some length';
+/** The network in the manual. The test uses a part of 127.0.0.0/8 instead, whose addresses a Linux host can all use. */
+const NETWORK = '10.0.0.';
+/** Makes each service check whether this process still runs, and end with it. */
+const WATCHING = `setInterval(() => { try { process.kill(${process.pid}, 0) } catch { process.exit() } }, 500).unref()`;
+/** After this time, in ms, something will never end. */
+const PATIENCE_MS = 50_000;
+
+/** Returns the commands below a heading of the manual, by block. */
+export function commandsBelow(heading: string): readonly string[] {
+  const [, section = ''] = new RegExp(`^##+ ${heading}\\n([\\s\\S]*?)(?=^##+ )`, 'm').exec(MANUAL) ?? [];
+  return [...section.matchAll(/^```sh\n([\s\S]*?)^```/gm)].map(([, block = '']) => block);
+}
+
+/** The machines of the manual, each with its own directory and loopback address. An operator types there what the manual says. */
+export class Site implements AsyncDisposable {
+  readonly #directory: string;
+  readonly #network = `127.${randomInt(1, 255)}.${randomInt(1, 255)}.`;
+  readonly #client: HttpTransport;
+  /** The last number of each machine's address, by its name. */
+  readonly #machines = new Map<string, number>();
+
+  private constructor(directory: string) {
+    this.#directory = directory;
+    const address = (ip: string): string => `${this.#network}${this.#machines.get(ip)}:7001`;
+    this.#client = new HttpTransport({ listen: false, secret: SECRET, address });
+  }
+
+  /** Starts three machines with or without a registry, and waits until all know a leader. */
+  static async open(hasRegistry: boolean): Promise<Site> {
+    mkdirSync(PLACE, { recursive: true });
+    const site = new Site(mkdtempSync(join(PLACE, 'site-')));
+    await site.#equip();
+    const names = ['billing-0', 'billing-1', 'billing-2'];
+    const peers = names.map((ip, at) => ({ ip, address: `${site.#network}${at + 1}:7001` }));
+    const environment = `MEMBERS='${names.join(' ')}'\nRAFTBEAT_SECRET='${SECRET}'\nREGISTRY=${hasRegistry}\n`;
+    for (const [at, name] of names.entries()) {
+      site.#place(name, at + 1);
+      writeFileSync(site.path(name, 'etc/billing/peers.json'), JSON.stringify(peers));
+      writeFileSync(site.path(name, 'etc/billing/environment'), environment);
+    }
+    for (const name of names) await site.type(name, `systemctl start raftbeat@${name}`);
+    await site.agree(1, 2, 3);
+    return site;
+  }
+
+  /** Returns the path of a file on a machine. */
+  path(name: string, file: string): string {
+    return join(this.#directory, name, file);
+  }
+
+  /** Installs a new machine with an empty disk. It replaces another machine of the same name. */
+  install(name: string, address: number): void {
+    const config = readdirSync(this.path('billing-0', 'etc/billing'));
+    rmSync(join(this.#directory, name), { recursive: true, force: true });
+    this.#place(name, address);
+    for (const file of config)
+      cpSync(this.path('billing-0', `etc/billing/${file}`), this.path(name, `etc/billing/${file}`));
+  }
+
+  /** Gives a machine another address. Its service must not run. */
+  move(name: string, address: number): void {
+    this.#machines.set(name, address);
+  }
+
+  /** Cuts the power of a machine, and destroys its disk. */
+  async lose(name: string): Promise<void> {
+    await this.crash(name);
+    rmSync(this.path(name, 'var'), { recursive: true });
+    mkdirSync(this.path(name, 'var/lib/billing'), { recursive: true });
+  }
+
+  /** Cuts the power of a machine. */
+  async crash(name: string): Promise<void> {
+    await this.type(name, `kill -9 $(cat ${this.path(name, `${name}.pid`)}); sleep 1`);
+  }
+
+  /** Types all commands of a block, each on the machines that the comment before it names. */
+  async follow(block: string | undefined): Promise<void> {
+    if (block === undefined) throw new Error('the manual has no such commands');
+    for (const [, where = '', commands = ''] of block.matchAll(/^# (.*)\n((?:[^#].*\n)+)/gm))
+      for (const name of this.#named(where)) await this.type(name, commands);
+  }
+
+  /** Types `commands` in a new shell on a machine. @throws Error with their output if one fails */
+  async type(name: string, commands: string): Promise<string> {
+    const [begin = ''] = commandsBelow('When something is lost');
+    const machine = join(this.#directory, name);
+    const env = {
+      ...process.env,
+      PATH: `${join(this.#directory, 'bin')}:${process.env['PATH']}`,
+      HOSTNAME: name,
+      MACHINE: machine,
+      SERVICE: join(this.#directory, 'service.mjs'),
+      NODE: process.execPath,
+      WATCHING: `data:text/javascript,${encodeURIComponent(WATCHING)}`,
+      UNIT_ENVIRONMENT: this.#here(
+        name,
+        /^Environment=(.*)$/m.exec(UNIT)?.[1]?.replaceAll('%S', '/var/lib') ?? '',
+      ),
+      HOST: `${this.#network}${this.#machines.get(name)}`,
+    };
+    const script = this.#here(name, `set -e\n${begin}\n${commands}`);
+    const { stdout } = await promisify(execFile)('bash', ['-c', script], { env, timeout: PATIENCE_MS });
+    return stdout;
+  }
+
+  /** Waits until the members at these addresses know one leader. */
+  async agree(...addresses: readonly number[]): Promise<void> {
+    const urls = addresses.map((address) => `${this.#network}${address}:7001`).join(' ');
+    await this.type('billing-0', `until npx raftbeat state ${urls}; do sleep 1; done`);
+  }
+
+  /** Asks the service on a machine, as another member would. */
+  ask(name: string, request: RaftRequest): Promise<RaftReply> {
+    return this.#client.request(name, request, { signal: AbortSignal.timeout(5_000) }) as Promise<RaftReply>;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#client.stop();
+    for (const name of this.#machines.keys())
+      if (existsSync(this.path(name, `${name}.pid`))) await this.crash(name).catch(() => {});
+    rmSync(this.#directory, { recursive: true });
+  }
+
+  /** Installs everything that a machine has besides its service. */
+  async #equip(): Promise<void> {
+    await this.#client.start('operator', async () => ({ code: 'UNSUPPORTED', message: 'nobody is served' }));
+    const bin = join(this.#directory, 'bin');
+    mkdirSync(bin);
+    symlinkSync(join(HERE, 'systemctl'), join(bin, 'systemctl'));
+    const program = join(ROOT, 'dist/cli/main.js');
+    writeFileSync(join(bin, 'npx'), `#!/bin/sh\nshift\nexec '${process.execPath}' '${program}' "$@"\n`, {
+      mode: 0o755,
+    });
+    writeFileSync(join(bin, 'sleep'), '#!/bin/sh\nexec /bin/sleep 0.1\n', { mode: 0o755 });
+    await buildProgram(join(ROOT, 'examples/deployment/service.ts'), join(this.#directory, 'service.mjs'));
+  }
+
+  #place(name: string, address: number): void {
+    this.#machines.set(name, address);
+    for (const directory of ['etc/billing', 'var/lib/billing', 'opt/billing'])
+      mkdirSync(this.path(name, directory), { recursive: true });
+  }
+
+  /** Returns the machines that a comment names. For `anywhere` one is as good as another. */
+  #named(where: string): readonly string[] {
+    if (where === 'anywhere') return ['billing-0'];
+    return where === 'on each machine' ? [...this.#machines.keys()] : (where.match(/billing-\d/g) ?? []);
+  }
+
+  /** Replaces the paths and addresses of real machines by those of these. */
+  #here(name: string, text: string): string {
+    return text
+      .replaceAll(/\/(?=(?:etc|opt|var\/lib)\/billing)/g, `${join(this.#directory, name)}/`)
+      .replaceAll(NETWORK, this.#network)
+      .replaceAll(NETWORK.replaceAll('.', '\\.'), this.#network.replaceAll('.', '\\.'));
+  }
+}

@@ -1,0 +1,60 @@
+import type { Patch } from '../../support/bundled.js';
+import type { StormOptions } from './run-storm.js';
+import type { TransportName } from './settings.js';
+
+const FILES = 'stores/file/files.ts';
+
+const patch = (file: string, find: string, replace: string): Patch => ({ file, find, replace });
+
+/** A fault put into a storm on purpose, which its check must find. */
+export interface PlantedDefect extends Pick<StormOptions, 'patches' | 'checksTokens' | 'faults'> {
+  readonly name: string;
+  readonly transport: TransportName;
+}
+
+export const DEFECTS: readonly PlantedDefect[] = [
+  {
+    name: 'no fsync',
+    transport: 'websocket',
+    patches: [
+      patch(FILES, 'await file.sync();', ''),
+      patch(FILES, 'await directory.sync();', ''),
+      patch('stores/file/appended-file.ts', 'constants.O_DSYNC : 0', '0 : 0'),
+    ],
+  },
+  {
+    name: 'vote not saved',
+    transport: 'http',
+    patches: [
+      patch(
+        'stores/file/file.ts',
+        'if (changes === null || !isSame(opened.saved, state)) await',
+        'if (opened.saved === null) await',
+      ),
+    ],
+  },
+  {
+    name: 'lease from arrival',
+    transport: 'websocket',
+    patches: [
+      patch(
+        'core/lease.ts',
+        'acknowledged(ip: string, sentAt: number, now: number): void {',
+        'acknowledged(ip: string, _: number, now: number): void { const sentAt = this.timeOf(now);',
+      ),
+    ],
+    faults: ['SIGSTOP, then cut off'],
+  },
+  { name: 'token not checked', transport: 'http', checksTokens: false },
+  {
+    name: 'unauthenticated path',
+    transport: 'http',
+    patches: [
+      patch(
+        'transports/http/inbound.ts',
+        'if (auth !== null) this',
+        "if (auth !== null && (type !== 'vote' || req.headers[AUTH_HEADER] !== undefined)) this",
+      ),
+    ],
+  },
+];

@@ -1,0 +1,188 @@
+import { closeSync, openSync } from 'node:fs';
+import { rename, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { Worker } from '../../bench/worker.js';
+import { Disk } from './disk.js';
+import type { MemberCalls } from './member.js';
+import type { Network } from './network.js';
+import { ipOf, type MemberSettings } from './settings.js';
+import { until } from './until.js';
+
+/** How soon a supervisor starts again what ended. */
+const RESTART_MS = 300;
+/** How long a process may take to notice what was wrong with its disk. */
+const NOTICE_MS = 2_000;
+/** The exit code of Node for what nobody caught. */
+const CRASHED = 1;
+/** A process that is stopped answers nothing. */
+const PATIENCE_MS = 2_000;
+
+/** What all hosts share. */
+export interface Site {
+  readonly network: Network;
+  /** Where disks and sockets are. */
+  readonly directory: string;
+  /** Where journals are. */
+  readonly records: string;
+  /** The program of a member. */
+  readonly program: string;
+  /** What fakes the clock of a process. */
+  readonly fakeClock: string;
+  readonly settings: Pick<MemberSettings, 'transport' | 'secret' | 'ledger'>;
+  readonly members: readonly number[];
+}
+
+/** One host: its disk, its clock, and a supervisor that keeps a process of the service running on it. */
+export class Host {
+  readonly number: number;
+  readonly disk: Disk;
+  /** Ends of the process for which there was no reason. */
+  readonly accidents: string[] = [];
+  /** Whether its disk was emptied, or it was removed from the members, and it does not vote yet. */
+  isReplaced = false;
+  readonly #site: Site;
+  #members: readonly number[];
+  #worker: Worker<MemberCalls> | null = null;
+  #isReady = false;
+  #holds = 0;
+  #emptied = 0;
+  #troubles = 0;
+  #troubledAt = Number.NEGATIVE_INFINITY;
+
+  constructor(number: number, site: Site) {
+    this.number = number;
+    this.#site = site;
+    this.#members = site.members;
+    this.disk = new Disk(join(site.directory, `disk-${number}`));
+  }
+
+  get ip(): string {
+    return ipOf(this.number);
+  }
+
+  /** Whether its process runs and has been started. */
+  get isReady(): boolean {
+    return this.#isReady;
+  }
+
+  async begin(): Promise<void> {
+    await this.disk.make();
+    await this.setClock(0);
+    void this.#supervise();
+  }
+
+  /** Does something while no process runs here: kills the one that does. */
+  async down<T>(task: () => Promise<T>): Promise<T> {
+    this.#holds++;
+    try {
+      await this.#worker?.killed();
+      return await task();
+    } finally {
+      this.#holds--;
+    }
+  }
+
+  /** Does something for which its process may well end. */
+  async troubled(task: () => Promise<unknown>): Promise<void> {
+    this.#troubles++;
+    try {
+      await task();
+    } finally {
+      this.#troubles--;
+      this.#troubledAt = performance.now();
+    }
+  }
+
+  /** To the process, if one runs; which may end by it. */
+  signal(signal: NodeJS.Signals): void {
+    this.#troubledAt = performance.now();
+    if (this.#worker !== null && this.#isReady) process.kill(this.#worker.pid, signal);
+  }
+
+  /** Asks the process. @throws Error also when none runs, or it takes too long */
+  async ask<Name extends keyof MemberCalls & string>(
+    name: Name,
+    argument?: Parameters<MemberCalls[Name]>[0],
+    patienceMs = PATIENCE_MS,
+  ): Promise<Awaited<ReturnType<MemberCalls[Name]>>> {
+    const worker = this.#worker;
+    if (worker === null || !this.#isReady) throw new Error(`${this.ip} does not run`);
+    const late = delay(patienceMs, undefined, { ref: false }).then(() => {
+      throw new Error(`${this.ip} does not answer ${name}`);
+    });
+    return Promise.race([worker.ask(name, argument), late]);
+  }
+
+  /** Sets its wall clock apart from that of the others. */
+  async setClock(aheadSeconds: number): Promise<void> {
+    await writeFile(`${this.#clock}.new`, `${aheadSeconds < 0 ? '' : '+'}${aheadSeconds}`);
+    await rename(`${this.#clock}.new`, this.#clock);
+  }
+
+  /** Loses all that its disk holds; it comes back as a new one does, or as if nothing had happened. */
+  async lose(knowsIt: boolean): Promise<void> {
+    this.isReplaced = true;
+    await this.down(async () => {
+      await this.disk.wipe();
+      this.#emptied++;
+      this.#members = knowsIt ? [] : this.#site.members;
+    });
+  }
+
+  get #clock(): string {
+    return join(this.#site.directory, `clock-${this.number}`);
+  }
+
+  async #supervise(): Promise<never> {
+    for (;;) {
+      await until(`${this.ip} may run`, async () => this.#holds === 0);
+      this.#worker = this.#launch();
+      await this.#worker.ask('start').then(
+        () => {
+          this.#isReady = true;
+        },
+        () => this.#worker?.kill(),
+      );
+      const how = await this.#worker.ended();
+      this.#isReady = false;
+      const isQuiet = performance.now() - this.#troubledAt > NOTICE_MS;
+      const isForNothing = this.#holds === 0 && this.#troubles === 0 && isQuiet;
+      if (isForNothing || how === CRASHED) this.accidents.push(`${this.ip} ended by itself, with ${how}`);
+      await delay(RESTART_MS);
+    }
+  }
+
+  #launch(): Worker<MemberCalls> {
+    const { network, records, program, fakeClock, settings } = this.#site;
+    const own: MemberSettings = {
+      ...settings,
+      host: this.number,
+      members: this.#members,
+      disk: this.disk.path,
+      emptied: this.#emptied,
+      journal: join(records, `${this.ip}.jsonl`),
+    };
+    const [enter, ...arguments_] = network.inside(this.number);
+    const errors = openSync(join(records, `${this.ip}.log`), 'a');
+    const worker = new Worker<MemberCalls>(
+      program,
+      [JSON.stringify(own)],
+      [...arguments_, process.execPath],
+      {
+        execPath: enter,
+        stdio: ['ignore', errors, errors, 'ipc'],
+        env: {
+          ...process.env,
+          LD_PRELOAD: fakeClock,
+          FAKETIME_TIMESTAMP_FILE: this.#clock,
+          FAKETIME_CACHE_DURATION: '1',
+          FAKETIME_DONT_FAKE_MONOTONIC: '1',
+          NO_FAKE_STAT: '1',
+        },
+      },
+    );
+    closeSync(errors);
+    return worker;
+  }
+}

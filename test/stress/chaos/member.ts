@@ -1,0 +1,95 @@
+/** The program of a member: a peer, a job that runs while it leads, and clients of its registry. */
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { type RaftError, RaftNode } from 'raftbeat';
+import { FileStore } from 'raftbeat/file';
+import { serve } from '../../bench/worker.js';
+import { believe } from './beliefs.js';
+import { useRegistry } from './clients.js';
+import { work } from './ledger-client.js';
+import { Journal } from './records.js';
+import { addressOf, GIVES_UP, ipOf, LEADER_TIMEOUT_MS, type MemberSettings } from './settings.js';
+import { noted } from './spoken.js';
+import { breakableSyncs } from './syncs.js';
+import { transportOf } from './transport.js';
+
+const settings: MemberSettings = JSON.parse(process.argv[2] ?? '');
+const ip = ipOf(settings.host);
+const journal = new Journal(settings.journal);
+const place = join(settings.disk, 'raft');
+
+journal.write({ is: 'start', disk: settings.emptied });
+const syncs = await breakableSyncs();
+try {
+  mkdirSync(place, { recursive: true });
+} catch {
+  process.exit(GIVES_UP);
+}
+const raft = new RaftNode({
+  ip,
+  members: settings.members.map(ipOf),
+  transport: noted(
+    ip,
+    transportOf(settings.transport, { address: addressOf, secret: settings.secret }),
+    journal,
+  ),
+  store: new FileStore(join(place, 'state')),
+  leaderTimeoutMs: LEADER_TIMEOUT_MS,
+  registry: true,
+  stopOnSignals: true,
+});
+raft.on('error', (error) => failed(error as RaftError));
+
+const calls = {
+  start: async () => {
+    await raft.start().catch((error) => {
+      failed(error);
+      throw error;
+    });
+    believe(raft, journal);
+    work(raft, settings.ledger);
+    useRegistry(raft, journal);
+  },
+  state: async () => ({
+    leader: raft.leader?.ip ?? null,
+    leads: raft.isLeader(),
+    learns: raft.metrics().learning,
+    members: raft.members,
+    state: raft.state,
+    term: raft.term,
+    rejoining: raft.metrics().rejoining,
+    wall: new Date().toISOString(),
+  }),
+  resign: async () => raft.resign(),
+  add: async (peer: string) => raft.addPeer(peer),
+  promote: async (peer: string) => raft.promote(peer),
+  remove: async (peer: string) => raft.removePeer(peer),
+  publish: async (key: string) => {
+    await raft.publish(key, ip);
+  },
+  read: async (key: string) => raft.readDatum(key),
+  failSyncs: async (fail: boolean) => {
+    syncs.fail = fail;
+  },
+  /** Blocks the process for `ms`. */
+  block: async (ms: number) => {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+  },
+  /** Allocates and drops as much memory as it can for `ms`. */
+  press: async (ms: number) => {
+    const until = performance.now() + ms;
+    for (let held: object[] = []; performance.now() < until; await delay(1)) {
+      if (held.length > 20) held = [];
+      held.push(Array.from({ length: 100_000 }, (_, at) => ({ at })));
+    }
+  },
+};
+export type MemberCalls = typeof calls;
+serve(calls);
+
+/** Ends the process if it cannot trust its disk, as a service does under a supervisor, which then starts it again. */
+function failed({ code, message }: RaftError): void {
+  journal.write({ is: 'error', code, message });
+  if (code.startsWith('STORE_') || code === 'INTERNAL') process.exit(GIVES_UP);
+}

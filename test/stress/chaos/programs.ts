@@ -1,0 +1,23 @@
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { buildProgram, type Patch } from '../../support/bundled.js';
+
+const HERE = fileURLToPath(new URL('.', import.meta.url));
+
+/** Builds the programs of a storm into a directory; the members with a defect, if one is given. */
+export async function buildPrograms(
+  directory: string,
+  patches: readonly Patch[] = [],
+): Promise<{ readonly storm: string; readonly member: string; readonly enemy: string }> {
+  const built = async (name: string, patches: readonly Patch[] = []): Promise<string> => {
+    const program = join(directory, `${name}.mjs`);
+    await buildProgram(join(HERE, `${name}.ts`), program, patches);
+    return program;
+  };
+  const [storm, member, enemy] = await Promise.all([
+    built('storm'),
+    built('member', patches),
+    built('enemy'),
+  ]);
+  return { storm, member, enemy };
+}

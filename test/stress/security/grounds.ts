@@ -1,0 +1,125 @@
+import { BroadcastTransport } from 'raftbeat/broadcast';
+import { ClusterHub, ClusterTransport } from 'raftbeat/cluster';
+import { HttpTransport, type HttpTransportOptions } from 'raftbeat/http';
+import { NacosTransport } from 'raftbeat/nacos';
+import { WebSocketTransport } from 'raftbeat/websocket';
+import type { Transport } from '../../../src/runtime/transport.js';
+import { MEDIUMS, type Medium } from '../../integration/brokers/mediums.js';
+import { Server } from '../../integration/brokers/server.js';
+import { cleanups, member, pem, SECRET } from '../../unit/transports/http-kit.js';
+import { freeAddress } from '../../unit/transports/ports.js';
+
+/** A place where peers and enemies meet: a transport, and what its members share but enemies lack. */
+export interface Ground {
+  readonly name: string;
+  /** The thing that enemies lack. With null, anybody who reaches a peer can act as a member. */
+  readonly lacking: 'the secret' | 'a certificate' | null;
+  readonly rules: 'raftbeat' | 'nacos';
+  /** Whether a peer has its own address, to which anybody can connect. */
+  readonly hasAddress: boolean;
+  /** Makes the transports of one test. */
+  open(): Promise<Sides>;
+}
+
+/** The transports of both sides, not started yet. */
+export interface Sides {
+  /** Returns a name that nobody has. */
+  newIp(): Promise<string>;
+  /** @param address returns where to find other peers, if not at their names */
+  newMember(address?: (ip: string) => string): Promise<Transport>;
+  /** Returns one transport for each kind of ignorance. */
+  newEnemies(): Promise<readonly Transport[]>;
+}
+
+type OverTcp = new (options: HttpTransportOptions) => Transport;
+
+/** The things that members share, and what enemies know of them. */
+const SHARED: readonly (Pick<Ground, 'lacking'> & {
+  readonly ours: HttpTransportOptions;
+  readonly theirs: readonly HttpTransportOptions[];
+})[] = [
+  { lacking: null, ours: {}, theirs: [] },
+  {
+    lacking: 'the secret',
+    ours: { secret: SECRET },
+    theirs: [{}, { secret: 'a secret that is not theirs' }],
+  },
+  {
+    lacking: 'a certificate',
+    ours: { tls: { ...member(), requestCert: true } },
+    theirs: [
+      {},
+      { tls: { ca: pem('ca.crt') } },
+      { tls: { ca: pem('ca.crt'), key: pem('stranger.key'), cert: pem('stranger.crt') } },
+    ],
+  },
+];
+
+function overTcp(name: string, Made: OverTcp, rules: Ground['rules'] = 'raftbeat'): readonly Ground[] {
+  // Original peers cannot use a secret.
+  const shared = SHARED.filter(({ lacking }) => rules === 'raftbeat' || lacking !== 'the secret');
+  return shared.map(({ lacking, ours, theirs }) => ({
+    name: lacking === null ? name : `${name} with ${lacking}`,
+    lacking,
+    rules,
+    hasAddress: true,
+    open: async () => ({
+      newIp: freeAddress,
+      newMember: async (address = (ip) => ip) => new Made({ ...ours, address }),
+      newEnemies: async () => theirs.map((options) => new Made({ ...options, listen: false })),
+    }),
+  }));
+}
+
+let grounds = 0;
+
+/** A medium on which everybody hears everybody else who has access. */
+function onMedium(name: string, open: () => Promise<() => Promise<Transport>>): Ground {
+  return {
+    name,
+    lacking: null,
+    rules: 'raftbeat',
+    hasAddress: false,
+    open: async () => ({
+      newIp: async () => `peer ${grounds++}`.replace(' ', '-'),
+      newMember: await open(),
+      newEnemies: async () => [],
+    }),
+  };
+}
+
+function overBroker({ name, program, newClient }: Medium): Ground {
+  return onMedium(name, async () => {
+    const [server, cluster] = [await Server.start(program), `enemies-${grounds++}`];
+    cleanups.push(() => server.end());
+    return async () => {
+      const { transport, close } = await newClient(server.address, cluster);
+      cleanups.push(close);
+      return transport;
+    };
+  });
+}
+
+async function openChannels(): Promise<() => Promise<Transport>> {
+  const name = `enemies-${grounds++}`;
+  return async () => {
+    const channel = new BroadcastChannel(name);
+    cleanups.push(() => channel.close());
+    return new BroadcastTransport({ channel });
+  };
+}
+
+async function openHub(): Promise<() => Promise<Transport>> {
+  const hub = new ClusterHub();
+  return async () => new ClusterTransport({ port: hub.ownPort() });
+}
+
+/** All grounds. Add one here, and it is attacked in every way. */
+export const GROUNDS: readonly Ground[] = [
+  ...overTcp('http', HttpTransport),
+  ...overTcp('websocket', WebSocketTransport),
+  ...overTcp('nacos', NacosTransport, 'nacos'),
+  onMedium('broadcast', openChannels),
+  onMedium('cluster', openHub),
+  ...MEDIUMS.filter(({ isThere }) => isThere).map(overBroker),
+];

@@ -1,0 +1,48 @@
+// Measures what attacks cost a peer: npx tsx test/stress/security/run.ts [--only TEXT] [--rounds N]
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { parseArgs } from 'node:util';
+import { COSTLY, type Costly } from './costly.js';
+import type { Cost } from './target.js';
+
+const { values } = parseArgs({
+  options: { only: { type: 'string', default: '' }, rounds: { type: 'string', default: '9' } },
+});
+
+const rows: object[] = [];
+for (const over of ['http', 'host', 'websocket', 'nacos'] as const) {
+  const attacks = COSTLY.filter((attack) => attack.over === over && attack.name.includes(values.only));
+  if (attacks.length === 0) continue;
+  const target = fork(new URL('target.ts', import.meta.url), [over], { execArgv: ['--import', 'tsx'] });
+  const [ip] = (await once(target, 'message')) as [string];
+  for (const attack of attacks) rows.push(await measured(attack, target, ip));
+  target.disconnect();
+}
+console.table(rows);
+
+/** Measures an attack. The first round does not count, because the program has just started. */
+async function measured({ name, over, carryOut }: Costly, target: ChildProcess, ip: string): Promise<object> {
+  const costs: Cost[] = [];
+  for (let round = 0; round <= Number(values.rounds); round++) {
+    await told(target, 'begin');
+    await carryOut(ip);
+    costs.push((await told(target, 'end')) as Cost);
+  }
+  const longest = costs
+    .slice(1)
+    .map(({ longestMs }) => longestMs)
+    .sort((a, b) => a - b);
+  return {
+    over,
+    attack: name,
+    'held up for ms': longest[Math.floor(longest.length / 2)]?.toFixed(1),
+    'at most': longest.at(-1)?.toFixed(1),
+    'grew by MB': (Math.max(...costs.map(({ bytes }) => bytes)) / 1e6).toFixed(0),
+  };
+}
+
+async function told(target: ChildProcess, what: string): Promise<unknown> {
+  target.send(what);
+  const [answer] = await once(target, 'message');
+  return answer;
+}

@@ -1,0 +1,44 @@
+import { RaftNode, type RaftNodeOptions, type RaftStore, type StoredState, type Transport } from 'raftbeat';
+import { cleanups } from '../../unit/transports/http-kit.js';
+
+/** The other members of the cluster that a victim belongs to. Nobody runs them. */
+export const OTHERS = ['m:1', 'n:1'] as const;
+
+/**
+ * A started node that is stopped after the test. Its start wait outlasts the test, so that nothing in it changes by itself.
+ *
+ * @returns `look`, which shows all that can be seen of it
+ */
+export async function victim(ip: string, transport: Transport, options: Partial<RaftNodeOptions> = {}) {
+  const saves: StoredState[] = [];
+  const store: RaftStore = {
+    durable: true,
+    open: async () => ({ term: 3, voteFor: null, promisedMs: 0 }),
+    save: async (state) => {
+      saves.push(state);
+    },
+    fold: () => {},
+    close: async () => {},
+  };
+  const node = new RaftNode({
+    ip,
+    members: [ip, ...OTHERS],
+    transport,
+    store,
+    leaderTimeoutMs: 3_600_000,
+    random: () => 0.9,
+    ...options,
+  });
+  const told: string[] = [];
+  for (const name of ['stateChange', 'leaderLost', 'leaderElectFinished', 'makeLeader', 'error'] as const)
+    node.on(name, () => told.push(name));
+  cleanups.push(() => node.stop());
+  await node.start();
+  const look = (): unknown =>
+    structuredClone({
+      peers: node.peers.map(({ ip, state, term, voteFor }) => ({ ip, state, term, voteFor })),
+      ...{ state: node.state, term: node.term, leader: node.leader, leads: node.isLeader(), saves, told },
+      keys: options.rules === 'nacos' ? node.nacos.keys() : node.keys(),
+    });
+  return { ip, node, look };
+}

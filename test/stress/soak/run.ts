@@ -1,0 +1,32 @@
+// Three processes that write and lead in turn, with each transport: does anything grow?
+// npx tsx test/stress/soak/run.ts [--minutes N] [--json FILE]
+import { writeFileSync } from 'node:fs';
+import { parseArgs } from 'node:util';
+import { rises } from './slope.js';
+import { type Soaked, soak } from './soak.js';
+
+const { values } = parseArgs({
+  options: { minutes: { type: 'string', default: '120' }, json: { type: 'string' } },
+});
+const ms = Number(values.minutes) * 60_000;
+const results = await Promise.all(
+  (['http', 'websocket'] as const).map((transport) => soak({ ms, transport })),
+);
+for (const result of results) print(result);
+if (values.json !== undefined) writeFileSync(values.json, `${JSON.stringify(results)}\n`);
+const rising = results.flatMap(({ slopes }) => slopes.filter(rises));
+console.log(`soak: ${values.minutes} minutes, ${rising.length} sizes grow`);
+process.exitCode = rising.length === 0 ? 0 : 1;
+
+function print({ transport, writes, elections, slopes }: Soaked): void {
+  console.log(`${transport}: ${writes} writes, ${elections} elections`);
+  for (const slope of slopes) {
+    const { peer, of, mean, perHour, error } = slope;
+    const figures = `${shown(perHour)} an hour, +- ${shown(error)}, of ${shown(mean)}`;
+    console.log(`  peer ${peer}, ${of}: ${figures}${rises(slope) ? ': GROWS' : ''}`);
+  }
+}
+
+function shown(number: number): string {
+  return number.toLocaleString('en', { maximumSignificantDigits: 4 });
+}

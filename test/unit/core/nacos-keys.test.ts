@@ -1,0 +1,76 @@
+import { describe, expect, test } from 'vitest';
+import {
+  batchesOf,
+  briefKey,
+  fitsUrl,
+  fullKey,
+  isInstanceListKey,
+  isKnownKey,
+  isPersistentKey,
+  isServiceMetaKey,
+  keyToRemove,
+} from '../../../src/core/nacos/keys.js';
+
+const META = 'com.alibaba.nacos.naming.domains.meta.';
+const LIST = 'com.alibaba.nacos.naming.iplist.';
+
+describe('a key of the original', () => {
+  test.each([
+    { key: `${META}a`, kind: 'meta', brief: 'meta.a' },
+    { key: 'meta.a', kind: 'meta', brief: 'meta.a' },
+    { key: `${LIST}a`, kind: 'list', brief: 'iplist.a' },
+    { key: 'iplist.a', kind: 'list', brief: 'iplist.a' },
+    { key: 'other.a', kind: 'none', brief: 'other.a' },
+    { key: `x${META}a`, kind: 'none', brief: `x${META}a` },
+  ])('$key is of the kind $kind, and stands in a beat as $brief', ({ key, kind, brief }) => {
+    expect(isKnownKey(key)).toBe(kind !== 'none');
+    expect(isServiceMetaKey(key)).toBe(kind === 'meta');
+    expect(isInstanceListKey(key)).toBe(kind === 'list');
+    expect(briefKey(key)).toBe(brief);
+  });
+
+  test('that a beat names is completed; one of no known kind means nothing', () => {
+    expect(['meta.a', 'iplist.a'].map(fullKey)).toEqual([`${META}a`, `${LIST}a`]);
+    expect([fullKey('other.a'), fullKey('')]).toEqual([null, null]);
+  });
+
+  test('is stored, but for ephemeral lists of instances', () => {
+    const keys = [
+      `${LIST}ephemeral.a`,
+      `${LIST}a`,
+      `${META}ephemeral.a`,
+      `x${LIST}ephemeral.a`,
+      `${LIST}ephemeral`,
+    ];
+    expect(keys.map(isPersistentKey)).toEqual([false, true, true, true, true]);
+  });
+
+  test('of a removal is decoded as a part of a URL', () => {
+    expect(['a+b', 'a%2Bb%40%40c', 'a', '%'].map(keyToRemove)).toEqual(['a b', 'a+b@@c', 'a', null]);
+  });
+});
+
+describe('the keys of one question', () => {
+  const keys = (count: number, name: string) => Array.from({ length: count }, (_, at) => META + name + at);
+
+  test('are 50 at most', () => {
+    expect(batchesOf(keys(101, 'a')).map(({ length }) => length)).toEqual([50, 50, 1]);
+    expect(batchesOf(keys(101, 'a'), false).map(({ length }) => length)).toEqual([50, 50]);
+    expect(batchesOf([])).toEqual([]);
+  });
+
+  test.each([['a'.repeat(130)], ['名'.repeat(40)], ['#'.repeat(130)], ['😀'.repeat(40)]])(
+    'fit a URL of 8 KB, whatever they are made of: %s',
+    (name) => {
+      const batches = batchesOf(keys(200, name));
+      expect(batches.flat()).toEqual(keys(200, name));
+      for (const batch of batches) expect(encodeURIComponent(batch.join()).length).toBeLessThan(7_100);
+      expect(batches.length).toBeLessThan(50);
+    },
+  );
+
+  test('may each be so long that they can be removed, encoded twice', () => {
+    expect(fitsUrl(META + 'a'.repeat(3_400))).toBe(true);
+    expect(fitsUrl(META + '名'.repeat(400))).toBe(false);
+  });
+});

@@ -1,0 +1,199 @@
+import { describe, expect, test } from 'vitest';
+import { NO_DATA } from '../../../../src/core/registry/datum.js';
+import {
+  decodeMembers,
+  encodeMembers,
+  MEMBERS_KEY,
+  type MemberChange,
+} from '../../../../src/core/registry/members.js';
+import { NO_REVISION } from '../../../../src/core/revision.js';
+import { recover } from '../../../../src/host/recovery.js';
+import type { Stored } from '../../../../src/runtime/store/store.js';
+import { A, B, C, Cluster, D, E, H, IN_USE, L } from '../cluster.js';
+import { ABC, contents, datumsOf, LIMITS, told } from './support.js';
+
+const ABCDE = [A, B, C, D, E];
+/** The time of day of a recovery. */
+const NOW = 1_800_000_000_000;
+
+function write(cluster: Cluster, key: string, value: string | null): void {
+  const [leader = ''] = cluster.leaders;
+  const id = cluster.write(leader, { key, value: value === null ? null : JSON.stringify(value) });
+  cluster.runUntil(() => cluster.host(leader).answers.has(id));
+  expect(told(cluster.host(leader).answers.get(id))).toMatch(/^ok/);
+}
+
+function change(cluster: Cluster, what: MemberChange): string {
+  const [leader = ''] = cluster.leaders;
+  const { core, answers, self } = cluster.host(leader);
+  core.changeMembers({ id: -1, change: what, term: self.term }, cluster.now);
+  cluster.carryOut(leader);
+  cluster.runUntil(() => answers.has(-1));
+  const outcome = told(answers.get(-1));
+  answers.delete(-1);
+  return outcome;
+}
+
+/** Returns the contents of a store of `ip` that held `stored`, after it was recovered. */
+function recovered(ip: string, stored: Stored | null): Stored {
+  if (stored === null) throw new Error('the store was empty');
+  const { state, base } = recover(ip, stored, NOW, stored.data);
+  return base === undefined ? state : { ...state, data: { base, tail: [] } };
+}
+
+/** Returns a cluster after `before`, without the peers `lost` and their stores. */
+function without(
+  members: readonly string[],
+  lost: readonly string[],
+  before: (cluster: Cluster) => void,
+): Cluster {
+  const cluster = new Cluster(members, { registry: LIMITS });
+  cluster.elect();
+  before(cluster);
+  for (const ip of lost) cluster.kill(ip);
+  cluster.run(2 * L);
+  return cluster;
+}
+
+describe('the recovered peer of a cluster that lost its majority', () => {
+  const left = () => without(ABC, [B, C], (cluster) => write(cluster, 'k', 'kept'));
+
+  test('leads never by itself, however often it is started', () => {
+    const cluster = left();
+    for (let start = 0; start < 3; start++) {
+      cluster.restart(A);
+      cluster.run(20 * L);
+      expect([cluster.leaders, cluster.host(A).self.term]).toEqual([[], 1]);
+    }
+  });
+
+  test('leads alone with all that it holds once it is recovered, and takes writes', () => {
+    const cluster = left();
+    cluster.start(A, recovered(A, cluster.kill(A)));
+    cluster.elect();
+    write(cluster, 'more', 'written');
+    const { k, more } = contents(cluster.host(A));
+    expect([k, more]).toEqual([
+      expect.stringMatching(/^kept@/),
+      `written@${datumsOf(cluster.host(A)).stampFloor + 1}`,
+    ]);
+    expect(cluster.host(A).core.peers.members.map(({ ip }) => ip)).toEqual([A]);
+  });
+
+  test('keeps what it did not know to be committed, for that may have been acknowledged', () => {
+    const cluster = without(ABC, [], () => {});
+    const [leader = ''] = cluster.leaders;
+    const follower = leader === A ? B : A;
+    cluster.loses = (from, _to, request) => request.type === 'beat' && from !== leader;
+    const id = cluster.write(leader, { key: 'k', value: '"told"' });
+    cluster.runUntil(
+      () => cluster.host(leader).answers.has(id) || datumsOf(cluster.host(follower)).last.seq > 1,
+    );
+    expect(contents(cluster.host(follower))).toEqual({});
+    const { data } = recovered(follower, cluster.kill(follower));
+    expect(data?.base.datums.get('k')?.value).toBe('"told"');
+  });
+
+  test('may be an observer, and votes then', () => {
+    const members = [{ ip: A, observer: true, priority: 0 }, B, C];
+    const cluster = new Cluster(members, { registry: LIMITS });
+    cluster.elect();
+    write(cluster, 'k', 'kept');
+    cluster.run(L);
+    const stored = recovered(A, cluster.kill(A));
+    for (const ip of [B, C]) cluster.kill(ip);
+    cluster.start(A, stored);
+    cluster.elect();
+    expect(contents(cluster.host(A))).toEqual({ k: expect.stringMatching(/^kept@/) });
+  });
+});
+
+test('No term, revision or timestamp that the lost ones can have reached comes again', () => {
+  const cluster = without(ABC, [B, C], (it) => {
+    write(it, 'k', 'kept');
+    write(it, 'gone', 'x');
+    write(it, 'gone', null);
+  });
+  const stored = cluster.kill(A);
+  const after = recovered(A, stored);
+  expect(after.term).toBe(NOW);
+  const { base } = after.data ?? {};
+  const stamps = [
+    base?.stampFloor ?? 0,
+    ...[...(base?.datums.values() ?? [])].map(({ timestamp }) => timestamp),
+  ];
+  for (const number of [base?.revision.seq ?? 0, ...stamps]) expect(number).toBeGreaterThan(1e12);
+  expect(base?.revision.term).toBe(after.term);
+});
+
+test('The term rises with each recovery, of the same peer or another, also by a clock that was set back', () => {
+  const lost = { term: 9, voteFor: B, promisedMs: 500 };
+  const once = recover(A, lost, NOW).state;
+  const again = recover(A, { ...once, term: once.term + 50 }, NOW + 10_000).state;
+  const other = recover(B, lost, NOW + 20_000).state;
+  const backwards = recover(A, again, 1_000).state;
+  for (const [before, after] of [
+    [once, again],
+    [again, other],
+    [again, backwards],
+  ] as const)
+    expect(after.term).toBeGreaterThan(before.term + 1_000);
+});
+
+test('Timestamps and revisions of two that were recovered, one after the other, are never the same', () => {
+  const revision = { term: 3, seq: 8 };
+  const datums = new Map([['k', { key: 'k', value: '1', timestamp: 5, revision }]]);
+  const data = { base: { revision, stampFloor: 2, datums }, tail: [] };
+  const [first, second] = [NOW, NOW + 60_000].map((now) => {
+    const { base } = recover(A, { term: 3, voteFor: B, promisedMs: 500 }, now, data);
+    return [base?.datums.get('k')?.timestamp, base?.revision.seq, base?.stampFloor];
+  });
+  for (const [at, number] of (second ?? []).entries())
+    expect(number).toBeGreaterThan((first?.[at] ?? 0) + 1_000_000);
+});
+
+test('Without a registry only the term changes, and with it the fencing token', () => {
+  const state = { term: 7, voteFor: 'b:1', promisedMs: 500, learner: 3 };
+  expect(recover(A, state, NOW)).toEqual({ state: { term: NOW, voteFor: A, promisedMs: 500 } });
+});
+
+test('One whose data names no members yet is the only one then', () => {
+  const { base } = recover(A, { term: 7, voteFor: null, promisedMs: 500 }, NOW, NO_DATA);
+  const members = decodeMembers(base?.datums.get(MEMBERS_KEY)?.value ?? '');
+  expect(members).toEqual([{ ip: A, priority: 1, observer: false }]);
+});
+
+test('A recovered peer keeps its own priority', () => {
+  const members = [B, A].map((ip, at) => ({ ip, priority: 5 + at, observer: false }));
+  const list = { key: MEMBERS_KEY, value: encodeMembers(members), timestamp: 1, revision: NO_REVISION };
+  const { base } = recover(A, IN_USE, NOW, {
+    ...NO_DATA,
+    base: { ...NO_DATA.base, datums: new Map([[MEMBERS_KEY, list]]) },
+  });
+  expect(decodeMembers(base?.datums.get(MEMBERS_KEY)?.value ?? '')).toEqual([members[1]]);
+});
+
+test('Another remaining peer with more data takes over the data of the recovered one', () => {
+  const cluster = without(ABCDE, [C, D, E], (it) => {
+    write(it, 'k', 'old');
+    it.run(L);
+    it.isolate(A);
+    it.run(2 * L);
+    it.elect();
+    for (let at = 0; at < 50; at++) write(it, 'k', `new ${at}`);
+    write(it, 'only there', 'x');
+    it.run(L);
+  });
+  cluster.heal();
+  cluster.start(A, recovered(A, cluster.kill(A)));
+  cluster.elect();
+  expect(cluster.leaders).toEqual([A]);
+  expect(change(cluster, { action: 'add', ip: B })).toMatch(/^ok/);
+  cluster.run(5 * L);
+  expect(contents(cluster.host(B))).toEqual(contents(cluster.host(A)));
+  expect(contents(cluster.host(B))).toEqual({ k: expect.stringMatching(/^old@/) });
+  expect(change(cluster, { action: 'promote', ip: B })).toMatch(/^ok/);
+  write(cluster, 'k', 'next');
+  cluster.run(H);
+  expect(datumsOf(cluster.host(B)).last).toEqual(datumsOf(cluster.host(A)).last);
+});

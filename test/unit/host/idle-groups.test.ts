@@ -1,0 +1,67 @@
+import { RaftCore } from 'raftbeat';
+import { expect, test, vi } from 'vitest';
+import { leaseMs, resolveTiming } from '../../../src/core/timing.js';
+import { A, B, C, H, L, LOSE, TIMING } from '../node/virtual.js';
+import { checkHosts, HostLab, leads } from './lab.js';
+
+checkHosts();
+
+/** Hosts whose groups nobody has looked at for many leases, and the names of those that A leads. */
+async function resting(members: ConstructorParameters<typeof HostLab>[0] = [A, B, C]) {
+  const hosts = new HostLab(members, { groups: 30, balance: false });
+  await hosts.elect();
+  const led = leads(hosts.site(A).raft);
+  expect(led).not.toEqual([]);
+  await hosts.advance(10 * L);
+  for (const { events } of hosts.sites) events.length = 0;
+  /** Reads only events, because a question would bring the group its news. */
+  const lostAt = (ip: string) =>
+    led.filter((name) => hosts.site(ip).events.some((event) => event.startsWith(`${name} leaderLost ${A}`)));
+  return { hosts, led, lostAt };
+}
+
+test('While all hosts answer, no group is looked at, and each leader keeps its lease', async () => {
+  const { hosts, led } = await resting();
+  const looked = vi.spyOn(RaftCore.prototype, 'nextDeadline');
+  await hosts.advance(10 * L);
+  const looks = looked.mock.calls.length;
+  looked.mockRestore();
+  expect(looks).toBe(0);
+  expect(leads(hosts.site(A).raft)).toEqual(led);
+  expect(hosts.sites.flatMap(({ events }) => events)).toEqual([]);
+});
+
+test('Groups that rest lose a leader that is cut off within L, on both sides', async () => {
+  const { hosts, led, lostAt } = await resting();
+  hosts.network.treat((from, to) => (from === A || to === A ? LOSE : null));
+  await hosts.advance(L / 2);
+  expect([lostAt(A), lostAt(B)]).toEqual([[], []]);
+  await hosts.advance(L / 2);
+  expect([lostAt(A), lostAt(B)]).toEqual([led, led]);
+});
+
+test.each([
+  ['one of four voters', [A, B, C, 'd:1', 'e:1']],
+  ['an observer', [A, { ip: B, observer: true }, C, 'd:1']],
+])('The answers of %s do not keep the leases of groups that rest', async (_, members) => {
+  const { hosts, led, lostAt } = await resting(members);
+  hosts.network.treat((from, to) => ([from, to].includes(A) && ![from, to].includes(B) ? LOSE : null));
+  await hosts.advance(L);
+  expect(lostAt(A)).toEqual(led);
+});
+
+test('A group that rests loses its lease when the other hosts leave it, though they answer for all others', async () => {
+  const { hosts, led, lostAt } = await resting();
+  await Promise.all([B, C].map((ip) => hosts.group(ip, led[0]).leave()));
+  const acknowledged = hosts.sent(A, 'beats').at(-1)!;
+  await hosts.advance(acknowledged.at + Math.ceil(leaseMs(resolveTiming(TIMING))) + 1 - hosts.now);
+  expect(lostAt(A)).toEqual([led[0]]);
+});
+
+test('A group that rests gives its leader up when it is no longer on the list of that host', async () => {
+  const { hosts, led, lostAt } = await resting();
+  hosts.network.treat((_from, _to, { type }) => (type === 'groups' ? LOSE : null));
+  await hosts.group(A, led[0]).leave();
+  await hosts.advance(L + H);
+  expect(lostAt(B)).toEqual([led[0]]);
+});

@@ -1,0 +1,102 @@
+import { describe, expect, test } from 'vitest';
+import type { RaftError } from '../../../src/core/errors.js';
+import { RaftNode } from '../../../src/node/node.js';
+import type { RaftNodeOptions } from '../../../src/node/options.js';
+import type { RaftWarning } from '../../../src/runtime/health/warnings.js';
+import { HttpTransport } from '../../../src/transports/http/http.js';
+import { MemoryNetwork } from '../../../src/transports/memory.js';
+import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
+import { PatientClock } from '../../support/patient-clock.js';
+import { freeAddress } from '../transports/ports.js';
+import { A, B, C, L, Lab } from './virtual.js';
+
+const OWN = '127.0.0.1:7001';
+
+test.each([
+  ['http://10.0.0.2:7001', "'10.0.0.2:7001'"],
+  ['https://10.0.0.2/raft', "'10.0.0.2:7001'"],
+  ['10.0.0.2', "'10.0.0.2:7001'"],
+  ['web-2:99999', "'web-2:7001'"],
+  ['web-2:', "'web-2:7001'"],
+])('A member that HTTP cannot reach, %s, is refused with what to write', (member, better) => {
+  const make = (options = {}) =>
+    new RaftNode({ ip: OWN, members: [OWN, member], transport: new HttpTransport(options) });
+  expect(make).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }));
+  expect(make).toThrow(`got '${member}'; write ${better}`);
+  expect(() => make({ address: () => OWN })).not.toThrow();
+});
+
+test('A member with white space is refused', () => {
+  const members = [OWN, ' 10.0.0.2:7001'];
+  expect(() => new RaftNode({ ip: OWN, members, transport: new HttpTransport() })).toThrow('without blanks');
+});
+
+/** Starts the nodes, and returns their warnings, which grow. */
+async function warned(all: readonly RaftNodeOptions[]) {
+  const nodes = all.map((options) => new RaftNode({ bootstrap: true, ...options }));
+  const warnings: RaftWarning[] = [];
+  const errors: RaftError[] = [];
+  for (const node of nodes)
+    node.on('warning', (it) => warnings.push(it)).on('error', (it) => errors.push(it));
+  await Promise.all(nodes.map((node) => node.start()));
+  const stop = () => Promise.all(nodes.map((node) => node.stop()));
+  return { nodes, warnings, errors, [Symbol.asyncDispose]: async () => void (await stop()) };
+}
+
+describe('A node that leads alone', () => {
+  test('warns if it has a transport and no list of members', async () => {
+    const transport = new MemoryNetwork().transport();
+    await using run = await warned([{ ip: 'a:1', transport }]);
+    expect(run.warnings).toMatchObject([{ code: 'NO_MEMBERS', message: expect.stringContaining('a:1') }]);
+  });
+
+  test.each([{ members: ['a:1'], transport: new MemoryNetwork().transport() }, {}])(
+    'does not warn if that was meant: %j',
+    async (options) => {
+      await using run = await warned([{ ip: 'a:1', ...options }]);
+      expect(run.warnings).toEqual([]);
+    },
+  );
+});
+
+test('A stranger that lists this cluster is named with both lists, and its leader leads on', async () => {
+  const network = new MemoryNetwork();
+  const clock = new PatientClock();
+  const own = ['a:1', 'b:1'];
+  const all = [...own.map((ip) => ({ ip, members: own })), { ip: 'c:1', members: ['c:1', ...own] }].map(
+    (options) => ({ ...options, clock, transport: network.transport() }),
+  );
+  await using run = await warned(all);
+  const [node] = run.nodes as [RaftNode];
+  const { term } = await clock.during(node.waitForLeader());
+  const named = () => run.warnings.find(({ code }) => code === 'STRANGER')?.message;
+  await clock.until(() => named() !== undefined);
+  expect(named()).toMatch(/^c:1 .* it lists c:1, a:1, b:1; this peer lists a:1, b:1\./);
+  expect(node.leader?.term).toBe(term);
+});
+
+test.each([HttpTransport, WebSocketTransport])(
+  'A second process with the ip of a member is reported over %o',
+  async (Served) => {
+    const clock = new PatientClock();
+    const [reached, other] = [await freeAddress(), await freeAddress()];
+    const transport = (at: string) =>
+      new Served({ address: () => reached, bind: { port: Number(at.split(':')[1]) } });
+    await using first = await warned([{ ip: 'a', clock, members: ['a'], transport: transport(reached) }]);
+    await using second = await warned([{ ip: 'a', clock, members: ['a'], transport: transport(other) }]);
+    await clock.until(() => second.errors.length > 0);
+    expect(second.errors).toMatchObject([{ code: 'DUPLICATE_PEER', ip: 'a' }]);
+    expect(first.errors).toEqual([]);
+  },
+);
+
+test('A second process with the ip of a member is reported even if it takes seconds to answer', async () => {
+  const lab = new Lab([A, B, C]);
+  const reply = { ip: A };
+  lab.network.treat((from, to) =>
+    from === A && to === A ? { does: 'answer', reply, replyMs: 5 * L } : null,
+  );
+  await lab.elect();
+  await lab.advance(5 * L);
+  expect(lab.peers[0]?.errors).toMatchObject([{ code: 'DUPLICATE_PEER', ip: A }]);
+});

@@ -1,0 +1,72 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { afterEach, expect, test, vi } from 'vitest';
+import { compiled } from '../../support/compiled.js';
+import { PATIENCE_MS } from '../../support/patience.js';
+
+const program = await compiled(new URL('exit-signals-node.ts', import.meta.url));
+const children: ChildProcess[] = [];
+afterEach(() => {
+  for (const child of children.splice(0)) child.kill('SIGKILL');
+});
+
+/** A process with two nodes, which is ready; and what it said. */
+async function processWith(...args: readonly string[]) {
+  const child = spawn(process.execPath, [program, ...args], { stdio: ['ignore', 'pipe', 'inherit'] });
+  children.push(child);
+  const lines: string[] = [];
+  child.stdout.setEncoding('utf8').on('data', (text: string) => lines.push(...text.trim().split('\n')));
+  await vi.waitUntil(() => lines.includes('ready'), PATIENCE_MS);
+  lines.length = 0;
+  return { child, lines };
+}
+
+/** How such a process ends by a signal, as its exit code or the signal, and what it said. */
+async function endOf(...args: readonly string[]) {
+  const { child, lines } = await processWith(...args);
+  const ended = once(child, 'close');
+  child.kill('SIGUSR2');
+  const [code, signal] = await ended;
+  return { end: signal ?? code, lines: lines.sort() };
+}
+
+const STOPPED = ['a stopped', 'b stopped'];
+
+test('A signal stops all nodes, and then ends the process as it would have', async () => {
+  expect(await endOf()).toEqual({ end: 'SIGUSR2', lines: STOPPED });
+});
+
+test('A signal that somebody else listens to stops the nodes, and leaves the end of the process to them', async () => {
+  const { child, lines } = await processWith('listener');
+  child.kill('SIGUSR2');
+  await vi.waitUntil(() => lines.length === 3, PATIENCE_MS);
+  child.kill('SIGUSR2');
+  await vi.waitUntil(() => lines.length === 4, PATIENCE_MS);
+  expect(lines.sort()).toEqual([...STOPPED, 'somebody else heard it', 'somebody else heard it']);
+  expect(child.exitCode ?? child.signalCode).toBeNull();
+});
+
+test.each([
+  ['runs once', 'before', 0],
+  ['waits for the event', 'after', 0],
+  ['is put first', 'after', 0],
+  ['sends it again', 'after', 'SIGUSR2'],
+  ['sends it again at once', 'before', 'SIGUSR2'],
+  ['signal-exit', 'after', 'SIGUSR2'],
+])(
+  'A clean-up (%s), registered %s the start of the nodes, is done before the process ends',
+  async (other, when, end) => {
+    expect(await endOf(other, when)).toEqual({ end, lines: [...STOPPED, 'cleaned up'] });
+  },
+);
+
+test.each(['process 1', 'signal-exit that waits for another version'])(
+  'A process that the signal does not end (%s) exits with the code that stands for it',
+  async (other) => {
+    expect(await endOf(other)).toEqual({ end: 128 + 12, lines: STOPPED });
+  },
+);
+
+test('Nodes that were stopped listen to no signal', async () => {
+  expect(await endOf('stop')).toEqual({ end: 'SIGUSR2', lines: [] });
+});

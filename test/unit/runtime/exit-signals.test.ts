@@ -1,0 +1,203 @@
+import { EventEmitter } from 'node:events';
+import { RaftNode } from 'raftbeat';
+import { RaftHost } from 'raftbeat/host';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { ExitSignals } from '../../../src/runtime/exit-signals.js';
+import { PATIENCE_MS } from '../../support/patience.js';
+
+// As if no copy of the package had listened yet.
+beforeEach(() => void vi.stubGlobal(Symbol.for('raftbeat: exits by signal'), undefined));
+
+afterEach(() => {
+  vi.restoreAllMocks();
+  vi.unstubAllGlobals();
+});
+
+/** Stands for the process. Tells what happens to it and to its nodes. */
+function newProcess({ pid = 7 } = {}) {
+  const done: string[] = [];
+  // The test runner may use and restore `nextTick` meanwhile.
+  const { getBuiltinModule, nextTick } = process;
+  const own = Object.assign(new EventEmitter(), {
+    pid,
+    getBuiltinModule,
+    nextTick,
+    kill: (_: number, signal: string) =>
+      void done.push(own.listenerCount(signal) === 0 ? `ended by ${signal}` : 'not ended'),
+    exit: (code: number) => void done.push(`exit ${code}`),
+  });
+  const real = { process, setTimeout };
+  const putOwn = (): void => {
+    vi.stubGlobal('process', own);
+    vi.stubGlobal('setTimeout', (run: () => void, ms: number) => {
+      if (ms !== 1_000) return void real.setTimeout(run, ms);
+      done.push(`after ${ms} ms`);
+      run();
+    });
+  };
+  // The test runner needs the real ones again as soon as it has its turn.
+  const putBack = (): void => {
+    vi.stubGlobal('process', real.process);
+    vi.stubGlobal('setTimeout', real.setTimeout);
+  };
+  putOwn();
+  const nodes = ['a', 'b'].map((name) => {
+    const signals = new ExitSignals(['SIGTERM'], async () => {
+      signals.unlisten();
+      await null;
+      done.push(`${name} stopped`);
+      if (name === 'a') throw new Error('its store failed');
+    });
+    signals.listen();
+    return signals;
+  });
+  putBack();
+  /** Sends the signal, and returns what happened when all that it caused is over. */
+  const signal = async () => {
+    putOwn();
+    own.emit('SIGTERM', 'SIGTERM');
+    for (let turn = 0; turn < 20; turn++) await null;
+    putBack();
+    return done.splice(0);
+  };
+  return { own, nodes, signal };
+}
+
+type Own = ReturnType<typeof newProcess>['own'];
+
+const countedBySignalExit = { count: 1 };
+const signalExit3 = (own: Own): void => {
+  Object.assign(own, { __signal_exit_emitter__: countedBySignalExit });
+  own.on('SIGTERM', () => {});
+};
+const signalExit4 = (own: Own): void => {
+  vi.stubGlobal(Symbol.for('signal-exit emitter'), countedBySignalExit);
+  own.on('SIGTERM', () => {});
+};
+
+const ENDED = ['ended by SIGTERM'];
+const FORCED = ['not ended', 'after 1000 ms', 'exit 143'];
+
+test.each<[others: string, process: string, then: readonly string[], add: (own: Own) => unknown]>([
+  ['nobody', 'ends', ENDED, () => {}],
+  ['a listener', 'goes on', [], (own) => own.on('SIGTERM', () => {})],
+  ['a listener of `once`', 'goes on', [], (own) => own.once('SIGTERM', () => {})],
+  ['an earlier listener of `once`', 'goes on', [], (own) => own.prependOnceListener('SIGTERM', () => {})],
+  [
+    'nobody, as a listener to SIGINT was removed,',
+    'ends',
+    ENDED,
+    (own) => own.once('SIGINT', () => {}).emit('SIGINT'),
+  ],
+  ['signal-exit 3', 'ends', FORCED, signalExit3],
+  ['signal-exit 4', 'ends', FORCED, signalExit4],
+  ['signal-exit in two versions', 'ends', FORCED, (own) => [signalExit3(own), signalExit4(own)]],
+  ['signal-exit with a listener', 'goes on', [], (own) => signalExit4(own.on('SIGTERM', () => {}))],
+])(
+  'If besides the nodes %s hears a signal, the process %s once they have stopped',
+  async (_, _process, then, add) => {
+    const { own, signal } = newProcess();
+    add(own);
+    expect(await signal()).toEqual(['a stopped', 'b stopped', ...then]);
+  },
+);
+
+test('A clean-up ends the process by sending the signal again, even after the nodes have stopped', async () => {
+  const { own, signal } = newProcess();
+  own.prependOnceListener('SIGTERM', () => {});
+  expect(await signal()).toEqual(['a stopped', 'b stopped']);
+  expect(await signal()).toEqual(ENDED);
+});
+
+test('A process listens until the last of its nodes has stopped, and then to nothing', async () => {
+  const { own, nodes } = newProcess();
+  nodes[0]?.unlisten();
+  expect(own.listenerCount('SIGTERM')).toBe(1);
+  nodes[1]?.unlisten();
+  expect(own.eventNames()).toEqual([]);
+});
+
+test('Process 1, which no signal ends, exits with the code of the signal', async () => {
+  expect(await newProcess({ pid: 1 }).signal()).toEqual(['a stopped', 'b stopped', 'exit 143']);
+});
+
+/** A node that listens to a signal, and what was done to the process. */
+async function listening() {
+  const kill = vi.spyOn(process, 'kill').mockReturnValue(true);
+  const node = new RaftNode({ ip: 'a', stopOnSignals: ['SIGUSR2'] });
+  await node.start();
+  return { kill, node };
+}
+
+test('The process ends by the signal that was heard, when the node has stopped', async () => {
+  const { kill, node } = await listening();
+  const wasRunning: boolean[] = [];
+  kill.mockImplementation(() => {
+    wasRunning.push(node.metrics().isRunning);
+    return true;
+  });
+  process.emit('SIGUSR2', 'SIGUSR2');
+  expect(kill).not.toHaveBeenCalled();
+  await vi.waitUntil(() => kill.mock.calls.length > 0, PATIENCE_MS);
+  expect(kill.mock.calls).toEqual([[process.pid, 'SIGUSR2']]);
+  expect(wasRunning).toEqual([false]);
+});
+
+test.each([
+  ['node', (options: object) => new RaftNode({ ip: 'a', ...options })],
+  ['host', (options: object) => new RaftHost({ ip: 'a', ...options })],
+])('A %s listens to the signals from its start to its stop, however often', async (_, make) => {
+  const listeners = (): number[] => ['SIGTERM', 'SIGINT'].map((name) => process.listenerCount(name));
+  const before = listeners();
+  const one = make({ stopOnSignals: true });
+  expect(listeners()).toEqual(before);
+  for (const _ of ['first', 'second']) {
+    await Promise.all([one.start(), one.start()]);
+    expect(listeners()).toEqual(before.map((count) => count + 1));
+    await Promise.all([one.stop(), one.stop()]);
+    expect(listeners()).toEqual(before);
+  }
+});
+
+test('A node listens for no signal by default, and cannot where there is no process', async () => {
+  const before = process.listenerCount('SIGTERM');
+  const node = new RaftNode({ ip: 'a' });
+  await node.start();
+  expect(process.listenerCount('SIGTERM')).toBe(before);
+  await node.stop();
+  const make = (stopOnSignals: boolean) => () => new RaftNode({ ip: 'a', stopOnSignals });
+  vi.stubGlobal('process', undefined);
+  expect(make(true)).toThrow('stopOnSignals: expected false, as there is no process to end');
+  expect(make(false)).not.toThrow();
+  vi.unstubAllGlobals();
+});
+
+test('A node in a worker thread, where no signal arrives, can not wait for one', () => {
+  vi.spyOn(process, 'getBuiltinModule').mockReturnValue({ isMainThread: false });
+  const make = (stopOnSignals: boolean) => () => new RaftNode({ ip: 'a', stopOnSignals });
+  expect(make(true)).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }));
+  expect(make(true)).toThrow('stopOnSignals: expected false in a worker thread, got SIGTERM,SIGINT');
+  expect(make(false)).not.toThrow();
+});
+
+test('A node that could not be started listens for no signal', async () => {
+  const before = process.listenerCount('SIGTERM');
+  const store = {
+    durable: false,
+    open: () => Promise.reject(new Error('no disk')),
+    save: async () => {},
+    close: async () => {},
+  };
+  const node = new RaftNode({ ip: 'a', store, stopOnSignals: ['SIGTERM'] });
+  await expect(node.start()).rejects.toThrow('no disk');
+  expect(process.listenerCount('SIGTERM')).toBe(before);
+});
+
+test.each([[['SIGKILL']], [['SIGSTOP']], [['-SIGTERM']], [['SIGTERM-']], [['']], [7], ['SIGTERM']])(
+  'What is no list of signals that can be caught is refused: %j',
+  (stopOnSignals) => {
+    expect(() => new RaftNode({ ip: 'a', stopOnSignals: stopOnSignals as never })).toThrow(
+      expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringMatching(/^stopOnSignals: /) }),
+    );
+  },
+);

@@ -1,0 +1,67 @@
+import type { RaftError, RaftRequest } from 'raftbeat';
+import { expect, test } from 'vitest';
+import { Namesake } from '../../../../src/runtime/health/duplicate-id.js';
+import { settle, World } from '../../node/virtual.js';
+
+type Question = Extract<RaftRequest, { readonly type: 'peer' }>;
+
+/** A process that looks for another `a`. The network calls `carry` with its question, and returns the result. */
+function looking(carry: (question: Question) => unknown) {
+  const found: RaftError[] = [];
+  const asked: Question[] = [];
+  const transport = {
+    start: async () => {},
+    stop: async () => {},
+    request: async (_: string, request: RaftRequest) => {
+      asked.push(request as Question);
+      return carry(request as Question);
+    },
+  };
+  const options = { ip: 'a', transport, clock: new World().host(), random: () => 0.5 };
+  const namesake = new Namesake(options, (error) => found.push(error));
+  return { namesake, found, asked };
+}
+
+const OTHER = { ip: 'a', state: 'FOLLOWER' };
+
+test.each<
+  [what: string, arrives: (id: number) => readonly (number | undefined)[], reply: unknown, isFound: boolean]
+>([
+  ['somebody answers a question that did not come here', () => [], OTHER, true],
+  ['it came here', (id) => [id], OTHER, false],
+  ['it came here without its id', () => [undefined], OTHER, false],
+  ['that of another process came here', () => [7], OTHER, true],
+  ['somebody refuses to answer', () => [], { code: 'BUSY', message: '' }, false],
+  ['the answer is nothing', () => [], null, false],
+  ['the answer is a text', () => [], 'ip', false],
+])('When %s, is there another process with the same ip?', async (_, arrives, reply, isFound) => {
+  const { namesake, found } = looking(({ id }) => {
+    for (const came of arrives(id ?? 0)) namesake.asked(came);
+    return reply;
+  });
+  await namesake.look();
+  expect(found).toMatchObject(isFound ? [{ code: 'DUPLICATE_PEER', ip: 'a' }] : []);
+});
+
+test('A process looks again until it has found another one, with one question at a time', async () => {
+  let reply: Promise<unknown> = Promise.reject(new Error('nobody listens'));
+  const { namesake, found, asked } = looking(() => reply);
+  await Promise.all([namesake.look(), namesake.look()]);
+  expect(asked).toMatchObject([{ type: 'peer', id: 2 ** 47 }]);
+  reply = Promise.resolve(OTHER);
+  namesake.asked(asked[0]?.id); // late
+  for (let time = 0; time < 3; time++) await namesake.look();
+  expect([found.length, asked.length]).toEqual([1, 2]);
+});
+
+test('A process that stops finds nobody any more, and asks no more', async () => {
+  let answer = (_: unknown): void => {};
+  const { namesake, found, asked } = looking(() => new Promise((resolve) => (answer = resolve)));
+  void namesake.look();
+  await settle();
+  namesake.stop();
+  answer(OTHER);
+  await settle();
+  await namesake.look();
+  expect([found.length, asked.length]).toEqual([0, 1]);
+});

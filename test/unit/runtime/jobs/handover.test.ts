@@ -1,0 +1,197 @@
+import type { LeaderContext } from 'raftbeat';
+import { describe, expect, test } from 'vitest';
+import {
+  A,
+  B,
+  C,
+  forbidUnhandledRejections,
+  H,
+  L,
+  Lab,
+  outcome,
+  type Peer,
+  settle,
+} from '../../node/virtual.js';
+
+forbidUnhandledRejections();
+
+const LONGEST = 5_000;
+
+/** Runs a job on all nodes that works in steps of `stepMs`; notes who is in a step, and whether two ever were. */
+function work(lab: Lab, stepMs: number) {
+  const seen = { atWork: new Set<string>(), together: false, steps: 0, last: null as LeaderContext | null };
+  for (const { ip, node, host } of lab.peers)
+    void node.whileLeader(async (context) => {
+      seen.last = context;
+      while (!context.signal.aborted) {
+        seen.atWork.add(ip);
+        seen.together ||= seen.atWork.size > 1;
+        await new Promise<void>((resolve) => void host.setTimer(resolve, stepMs));
+        seen.steps++;
+        seen.atWork.delete(ip);
+      }
+    });
+  return seen;
+}
+
+async function atWork(stepMs: number, options = {}) {
+  const lab = new Lab([A, B, C], options);
+  const seen = work(lab, stepMs);
+  const { leader } = await lab.elect();
+  await lab.until(() => seen.atWork.has(leader.ip));
+  return { lab, seen, leader };
+}
+
+describe.each([
+  ['resign()', ({ node }: Peer) => node.resign()],
+  ['stop()', ({ node }: Peer) => node.stop()],
+])('%s', (_, handOver) => {
+  test('aborts the signal at once, and lets the step end before another process leads', async () => {
+    const { lab, seen, leader } = await atWork(3 * L);
+    const { signal } = seen.last as LeaderContext;
+    const done = handOver(leader);
+    expect([signal.aborted, leader.node.isLeader(), leader.node.fencingToken]).toEqual([true, false, null]);
+    await lab.advance(2 * L);
+    expect([lab.leaders, [...seen.atWork]]).toEqual([[], [leader.ip]]);
+    await lab.until(() => lab.leaders.length === 1);
+    await done;
+    await lab.until(() => seen.atWork.size === 1 && !seen.atWork.has(leader.ip));
+    expect(seen.together).toBe(false);
+  });
+
+  test('waits for a job no longer than handoverMs, and warns of it by that name', async () => {
+    const { lab, leader } = await atWork(100 * L);
+    const { node } = leader;
+    const warnings: string[] = [];
+    node.on('warning', ({ message }) => void warnings.push(message));
+    const done = handOver(leader);
+    await lab.advance(LONGEST - 1);
+    expect([lab.leaders, warnings]).toEqual([[], []]);
+    await lab.until(() => lab.leaders.length === 1, H);
+    await done;
+    expect(warnings).toEqual([expect.stringContaining('handoverMs')]);
+  });
+
+  test('does not wait at all with a handoverMs of 0', async () => {
+    const { lab, leader } = await atWork(100 * L, { handoverMs: 0 });
+    const done = handOver(leader);
+    await lab.until(() => lab.leaders.length === 1, H);
+    await done;
+    expect(leader.events.filter((event) => event.startsWith('warning'))).toEqual([]);
+  });
+
+  test('from within the job does not wait for that job', async () => {
+    const lab = new Lab();
+    const { leader } = await lab.elect();
+    const ended = leader.node.whileLeader(async () => {
+      await settle();
+      await handOver(leader);
+    });
+    await lab.until(() => lab.leaders.some((ip) => ip !== leader.ip), L);
+    expect(await outcome(handOver(leader).catch(() => {}))).not.toBe('pending');
+    void ended;
+  });
+});
+
+test('stop() during a handover lets the step end, too', async () => {
+  const { lab, seen, leader } = await atWork(L);
+  const resigned = leader.node.resign().catch(() => {});
+  const stopped = leader.node.stop();
+  await lab.advance(L / 2);
+  expect([lab.leaders, leader.store.closes]).toEqual([[], 0]);
+  await lab.until(() => lab.leaders.length === 1);
+  await Promise.all([resigned, stopped]);
+  expect(seen.together).toBe(false);
+});
+
+test('An order that cannot be given ends no job: resign() refuses it at once', async () => {
+  const { lab, seen, leader } = await atWork(L);
+  await expect(leader.node.resign('nobody:1')).rejects.toMatchObject({ code: 'BAD_TARGET' });
+  expect([lab.leaders, seen.last?.signal.aborted]).toEqual([[leader.ip], false]);
+});
+
+test('When the heir is gone by the end of the job, leadership is given up all the same', async () => {
+  const { lab, leader } = await atWork(L, { registry: true });
+  const heir = [A, B, C].find((ip) => ip !== leader.ip) ?? '';
+  const resigned = leader.node.resign(heir);
+  const refused = expect(resigned).rejects.toMatchObject({ code: 'BAD_TARGET' });
+  void leader.node.removePeer(heir);
+  await lab.until(() => lab.leaders.length === 1);
+  await refused;
+  expect(lab.leaders).not.toContain(leader.ip);
+});
+
+test('A leader that is removed ends its step before the change is appended', async () => {
+  const { lab, seen, leader } = await atWork(4 * L, { registry: true });
+  const others = lab.peers.filter((peer) => peer !== leader);
+  const removed = others[0]?.node.removePeer(leader.ip);
+  await lab.until(() => seen.last?.signal.aborted === true);
+  await lab.advance(L / 2);
+  expect([lab.leaders, others[0]?.node.members.length]).toEqual([[], 3]);
+  await lab.until(() => lab.leaders.length === 1);
+  await removed;
+  expect([seen.together, others[0]?.node.members.length]).toEqual([false, 2]);
+});
+
+test('A removal that is refused ends no job', async () => {
+  const lab = new Lab([A], { registry: true });
+  const seen = work(lab, L);
+  await lab.start();
+  await lab.until(() => seen.atWork.has(A));
+  const refused = expect(lab.node(A).removePeer(A)).rejects.toMatchObject({ code: 'BAD_TARGET' });
+  await lab.advance(1);
+  await refused;
+  expect(seen.last?.signal.aborted).toBe(false);
+});
+
+describe('the signal of a job', () => {
+  test('is aborted in the first statement after a pause, also beside a signal of the caller', async () => {
+    const lab = new Lab();
+    const { leader } = await lab.elect();
+    const contexts: LeaderContext[] = [];
+    const note = (context: LeaderContext): void => void contexts.push(context);
+    void leader.node.whileLeader(note);
+    void leader.node.whileLeader(note, { signal: new AbortController().signal });
+    contexts.push(await leader.node.elect());
+    await settle();
+    leader.host.stall();
+    await lab.advance(2 * L);
+    // Each is asked first by one of the ways in which it can be asked.
+    expect(contexts[0]?.signal.reason).toMatchObject({ code: 'NOT_LEADER', term: 1 });
+    expect(() => contexts[1]?.signal.throwIfAborted()).toThrow('leads no longer');
+    expect(contexts.map(({ signal }) => signal.aborted)).toEqual([true, true, true]);
+  });
+
+  test('is aborted by its event at the end of the lease while a save hangs and mail waits', async () => {
+    const lab = new Lab([A, B, C], { registry: true });
+    const { leader } = await lab.elect();
+    const { signal } = await leader.node.elect();
+    let abortedAt = 0;
+    signal.addEventListener('abort', () => {
+      abortedAt = lab.now;
+    });
+    leader.store.hangs = true;
+    void leader.node.publish('key', 1).catch(() => {});
+    await settle();
+    const endsAt = lab.now + leader.node.leaseLeftMs;
+    await lab.advance(2 * L);
+    expect(abortedAt).toBeGreaterThanOrEqual(endsAt);
+    expect(abortedAt).toBeLessThanOrEqual(endsAt + 1);
+    leader.store.release();
+  });
+});
+
+test('elect() does not resolve without a lease, whatever blocked the process since it was won', async () => {
+  const lab = new Lab();
+  let blocked = '';
+  for (const { ip, node, host } of lab.peers)
+    node.on('makeLeader', ({ leader }) => {
+      if (leader.ip !== ip || blocked !== '') return;
+      blocked = ip;
+      const now = host.now.bind(host);
+      host.now = () => now() + 2 * L;
+    });
+  const elected = new Map(lab.peers.map(({ ip, node }) => [ip, node.elect()]));
+  await lab.until(() => blocked !== '');
+  expect(await outcome(elected.get(blocked) as Promise<unknown>)).toBe('pending');
+});

@@ -1,0 +1,234 @@
+import { type LeaderContext, RaftError } from 'raftbeat';
+import { describe, expect, test } from 'vitest';
+import { A, forbidUnhandledRejections, L, Lab, outcome, settle } from '../../node/virtual.js';
+
+forbidUnhandledRejections();
+
+const failure = new Error('the database does not answer');
+
+function untilAborted({ signal }: LeaderContext): Promise<void> {
+  return new Promise((resolve) => signal.addEventListener('abort', () => resolve()));
+}
+
+describe('a job that throws while its process leads', () => {
+  test('makes another process lead and work, and then whileLeader rejects with what it threw', async () => {
+    const lab = new Lab();
+    const { leader, followers } = await lab.elect();
+    const workers: string[] = [];
+    for (const { ip, node } of followers)
+      void node.whileLeader((context) => {
+        workers.push(ip);
+        return untilAborted(context);
+      });
+    const ended = leader.node.whileLeader(() => {
+      throw failure;
+    });
+    const rejected = expect(ended).rejects.toBe(failure);
+    await lab.until(() => workers.length > 0);
+    await rejected;
+    expect([leader.node.isLeader(), leader.errors]).toEqual([false, []]);
+  });
+
+  test('ends the other jobs of its process before another process begins', async () => {
+    const lab = new Lab();
+    const { leader } = await lab.elect();
+    let working = true;
+    void leader.node.whileLeader(async (context) => {
+      await untilAborted(context);
+      await new Promise<void>((resolve) => void leader.host.setTimer(resolve, L));
+      working = false;
+    });
+    const ended = leader.node.whileLeader(() => Promise.reject(failure));
+    void ended.catch(() => {});
+    await lab.until(() => lab.leaders.some((ip) => ip !== leader.ip));
+    expect(working).toBe(false);
+  });
+
+  test('leaves no leader idle in silence where nobody else can lead', async () => {
+    const lab = new Lab([A]);
+    const { node, errors } = lab.peer(A);
+    await node.start();
+    await lab.until(() => node.isLeader());
+    const fail = (): never => {
+      throw failure;
+    };
+    await expect(node.whileLeader(fail)).rejects.toBe(failure);
+    expect(node.isLeader()).toBe(true);
+    expect(errors).toMatchObject([{ code: 'JOB_FAILED', cause: failure }]);
+  });
+
+  test('is reported again when its process comes to lead without a job', async () => {
+    const lab = new Lab();
+    const { leader, followers } = await lab.elect();
+    const ended = leader.node.whileLeader(() => Promise.reject(failure)).catch(() => {});
+    await lab.until(() => followers.some(({ node }) => node.isLeader()));
+    await ended;
+    void lab.node(lab.leaders[0] ?? '').resign(leader.ip);
+    await lab.until(() => leader.node.isLeader());
+    expect(leader.errors).toMatchObject([{ code: 'JOB_FAILED', cause: failure }]);
+  });
+
+  test('is run again with `retry`, by a leadership of its own, after delays that grow', async () => {
+    const lab = new Lab([A]);
+    await lab.start();
+    const { node, errors } = lab.peer(A);
+    const begun: number[] = [];
+    const tokens: number[] = [];
+    const ended = node.whileLeader(
+      ({ fencingToken }) => {
+        begun.push(lab.now);
+        tokens.push(fencingToken);
+        throw failure;
+      },
+      { retry: true },
+    );
+    await lab.until(() => begun.length === 6, 100 * L);
+    const pauses = begun.slice(1).map((at, index) => Math.round((at - (begun[index] ?? 0)) / L));
+    expect(pauses).toEqual([2, 4, 8, 16, 20]);
+    expect(tokens).toEqual([1, 2, 3, 4, 5, 6]);
+    expect(errors[0]).toMatchObject({ code: 'JOB_FAILED', cause: failure });
+    await node.stop();
+    expect(await outcome(ended)).toBe('resolved');
+  });
+
+  test('is run again with `retry` after the shortest delay if it had worked for long', async () => {
+    const lab = new Lab([A]);
+    const { node } = (await lab.elect()).leader;
+    const ended: number[] = [];
+    const pauses: number[] = [];
+    const work = async (): Promise<never> => {
+      pauses.push(Math.round((lab.now - (ended.at(-1) ?? 0)) / L));
+      if (pauses.length === 4)
+        await new Promise<void>((resolve) => lab.peer(A).host.setTimer(resolve, 21 * L));
+      ended.push(lab.now);
+      throw failure;
+    };
+    void node.whileLeader(work, { retry: true });
+    await lab.until(() => pauses.length === 6, 100 * L);
+    expect(pauses.slice(1)).toEqual([2, 4, 8, 2, 4]);
+  });
+
+  test('is run again with `retry` under the rules of Nacos, too', async () => {
+    const lab = new Lab([A], { rules: 'nacos' });
+    const { node } = lab.peer(A);
+    await node.start();
+    let runs = 0;
+    void node.whileLeader(
+      () => {
+        runs++;
+        throw failure;
+      },
+      { retry: true },
+    );
+    await lab.until(() => runs === 3, 20 * L);
+  });
+
+  test('stands back with `retry`, not even to be ordered to lead, while another process works', async () => {
+    const lab = new Lab();
+    const { leader } = await lab.elect();
+    const ended = leader.node.whileLeader(() => Promise.reject(failure), { retry: true });
+    await lab.until(() => lab.leaders.some((ip) => ip !== leader.ip));
+    const next = lab.node(lab.leaders[0] ?? '');
+    const refused = expect(next.resign(leader.ip)).rejects.toMatchObject({ code: 'REFUSED_TRANSFER' });
+    await lab.advance(L / 2);
+    await refused;
+    expect(await outcome(ended)).toBe('pending');
+  });
+});
+
+test('an error that a job throws in its first turn after a pause is no failure of the job', async () => {
+  const lab = new Lab();
+  const { leader } = await lab.elect();
+  let wake = (): void => {};
+  const ended = leader.node.whileLeader(async () => {
+    await new Promise<void>((resolve) => {
+      wake = resolve;
+    });
+    throw failure;
+  });
+  await settle();
+  leader.host.stall();
+  await lab.advance(3 * L);
+  wake();
+  expect(await outcome(ended)).toBe('pending');
+  expect(leader.errors).toMatchObject([{ code: 'LISTENER_FAILED', cause: failure }]);
+});
+
+describe('a node that stops by itself', () => {
+  test('rejects whileLeader after handoverMs even if its job never ends', async () => {
+    const lab = new Lab([A], { registry: true, handoverMs: L });
+    const { node, store } = (await lab.elect()).leader;
+    const ended = node.whileLeader(() => new Promise(() => {}));
+    const rejected = expect(ended).rejects.toMatchObject({ code: 'STORE_FAILED' });
+    store.saveFault = { how: 'reject', cause: new Error('full') };
+    void node.publish('key', 1).catch(() => {});
+    await lab.advance(L / 2);
+    expect(await outcome(ended)).toBe('pending');
+    await lab.advance(L);
+    await rejected;
+  });
+
+  test('does not reject a whileLeader that its caller has aborted before', async () => {
+    const lab = new Lab([A], { registry: true, handoverMs: L });
+    const { node, store } = (await lab.elect()).leader;
+    const aborter = new AbortController();
+    const endsAfterFailure = () => new Promise((resolve) => node.once('error', resolve));
+    const ended = node.whileLeader(endsAfterFailure, { signal: aborter.signal });
+    const result = ended.catch((error) => error);
+    await lab.advance(1);
+    aborter.abort();
+    store.saveFault = { how: 'reject', cause: new Error('full') };
+    void node.publish('key', 1).catch(() => {});
+    await lab.advance(2 * L);
+    expect(await result).toBeUndefined();
+  });
+
+  test('rejects whileLeader also when its job has returned long ago', async () => {
+    const lab = new Lab([A], { registry: true });
+    const { node, store } = lab.peer(A);
+    await node.start();
+    const ended = node.whileLeader(() => {});
+    const rejected = expect(ended).rejects.toMatchObject({ code: 'STORE_FAILED' });
+    await lab.until(() => node.isLeader());
+    store.saveFault = { how: 'reject', cause: new Error('full') };
+    void node.publish('key', 1).catch(() => {});
+    await lab.advance(1);
+    await rejected;
+  });
+
+  test('rejects all who wait for its leadership, or ask later, until it is started again', async () => {
+    const lab = new Lab([A]);
+    const { node, store, errors } = lab.peer(A);
+    store.saveFault = { how: 'reject', cause: new Error('full') };
+    const waiting = [node.whileLeader(() => {}), node.elect(), node.waitForLeader()];
+    const rejected = waiting.map((call) => expect(call).rejects.toMatchObject({ code: 'STORE_FAILED' }));
+    await lab.until(() => errors.length > 0);
+    await Promise.all(rejected);
+    await expect(node.whileLeader(() => {})).rejects.toBe(errors[0]);
+    await expect(node.waitForLeader()).rejects.toBe(errors[0]);
+    store.saveFault = null;
+    const elected = node.elect();
+    await lab.until(() => node.isLeader());
+    expect((await elected).signal.aborted).toBe(false);
+  });
+});
+
+test('an error that nobody listens to is printed with its code and what to do, once for each cause', async () => {
+  const printed: string[] = [];
+  const { error } = console;
+  console.error = (text: string) => void printed.push(text);
+  try {
+    const lab = new Lab([A], { listens: false });
+    const { node } = lab.peer(A);
+    await node.start();
+    node.emit('error', new RaftError('STORE_FAILED', 'the store could not save term 7'));
+    node.emit('error', new RaftError('STORE_FAILED', 'the store could not save term 8'));
+    node.emit('error', new RaftError('LISTENER_FAILED', 'a listener of makeLeader failed'));
+    node.on('error', () => {});
+    node.emit('error', new RaftError('INTERNAL', 'a bug'));
+  } finally {
+    console.error = error;
+  }
+  expect(printed).toHaveLength(2);
+  expect(printed[0]).toMatch(/^raftbeat a:1: STORE_FAILED: the store could not save term 7\. What to do: /);
+});

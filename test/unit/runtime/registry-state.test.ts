@@ -1,0 +1,89 @@
+import { expect, test } from 'vitest';
+import type { Base, Batch, DataChanges, StoredData } from '../../../src/core/registry/datum.js';
+import { Datums } from '../../../src/core/registry/datums.js';
+import { copyInTurns, KeptData } from '../../../src/runtime/store/registry-state.js';
+
+/** The batch that writes the key `seq`. */
+const batch = (seq: number): Batch => ({
+  revision: { term: 1, seq },
+  ops: [{ key: String(seq), value: '1', timestamp: 1 }],
+});
+
+/** The data after the batches up to `seq`. */
+function baseAt(seq: number): Base {
+  return { revision: { term: 1, seq }, stampFloor: 0, datums: new Map() };
+}
+
+/** Holds the batches 1 to 4, of which 2 are committed. */
+function filled(): KeptData {
+  const data = new KeptData().change({ append: [1, 2, 3, 4].map(batch) });
+  data.fold(2);
+  return data;
+}
+
+/** The keys in the base, and those in the tail. */
+function keysIn({ base, tail }: StoredData): readonly [base: string, tail: string] {
+  return [[...base.datums.keys()].join(), tail.flatMap(({ ops }) => ops.map(({ key }) => key)).join()];
+}
+
+test.each<[DataChanges, tail: string]>([
+  [{}, '3,4'],
+  [{ append: [batch(5), batch(6)] }, '3,4,5,6'],
+  [{ cutFrom: 3 }, ''],
+  [{ cutFrom: 4, append: [batch(4)] }, '3,4'],
+  [{ base: baseAt(9), append: [batch(10)] }, '10'],
+  [{ base: baseAt(9), cutFrom: 10 }, ''],
+])('What is not committed can be cut and continued: %j', (changes, tail) => {
+  const data = filled();
+  data.check(changes);
+  expect(keysIn(data.change(changes as object).copy())[1]).toBe(tail);
+});
+
+test.each<DataChanges>([
+  { cutFrom: 2 },
+  { base: baseAt(9), cutFrom: 9 },
+  { append: [batch(4)] },
+  { append: [batch(6)] },
+  { append: [batch(5), batch(7)] },
+  { cutFrom: 3, append: [batch(4)] },
+  { base: baseAt(9), append: [batch(5)] },
+])('What is committed is never cut, and no batch is missing: %j is refused', (changes) => {
+  expect(() => filled().check(changes)).toThrow(expect.objectContaining({ code: 'INTERNAL' }));
+});
+
+test.each([
+  [1, '1,2', '3,4'],
+  [3, '1,2,3', '4'],
+  [9, '1,2,3,4', ''],
+])('A commit up to %i moves what is there into the base, and never takes a batch back', (seq, base, tail) => {
+  const data = filled();
+  data.fold(seq);
+  expect(keysIn(data.copy())).toEqual([base, tail]);
+});
+
+test('Frozen data stays as it is until it thaws, whatever is committed meanwhile', () => {
+  const data = filled();
+  const frozen = data.freeze();
+  data.fold(3);
+  data.change({ append: [batch(5)] });
+  expect(keysIn(frozen)).toEqual(['1,2', '3,4']);
+  expect(data.committedSeq).toBe(3);
+  data.thaw();
+  expect(keysIn(data.copy())).toEqual(['1,2,3', '4,5']);
+});
+
+test('A large copy lets others have their turn after each 2,000 datums, and knows its size', async () => {
+  const datums = new Map(
+    Array.from({ length: 5_000 }, (_, at) => {
+      const key = String(at);
+      return [key, { key, value: '1', timestamp: 1, revision: { term: 1, seq: 1 } }];
+    }),
+  );
+  const data = { base: { ...baseAt(1), datums }, tail: [batch(2)] };
+  const copied: number[] = [];
+  const { stored, ownSize } = await copyInTurns(data, async () => copied.push(datums.size));
+  expect(copied).toHaveLength(2);
+  expect(stored).toEqual(data);
+  expect(stored.base.datums).not.toBe(datums);
+  expect(ownSize).toBe(new Datums(data, 0).size);
+});

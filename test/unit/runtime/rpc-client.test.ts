@@ -1,0 +1,200 @@
+import type { RequestOptions, Transport } from 'raftbeat';
+import { RaftError } from 'raftbeat';
+import { expect, test } from 'vitest';
+import { systemClock } from '../../../src/runtime/clock.js';
+import { Traffic } from '../../../src/runtime/health/rpc-stats.js';
+import { Requests } from '../../../src/runtime/rpc-client.js';
+
+/** A transport that answers nothing, and keeps the options of its requests. */
+function silent(): { transport: Transport; options: RequestOptions[] } {
+  const options: RequestOptions[] = [];
+  const transport: Transport = {
+    start: async () => {},
+    stop: async () => {},
+    request: (_to, _request, given) => {
+      options.push(given);
+      return new Promise(() => {});
+    },
+  };
+  return { transport, options };
+}
+
+const ignore = (): void => {};
+
+test('a signal is aborted when its request is given up, whether it was asked for before or after', async () => {
+  const { transport, options } = silent();
+  const requests = new Requests(transport, systemClock, 1_000);
+  const error = new RaftError('NOT_RUNNING', 'over');
+  const asked = [requests.ask('b:1', { type: 'peer' }), requests.ask('c:1', { type: 'peer' })];
+  const before = options[0]?.signal;
+  expect(before?.aborted).toBe(false);
+  requests.abortAll(error);
+  await Promise.allSettled(asked);
+  expect([before?.aborted, options[0]?.signal, options[1]?.signal.reason]).toEqual([true, before, error]);
+});
+
+test('at most five peers share a signal, so that Node does not warn of its listeners', () => {
+  const { transport, options } = silent();
+  const to = Array.from({ length: 12 }, (_, at) => `p${at}:1`);
+  new Requests(transport, systemClock, 1).begin(to, { type: 'peer' }, ignore, ignore);
+  const signals = options.map(({ signal }) => signal);
+  expect(signals).toHaveLength(12);
+  expect([...new Set(signals)].map((each) => signals.filter((signal) => signal === each).length)).toEqual([
+    5, 5, 2,
+  ]);
+});
+
+test('the options of a request can be copied', () => {
+  const { transport, options } = silent();
+  const requests = new Requests(transport, systemClock, 1_000);
+  const asked = requests.ask('b:1', { type: 'peer' });
+  const copied = { ...options[0] };
+  requests.abortAll(new RaftError('NOT_RUNNING', 'over'));
+  expect(copied.signal?.aborted).toBe(true);
+  return expect(asked).rejects.toMatchObject({ code: 'NOT_RUNNING' });
+});
+
+test('our own transports get a light signal, which copies of the options do not have: they may bring another signal', async () => {
+  const { transport, options } = silent();
+  const requests = new Requests(transport, systemClock, 1_000);
+  const error = new RaftError('NOT_RUNNING', 'over');
+  const asked = requests.ask('b:1', { type: 'peer' });
+  const light = options[0]?.light;
+  const calls: string[] = [];
+  const removed = (): unknown => calls.push('removed');
+  light?.addEventListener('abort', removed);
+  light?.addEventListener('abort', () => calls.push('heard'));
+  light?.removeEventListener('abort', removed);
+  expect([light?.aborted, calls]).toEqual([false, []]);
+  requests.abortAll(error);
+  expect([light?.aborted, light?.reason, calls]).toEqual([true, error, ['heard']]);
+  expect({ ...options[0] }).not.toHaveProperty('light');
+  await expect(asked).rejects.toBe(error);
+});
+
+test('a request that fails in the transport names who was asked, and the cause', async () => {
+  const cause = new Error('reset');
+  const transport: Transport = { ...silent().transport, request: () => Promise.reject(cause) };
+  const asked = new Requests(transport, systemClock, 1_000).ask('b:1', { type: 'peer' });
+  await expect(asked).rejects.toMatchObject({ code: 'UNREACHABLE', ip: 'b:1', cause });
+});
+
+test('a request that is not answered in time names who was asked', async () => {
+  const asked = new Requests(silent().transport, systemClock, 1).ask('b:1', { type: 'peer' });
+  await expect(asked).rejects.toMatchObject({ code: 'TIMEOUT', ip: 'b:1' });
+});
+
+test('a request without a deadline is not timed: a timer that long would ring at once', () => {
+  const timed: number[] = [];
+  const setTimer = (_run: () => void, ms: number) => {
+    timed.push(ms);
+    return ignore;
+  };
+  const requests = new Requests(silent().transport, { ...systemClock, setTimer }, 1_000);
+  for (const deadlineMs of [undefined, Number.POSITIVE_INFINITY])
+    requests.begin(['b:1'], { type: 'peer' }, ignore, ignore, deadlineMs);
+  expect(timed).toEqual([1_000]);
+});
+
+test('of a publication each peer answers once, or fails once, and is counted so', () => {
+  let heard = (_from: string, _reply: unknown): void => {};
+  let ring = (): void => {};
+  const transport: Transport = {
+    ...silent().transport,
+    broadcast: (_to, _request, { answered }) => {
+      heard = answered;
+    },
+  };
+  const clock = {
+    ...systemClock,
+    setTimer: (run: () => void) => {
+      ring = run;
+      return () => {};
+    },
+  };
+  const outcomes: string[] = [];
+  const traffic = new Traffic();
+  new Requests(transport, clock, 1_000, traffic).publish(
+    ['b:1', 'c:1'],
+    { type: 'peer' },
+    (reply, from) => void outcomes.push(`${from} ${reply}`),
+    ({ code }, to) => void outcomes.push(`${to} ${code}`),
+  );
+  for (const from of ['b:1', 'b:1', 'd:1']) heard(from, 'answers');
+  ring();
+  heard('c:1', 'answers');
+  ring();
+  expect(outcomes).toEqual(['b:1 answers', 'c:1 TIMEOUT']);
+  expect(traffic.metrics().sent.peer).toMatchObject({ timedOut: 1, failed: 0 });
+});
+
+test('of a publication that all have answered nothing is left', () => {
+  const { transport, options } = silent();
+  const timers = new Set<() => void>();
+  const clock = {
+    ...systemClock,
+    setTimer: (run: () => void) => {
+      timers.add(run);
+      return () => void timers.delete(run);
+    },
+  };
+  const broadcast: Transport['broadcast'] = (to, _request, given) => {
+    options.push(given);
+    for (const ip of to) given.answered(ip, 'answers');
+  };
+  const requests = new Requests({ ...transport, broadcast }, clock, 1_000);
+  requests.publish(['b:1', 'c:1'], { type: 'peer' }, ignore, ignore);
+  expect(timers.size).toBe(0);
+  requests.abortAll(new RaftError('NOT_RUNNING', 'over'));
+  expect(options[0]?.signal.reason).toMatchObject({ message: 'all have answered' });
+});
+
+test('the signal of a publication is aborted when all have answered, and not before: what waits for them is let go of', () => {
+  const { transport } = silent();
+  const before: boolean[] = [];
+  let signal: AbortSignal | undefined;
+  const broadcast: Transport['broadcast'] = (to, _request, given) => {
+    signal = given.signal;
+    for (const ip of to) {
+      before.push(signal.aborted);
+      given.answered(ip, 'answers');
+    }
+  };
+  const requests = new Requests({ ...transport, broadcast }, systemClock, 1_000);
+  requests.publish(['b:1', 'c:1'], { type: 'peer' }, ignore, ignore);
+  expect([before, signal?.aborted]).toEqual([[false, false], true]);
+});
+
+test('a publication that the transport throws at fails at once for each, with the cause', () => {
+  const cause = new Error('not connected');
+  const transport: Transport = {
+    ...silent().transport,
+    broadcast: () => {
+      throw cause;
+    },
+  };
+  const failures: [string, RaftError][] = [];
+  const failed = (error: RaftError, to: string): void => void failures.push([to, error]);
+  new Requests(transport, systemClock, 1_000).publish(['b:1', 'c:1'], { type: 'peer' }, ignore, failed);
+  expect(failures).toMatchObject([
+    ['b:1', { code: 'UNREACHABLE', cause }],
+    ['c:1', { code: 'UNREACHABLE', cause }],
+  ]);
+});
+
+test('an answer that comes after the request was given up is not taken', async () => {
+  let reply = (_reply: unknown): void => {};
+  const late = new Promise<unknown>((resolve) => {
+    reply = resolve;
+  });
+  const requests = new Requests({ ...silent().transport, request: () => late }, systemClock, 1_000);
+  const outcomes: unknown[] = [];
+  const note = (outcome: unknown): void => void outcomes.push(outcome);
+  requests.begin(['b:1'], { type: 'peer' }, note, note);
+  const error = new RaftError('NOT_RUNNING', 'over');
+  requests.abortAll(error);
+  reply('too late');
+  await late;
+  await Promise.resolve();
+  expect(outcomes).toEqual([error]);
+});

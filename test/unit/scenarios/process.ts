@@ -1,0 +1,256 @@
+import {
+  type Member,
+  NacosDatums,
+  type Output,
+  RaftCore,
+  type RaftError,
+  RaftPeerSet,
+  Registry,
+  type RulesName,
+  type StoredState,
+} from 'raftbeat';
+import type { AnswerOutput, SaveOutput } from '../../../src/core/outputs.js';
+import type { DatumChange } from '../../../src/core/registry/datums.js';
+import type { RegistryLimits } from '../../../src/core/registry/limits.js';
+import { MEMBERS_KEY } from '../../../src/core/registry/members.js';
+import { copyChanges, KeptData } from '../../../src/runtime/store/registry-state.js';
+import type { Stored } from '../../../src/runtime/store/store.js';
+import { TIMING } from '../core/cluster.js';
+import { changesText, savedText } from './data-text.js';
+import { ROUNDS, stateText } from './text.js';
+import type { World } from './world.js';
+
+/** The settings of all processes in a case. */
+export interface Setup {
+  readonly members: readonly Member[];
+  readonly rules: RulesName;
+  readonly bootstrap: boolean;
+  readonly strict: boolean;
+  /** The L of peers that differ from the rest. */
+  readonly leaderTimeouts: ReadonlyMap<string, number>;
+  /** The limits of the registry; undefined if there is none. */
+  readonly registry: RegistryLimits | undefined;
+  /** Peers that are added later. They know no members. */
+  readonly joiners: ReadonlySet<string>;
+}
+
+/** Something that waits for its turn. */
+interface Step {
+  readonly isSave: boolean;
+  readonly run: () => void;
+}
+
+/**
+ * One run of one peer: the real core, driven as a node drives it. It handles one input at a time: first the outputs in order, then the answer,
+ * then the events. A save that hangs delays everything after it, and the mail.
+ */
+export class Process {
+  readonly ip: string;
+  /** Distinguishes this run from all others. */
+  readonly number: number;
+  readonly core: RaftCore;
+  isDiskStalled = false;
+  /** Whether mail is handled even while the disk stalls. The core allows any input at any time. */
+  takesMail = false;
+  /** Whether its host has paused it. Then nothing runs, and mail waits. */
+  isStalled = false;
+  /** How many ms its monotonic clock is behind the time of the case. */
+  lagMs = 0;
+  /** How often it asked for pre-votes or votes. */
+  campaigns = 0;
+  /** The last result of `isLeader`. */
+  leads = false;
+  readonly #world: World;
+  /** The state on its disk, and below it the data of the registry. */
+  #state: StoredState | null;
+  #kept: KeptData;
+  readonly #calls = new Map<number, (result: AnswerOutput['result']) => void>();
+  #lastCall = 0;
+  #lastForward = 0;
+  readonly #mailbox: (() => void)[] = [];
+  #steps: Step[] = [];
+  #events: string[] = [];
+  #shown: string;
+
+  constructor(world: World, setup: Setup, ip: string, disk: Stored | null, number: number) {
+    const { rules, bootstrap, strict, leaderTimeouts, registry: limits } = setup;
+    const members = setup.joiners.has(ip) ? [] : setup.members;
+    const peers = new RaftPeerSet({ local: ip, members, rules });
+    const leaderTimeoutMs = leaderTimeouts.get(ip) ?? TIMING.leaderTimeoutMs;
+    this.#world = world;
+    this.number = number;
+    this.ip = ip;
+    this.#state = disk;
+    this.#kept = kept(disk);
+    this.core = new RaftCore({
+      peers,
+      random: rules === 'nacos' ? () => number / 10 : numbersThenZero(number, disk === null ? 2 : 1),
+      timing: { ...TIMING, leaderTimeoutMs },
+      stored: disk,
+      bootstrap,
+      rejoin: strict ? 'strict' : 'majority',
+      registry: limits && ((host) => new Registry(host, { stored: disk?.data, limits })),
+      nacosDatums: rules === 'nacos' ? (host) => new NacosDatums(host) : undefined,
+    });
+    this.#shown = stateText(peers.self);
+    peers.on('leaderLost', ({ leader, term }) => this.#events.push(`leaderLost ${leader.ip} t${term}`));
+    peers.on('leaderElectFinished', ({ term }) => {
+      this.#events.push(`leaderElectFinished ${ip} t${term}`);
+      world.won(ip, term);
+    });
+    peers.on('makeLeader', ({ leader, term }) => this.#events.push(`makeLeader ${leader.ip} t${term}`));
+    peers.on('error', (error: RaftError) => this.#events.push(`error ${error.code}: ${error.message}`));
+  }
+
+  /** The time of its monotonic clock. */
+  get now(): number {
+    return this.#world.now - this.lagMs;
+  }
+
+  /** The state on its disk, which it finds when it starts again. */
+  get disk(): Stored | null {
+    if (this.#state === null || this.core.datums === null) return this.#state;
+    return { ...this.#state, data: this.#kept.copy() };
+  }
+
+  /** When its alarm rings, in the time of the case; never while it is paused. */
+  get due(): number {
+    if (this.#isHeldUp) return Number.POSITIVE_INFINITY;
+    return Math.max(this.#world.now, this.core.nextDeadline() + this.lagMs);
+  }
+
+  tick(): void {
+    this.give(null, (core, now) => core.tick(now));
+  }
+
+  /** Gives it an input, which waits for those before it. `answer` gets the result when everything that it depends on is done. */
+  give<T>(
+    head: string | null,
+    input: (core: RaftCore, now: number) => T,
+    answer: (result: T) => void = () => {},
+  ): void {
+    if (this.#isHeldUp) {
+      this.#mailbox.push(() => this.give(head, input, answer));
+      return;
+    }
+    if (head !== null) this.#world.say(`${this.ip} ${head}`);
+    const result = input(this.core, this.now);
+    this.#showState();
+    this.#steps.push(
+      ...this.#takeOutputs(),
+      { isSave: false, run: () => answer(result) },
+      { isSave: false, run: () => this.#tell() },
+    );
+    this.pump();
+  }
+
+  /** Returns the number of the next write that it forwards. */
+  nextNumber(): number {
+    this.#lastForward++;
+    return this.#lastForward;
+  }
+
+  /** Returns the id for a new call, whose outcome goes to `then`. */
+  call(then: (result: AnswerOutput['result']) => void): number {
+    this.#lastCall++;
+    this.#calls.set(this.#lastCall, then);
+    return this.#lastCall;
+  }
+
+  /** Does everything that waits, as far as the disk allows it, and then handles the mail. */
+  pump(): void {
+    for (let step = this.#steps[0]; step !== undefined; step = this.#steps[0]) {
+      if (step.isSave && this.isDiskStalled) return;
+      this.#steps.shift();
+      step.run();
+    }
+    if (!this.isStalled) this.#mailbox.shift()?.();
+  }
+
+  /** Continues after a pause: first with the waiting mail, and only then with the alarm. */
+  wake(): void {
+    this.isStalled = false;
+    for (let waiting = this.#mailbox.length; waiting > 0; waiting = this.#mailbox.length) {
+      this.pump();
+      if (this.#mailbox.length === waiting) return;
+    }
+  }
+
+  get #isHeldUp(): boolean {
+    return this.isStalled || (this.#steps.length > 0 && !this.takesMail);
+  }
+
+  #takeOutputs(): readonly Step[] {
+    const steps = this.core.takeOutputs().map((output) => ({
+      isSave: output.type === 'save',
+      run: () => this.#carryOut(output),
+    }));
+    if (this.isDiskStalled && steps.some(({ isSave }) => isSave))
+      this.#world.say(`${this.ip} waits for its disk`);
+    return steps;
+  }
+
+  #carryOut(output: Output): void {
+    if (output.type === 'save') this.#save(output);
+    else if (output.type === 'fetchPeer') {
+      const { id } = output;
+      this.#world.send(this, [output.from], id === undefined ? { type: 'peer' } : { type: 'peer', id });
+    } else if (output.type === 'send') {
+      if (output.request.type === 'vote') this.campaigns++;
+      this.#world.send(this, output.to, output.request);
+    } else if (output.type === 'fold') this.#fold(output.seq);
+    else if (output.type === 'changes') this.#show(output.changes);
+    else if (output.type === 'answer') this.#answered(output);
+  }
+
+  #answered({ id, result }: AnswerOutput): void {
+    this.#calls.get(id)?.(result);
+    this.#calls.delete(id);
+  }
+
+  #fold(seq: number): void {
+    this.#world.say(`${this.ip} folds up to ${seq}`);
+    this.#kept.fold(seq);
+  }
+
+  #show(changes: readonly DatumChange[]): void {
+    const shown = changes.filter(({ key }) => key !== MEMBERS_KEY);
+    if (shown.length > 0) this.#world.say(`${this.ip} shows ${changesText(shown)}`);
+  }
+
+  #save({ state, data }: SaveOutput): void {
+    const longer =
+      state.promisedMs > (this.#state?.promisedMs ?? 0) ? `, promised ${state.promisedMs} ms` : '';
+    const batches = data === undefined ? '' : `, ${savedText(data)}`;
+    this.#world.say(`${this.ip} saves t${state.term} vote ${state.voteFor ?? '-'}${longer}${batches}`);
+    this.#state = state;
+    if (data !== undefined) this.#kept = this.#kept.change(copyChanges(data));
+    this.core.saved(state, this.now, data);
+    this.#showState();
+    this.#steps = [...this.#takeOutputs(), ...this.#steps];
+  }
+
+  #tell(): void {
+    for (const event of this.#events.splice(0)) this.#world.say(`${this.ip} tells ${event}`);
+  }
+
+  #showState(): void {
+    const state = stateText(this.core.peers.self);
+    if (state === this.#shown) return;
+    this.#shown = state;
+    if (this.core.peers.self.state === 'CANDIDATE') this.campaigns++;
+    this.#world.say(`${this.ip} is ${state}`);
+  }
+}
+
+function kept(disk: Stored | null): KeptData {
+  if (disk?.data === undefined) return new KeptData();
+  const { base, tail } = disk.data;
+  return new KeptData({ ...base, datums: new Map(base.datums) }).change({ append: [...tail] });
+}
+
+/** The first random numbers identify the process. All others are 0, so that times are whole numbers. */
+function numbersThenZero(number: number, draws: number): () => number {
+  let left = draws;
+  return () => (left-- > 0 ? (number * ROUNDS) / 2 ** 31 : 0);
+}

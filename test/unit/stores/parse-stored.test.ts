@@ -1,0 +1,37 @@
+import fc from 'fast-check';
+import { expect, test, vi } from 'vitest';
+import { parseStored } from '../../../src/stores/parse-stored.js';
+import { SEED } from '../node/messages.js';
+
+const unit = fc.constantFrom(
+  ' ',
+  ' '.repeat(11),
+  '"',
+  '\\',
+  '"key":"',
+  '"value',
+  '\n',
+  '\0',
+  '$&',
+  'é',
+  '\ud800',
+  'a',
+);
+const text = fc.string({ unit, maxLength: 14 });
+const op = fc.record({ key: text, value: fc.option(text), timestamp: fc.nat() });
+
+test('Stored keys and values are read as they were written, with any blanks, quotes and lengths', () => {
+  const lines = fc.array(fc.oneof(op, fc.record({ ip: text, ops: fc.array(op) }), fc.array(text)));
+  fc.assert(
+    fc.property(lines, (line) => void expect(parseStored(JSON.stringify(line))).toEqual(line)),
+    { seed: SEED, numRuns: 500 },
+  );
+});
+
+test('JSON.parse sees no key or value of up to ten characters, which V8 would enter in its table', () => {
+  const parse = vi.spyOn(JSON, 'parse');
+  parseStored(JSON.stringify({ key: 'key/123456', value: '"12345678"' }));
+  const [seen] = parse.mock.calls[0] as [string];
+  parse.mockRestore();
+  expect(Object.values<string>(JSON.parse(seen)).filter(({ length }) => length <= 10)).toEqual([]);
+});

@@ -1,0 +1,170 @@
+import { RaftNode, type RaftNodeOptions } from 'raftbeat';
+import {
+  FAULT_KINDS,
+  type Fault,
+  type FaultKind,
+  formatReport,
+  type SimNodeClass,
+  shrink,
+  simulate,
+} from 'raftbeat/testing';
+import { describe, expect, test } from 'vitest';
+import { Scheduler } from '../../../src/testing/sim/scheduler.js';
+
+/** A node that says whatever a test wants it to. */
+function nodeThat(change: (node: RaftNode) => void): SimNodeClass {
+  return class extends RaftNode {
+    constructor(options: RaftNodeOptions) {
+      super(options);
+      change(this);
+    }
+  };
+}
+
+describe('a run', () => {
+  test('is the same, event for event, when it is repeated with its seed', async () => {
+    for (const peers of [3, 5]) {
+      const first = await simulate({ seed: 11, peers });
+      const second = await simulate({ seed: 11, peers });
+      expect(second).toEqual(first);
+      expect(first.events).toBeGreaterThan(1_000);
+    }
+    const first = await simulate({ seed: 11, registry: true });
+    expect(await simulate({ seed: 11, registry: true })).toEqual(first);
+    const groups = await simulate({ seed: 11, groups: 3 });
+    expect(await simulate({ seed: 11, groups: 3, schedule: groups.schedule })).toEqual(groups);
+  });
+
+  test('is another one with another seed', async () => {
+    const { hash } = await simulate({ seed: 1 });
+    expect((await simulate({ seed: 2 })).hash).not.toBe(hash);
+  });
+
+  test('is the same with the schedule that its report gives', async () => {
+    const first = await simulate({ seed: 5, peers: 5 });
+    const second = await simulate({ seed: 5, peers: 5, schedule: first.schedule });
+    expect(second.hash).toBe(first.hash);
+  });
+
+  test('keeps all rules when beats are published', async () => {
+    for (const registry of [false, true]) {
+      const { violations, elections } = await simulate({ seed: 12, registry, broadcasts: true });
+      expect(violations).toEqual([]);
+      expect(elections).toBeGreaterThan(1);
+    }
+  });
+
+  test('without faults elects once', async () => {
+    const { elections, violations } = await simulate({ seed: 3, faults: [], peers: 5, observers: 1 });
+    expect({ elections, violations }).toEqual({ elections: 1, violations: [] });
+  });
+
+  test('elects once when messages take as long as they may, too', async () => {
+    const slow = await simulate({ seed: 3, faults: [], leaderTimeoutMs: 2_000, latencyMs: 25 });
+    expect(slow.cluster).toContain('L 2000 ms');
+    expect(slow.cluster).toContain('latency from 25 ms');
+    expect({ elections: slow.elections, violations: slow.violations }).toEqual({
+      elections: 1,
+      violations: [],
+    });
+  });
+
+  test('elects also where each message takes longer than a round trip should', async () => {
+    const report = await simulate({ seed: 3, peers: 5, latencyMs: 45, faults: ['crashAll'] });
+    expect([report.violations, report.elections]).toEqual([[], 1]);
+  });
+
+  test('lets hosts balance their leaderships while the next faults begin', async () => {
+    const { violations, healedAfterMs } = await simulate({ seed: 312, groups: 3, hours: 0.03 });
+    expect(violations).toEqual([]);
+    expect(healedAfterMs.length).toBeGreaterThan(1);
+  });
+
+  test('has faults of every kind', async () => {
+    const kinds = new Set<string>();
+    for (let seed = 1; seed <= 8; seed++) {
+      const { schedule } = await simulate({ seed, groups: seed % 2 });
+      for (const { kind } of schedule) kinds.add(kind);
+    }
+    expect([...kinds].toSorted()).toEqual([...FAULT_KINDS].toSorted());
+  });
+});
+
+describe('peers that release on disconnect (D17)', () => {
+  test('replace a leader that crashes in a fraction of the time that others take', async () => {
+    const medianMs = async (releaseOnDisconnect: boolean): Promise<number> => {
+      const delays: number[] = [];
+      for (let seed = 1; seed <= 7; seed++) {
+        const crash = { kind: 'crash', at: 5_000, ms: 5_000, peer: 'leader', other: 1, choice: 0.5 } as const;
+        const report = await simulate({
+          seed,
+          peers: 3,
+          observers: 0,
+          releaseOnDisconnect,
+          schedule: [crash],
+        });
+        expect(report.violations).toEqual([]);
+        const next = report.timeline.find(({ at, what }) => at > crash.at && what.startsWith('wins'));
+        delays.push((next?.at ?? Number.NaN) - crash.at);
+      }
+      return delays.toSorted((a, b) => a - b)[3] ?? Number.NaN;
+    };
+    expect(await medianMs(true)).toBeLessThan((await medianMs(false)) / 5);
+  });
+
+  test('keep them under all other faults, with data, too', async () => {
+    for (let seed = 1; seed <= 6; seed++) {
+      const registry = seed === 6;
+      const report = await simulate({ seed, peers: 5, registry, releaseOnDisconnect: true });
+      expect(report.violations).toEqual([]);
+    }
+  });
+});
+
+test('A leader that is being removed begins no job', async () => {
+  // It was found with an open change of the members that leaves it out, and as the only one that is far enough to lead.
+  const fault = (
+    kind: FaultKind,
+    at: number,
+    ms: number,
+    peer: number | 'leader',
+    other: number,
+    choice: number,
+  ) => ({ kind, at, ms, peer, other, choice }) as const;
+  const schedule: readonly Fault[] = [
+    fault('crashAll', 367.5872773998214, 6.391858257102553, 'leader', 3, 0.012626437935978174),
+    fault('diskError', 592.6611843476338, 612.6522535875276, 1, 2, 0.01991092204116285),
+    fault('crashAll', 607.7244550909029, 130.57548107193688, 0, 3, 0.844944930402562),
+    { ...fault('suspend', 1416.5418570013348, 3266.4407814247397, 2, 3, 0.3396074930205941), when: 'saves' },
+  ];
+  const { violations } = await simulate({ seed: 72, peers: 3, registry: true, schedule });
+  expect(violations).toEqual([]);
+});
+
+describe('a failing run', () => {
+  test('is shrunk to few faults, and fails in the same way when it is repeated', async () => {
+    const forgetful = nodeThat((node) => {
+      node.isLeader = () => node.state === 'LEADER';
+    });
+    const options = { seed: 1, nodes: forgetful };
+    const report = await simulate(options);
+    const shrunk = await shrink(options, report);
+    expect(shrunk.report.schedule.length).toBeLessThanOrEqual(3);
+    expect(shrunk.report.violations.map(({ check }) => check)).toEqual(
+      report.violations.map(({ check }) => check),
+    );
+    expect((await simulate(shrunk.options)).hash).toBe(shrunk.report.hash);
+    expect(formatReport(shrunk.report)).toContain('seed 1: S2 at');
+  });
+});
+
+describe('the scheduler', () => {
+  test('takes what is due in order, and in the order of scheduling at equal times', () => {
+    const scheduler = new Scheduler();
+    const order: number[] = [];
+    for (const at of [5, 1, 3, 1, 4]) scheduler.at(at, () => void order.push(at * 10 + order.length));
+    while (scheduler.next < Number.POSITIVE_INFINITY) scheduler.take()();
+    expect(order.map((entry) => Math.floor(entry / 10))).toEqual([1, 1, 3, 4, 5]);
+    expect(scheduler.now).toBe(5);
+  });
+});

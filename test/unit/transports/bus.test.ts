@@ -1,0 +1,34 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { type BusListener, BusTransport } from '../../../src/transports/shared/bus.js';
+import { heapBytes } from '../../support/heap.js';
+import { answerPeer, cleanups, PEER } from './http-kit.js';
+
+/** How long a look takes to come, and as long again. */
+const LOOK_MS = 600;
+
+test('A peer that only sends something is not remembered, because anybody on a bus can use any name', async () => {
+  let listener: BusListener | null = null;
+  let answers = 0;
+  const transport = new BusTransport({
+    open: async (_, given) => {
+      listener = given;
+    },
+    send: () => {
+      answers++;
+    },
+    close: async () => {},
+  });
+  cleanups.push(() => transport.stop());
+  await transport.start('a', answerPeer);
+  const shout = async (count: number): Promise<void> => {
+    for (let at = 0; at < count; at++)
+      listener?.heard({ from: `nobody ${at}`, process: '1', to: null, frame: { q: 1, m: PEER } });
+    await delay(LOOK_MS);
+  };
+  await shout(100);
+  const before = heapBytes();
+  await shout(20_000);
+  expect(answers).toBeGreaterThan(20_000);
+  expect(heapBytes() - before).toBeLessThan(4_000_000);
+});

@@ -1,0 +1,16 @@
+/** A child process with a node. It reports who leads. */
+import { RaftNode } from 'raftbeat';
+import { ClusterTransport } from 'raftbeat/cluster';
+import { endWithParent } from '../../support/parent.js';
+
+const [ip = '', members = ''] = process.argv.slice(2);
+const raft = new RaftNode({
+  ip,
+  members: members.split(','),
+  transport: new ClusterTransport(),
+  releaseOnDisconnect: true,
+  leaderTimeoutMs: 5_000,
+});
+raft.on('makeLeader', ({ leader }) => process.send?.({ knows: leader.ip }));
+endWithParent();
+await raft.start();

@@ -1,0 +1,94 @@
+import dns from 'node:dns';
+import { once } from 'node:events';
+import * as https from 'node:https';
+import { syncBuiltinESMExports } from 'node:module';
+import { connect, createServer, type Socket } from 'node:net';
+import { describe, expect, test, vi } from 'vitest';
+import type { Transport } from '../../../src/runtime/transport.js';
+import {
+  answerPeer,
+  ask,
+  cleanups,
+  client,
+  listening,
+  member,
+  PEER,
+  pem,
+  rejection,
+  SNAPSHOT,
+  serve,
+} from './http-kit.js';
+import { peer } from './websocket-kit.js';
+
+/** Names are looked up when the test says so. */
+function slowLookups() {
+  const { lookup } = dns.promises;
+  const answers: (() => void)[] = [];
+  const asked = vi.fn(async (...all: Parameters<typeof lookup>) => {
+    await new Promise<void>((resolve) => answers.push(resolve));
+    return lookup(...all);
+  });
+  const install = (it: unknown): void => {
+    dns.promises.lookup = it as typeof lookup;
+    syncBuiltinESMExports();
+  };
+  install(asked);
+  cleanups.push(() => install(lookup));
+  const answer = (): void => {
+    for (const resolve of answers.splice(0)) resolve();
+  };
+  return { asked, answer };
+}
+
+/** A request that is given up once `begun` is done. */
+async function givenUp(transport: Transport, to: string, begun: () => Promise<unknown>): Promise<void> {
+  const abort = new AbortController();
+  const asked = rejection(transport.request(to, PEER, { signal: abort.signal }));
+  await begun();
+  abort.abort();
+  expect((await asked).code).toBe('ABORTED');
+}
+
+const byName = { address: (ip: string) => ip.replace('127.0.0.1', 'localhost') };
+
+describe.each([
+  ['http', async () => ({ to: (await serve()).ip, from: await client(byName) })],
+  ['websocket', async () => ({ to: (await peer()).ip, from: (await peer(byName)).transport })],
+])('Over %s', (_, start) => {
+  test('a name is looked up once at a time, however many requests wait, and the next one has the answer', async () => {
+    const { asked, answer } = slowLookups();
+    const { to, from } = await start();
+    for (let request = 0; request < 20; request++)
+      await givenUp(from, to, () => vi.waitFor(() => expect(asked).toHaveBeenCalled()));
+    const last = ask(from, to);
+    answer();
+    expect(await last).toEqual(SNAPSHOT);
+    expect(asked).toHaveBeenCalledTimes(1);
+  });
+});
+
+test('Many requests that connect at once are no leak for Node to warn of', async () => {
+  const warned = vi.fn();
+  process.on('warning', warned);
+  cleanups.push(() => process.off('warning', warned));
+  const { ip } = await serve();
+  const from = await client();
+  await Promise.all(Array.from({ length: 12 }, () => ask(from, ip)));
+  expect(warned).not.toHaveBeenCalled();
+});
+
+test('A connection that takes longer than its request goes to the next one', async () => {
+  const server = https.createServer(member());
+  const [, port] = (await listening(server)).split(':');
+  const waiting: Socket[] = [];
+  const front = createServer({ pauseOnConnect: true }, (near) => waiting.push(near));
+  const to = await listening(front);
+  await serve({ server }, answerPeer, to);
+  const from = await client({ tls: { ca: pem('ca.crt') } });
+  await givenUp(from, to, () => once(front, 'connection'));
+  const [near] = waiting as [Socket];
+  const far = connect(Number(port), '127.0.0.1');
+  near.pipe(far).pipe(near);
+  expect(await ask(from, to)).toEqual(SNAPSHOT);
+  expect(waiting).toHaveLength(1);
+});

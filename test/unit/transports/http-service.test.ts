@@ -1,0 +1,19 @@
+import { createServer } from 'node:http';
+import { expect, test, vi } from 'vitest';
+import { HttpTransport } from '../../../src/transports/http/http.js';
+import { HttpServed } from '../../../src/transports/http/served.js';
+
+test('A start that fails lets go of what was connected meanwhile', async () => {
+  const client = { request: vi.fn(), close: vi.fn() };
+  const inbound = { serve: vi.fn(), close: vi.fn(async () => {}) };
+  const server = createServer();
+  class Unlucky extends HttpServed {
+    protected override assemble = () => ({ client, inbound });
+  }
+  const lucky = new HttpTransport({ server });
+  await lucky.start('a:1', vi.fn());
+  await expect(new Unlucky({ server }).start('b:1', vi.fn())).rejects.toThrow('is mounted');
+  await lucky.stop();
+  expect(client.close).toHaveBeenCalledOnce();
+  expect(inbound.close).toHaveBeenCalledOnce();
+});

@@ -1,0 +1,161 @@
+import fc from 'fast-check';
+import { describe, expect, test, vi } from 'vitest';
+import { readLongJson } from '../../../src/wire/long-json.js';
+import { FUZZ } from '../../stress/fuzz/hostile.js';
+
+/** Makes a text longer, because only a long one may contain many lists. */
+const ROOM = `"${'x'.repeat(500)}"`;
+const withRoom = (json: string): string => `[${ROOM},${json}]`;
+
+/** @returns the value, and in how many parts it was read */
+function read(text: string, partLength: number): readonly [value: unknown, parts: number] {
+  const reading = readLongJson(text, partLength);
+  let parts = 1;
+  let step = reading.next();
+  for (; step.done !== true; step = reading.next()) parts++;
+  return [step.value, parts];
+}
+
+/** Returns the value as text, because equal objects may have different orders of fields; or that the text is not JSON. */
+function outcome(parse: () => unknown): unknown {
+  try {
+    return JSON.stringify(parse());
+  } catch (error) {
+    expect(error).toBeInstanceOf(SyntaxError);
+    return SyntaxError;
+  }
+}
+
+describe('Whatever the length of a part', () => {
+  const lengths = Array.from({ length: 80 }, (_, at) => at);
+
+  test.each([
+    '1',
+    ' "a\\"b\\\\" ',
+    '[1,2,[3,4,5],6,[[7,8],[],9],10]',
+    '{"a":1,"b":{"c":[1,2,3],"d":"e,]}"},"f":[{"g":1},{"g":2}]}',
+    '{"a":[1,2,3],"a":[4,5,6],"b":1,"b":2}',
+    '{"__proto__":{"a":1},"b":{"__proto__":[1,2]}}',
+    '[ 1 , [ 2 , 3 ] , { "a" : [ 4 , 5 ] , "b" : 6 } , [ ] , { } ]',
+  ])('%s is read as it is at once', (json) => {
+    const text = withRoom(json);
+    for (const length of lengths) expect(read(text, length)[0]).toEqual(JSON.parse(text));
+  });
+
+  test.each([
+    '',
+    '1 2',
+    '[1,2',
+    '1]',
+    '[1,2}',
+    '{"a":1]',
+    '[1,,2]',
+    '[,1,2]',
+    '[1,2,]',
+    '[[1,2,3],,4]',
+    '[[1,2,3],]',
+    '[[1,2,3][4,5,6]]',
+    '[[1,2,3]4,5]',
+    '[4[1,2,3]]',
+    '{"a":1,,"b":2}',
+    '{"a":1,}',
+    '{"a"[1,2,3]}',
+    '{[1,2,3]}',
+    '{"a":"b":[1,2,3]}',
+    '{"a":1 "b":[1,2,3]}',
+    '"a',
+  ])('%s is refused', (json) => {
+    for (const length of lengths) expect(() => read(withRoom(json), length)).toThrow(SyntaxError);
+  });
+});
+
+test('Two values, or none, are refused', () => {
+  for (const text of [`${ROOM},${ROOM}`, `${ROOM} 1`, ' '.repeat(500)])
+    for (const length of [1, 100, 10_000]) expect(() => read(text, length)).toThrow(SyntaxError);
+});
+
+test('A text takes as many parts as it is long, be it of small items, of one string, or of blanks', () => {
+  const many = (count: number, item: string): string => `[${Array(count).fill(item).join()}]`;
+  for (const text of [many(5_000, '1'), JSON.stringify('"'.repeat(5_000)), `1${' '.repeat(10_000)}`])
+    expect(read(text, 1_000)[1]).toBeOneOf([10, 11]);
+});
+
+test('No part is much longer than it should be, nor much shorter, however the text is nested', () => {
+  const fields = (count: number): string => Array.from({ length: count }, (_, at) => `"${at}":${at}`).join();
+  const inside = (levels: number): string => `{${fields(100)},"in":`.repeat(levels) + 0 + '}'.repeat(levels);
+  const parse = vi.spyOn(JSON, 'parse');
+  for (const text of [`[${Array(9_000).fill('[100]').join()}]`, `{${fields(5_000)}}`, inside(50)]) {
+    parse.mockClear();
+    expect(JSON.stringify(read(text, 1_000)[0])).toBe(text);
+    const lengths = parse.mock.calls.map(([part]) => part.length);
+    expect(Math.max(...lengths)).toBeLessThan(2_100);
+    expect(lengths.length).toBeLessThan((3 * text.length) / 1_000);
+  }
+  parse.mockRestore();
+});
+
+test('What is refused is not parsed at once either', () => {
+  const long = `[${Array(9_000).fill('100').join()}]`;
+  const parse = vi.spyOn(JSON, 'parse');
+  for (const text of [`[1,${long}`, `[${long}${long}]`]) expect(() => read(text, 1_000)).toThrow(SyntaxError);
+  expect(Math.max(...parse.mock.calls.map(([part]) => part.length))).toBeLessThan(2_100);
+});
+
+test('A field named __proto__ is one like any other', () => {
+  const text = withRoom('{"__proto__":[1,2,3]}');
+  const fields = (value: unknown) => Object.getOwnPropertyDescriptors((value as object[])[1]);
+  expect(fields(read(text, 1)[0])).toEqual(fields(JSON.parse(text)));
+});
+
+const texts = (count: number, length: number): string =>
+  Array(count)
+    .fill(`"${'x'.repeat(length)}"`)
+    .join();
+const named = (length: number): string => `{"${'n'.repeat(length)}":0}`;
+
+test.each([
+  ['a list for each 5 characters', '[123]', '[12]'],
+  ['a name of 65,536 characters', named(65_536), named(65_537)],
+  ['250,000 texts of 10 characters', `[${texts(250_000, 10)}]`, `[${texts(250_001, 10)}]`],
+  [
+    'as many beside a short name',
+    `[${named(10)},${texts(250_000, 1)}]`,
+    `[${named(10)},${texts(250_001, 1)}]`,
+  ],
+  [
+    'as many beside a long name',
+    `[${named(11)},${texts(250_000, 1)}]`,
+    `[${named(11)},${texts(250_001, 1)}]`,
+  ],
+])('%s and no more are parsed', (_, most, tooMuch) => {
+  expect(() => read(most, Infinity)).not.toThrow();
+  expect(() => read(tooMuch, Infinity)).toThrow(SyntaxError);
+});
+
+test('Any number of longer texts is parsed, and one with many quotes counts once', () => {
+  for (const text of [`[${texts(250_001, 11)}]`, JSON.stringify(Array(130_000).fill('""'))])
+    expect(() => read(text, Infinity)).not.toThrow();
+});
+
+/** A value as text, with blanks, and with names that are easily misread. */
+const json = fc
+  .tuple(
+    fc.jsonValue({ maxDepth: 4 }),
+    fc.constantFrom('', ' ', '\n\t'),
+    fc.constantFrom('a', '__proto__', '"[', ''),
+  )
+  .map(([value, blank, name]) => JSON.stringify([{ [name]: value }, 'x'.repeat(2_000), value], null, blank));
+
+/** The same text with one character missing, or another one in its place. */
+const broken = fc
+  .tuple(json, fc.nat(), fc.constantFrom('', ',', '[', ']', '{', '}', '"', ':', ' ', '0'))
+  .map(([text, at, letter]) => text.slice(0, at % text.length) + letter + text.slice((at % text.length) + 1));
+
+test('JSON means the same, read in parts or at once, and what is none is refused by both', () => {
+  fc.assert(
+    fc.property(fc.oneof(json, broken), fc.nat(60), (text, partLength) => {
+      expect(outcome(() => read(text, partLength)[0])).toEqual(outcome(() => JSON.parse(text)));
+    }),
+    FUZZ,
+  );
+});

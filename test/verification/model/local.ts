@@ -1,0 +1,357 @@
+import { RaftCore } from '../../../src/core/core.js';
+import type { LeaseState } from '../../../src/core/lease.js';
+import { Lease } from '../../../src/core/lease.js';
+import type { Beat, PeerReply, Vote } from '../../../src/core/messages.js';
+import type { StoredState } from '../../../src/core/outputs.js';
+import { type PeerSnapshot, type PeerState, RaftPeer } from '../../../src/core/peer.js';
+import type { LeaderState } from '../../../src/core/peer-set.js';
+import { RaftPeerSet } from '../../../src/core/peer-set.js';
+import type { Rejoin, RejoinState } from '../../../src/core/rejoin.js';
+import type { CoreState } from '../../../src/core/state.js';
+import { leaseMs, type Timing } from '../../../src/core/timing.js';
+import type { Bounds } from './bounds.js';
+
+/** One unit of time, in ms. */
+export const UNIT = 1_000;
+/** The clock of a core while it is examined. All times of a `Local` are relative to it. */
+export const NOW = 1_000 * UNIT;
+
+export const FOLLOWER = 0;
+export const CANDIDATE = 1;
+export const LEADER = 2;
+const STATES: readonly PeerState[] = ['FOLLOWER', 'CANDIDATE', 'LEADER'];
+
+/** No peer, no age, no round, nothing pending. */
+export const NONE = -1;
+
+/**
+ * All of one peer that can matter: its core and, during a save, everything that waits for the save. Peers are numbers, sets of peers are
+ * bits, and times are relative to the peer's own clock.
+ *
+ * These cores have no registry: no data, no changes of the members, and no peer that lost its data. `Cores.local` refuses any other.
+ * Cores that keep data are `Keeper`s.
+ *
+ * Some fields are left out so that more can happen than in reality: when elections and beats are due (they may come at any time), and how
+ * long a leader that resigned waits. Others are left out because safety does not depend on them: views of other peers, and events.
+ */
+export interface Local {
+  owner: number;
+  state: number;
+  term: number;
+  voteFor: number;
+  /** The leader that is known in the present term. */
+  lastLeader: number;
+  votes: number;
+  holder: number;
+  promise: number;
+  /** The grants of the open round. */
+  round: number;
+  /** Whether the first lease is gained, and whether it is over. */
+  gained: number;
+  over: number;
+  /** Ms left of the lease. */
+  leaseLeft: number;
+  electedAge: number;
+  /** Age of the newest acknowledged beat of each peer. */
+  sent: number[];
+  /** How many units of the start wait are left to a peer that recovers from an empty store; NONE if it does not. */
+  rejoin: number;
+  /** The answer of each peer to it: twice the term, plus one if that peer's store was empty, too. */
+  answers: number[];
+  /** Whether it ever lost its store. Then its earlier promises no longer bind it. */
+  wiped: number;
+  savedTerm: number;
+  /** The longest promise in the store, in units. */
+  savedPromise: number;
+  savedVote: number;
+  /** The record that is being saved, and the messages that wait for it. */
+  pendingTerm: number;
+  pendingVote: number;
+  held: number[];
+  /** The result of `isLeader(now)`. */
+  leads: number;
+}
+
+/** All fields of a core when this was written: each is in `Local`, or left out on purpose. */
+export const FIELDS: {
+  readonly core: readonly (keyof CoreState)[];
+  readonly leaders: readonly (keyof LeaderState)[];
+  readonly lease: readonly (keyof LeaseState)[];
+  readonly rejoin: readonly (keyof RejoinState)[];
+} = {
+  core: [
+    ...([
+      'saving',
+      'durable',
+      'learner',
+      'now',
+      'promise',
+      'round',
+      'roundNumber',
+      'rejoin',
+      'lease',
+    ] as const),
+    // They may come at any time.
+    ...(['electionDue', 'heartbeatDue', 'noCampaignBefore', 'awayUntil'] as const),
+    // They matter if an input comes during a save. Here inputs wait until it is done.
+    'openSaves',
+    // They exist in a cluster that has not begun, with a registry, after a host was suspended, or with releaseOnDisconnect.
+    ...(['founders', 'membersValue', 'aheadMs', 'lastSentAt'] as const),
+  ],
+  leaders: [
+    ...(['leader', 'lastLeader', 'votes'] as const),
+    // Events, and views of other peers.
+    ...(['announced', 'isLeaderFresh', 'markedLeaders', 'fetching'] as const),
+  ],
+  lease: [
+    ...(['others', 'voters', 'needed', 'sentAt', 'electedAt', 'end', 'isGained', 'isOver'] as const),
+    ...(['aheadMs', 'lostAt', 'majoritySentAt'] as const),
+  ],
+  // Without a registry nobody is a witness.
+  rejoin: ['answers', 'startedAt', 'askDue', 'witness'],
+};
+
+/** The number of the open round. No other number is needed, because messages of older rounds are gone. */
+const ROUND = 1;
+/** The id of each process that recovers. No message of an earlier one is left. */
+export const ID = 0;
+
+/** Converts locals to cores, and cores to locals. */
+export class Cores {
+  readonly names: readonly string[];
+  readonly count: number;
+  /** The age, in units, from which a beat is too old to give a lease. */
+  readonly oldAge: number;
+  readonly #bounds: Bounds;
+  /** The times of each peer. */
+  readonly #timings: readonly Timing[];
+  readonly #members;
+
+  constructor(bounds: Bounds) {
+    const { voters, observers, timeout, longer, slowClocks } = bounds;
+    this.#bounds = bounds;
+    this.count = voters + observers;
+    this.names = Array.from({ length: this.count }, (_, at) => String.fromCharCode(97 + at));
+    this.#members = this.names.map((ip, at) => ({ ip, observer: at >= voters }));
+    // A little more than what shortens the lease by one unit, so that it ends with a unit, and not just after it.
+    const clockDrift = slowClocks === 0 ? 0 : 1 / (2 * timeout - 1) + 1e-4;
+    const least = { heartbeatMs: 1, requestTimeoutMs: 1, staggerMs: 0, randomMs: 0 };
+    this.#timings = this.names.map((_, at) => {
+      const leaderTimeoutMs = (at === 0 ? timeout + longer : timeout) * UNIT;
+      return { ...least, leaderTimeoutMs, clockDrift };
+    });
+    this.oldAge = Math.ceil(Math.max(...this.#timings.map(leaseMs)) / UNIT);
+  }
+
+  /** Returns a peer that starts, with `term` and `voteFor` in its store, or with an empty one. */
+  started(owner: number, term: number, voteFor: number, promise: number, isEmpty = false): Local {
+    const core = this.#newCore(owner, isEmpty ? null : this.#stored(term, voteFor, promise));
+    core.tick(NOW);
+    return this.local(core, owner);
+  }
+
+  /** Returns the core that `local` describes, at `NOW`. Its elections and beats are due. */
+  core(local: Local): RaftCore {
+    const { owner, savedTerm, savedVote, savedPromise, round, held, pendingTerm } = local;
+    const isEmpty = local.rejoin !== NONE;
+    const core = this.#newCore(owner, isEmpty ? null : this.#stored(savedTerm, savedVote, savedPromise));
+    const { peers, state } = core;
+    const { self } = peers;
+    peers.fixMembers();
+    self.state = STATES[local.state] as PeerState;
+    self.term = local.term;
+    self.voteFor = this.#ip(local.voteFor);
+    state.now = state.electionDue = state.heartbeatDue = NOW;
+    state.promise.holder = this.#ip(local.holder);
+    state.promise.until = NOW + local.promise * UNIT;
+    state.roundNumber = ROUND;
+    if (round !== NONE) state.round = { number: ROUND, grants: this.#ips(round) };
+    if (pendingTerm !== NONE) state.saving = this.#stored(pendingTerm, local.pendingVote, savedPromise);
+    peers.state.votes = this.#ips(local.votes);
+    if (local.lastLeader !== NONE) {
+      const leader = new RaftPeer(this.names[local.lastLeader] as string).assign({
+        ...self,
+        term: local.term,
+      });
+      peers.state.lastLeader = leader;
+      // As long as its promise lasts, so that steady beats are covered, too.
+      if (local.state === FOLLOWER && local.promise > 0 && local.lastLeader !== owner)
+        peers.state.leader = leader;
+    }
+    if (local.state === LEADER) peers.state.leader = self;
+    if (state.rejoin !== null) this.#loadRejoin(state.rejoin, local);
+    if (local.state === LEADER || this.#bounds.keepDead) state.lease = this.#newLease(peers, local);
+    if (held.length > 0 && pendingTerm === NONE) throw new Error('what is held waits for a save');
+    return core;
+  }
+
+  /** Returns the local that describes `core` at `now`. */
+  local(core: RaftCore, owner: number, now: number = NOW): Local {
+    const { peers, state: known } = core;
+    if (core.datums !== null || known.learner !== undefined)
+      throw new Error('the state has no room for data, nor for one who only learns');
+    const { self, lastLeader } = peers;
+    const state = STATES.indexOf(self.state);
+    const leads = core.isLeader(now) ? 1 : 0;
+    const promise = unitsIn(known.promise.until - now);
+    const { saving, durable } = known;
+    const isPending = saving.term !== durable.term || saving.voteFor !== durable.voteFor;
+    const keepsVotes = this.#bounds.keepDead || state === CANDIDATE;
+    const leader = lastLeader !== null && lastLeader.term === self.term ? lastLeader.ip : null;
+    return {
+      owner,
+      state,
+      term: self.term,
+      voteFor: this.#at(self.voteFor),
+      lastLeader: this.#at(leader),
+      votes: keepsVotes ? this.#bits(peers.state.votes ?? []) : 0,
+      holder: promise === 0 ? NONE : this.#at(known.promise.holder),
+      promise,
+      round: known.round === null ? NONE : this.#bits(known.round.grants),
+      ...this.#leaseOf(core, owner, state, now),
+      ...this.#rejoinOf(known.rejoin, owner, now),
+      wiped: 0,
+      savedTerm: durable.term,
+      savedPromise: durable.promisedMs / UNIT,
+      savedVote: this.#at(durable.voteFor),
+      pendingTerm: isPending ? saving.term : NONE,
+      pendingVote: isPending ? this.#at(saving.voteFor) : NONE,
+      held: [],
+      leads,
+    };
+  }
+
+  /** Whether `core`, which was created from a local, has opened a round since. */
+  openedRound(core: RaftCore): boolean {
+    return core.state.roundNumber !== ROUND;
+  }
+
+  /** The number of the open round in each core that was created from a local. */
+  get round(): number {
+    return ROUND;
+  }
+
+  snapshot(at: number, state: number, term: number, voteFor: number): PeerSnapshot {
+    const ip = this.names[at] as string;
+    const peerState = STATES[state] as PeerState;
+    return { ip, state: peerState, term, voteFor: this.#ip(voteFor), leaderDueMs: 0, heartbeatDueMs: 0 };
+  }
+
+  vote(from: number, term: number, more: Partial<Vote> = {}): Vote {
+    return { peer: this.snapshot(from, CANDIDATE, term, from), ...more };
+  }
+
+  beat(from: number, term: number, age: number): Beat {
+    const { leaderTimeoutMs } = this.#timingOf(from);
+    return {
+      peer: this.snapshot(from, LEADER, term, from),
+      datums: [],
+      leaderTimeoutMs,
+      sentAt: NOW - age * UNIT,
+    };
+  }
+
+  /** Returns the answer of the peer `from` to a peer that asks with the id `ID`. */
+  answer(from: number, term: number, empty: boolean): PeerReply {
+    const promisedMs = this.#timingOf(from).leaderTimeoutMs;
+    return { ...this.snapshot(from, FOLLOWER, term, NONE), empty, promisedMs, id: ID };
+  }
+
+  #timingOf(owner: number): Timing {
+    return this.#timings[owner] as Timing;
+  }
+
+  #newCore(owner: number, stored: StoredState | null): RaftCore {
+    const peers = new RaftPeerSet({ local: this.names[owner] as string, members: this.#members });
+    return new RaftCore({ peers, random: () => 0, timing: this.#timingOf(owner), stored });
+  }
+
+  #stored(term: number, voteFor: number, promise: number): StoredState {
+    return { term, voteFor: this.#ip(voteFor), promisedMs: promise * UNIT };
+  }
+
+  #loadRejoin({ state }: Rejoin, { owner, rejoin: left, answers }: Local): void {
+    state.startedAt = NOW + left * UNIT - this.#timingOf(owner).leaderTimeoutMs;
+    state.askDue = NOW + left * UNIT;
+    for (const [from, answer] of answers.entries()) {
+      if (answer === NONE) continue;
+      state.answers.set(this.names[from] as string, this.answer(from, answer >> 1, (answer & 1) === 1));
+    }
+  }
+
+  #rejoinOf(rejoin: Rejoin | null, owner: number, now: number): Pick<Local, 'rejoin' | 'answers'> {
+    if (rejoin === null) return { rejoin: NONE, answers: this.names.map(() => NONE) };
+    const { answers: known, startedAt } = rejoin.state;
+    const answers = this.names.map((ip) => {
+      const answer = known.get(ip);
+      return answer === undefined ? NONE : 2 * answer.term + (answer.empty === false ? 0 : 1);
+    });
+    return { rejoin: unitsIn(startedAt + this.#timingOf(owner).leaderTimeoutMs - now), answers };
+  }
+
+  #newLease(peers: RaftPeerSet, local: Local): Lease {
+    const { others, otherVoters } = peers;
+    const lease = new Lease(this.#timingOf(local.owner));
+    const { state } = lease;
+    state.others = others;
+    state.voters = otherVoters.map((ip) => others.indexOf(ip));
+    state.needed = peers.majorityCount() - (peers.isVoter(peers.self.ip) ? 1 : 0);
+    state.sentAt = others.map((ip) => {
+      const age = local.sent[this.#at(ip)] ?? NONE;
+      return age === NONE ? Number.NEGATIVE_INFINITY : NOW - age * UNIT;
+    });
+    state.electedAt = NOW - local.electedAge * UNIT;
+    state.end = local.leaseLeft === 0 ? Number.NEGATIVE_INFINITY : NOW + local.leaseLeft;
+    state.isGained = local.gained === 1;
+    state.isOver = local.over === 1;
+    return lease;
+  }
+
+  /** Leaves out the acknowledgements of observers: no lease counts them, and no observer can be handed leadership. */
+  #leaseOf({ peers, state: { lease } }: RaftCore, owner: number, state: number, now: number) {
+    const { others, sentAt, electedAt, end, isGained, isOver: wasOver } = lease.state;
+    const sent = this.names.map(() => NONE);
+    if (state !== LEADER && !this.#bounds.keepDead)
+      return { gained: 0, over: 0, leaseLeft: 0, electedAge: 0, sent };
+    const isOver = wasOver || (isGained && end <= now);
+    if (!isOver || this.#bounds.keepDead) {
+      for (const [at, ip] of others.entries()) {
+        const age = unitsIn(now - (sentAt[at] as number));
+        if (age < this.oldAge && peers.isVoter(ip)) sent[this.#at(ip)] = age;
+      }
+    }
+    const timeout = this.#timingOf(owner).leaderTimeoutMs / UNIT;
+    return {
+      gained: isGained ? 1 : 0,
+      over: isOver ? 1 : 0,
+      leaseLeft: isOver ? 0 : Math.max(0, Math.round((end - now) * 10) / 10),
+      electedAge: isGained ? 0 : Math.min(timeout, unitsIn(now - electedAt)),
+      sent,
+    };
+  }
+
+  #ip(at: number): string | null {
+    return at === NONE ? null : (this.names[at] as string);
+  }
+
+  #at(ip: string | null): number {
+    return ip === null ? NONE : ip.charCodeAt(0) - 97;
+  }
+
+  #bits(ips: Iterable<string>): number {
+    let bits = 0;
+    for (const ip of ips) bits |= 1 << this.#at(ip);
+    return bits;
+  }
+
+  #ips(bits: number): Set<string> {
+    return new Set(this.names.filter((_, at) => (bits & (1 << at)) !== 0));
+  }
+}
+
+/** Returns how many whole units are in `ms`, or 0 if it is negative. */
+function unitsIn(ms: number): number {
+  if (ms <= 0) return 0;
+  if (ms !== Number.POSITIVE_INFINITY && ms % UNIT !== 0) throw new Error(`${ms} ms are no whole units`);
+  return ms / UNIT;
+}

@@ -1,0 +1,108 @@
+import { describe, expect, test } from 'vitest';
+import { RaftCore } from '../../../src/core/core.js';
+import { Lease } from '../../../src/core/lease.js';
+import type { RaftCoreOptions } from '../../../src/core/options.js';
+import { RaftPeerSet } from '../../../src/core/peer-set.js';
+import { Registry } from '../../../src/core/registry/registry.js';
+import { planted, wrong } from '../seeded-bugs/wrong.js';
+import { SMALL } from './bounds.js';
+import { explore } from './explore.js';
+import { HashSet } from './hash-set.js';
+import { Cores, FIELDS, NOW, UNIT } from './local.js';
+
+describe('the model checker', () => {
+  test('knows all that a core remembers: a new field must be taken into the state, or named as left out', () => {
+    const peers = new RaftPeerSet({ local: 'a', members: ['a', 'b'] });
+    const { state, timing } = new RaftCore({ peers, random: () => 0, stored: null });
+    const fields = (of: object | undefined): string[] => Object.keys(of ?? {}).sort();
+    expect(fields(state)).toEqual([...FIELDS.core].sort());
+    expect(fields(peers.state)).toEqual([...FIELDS.leaders].sort());
+    expect(fields(new Lease(timing).state)).toEqual([...FIELDS.lease].sort());
+    expect(fields(state.rejoin?.state)).toEqual([...FIELDS.rejoin].sort());
+  });
+
+  test('takes in no core that keeps data or only learns: that is no part of the state', () => {
+    const peers = new RaftPeerSet({ local: 'a', members: ['a', 'b', 'c'] });
+    const cores = new Cores(SMALL);
+    const started = (more: Partial<RaftCoreOptions>): RaftCore => {
+      const core = new RaftCore({ peers, random: () => 0, timing: { leaderTimeoutMs: 2 * UNIT }, ...more });
+      core.tick(NOW);
+      return core;
+    };
+    expect(cores.local(started({}), 0)).toMatchObject({ term: 0 });
+    expect(() => cores.local(started({ registry: (host) => new Registry(host) }), 0)).toThrow(
+      'no room for data',
+    );
+    const learner = { term: 1, voteFor: 'a', promisedMs: 0, learner: 7 };
+    expect(() => cores.local(started({ stored: learner }), 0)).toThrow('who only learns');
+  });
+
+  test('takes no two states for one in a million', () => {
+    const set = new HashSet();
+    const words = new Int32Array(3);
+    for (let at = 0; at < 1_000_000; at++) {
+      words.set([at % 100, Math.floor(at / 100) % 100, Math.floor(at / 10_000)]);
+      set.add(words);
+    }
+    expect(set.add(words)).toBe(false);
+    expect(set.size).toBe(1_000_000);
+  });
+});
+
+describe('three peers', () => {
+  test('keep S1 to S4 in every state of one term with a crash and a transfer', () => {
+    expect(explore({ ...SMALL, terms: 1, crashes: 1, transfers: 1 })).toMatchObject({
+      violation: null,
+      isExhausted: true,
+    });
+  });
+
+  test('keep S1 to S4 in every state of two terms', () => {
+    const { states, ...outcome } = explore(SMALL);
+    expect(outcome).toMatchObject({ violation: null, isExhausted: true, trace: [] });
+    expect(states).toBeGreaterThan(20_000);
+  });
+
+  test('keep S1 to S4 in every state of two terms with a transfer, L being one unit', () => {
+    const bounds = { ...SMALL, timeout: 1, transfers: 1 };
+    expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
+  });
+
+  test('keep S1 to S4 in every state of two terms when one loses its store, L being one unit', () => {
+    const bounds = { ...SMALL, timeout: 1, wipes: 1 };
+    expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
+  });
+
+  test('keep S1 to S4 in every state of two terms when one has a longer L', () => {
+    const bounds = { ...SMALL, timeout: 1, longer: 1 };
+    expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
+  });
+
+  test('keep S1 to S4 with saves that take time, as far as a hundred thousand states go', () => {
+    const bounds = { ...SMALL, crashes: 1, transfers: 1, lateSaves: true, states: 100_000 };
+    expect(explore(bounds)).toMatchObject({ violation: null });
+  });
+
+  test('keep S1 to S4 with slow clocks, as far as a hundred thousand states go', () => {
+    const bounds = { ...SMALL, timeout: 3, slowClocks: 2, states: 100_000 };
+    expect(explore(bounds)).toMatchObject({ violation: null });
+  });
+});
+
+test('two voters and an observer keep S1 to S4 in every state of two terms', () => {
+  const bounds = { ...SMALL, voters: 2, observers: 1 };
+  expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
+});
+
+test('a violation is reported as the shortest list of moves', async () => {
+  const keepsNoPromise = wrong(RaftCore, 'receivedBeat', function (right, beat, now) {
+    const reply = right(beat, now);
+    this.state.promise.until = now;
+    return reply;
+  });
+  const { violation, trace } = await planted([keepsNoPromise], () => explore(SMALL));
+  expect(violation).toBe('S2: two peers lead at one instant');
+  expect(trace).toHaveLength(16);
+  expect(trace[0]).toBe('1. a unit of time goes by');
+  expect(trace[2]).toMatch(/^3\. t=2: \w does what is due: follower of term 0, no vote$/);
+});

@@ -1,0 +1,274 @@
+import { RaftCore } from '../../../../src/core/core.js';
+import { RaftError } from '../../../../src/core/errors.js';
+import { Lease } from '../../../../src/core/lease.js';
+import type { PeerSnapshot, PeerState } from '../../../../src/core/peer.js';
+import { RaftPeerSet } from '../../../../src/core/peer-set.js';
+import { CatchUp } from '../../../../src/core/registry/catch-up.js';
+import type { Batch, StoredDatum } from '../../../../src/core/registry/datum.js';
+import type { DatumsState } from '../../../../src/core/registry/datums.js';
+import { Datums, sizeOf } from '../../../../src/core/registry/datums.js';
+import type { RegistryLimits } from '../../../../src/core/registry/limits.js';
+import { Registry } from '../../../../src/core/registry/registry.js';
+import { Snapshot } from '../../../../src/core/registry/snapshot.js';
+import type { RegistryState } from '../../../../src/core/registry/state.js';
+import { resolveTiming } from '../../../../src/core/timing.js';
+import type { RegistryBounds } from './bounds.js';
+import type { Keeper, KeptBase, KeptCatchUp, KeptLeadership, KeptSnapshot } from './keeper.js';
+
+/** The clock of each core: it stands still. */
+export const NOW = 1_000_000;
+/** The number of the round of pre-votes that a core may open if it was created from a keeper. */
+export const ROUND = 1;
+
+/** All fields of a registry when this was written: each is in `Keeper`, or left out on purpose. */
+export const FIELDS: {
+  readonly registry: readonly (keyof RegistryState)[];
+  readonly datums: readonly (keyof DatumsState)[];
+} = {
+  registry: [
+    ...(['ownSince', 'savedSeq', 'progress', 'waiting', 'pinned', 'catchUp', 'reusable'] as const),
+    // Releasing a pinned base is a move of its own, and reads that wait for a lease are answered at once.
+    ...(['pinnedAskedAt', 'reads'] as const),
+    // Used with `sendBeatOnly` only.
+    'toldSeq',
+  ],
+  datums: [
+    ...(['datums', 'base', 'stampFloor', 'batches', 'since', 'pinned'] as const),
+    // Computed from the others.
+    ...(['historySize', 'tailSize', 'tailOps', 'tailFloor'] as const),
+    // Everything is saved.
+    'changes',
+  ],
+};
+
+const NONE = -1;
+const TIMING = { heartbeatMs: 1, requestTimeoutMs: 1, staggerMs: 0, randomMs: 0, leaderTimeoutMs: 1_000 };
+
+const REGISTRIES = new WeakMap<RaftCore, Registry>();
+
+/** Returns the registry of a core that `Keepers` created. */
+export const registryOf = (core: RaftCore): Registry => REGISTRIES.get(core) as Registry;
+
+/** Converts keepers to cores, and cores to keepers. */
+export class Keepers {
+  readonly names: readonly string[];
+  readonly #limits: Partial<RegistryLimits>;
+
+  constructor({ voters, history, messageSize }: RegistryBounds) {
+    this.names = Array.from({ length: voters }, (_, at) => String.fromCharCode(97 + at));
+    this.#limits = { maxHistorySize: history, maxMessageSize: messageSize };
+  }
+
+  /** Returns a peer that starts with `stored` in its store. */
+  started(owner: number, term: number, voteFor: number, stored: Keeper['stored']): Keeper {
+    const core = this.#newCore(owner, term, voteFor, stored.base, stored.tail);
+    core.tick(NOW);
+    return this.keeper(core, owner, stored);
+  }
+
+  /** Returns the core that `keeper` describes. Its elections and beats are due, and no promise holds. */
+  core(keeper: Keeper): RaftCore {
+    const { owner, term, voteFor, base, since, batches } = keeper;
+    const tail = batches.slice(base.revision.seq - since.seq);
+    const core = this.#newCore(owner, term, voteFor, base, tail);
+    const { peers, state } = core;
+    const registry = registryOf(core);
+    const { self } = peers;
+    core.tick(NOW);
+    self.state = keeper.state as PeerState;
+    state.promise.until = Number.NEGATIVE_INFINITY;
+    state.electionDue = state.heartbeatDue = NOW;
+    state.roundNumber = ROUND - 1;
+    peers.state.votes = new Set(keeper.votes.map((at) => this.#name(at)));
+    this.#loadHistory(registry.datums.state, keeper);
+    if (keeper.leads !== null) {
+      peers.state.leader = self;
+      state.lease = new Lease(core.timing);
+      state.lease.begin(NOW, peers.others, peers.otherVoters, peers.majorityCount() - 1);
+      this.#loadLeadership(registry, keeper.leads);
+    }
+    registry.state.reusable = mapOf(keeper.reusable);
+    if (keeper.catchUp !== null) registry.state.catchUp = this.#newCatchUp(registry.datums, keeper.catchUp);
+    return core;
+  }
+
+  /** Returns the keeper that describes `core` after all its saves are done. @throws Error if no keeper can describe it */
+  keeper(core: RaftCore, owner: number, stored: Keeper['stored']): Keeper {
+    const { peers, state } = core;
+    const { self } = peers;
+    const { datums, state: kept } = registryOf(core);
+    if (state.saving !== state.durable || state.learner !== undefined)
+      throw new Error('the state has no room for a save under way, nor for one who only learns');
+    checkDerived(datums);
+    return {
+      owner,
+      state: self.state,
+      term: self.term,
+      voteFor: this.#at(self.voteFor),
+      votes: self.state === 'CANDIDATE' ? this.#ats(peers.state.votes ?? []) : [],
+      stored,
+      base: keptBase(datums),
+      since: datums.since,
+      batches: [...datums.state.batches],
+      leads: self.state === 'LEADER' ? this.#leadershipOf(kept) : null,
+      catchUp: kept.catchUp === null ? null : this.#catchUpOf(kept.catchUp),
+      reusable: sorted(kept.reusable.values()),
+    };
+  }
+
+  /** Returns the peer as it is in messages. */
+  snapshot(at: number, state: PeerState, term: number, voteFor: number): PeerSnapshot {
+    const vote = voteFor === NONE ? null : this.#name(voteFor);
+    return { ip: this.#name(at), state, term, voteFor: vote, leaderDueMs: 0, heartbeatDueMs: 0 };
+  }
+
+  #newCore(owner: number, term: number, vote: number, base: KeptBase, tail: readonly Batch[]): RaftCore {
+    const peers = new RaftPeerSet({ local: this.#name(owner), members: this.names });
+    const data = { base: { ...base, datums: mapOf(base.datums) }, tail };
+    const voteFor = vote === NONE ? null : this.#name(vote);
+    const registry = new Registry(
+      { peers, timing: resolveTiming(TIMING) },
+      { stored: data, limits: this.#limits },
+    );
+    const core = new RaftCore({
+      peers,
+      random: () => 0,
+      timing: TIMING,
+      stored: { term, voteFor, promisedMs: TIMING.leaderTimeoutMs },
+      registry: () => registry,
+    });
+    REGISTRIES.set(core, registry);
+    return core;
+  }
+
+  #loadHistory(state: DatumsState, { base, since, batches }: Keeper): void {
+    state.since = since;
+    state.batches = [...batches];
+    state.historySize = sizeOfAll(batches.slice(0, base.revision.seq - since.seq));
+  }
+
+  #loadLeadership({ state, datums }: Registry, leads: KeptLeadership): void {
+    state.ownSince = leads.ownSince;
+    state.savedSeq = leads.savedSeq;
+    for (const [at, known] of leads.progress.entries())
+      if (known !== null)
+        state.progress.set(this.#name(at), {
+          ...known,
+          busyUntil: Number.NEGATIVE_INFINITY,
+          isLearner: false,
+        });
+    for (const { seq, id, result: kept, isBatched } of leads.waiting) {
+      const result = typeof kept === 'string' ? new RaftError(kept as 'CONFLICT', kept) : kept;
+      state.waiting.set(seq, [...(state.waiting.get(seq) ?? []), { id, result, isBatched }]);
+    }
+    if (leads.pinned === null) return;
+    state.pinnedAskedAt = NOW;
+    state.pinned = datums.state.pinned = newSnapshot(datums, leads.pinned);
+  }
+
+  #newCatchUp(datums: Datums, kept: KeptCatchUp): CatchUp {
+    const catchUp = new CatchUp(kept.term, this.#name(kept.leader), datums, mapOf(kept.fetched));
+    catchUp.at = kept.at;
+    catchUp.stampFloor = kept.stampFloor;
+    catchUp.total = kept.total === NONE ? Number.POSITIVE_INFINITY : kept.total;
+    catchUp.listed = kept.listed;
+    catchUp.isListing = kept.isListing;
+    for (const datum of kept.staged) catchUp.staged.set(datum.key, datum);
+    catchUp.missing.push(...kept.missing);
+    for (const keys of kept.open) catchUp.open.add(keys);
+    return catchUp;
+  }
+
+  #leadershipOf({
+    ownSince,
+    savedSeq,
+    progress: known,
+    waiting: all,
+    pinned,
+  }: RegistryState): KeptLeadership {
+    const progress = this.names.map((ip) => {
+      const of = known.get(ip);
+      return of === undefined ? null : { match: of.match, from: of.from };
+    });
+    const waiting = [...all].flatMap(([seq, list]) =>
+      list.map(({ id, result, isBatched }) => {
+        return { seq, id, result: 'code' in result ? result.code : result, isBatched };
+      }),
+    );
+    return { ownSince, savedSeq, progress, waiting, pinned: pinned === null ? null : keptSnapshot(pinned) };
+  }
+
+  #catchUpOf(catchUp: CatchUp): KeptCatchUp {
+    const { term, leader, fetched, at, stampFloor, total, listed, isListing, staged, missing, open } =
+      catchUp;
+    return {
+      term,
+      leader: this.#at(leader),
+      fetched: sorted(fetched.values()),
+      at,
+      stampFloor,
+      total: total === Number.POSITIVE_INFINITY ? NONE : total,
+      listed,
+      isListing,
+      staged: sorted(staged.values()),
+      missing: [...missing],
+      open: [...open],
+    };
+  }
+
+  #name(at: number): string {
+    return this.names[at] as string;
+  }
+
+  #at(ip: string | null): number {
+    return ip === null ? NONE : this.names.indexOf(ip);
+  }
+
+  #ats(ips: Iterable<string>): readonly number[] {
+    return [...ips].map((ip) => this.#at(ip)).sort();
+  }
+}
+
+/** Returns the base of `datums`. */
+function keptBase(datums: Datums): KeptBase {
+  const { revision, stampFloor, datums: map } = datums.view();
+  return { revision, stampFloor, datums: sorted(map.values()) };
+}
+
+/** Checks that values which are kept for speed equal those that are computed from the rest, because a keeper does not contain them. */
+function checkDerived(datums: Datums): void {
+  const { batches, base, since, tailSize, tailFloor, historySize, tailOps } = datums.state;
+  const history = base.seq - since.seq;
+  const { state: anew } = new Datums({ base: datums.view(), tail: batches.slice(history) }, 0);
+  const isSame =
+    tailSize === anew.tailSize &&
+    tailFloor === anew.tailFloor &&
+    historySize === sizeOfAll(batches.slice(0, history)) &&
+    JSON.stringify([...tailOps].sort()) === JSON.stringify([...anew.tailOps].sort());
+  if (!isSame) throw new Error('what is derived from the batches differs from them');
+}
+
+function sizeOfAll(batches: readonly Batch[]): number {
+  return batches.reduce((size, batch) => size + sizeOf(batch), 0);
+}
+
+function newSnapshot(datums: Datums, kept: KeptSnapshot): Snapshot {
+  const snapshot = new Snapshot(kept.revision, kept.stampFloor, datums.all());
+  snapshot.total = kept.total;
+  for (const [key, datum] of kept.former) snapshot.former.set(key, datum);
+  snapshot.listed.push(...kept.listed);
+  for (const { key } of kept.listed) snapshot.seen.add(key);
+  return snapshot;
+}
+
+function keptSnapshot({ revision, stampFloor, total, former, listed }: Snapshot): KeptSnapshot {
+  return { revision, stampFloor, total, former: [...former], listed: [...listed] };
+}
+
+function sorted(datums: Iterable<StoredDatum>): readonly StoredDatum[] {
+  return [...datums].sort((a, b) => (a.key < b.key ? -1 : 1));
+}
+
+function mapOf(datums: readonly StoredDatum[]): Map<string, StoredDatum> {
+  return new Map(datums.map((datum) => [datum.key, datum]));
+}

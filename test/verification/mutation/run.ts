@@ -1,0 +1,92 @@
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, relative } from 'node:path';
+import { parseArgs } from 'node:util';
+import { Stryker } from '@stryker-mutator/core';
+
+type MutantResult = Awaited<ReturnType<Stryker['runMutationTest']>>[number];
+
+/** The halves of the sources, and how many of the mutants in each the tests must kill, in percent. */
+const THRESHOLDS = { core: 95, node: 93 } as const;
+type Half = keyof typeof THRESHOLDS;
+const HALVES = Object.keys(THRESHOLDS) as readonly Half[];
+const FOLDERS = { core: ['core'], node: ['wire', 'runtime', 'node'] };
+
+const { values } = parseArgs({ options: { mutate: { type: 'string' } } });
+const wanted =
+  values.mutate?.split(',') ??
+  Object.values(FOLDERS)
+    .flat()
+    .map((folder) => `src/${folder}/**/*.ts`);
+
+for (const half of HALVES) {
+  const mutants = await runHalf(half);
+  // Leave out mutants that the compiler refuses: no test has to notice them.
+  report(
+    half,
+    mutants.filter(({ status }) => status !== 'Ignored' && status !== 'CompileError'),
+  );
+}
+
+/** Changes the wanted files of `half`, one place at a time, and runs its tests. */
+async function runHalf(half: Half): Promise<readonly MutantResult[]> {
+  const mutate = wanted.filter((path) => FOLDERS[half].some((folder) => path.startsWith(`src/${folder}/`)));
+  if (mutate.length === 0) return [];
+  process.env['MUTATION_HALF'] = half;
+  const work = mkdtempSync(join(tmpdir(), 'raftbeat-mutation-'));
+  try {
+    const stryker = new Stryker({
+      mutate,
+      testRunner: 'bundled',
+      plugins: ['runner', 'texts', 'types'].map((name) => `./test/verification/mutation/${name}.js`),
+      ignorers: ['texts'],
+      checkers: ['types'],
+      ignorePatterns: ['/dist', '/coverage'],
+      tempDirName: join(work, 'sandbox'),
+      coverageAnalysis: 'perTest',
+      concurrency: 1,
+      // Long, so that a mutant fails because of a test, and not because the machine is busy.
+      timeoutMS: 60_000,
+      reporters: ['progress-append-only'],
+      allowEmpty: false,
+    });
+    return await stryker.runMutationTest();
+  } finally {
+    rmSync(work, { recursive: true, force: true });
+  }
+}
+
+/** Prints the mutants that survived, then the share of each file, and in the last line that of all. */
+function report(half: Half, all: readonly MutantResult[]): void {
+  if (all.length === 0) return;
+  for (const mutant of all) if (!isKilled(mutant)) console.log(`survived: ${textOf(mutant)}`);
+  for (const file of new Set(all.map(fileOf)))
+    console.log(`${file}: ${shareOf(all.filter((mutant) => fileOf(mutant) === file))}`);
+  console.log(`mutation of ${half}: ${shareOf(all)}; at least ${THRESHOLDS[half]} % must be`);
+  if (percentOf(all) < THRESHOLDS[half]) process.exitCode = 1;
+}
+
+function isKilled({ status }: MutantResult): boolean {
+  return status === 'Killed' || status === 'Timeout';
+}
+
+function percentOf(all: readonly MutantResult[]): number {
+  return (100 * all.filter(isKilled).length) / all.length;
+}
+
+function shareOf(all: readonly MutantResult[]): string {
+  return `${percentOf(all).toFixed(1)} % of ${all.length} mutants killed`;
+}
+
+function fileOf({ fileName }: MutantResult): string {
+  return relative(process.cwd(), fileName);
+}
+
+/** Returns the changed line before and after: `src/core/a.ts: if (a < 0) return; => if (true) return;`. */
+function textOf(mutant: MutantResult): string {
+  const { start, end } = mutant.location;
+  const line = readFileSync(mutant.fileName, 'utf8').split('\n')[start.line - 1] ?? '';
+  const rest = start.line === end.line ? line.slice(end.column - 1) : '';
+  const mutated = `${line.slice(0, start.column - 1)}${mutant.replacement}${rest}`;
+  return `${fileOf(mutant)}: ${line} => ${mutated}`.replace(/\s+/g, ' ');
+}

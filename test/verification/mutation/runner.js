@@ -1,0 +1,134 @@
+import { readdirSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { declareClassPlugin, PluginKind } from '@stryker-mutator/api/plugin';
+import {
+  DryRunStatus,
+  MutantRunStatus,
+  TestStatus,
+  toMutantRunResult,
+} from '@stryker-mutator/api/test-runner';
+import { bundle } from './bundle.js';
+import { load, run } from './vitest.js';
+
+/** The tests that know the sources as they stand: no sockets, no processes, no builds, no second copy of the package. */
+const TESTS = {
+  core: /^unit\/(core\/(?!pure).*|scenarios\/.*)\.test\.ts$/,
+  node: /^(unit\/(node|runtime|wire)\/(?!exit-signals-).*|stress\/fuzz\/(controller|decode))\.test\.ts$/,
+};
+
+/** Tests that take less than so many ms come first, then those of less than so many: most mutants fall early. */
+const ROUNDS_MS = [1, 10, Number.POSITIVE_INFINITY];
+
+/** Runs the tests of vitest in this very process, and keeps what it has loaded from one mutant to the next. */
+class Runner {
+  #paths = readdirSync('test', { recursive: true })
+    .filter((path) => TESTS[process.env.MUTATION_HALF].test(path))
+    .map((path) => resolve('test', path));
+  /** By the path of a mutated file: the tests with it, compiled and loaded, and what switches its mutants. */
+  #mutated = new Map();
+  /** How long each test took, by its id. */
+  #ms = new Map();
+
+  capabilities() {
+    return { reloadEnvironment: true };
+  }
+
+  init() {
+    // What a broken source still does after its test says nothing about the next one.
+    process.on('uncaughtException', () => {});
+  }
+
+  async dryRun() {
+    const hits = new Float64Array(100_000);
+    const tests = await load(await bundle(this.#paths), this.#paths, { hits });
+    const mutantCoverage = { static: takeHits(hits), perTest: {} };
+    const results = [];
+    await run(tests, (test) => {
+      results.push(resultOf(test));
+      this.#ms.set(test.id, test.result.duration);
+      mutantCoverage.perTest[test.id] = takeHits(hits);
+    });
+    return { status: DryRunStatus.Complete, tests: results, mutantCoverage };
+  }
+
+  async mutantRun(options) {
+    const result = await this.#runWith(options);
+    const isKept = options.testFilter !== undefined && result.status === MutantRunStatus.Killed;
+    if (!isKept || (await this.#passes(options.sandboxFileName, result.killedBy))) return result;
+    // It fails without the mutant, too, by what an earlier one has left behind.
+    this.#mutated.delete(options.sandboxFileName);
+    return this.#runWith(options);
+  }
+
+  async #passes(path, ids) {
+    const { tests, mutation } = await this.#with(path);
+    Object.assign(mutation, { active: -1, hits: 0 });
+    const { status } = await this.#verdict(
+      tests.filter(({ id }) => ids.includes(id)),
+      mutation,
+    );
+    return status === MutantRunStatus.Survived;
+  }
+
+  async #runWith({ activeMutant, testFilter, hitLimit, sandboxFileName }) {
+    const { compiled, tests, mutation } = await this.#with(sandboxFileName);
+    const active = { active: Number(activeMutant.id), hits: 0, hitLimit: hitLimit / 10, hit };
+    if (testFilter !== undefined) {
+      const ids = new Set(testFilter);
+      return this.#verdict(
+        tests.filter(({ id }) => ids.has(id)),
+        Object.assign(mutation, active),
+      );
+    }
+    // Without a filter it is one that is met while the tests are loaded.
+    try {
+      return await this.#verdict(await load(compiled, this.#paths, active), active);
+    } catch ({ message }) {
+      return { status: MutantRunStatus.Killed, killedBy: [], failureMessage: message, nrOfTests: 0 };
+    }
+  }
+
+  async #with(path) {
+    if (!this.#mutated.has(path)) {
+      const compiled = await bundle(this.#paths, path);
+      const mutation = {};
+      this.#mutated.set(path, { compiled, mutation, tests: await load(compiled, this.#paths, mutation) });
+    }
+    return this.#mutated.get(path);
+  }
+
+  async #verdict(tests, mutation) {
+    const results = [];
+    const isFailed = (test) => {
+      results.push(resultOf(test));
+      if (test.result.state === 'pass') this.#ms.set(test.id, test.result.duration);
+      return test.result.state !== 'pass';
+    };
+    const rounds = ROUNDS_MS.map(() => []);
+    for (const test of tests)
+      rounds[ROUNDS_MS.findIndex((ms) => (this.#ms.get(test.id) ?? 0) < ms)].push(test);
+    for (const round of rounds) if (await run(round, isFailed)) break;
+    if (mutation.hits > mutation.hitLimit) return { status: MutantRunStatus.Timeout };
+    return toMutantRunResult({ status: DryRunStatus.Complete, tests: results });
+  }
+}
+
+/** Notes that the mutant was met, and ends what goes round in circles. */
+function hit() {
+  if (++this.hits > this.hitLimit) throw new Error('it goes round in circles');
+  return true;
+}
+
+function takeHits(hits) {
+  const taken = {};
+  for (const [id, count] of hits.entries()) if (count > 0) taken[id] = count;
+  hits.fill(0);
+  return taken;
+}
+
+function resultOf({ id, fullName: name, result: { state, duration: timeSpentMs, errors } }) {
+  if (state === 'pass') return { id, name, timeSpentMs, status: TestStatus.Success };
+  return { id, name, timeSpentMs, status: TestStatus.Failed, failureMessage: errors?.[0].message ?? state };
+}
+
+export const strykerPlugins = [declareClassPlugin(PluginKind.TestRunner, 'bundled', Runner)];
