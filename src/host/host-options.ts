@@ -24,7 +24,7 @@ export interface RaftHostOptions extends SharedOptions {
   /** Where the host keeps the terms and votes of all groups. @default a new MemoryGroupStore, which is empty after each restart */
   readonly store?: GroupStore;
   /** Times that fit together. `lan`: L = 500 ms. `wan`: L = 5 s. @default 'lan' */
-  readonly preset?: 'lan' | 'wan';
+  readonly preset?: 'lan' | 'service' | 'wan';
   /**
    * Whether hosts hand groups over until all reachable hosts of the highest priority lead equally many.
    * @default true

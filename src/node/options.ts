@@ -14,7 +14,7 @@ import { MESSAGE_FRAME_BYTES } from '../wire/limits.js';
 import type { NacosDatumStore } from './nacos/store.js';
 
 /** Times that fit together, by name. */
-export type PresetName = 'lan' | 'wan' | 'nacos';
+export type PresetName = 'lan' | 'service' | 'wan' | 'nacos';
 
 /** Options of a `RaftNode`. You can set single times of `Timing`, with or without a preset. */
 export interface RaftNodeOptions extends Partial<Timing> {
@@ -90,6 +90,7 @@ export interface ResolvedOptions extends Required<Omit<RaftNodeOptions, Changed>
 /** What differs from the defaults, which are those of a LAN. */
 const PRESETS: Readonly<Record<PresetName, Partial<Timing>>> = {
   lan: {},
+  service: { leaderTimeoutMs: 5_000 },
   wan: { leaderTimeoutMs: 5_000 },
   nacos: { leaderTimeoutMs: 15_000, heartbeatMs: 5_000, randomMs: 5_000 },
 };

@@ -179,7 +179,7 @@ describe('a preset', () => {
   test.each(['LAN', '', 'toString', '__proto__', 'constructor', null, 5, {}, circular(), 5n])(
     'is no other: %s',
     (preset) => {
-      expect(refusal({ ip: IP, preset }).message).toMatch(/^preset: expected one of lan, wan, nacos, got /);
+      expect(refusal({ ip: IP, preset }).message).toMatch(/^preset: expected one of lan, service, wan, nacos, got /);
     },
   );
 });
