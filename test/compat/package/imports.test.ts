@@ -4,7 +4,7 @@ import { build } from 'esbuild';
 import { expect, test } from 'vitest';
 
 const root = new URL('../../../', import.meta.url);
-const { exports, dependencies, peerDependencies, peerDependenciesMeta } = JSON.parse(
+const { exports, typesVersions, dependencies, peerDependencies, peerDependenciesMeta } = JSON.parse(
   readFileSync(new URL('package.json', root), 'utf8'),
 );
 
@@ -66,4 +66,11 @@ test('a package that only some imports need is an optional peer dependency', () 
   expect(peerDependenciesMeta).toEqual(
     Object.fromEntries(optional.map((each) => [each, { optional: true }])),
   );
+});
+
+test('typesVersions lists every subpath, because TypeScript 5 ignores exports under "module": "commonjs"', () => {
+  const subpaths = entries.filter((name) => name !== '.');
+  expect(typesVersions).toEqual({
+    '*': Object.fromEntries(subpaths.map((name) => [name.slice('./'.length), [exports[name].types]])),
+  });
 });
