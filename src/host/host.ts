@@ -7,7 +7,7 @@ import type { LeaderLostEvent, MakeLeaderEvent, RaftEvents } from '../core/event
 import type { StoredState } from '../core/outputs.js';
 import { ExitSignals } from '../runtime/exit-signals.js';
 import { Counts } from '../runtime/health/counters.js';
-import { Unheard } from '../runtime/health/stderr-fallback.js';
+import { Reporter } from '../runtime/health/reporter.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import { closeAll, Lifecycle } from '../runtime/lifecycle.js';
 import type { Receive } from '../runtime/transport.js';
@@ -27,7 +27,7 @@ export interface RaftHostEvents {
   makeLeader: (group: RaftGroup, event: MakeLeaderEvent) => void;
   /** A group lost the leader that was announced. */
   leaderLost: (group: RaftGroup, event: LeaderLostEvent) => void;
-  /** Something that an operator should know, though nothing has failed yet: `SLOW_JOB`. */
+  /** A condition that needs an operator's attention, although no call has failed. */
   warning: (warning: RaftWarning) => void;
   /** Something failed. After `STORE_FAILED` and `INTERNAL` the host has stopped. */
   error: (error: RaftError) => void;
@@ -53,7 +53,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   #driver: HostDriver | null = null;
   #isStopping = false;
   #failure: RaftError | null = null;
-  readonly #unheard: Unheard;
+  readonly #reporter: Reporter;
   readonly #lifecycle: Lifecycle;
 
   /** @throws RaftError `BAD_OPTION` naming the option, what was expected and what came */
@@ -63,7 +63,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     this.#lifecycle = new Lifecycle(new ExitSignals(this.#options.stopOnSignals, () => this.stop()));
     const { ip, clock } = this.#options;
     this.#counts = new Counts(ip, clock);
-    this.#unheard = new Unheard(ip);
+    this.#reporter = new Reporter(this.#options);
     this.#groupHost = {
       ip,
       leading: this.#options,
@@ -146,14 +146,14 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     };
   }
 
-  /** Counts errors, and prints those that nobody listens to; see the base class. */
+  /** Counts and logs the host's own errors and warnings before their listeners run. */
   override emit<Name extends EventEmitter.EventNames<RaftHostEvents>>(
     name: Name,
     ...args: Parameters<EventEmitter.EventListener<RaftHostEvents, Name>>
   ): boolean {
     if (name === 'error') this.#counts.told('error', args[0]);
-    if (name === 'error' && this.listenerCount('error') === 0)
-      this.#unheard.print('error', args[0] as RaftError);
+    if (name === 'error' || name === 'warning')
+      this.#reporter.report(name, args[0], this.listenerCount(name) > 0);
     return super.emit(name, ...args);
   }
 
@@ -177,16 +177,12 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   #told(group: RaftGroup, name: keyof RaftEvents, event: unknown): void {
-    if (name !== 'error') this.#counts.told(name, event);
+    this.#counts.told(name, event);
+    const hasErrorListener = group.listenerCount('error') + this.listenerCount('error') > 0;
+    this.#reporter.report(name, event, hasErrorListener, group.name);
     if (name === 'makeLeader') this.emit('makeLeader', group, event as MakeLeaderEvent);
     else if (name === 'leaderLost') this.emit('leaderLost', group, event as LeaderLostEvent);
-    else if (name === 'error') this.#toldError(group, event as RaftError);
-  }
-
-  /** What listeners of the group hear is not printed, though nobody may listen to the host. */
-  #toldError(group: RaftGroup, error: RaftError): void {
-    if (group.listenerCount('error') === 0 || this.listenerCount('error') > 0) this.emit('error', error);
-    else this.#counts.told('error', error);
+    else if (name === 'error') super.emit('error', event as RaftError);
   }
 
   async #start(): Promise<void> {
@@ -200,7 +196,12 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     try {
       for (const group of this.#groups.values()) this.#open(driver, group);
       const receive: Receive = (request) => driver.receive(request);
-      await transport.start(ip, receive, (error) => this.emit('error', error));
+      await transport.start(
+        ip,
+        receive,
+        (error) => this.emit('error', error),
+        (warning) => this.emit('warning', warning),
+      );
       if (!driver.isRunning) throw new RaftError('NOT_RUNNING', 'this host is not running');
       driver.start();
     } catch (error) {

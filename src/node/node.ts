@@ -16,7 +16,7 @@ import { ExitSignals } from '../runtime/exit-signals.js';
 import { Counts } from '../runtime/health/counters.js';
 import { Namesake } from '../runtime/health/duplicate-id.js';
 import { Leaderless } from '../runtime/health/no-leader.js';
-import { Unheard } from '../runtime/health/stderr-fallback.js';
+import { Reporter } from '../runtime/health/reporter.js';
 import { reportStrangers } from '../runtime/health/unknown-peer.js';
 import {
   emptyStoreText,
@@ -80,7 +80,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   readonly #options: ResolvedOptions;
   readonly #counts: Counts;
   readonly #leading: Leading;
-  readonly #unheard: Unheard;
+  readonly #reporter: Reporter;
   readonly #leaderless: Leaderless;
   #peers: RaftPeerSet;
   readonly #listeners = new Listeners((error) => this.emit('error', error));
@@ -100,9 +100,9 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     super();
     this.#options = resolveOptions(options);
     this.#counts = new Counts(this.#options.ip, this.#options.clock);
-    this.#unheard = new Unheard(this.#options.ip);
+    this.#reporter = new Reporter(this.#options);
     this.#leaderless = new Leaderless(this.#options, () => {
-      this.#warnAloud('NO_LEADER', this.metrics().health.text);
+      this.#warn('NO_LEADER', this.metrics().health.text);
       void this.#namesake?.look();
     });
     this.#sendBeatOnly = this.#options.sendBeatOnly;
@@ -367,14 +367,13 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     });
   }
 
-  /** Counts each event, and prints errors if nobody listens for them. */
+  /** Counts and logs each event before its listeners run. */
   override emit<Name extends EventEmitter.EventNames<RaftNodeEvents>>(
     name: Name,
     ...args: Parameters<EventEmitter.EventListener<RaftNodeEvents, Name>>
   ): boolean {
     this.#counts.told(name, args[0]);
-    if (name === 'error' && this.listenerCount('error') === 0)
-      this.#unheard.print('error', args[0] as RaftError);
+    this.#reporter.report(name, args[0], this.listenerCount(name) > 0);
     return super.emit(name, ...args);
   }
 
@@ -409,7 +408,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       const watch: Watch = {
         received: traffic.received.bind(traffic),
         metrics: () => this.metrics(),
-        isUnknown: reportStrangers(core.peers, (text) => this.#warnAloud('STRANGER', text)),
+        isUnknown: reportStrangers(core.peers, (text) => this.#warn('STRANGER', text)),
         asked: (id) => namesake.asked(id),
       };
       const submit = driver.submit.bind(driver);
@@ -418,7 +417,12 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
         debug('request from %s', from);
         return controller.receive(request, gone);
       };
-      await transport.start(ip, receive, (error) => this.emit('error', error));
+      await transport.start(
+        ip,
+        receive,
+        (error) => this.emit('error', error),
+        (warning) => this.emit('warning', warning),
+      );
       if (!driver.isRunning) throw notRunning('node');
       this.#driver = driver;
       this.#registry = client;
@@ -437,7 +441,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     if (rules === 'nacos') this.#warn('NACOS_RULES', NACOS_RULES);
     this.#checkSize();
     const isAlone = this.#options.listsNobody && (this.#datums?.members ?? null) === null;
-    if (isAlone) this.#warnAloud('NO_MEMBERS', noMembersText(ip));
+    if (isAlone) this.#warn('NO_MEMBERS', noMembersText(ip));
   }
 
   /** Warns when the data is half as large as it may become, and again when it has doubled. */
@@ -506,14 +510,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     if (Membership.of(members).member(ip)?.observer === false) this.#warn('LEARNING', learningText(ip));
   }
 
-  /** Emits the warning, and prints it if nobody listens. */
-  #warnAloud(code: RaftWarning['code'], message: string): void {
-    if (this.listenerCount('warning') === 0) this.#unheard.print('warning', { code, message });
-    this.#warn(code, message);
-  }
-
   #warn(code: RaftWarning['code'], message: string): void {
-    debug('warning: %s %s', code, message);
     this.emit('warning', { code, message });
   }
 

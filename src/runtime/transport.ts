@@ -1,6 +1,7 @@
 import type { RaftError } from '../core/errors.js';
 import type { RaftRequest } from '../core/messages.js';
 import type { RaftReply } from '../wire/replies.js';
+import type { RaftWarning } from './health/warnings.js';
 
 /**
  * Handles one inbound request, and checks it completely. Never rejects: a refusal is an `ErrorReply`.
@@ -50,9 +51,15 @@ export interface Transport {
    * Starts to serve requests to the peer `local`, and passes each of them to `receive`.
    *
    * @param failed must be called with a problem that somebody has to solve before the transport works again; the node emits it as `error`
+   * @param warn may be called at any time with a problem that does not stop the transport; the node emits it as `warning`
    * @throws RaftError `INVALID_STATE` if it was started before, or another error if it cannot serve this address
    */
-  start(local: string, receive: Receive, failed?: (error: RaftError) => void): Promise<void>;
+  start(
+    local: string,
+    receive: Receive,
+    failed?: (error: RaftError) => void,
+    warn?: (warning: RaftWarning) => void,
+  ): Promise<void>;
 
   /**
    * Asks the peer `to`; resolves with its answer, be it a refusal.

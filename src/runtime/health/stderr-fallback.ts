@@ -9,13 +9,23 @@ const ADVICE: Readonly<Partial<Record<string, string>>> = {
   STORE_FAILED: 'this peer has stopped; see to its disk, and start the process again',
 } satisfies Partial<Record<RaftErrorCode, string>>;
 
-/** The most different messages that one node or host prints. */
-const MAX_PRINTED = 100;
+/** Warnings that go to listeners and the logger only. */
+const NOT_PRINTED: ReadonlySet<string> = new Set<RaftWarning['code']>([
+  'EMPTY_STORE',
+  'LARGE_REGISTRY',
+  'LEARNING',
+  'NACOS_LACKS',
+  'NACOS_RULES',
+  'SLOW_JOB',
+]);
 
-/** Prints errors and warnings if nobody listens for them, each cause once, so that no failure goes unnoticed. */
-export class Unheard {
+/** The limit is per code, so that many failing jobs cannot hide a failed store. */
+const MAX_PRINTED_PER_CODE = 100;
+
+/** Prints errors and warnings that have no listener, once per cause. */
+export class StderrFallback {
   readonly #ip: string;
-  readonly #printed = new Set<string>();
+  readonly #printed = new Map<string, Set<string>>();
 
   constructor(ip: string) {
     this.#ip = ip;
@@ -23,10 +33,12 @@ export class Unheard {
 
   /** @param event the event that would have reported it */
   print(event: 'error' | 'warning', { code, message }: RaftError | RaftWarning): void {
-    // Terms and times differ where the cause is the same.
-    const cause = `${code} ${message.replace(/\d+/g, '')}`;
-    if (this.#printed.has(cause) || this.#printed.size >= MAX_PRINTED) return;
-    this.#printed.add(cause);
+    if (event === 'warning' && NOT_PRINTED.has(code)) return;
+    // Messages with the same cause differ in terms and times.
+    const cause = message.replace(/\d+/g, '');
+    const printed = this.#printed.get(code) ?? new Set();
+    if (printed.has(cause) || printed.size >= MAX_PRINTED_PER_CODE) return;
+    this.#printed.set(code, printed.add(cause));
     const advice = ADVICE[code];
     const text = advice === undefined ? message : `${message}. What to do: ${advice}`;
     // biome-ignore lint/suspicious/noConsole: nobody else would report it

@@ -1,14 +1,20 @@
-/** Something that an operator should know, though nothing has failed yet. */
+/** A condition that needs an operator's attention, although no call has failed. */
 export interface RaftWarning {
   /**
-   * `EMPTY_STORE`: a durable store was found empty. `LEARNING`: the same in a cluster that holds data, so this peer does not vote.
-   * `NACOS_RULES`: the cluster has only the original's guarantees. `SLOW_JOB`: leadership was handed over while a job still ran.
-   * `NO_LEADER`: nobody has led for a while; the message says why and what to do. `NACOS_LACKS`: this peer cannot get some data of its
-   * leader, and does not lead without it. `NO_MEMBERS`: there is a transport, but no list of members, so this peer leads alone.
-   * `STRANGER`: a peer sends messages that is not listed here. `LARGE_REGISTRY`: the data grows towards its limit, or that of the memory.
+   * - `EMPTY_STORE`: a durable store was empty at startup.
+   * - `EVENT_LOOP_DELAY`: event loop delay threatens or has ended a lease. The message suggests a longer election timeout.
+   * - `LARGE_REGISTRY`: the registry is approaching its size limit or the available memory.
+   * - `LEARNING`: this node joined a cluster that holds data with an empty store, so it cannot vote.
+   * - `NACOS_LACKS`: this node cannot fetch some of the leader's data, and will not become the leader without it.
+   * - `NACOS_RULES`: the cluster has only the guarantees of Nacos.
+   * - `NO_LEADER`: there has been no leader for several election timeouts. The message says why and what to do.
+   * - `NO_MEMBERS`: there is a transport but no member list, so this node is a cluster of its own.
+   * - `SLOW_JOB`: leadership was transferred while a job was still running.
+   * - `STRANGER`: a node that is not in the member list is sending requests.
    */
   readonly code:
     | 'EMPTY_STORE'
+    | 'EVENT_LOOP_DELAY'
     | 'LARGE_REGISTRY'
     | 'LEARNING'
     | 'NACOS_LACKS'

@@ -1,0 +1,67 @@
+import type { Clock } from '../clock.js';
+
+/** The structured fields of a log entry. */
+export interface LogFields {
+  /** The id of the node, host or replica that logs. */
+  readonly node: string;
+  readonly event: 'makeLeader' | 'leaderLost' | 'warning' | 'error';
+  /** The group that the entry is about; only on a host. */
+  readonly group?: string;
+  /** The leader that was elected or lost. */
+  readonly leader?: string;
+  /** The term of that leader. */
+  readonly term?: number;
+  /** The code of a warning or an error. */
+  readonly code?: string;
+  /** The stack trace of an error's cause, such as an exception thrown by a job. */
+  readonly stack?: string;
+  /** The number of similar entries that the rate limit dropped before this one. */
+  readonly suppressed?: number;
+}
+
+/** A logger that takes the fields first and the message second, such as pino or `console`. */
+export interface Logger {
+  info(fields: LogFields, message: string): unknown;
+  warn(fields: LogFields, message: string): unknown;
+  error(fields: LogFields, message: string): unknown;
+}
+
+const WINDOW_MS = 10_000;
+const ENTRIES_PER_WINDOW = 10;
+
+/** Writes to the user's logger, which may throw or reject. */
+export class LogWriter {
+  readonly #logger: Logger;
+  readonly #clock: Pick<Clock, 'now'>;
+  readonly #windows = new Map<string, { readonly endsAt: number; entries: number }>();
+
+  constructor(logger: Logger, clock: Pick<Clock, 'now'>) {
+    this.#logger = logger;
+    this.#clock = clock;
+  }
+
+  write(level: keyof Logger, fields: LogFields, message: string, onFailure: () => void = () => {}): void {
+    try {
+      Promise.resolve(this.#logger[level](fields, message)).catch(onFailure);
+    } catch {
+      onFailure();
+    }
+  }
+
+  /** Like `write`, with a rate limit for each event and code, so that a burst of one kind cannot hide another. */
+  writeLimited(level: keyof Logger, fields: LogFields, message: string, onFailure?: () => void): void {
+    const kind = `${fields.event} ${fields.code}`;
+    const now = this.#clock.now();
+    const window = this.#windows.get(kind);
+    if (window === undefined || now >= window.endsAt) {
+      this.#windows.set(kind, { endsAt: now + WINDOW_MS, entries: 1 });
+      const suppressed = (window?.entries ?? 0) - ENTRIES_PER_WINDOW;
+      this.write(level, suppressed > 0 ? { ...fields, suppressed } : fields, message, onFailure);
+      return;
+    }
+    window.entries++;
+    if (window.entries > ENTRIES_PER_WINDOW) return;
+    const notice = ` (suppressing similar entries for ${Math.ceil((window.endsAt - now) / 1_000)} s)`;
+    this.write(level, fields, window.entries === ENTRIES_PER_WINDOW ? message + notice : message, onFailure);
+  }
+}

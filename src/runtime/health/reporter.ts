@@ -1,0 +1,83 @@
+import type { RaftError } from '../../core/errors.js';
+import type { LeaderLostEvent, MakeLeaderEvent } from '../../core/events.js';
+import type { Clock } from '../clock.js';
+import { createDebug } from '../debug/debug.js';
+import { type LogFields, type Logger, LogWriter } from './logger.js';
+import { StderrFallback } from './stderr-fallback.js';
+import type { RaftWarning } from './warnings.js';
+
+const debug = createDebug('raftbeat:node');
+
+export interface ReporterOptions {
+  readonly ip: string;
+  readonly clock: Pick<Clock, 'now'>;
+  readonly logger?: Logger | undefined;
+}
+
+/**
+ * Logs leader changes, warnings and errors. A warning or an error that reaches neither a logger nor a listener goes to stderr.
+ * The owner calls `report` from its `emit`, so emitting the event is all it takes to report a problem.
+ */
+export class Reporter {
+  readonly #ip: string;
+  readonly #log: LogWriter | null;
+  readonly #stderr: StderrFallback;
+
+  constructor({ ip, clock, logger }: ReporterOptions) {
+    this.#ip = ip;
+    this.#log = logger === undefined ? null : new LogWriter(logger, clock);
+    this.#stderr = new StderrFallback(ip);
+  }
+
+  /** @param group the name of the group that emitted the event, on a host */
+  report(event: string, payload: unknown, hasListener: boolean, group?: string): void {
+    if (event === 'warning' || event === 'error')
+      this.#reportProblem(event, payload as RaftWarning | RaftError, hasListener, group);
+    else if (event === 'makeLeader' || event === 'leaderLost')
+      this.#logLeaderChange(event, payload as MakeLeaderEvent | LeaderLostEvent, group);
+  }
+
+  #reportProblem(
+    event: 'warning' | 'error',
+    problem: RaftWarning | RaftError,
+    hasListener: boolean,
+    group: string | undefined,
+  ): void {
+    const { code, message } = problem;
+    debug('%s: %s %s', event, code, message);
+    const fallBack = (): void => {
+      if (!hasListener) this.#stderr.print(event, problem);
+    };
+    const fields = { ...this.#fields(event, group), code, ...stackOf(problem) };
+    if (this.#log === null) fallBack();
+    else
+      this.#log.writeLimited(event === 'error' ? 'error' : 'warn', fields, `raftbeat: ${message}`, fallBack);
+  }
+
+  #logLeaderChange(
+    event: 'makeLeader' | 'leaderLost',
+    { leader, term }: MakeLeaderEvent | LeaderLostEvent,
+    group: string | undefined,
+  ): void {
+    if (this.#log === null) return;
+    const fields = { ...this.#fields(event, group), leader: leader.ip, term };
+    const message = `raftbeat: ${leader.ip} is ${event === 'makeLeader' ? 'now' : 'no longer'} the leader`;
+    // One host failure changes the leader of thousands of groups. A node's changes are few, and each one matters.
+    if (group === undefined) this.#log.write('info', fields, message);
+    else this.#log.writeLimited('info', fields, `${message} of group ${group}`);
+  }
+
+  #fields(event: LogFields['event'], group: string | undefined): LogFields {
+    return { node: this.#ip, event, ...(group === undefined ? {} : { group }) };
+  }
+}
+
+/** Only the stack of a cause is logged: database and broker clients attach credentials to their error objects. */
+function stackOf(problem: RaftWarning | RaftError): Pick<LogFields, 'stack'> {
+  try {
+    const stack: unknown = (problem as { cause?: Error }).cause?.stack;
+    return typeof stack === 'string' ? { stack } : {};
+  } catch {
+    return {}; // User code can throw anything, including an object whose getters throw.
+  }
+}
