@@ -3,6 +3,8 @@
 export type { CaseRunner, ContractCase } from './contract.js';
 export { groupStoreContract } from './group-store-contract.js';
 export { checkLinearizable, type Linearizability, type LinearizableOptions } from './linearizable.js';
+export { MemoryRecord } from './memory-record.js';
+export { type RecordHarness, recordContract } from './record-contract.js';
 export type {
   PublishOperation,
   ReadOperation,

@@ -1,0 +1,30 @@
+/** Options of one call to a {@link SharedRecord}. */
+export interface RecordCallOptions {
+  /** Aborted when the caller stops waiting. The call should then reject and free its resources. */
+  readonly signal: AbortSignal;
+}
+
+/**
+ * One string that all instances of a service can read and update with compare-and-swap.
+ *
+ * Swaps must be atomic, totally ordered and never undone. Stale reads affect availability, never safety. Reject with a `RaftError`
+ * for a problem that retrying cannot fix, such as a missing privilege; any other error counts as an outage. Test an implementation
+ * with `recordContract` from `raftbeat/testing`.
+ */
+export interface SharedRecord {
+  /** Returns the current value, or null if there is none. */
+  read(options: RecordCallOptions): Promise<string | null>;
+  /** Stores `next` only if the record equals `expected`, and returns whether it did. If it rejects, the outcome is unknown. */
+  swap(expected: string | null, next: string, options: RecordCallOptions): Promise<boolean>;
+  /**
+   * Returns the same record on a connection that the application's queries cannot delay. A `Replica` calls it at each `start()`, makes
+   * one call at a time, and closes it at `stop()`. Omit it if the record does not share a connection pool.
+   */
+  dedicated?(): DedicatedRecord;
+}
+
+/** A {@link SharedRecord} that owns its connection. */
+export interface DedicatedRecord extends Pick<SharedRecord, 'read' | 'swap'> {
+  /** Closes the connection without waiting for the server. */
+  close(): void;
+}
