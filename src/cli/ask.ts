@@ -1,6 +1,6 @@
 import { RaftError } from '../core/errors.js';
 import type { RaftRequest } from '../core/messages.js';
-import { HttpClient, HttpExchange, type HttpExchangeOptions } from '../transports/http/client.js';
+import { HttpClient, RawHttpClient, type RawHttpClientOptions } from '../transports/http/client.js';
 import { settingsOf } from '../transports/http/options.js';
 import { readRevision } from '../wire/data.js';
 import { REFUSALS, replyFields } from '../wire/error-reply.js';
@@ -21,7 +21,7 @@ const FAILURES: ReadonlySet<string> = new Set([
 
 /** Asks a peer for its state. @throws RaftError with the reason why there is no answer */
 export async function askState(address: Address, asking: Asking): Promise<View> {
-  const exchange = new HttpExchange(reaching(address, asking));
+  const exchange = new RawHttpClient(reaching(address, asking));
   const request = { method: 'GET', path: `${address.path}/state`, headers: {}, body: Buffer.alloc(0) };
   try {
     const { status, body } = await inTime(address, asking, (signal) =>
@@ -51,7 +51,7 @@ export async function giveOrder(
   }
 }
 
-function reaching({ endpoint, isTls }: Address, { tls }: Asking): HttpExchangeOptions {
+function reaching({ endpoint, isTls }: Address, { tls }: Asking): RawHttpClientOptions {
   const { bodyLimitBytes } = settingsOf({});
   return { address: () => endpoint, bodyLimitBytes, tls: isTls ? tls : null };
 }

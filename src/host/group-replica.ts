@@ -5,7 +5,7 @@ import type { Output, SaveOutput } from '../core/outputs.js';
 import { RaftPeerSet } from '../core/peer-set.js';
 import { notRunning } from '../runtime/errors.js';
 import { type DurableOutput, Mailbox } from '../runtime/mailbox.js';
-import type { Requests } from '../runtime/rpc-client.js';
+import type { RpcClient } from '../runtime/rpc-client.js';
 import type { Deadlines, Due } from './deadline-heap.js';
 import type { LeaderHost } from './heartbeats/remote-leader.js';
 import type { ResolvedHostOptions } from './host-options.js';
@@ -31,7 +31,7 @@ export class GroupPeers extends RaftPeerSet {
 /** A running host, as its seats and its messages to other hosts see it. */
 export interface RunningHost {
   readonly options: ResolvedHostOptions;
-  readonly requests: Requests;
+  readonly requests: RpcClient;
   readonly saver: Saver;
   readonly seats: ReadonlyMap<string, Seat>;
   readonly beats: { tell(seat: Seat): void; isGone(ip: string): boolean; readonly isAnyGone: boolean };

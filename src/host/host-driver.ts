@@ -11,7 +11,7 @@ import { createDebug } from '../runtime/debug/debug.js';
 import { failureOf, notRunning } from '../runtime/errors.js';
 import type { Counts } from '../runtime/health/counters.js';
 import type { Input } from '../runtime/mailbox.js';
-import { Requests } from '../runtime/rpc-client.js';
+import { RpcClient } from '../runtime/rpc-client.js';
 import { decodeRequest } from '../wire/decode.js';
 import type { HostMetrics } from '../wire/metrics-reply.js';
 import type { GroupReplies, RaftReply } from '../wire/replies.js';
@@ -39,7 +39,7 @@ type GroupReply = GroupReplies['replies'][number];
  */
 export class HostDriver implements RunningHost {
   readonly options: ResolvedHostOptions;
-  readonly requests: Requests;
+  readonly requests: RpcClient;
   readonly saver: Saver;
   readonly beats: HostBeats;
   readonly seats: Map<string, Seat> = new Map();
@@ -79,7 +79,7 @@ export class HostDriver implements RunningHost {
     this.#failed = failed;
     const { clock, transport, store, timing, ip, members } = options;
     this.now = newHostTime(clock, (ms) => this.#gained(ms));
-    this.requests = new Requests(transport, clock, Math.floor(leaseMs(timing)), counts.traffic);
+    this.requests = new RpcClient(transport, clock, Math.floor(leaseMs(timing)), counts.traffic);
     this.saver = new Saver({ save: (states) => counts.saving(() => store.save(states)) });
     const others = members.ips.filter((one) => one !== ip);
     this.#outboxes = new Map(others.map((other) => [other, new Outbox(other, this)]));

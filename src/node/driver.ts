@@ -10,12 +10,12 @@ import { leaseMs } from '../core/timing.js';
 import { newHostTime } from '../runtime/clock.js';
 import { Alarm } from '../runtime/deadline-timer.js';
 import { createDebug } from '../runtime/debug/debug.js';
-import { Exchange } from '../runtime/dispatcher.js';
+import { Dispatcher } from '../runtime/dispatcher.js';
 import { failureOf, notRunning, stored } from '../runtime/errors.js';
 import type { Counts } from '../runtime/health/counters.js';
 import type { Leading } from '../runtime/jobs/job-runner.js';
 import { type DurableOutput, Mailbox } from '../runtime/mailbox.js';
-import { Requests } from '../runtime/rpc-client.js';
+import { RpcClient } from '../runtime/rpc-client.js';
 import type { HoldReply } from '../wire/replies.js';
 import { Holds } from './disconnect-watch.js';
 import type { NacosChange } from './nacos/data.js';
@@ -45,9 +45,9 @@ export interface DriverHooks {
  * Runs the core of a node from its start to its stop: its clock, store and transport. `RaftNode` makes a new one for each start.
  *
  * A beat takes this way, here over http, and its answer the same way back:
- * - in the leader: `Alarm`, `Mailbox.deliver`, `RaftCore.tick`, `Exchange.send`, `Requests.begin`, `HttpTransport.request`, `HttpExchange.send`
- * - in the follower: `HttpInbound.serve`, `RaftController.receive`, `Mailbox.submit`, `RaftCore.receivedBeat`
- * - in the leader again: `Requests`, `Exchange`, `Mailbox.deliver`, `RaftCore.receivedBeatReply`
+ * - in the leader: `Alarm`, `Mailbox.deliver`, `RaftCore.tick`, `Dispatcher.send`, `RpcClient.begin`, `HttpTransport.request`, `RawHttpClient.send`
+ * - in the follower: `HttpHandler.serve`, `RaftController.receive`, `Mailbox.submit`, `RaftCore.receivedBeat`
+ * - in the leader again: `RpcClient`, `Dispatcher`, `Mailbox.deliver`, `RaftCore.receivedBeatReply`
  */
 export class Driver extends Mailbox {
   /** Publishes and removes under the rules of Nacos. */
@@ -56,8 +56,8 @@ export class Driver extends Mailbox {
   readonly options: ResolvedOptions;
   readonly #hooks: DriverHooks;
   readonly #counts: Counts;
-  readonly #requests: Requests;
-  readonly #exchange: Exchange;
+  readonly #requests: RpcClient;
+  readonly #dispatcher: Dispatcher;
   readonly calls: Calls = new Calls((input) => this.post(input));
   readonly #holds: Holds;
   readonly #alarm: Alarm;
@@ -71,8 +71,8 @@ export class Driver extends Mailbox {
     this.now = newHostTime(clock, (ms) => core.wallClockGained(ms));
     // A later answer would give no lease.
     const deadlineMs = Math.floor(leaseMs(core.timing));
-    this.#requests = new Requests(transport, clock, deadlineMs, counts.traffic, () => core.peers.ips);
-    this.#exchange = new Exchange(this, this.#requests);
+    this.#requests = new RpcClient(transport, clock, deadlineMs, counts.traffic, () => core.peers.ips);
+    this.#dispatcher = new Dispatcher(this, this.#requests);
     this.nacos = new NacosRegistry(
       core,
       (input) => this.submit(input),
@@ -153,7 +153,7 @@ export class Driver extends Mailbox {
   /**
    * Asks the peer `to`, outside of the protocol, and waits for 2 L and `longerMs`; resolves with its unchecked answer.
    *
-   * @throws RaftError, see `Requests.ask`
+   * @throws RaftError, see `RpcClient.ask`
    */
   ask(to: string, request: RaftRequest, longerMs = 0): Promise<unknown> {
     return this.#requests.ask(to, request, 2 * this.core.timing.leaderTimeoutMs + longerMs);
@@ -172,7 +172,7 @@ export class Driver extends Mailbox {
   /** Does the same as `resign`, but does not wait for jobs. */
   async resignAtOnce(to?: string): Promise<string> {
     const target = await this.post((core, now) => core.resign(now, to));
-    const error = await this.#exchange.transfer;
+    const error = await this.#dispatcher.transfer;
     if (error !== null) throw error;
     return target;
   }
@@ -211,10 +211,10 @@ export class Driver extends Mailbox {
   protected override carryOut(output: Exclude<Output, DurableOutput>): void {
     switch (output.type) {
       case 'send':
-        this.#exchange.send(output);
+        this.#dispatcher.send(output);
         break;
       case 'fetchPeer':
-        this.#exchange.fetchPeer(output);
+        this.#dispatcher.fetchPeer(output);
         break;
       case 'answer':
         this.calls.ended(output);

@@ -7,7 +7,7 @@ import { decodeDoneReply, decodeNacosDatumsReply } from '../wire/nacos.js';
 import { createDebug } from './debug/debug.js';
 import { failureOf } from './errors.js';
 import type { Input, Mailbox } from './mailbox.js';
-import type { Requests } from './rpc-client.js';
+import type { RpcClient } from './rpc-client.js';
 
 const debug = createDebug('raftbeat:node');
 
@@ -15,9 +15,9 @@ const debug = createDebug('raftbeat:node');
 type Over = (error: RaftError | null) => void;
 
 /** Sends the requests of a core to other peers, and hands each answer, or its absence, back to the core. */
-export class Exchange {
+export class Dispatcher {
   readonly #mailbox: Mailbox;
-  readonly #requests: Requests;
+  readonly #requests: RpcClient;
   /** The peers whose answers this one waits for while its store is empty. */
   readonly #questioned = new Set<string>();
   /** The changes of Nacos data that wait until a peer has answered the one before them. */
@@ -25,7 +25,7 @@ export class Exchange {
   /** The outcome of the last order to take over: null, or the reason why the other peer did not accept it. */
   transfer: Promise<RaftError | null> = Promise.resolve(null);
 
-  constructor(mailbox: Mailbox, requests: Requests) {
+  constructor(mailbox: Mailbox, requests: RpcClient) {
     this.#mailbox = mailbox;
     this.#requests = requests;
   }

@@ -9,7 +9,7 @@ import type { LightSignal, RequestOptions, Transport } from './transport.js';
 const MAX_SHARING = 5;
 
 /** Sends requests to other peers, each with a deadline. Whatever the transport does, each request ends exactly once. */
-export class Requests {
+export class RpcClient {
   readonly #transport: Transport;
   readonly #clock: Clock;
   readonly #deadlineMs: number;

@@ -9,7 +9,7 @@ import { decodeDoneReply, decodePublish } from '../../wire/nacos.js';
 
 const MAX_WAITING = 1_000;
 
-/** Asks a peer, with a deadline; see `Requests`. */
+/** Asks a peer, with a deadline; see `RpcClient`. */
 type Ask = (to: string, request: RaftRequest) => Promise<unknown>;
 
 interface Waiter {

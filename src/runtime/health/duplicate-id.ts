@@ -1,7 +1,7 @@
 import { RaftError } from '../../core/errors.js';
 import type { ResolvedOptions } from '../../node/options.js';
 import { notRunning } from '../errors.js';
-import { Requests } from '../rpc-client.js';
+import { RpcClient } from '../rpc-client.js';
 
 type NamesakeOptions = Pick<ResolvedOptions, 'ip' | 'transport' | 'clock' | 'random'>;
 
@@ -15,7 +15,7 @@ const DEADLINE_MS = 10_000;
 export class Namesake {
   readonly #ip: string;
   readonly #found: (error: RaftError) => void;
-  readonly #requests: Requests;
+  readonly #requests: RpcClient;
   readonly #id: number;
   #isAsking = false;
   #isOver = false;
@@ -25,7 +25,7 @@ export class Namesake {
   constructor({ ip, transport, clock, random }: NamesakeOptions, found: (error: RaftError) => void) {
     this.#ip = ip;
     this.#found = found;
-    this.#requests = new Requests(transport, clock, DEADLINE_MS);
+    this.#requests = new RpcClient(transport, clock, DEADLINE_MS);
     this.#id = Math.floor(random() * 2 ** 48);
   }
 

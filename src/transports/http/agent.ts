@@ -26,7 +26,7 @@ interface Attempt {
  * Keeps connections for later requests. A connection attempt continues when its request is given up, and the next request to the
  * same place uses it. Otherwise no request would ever be answered where connecting takes longer than the time limit of a request.
  */
-export class LastingAgent extends Agent {
+export class PeerAgent extends Agent {
   readonly #tls: ConnectionOptions | null;
   readonly #attempts = new Set<Attempt>();
   readonly #destroyed = new AbortController();

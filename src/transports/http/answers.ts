@@ -23,7 +23,7 @@ type WriteRefusal = (error: RaftError) => HttpReply;
 type Sign = (status: number, body: Buffer | string) => string;
 
 /** Answers the requests below one path, no matter which server received them. */
-export abstract class Inbound {
+export abstract class BaseHandler {
   protected readonly bodies: Bodies;
   /** Sign the answers to requests that were found to be signed. */
   protected readonly signers: WeakMap<ServerResponse, Sign> = new WeakMap();

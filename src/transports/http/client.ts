@@ -4,7 +4,7 @@ import type { RaftRequest } from '../../core/messages.js';
 import type { LightSignal } from '../../runtime/transport.js';
 import { parseJson } from '../../wire/parse-json.js';
 import { aborted, stopped } from '../shared/rpc-channel.js';
-import { type Asking, LastingAgent } from './agent.js';
+import { type Asking, PeerAgent } from './agent.js';
 import { AUTH_HEADER, type Signature } from './auth.js';
 import { Bodies } from './bodies.js';
 import type { HttpSettings } from './options.js';
@@ -17,7 +17,7 @@ import { asHeader, CONTENT_TYPE, MISDIRECTED, mediaType, parseEndpoint, TO_HEADE
  */
 export const CLIENT_IDLE_MS = 30_000;
 
-export type HttpExchangeOptions = Pick<HttpSettings, 'address' | 'bodyLimitBytes' | 'tls'>;
+export type RawHttpClientOptions = Pick<HttpSettings, 'address' | 'bodyLimitBytes' | 'tls'>;
 
 /** A request to send. It gets a `content-length`. */
 export interface HttpOutgoing {
@@ -34,9 +34,9 @@ export interface HttpIncoming {
 }
 
 /** Sends requests and waits for their answers, over connections that it keeps. */
-export class HttpExchange<Options extends HttpExchangeOptions = HttpExchangeOptions> {
+export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientOptions> {
   protected readonly options: Options;
-  readonly #agent: LastingAgent;
+  readonly #agent: PeerAgent;
   readonly #bodies: Bodies;
   /** End the requests under way. */
   readonly #outstanding = new Set<(reason: RaftError) => void>();
@@ -45,7 +45,7 @@ export class HttpExchange<Options extends HttpExchangeOptions = HttpExchangeOpti
   constructor(options: Options) {
     this.options = options;
     this.#bodies = new Bodies(options.bodyLimitBytes);
-    this.#agent = new LastingAgent(options.tls, CLIENT_IDLE_MS);
+    this.#agent = new PeerAgent(options.tls, CLIENT_IDLE_MS);
   }
 
   /**
@@ -107,10 +107,10 @@ export class HttpExchange<Options extends HttpExchangeOptions = HttpExchangeOpti
   }
 }
 
-type HttpClientOptions = HttpExchangeOptions & Pick<HttpSettings, 'auth' | 'path'>;
+type HttpClientOptions = RawHttpClientOptions & Pick<HttpSettings, 'auth' | 'path'>;
 
 /** Sends requests as JSON, signed if there is a secret. */
-export class HttpClient extends HttpExchange<HttpClientOptions> {
+export class HttpClient extends RawHttpClient<HttpClientOptions> {
   /**
    * Sends `request` to the peer `to`, once.
    *

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { RaftError, textOf } from '../../core/errors.js';
 import { isSameIp } from '../../core/spelling.js';
 import type { Receive } from '../../runtime/transport.js';
-import { type HttpReply, Inbound, nameOf, written } from './answers.js';
+import { BaseHandler, type HttpReply, nameOf, written } from './answers.js';
 import { AUTH_HEADER, type HttpAuth } from './auth.js';
 import type { HttpSettings } from './options.js';
 import { PAGE_METHODS, StatusPage } from './page.js';
@@ -11,20 +11,20 @@ import { asHeader, CONTENT_TYPE, METHODS, MISDIRECTED, mediaType, TO_HEADER, tex
 /** The most `GET` requests that are answered at a time. Anybody may send them, and they wait in the same queue as those of peers. */
 const MAX_GETS = 100;
 
-export interface HttpInboundOptions extends Pick<HttpSettings, 'auth' | 'bodyLimitBytes' | 'path' | 'ui'> {
+export interface HttpHandlerOptions extends Pick<HttpSettings, 'auth' | 'bodyLimitBytes' | 'path' | 'ui'> {
   readonly local: string;
   readonly receive: Receive;
 }
 
 /** Answers peers, people and health checks. */
-export class HttpInbound extends Inbound {
-  readonly #options: HttpInboundOptions;
+export class HttpHandler extends BaseHandler {
+  readonly #options: HttpHandlerOptions;
   /** The name of this peer, as most senders write it. */
   readonly #localHeader: string;
   readonly #page: StatusPage | null;
   #gets = 0;
 
-  constructor(options: HttpInboundOptions) {
+  constructor(options: HttpHandlerOptions) {
     super(options.bodyLimitBytes);
     this.#options = options;
     this.#localHeader = asHeader(options.local);

@@ -2,9 +2,9 @@
 
 import type { Receive } from '../../runtime/transport.js';
 import { HttpClient } from './client.js';
-import { HttpInbound } from './handler.js';
+import { HttpHandler } from './handler.js';
 import type { HttpSettings } from './options.js';
-import { type HttpParts, HttpServed } from './served.js';
+import { BaseHttpTransport, type HttpParts } from './served.js';
 
 export type { HttpTlsOptions, HttpTransportOptions } from './options.js';
 
@@ -15,9 +15,9 @@ export type { HttpTlsOptions, HttpTransportOptions } from './options.js';
  * `GET {path}/peer`, `/leader` and `/state` are for people and health checks. `/state` has the status 503 while no leader is known. `{path}/ui`
  * is the status page. `POST {path}/resign` makes the leader hand over; see `remoteOrders`.
  */
-export class HttpTransport extends HttpServed {
+export class HttpTransport extends BaseHttpTransport {
   protected override assemble(local: string, receive: Receive, settings: HttpSettings): HttpParts {
-    return { client: new HttpClient(settings), inbound: new HttpInbound({ ...settings, local, receive }) };
+    return { client: new HttpClient(settings), inbound: new HttpHandler({ ...settings, local, receive }) };
   }
 }
 export type { RequestHandler } from './answers.js';

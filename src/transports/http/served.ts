@@ -11,7 +11,7 @@ import {
   settingsOf,
   validate,
 } from './options.js';
-import { type HttpHost, hostFor } from './server.js';
+import { type HttpListener, listenerFor } from './server.js';
 import { checkEndpoint } from './wire.js';
 
 /** The parts of a running transport. */
@@ -31,11 +31,11 @@ export interface HttpParts {
 }
 
 interface Running extends HttpParts {
-  readonly host: HttpHost | null;
+  readonly host: HttpListener | null;
 }
 
 /** The common part of all transports over HTTP. It starts, stops, and recognizes the requests that are for it. */
-export abstract class HttpServed implements Transport {
+export abstract class BaseHttpTransport implements Transport {
   protected readonly path: string;
   readonly maxRequestBytes: number;
   readonly #options: HttpTransportOptions;
@@ -104,7 +104,7 @@ export abstract class HttpServed implements Transport {
     const parts = this.assemble(local, remoteOrders ? receive : withoutOrders(receive), settings);
     const upgrade = parts.inbound.upgrade === undefined ? undefined : this.takeLink;
     const mounted = { path: this.path, handler: this.handler, upgrade };
-    const running = { ...parts, host: hostFor(this.#options, settings.address(local), mounted) };
+    const running = { ...parts, host: listenerFor(this.#options, settings.address(local), mounted) };
     this.#running = running;
     const opened = this.#turn.then(() => running.host?.open());
     this.#turn = opened.catch(() => {});

@@ -11,7 +11,7 @@ import { checkEndpoint, type Endpoint, parseEndpoint } from './wire.js';
 /** How long a client may take to send a request, or for a handshake, in ms. A beat has only a few hundred bytes. */
 const SLOW_CLIENT_MS = 5_000;
 
-export interface HttpHost {
+export interface HttpListener {
   open(): Promise<void>;
   /** Takes no more requests, and closes everything once all are `answered`; resolves when the port is free. */
   close(answered: Promise<void>): Promise<void>;
@@ -26,11 +26,11 @@ interface Mounted {
 }
 
 /** Returns the server for these options, or null if requests come only through a handler that is mounted elsewhere. */
-export function hostFor(
+export function listenerFor(
   { server, listen = server === undefined, bind, tls }: HttpTransportOptions,
   local: string,
   mounted: Mounted,
-): HttpHost | null {
+): HttpListener | null {
   if (server !== undefined) return mount(server, mounted);
   if (!listen) return null;
   if (bind?.host === undefined || bind.port === undefined) checkEndpoint('ip', local);
@@ -38,7 +38,7 @@ export function hostFor(
   return new OwnServer(own, tls ?? null, mounted);
 }
 
-class OwnServer implements HttpHost {
+class OwnServer implements HttpListener {
   readonly #endpoint: Endpoint;
   readonly #server: Server | TlsServer;
   readonly #connections: Connections;
@@ -89,8 +89,8 @@ class OwnServer implements HttpHost {
 }
 
 /** Puts `mounted` on somebody else's server, before its own request listeners. */
-function mount(server: Server | TlsServer, mounted: Mounted): HttpHost {
-  const door = doors.get(server) ?? new FrontDoor(server);
+function mount(server: Server | TlsServer, mounted: Mounted): HttpListener {
+  const door = doors.get(server) ?? new SharedServer(server);
   doors.set(server, door);
   return {
     open: async () => door.add(mounted),
@@ -110,9 +110,9 @@ function orRefused(server: Server | TlsServer, upgrade: UpgradeHandler) {
 }
 
 /** One front door for each server, because several transports may be mounted on it, and removed in any order. */
-const doors = new WeakMap<Server | TlsServer, FrontDoor>();
+const doors = new WeakMap<Server | TlsServer, SharedServer>();
 
-class FrontDoor {
+class SharedServer {
   readonly #server: Server | TlsServer;
   readonly #mounted = new Map<string, Mounted>();
   /** One listener for all that is mounted. Several would each leave it to the others to refuse an upgrade that is for nobody. */

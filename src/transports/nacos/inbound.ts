@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { RaftRequest } from '../../core/messages.js';
 import type { Receive } from '../../runtime/transport.js';
 import type { RaftReply } from '../../wire/replies.js';
-import { type HttpReply, Inbound, nameOf } from '../http/answers.js';
+import { BaseHandler, type HttpReply, nameOf } from '../http/answers.js';
 import { mediaType } from '../http/wire.js';
 import { writeRefusal, writeReply } from './replies.js';
 import { FORWARDED_HEADER, methodsOf, readRequest } from './requests.js';
@@ -21,7 +21,7 @@ export interface NacosInboundOptions {
   readonly receive: Receive;
 }
 
-export class NacosInbound extends Inbound {
+export class NacosInbound extends BaseHandler {
   readonly #options: NacosInboundOptions;
 
   constructor(options: NacosInboundOptions) {

@@ -2,9 +2,9 @@
 
 import { RaftError } from '../../core/errors.js';
 import type { Receive } from '../../runtime/transport.js';
-import { HttpExchange } from '../http/client.js';
+import { RawHttpClient } from '../http/client.js';
 import type { HttpSettings, HttpTransportOptions } from '../http/options.js';
-import { type HttpParts, HttpServed } from '../http/served.js';
+import { BaseHttpTransport, type HttpParts } from '../http/served.js';
 import { NacosInbound } from './inbound.js';
 import { readReply } from './replies.js';
 import { writeRequest } from './requests.js';
@@ -35,7 +35,7 @@ export interface NacosTransportOptions
  *
  * Numbers in values are those of JavaScript: an integer above 2^53 loses digits when it passes through a raftbeat peer.
  */
-export class NacosTransport extends HttpServed {
+export class NacosTransport extends BaseHttpTransport {
   readonly #bodyLimitBytes: number;
 
   /** @throws RaftError `BAD_OPTION` naming the option */
@@ -48,7 +48,7 @@ export class NacosTransport extends HttpServed {
 
   protected override assemble(_local: string, receive: Receive, settings: HttpSettings): HttpParts {
     const bodyLimitBytes = this.#bodyLimitBytes;
-    const exchange = new HttpExchange({ ...settings, bodyLimitBytes });
+    const exchange = new RawHttpClient({ ...settings, bodyLimitBytes });
     return {
       client: {
         request: async (to, request, signal) => {

@@ -2,7 +2,7 @@ import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { isSameIp, keyOf } from '../../core/spelling.js';
 import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../../runtime/transport.js';
-import { Conversation, type Frame, stopped } from './rpc-channel.js';
+import { type Frame, RpcChannel, stopped } from './rpc-channel.js';
 
 /** How often to check that the peers that were asked are still there, in ms. */
 const LOOK_MS = 250;
@@ -219,7 +219,7 @@ function forsake({ looker, peers }: Running): void {
 }
 
 /** The requests and replies of another peer, and whether it is still there. */
-class BusPeer extends Conversation {
+class BusPeer extends RpcChannel {
   #process: string | null = null;
   /** How many checks have passed since it sent something. */
   #silentLooks = 0;

@@ -14,7 +14,7 @@ export interface Frame {
   readonly m?: unknown;
 }
 
-export interface ConversationOptions {
+export interface RpcChannelOptions {
   readonly ip: string;
   readonly receive: Receive;
   /** Sends a frame, if it can. Throws if the frame is too large; refusals that are made here must always fit. */
@@ -31,16 +31,16 @@ interface Question {
 }
 
 /** Requests and replies between two peers, over a medium that can only send messages. */
-export class Conversation {
+export class RpcChannel {
   /** Called when no request is under way any more, in either direction. */
   onIdle: (() => void) | null = null;
-  readonly #options: ConversationOptions;
+  readonly #options: RpcChannelOptions;
   readonly #asked = new Map<number, Question>();
   /** The requests that are handled here. Their controllers are aborted when the other side is gone. */
   readonly #served = new Map<number, AbortController | null>();
   #nextId = 0;
 
-  constructor(options: ConversationOptions) {
+  constructor(options: RpcChannelOptions) {
     this.#options = options;
   }
 

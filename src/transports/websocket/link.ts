@@ -4,7 +4,7 @@ import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import type { LightSignal, Receive } from '../../runtime/transport.js';
 import { isShort, parsed, parseJsonInTurns } from '../../wire/parse-json.js';
-import { Conversation, type Frame } from '../shared/rpc-channel.js';
+import { type Frame, RpcChannel } from '../shared/rpc-channel.js';
 import type { Seal } from './seal.js';
 
 /** How much the other end may leave unread, as a multiple of the largest message. If it is more, that end has stopped reading. */
@@ -36,7 +36,7 @@ export interface LinkOptions {
 }
 
 /** A connection between two peers, for requests in both directions. */
-export class Link extends Conversation {
+export class Link extends RpcChannel {
   readonly peer: LinkPeer;
   readonly isDialed: boolean;
   /** Whether the other end has proven that it knows the secret, if there is one. */

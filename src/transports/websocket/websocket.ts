@@ -5,9 +5,9 @@ import type { WebSocket } from 'ws';
 import { checkOption } from '../../core/errors.js';
 import type { Receive } from '../../runtime/transport.js';
 import { refuseUpgrade, type UpgradeHandler } from '../http/answers.js';
-import { HttpInbound } from '../http/handler.js';
+import { HttpHandler } from '../http/handler.js';
 import type { HttpSettings, HttpTransportOptions } from '../http/options.js';
-import { type HttpParts, HttpServed } from '../http/served.js';
+import { BaseHttpTransport, type HttpParts } from '../http/served.js';
 import { dial, take } from './dial.js';
 import { Handshake, type Introduced } from './handshake.js';
 import { FRAME_BYTES, Link } from './link.js';
@@ -36,7 +36,7 @@ export interface WebSocketTransportOptions extends HttpTransportOptions {
  *
  * With a `secret` each end proves that it knows it, and signs each message. Without one, anybody who reaches the port can act as a member.
  */
-export class WebSocketTransport extends HttpServed {
+export class WebSocketTransport extends BaseHttpTransport {
   readonly #pingMs: number;
   /**
    * Accepts a connection to `{path}/link`, or returns false. For a server that the transport does not know:
@@ -64,7 +64,7 @@ export class WebSocketTransport extends HttpServed {
       (to, signal) => dial(to, linking, signal, (...dialed) => linkOf(true, ...dialed)),
       this.#pingMs,
     );
-    const http = new HttpInbound({ ...settings, bodyLimitBytes, local, receive });
+    const http = new HttpHandler({ ...settings, bodyLimitBytes, local, receive });
     return {
       client: links,
       inbound: {

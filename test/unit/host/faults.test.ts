@@ -8,7 +8,7 @@ import { HostBeats } from '../../../src/host/heartbeats/coalesced-heartbeats.js'
 import { LeaderHost } from '../../../src/host/heartbeats/remote-leader.js';
 import type { HostDriver } from '../../../src/host/host-driver.js';
 import { Outbox } from '../../../src/host/outbox.js';
-import type { Requests } from '../../../src/runtime/rpc-client.js';
+import type { RpcClient } from '../../../src/runtime/rpc-client.js';
 import { forbidUnhandledRejections, settle } from '../node/virtual.js';
 
 forbidUnhandledRejections();
@@ -33,7 +33,7 @@ function noted() {
   ): void => {
     begun.push({ to, request, answered });
   };
-  return { begun, requests: { begin } as unknown as Requests };
+  return { begun, requests: { begin } as unknown as RpcClient };
 }
 
 describe('a core that refuses an input that it accepted before', () => {

@@ -3,7 +3,7 @@ import { RaftError } from 'raftbeat';
 import { expect, test } from 'vitest';
 import { systemClock } from '../../../src/runtime/clock.js';
 import { Traffic } from '../../../src/runtime/health/rpc-stats.js';
-import { Requests } from '../../../src/runtime/rpc-client.js';
+import { RpcClient } from '../../../src/runtime/rpc-client.js';
 
 /** A transport that answers nothing, and keeps the options of its requests. */
 function silent(): { transport: Transport; options: RequestOptions[] } {
@@ -23,7 +23,7 @@ const ignore = (): void => {};
 
 test('a signal is aborted when its request is given up, whether it was asked for before or after', async () => {
   const { transport, options } = silent();
-  const requests = new Requests(transport, systemClock, 1_000);
+  const requests = new RpcClient(transport, systemClock, 1_000);
   const error = new RaftError('NOT_RUNNING', 'over');
   const asked = [requests.ask('b:1', { type: 'peer' }), requests.ask('c:1', { type: 'peer' })];
   const before = options[0]?.signal;
@@ -36,7 +36,7 @@ test('a signal is aborted when its request is given up, whether it was asked for
 test('at most five peers share a signal, so that Node does not warn of its listeners', () => {
   const { transport, options } = silent();
   const to = Array.from({ length: 12 }, (_, at) => `p${at}:1`);
-  new Requests(transport, systemClock, 1).begin(to, { type: 'peer' }, ignore, ignore);
+  new RpcClient(transport, systemClock, 1).begin(to, { type: 'peer' }, ignore, ignore);
   const signals = options.map(({ signal }) => signal);
   expect(signals).toHaveLength(12);
   expect([...new Set(signals)].map((each) => signals.filter((signal) => signal === each).length)).toEqual([
@@ -46,7 +46,7 @@ test('at most five peers share a signal, so that Node does not warn of its liste
 
 test('the options of a request can be copied', () => {
   const { transport, options } = silent();
-  const requests = new Requests(transport, systemClock, 1_000);
+  const requests = new RpcClient(transport, systemClock, 1_000);
   const asked = requests.ask('b:1', { type: 'peer' });
   const copied = { ...options[0] };
   requests.abortAll(new RaftError('NOT_RUNNING', 'over'));
@@ -56,7 +56,7 @@ test('the options of a request can be copied', () => {
 
 test('our own transports get a light signal, which copies of the options do not have: they may bring another signal', async () => {
   const { transport, options } = silent();
-  const requests = new Requests(transport, systemClock, 1_000);
+  const requests = new RpcClient(transport, systemClock, 1_000);
   const error = new RaftError('NOT_RUNNING', 'over');
   const asked = requests.ask('b:1', { type: 'peer' });
   const light = options[0]?.light;
@@ -75,12 +75,12 @@ test('our own transports get a light signal, which copies of the options do not 
 test('a request that fails in the transport names who was asked, and the cause', async () => {
   const cause = new Error('reset');
   const transport: Transport = { ...silent().transport, request: () => Promise.reject(cause) };
-  const asked = new Requests(transport, systemClock, 1_000).ask('b:1', { type: 'peer' });
+  const asked = new RpcClient(transport, systemClock, 1_000).ask('b:1', { type: 'peer' });
   await expect(asked).rejects.toMatchObject({ code: 'UNREACHABLE', ip: 'b:1', cause });
 });
 
 test('a request that is not answered in time names who was asked', async () => {
-  const asked = new Requests(silent().transport, systemClock, 1).ask('b:1', { type: 'peer' });
+  const asked = new RpcClient(silent().transport, systemClock, 1).ask('b:1', { type: 'peer' });
   await expect(asked).rejects.toMatchObject({ code: 'TIMEOUT', ip: 'b:1' });
 });
 
@@ -90,7 +90,7 @@ test('a request without a deadline is not timed: a timer that long would ring at
     timed.push(ms);
     return ignore;
   };
-  const requests = new Requests(silent().transport, { ...systemClock, setTimer }, 1_000);
+  const requests = new RpcClient(silent().transport, { ...systemClock, setTimer }, 1_000);
   for (const deadlineMs of [undefined, Number.POSITIVE_INFINITY])
     requests.begin(['b:1'], { type: 'peer' }, ignore, ignore, deadlineMs);
   expect(timed).toEqual([1_000]);
@@ -114,7 +114,7 @@ test('of a publication each peer answers once, or fails once, and is counted so'
   };
   const outcomes: string[] = [];
   const traffic = new Traffic();
-  new Requests(transport, clock, 1_000, traffic).publish(
+  new RpcClient(transport, clock, 1_000, traffic).publish(
     ['b:1', 'c:1'],
     { type: 'peer' },
     (reply, from) => void outcomes.push(`${from} ${reply}`),
@@ -142,7 +142,7 @@ test('of a publication that all have answered nothing is left', () => {
     options.push(given);
     for (const ip of to) given.answered(ip, 'answers');
   };
-  const requests = new Requests({ ...transport, broadcast }, clock, 1_000);
+  const requests = new RpcClient({ ...transport, broadcast }, clock, 1_000);
   requests.publish(['b:1', 'c:1'], { type: 'peer' }, ignore, ignore);
   expect(timers.size).toBe(0);
   requests.abortAll(new RaftError('NOT_RUNNING', 'over'));
@@ -160,7 +160,7 @@ test('the signal of a publication is aborted when all have answered, and not bef
       given.answered(ip, 'answers');
     }
   };
-  const requests = new Requests({ ...transport, broadcast }, systemClock, 1_000);
+  const requests = new RpcClient({ ...transport, broadcast }, systemClock, 1_000);
   requests.publish(['b:1', 'c:1'], { type: 'peer' }, ignore, ignore);
   expect([before, signal?.aborted]).toEqual([[false, false], true]);
 });
@@ -175,7 +175,7 @@ test('a publication that the transport throws at fails at once for each, with th
   };
   const failures: [string, RaftError][] = [];
   const failed = (error: RaftError, to: string): void => void failures.push([to, error]);
-  new Requests(transport, systemClock, 1_000).publish(['b:1', 'c:1'], { type: 'peer' }, ignore, failed);
+  new RpcClient(transport, systemClock, 1_000).publish(['b:1', 'c:1'], { type: 'peer' }, ignore, failed);
   expect(failures).toMatchObject([
     ['b:1', { code: 'UNREACHABLE', cause }],
     ['c:1', { code: 'UNREACHABLE', cause }],
@@ -187,7 +187,7 @@ test('an answer that comes after the request was given up is not taken', async (
   const late = new Promise<unknown>((resolve) => {
     reply = resolve;
   });
-  const requests = new Requests({ ...silent().transport, request: () => late }, systemClock, 1_000);
+  const requests = new RpcClient({ ...silent().transport, request: () => late }, systemClock, 1_000);
   const outcomes: unknown[] = [];
   const note = (outcome: unknown): void => void outcomes.push(outcome);
   requests.begin(['b:1'], { type: 'peer' }, note, note);

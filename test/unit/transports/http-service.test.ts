@@ -1,13 +1,13 @@
 import { createServer } from 'node:http';
 import { expect, test, vi } from 'vitest';
 import { HttpTransport } from '../../../src/transports/http/http.js';
-import { HttpServed } from '../../../src/transports/http/served.js';
+import { BaseHttpTransport } from '../../../src/transports/http/served.js';
 
 test('A start that fails lets go of what was connected meanwhile', async () => {
   const client = { request: vi.fn(), close: vi.fn() };
   const inbound = { serve: vi.fn(), close: vi.fn(async () => {}) };
   const server = createServer();
-  class Unlucky extends HttpServed {
+  class Unlucky extends BaseHttpTransport {
     protected override assemble = () => ({ client, inbound });
   }
   const lucky = new HttpTransport({ server });

@@ -2,7 +2,7 @@ import { gzipSync } from 'node:zlib';
 import { RaftNode, type RaftNodeOptions } from 'raftbeat';
 import { NacosTransport, type NacosTransportOptions } from 'raftbeat/nacos';
 import { afterEach, describe, expect, test } from 'vitest';
-import { HttpExchange } from '../../../src/transports/http/client.js';
+import { RawHttpClient } from '../../../src/transports/http/client.js';
 import { exchange, post } from '../../stress/fuzz/raw.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { PatientClock } from '../../support/patient-clock.js';
@@ -247,7 +247,7 @@ describe('the transport', () => {
   });
 
   test('opens no connection any more once what sends is closed: a beat may still be being packed then', async () => {
-    const exchange = new HttpExchange({ address: (ip) => ip, bodyLimitBytes: 1, tls: null });
+    const exchange = new RawHttpClient({ address: (ip) => ip, bodyLimitBytes: 1, tls: null });
     exchange.close();
     const request = { method: 'GET', path: '/', headers: {}, body: Buffer.alloc(0) };
     const sent = exchange.send('127.0.0.1:1', request, AbortSignal.timeout(PATIENCE_MS));

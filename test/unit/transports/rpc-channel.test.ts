@@ -1,12 +1,12 @@
 import { expect, test, vi } from 'vitest';
-import { Conversation, type Frame } from '../../../src/transports/shared/rpc-channel.js';
+import { type Frame, RpcChannel } from '../../../src/transports/shared/rpc-channel.js';
 import { answerPeer, PEER, rejection } from './http-kit.js';
 
 function conversation() {
   const sent: Frame[] = [];
   const idle = vi.fn();
   const send = (frame: Frame) => void sent.push(frame);
-  const talk = new Conversation({ ip: 'b', receive: answerPeer, send, tellsGone: true });
+  const talk = new RpcChannel({ ip: 'b', receive: answerPeer, send, tellsGone: true });
   talk.onIdle = idle;
   return { sent, idle, talk };
 }

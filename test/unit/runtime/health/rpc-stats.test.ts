@@ -1,7 +1,7 @@
 import { RaftError, type Transport } from 'raftbeat';
 import { expect, test } from 'vitest';
 import { Traffic } from '../../../../src/runtime/health/rpc-stats.js';
-import { Requests } from '../../../../src/runtime/rpc-client.js';
+import { RpcClient } from '../../../../src/runtime/rpc-client.js';
 import { Host } from '../../node/virtual.js';
 
 test('the time of a vote, which waits for a save, is no round trip', () => {
@@ -28,8 +28,8 @@ test('of a publication each answer is counted, and each peer that is silent', ()
     },
   };
   const traffic = new Traffic();
-  const requests = new Requests(transport, new Host(() => now), 1_000, traffic);
-  const beats = { type: 'beats', ip: 'a:1' } as unknown as Parameters<Requests['publish']>[1];
+  const requests = new RpcClient(transport, new Host(() => now), 1_000, traffic);
+  const beats = { type: 'beats', ip: 'a:1' } as unknown as Parameters<RpcClient['publish']>[1];
   requests.publish(
     ['b:1', 'c:1', 'd:1'],
     beats,
