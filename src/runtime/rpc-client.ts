@@ -3,7 +3,7 @@ import type { RaftRequest } from '../core/messages.js';
 import { MESSAGE_FORMAT } from '../wire/decode.js';
 import type { Clock } from './clock.js';
 import { Traffic } from './health/rpc-stats.js';
-import type { LightSignal, RequestOptions, Transport } from './transport.js';
+import type { Transport } from './transport.js';
 
 /** How many peers share a signal. Node warns when it has more than ten listeners, and a transport may add two for each request. */
 const MAX_SHARING = 5;
@@ -111,7 +111,7 @@ export class RpcClient {
   async #ask(to: string, request: RaftRequest, open: OpenRequest): Promise<void> {
     let reply: unknown;
     try {
-      reply = await this.#transport.request(to, request, open);
+      reply = await this.#transport.request(to, request, { signal: open.signal });
     } catch (cause) {
       this.#failed(open, to, cause);
       return;
@@ -162,23 +162,8 @@ type Failed = (error: RaftError, to: string) => void;
 /** The reason of the signal when all answers to a publication are there. */
 const ANSWERED = new RaftError('ABORTED', 'all have answered');
 
-/** A request to some peers, with one timer and one signal for all of them. It is also the options that the transport gets. */
-class OpenRequest implements RequestOptions, LightSignal {
-  /**
-   * Creates the signal when the transport asks for it, because signals are expensive, and our own transports use `light`.
-   *
-   * Each request has its own property `signal`, so that the options can be copied. All share this getter: V8 puts functions of an object
-   * literal into the old space, where each would keep its request alive until a full garbage collection.
-   */
-  static readonly #signal: PropertyDescriptor = {
-    enumerable: true,
-    get(this: OpenRequest): AbortSignal {
-      this.#aborter ??= new AbortController();
-      if (this.aborted) this.#aborter.abort(this.reason);
-      return this.#aborter.signal;
-    },
-  };
-  declare readonly signal: AbortSignal;
+/** A request to several peers, which share one timer and one abort signal. */
+class OpenRequest {
   readonly type: RaftRequest['type'];
   readonly sentAt: number;
   readonly answered: Answered;
@@ -186,10 +171,7 @@ class OpenRequest implements RequestOptions, LightSignal {
   cancelTimer: () => void = () => {};
   /** The peers that have neither answered nor failed yet. */
   readonly silent: Set<string>;
-  aborted = false;
-  reason: RaftError | undefined;
-  #aborter: AbortController | null = null;
-  readonly #listeners = new Set<() => void>();
+  readonly #controller = new AbortController();
 
   constructor(
     to: readonly string[],
@@ -203,25 +185,13 @@ class OpenRequest implements RequestOptions, LightSignal {
     this.sentAt = sentAt;
     this.answered = answered;
     this.failed = failed;
-    Object.defineProperty(this, 'signal', OpenRequest.#signal);
   }
 
-  get light(): LightSignal {
-    return this;
-  }
-
-  addEventListener(_event: 'abort', listener: () => void): void {
-    this.#listeners.add(listener);
-  }
-
-  removeEventListener(_event: 'abort', listener: () => void): void {
-    this.#listeners.delete(listener);
+  get signal(): AbortSignal {
+    return this.#controller.signal;
   }
 
   abort(reason: RaftError | undefined): void {
-    this.aborted = true;
-    this.reason = reason;
-    this.#aborter?.abort(reason);
-    for (const listener of this.#listeners) listener();
+    this.#controller.abort(reason);
   }
 }

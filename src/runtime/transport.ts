@@ -11,20 +11,10 @@ import type { RaftWarning } from './health/warnings.js';
  */
 export type Receive = (request: unknown, from: string, gone?: AbortSignal) => Promise<RaftReply>;
 
-/** What our own transports use of an `AbortSignal`. */
-export interface LightSignal {
-  readonly aborted: boolean;
-  readonly reason: unknown;
-  addEventListener(event: 'abort', listener: () => void, options?: { readonly once: boolean }): void;
-  removeEventListener(event: 'abort', listener: () => void): void;
-}
-
 /** Options of one outbound request. */
 export interface RequestOptions {
   /** Aborted when nobody waits for the answer any more. */
   readonly signal: AbortSignal;
-  /** @internal Does the same as `signal` for a fraction of its price. Copies of these options do not have it. */
-  readonly light?: LightSignal;
 }
 
 /** Options of one publication. */

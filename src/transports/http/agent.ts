@@ -3,7 +3,6 @@ import { Agent, type RequestOptions } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
-import type { LightSignal } from '../../runtime/transport.js';
 import { connect } from '../shared/connect.js';
 import type { Endpoint } from './wire.js';
 
@@ -12,13 +11,13 @@ const UNUSED_MS = 4_000;
 
 export interface Asking extends Omit<RequestOptions, keyof Endpoint>, Endpoint {
   /** Aborted when the request is given up, so that its connection is free for another one. */
-  readonly asker: LightSignal;
+  readonly asker: AbortSignal;
 }
 
 interface Attempt {
   readonly place: string;
   socket: Socket | null;
-  asker: LightSignal;
+  asker: AbortSignal;
   connected: (error: Error | null, socket: Duplex) => void;
 }
 

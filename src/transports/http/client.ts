@@ -1,7 +1,6 @@
 import * as http from 'node:http';
 import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
-import type { LightSignal } from '../../runtime/transport.js';
 import { parseJson } from '../../wire/parse-json.js';
 import { aborted, stopped } from '../shared/rpc-channel.js';
 import { type Asking, PeerAgent } from './agent.js';
@@ -53,7 +52,7 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
    *
    * @throws RaftError `ABORTED`, `UNREACHABLE`, `BAD_REPLY` (the answer is too large), `TOO_LARGE`
    */
-  send(to: string, outgoing: HttpOutgoing, signal: LightSignal): Promise<HttpIncoming> {
+  send(to: string, outgoing: HttpOutgoing, signal: AbortSignal): Promise<HttpIncoming> {
     return new Promise((resolve, reject) => {
       if (signal.aborted) throw aborted(to, signal.reason);
       const request = this.#open(to, outgoing, signal);
@@ -91,7 +90,7 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
     this.#agent.destroy();
   }
 
-  #open(to: string, { method, path, headers, body }: HttpOutgoing, signal: LightSignal): http.ClientRequest {
+  #open(to: string, { method, path, headers, body }: HttpOutgoing, signal: AbortSignal): http.ClientRequest {
     if (this.#isClosed) throw stopped();
     const length = Buffer.byteLength(body);
     if (length > this.options.bodyLimitBytes) {
@@ -116,7 +115,7 @@ export class HttpClient extends RawHttpClient<HttpClientOptions> {
    *
    * @throws RaftError `ABORTED`, `UNREACHABLE`, `BAD_REPLY`, `UNAUTHORIZED` (the reply is not signed), `TOO_LARGE`
    */
-  async request(to: string, request: RaftRequest, signal: LightSignal): Promise<unknown> {
+  async request(to: string, request: RaftRequest, signal: AbortSignal): Promise<unknown> {
     const body = JSON.stringify(request);
     const path = `${this.options.path}/${request.type}`;
     const signature = this.options.auth?.sign({ method: 'POST', path, to, body }) ?? null;

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type ErrorReply, RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { withoutOrders } from '../../node/controller.js';
-import type { LightSignal, Receive, RequestOptions, Transport } from '../../runtime/transport.js';
+import type { Receive, RequestOptions, Transport } from '../../runtime/transport.js';
 import { type RequestHandler, refuseUpgrade, send, type UpgradeHandler, written } from './answers.js';
 import {
   BODY_LIMIT_BYTES,
@@ -18,7 +18,7 @@ import { checkEndpoint } from './wire.js';
 export interface HttpParts {
   readonly client: {
     /** Asks the peer `to`, once. */
-    request(to: string, request: RaftRequest, signal: LightSignal): Promise<unknown>;
+    request(to: string, request: RaftRequest, signal: AbortSignal): Promise<unknown>;
     close(): void;
   };
   readonly inbound: {
@@ -82,7 +82,7 @@ export abstract class BaseHttpTransport implements Transport {
   request(to: string, request: RaftRequest, options: RequestOptions): Promise<unknown> {
     if (this.#running === null)
       return Promise.reject(new RaftError('NOT_RUNNING', 'the transport does not run'));
-    return this.#running.client.request(to, request, options.light ?? options.signal);
+    return this.#running.client.request(to, request, options.signal);
   }
 
   /** @throws RaftError `BAD_OPTION` with what to write instead, if no peer can be reached at `ip` */

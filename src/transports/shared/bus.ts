@@ -127,7 +127,7 @@ export class BusTransport implements Transport {
     if (this.#running === null) throw new RaftError('NOT_RUNNING', 'the transport does not run');
     const { names } = this.#running;
     if (!names.has(keyOf(to))) names.set(keyOf(to), to);
-    return this.#peer(this.#running, to).ask(request, options.light ?? options.signal);
+    return this.#peer(this.#running, to).ask(request, options.signal);
   }
 
   broadcast(to: readonly string[], request: RaftRequest, { signal, answered }: BroadcastOptions): void {

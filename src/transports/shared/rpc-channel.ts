@@ -1,6 +1,6 @@
 import { RaftError, textOf } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
-import type { LightSignal, Receive } from '../../runtime/transport.js';
+import type { Receive } from '../../runtime/transport.js';
 import type { RaftReply } from '../../wire/replies.js';
 
 /** The most requests of the other side that are handled at a time. A peer has only a few under way. */
@@ -26,7 +26,7 @@ export interface RpcChannelOptions {
 interface Question {
   readonly resolve: (reply: unknown) => void;
   readonly reject: (error: RaftError) => void;
-  readonly signal: LightSignal;
+  readonly signal: AbortSignal;
   readonly abort: () => void;
 }
 
@@ -61,7 +61,7 @@ export class RpcChannel {
    *
    * @throws RaftError `ABORTED` if `signal` is aborted, the error of `send`, or that of `forsake` or `end`
    */
-  ask(request: RaftRequest, signal: LightSignal): Promise<unknown> {
+  ask(request: RaftRequest, signal: AbortSignal): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const { ip, send } = this.#options;
       if (signal.aborted) throw aborted(ip, signal.reason);

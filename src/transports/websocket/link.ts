@@ -2,7 +2,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import type { RawData, WebSocket } from 'ws';
 import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
-import type { LightSignal, Receive } from '../../runtime/transport.js';
+import type { Receive } from '../../runtime/transport.js';
 import { isShort, parsed, parseJsonInTurns } from '../../wire/parse-json.js';
 import { type Frame, RpcChannel } from '../shared/rpc-channel.js';
 import type { Seal } from './seal.js';
@@ -84,7 +84,7 @@ export class Link extends RpcChannel {
    *
    * @throws RaftError `UNREACHABLE` if the connection ends before the answer; `ABORTED`; `TOO_LARGE`
    */
-  override ask(request: RaftRequest, signal: LightSignal): Promise<unknown> {
+  override ask(request: RaftRequest, signal: AbortSignal): Promise<unknown> {
     if (!this.isOpen) throw ended(this.peer.ip);
     return super.ask(request, signal);
   }

@@ -1,6 +1,5 @@
 import type { RaftRequest } from '../../core/messages.js';
 import { isSameIp, keyOf } from '../../core/spelling.js';
-import type { LightSignal } from '../../runtime/transport.js';
 import { aborted, stopped } from '../shared/rpc-channel.js';
 import type { Link } from './link.js';
 
@@ -46,7 +45,7 @@ export class Links {
    *
    * @throws RaftError `ABORTED`, `UNREACHABLE`, `TOO_LARGE`, or the error of `dial`
    */
-  async request(to: string, request: RaftRequest, signal: LightSignal): Promise<unknown> {
+  async request(to: string, request: RaftRequest, signal: AbortSignal): Promise<unknown> {
     const link = this.#openTo(to) ?? (await this.#connected(to, signal));
     return link.ask(request, signal);
   }
@@ -114,7 +113,7 @@ export class Links {
     return link.isDialed === former.isDialed || link.isDialed === this.#local < link.peer.ip;
   }
 
-  async #connected(to: string, signal: LightSignal): Promise<Link> {
+  async #connected(to: string, signal: AbortSignal): Promise<Link> {
     if (this.#stopped.signal.aborted) throw stopped();
     if (signal.aborted) throw aborted(to, signal.reason);
     const absent = this.#absent.get(keyOf(to)) ?? newAbsent();

@@ -54,24 +54,6 @@ test('the options of a request can be copied', () => {
   return expect(asked).rejects.toMatchObject({ code: 'NOT_RUNNING' });
 });
 
-test('our own transports get a light signal, which copies of the options do not have: they may bring another signal', async () => {
-  const { transport, options } = silent();
-  const requests = new RpcClient(transport, systemClock, 1_000);
-  const error = new RaftError('NOT_RUNNING', 'over');
-  const asked = requests.ask('b:1', { type: 'peer' });
-  const light = options[0]?.light;
-  const calls: string[] = [];
-  const removed = (): unknown => calls.push('removed');
-  light?.addEventListener('abort', removed);
-  light?.addEventListener('abort', () => calls.push('heard'));
-  light?.removeEventListener('abort', removed);
-  expect([light?.aborted, calls]).toEqual([false, []]);
-  requests.abortAll(error);
-  expect([light?.aborted, light?.reason, calls]).toEqual([true, error, ['heard']]);
-  expect({ ...options[0] }).not.toHaveProperty('light');
-  await expect(asked).rejects.toBe(error);
-});
-
 test('a request that fails in the transport names who was asked, and the cause', async () => {
   const cause = new Error('reset');
   const transport: Transport = { ...silent().transport, request: () => Promise.reject(cause) };
