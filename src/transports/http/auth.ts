@@ -18,39 +18,52 @@ export interface Signature {
   readonly digest: string;
 }
 
+/** A request with a valid signature. */
+export interface Verified {
+  readonly digest: string;
+  readonly timeMs: number;
+  /** The secret that the sender used. The reply must use it too, because the sender may know no other. */
+  readonly secret: string;
+}
+
 /**
- * Signs and verifies with a secret that all members share. Each request is accepted only once: it contains the time and a random number, and its
+ * Signs and verifies with shared secrets: the first one signs requests, and any of them verifies.
+ * Each request is accepted only once: it contains the time and a random number, and its
  * signature is remembered as long as its time would be accepted. Requests from before the start are refused, because nobody remembers whether
  * they came then.
  */
 export class HttpAuth {
-  readonly #secret: string;
+  readonly #secrets: readonly string[];
+  readonly #signingSecret: string;
   readonly #windowMs: number;
   readonly #madeAt = performance.now();
   #seen = new Set<string>();
   #seenBefore = new Set<string>();
   #turnedAt = 0;
 
-  constructor(secret: string, windowMs: number) {
-    this.#secret = secret;
+  constructor(secrets: string | readonly string[], windowMs: number) {
+    this.#secrets = [secrets].flat();
+    const [first] = this.#secrets;
+    if (first === undefined) throw new RaftError('BAD_OPTION', 'secret must not be an empty list');
+    this.#signingSecret = first;
     this.#windowMs = windowMs;
   }
 
   sign(request: Signable): Signature {
     const time = String(Date.now());
     const nonce = randomBytes(12).toString('hex');
-    const digest = this.#digestOf(request, time, nonce);
+    const digest = digestOf(this.#signingSecret, request, time, nonce);
     return { header: `t=${time},n=${nonce},s=${digest}`, digest };
   }
 
   /**
-   * Returns the digest and the time of a request that was signed with the secret, or null. It does not check its age; see {@link admit}.
+   * Returns null unless the request is signed with one of the secrets. Does not check for replays; see {@link admit}.
    */
-  verify(request: Signable, header: string): { readonly digest: string; readonly timeMs: number } | null {
+  verify(request: Signable, header: string): Verified | null {
     const [, time, nonce, digest] = /^t=(\d{1,16}),n=([\da-f]{24}),s=([\da-f]{64})$/.exec(header) ?? [];
     if (time === undefined || nonce === undefined || digest === undefined) return null;
-    if (!isSame(digest, this.#digestOf(request, time, nonce))) return null;
-    return { digest, timeMs: Number(time) };
+    const secret = this.#secrets.find((each) => isSame(digest, digestOf(each, request, time, nonce)));
+    return secret === undefined ? null : { digest, timeMs: Number(time), secret };
   }
 
   /**
@@ -58,7 +71,7 @@ export class HttpAuth {
    *
    * @throws RaftError `UNAUTHORIZED` if it is too old, from the future, from before the start, or was accepted before
    */
-  admit(verified: { readonly digest: string; readonly timeMs: number }): void {
+  admit(verified: Pick<Verified, 'digest' | 'timeMs'>): void {
     const now = Date.now();
     const awayMs = Math.abs(now - verified.timeMs);
     if (awayMs > this.#windowMs) {
@@ -79,8 +92,13 @@ export class HttpAuth {
   }
 
   /** Signs the reply to the request with the digest `requestDigest`. */
-  signReply(requestDigest: string, status: number, body: Buffer | string): string {
-    return `s=${this.#hmac(['reply', requestDigest, status], body)}`;
+  signReply(
+    requestDigest: string,
+    status: number,
+    body: Buffer | string,
+    secret: string = this.#signingSecret,
+  ): string {
+    return `s=${hmac(secret, ['reply', requestDigest, status], body)}`;
   }
 
   /** Whether a reply comes from somebody who knows the secret, and belongs to this request. */
@@ -89,18 +107,9 @@ export class HttpAuth {
   }
 
   /** Returns a key for everything that follows a signed request on the same connection. Never use a `salt` twice. */
-  keyFor(requestDigest: string, salt: string): Buffer {
+  keyFor(requestDigest: string, salt: string, secret: string = this.#signingSecret): Buffer {
     const head = JSON.stringify(['key', requestDigest, salt]);
-    return createHmac('sha256', this.#secret).update(head).digest();
-  }
-
-  #digestOf({ method, path, to, body }: Signable, time: string, nonce: string): string {
-    return this.#hmac(['request', method, path, to, time, nonce], body);
-  }
-
-  #hmac(head: readonly unknown[], body: Buffer | string): string {
-    const line = `${JSON.stringify(head)}\n`;
-    return createHmac('sha256', this.#secret).update(line).update(body).digest('hex');
+    return createHmac('sha256', secret).update(head).digest();
   }
 
   /**
@@ -114,6 +123,15 @@ export class HttpAuth {
     this.#seen = new Set();
     this.#turnedAt = now;
   }
+}
+
+function digestOf(secret: string, { method, path, to, body }: Signable, time: string, nonce: string): string {
+  return hmac(secret, ['request', method, path, to, time, nonce], body);
+}
+
+function hmac(secret: string, head: readonly unknown[], body: Buffer | string): string {
+  const line = `${JSON.stringify(head)}\n`;
+  return createHmac('sha256', secret).update(line).update(body).digest('hex');
 }
 
 /** Returns 16 bytes of a digest to remember a request by, so that the header with its digest can be released. */

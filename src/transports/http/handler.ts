@@ -108,7 +108,7 @@ export class HttpHandler extends BaseHandler {
     if (verified === null)
       throw new RaftError('UNAUTHORIZED', 'the request is not signed with the secret, or not for this peer');
     // The client has proven that it knows the secret. Sign the answer, even if it is a refusal, so that the client can trust it.
-    this.signers.set(res, (status, reply) => auth.signReply(verified.digest, status, reply));
+    this.signers.set(res, (status, reply) => auth.signReply(verified.digest, status, reply, verified.secret));
     auth.admit(verified);
   }
 

@@ -51,16 +51,18 @@ export interface HttpTransportOptions {
   readonly address?: (ip: string) => string;
 
   /**
-   * A text of at least 16 characters: the same for all members, and another one for each cluster. Requests between peers and their answers are
-   * then signed (HMAC-SHA256), but not encrypted. Each request is accepted once, and only within `authWindowMs`.
+   * A shared secret of at least 16 characters, unique to the cluster. Requests and replies between nodes are signed with it (HMAC-SHA256),
+   * but not encrypted. Each request is accepted once, and only within `authWindowMs`.
    *
-   * The danger: without a secret anybody who reaches the port can act as a member. Even with one, the `GET` endpoints stay open, except for the
-   * status page (`ui`): they change nothing, but show who the members are and who leads. To hide them, or to encrypt, use `tls` with
-   * `requestCert`.
+   * With a list, the node signs its requests with the first secret and accepts any of them. To rotate a secret without downtime, deploy
+   * `[old, new]`, then `[new, old]`, then `[new]`, finishing each rollout before you begin the next.
+   *
+   * Without a secret, anyone who can reach the port can act as a member. Even with one, the read-only `GET` endpoints stay open, except for
+   * the status page (`ui`), and reveal the members and the leader. To hide them, or to encrypt traffic, use `tls` with `requestCert`.
    *
    * @default none
    */
-  readonly secret?: string;
+  readonly secret?: string | readonly string[];
 
   /**
    * Whether to accept the orders of an operator: `POST {path}/resign` (`npx raftbeat resign`) and `POST {path}/members`
@@ -144,7 +146,7 @@ export function settingsOf(options: HttpTransportOptions): HttpSettings {
   const { path = '/raft', address = (ip: string): string => ip, ui = secret === undefined } = options;
   return {
     path,
-    auth: secret === undefined ? null : new HttpAuth(withoutLineEnd(secret), authWindowMs),
+    auth: secret === undefined ? null : new HttpAuth([secret].flat().map(withoutLineEnd), authWindowMs),
     bodyLimitBytes,
     address,
     tls: options.tls ?? (server instanceof TlsServer ? {} : null),
@@ -165,13 +167,7 @@ export function validate(options: HttpTransportOptions): void {
   refuseUnknown({ ...unknown, ...unknownOfBind });
   expect('path', path, isPath, "a path such as '/raft', without a slash at its end");
   expect('address', address, (it) => typeof it === 'function', 'a function');
-  expect(
-    'secret',
-    secret,
-    (it) => typeof it === 'string' && withoutLineEnd(it).length >= 16,
-    'at least 16 characters',
-    false,
-  );
+  expect('secret', secret, isSecret, 'at least 16 characters, or a non-empty list of such strings', false);
   expect('remoteOrders', remoteOrders, (it) => typeof it === 'boolean', 'a boolean');
   expect('ui', ui, isUi, 'true, false, or { token } of at least 16 characters', false);
   expect('authWindowMs', authWindowMs, isInteger(1), 'an integer from 1');
@@ -198,6 +194,13 @@ export function validate(options: HttpTransportOptions): void {
 
 function isPath(path: string): boolean {
   return typeof path === 'string' && /^(?:\/[\w.~-]+)+$/.test(path);
+}
+
+function isSecret(secret: string | readonly string[]): boolean {
+  const secrets = [secret].flat();
+  return (
+    secrets.length > 0 && secrets.every((it) => typeof it === 'string' && withoutLineEnd(it).length >= 16)
+  );
 }
 
 function isUi(ui: NonNullable<HttpTransportOptions['ui']>): boolean {

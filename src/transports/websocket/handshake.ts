@@ -69,8 +69,13 @@ export class Handshake {
     const verified = this.#auth.verify(signable(this.#path, to, peer), given);
     if (verified === null) throw new RaftError('UNAUTHORIZED', 'the request is not signed with the secret');
     this.#auth.admit(verified);
-    const signature = this.#auth.signReply(verified.digest, TAKEN_STATUS, bytesOf(this.#local));
-    const seal = new Seal(this.#auth.keyFor(verified.digest, this.#local.process), 'taker');
+    const signature = this.#auth.signReply(
+      verified.digest,
+      TAKEN_STATUS,
+      bytesOf(this.#local),
+      verified.secret,
+    );
+    const seal = new Seal(this.#auth.keyFor(verified.digest, this.#local.process, verified.secret), 'taker');
     return { peer, seal, headers: { ...headers, [AUTH_HEADER]: signature } };
   }
 
