@@ -1,0 +1,22 @@
+import { textOf } from '../core/errors.js';
+
+/** How many errors to include. The limit also ends a circular chain of causes. */
+const MAX_ERRORS = 10;
+
+/**
+ * Describes an error together with the errors that it wraps. The message alone is often useless: `fetch` only says "fetch failed", and a
+ * failed connection to a host with several addresses is an `AggregateError` with an empty message.
+ */
+export function reasonOf(error: unknown): string {
+  let remaining = MAX_ERRORS;
+  const describe = (current: unknown): string => {
+    if (remaining-- <= 0) return '';
+    if (typeof current !== 'object' || current === null) return String(current);
+    const { message, code, cause, errors } = current as Record<string, unknown>;
+    const own = typeof message === 'string' ? message : '';
+    const wrapped = [errors, cause].flat().filter((each) => each !== undefined && each !== null);
+    const details = [...new Set(wrapped.map(describe))].filter((detail) => !own.includes(detail));
+    return [own, details.join('; ')].filter((part) => part !== '').join(': ') || String(code ?? current);
+  };
+  return textOf(error, describe);
+}
