@@ -179,7 +179,9 @@ describe('a preset', () => {
   test.each(['LAN', '', 'toString', '__proto__', 'constructor', null, 5, {}, circular(), 5n])(
     'is no other: %s',
     (preset) => {
-      expect(refusal({ ip: IP, preset }).message).toMatch(/^preset: expected one of lan, service, wan, nacos, got /);
+      expect(refusal({ ip: IP, preset }).message).toMatch(
+        /^preset: expected one of lan, service, wan, nacos, got /,
+      );
     },
   );
 });
@@ -376,7 +378,7 @@ describe('an option', () => {
   });
 
   test('transport must be given when there are other members', () => {
-    expect(refusal({ ip: IP, members: [IP, 'b:1'] }).message).toMatch(/^transport: expected/);
+    expect(refusal({ ip: IP, members: [IP, 'b:1'] }).message).toMatch(/^transport\b/);
   });
 
   test.each(['ips', 'leaderTimeout', 'heartbeat', 'Members', 'revision', 'toString'])(

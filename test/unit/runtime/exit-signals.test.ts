@@ -167,7 +167,7 @@ test('A node listens for no signal by default, and cannot where there is no proc
   await node.stop();
   const make = (stopOnSignals: boolean) => () => new RaftNode({ ip: 'a', stopOnSignals });
   vi.stubGlobal('process', undefined);
-  expect(make(true)).toThrow('stopOnSignals: expected false, as there is no process to end');
+  expect(make(true)).toThrow('stopOnSignals: expected false');
   expect(make(false)).not.toThrow();
   vi.unstubAllGlobals();
 });

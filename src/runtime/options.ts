@@ -1,0 +1,181 @@
+import { checkOption, RaftError } from '../core/errors.js';
+import { checkIp, type Member, Membership } from '../core/membership.js';
+import { isSameIp } from '../core/spelling.js';
+import { MAX_MS, resolveTiming, type Timing } from '../core/timing.js';
+import { type Clock, systemClock } from './clock.js';
+import { ownProcess } from './exit-signals.js';
+import type { Transport } from './transport.js';
+
+/** The name of a consistent set of timing options. */
+export type PresetName = 'lan' | 'service' | 'wan' | 'nacos';
+
+/** The options that nodes and hosts share. Individual `Timing` options override the preset. */
+export interface RuntimeOptions extends Partial<Timing> {
+  /** The node id: `host:port`, or any other name that the transport can resolve. It must be unique and stable across restarts. */
+  readonly ip: string;
+  /**
+   * All members, including this node. Use the same list on every node: different lists can cause split brain. With a registry, the
+   * list only initializes a new cluster, and a node that joins later passes `[]`. @default this node alone
+   */
+  readonly members?: readonly (string | Member)[];
+  /** Carries messages between nodes. Required when there is more than one member. */
+  readonly transport?: Transport;
+  /**
+   * Declares that the cluster is new, so a quorum of nodes with empty stores can elect a leader without waiting for the rest. Turn it
+   * off afterwards, or a quorum that loses its disks while the rest is unreachable starts a new cluster. @default false
+   */
+  readonly bootstrap?: boolean;
+  /** Whether a node with an empty store must hear from a majority of its peers, or from all (`strict`), before it votes. @default 'majority' */
+  readonly rejoin?: 'majority' | 'strict';
+  /**
+   * Shuts down gracefully before a signal ends the process: `true` for SIGTERM and SIGINT, or a list of signals. If your program also
+   * handles the signal, its handler must await `stop()` and then end the process. Not available in worker threads. @default false
+   */
+  readonly stopOnSignals?: boolean | readonly string[];
+  /**
+   * How long a planned handover (`stop`, `resign`, `stopOnSignals`) waits for running jobs, in ms, from 0 to 2^31 - 1. A job that takes
+   * longer can overlap with the next leader's. Keep it below your platform's kill timeout (10 s for `docker stop`). @default 5000
+   */
+  readonly handoverMs?: number;
+  /** The clock and timers, for tests on fake time. @default the system clock */
+  readonly clock?: Clock;
+  /** Returns a random number in [0, 1), for reproducible tests. @default Math.random */
+  readonly random?: () => number;
+}
+
+export interface ResolvedRuntimeOptions
+  extends Required<Omit<RuntimeOptions, keyof Timing | 'stopOnSignals'>> {
+  /** Whether a transport was given without `members`, which is probably a mistake. */
+  readonly listsNobody: boolean;
+  readonly timing: Timing;
+  readonly stopOnSignals: readonly string[];
+}
+
+const PRESETS: Readonly<Record<PresetName, Partial<Timing>>> = {
+  lan: {},
+  service: { leaderTimeoutMs: 5_000 },
+  wan: { leaderTimeoutMs: 5_000 },
+  nacos: { leaderTimeoutMs: 15_000, heartbeatMs: 5_000, randomMs: 5_000 },
+};
+
+const TIMING_KEYS = Object.keys(resolveTiming()) as readonly (keyof Timing)[];
+
+const RUNTIME_KEYS: readonly (keyof RuntimeOptions | 'preset')[] = [
+  ...TIMING_KEYS,
+  'ip',
+  'members',
+  'transport',
+  'preset',
+  'bootstrap',
+  'rejoin',
+  'stopOnSignals',
+  'handoverMs',
+  'clock',
+  'random',
+];
+
+/** @throws RaftError `BAD_OPTION` unless `options` is an object with only shared options and `ownKeys` */
+export function checkOptionNames(options: object, ownKeys: readonly string[]): void {
+  checkOption('options', typeof options === 'object' && options !== null, 'an object', options);
+  const keys = [...RUNTIME_KEYS, ...ownKeys];
+  for (const key of Object.keys(options))
+    if (!keys.includes(key))
+      throw new RaftError(
+        'BAD_OPTION',
+        `${key}: there is no such option; valid options are ${keys.join(', ')}`,
+      );
+}
+
+/**
+ * Validates the shared options and applies their defaults.
+ *
+ * @param canJoin whether `members: []` is allowed, to join a running cluster later
+ * @throws RaftError `BAD_OPTION` naming the option
+ */
+export function resolveRuntimeOptions(
+  options: RuntimeOptions & { readonly preset?: PresetName },
+  canJoin = false,
+): ResolvedRuntimeOptions {
+  const { ip, preset = 'lan', bootstrap = false, rejoin = 'majority', handoverMs = 5_000 } = options;
+  const { clock = systemClock, random = Math.random } = options;
+  checkIp('ip', ip);
+  checkOption('preset', Object.hasOwn(PRESETS, preset), `one of ${Object.keys(PRESETS).join(', ')}`, preset);
+  checkOption('bootstrap', typeof bootstrap === 'boolean', 'true or false', bootstrap);
+  checkOption('rejoin', rejoin === 'majority' || rejoin === 'strict', `'majority' or 'strict'`, rejoin);
+  checkOption('random', typeof random === 'function', 'a function', random);
+  checkOption('clock', hasMethods(clock, 'now', 'wallNow', 'setTimer', 'afterMail'), 'a Clock', clock);
+  const isDuration = Number.isFinite(handoverMs) && handoverMs >= 0 && handoverMs <= MAX_MS;
+  checkOption('handoverMs', isDuration, `a number of milliseconds from 0 to ${MAX_MS}`, handoverMs);
+  const members = resolveMembers(ip, options.members, canJoin);
+  // An explicit undefined must not override the preset.
+  const given = TIMING_KEYS.filter((key) => options[key] !== undefined).map((key) => [key, options[key]]);
+  return {
+    ip,
+    members,
+    listsNobody: options.members === undefined && options.transport !== undefined,
+    transport: resolveTransport(options.transport, Membership.of(members), ip),
+    timing: resolveTiming({ ...PRESETS[preset], ...Object.fromEntries(given) }),
+    bootstrap,
+    rejoin,
+    stopOnSignals: resolveSignals(options.stopOnSignals),
+    handoverMs,
+    clock,
+    random,
+  };
+}
+
+function resolveSignals(given: RuntimeOptions['stopOnSignals'] = false): readonly string[] {
+  const names = given === true ? ['SIGTERM', 'SIGINT'] : given === false ? [] : given;
+  const isName = (name: unknown): boolean =>
+    typeof name === 'string' && /^SIG[A-Z\d]+$/.test(name) && name !== 'SIGKILL' && name !== 'SIGSTOP';
+  const areNames = Array.isArray(names) && names.every(isName);
+  checkOption('stopOnSignals', areNames, 'true, false, or a list of signals that can be caught', given);
+  const canListen = names.length === 0 || ownProcess() !== null;
+  checkOption(
+    'stopOnSignals',
+    canListen,
+    'false in a worker thread or browser, which receives no signals',
+    given,
+  );
+  return names;
+}
+
+function resolveMembers(
+  ip: string,
+  members: readonly (string | Member)[] = [ip],
+  canJoin: boolean,
+): readonly (string | Member)[] {
+  checkOption('members', Array.isArray(members), 'an array of node ids', members);
+  // A joining node knows only itself, and must not elect itself.
+  if (members.length === 0 && canJoin) return [{ ip, observer: true }];
+  const isOwn = (member: string | Member): boolean =>
+    isSameIp(String(typeof member === 'string' ? member : member?.ip), ip);
+  checkOption('members', members.some(isOwn), `a list that includes this node (${ip})`, members);
+  const hasVoter = members.some((member) => typeof member === 'string' || member?.observer !== true);
+  checkOption('members', hasVoter, 'at least one voting member', members);
+  return members;
+}
+
+function resolveTransport(transport: Transport | undefined, { ips }: Membership, own: string): Transport {
+  if (transport === undefined) {
+    if (ips.length === 1) return NO_TRANSPORT;
+    throw new RaftError('BAD_OPTION', 'transport is required when there is more than one member');
+  }
+  checkOption('transport', hasMethods(transport, 'start', 'request', 'stop'), 'a Transport', transport);
+  for (const ip of ips) if (!isSameIp(ip, own)) transport.checkPeer?.(ip);
+  return transport;
+}
+
+/** The default transport of a single-node cluster. */
+const NO_TRANSPORT: Transport = {
+  start: async () => {},
+  request: async (to) => {
+    throw new RaftError('UNREACHABLE', `cannot reach ${to}: this node has no transport`, { ip: to });
+  },
+  stop: async () => {},
+};
+
+export function hasMethods(value: unknown, ...names: readonly string[]): boolean {
+  const holder = value as Readonly<Record<string, unknown>> | null | undefined;
+  return names.every((name) => typeof holder?.[name] === 'function');
+}
