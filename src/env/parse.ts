@@ -1,0 +1,106 @@
+// Parses settings from environment variables. `fromEnv` and the command line share these functions.
+import { readFileSync } from 'node:fs';
+import { checkOption, RaftError } from '../core/errors.js';
+import { checkMember, type Member } from '../core/membership.js';
+import { MAX_MS } from '../core/timing.js';
+
+/** Environment variables by name, as in `process.env`. */
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+/** Strips surrounding whitespace and quotes, which `docker --env-file` and `cmd.exe` leave in a value. */
+export function unquote(text: string): string {
+  return text
+    .trim()
+    .replace(/^(["'“‘])(.*)["'”’]$/s, '$2')
+    .trim();
+}
+
+/**
+ * Parses members separated by commas, semicolons or whitespace, or a JSON array, whose entries may be `Member` objects.
+ *
+ * @param name the variable or flag to name in an error
+ * @throws RaftError `BAD_OPTION`
+ */
+export function parseMembers(name: string, text: string): readonly (string | Member)[] {
+  const list = unquote(text);
+  // An IPv6 address also starts with a bracket, but ends with its port.
+  if (!list.includes('{')) return list.replace(/^\[(.*)\],?$/s, '$1').match(/[^\s,;"'“”‘’\\]+/g) ?? [];
+  const members = parseJson(list.replace(/,(?=\s*(?:[\]}]|$))/g, ''));
+  const expected = 'a comma-separated list or a JSON array';
+  checkOption(name, Array.isArray(members), expected, text);
+  for (const [at, member] of (members as Member[]).entries()) checkMember(`${name}[${at}]`, member);
+  return members as Member[];
+}
+
+/** Like `parseMembers`, but returns only the addresses. */
+export function parseList(name: string, text: string): readonly string[] {
+  return parseMembers(name, text).map(idOf);
+}
+
+export function idOf(member: string | Member): string {
+  return typeof member === 'string' ? member : member.ip;
+}
+
+/**
+ * Parses a duration such as `5000`, `5_000`, `5,000`, `5000ms` or `5s`, and returns milliseconds.
+ *
+ * @throws RaftError `BAD_OPTION`
+ */
+export function parseDuration(name: string, text: string, minMs: number): number {
+  const plain = unquote(text).replace(/[_, ](?=\d{3}(?!\d))/g, '');
+  const [, amount, unit] = /^(\d+(?:\.\d+)?(?:e\d+)?)\s*(ms|s)?$/i.exec(plain) ?? [];
+  const ms = Number(amount) * (unit?.toLowerCase() === 's' ? 1_000 : 1);
+  checkOption(name, ms >= minMs && ms <= MAX_MS, `a number of milliseconds from ${minMs} to ${MAX_MS}`, text);
+  return ms;
+}
+
+const SECRET_VARIABLES = ['RAFTBEAT_SECRETS', 'RAFTBEAT_SECRET', 'RAFTBEAT_SECRET_FILE'] as const;
+
+/**
+ * Reads the cluster's secrets from the first of `RAFTBEAT_SECRETS` (a JSON array), `RAFTBEAT_SECRET` and `RAFTBEAT_SECRET_FILE` that is
+ * not empty. Secrets are verbatim, except for a trailing newline. Returns undefined if there is none.
+ *
+ * @throws RaftError `BAD_OPTION` naming the variable, never its value
+ */
+export function readSecrets(env: Environment): readonly string[] | undefined {
+  const [name] = secretVariables(env);
+  if (name === undefined) return undefined;
+  const text = env[name] as string;
+  if (name === 'RAFTBEAT_SECRET') return [checkSecret(name, text)];
+  if (name === 'RAFTBEAT_SECRET_FILE') return [readSecretFile(name, unquote(text))];
+  const secrets = parseJson(unquote(text));
+  const isList = Array.isArray(secrets) && secrets.length > 0;
+  checkOption(name, isList, 'a JSON array of secrets, such as ["new secret", "old secret"]');
+  return (secrets as unknown[]).map((secret, at) => checkSecret(`${name}[${at}]`, secret));
+}
+
+/** Returns the secret variables that have a value, in order of precedence. */
+export function secretVariables(env: Environment): readonly string[] {
+  return SECRET_VARIABLES.filter((name) => /[^\r\n]/.test(env[name] ?? ''));
+}
+
+/** Reads one secret from a file. @throws RaftError `BAD_OPTION` naming `name` */
+export function readSecretFile(name: string, path: string): string {
+  let text: string;
+  try {
+    text = readFileSync(path, 'utf8');
+  } catch (cause) {
+    throw new RaftError('BAD_OPTION', `${name}: ${(cause as Error).message}`, { cause });
+  }
+  return checkSecret(name, text);
+}
+
+function checkSecret(name: string, value: unknown): string {
+  const secret = typeof value === 'string' ? value.replace(/[\r\n]+$/, '') : '';
+  checkOption(name, secret.length >= 16, 'a secret of at least 16 characters');
+  return secret;
+}
+
+/** Returns undefined for invalid JSON. The parser's own error is dropped because it quotes the input, which may be a secret. */
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
