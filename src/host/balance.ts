@@ -1,11 +1,11 @@
 import type { Member } from '../core/membership.js';
-import type { Seat } from './group-replica.js';
-import type { FollowerHost } from './heartbeats/remote-follower.js';
+import type { GroupReplica } from './group-replica.js';
+import type { RemoteFollower } from './heartbeats/remote-follower.js';
 
 const MAX_AT_ONCE = 100;
 
-export interface Move {
-  readonly seat: Seat;
+export interface PlannedTransfer {
+  readonly replica: GroupReplica;
   readonly to: string;
 }
 
@@ -15,9 +15,9 @@ export interface Leaderships {
   /** The hosts that may lead: they vote, and their priority is above 0. May include this host. */
   readonly able: readonly Required<Member>[];
   /** The other hosts that have answered for long enough to be given a leadership. */
-  readonly steady: readonly FollowerHost[];
+  readonly steady: readonly RemoteFollower[];
   readonly counts: ReadonlyMap<string, number>;
-  readonly led: Iterable<Seat>;
+  readonly led: Iterable<GroupReplica>;
 }
 
 /**
@@ -25,11 +25,11 @@ export interface Leaderships {
  * many groups. All hosts compute the same plan from the same knowledge, and each carries out its own part. So they do not give
  * one host too much, even if several hand over at once.
  */
-export function movesOf({ ip, able, steady, counts, led }: Leaderships): readonly Move[] {
-  const apart = new Map(steady.map((host) => [host.ip, host.apart]));
+export function planTransfers({ ip, able, steady, counts, led }: Leaderships): readonly PlannedTransfer[] {
+  const unconfirmed = new Map(steady.map((host) => [host.ip, host.unconfirmed]));
   // Busy hosts come first: if the number of groups cannot be divided evenly, they keep one more.
   const hosts = able
-    .filter((member) => member.ip === ip || apart.has(member.ip))
+    .filter((member) => member.ip === ip || unconfirmed.has(member.ip))
     .map((member) => ({ ...member, count: counts.get(member.ip) ?? 0 }))
     .sort((a, b) => b.priority - a.priority || b.count - a.count || (a.ip < b.ip ? -1 : 1));
   const total = hosts.reduce((sum, { count }) => sum + count, 0);
@@ -43,11 +43,11 @@ export function movesOf({ ip, able, steady, counts, led }: Leaderships): readonl
   const from = surplus.slice(0, own).reduce((sum, above) => sum + Math.max(0, above), 0);
   const receivers = lacking.slice(from, from + Math.min(MAX_AT_ONCE, Math.max(0, surplus[own] ?? 0)));
 
-  const moves: Move[] = [];
-  for (const seat of led) {
+  const moves: PlannedTransfer[] = [];
+  for (const replica of led) {
     const to = receivers[moves.length];
     if (to === undefined) break;
-    if (!seat.isSaving && apart.get(to)?.has(seat) !== true) moves.push({ seat, to });
+    if (!replica.isSaving && unconfirmed.get(to)?.has(replica) !== true) moves.push({ replica, to });
   }
   return moves;
 }

@@ -1,13 +1,13 @@
 /** An item with a deadline. */
-export interface Due {
+export interface HeapItem {
   /** In ms of the core's clock. */
   due: number;
   /** Its index in the heap; -1 if it is not in it. */
-  place: number;
+  heapIndex: number;
 }
 
 /** A binary heap of deadlines, the earliest first. Each item knows its index, so that it can be moved. */
-export class Deadlines<Item extends Due> {
+export class DeadlineHeap<Item extends HeapItem> {
   readonly #heap: Item[] = [];
   /** Their deadlines once more, side by side in memory: thousands of items are too far apart to be compared quickly. */
   readonly #dues: number[] = [];
@@ -20,17 +20,17 @@ export class Deadlines<Item extends Due> {
   /** Sets the deadline of `item`, and adds it if it is new. */
   set(item: Item, due: number): void {
     item.due = due;
-    this.#settle(item, due, item.place < 0 ? this.#heap.length : item.place);
+    this.#settle(item, due, item.heapIndex < 0 ? this.#heap.length : item.heapIndex);
   }
 
   /** Removes `item`, if it is in the heap. */
   delete(item: Item): void {
-    const { place } = item;
-    if (place < 0) return;
-    item.place = -1;
+    const { heapIndex } = item;
+    if (heapIndex < 0) return;
+    item.heapIndex = -1;
     const last = this.#heap.pop() as Item;
     const due = this.#dues.pop() as number;
-    if (last !== item) this.#settle(last, due, place);
+    if (last !== item) this.#settle(last, due, heapIndex);
   }
 
   /** Removes and returns the first item if it is due at `now`. */
@@ -52,18 +52,18 @@ export class Deadlines<Item extends Due> {
   }
 
   /** The parent of `place` if it is later than `due`, else its earlier child if that is before `due`, else `place`. */
-  #towards(due: number, place: number): number {
+  #towards(due: number, heapIndex: number): number {
     const dues = this.#dues;
-    const parent = (place - 1) >> 1;
-    if (place > 0 && (dues[parent] as number) > due) return parent;
-    let child = 2 * place + 1;
+    const parent = (heapIndex - 1) >> 1;
+    if (heapIndex > 0 && (dues[parent] as number) > due) return parent;
+    let child = 2 * heapIndex + 1;
     if (child + 1 < dues.length && (dues[child + 1] as number) < (dues[child] as number)) child++;
-    return child < dues.length && (dues[child] as number) < due ? child : place;
+    return child < dues.length && (dues[child] as number) < due ? child : heapIndex;
   }
 
-  #put(item: Item, due: number, place: number): void {
-    item.place = place;
-    this.#heap[place] = item;
-    this.#dues[place] = due;
+  #put(item: Item, due: number, heapIndex: number): void {
+    item.heapIndex = heapIndex;
+    this.#heap[heapIndex] = item;
+    this.#dues[heapIndex] = due;
   }
 }

@@ -6,24 +6,24 @@ import { RaftPeerSet } from '../core/peer-set.js';
 import { notRunning } from '../runtime/errors.js';
 import { type DurableOutput, Mailbox } from '../runtime/mailbox.js';
 import type { RpcClient } from '../runtime/rpc-client.js';
-import type { Deadlines, Due } from './deadline-heap.js';
-import type { LeaderHost } from './heartbeats/remote-leader.js';
+import type { DeadlineHeap, HeapItem } from './deadline-heap.js';
+import type { RemoteLeader } from './heartbeats/remote-leader.js';
 import type { ResolvedHostOptions } from './host-options.js';
-import type { Saver } from './save-batcher.js';
+import type { SaveBatcher } from './save-batcher.js';
 
 /** The peers of a group. Their events go straight to its seat, which saves a listener for each of thousands of groups. */
 export class GroupPeers extends RaftPeerSet {
-  seat: Seat | null = null;
+  replica: GroupReplica | null = null;
 
   override emit(name: keyof RaftEvents, ...[event]: readonly unknown[]): boolean {
-    this.seat?.note(name, event);
+    this.replica?.note(name, event);
     return true;
   }
 
   /** A former leader that is known to be gone is not asked for its state: thousands of groups would do that after its crash. */
   override output(output: Output): void {
     const isForFormerLeader = output.type === 'fetchPeer' && output.id === undefined;
-    if (isForFormerLeader && this.seat?.isGone(output.from) === true) this.fetchFailed(output.from);
+    if (isForFormerLeader && this.replica?.isDown(output.from) === true) this.fetchFailed(output.from);
     else super.output(output);
   }
 }
@@ -32,30 +32,34 @@ export class GroupPeers extends RaftPeerSet {
 export interface RunningHost {
   readonly options: ResolvedHostOptions;
   readonly requests: RpcClient;
-  readonly saver: Saver;
-  readonly seats: ReadonlyMap<string, Seat>;
-  readonly beats: { tell(seat: Seat): void; isGone(ip: string): boolean; readonly isAnyGone: boolean };
+  readonly saveBatcher: SaveBatcher;
+  readonly replicas: ReadonlyMap<string, GroupReplica>;
+  readonly heartbeats: {
+    sync(replica: GroupReplica): void;
+    isDown(ip: string): boolean;
+    readonly isAnyDown: boolean;
+  };
   /** Whether it takes input: until its stop, or a failure. */
   readonly isRunning: boolean;
   /** How many ms lease time is ahead of the clock. */
   readonly aheadMs: number;
   now(): number;
   /** Sends requests of a core. */
-  send(seat: Seat, output: Output): void;
+  send(replica: GroupReplica, output: Output): void;
   /** Called after each input of a core, and after each save. */
-  changed(seat: Seat): void;
+  changed(replica: GroupReplica): void;
   /** Gives a group that rests its news, and its own deadline again. */
-  wake(seat: Seat): void;
+  wake(replica: GroupReplica): void;
   /** Ends the leases that are over. */
-  endLeases(now: number): void;
+  expireLeases(now: number): void;
   /** Called when requests were answered or refused, so that there may be room for others. */
-  answersCame(): void;
+  onReplies(): void;
   /** Stops the host, because a save or an assertion failed. */
   fail(cause: unknown): void;
 }
 
 /** The group that a seat belongs to. */
-export interface SeatGroup {
+export interface ReplicaOwner {
   readonly name: string;
   move(to: string): void;
   lost(): void;
@@ -63,25 +67,25 @@ export interface SeatGroup {
 }
 
 /** The core of a group, from the start of the host, or from when it joins the group, until the end of that. */
-export class Seat extends Mailbox implements Due {
+export class GroupReplica extends Mailbox implements HeapItem {
   readonly name: string;
   due: number = Infinity;
-  place = -1;
+  heapIndex = -1;
   /** The heap that contains its deadline. */
-  deadlines: Deadlines<Seat> | null = null;
+  deadlines: DeadlineHeap<GroupReplica> | null = null;
   /** Whether it is in no heap, because it shares the deadline of others; see `Resting`. */
-  isResting = false;
+  isIdle = false;
   /** The host whose beats stand for those of this group, while it follows it. */
-  follows: LeaderHost | null = null;
+  follows: RemoteLeader | null = null;
   /** The version of the list of led groups that added it; 0 while it is not led here. */
   ledVersion = 0;
-  letters = 0;
+  pendingRequests = 0;
   /** The number of the newest message of other hosts that the core got. */
-  toldUpTo = 0;
+  syncedSequence = 0;
   readonly #host: RunningHost;
-  readonly #group: SeatGroup;
+  readonly #group: ReplicaOwner;
 
-  constructor(core: RaftCore, host: RunningHost, group: SeatGroup) {
+  constructor(core: RaftCore, host: RunningHost, group: ReplicaOwner) {
     super(core);
     this.name = group.name;
     this.#host = host;
@@ -92,7 +96,7 @@ export class Seat extends Mailbox implements Due {
   isLeader(): boolean {
     if (!this.isRunning || this.core.peers.self.state !== 'LEADER') return false;
     const now = this.#host.now();
-    if (!this.isSaving) this.#host.beats.tell(this);
+    if (!this.isSaving) this.#host.heartbeats.sync(this);
     return this.isRunning && this.core.isLeader(now);
   }
 
@@ -101,8 +105,8 @@ export class Seat extends Mailbox implements Due {
     return this.isLeader() ? this.core.leaseLeftMs(this.#host.now()) : 0;
   }
 
-  isGone(ip: string): boolean {
-    return this.#host.beats.isGone(ip);
+  isDown(ip: string): boolean {
+    return this.#host.heartbeats.isDown(ip);
   }
 
   /** Hands this leadership over to `to`, once its jobs have ended. */
@@ -123,12 +127,12 @@ export class Seat extends Mailbox implements Due {
   }
 
   protected override now(): number {
-    this.#host.beats.tell(this);
+    this.#host.heartbeats.sync(this);
     return this.#host.now();
   }
 
   protected override keep(output: DurableOutput): Promise<void> {
-    return this.#host.saver.save(this.name, (output as SaveOutput).state);
+    return this.#host.saveBatcher.save(this.name, (output as SaveOutput).state);
   }
 
   protected override carryOut(output: Exclude<Output, DurableOutput>): void {

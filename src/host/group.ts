@@ -12,7 +12,7 @@ import {
   type LeadingPeer,
   type WaitOptions,
 } from '../runtime/jobs/job-runner.js';
-import type { Seat } from './group-replica.js';
+import type { GroupReplica } from './group-replica.js';
 
 export interface GroupHost {
   readonly ip: string;
@@ -36,7 +36,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
   /** @internal Whether this is a new group, which a majority of hosts with no state for it may begin. */
   readonly bootstrap: boolean;
   readonly #host: GroupHost;
-  #seat: Seat | null = null;
+  #replica: GroupReplica | null = null;
   #knownLeader: PeerSnapshot | null = null;
   /** Created when somebody waits. */
   #leading: Leading | null = null;
@@ -51,12 +51,12 @@ export class RaftGroup extends Emitter<RaftEvents> {
 
   /** This peer's state. `LEADER` alone does not mean that it may act as the leader: ask `isLeader()`. `FOLLOWER` while the host is stopped. */
   get state(): PeerState {
-    return this.#seat?.core.peers.self.state ?? 'FOLLOWER';
+    return this.#replica?.core.peers.self.state ?? 'FOLLOWER';
   }
 
   /** This peer's term; 0 while the host is stopped. */
   get term(): number {
-    return this.#seat?.core.peers.self.term ?? 0;
+    return this.#replica?.core.peers.self.term ?? 0;
   }
 
   /** The leader of the last `makeLeader` event, or null if it is lost. */
@@ -75,7 +75,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
   /** Whether this host leads the group, computed from its lease at the call, like `RaftNode.isLeader`. */
   isLeader(): boolean {
     const isHandingOver = this.#host.isStopping() || this.#leading?.isHandingOver === true;
-    if (!isHandingOver && this.#seat?.isLeader() === true) return true;
+    if (!isHandingOver && this.#replica?.isLeader() === true) return true;
     this.#leading?.over();
     return false;
   }
@@ -117,11 +117,11 @@ export class RaftGroup extends Emitter<RaftEvents> {
    * other voter; `NOT_RUNNING`. Nothing changes then
    */
   async resign(to?: string): Promise<string> {
-    const seat = this.#seat;
-    if (seat === null) throw notRunning('host');
-    const resign = async (): Promise<string> => seat.submit((core, now) => core.resign(now, to));
+    const replica = this.#replica;
+    if (replica === null) throw notRunning('host');
+    const resign = async (): Promise<string> => replica.submit((core, now) => core.resign(now, to));
     if (this.#leading === null) return resign();
-    seat.core.successor(to);
+    replica.core.successor(to);
     return this.#leading.handOver(resign);
   }
 
@@ -134,9 +134,9 @@ export class RaftGroup extends Emitter<RaftEvents> {
   }
 
   /** @internal Called by the host with the seat of this group, or null when it no longer takes part. */
-  seated(seat: Seat | null): void {
-    this.#seat = seat;
-    if (seat === null) this.#knownLeader = null;
+  attach(replica: GroupReplica | null): void {
+    this.#replica = replica;
+    if (replica === null) this.#knownLeader = null;
   }
 
   /** @internal Called when the host starts. */
@@ -146,7 +146,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
 
   /** @internal Ends the jobs of a leader; resolves when they have ended, or `handoverMs` later. */
   async letGo(): Promise<void> {
-    if (this.#seat?.isLeader() === true) await this.#leading?.letGo();
+    if (this.#replica?.isLeader() === true) await this.#leading?.letGo();
   }
 
   /** @internal Called when the host leaves the group or stops, because of `error` if there is one. Ends everything that waits. */
@@ -200,9 +200,9 @@ export class RaftGroup extends Emitter<RaftEvents> {
   #newLeadingPeer(): LeadingPeer {
     return {
       isLeader: () => this.isLeader(),
-      leaseLeftMs: () => this.#seat?.leaseLeftMs() ?? 0,
+      leaseLeftMs: () => this.#replica?.leaseLeftMs() ?? 0,
       resign: () => this.resign(),
-      standBack: async (ms) => this.#seat?.submit((core, now) => core.standBack(ms, now)),
+      standBack: async (ms) => this.#replica?.submit((core, now) => core.standBack(ms, now)),
       emit: (name, error) => this.emit(name, error),
       warn: (code, message) => this.#host.warn(code, `${this.name}: ${message}`),
     };

@@ -15,15 +15,15 @@ import { RpcClient } from '../runtime/rpc-client.js';
 import { decodeRequest } from '../wire/decode.js';
 import type { HostMetrics } from '../wire/metrics-reply.js';
 import type { GroupReplies, RaftReply } from '../wire/replies.js';
-import { movesOf } from './balance.js';
-import { Deadlines } from './deadline-heap.js';
+import { planTransfers } from './balance.js';
+import { DeadlineHeap } from './deadline-heap.js';
 import type { RaftGroup } from './group.js';
-import { GroupPeers, type RunningHost, Seat } from './group-replica.js';
-import { HostBeats } from './heartbeats/coalesced-heartbeats.js';
-import { Resting } from './heartbeats/idle-groups.js';
+import { GroupPeers, GroupReplica, type RunningHost } from './group-replica.js';
+import { CoalescedHeartbeats } from './heartbeats/coalesced-heartbeats.js';
+import { IdleGroups } from './heartbeats/idle-groups.js';
 import type { ResolvedHostOptions } from './host-options.js';
 import { Outbox } from './outbox.js';
-import { Saver } from './save-batcher.js';
+import { SaveBatcher } from './save-batcher.js';
 import { specimens } from './specimens.js';
 
 const debug = createDebug('raftbeat:host');
@@ -40,9 +40,9 @@ type GroupReply = GroupReplies['replies'][number];
 export class HostDriver implements RunningHost {
   readonly options: ResolvedHostOptions;
   readonly requests: RpcClient;
-  readonly saver: Saver;
-  readonly beats: HostBeats;
-  readonly seats: Map<string, Seat> = new Map();
+  readonly saveBatcher: SaveBatcher;
+  readonly heartbeats: CoalescedHeartbeats;
+  readonly replicas: Map<string, GroupReplica> = new Map();
   /** Reads the clock. */
   readonly now: () => number;
   /** Nobody reads them: they only have to stay alive. */
@@ -54,11 +54,11 @@ export class HostDriver implements RunningHost {
   readonly #failed: (error: RaftError) => void;
   readonly #outboxes: ReadonlyMap<string, Outbox>;
   /** The deadlines of leading groups, and of all others: expired leases must end before an answer is processed. */
-  readonly #leases = new Deadlines<Seat>();
-  readonly #elections = new Deadlines<Seat>();
-  readonly #resting: Resting;
-  #awaitingAnswers: (() => void)[] = [];
-  #beatDue: number;
+  readonly #leases = new DeadlineHeap<GroupReplica>();
+  readonly #elections = new DeadlineHeap<GroupReplica>();
+  readonly #idleGroups: IdleGroups;
+  #replyWaiters: (() => void)[] = [];
+  #heartbeatDue: number;
   #balanceDue: number;
   /** How many groups had a leader at the last check. */
   #ledBefore = 0;
@@ -78,33 +78,33 @@ export class HostDriver implements RunningHost {
     this.#metrics = metrics;
     this.#failed = failed;
     const { clock, transport, store, timing, ip, members } = options;
-    this.now = newHostTime(clock, (ms) => this.#gained(ms));
+    this.now = newHostTime(clock, (ms) => this.#onClockJump(ms));
     this.requests = new RpcClient(transport, clock, Math.floor(leaseMs(timing)), counts.traffic);
-    this.saver = new Saver({ save: (states) => counts.saving(() => store.save(states)) });
+    this.saveBatcher = new SaveBatcher({ save: (states) => counts.saving(() => store.save(states)) });
     const others = members.ips.filter((one) => one !== ip);
     this.#outboxes = new Map(others.map((other) => [other, new Outbox(other, this)]));
-    this.beats = new HostBeats(this, others);
-    this.#resting = new Resting(this, this.beats.followers);
-    this.#alarm = new Alarm(clock, this.now, () => this.#lookAtAll());
+    this.heartbeats = new CoalescedHeartbeats(this, others);
+    this.#idleGroups = new IdleGroups(this, this.heartbeats.followers);
+    this.#alarm = new Alarm(clock, this.now, () => this.#onTimer());
     const now = this.now();
-    this.#beatDue = now + timing.heartbeatMs;
+    this.#heartbeatDue = now + timing.heartbeatMs;
     this.#balanceDue = now + 2 * timing.leaderTimeoutMs;
   }
 
   /** @param stored the state in the store; null if it has none for this group */
-  open(group: RaftGroup, stored: StoredState | null): Seat {
+  open(group: RaftGroup, stored: StoredState | null): GroupReplica {
     const { ip, members, random, timing, rejoin } = this.options;
     const { name, bootstrap } = group;
     const peers = new GroupPeers({ local: ip, members });
     const core = new RaftCore({ peers, random, timing, stored, bootstrap, rejoin, group: name });
-    const seat = new Seat(core, this, group);
-    peers.seat = seat;
+    const replica = new GroupReplica(core, this, group);
+    peers.replica = replica;
     // Leases of all groups go by the same time, which beats are stamped with.
     if (this.aheadMs > 0) core.wallClockGained(this.aheadMs);
-    this.seats.set(name, seat);
-    this.#schedule(seat);
+    this.replicas.set(name, replica);
+    this.#schedule(replica);
     this.#setAlarm();
-    return seat;
+    return replica;
   }
 
   /** Reads the clock for the first time. */
@@ -115,14 +115,14 @@ export class HostDriver implements RunningHost {
 
   /** Leaves a group, after it has given up leadership. Returns its durable state, if there is any. */
   async leave(group: string): Promise<StoredState | null> {
-    const seat = this.seats.get(group);
-    if (seat === undefined) return null;
-    seat.deliver(resignTo());
+    const replica = this.replicas.get(group);
+    if (replica === undefined) return null;
+    replica.deliver(resignTo());
     // What waits for its save may depend on it; so may what the group begins with when it is opened again.
-    do await seat.post(nothing).catch(nothing);
-    while (seat.isSaving && seat.isRunning);
-    this.#close(seat);
-    return seat.core.stored;
+    do await replica.post(nothing).catch(nothing);
+    while (replica.isSaving && replica.isRunning);
+    this.#close(replica);
+    return replica.core.stored;
   }
 
   /**
@@ -131,13 +131,13 @@ export class HostDriver implements RunningHost {
    */
   async resignAll(): Promise<void> {
     this.#isStopping = true;
-    const mayLead = (ip: string): boolean => this.#able.some((member) => member.ip === ip);
-    const able = this.beats.followers.filter(({ ip, upSince }) => upSince < Infinity && mayLead(ip));
-    const seats = [...this.beats.led];
-    for (let from = 0; from < seats.length; from += MAX_AT_ONCE) {
-      const now = seats.slice(from, from + MAX_AT_ONCE);
-      for (const [at, seat] of now.entries()) seat.deliver(resignTo(able[at % able.length]?.ip));
-      await this.#untilAnswered();
+    const mayLead = (ip: string): boolean => this.#electable.some((member) => member.ip === ip);
+    const able = this.heartbeats.followers.filter(({ ip, upSince }) => upSince < Infinity && mayLead(ip));
+    const replicas = [...this.heartbeats.led];
+    for (let from = 0; from < replicas.length; from += MAX_AT_ONCE) {
+      const now = replicas.slice(from, from + MAX_AT_ONCE);
+      for (const [at, replica] of now.entries()) replica.deliver(resignTo(able[at % able.length]?.ip));
+      await this.#drainOutboxes();
     }
   }
 
@@ -163,25 +163,25 @@ export class HostDriver implements RunningHost {
     if (!this.isRunning) return;
     this.isRunning = false;
     this.#alarm.stop();
-    for (const seat of [...this.seats.values()]) this.#close(seat);
-    this.saver.stop(notRunning('host'));
+    for (const replica of [...this.replicas.values()]) this.#close(replica);
+    this.saveBatcher.stop(notRunning('host'));
     this.requests.abortAll(notRunning('host'));
-    for (const resolve of this.#awaitingAnswers.splice(0)) resolve();
+    for (const resolve of this.#replyWaiters.splice(0)) resolve();
   }
 
-  #close(seat: Seat): void {
-    this.seats.delete(seat.name);
-    this.beats.drop(seat);
-    seat.deadlines?.delete(seat);
-    seat.stop();
+  #close(replica: GroupReplica): void {
+    this.replicas.delete(replica.name);
+    this.heartbeats.drop(replica);
+    replica.deadlines?.delete(replica);
+    replica.stop();
   }
 
   /** The machine seems to have been suspended. Pass on the acknowledgements from before, and only then shorten the leases. */
-  #gained(ms: number): void {
-    for (const seat of this.seats.values()) {
-      if (!seat.isSaving) this.beats.tell(seat);
-      seat.core.wallClockGained(ms);
-      this.#schedule(seat);
+  #onClockJump(ms: number): void {
+    for (const replica of this.replicas.values()) {
+      if (!replica.isSaving) this.heartbeats.sync(replica);
+      replica.core.wallClockGained(ms);
+      this.#schedule(replica);
     }
     this.aheadMs += ms;
   }
@@ -189,11 +189,11 @@ export class HostDriver implements RunningHost {
   #answer(request: RaftRequest): Promise<RaftReply> | RaftReply {
     switch (request.type) {
       case 'beats':
-        return this.beats.received(request);
+        return this.heartbeats.receive(request);
       case 'groups':
         return this.#answerAll(request.requests);
       case 'state':
-        return { ip: this.options.ip, groups: this.seats.size, leads: this.beats.led.size };
+        return { ip: this.options.ip, groups: this.replicas.size, leads: this.heartbeats.led.size };
       case 'metrics':
         return this.#metrics();
       default:
@@ -209,79 +209,79 @@ export class HostDriver implements RunningHost {
   }
 
   #answerOne(group: string, request: GroupRequest): GroupReply | Promise<GroupReply> {
-    const seat = this.seats.get(group);
-    if (seat !== undefined) return seat.submit(inputOf(request)).catch(errorReply);
+    const replica = this.replicas.get(group);
+    if (replica !== undefined) return replica.submit(inputOf(request)).catch(errorReply);
     return { code: 'UNKNOWN_GROUP', message: `this host does not take part in ${group}` };
   }
 
-  async #untilAnswered(): Promise<void> {
+  async #drainOutboxes(): Promise<void> {
     while (this.isRunning && [...this.#outboxes.values()].some(({ isEmpty }) => !isEmpty))
-      await new Promise<void>((resolve) => this.#awaitingAnswers.push(resolve));
+      await new Promise<void>((resolve) => this.#replyWaiters.push(resolve));
   }
 
-  answersCame(): void {
-    for (const resolve of this.#awaitingAnswers.splice(0)) resolve();
+  onReplies(): void {
+    for (const resolve of this.#replyWaiters.splice(0)) resolve();
     this.#setAlarm();
   }
 
-  wake(seat: Seat): void {
-    if (!seat.isResting) return;
-    this.beats.tell(seat);
-    this.#schedule(seat);
+  wake(replica: GroupReplica): void {
+    if (!replica.isIdle) return;
+    this.heartbeats.sync(replica);
+    this.#schedule(replica);
   }
 
-  endLeases(now: number): void {
-    this.#resting.wake(now);
-    this.#look(this.#leases, now);
+  expireLeases(now: number): void {
+    this.#idleGroups.wake(now);
+    this.#processDue(this.#leases, now);
   }
 
   /**
    * How many more groups may stand for election: enough other hosts for a majority must have room for their requests. None while
    * this host is stopping.
    */
-  #electionsAt(now: number): number {
+  #electionCapacity(now: number): number {
     if (this.#isStopping) return 0;
     const { voters } = this.options.members;
     const needed = Math.floor(voters.length / 2);
     const all = voters.flatMap(({ ip }) => this.#outboxes.get(ip) ?? []);
-    const answering = all.filter(({ isAnswering }) => isAnswering);
+    const answering = all.filter(({ isResponsive }) => isResponsive);
     // A dead host always has room. Groups that asked only that one would lose their election, and try again up to L later.
-    const rooms = (answering.length < needed ? all : answering).map((outbox) => outbox.roomAt(now));
-    return rooms.sort((a, b) => b - a)[needed - 1] ?? Infinity;
+    const capacities = (answering.length < needed ? all : answering).map((outbox) => outbox.capacityAt(now));
+    return capacities.sort((a, b) => b - a)[needed - 1] ?? Infinity;
   }
 
   /** Sends requests of a core. Its first beat makes it one of the groups that this host leads. */
-  send(seat: Seat, output: Output): void {
+  send(replica: GroupReplica, output: Output): void {
     if (output.type === 'fetchPeer') {
       const { from, id } = output;
-      this.#outboxes.get(from)?.put(seat, id === undefined ? { type: 'peer' } : { type: 'peer', id });
+      this.#outboxes.get(from)?.put(replica, id === undefined ? { type: 'peer' } : { type: 'peer', id });
     } else if (output.type === 'send') {
       const { request, to } = output;
-      if (request.type === 'beat') this.beats.lead(seat);
-      else for (const ip of to) this.#outboxes.get(ip)?.put(seat, request as GroupRequest);
+      if (request.type === 'beat') this.heartbeats.addLed(replica);
+      else for (const ip of to) this.#outboxes.get(ip)?.put(replica, request as GroupRequest);
     }
   }
 
-  changed(seat: Seat): void {
-    this.beats.changed(seat);
-    this.#schedule(seat);
-    if (seat.place === 0 && seat.due < this.#alarm.at) this.#setAlarm();
+  changed(replica: GroupReplica): void {
+    this.heartbeats.changed(replica);
+    this.#schedule(replica);
+    if (replica.heapIndex === 0 && replica.due < this.#alarm.at) this.#setAlarm();
   }
 
   /** Notes when the core is due. While it waits for a save or for answers, that is when the wait is over. */
-  #schedule(seat: Seat): void {
-    const deadlines = seat.core.peers.self.state === 'LEADER' ? this.#leases : this.#elections;
-    if (seat.deadlines !== deadlines) seat.deadlines?.delete(seat);
-    seat.deadlines = deadlines;
-    seat.isResting = false;
-    const due = seat.core.nextDeadline();
-    if (seat.isSaving || due === Infinity) deadlines.delete(seat);
-    else deadlines.set(seat, due + this.#patienceMs(seat));
+  #schedule(replica: GroupReplica): void {
+    const deadlines = replica.core.peers.self.state === 'LEADER' ? this.#leases : this.#elections;
+    if (replica.deadlines !== deadlines) replica.deadlines?.delete(replica);
+    replica.deadlines = deadlines;
+    replica.isIdle = false;
+    const due = replica.core.nextDeadline();
+    if (replica.isSaving || due === Infinity) deadlines.delete(replica);
+    else deadlines.set(replica, due + this.#replyGraceMs(replica));
   }
 
   /** How long a group that is due waits for answers. It may get none, if a host that it asks is gone. */
-  #patienceMs(seat: Seat): number {
-    const waits = seat.letters > 0 && seat.deadlines === this.#elections;
+  #replyGraceMs(replica: GroupReplica): number {
+    const waits = replica.pendingRequests > 0 && replica.deadlines === this.#elections;
     return waits ? this.options.timing.leaderTimeoutMs : 0;
   }
 
@@ -289,46 +289,46 @@ export class HostDriver implements RunningHost {
 
   #setAlarm(): void {
     if (!this.isRunning || !this.#isStarted) return;
-    const due = Math.min(this.#leases.first, this.#electionDue(), this.#beatDue, this.#balanceDue);
-    this.#alarm.set(Math.min(due, this.#resting.due));
+    const due = Math.min(this.#leases.first, this.#electionDue(), this.#heartbeatDue, this.#balanceDue);
+    this.#alarm.set(Math.min(due, this.#idleGroups.due));
   }
 
   /** Without room, groups wait for answers, or for the next beat. The clock is read only if that may matter. */
   #electionDue(): number {
     const due = this.#elections.first;
-    return due < this.#alarm.at && this.#electionsAt(this.now()) > 0 ? due : Infinity;
+    return due < this.#alarm.at && this.#electionCapacity(this.now()) > 0 ? due : Infinity;
   }
 
-  #lookAtAll(): void {
+  #onTimer(): void {
     if (!this.isRunning) return;
     const now = this.now();
-    this.endLeases(now);
-    if (now >= this.#beatDue) {
-      this.#beatDue = now + this.options.timing.heartbeatMs;
-      this.beats.beat();
-      for (const outbox of this.#outboxes.values()) outbox.atBeat();
+    this.expireLeases(now);
+    if (now >= this.#heartbeatDue) {
+      this.#heartbeatDue = now + this.options.timing.heartbeatMs;
+      this.heartbeats.beat();
+      for (const outbox of this.#outboxes.values()) outbox.onHeartbeat();
     }
-    const isMore = this.#look(this.#elections, now, Math.min(MAX_AT_ONCE, this.#electionsAt(now)));
-    if (isMore && this.#electionsAt(now) > 0) this.options.clock.afterMail(() => this.#lookAtAll());
+    const isMore = this.#processDue(this.#elections, now, Math.min(MAX_AT_ONCE, this.#electionCapacity(now)));
+    if (isMore && this.#electionCapacity(now) > 0) this.options.clock.afterMail(() => this.#onTimer());
     if (now >= this.#balanceDue) this.#balance(now);
     this.#setAlarm();
   }
 
   /** Checks the groups that are due. Returns whether some are left. */
-  #look(deadlines: Deadlines<Seat>, now: number, max: number = Infinity): boolean {
+  #processDue(deadlines: DeadlineHeap<GroupReplica>, now: number, max: number = Infinity): boolean {
     for (let count = 0; count < max; count++) {
-      const seat = deadlines.take(now);
-      if (seat === null) return false;
-      this.#lookAt(seat, now);
+      const replica = deadlines.take(now);
+      if (replica === null) return false;
+      this.#processReplica(replica, now);
     }
     return deadlines.first <= now;
   }
 
   /** If there is news that the core has not got yet, it is due later than it knows. */
-  #lookAt(seat: Seat, now: number): void {
-    this.beats.tell(seat);
-    if (!seat.isSaving && seat.core.nextDeadline() <= now) seat.deliver(tick);
-    else if (!this.#resting.takes(seat, now)) this.#schedule(seat);
+  #processReplica(replica: GroupReplica, now: number): void {
+    this.heartbeats.sync(replica);
+    if (!replica.isSaving && replica.core.nextDeadline() <= now) replica.deliver(tick);
+    else if (!this.#idleGroups.tryAdd(replica, now)) this.#schedule(replica);
   }
 
   // ---- Balance
@@ -337,26 +337,26 @@ export class HostDriver implements RunningHost {
   #balance(now: number): void {
     const { balance, ip, timing } = this.options;
     this.#balanceDue = now + timing.leaderTimeoutMs;
-    if (!balance || this.beats.led.size === 0) return;
+    if (!balance || this.heartbeats.led.size === 0) return;
     const counts = this.#leaderships();
-    if (!this.#isCalm(counts)) return;
-    const steady = this.beats.followers.filter((host) => host.isSteady(now, timing.leaderTimeoutMs));
-    const moves = movesOf({ ip, able: this.#able, steady, counts, led: this.beats.led });
+    if (!this.#isSettled(counts)) return;
+    const steady = this.heartbeats.followers.filter((host) => host.isStable(now, timing.leaderTimeoutMs));
+    const moves = planTransfers({ ip, able: this.#electable, steady, counts, led: this.heartbeats.led });
     if (moves.length > 0) this.#balanceDue = now + timing.heartbeatMs;
-    for (const { seat, to } of moves) {
-      debug('%s goes to %s', seat.name, to);
-      seat.move(to);
+    for (const { replica, to } of moves) {
+      debug('%s goes to %s', replica.name, to);
+      replica.move(to);
     }
   }
 
   /** The hosts that may lead. */
-  get #able(): readonly Required<Member>[] {
+  get #electable(): readonly Required<Member>[] {
     return this.options.members.voters.filter(({ priority }) => priority > 0);
   }
 
   #leaderships(): ReadonlyMap<string, number> {
     const counts = new Map<string, number>();
-    for (const { core } of this.seats.values()) {
+    for (const { core } of this.replicas.values()) {
       const leader = core.peers.leader?.ip;
       if (leader !== undefined) counts.set(leader, (counts.get(leader) ?? 0) + 1);
     }
@@ -364,7 +364,7 @@ export class HostDriver implements RunningHost {
   }
 
   /** Whether no more groups have a leader than at the last check. While the number rises, elections are under way. */
-  #isCalm(counts: ReadonlyMap<string, number>): boolean {
+  #isSettled(counts: ReadonlyMap<string, number>): boolean {
     const before = this.#ledBefore;
     this.#ledBefore = [...counts.values()].reduce((sum, count) => sum + count, 0);
     return this.#ledBefore === before;

@@ -138,7 +138,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       isRunning: this.#driver !== null,
       leaderTimeoutMs: timing.leaderTimeoutMs,
       groups: this.#groups.size,
-      leads: this.#driver?.beats.led.size ?? 0,
+      leads: this.#driver?.heartbeats.led.size ?? 0,
       ...this.#counts.metrics(),
       peers: members.ips
         .filter((other) => other !== ip)
@@ -160,7 +160,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   #open(driver: HostDriver, group: RaftGroup): void {
     const stored = this.#stored.get(group.name) ?? null;
     this.#stored.delete(group.name);
-    group.seated(driver.open(group, stored));
+    group.attach(driver.open(group, stored));
   }
 
   async #leave(group: RaftGroup): Promise<void> {
@@ -172,7 +172,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     if (!isIn()) return;
     this.#groups.delete(group.name);
     if (stored !== null && driver === this.#driver) this.#stored.set(group.name, stored);
-    group.seated(null);
+    group.attach(null);
     group.stopped();
   }
 
@@ -234,7 +234,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     driver.stop();
     if (this.#driver !== driver) return;
     this.#driver = null;
-    for (const group of this.#groups.values()) group.seated(null);
+    for (const group of this.#groups.values()) group.attach(null);
   }
 
   async #close(): Promise<void> {

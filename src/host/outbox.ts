@@ -4,15 +4,15 @@ import { leaseMs } from '../core/timing.js';
 import { inputOf } from '../runtime/dispatcher.js';
 import type { Input } from '../runtime/mailbox.js';
 import { decodeGroupReplies } from '../wire/groups.js';
-import type { RunningHost, Seat } from './group-replica.js';
+import type { GroupReplica, RunningHost } from './group-replica.js';
 
-interface Letter {
-  readonly seat: Seat;
+interface QueuedRequest {
+  readonly replica: GroupReplica;
   readonly request: GroupRequest;
 }
 
 /** How many requests to send in one message. With more, the receiver would have to parse it in turns. */
-const MAX_LETTERS = 200;
+const MAX_BATCH_SIZE = 200;
 
 /** How many requests may wait for the answer of one host, at most and at least. */
 const MAX_WINDOW = 1_000;
@@ -38,16 +38,16 @@ export class Outbox {
   #hasFailed = false;
   readonly #to: string;
   readonly #host: RunningHost;
-  #waiting: Letter[] = [];
+  #waiting: QueuedRequest[] = [];
   /** When the oldest of them began to wait for other messages; null if none had to. */
   #heldSince: number | null = null;
   /** Requests of groups that recover from an empty store. They are sent when there is room, because they are not urgent. */
-  readonly #asking = new Map<Seat, GroupRequest>();
+  readonly #rejoinRequests = new Map<GroupReplica, GroupRequest>();
   #isFlushing = false;
   /** Since the last beat: how many messages have no answer yet, and whether one could not reach the host. Older ones must hold nothing up. */
   #recent = { messages: 0, isUnreachable: false };
   /** How many requests have no answer yet, and the most that may have none. */
-  #open = 0;
+  #inFlight = 0;
   #window = MAX_WINDOW / 4;
   /** Until this time the host gets no requests, because it did not answer. */
   #pausedUntil = -Infinity;
@@ -58,41 +58,43 @@ export class Outbox {
   }
 
   /** False from a message that failed until one is answered, and while the host answers no beats. */
-  get isAnswering(): boolean {
-    return !this.#hasFailed && !this.#host.beats.isGone(this.#to);
+  get isResponsive(): boolean {
+    return !this.#hasFailed && !this.#host.heartbeats.isDown(this.#to);
   }
 
   /** Whether no request waits for an answer. Requests that wait for room do not count, because they may do so for ever. */
   get isEmpty(): boolean {
-    return this.#open === 0 && this.#waiting.length === 0;
+    return this.#inFlight === 0 && this.#waiting.length === 0;
   }
 
   /** How many more requests may be sent at `now`, besides those that wait. */
-  roomAt(now: number): number {
-    const window = this.#window === MAX_WINDOW && this.#host.beats.isAnyGone ? FAILOVER_WINDOW : this.#window;
-    return now < this.#pausedUntil ? 0 : Math.max(0, window - this.#open - this.#waiting.length);
+  capacityAt(now: number): number {
+    const window =
+      this.#window === MAX_WINDOW && this.#host.heartbeats.isAnyDown ? FAILOVER_WINDOW : this.#window;
+    return now < this.#pausedUntil ? 0 : Math.max(0, window - this.#inFlight - this.#waiting.length);
   }
 
   /** Sends `request` of the group of `seat` at the end of this turn, or with the next message that may leave. */
-  put(seat: Seat, request: GroupRequest): void {
+  put(replica: GroupReplica, request: GroupRequest): void {
     // A candidate need not learn that its request is lost. After a crash that would be thousands of inputs.
-    if (request.type === 'vote' && (this.#recent.isUnreachable || this.#host.beats.isGone(this.#to))) return;
+    if (request.type === 'vote' && (this.#recent.isUnreachable || this.#host.heartbeats.isDown(this.#to)))
+      return;
     if (request.type === 'peer' && request.id !== undefined) {
       // A group that recovers repeats its request until it is answered.
-      if (this.#asking.has(seat)) return;
-      this.#asking.set(seat, request);
+      if (this.#rejoinRequests.has(replica)) return;
+      this.#rejoinRequests.set(replica, request);
     } else {
       if (this.#recent.messages >= MAX_MESSAGES) this.#heldSince ??= this.#host.options.clock.now();
-      this.#waiting.push({ seat, request });
+      this.#waiting.push({ replica, request });
     }
-    seat.letters++;
+    replica.pendingRequests++;
     this.#flushLater();
   }
 
   /** Stops waiting for older messages, and sends waiting requests if there is room again. */
-  atBeat(): void {
+  onHeartbeat(): void {
     this.#recent = { messages: 0, isUnreachable: false };
-    if (this.#asking.size > 0 || this.#waiting.length > 0) this.#flushLater();
+    if (this.#rejoinRequests.size > 0 || this.#waiting.length > 0) this.#flushLater();
   }
 
   #flushLater(): void {
@@ -109,92 +111,92 @@ export class Outbox {
 
   #flush(): void {
     const outdated = this.#waiting.filter(isOutdated);
-    const letters = this.#waiting.filter((letter) => !isOutdated(letter));
+    const entries = this.#waiting.filter((entry) => !isOutdated(entry));
     this.#waiting = [];
-    const opening = letters.filter(isOpening);
+    const opening = entries.filter(isOpening);
     const now = this.#host.now();
     // The wait here is part of the time limit. A peer that lost its store relies on it: no vote that was asked for L ago still counts.
     const leftMs = Math.floor(leaseMs(this.#host.options.timing) - (now - (this.#heldSince ?? now)));
     this.#heldSince = null;
-    const room = Math.floor(this.roomAt(now));
-    const asking = [...this.#asking].slice(0, Math.max(0, room - opening.length));
-    for (const [seat] of asking) this.#asking.delete(seat);
+    const capacity = Math.floor(this.capacityAt(now));
+    const rejoining = [...this.#rejoinRequests].slice(0, Math.max(0, capacity - opening.length));
+    for (const [replica] of rejoining) this.#rejoinRequests.delete(replica);
     const sent = [
-      ...letters.filter((letter) => !isOpening(letter)),
-      ...opening.slice(0, room),
-      ...asking.map(([seat, request]) => ({ seat, request })),
+      ...entries.filter((entry) => !isOpening(entry)),
+      ...opening.slice(0, capacity),
+      ...rejoining.map(([replica, request]) => ({ replica, request })),
     ];
-    this.#open += sent.length;
-    for (let at = 0; at < sent.length; at += MAX_LETTERS)
-      this.#send(sent.slice(at, at + MAX_LETTERS), leftMs);
-    const unsent = [...outdated, ...opening.slice(room)];
-    for (const letter of unsent) this.#refuse(letter, TOO_MANY);
-    if (unsent.length > 0) this.#host.answersCame();
+    this.#inFlight += sent.length;
+    for (let at = 0; at < sent.length; at += MAX_BATCH_SIZE)
+      this.#send(sent.slice(at, at + MAX_BATCH_SIZE), leftMs);
+    const unsent = [...outdated, ...opening.slice(capacity)];
+    for (const entry of unsent) this.#reject(entry, TOO_MANY);
+    if (unsent.length > 0) this.#host.onReplies();
   }
 
-  #send(letters: readonly Letter[], leftMs: number): void {
-    const requests = letters.map(({ seat, request }) => ({ group: seat.name, request }));
+  #send(entries: readonly QueuedRequest[], leftMs: number): void {
+    const requests = entries.map(({ replica, request }) => ({ group: replica.name, request }));
     const recent = this.#recent;
     recent.messages++;
-    const over = (error?: RaftError): void => {
+    const onSettled = (error?: RaftError): void => {
       recent.messages--;
       recent.isUnreachable = error?.code === 'UNREACHABLE';
       this.#hasFailed = error !== undefined;
-      this.#open -= letters.length;
+      this.#inFlight -= entries.length;
       this.#flushLater();
     };
-    const failed = (error: RaftError): void => {
-      over(error);
+    const onFailure = (error: RaftError): void => {
+      onSettled(error);
       this.#window = Math.max(MIN_WINDOW, this.#window / 2);
       this.#pausedUntil = this.#host.now() + this.#host.options.timing.heartbeatMs;
-      for (const letter of letters) this.#refuse(letter, error);
-      this.#host.answersCame();
+      for (const entry of entries) this.#reject(entry, error);
+      this.#host.onReplies();
     };
-    const answered = (raw: unknown): void => {
+    const onReply = (raw: unknown): void => {
       let replies: readonly unknown[];
       try {
-        replies = decodeGroupReplies(raw, letters.length);
+        replies = decodeGroupReplies(raw, entries.length);
       } catch (error) {
-        failed(error as RaftError);
+        onFailure(error as RaftError);
         return;
       }
-      over();
-      this.#window = Math.min(MAX_WINDOW, this.#window + letters.length);
-      for (const [at, letter] of letters.entries()) this.#deliver(letter, replies[at]);
-      this.#host.answersCame();
+      onSettled();
+      this.#window = Math.min(MAX_WINDOW, this.#window + entries.length);
+      for (const [at, entry] of entries.entries()) this.#deliver(entry, replies[at]);
+      this.#host.onReplies();
     };
-    if (leftMs <= 0) failed(TOO_MANY);
-    else this.#host.requests.begin([this.#to], { type: 'groups', requests }, answered, failed, leftMs);
+    if (leftMs <= 0) onFailure(TOO_MANY);
+    else this.#host.requests.begin([this.#to], { type: 'groups', requests }, onReply, onFailure, leftMs);
   }
 
-  #deliver({ seat, request }: Letter, reply: unknown): void {
+  #deliver({ replica, request }: QueuedRequest, reply: unknown): void {
     let input: Input<void>;
     try {
       input = inputOf(this.#to, request, reply);
     } catch (error) {
-      this.#refuse({ seat, request }, error as RaftError);
+      this.#reject({ replica, request }, error as RaftError);
       return;
     }
-    seat.letters--;
-    seat.deliver(input);
+    replica.pendingRequests--;
+    replica.deliver(input);
   }
 
-  #refuse({ seat, request }: Letter, error: RaftError): void {
-    seat.letters--;
-    seat.deliver((core, now) => core.requestFailed(this.#to, request, error, now));
+  #reject({ replica, request }: QueuedRequest, error: RaftError): void {
+    replica.pendingRequests--;
+    replica.deliver((core, now) => core.requestFailed(this.#to, request, error, now));
   }
 }
 
 /** Whether this request begins an exchange, and can be sent later as well. Requests that follow an answer cannot. */
-function isOpening({ request }: Letter): boolean {
+function isOpening({ request }: QueuedRequest): boolean {
   return request.type === 'peer' || (request.type === 'vote' && request.preVote === true);
 }
 
 /** Whether the round or the term that this request belongs to has ended while it waited. */
-function isOutdated({ seat, request }: Letter): boolean {
+function isOutdated({ replica, request }: QueuedRequest): boolean {
   if (request.type === 'peer') return false;
-  const { self, state } = seat.core;
+  const { self, state } = replica.core;
   if (request.type === 'transfer') return request.peer.term !== self.term;
-  if (!seat.isRunning || request.round !== state.round?.number) return true;
+  if (!replica.isRunning || request.round !== state.round?.number) return true;
   return request.preVote !== true && (self.state !== 'CANDIDATE' || request.peer.term !== self.term);
 }

@@ -9,7 +9,7 @@ interface Write {
 }
 
 /** Saves the states of many groups. Only one write runs at a time; states that arrive meanwhile share the next one. */
-export class Saver {
+export class SaveBatcher {
   readonly #store: Pick<GroupStore, 'save'>;
   #next: Write | null = null;
   #last: Promise<void> = Promise.resolve();

@@ -3,9 +3,9 @@ import type { Beats } from '../../core/messages.js';
 import { isSameIp, keyOf } from '../../core/spelling.js';
 import { decodeBeatsReply } from '../../wire/groups.js';
 import type { BeatsReply, RefusedBeat } from '../../wire/replies.js';
-import type { RunningHost, Seat } from '../group-replica.js';
-import { FollowerHost } from './remote-follower.js';
-import { LeaderHost } from './remote-leader.js';
+import type { GroupReplica, RunningHost } from '../group-replica.js';
+import { RemoteFollower } from './remote-follower.js';
+import { RemoteLeader } from './remote-leader.js';
 
 /** How many groups may handle a beat before other waiting messages are read. With fewer, answers are too late. */
 const MAX_AT_ONCE = 2_000;
@@ -17,7 +17,7 @@ const SPARE_CHANGES = 100_000;
 const MANY_CHANGES = 50;
 
 /** After so many failed beats in a row a host counts as gone. Single ones also fail on the way to a host that an election needs. */
-const GONE_AFTER = 3;
+const DOWN_AFTER_FAILURES = 3;
 
 /**
  * Sends and receives the beats of all groups between hosts. One message stands for the beats of all groups that its sender
@@ -28,118 +28,122 @@ const GONE_AFTER = 3;
  * furthest. This holds as long as the core has accepted such a beat before, and had no other input since. After another input
  * the group gets each beat by itself, until its core has accepted one again.
  */
-export class HostBeats {
+export class CoalescedHeartbeats {
   /** The groups that this host leads, in the order of their `ledVersion`. */
-  readonly led: Set<Seat> = new Set();
-  readonly followers: readonly FollowerHost[];
-  readonly #leaders: ReadonlyMap<string, LeaderHost>;
+  readonly led: Set<GroupReplica> = new Set();
+  readonly followers: readonly RemoteFollower[];
+  readonly #leaders: ReadonlyMap<string, RemoteLeader>;
   readonly #host: RunningHost;
   /** Distinguishes this process from others with the same ip. */
   readonly #process: number;
   /** The version of the list of led groups: it rises with each change. */
   #version = 0;
-  #news = 0;
+  #sequence = 0;
   #isFlushing = false;
 
   constructor(host: RunningHost, others: readonly string[]) {
     this.#host = host;
     this.#process = Math.floor(host.options.random() * 2 ** 48);
-    this.followers = others.map((ip) => new FollowerHost(ip));
-    this.#leaders = new Map(others.map((ip) => [keyOf(ip), new LeaderHost(ip)]));
+    this.followers = others.map((ip) => new RemoteFollower(ip));
+    this.#leaders = new Map(others.map((ip) => [keyOf(ip), new RemoteLeader(ip)]));
   }
 
   /** Passes the newest beats and answers to a core. An assertion fails if it refuses what it accepted before. */
-  tell(seat: Seat): void {
+  sync(replica: GroupReplica): void {
     try {
-      this.#tell(seat);
+      this.#sync(replica);
     } catch (cause) {
-      const message = `a bug: ${seat.name} refuses what it follows, or leads: ${textOf(cause)}`;
+      const message = `a bug: ${replica.name} refuses what it follows, or leads: ${textOf(cause)}`;
       this.#host.fail(new RaftError('INTERNAL', message, { cause }));
     }
   }
 
-  #tell(seat: Seat): void {
-    const { core, follows, toldUpTo } = seat;
+  #sync(replica: GroupReplica): void {
+    const { core, follows, syncedSequence } = replica;
     if (follows !== null) {
-      if (follows.news > toldUpTo) core.receivedBeat(follows.beatOf(seat.name), follows.beatAt);
-    } else if (seat.ledVersion > 0) {
+      if (follows.sequence > syncedSequence)
+        core.receivedBeat(follows.heartbeatFor(replica.name), follows.receivedAt);
+    } else if (replica.ledVersion > 0) {
       // The lease of a group that rests has had no gap, or it would have been woken. Its core must not find one between two distant answers.
-      if (seat.isResting && toldUpTo < this.#news)
-        for (const { ip, sentAt, answeredAt } of this.followers)
-          core.state.lease.acknowledged(ip, sentAt, answeredAt);
+      if (replica.isIdle && syncedSequence < this.#sequence)
+        for (const { ip, sentAt, repliedAt } of this.followers)
+          core.state.lease.acknowledged(ip, sentAt, repliedAt);
       for (const follower of this.followers) {
-        if (follower.news <= toldUpTo || follower.apart.has(seat)) continue;
-        core.receivedBeatReply(follower.ip, follower.replyOf(core.peers.self.term), follower.answeredAt);
+        if (follower.sequence <= syncedSequence || follower.unconfirmed.has(replica)) continue;
+        core.receivedBeatReply(follower.ip, follower.replyFor(core.peers.self.term), follower.repliedAt);
       }
     }
-    seat.toldUpTo = this.#news;
+    replica.syncedSequence = this.#sequence;
   }
 
   /** Whether `ip` has failed to answer several beats. A host that leads nothing sends none, and does not know. */
-  isGone(ip: string): boolean {
-    return this.led.size > 0 && this.followers.some((host) => host.ip === ip && host.failures >= GONE_AFTER);
+  isDown(ip: string): boolean {
+    return (
+      this.led.size > 0 &&
+      this.followers.some((host) => host.ip === ip && host.failures >= DOWN_AFTER_FAILURES)
+    );
   }
 
-  get isAnyGone(): boolean {
-    return this.followers.some(({ ip }) => this.isGone(ip));
+  get isAnyDown(): boolean {
+    return this.followers.some(({ ip }) => this.isDown(ip));
   }
 
   /** Updates which host the group follows, or whether it leads, after an input of its core. */
-  changed(seat: Seat): void {
-    const { self } = seat.core.peers;
-    if (seat.follows !== null && !isFollowing(seat, seat.follows)) {
-      seat.follows.apart.add(seat.name);
-      seat.follows = null;
+  changed(replica: GroupReplica): void {
+    const { self } = replica.core.peers;
+    if (replica.follows !== null && !isFollowing(replica, replica.follows)) {
+      replica.follows.unconfirmed.add(replica.name);
+      replica.follows = null;
     }
-    if (seat.ledVersion > 0 && self.state !== 'LEADER') this.unlead(seat);
+    if (replica.ledVersion > 0 && self.state !== 'LEADER') this.removeLed(replica);
   }
 
   /**
    * The core was elected: its first beat goes out at the end of this turn. Each beat repeats all changes that its receiver has not
    * acknowledged, and after a crash those are thousands. So a silent host gets only the regular beats, and a busy one first has to answer.
    */
-  lead(seat: Seat): void {
-    if (seat.ledVersion > 0 || seat.core.peers.self.state !== 'LEADER') return;
+  addLed(replica: GroupReplica): void {
+    if (replica.ledVersion > 0 || replica.core.peers.self.state !== 'LEADER') return;
     // A host that leads nothing sends no beats, and so does not know who is silent.
     if (this.led.size === 0) for (const follower of this.followers) follower.failures = 0;
-    this.led.add(seat);
-    seat.ledVersion = this.#changeList(seat);
-    for (const { apart } of this.followers) apart.add(seat);
+    this.led.add(replica);
+    replica.ledVersion = this.#changeList(replica);
+    for (const { unconfirmed } of this.followers) unconfirmed.add(replica);
     if (this.#isFlushing) return;
     this.#isFlushing = true;
     queueMicrotask(() => {
       this.#isFlushing = false;
-      this.beat(this.followers.filter(({ failures, awaited }) => failures === 0 && !isLong(awaited)));
+      this.beat(this.followers.filter(({ failures, inFlight }) => failures === 0 && !isLarge(inFlight)));
     });
   }
 
-  unlead(seat: Seat): void {
-    this.led.delete(seat);
-    seat.ledVersion = 0;
-    this.#changeList(seat);
-    for (const { apart } of this.followers) apart.delete(seat);
+  removeLed(replica: GroupReplica): void {
+    this.led.delete(replica);
+    replica.ledVersion = 0;
+    this.#changeList(replica);
+    for (const { unconfirmed } of this.followers) unconfirmed.delete(replica);
   }
 
-  #changeList({ name }: Seat): number {
+  #changeList({ name }: GroupReplica): number {
     this.#version++;
     for (const follower of this.followers) follower.changed(name, this.#version);
     return this.#version;
   }
 
-  drop(seat: Seat): void {
-    if (seat.ledVersion > 0) this.unlead(seat);
-    seat.follows?.apart.add(seat.name);
-    seat.follows = null;
+  drop(replica: GroupReplica): void {
+    if (replica.ledVersion > 0) this.removeLed(replica);
+    replica.follows?.unconfirmed.add(replica.name);
+    replica.follows = null;
   }
 
-  beat(to: readonly FollowerHost[] = this.followers): void {
+  beat(to: readonly RemoteFollower[] = this.followers): void {
     const now = this.#host.now();
-    this.#host.endLeases(now);
+    this.#host.expireLeases(now);
     if (this.led.size === 0) return;
     for (const follower of to) {
-      follower.isAskedAgain = false;
-      if (follower.lacks > this.led.size + SPARE_CHANGES) this.#copyAnew(follower);
-      this.#beatTo(follower, now);
+      follower.isRetried = false;
+      if (follower.pendingChanges > this.led.size + SPARE_CHANGES) this.#resendList(follower);
+      this.#sendTo(follower, now);
     }
   }
 
@@ -148,23 +152,23 @@ export class HostBeats {
    *
    * @throws RaftError `UNKNOWN_PEER`, `DUPLICATE_PEER`
    */
-  async received(beats: Beats): Promise<BeatsReply> {
+  async receive(beats: Beats): Promise<BeatsReply> {
     const leader = this.#leaderOf(beats.ip);
     // Read the clock before this beat gets its number: a clock that jumped passes all numbered beats on to the cores.
     const now = this.#host.now();
-    const isCurrent = leader.take(beats, (group) => this.#leave(leader, group));
+    const isCurrent = leader.applyChanges(beats, (group) => this.#detach(leader, group));
     // While groups are saved, the list may get another version. This answer is about the version that these beats have.
     const { version } = leader;
     let refused: readonly RefusedBeat[] = [];
     if (isCurrent) {
-      this.#news++;
-      leader.accepted(beats, now, this.#news);
-      refused = await this.#handInAll(leader);
+      this.#sequence++;
+      leader.record(beats, now, this.#sequence);
+      refused = await this.#deliverToUnconfirmed(leader);
     }
     return { process: this.#process, sentAt: beats.sentAt, version, refused };
   }
 
-  #leaderOf(ip: string): LeaderHost {
+  #leaderOf(ip: string): RemoteLeader {
     const leader = this.#leaders.get(keyOf(ip));
     if (leader !== undefined) return leader;
     if (isSameIp(ip, this.#host.options.ip))
@@ -173,169 +177,170 @@ export class HostBeats {
   }
 
   /** Beats no longer stand for `group`, except those that have already arrived. */
-  #leave(leader: LeaderHost, group: string): void {
-    const seat = this.#host.seats.get(group);
-    if (seat?.follows !== leader) return;
-    this.tell(seat);
-    this.#host.wake(seat);
-    seat.follows = null;
+  #detach(leader: RemoteLeader, group: string): void {
+    const replica = this.#host.replicas.get(group);
+    if (replica?.follows !== leader) return;
+    this.sync(replica);
+    this.#host.wake(replica);
+    replica.follows = null;
   }
 
   /** Passes a beat to each group that does not follow yet. Returns those that refuse it. */
-  async #handInAll(leader: LeaderHost): Promise<readonly RefusedBeat[]> {
+  async #deliverToUnconfirmed(leader: RemoteLeader): Promise<readonly RefusedBeat[]> {
     const refused: RefusedBeat[] = [];
-    const handedIn: (Promise<void> | null)[] = [];
+    const deliveries: (Promise<void> | null)[] = [];
     // Changes of this set during the loop count, too, because the newest list is in force.
-    for (const group of leader.apart) {
-      handedIn.push(this.#handIn(leader, group, refused));
-      if (handedIn.length % MAX_AT_ONCE === 0)
+    for (const group of leader.unconfirmed) {
+      deliveries.push(this.#deliver(leader, group, refused));
+      if (deliveries.length % MAX_AT_ONCE === 0)
         await new Promise<void>((resolve) => this.#host.options.clock.afterMail(resolve));
     }
-    await Promise.all(handedIn);
+    await Promise.all(deliveries);
     return refused;
   }
 
   /** Hands a beat to the core of a group that does not follow yet. */
-  #handIn(leader: LeaderHost, group: string, refused: RefusedBeat[]): Promise<void> | null {
-    const seat = this.#host.seats.get(group);
+  #deliver(leader: RemoteLeader, group: string, refused: RefusedBeat[]): Promise<void> | null {
+    const replica = this.#host.replicas.get(group);
     // A list can name many groups that are unknown here, and an error for each would cost more than everything else.
-    if (seat === undefined || seat.isSaving) {
-      refused.push({ group, code: seat === undefined ? 'UNKNOWN_GROUP' : 'BUSY' });
+    if (replica === undefined || replica.isSaving) {
+      refused.push({ group, code: replica === undefined ? 'UNKNOWN_GROUP' : 'BUSY' });
       return null;
     }
-    const beat = leader.beatOf(group);
-    return seat
+    const beat = leader.heartbeatFor(group);
+    return replica
       .submit((core, now) => core.receivedBeat(beat, now))
       .then(
-        () => this.#join(leader, seat),
+        () => this.#attach(leader, replica),
         ({ code, term }: RaftError) =>
           void refused.push(term === undefined ? { group, code } : { group, code, term }),
       );
   }
 
   /** The core has accepted a beat, so the next ones stand for this group, too. */
-  #join(leader: LeaderHost, seat: Seat): void {
+  #attach(leader: RemoteLeader, replica: GroupReplica): void {
     // The host may have left it during the save.
-    if (this.#host.seats.get(seat.name) !== seat) return;
-    if (!isFollowing(seat, leader) || !leader.apart.delete(seat.name)) return;
-    seat.follows = leader;
+    if (this.#host.replicas.get(replica.name) !== replica) return;
+    if (!isFollowing(replica, leader) || !leader.unconfirmed.delete(replica.name)) return;
+    replica.follows = leader;
   }
 
   /** @param now the time at which expired leases were ended; the clock is not read again before the beat is sent */
-  #beatTo(follower: FollowerHost, now: number): void {
+  #sendTo(follower: RemoteFollower, now: number): void {
     const { aheadMs, requests, options } = this.#host;
     const { ip, timing } = options;
     const { leaderTimeoutMs } = timing;
     const sentAt = now + aheadMs;
-    const { copies } = follower;
+    const { listResets } = follower;
     const newest = this.#version;
     const changes = follower.changes(newest, this.#termOf);
     // The number of the process also says which copy of the list this is about: the other host forgets any former one.
-    const beats: Beats = { ip, process: this.#process + copies, leaderTimeoutMs, sentAt, ...changes };
-    follower.awaited = beats;
-    const failed = (): void => {
-      if (follower.awaited === beats) follower.awaited = null;
-      follower.failed();
+    const beats: Beats = { ip, process: this.#process + listResets, leaderTimeoutMs, sentAt, ...changes };
+    follower.inFlight = beats;
+    const onFailure = (): void => {
+      if (follower.inFlight === beats) follower.inFlight = null;
+      follower.onFailure();
     };
-    const answered = (raw: unknown): void => {
-      if (follower.awaited === beats) follower.awaited = null;
-      const reply = replyTo(beats, raw);
-      if (reply === null) failed();
-      else if (follower.copies === copies) this.#answered(follower, beats, reply, beats.version < newest);
+    const onReply = (raw: unknown): void => {
+      if (follower.inFlight === beats) follower.inFlight = null;
+      const reply = matchingReply(beats, raw);
+      if (reply === null) onFailure();
+      else if (follower.listResets === listResets)
+        this.#onReply(follower, beats, reply, beats.version < newest);
     };
-    requests.begin([follower.ip], { type: 'beats', ...beats }, answered, failed);
+    requests.begin([follower.ip], { type: 'beats', ...beats }, onReply, onFailure);
   }
 
   /** The term in which a group is led here, or null. */
   readonly #termOf = (group: string): number | null => {
-    const seat = this.#host.seats.get(group);
-    return seat !== undefined && seat.ledVersion > 0 ? seat.core.peers.self.term : null;
+    const replica = this.#host.replicas.get(group);
+    return replica !== undefined && replica.ledVersion > 0 ? replica.core.peers.self.term : null;
   };
 
   /** @param isPart whether more of the list will follow */
-  #answered(follower: FollowerHost, sent: Beats, reply: BeatsReply, isPart: boolean): void {
+  #onReply(follower: RemoteFollower, sent: Beats, reply: BeatsReply, isPart: boolean): void {
     const now = this.#host.now();
-    this.#host.endLeases(now);
+    this.#host.expireLeases(now);
     const { version } = follower;
-    const counts = follower.answered(reply, sent.version, now);
-    if (follower.version < version) this.#copyAnew(follower);
+    const counts = follower.onReply(reply, sent.version, now);
+    if (follower.version < version) this.#resendList(follower);
     else if (counts) {
-      this.#accepted(follower, sent, reply, now);
+      this.#applyReply(follower, sent, reply, now);
       // Only the first answer to a part asks for the next one; the same part may be in later beats, too.
       const hasMore = isPart && follower.version > version;
-      const heldUp = isLong(sent) && follower.awaited === null && follower.lacks > 0;
-      if (hasMore || heldUp) this.#beatTo(follower, now);
+      const heldUp = isLarge(sent) && follower.inFlight === null && follower.pendingChanges > 0;
+      if (hasMore || heldUp) this.#sendTo(follower, now);
       return;
     }
-    if (reply.version === sent.version || follower.isAskedAgain) return;
-    follower.isAskedAgain = true;
-    this.#beatTo(follower, now);
+    if (reply.version === sent.version || follower.isRetried) return;
+    follower.isRetried = true;
+    this.#sendTo(follower, now);
   }
 
   /** Sends the whole list to a host again. Until a group is on its copy, its answers do not stand for this group. */
-  #copyAnew(follower: FollowerHost): void {
-    follower.copyAnew();
-    for (const seat of this.led) {
-      this.#setApart(follower, seat);
-      follower.changed(seat.name, seat.ledVersion);
+  #resendList(follower: RemoteFollower): void {
+    follower.resetList();
+    for (const replica of this.led) {
+      this.#markUnconfirmed(follower, replica);
+      follower.changed(replica.name, replica.ledVersion);
     }
   }
 
-  #accepted(follower: FollowerHost, sent: Beats, reply: BeatsReply, now: number): void {
+  #applyReply(follower: RemoteFollower, sent: Beats, reply: BeatsReply, now: number): void {
     const refused = new Set(reply.refused.map(({ group }) => group));
     for (const group of refused) {
-      const seat = this.#host.seats.get(group);
-      if (seat !== undefined && isIn(sent, seat)) this.#setApart(follower, seat);
+      const replica = this.#host.replicas.get(group);
+      if (replica !== undefined && isListed(sent, replica)) this.#markUnconfirmed(follower, replica);
     }
-    this.#news++;
-    follower.accepted(sent.sentAt, now, this.#news);
-    for (const seat of [...follower.apart]) {
-      if (!isIn(sent, seat) || refused.has(seat.name)) continue;
-      follower.apart.delete(seat);
+    this.#sequence++;
+    follower.record(sent.sentAt, now, this.#sequence);
+    for (const replica of [...follower.unconfirmed]) {
+      if (!isListed(sent, replica) || refused.has(replica.name)) continue;
+      follower.unconfirmed.delete(replica);
       // The core must get this answer before any other input.
-      seat.deliver(nothing);
+      replica.deliver(nothing);
       // The next answer may give it its first lease.
-      if (seat.ledVersion > 0 && !seat.core.isLeader(now)) follower.apart.add(seat);
+      if (replica.ledVersion > 0 && !replica.core.isLeader(now)) follower.unconfirmed.add(replica);
     }
-    for (const refusal of reply.refused) this.#refused(follower.ip, sent, refusal);
+    for (const refusal of reply.refused) this.#onRejection(follower.ip, sent, refusal);
   }
 
   /** From the next answer on, the beats do not stand for this group. */
-  #setApart({ apart }: FollowerHost, seat: Seat): void {
-    if (apart.has(seat)) return;
-    this.tell(seat);
+  #markUnconfirmed({ unconfirmed }: RemoteFollower, replica: GroupReplica): void {
+    if (unconfirmed.has(replica)) return;
+    this.sync(replica);
     // As long as it rests, each answer extends its lease, even one that refuses it.
-    this.#host.wake(seat);
-    apart.add(seat);
+    this.#host.wake(replica);
+    unconfirmed.add(replica);
   }
 
-  #refused(by: string, sent: Beats, { group, code, term }: RefusedBeat): void {
-    const seat = this.#host.seats.get(group);
-    if (seat === undefined || !isIn(sent, seat)) return;
+  #onRejection(by: string, sent: Beats, { group, code, term }: RefusedBeat): void {
+    const replica = this.#host.replicas.get(group);
+    if (replica === undefined || !isListed(sent, replica)) return;
     const error = new RaftError(code, `${by} refuses the beats of ${group}`, { ip: by, term });
-    const beat = { type: 'beat', peer: seat.core.peers.self.snapshot(), datums: [] } as const;
-    seat.deliver((core, now) => core.requestFailed(by, beat, error, now));
+    const beat = { type: 'beat', peer: replica.core.peers.self.snapshot(), datums: [] } as const;
+    replica.deliver((core, now) => core.requestFailed(by, beat, error, now));
   }
 }
 
-function isLong(beats: Beats | null): boolean {
+function isLarge(beats: Beats | null): boolean {
   return beats !== null && beats.led.length > MANY_CHANGES;
 }
 
 /** Whether the group is on the list of `beats`. */
-function isIn({ version }: Beats, { ledVersion }: Seat): boolean {
+function isListed({ version }: Beats, { ledVersion }: GroupReplica): boolean {
   return ledVersion > 0 && ledVersion <= version;
 }
 
 /** Whether the core follows that host in the term of its list. */
-function isFollowing({ name, core }: Seat, host: LeaderHost): boolean {
+function isFollowing({ name, core }: GroupReplica, host: RemoteLeader): boolean {
   const { self, leader } = core.peers;
   const isLeader = leader?.ip === host.ip && leader.term === self.term;
   return isLeader && self.state === 'FOLLOWER' && self.term === host.termOf(name);
 }
 
 /** Returns the answer to these beats, or null for anything else. */
-function replyTo({ sentAt }: Beats, raw: unknown): BeatsReply | null {
+function matchingReply({ sentAt }: Beats, raw: unknown): BeatsReply | null {
   try {
     const reply = decodeBeatsReply(raw);
     return reply.sentAt === sentAt ? reply : null;

@@ -1,6 +1,6 @@
 import type { BeatReply, Beats, LedGroup } from '../../core/messages.js';
 import type { BeatsReply } from '../../wire/replies.js';
-import type { Seat } from '../group-replica.js';
+import type { GroupReplica } from '../group-replica.js';
 
 /** How many UTF-16 code units of changes one beat carries: in any script, that stays below the 1 MiB of a message. */
 const MAX_TEXT = 2 ** 18;
@@ -8,27 +8,27 @@ const MAX_TEXT = 2 ** 18;
 const ENTRY_TEXT = 32;
 
 /** Another host as a follower of groups that are led here: its copy of their list, and the beats that it has acknowledged. */
-export class FollowerHost {
+export class RemoteFollower {
   readonly ip: string;
   /** The groups that this host leads, and whose newest beat the other one has not acknowledged. */
-  readonly apart: Set<Seat> = new Set();
+  readonly unconfirmed: Set<GroupReplica> = new Set();
   /** The version of the list of led groups that it holds; 0: none. */
   version = 0;
   /** How many times it had to begin its copy anew. */
-  copies = 0;
+  listResets = 0;
   /** When the newest beat that it acknowledged was sent, in lease time, and when its answer arrived. */
   sentAt: number = -Infinity;
-  answeredAt: number = -Infinity;
+  repliedAt: number = -Infinity;
   /** The number of that answer among all news of other hosts. */
-  news = 0;
+  sequence = 0;
   /** Since when it has answered each beat; infinity when it did not answer the last one. */
   upSince: number = Infinity;
   /** How many beats have failed since its last answer. */
   failures = 0;
   /** The newest beat, until it is answered or has failed. */
-  awaited: Beats | null = null;
+  inFlight: Beats | null = null;
   /** Whether its beat was sent a second time, because it held another list than expected. */
-  isAskedAgain = false;
+  isRetried = false;
   #process = -1;
   /** The groups that changed in the list since its version, and the version that changed each, oldest first. */
   readonly #changed = new Map<string, number>();
@@ -37,7 +37,7 @@ export class FollowerHost {
     this.ip = ip;
   }
 
-  get lacks(): number {
+  get pendingChanges(): number {
     return this.#changed.size;
   }
 
@@ -75,14 +75,14 @@ export class FollowerHost {
   }
 
   /** Its copy of the list is lost or too old. It gets a new one, beginning with the first group. */
-  copyAnew(): void {
-    this.copies++;
+  resetList(): void {
+    this.listResets++;
     this.version = 0;
     this.#changed.clear();
   }
 
   /** Takes its answer. Returns whether it counts: for the list that the beats stood for, and no older than the last. */
-  answered({ process, sentAt, version }: BeatsReply, sentVersion: number, now: number): boolean {
+  onReply({ process, sentAt, version }: BeatsReply, sentVersion: number, now: number): boolean {
     if (process === this.#process && sentAt < this.sentAt) return false;
     this.#process = process;
     this.failures = 0;
@@ -96,24 +96,24 @@ export class FollowerHost {
   }
 
   /** Its answer counts for all groups that are not apart. */
-  accepted(sentAt: number, at: number, news: number): void {
+  record(sentAt: number, at: number, sequence: number): void {
     this.sentAt = sentAt;
-    this.answeredAt = at;
-    this.news = news;
+    this.repliedAt = at;
+    this.sequence = sequence;
   }
 
   /** Whether it has answered each beat for 2 L. A host that got no beat for L may be gone. */
-  isSteady(now: number, leaderTimeoutMs: number): boolean {
-    return this.upSince <= now - 2 * leaderTimeoutMs && this.answeredAt > now - leaderTimeoutMs;
+  isStable(now: number, leaderTimeoutMs: number): boolean {
+    return this.upSince <= now - 2 * leaderTimeoutMs && this.repliedAt > now - leaderTimeoutMs;
   }
 
-  failed(): void {
+  onFailure(): void {
     this.upSince = Infinity;
     this.failures++;
   }
 
   /** Returns its newest answer, as if it were that of a single group. */
-  replyOf(term: number): BeatReply {
+  replyFor(term: number): BeatReply {
     const { ip, sentAt } = this;
     const state = 'FOLLOWER';
     return { ip, voteFor: null, term, leaderDueMs: 0, heartbeatDueMs: 0, state, requestTerm: term, sentAt };

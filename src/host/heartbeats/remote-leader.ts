@@ -2,16 +2,16 @@ import type { Beat, Beats } from '../../core/messages.js';
 import { MAX_GROUPS } from '../../wire/groups.js';
 
 /** Another host as the leader of groups: the list of groups that it leads, and for which of them here its beats stand. */
-export class LeaderHost {
+export class RemoteLeader {
   readonly ip: string;
   /** Groups on the list that do not follow it here yet. Each beat is passed to them one by one. */
-  readonly apart: Set<string> = new Set();
+  readonly unconfirmed: Set<string> = new Set();
   /** The version of the list that is held here; 0: none. */
   version = 0;
   /** When the newest beat came that stands for all groups that follow, in ms of this host's clock. */
-  beatAt: number = -Infinity;
+  receivedAt: number = -Infinity;
   /** The number of that beat among all news of other hosts. */
-  news = 0;
+  sequence = 0;
   /** For how long a group promises when it accepts such a beat, at least, in ms. */
   leaderTimeoutMs = 0;
   #process = -1;
@@ -27,25 +27,25 @@ export class LeaderHost {
    * @param leave called for each group before the list changes for it
    * @returns whether the list is the one that the beats stand for
    */
-  take({ process, since, version, led, unled }: Beats, leave: (group: string) => void): boolean {
+  applyChanges({ process, since, version, led, unled }: Beats, detach: (group: string) => void): boolean {
     if (process !== this.#process) {
-      this.#drop([...this.#terms.keys()], leave);
+      this.#drop([...this.#terms.keys()], detach);
       this.#process = process;
       this.version = 0;
     }
     if (since === 0 && version > this.version) {
       const listed = new Set(led.map(({ group }) => group));
       const others = [...this.#terms.keys()].filter((group) => !listed.has(group));
-      this.#change(led, others, version, leave);
-    } else if (since <= this.version && this.version <= version) this.#change(led, unled, version, leave);
+      this.#change(led, others, version, detach);
+    } else if (since <= this.version && this.version <= version) this.#change(led, unled, version, detach);
     return version === this.version;
   }
 
   /** A beat came that stands for all groups that follow. */
-  accepted({ leaderTimeoutMs }: Beats, at: number, news: number): void {
+  record({ leaderTimeoutMs }: Beats, at: number, sequence: number): void {
     this.leaderTimeoutMs = leaderTimeoutMs;
-    this.beatAt = at;
-    this.news = news;
+    this.receivedAt = at;
+    this.sequence = sequence;
   }
 
   /** The term in which it leads `group` by its list, or null. */
@@ -54,7 +54,7 @@ export class LeaderHost {
   }
 
   /** The newest beat, as that of `group`, which is on the list. */
-  beatOf(group: string): Beat {
+  heartbeatFor(group: string): Beat {
     const { ip, leaderTimeoutMs } = this;
     const term = this.#terms.get(group) ?? 0;
     const peer = {
@@ -72,25 +72,25 @@ export class LeaderHost {
     led: Beats['led'],
     unled: readonly string[],
     version: number,
-    leave: (group: string) => void,
+    detach: (group: string) => void,
   ): void {
-    this.#drop(unled, leave);
+    this.#drop(unled, detach);
     for (const { group, term } of led) {
       const known = this.#terms.get(group);
       if (known === term || (known === undefined && this.#terms.size >= MAX_GROUPS)) continue;
-      leave(group);
+      detach(group);
       this.#terms.set(group, term);
-      this.apart.add(group);
+      this.unconfirmed.add(group);
     }
     this.version = version;
   }
 
-  #drop(groups: readonly string[], leave: (group: string) => void): void {
+  #drop(groups: readonly string[], detach: (group: string) => void): void {
     for (const group of groups) {
       if (!this.#terms.has(group)) continue;
-      leave(group);
+      detach(group);
       this.#terms.delete(group);
-      this.apart.delete(group);
+      this.unconfirmed.delete(group);
     }
   }
 }

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type Move, movesOf } from '../../../src/host/balance.js';
-import type { Seat } from '../../../src/host/group-replica.js';
-import { FollowerHost } from '../../../src/host/heartbeats/remote-follower.js';
+import { type PlannedTransfer, planTransfers } from '../../../src/host/balance.js';
+import type { GroupReplica } from '../../../src/host/group-replica.js';
+import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.js';
 import { SEED } from '../node/messages.js';
 import { A, B, C, H, L, LOSE } from '../node/virtual.js';
 import { checkHosts, HostLab, leads } from './lab.js';
@@ -15,19 +15,19 @@ interface Known {
   readonly priority?: number;
   readonly count: number;
   /** Whether it has answered for long enough. @default true */
-  readonly isSteady?: boolean;
+  readonly isStable?: boolean;
 }
 
 /** Returns the groups that the host `at` hands over, if the hosts lead as many groups as `hosts` says. */
-function moves(hosts: readonly Known[], at: number): readonly Move[] {
+function moves(hosts: readonly Known[], at: number): readonly PlannedTransfer[] {
   const able = hosts.map(({ priority = 1 }, host) => ({ ip: IPS[host]!, priority, observer: false }));
-  const steady = able.filter((_, host) => host !== at && hosts[host]!.isSteady !== false);
-  return movesOf({
+  const steady = able.filter((_, host) => host !== at && hosts[host]!.isStable !== false);
+  return planTransfers({
     ip: IPS[at]!,
     able: able.filter(({ priority }) => priority > 0),
-    steady: steady.map(({ ip }) => new FollowerHost(ip)),
+    steady: steady.map(({ ip }) => new RemoteFollower(ip)),
     counts: new Map(hosts.map(({ count }, host) => [IPS[host]!, count])),
-    led: Array.from({ length: hosts[at]!.count }, () => ({ isSaving: false }) as unknown as Seat),
+    led: Array.from({ length: hosts[at]!.count }, () => ({ isSaving: false }) as unknown as GroupReplica),
   });
 }
 
@@ -89,7 +89,7 @@ describe('the moves of a host', () => {
       { priority: 1, count: 6 },
       { priority: 5, count: 0 },
       { priority: 5, count: 2 },
-      { priority: 9, count: 0, isSteady: false },
+      { priority: 9, count: 0, isStable: false },
     ];
     expect(counts(moved(hosts))).toEqual([0, 4, 4, 0]);
   });
@@ -110,19 +110,19 @@ describe('the moves of a host', () => {
   });
 
   test('give nothing to a host that is not steady, and share among those that are', () => {
-    expect(counts(moved([{ count: 9 }, { count: 0, isSteady: false }, { count: 1 }]))).toEqual([5, 0, 5]);
-    expect(moves([{ count: 9 }, { count: 0, isSteady: false }], 0)).toEqual([]);
+    expect(counts(moved([{ count: 9 }, { count: 0, isStable: false }, { count: 1 }]))).toEqual([5, 0, 5]);
+    expect(moves([{ count: 9 }, { count: 0, isStable: false }], 0)).toEqual([]);
   });
 
   test('leave out groups that are being saved, and those of which the other has accepted no beat', () => {
-    const steady = [new FollowerHost(B)];
-    const led = Array.from({ length: 4 }, (_, at) => ({ isSaving: at === 0 }) as unknown as Seat);
-    steady[0]!.apart.add(led[1]!);
+    const steady = [new RemoteFollower(B)];
+    const led = Array.from({ length: 4 }, (_, at) => ({ isSaving: at === 0 }) as unknown as GroupReplica);
+    steady[0]!.unconfirmed.add(led[1]!);
     const able = [A, B].map((ip) => ({ ip, priority: 1, observer: false }));
-    const made = movesOf({ ip: A, able, steady, counts: new Map([[A, 4]]), led });
+    const made = planTransfers({ ip: A, able, steady, counts: new Map([[A, 4]]), led });
     expect(made).toEqual([
-      { seat: led[2], to: B },
-      { seat: led[3], to: B },
+      { replica: led[2], to: B },
+      { replica: led[3], to: B },
     ]);
   });
 });

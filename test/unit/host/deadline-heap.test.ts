@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { Deadlines, type Due } from '../../../src/host/deadline-heap.js';
+import { DeadlineHeap, type HeapItem } from '../../../src/host/deadline-heap.js';
 import { SEED } from '../node/messages.js';
 
 type Step =
@@ -20,17 +20,17 @@ const steps: fc.Arbitrary<readonly Step[]> = fc.array(
   { maxLength: 400, size: 'max' },
 );
 
-function fresh(): Due {
-  return { due: Number.POSITIVE_INFINITY, place: -1 };
+function fresh(): HeapItem {
+  return { due: Number.POSITIVE_INFINITY, heapIndex: -1 };
 }
 
 describe('deadlines', () => {
   test('are as a list that is sorted at each question, whatever is set, moved, deleted and taken', () => {
     fc.assert(
       fc.property(steps, (all) => {
-        const deadlines = new Deadlines<Due>();
+        const deadlines = new DeadlineHeap<HeapItem>();
         const items = Array.from({ length: ITEMS }, fresh);
-        const known = new Map<Due, number>();
+        const known = new Map<HeapItem, number>();
         const first = (): number => Math.min(Number.POSITIVE_INFINITY, ...known.values());
         for (const step of all) {
           if (step.does === 'set') {
@@ -48,7 +48,7 @@ describe('deadlines', () => {
             known.delete(taken);
           }
           expect(deadlines.first).toBe(first());
-          expect(items.filter(({ place }) => place >= 0).length).toBe(known.size);
+          expect(items.filter(({ heapIndex }) => heapIndex >= 0).length).toBe(known.size);
         }
       }),
       { seed: SEED },
@@ -56,7 +56,7 @@ describe('deadlines', () => {
   });
 
   test('give what is due in its order', () => {
-    const deadlines = new Deadlines<Due>();
+    const deadlines = new DeadlineHeap<HeapItem>();
     for (const due of [5, 1, 4, 2, 3, 6, 0]) deadlines.set(fresh(), due);
     const taken: number[] = [];
     for (let next = deadlines.take(5); next !== null; next = deadlines.take(5)) taken.push(next.due);

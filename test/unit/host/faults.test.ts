@@ -3,9 +3,9 @@ import { describe, expect, test } from 'vitest';
 import type { RaftCore } from '../../../src/core/core.js';
 import { resolveTiming } from '../../../src/core/timing.js';
 import type { RaftGroup } from '../../../src/host/group.js';
-import { Seat } from '../../../src/host/group-replica.js';
-import { HostBeats } from '../../../src/host/heartbeats/coalesced-heartbeats.js';
-import { LeaderHost } from '../../../src/host/heartbeats/remote-leader.js';
+import { GroupReplica } from '../../../src/host/group-replica.js';
+import { CoalescedHeartbeats } from '../../../src/host/heartbeats/coalesced-heartbeats.js';
+import { RemoteLeader } from '../../../src/host/heartbeats/remote-leader.js';
 import type { HostDriver } from '../../../src/host/host-driver.js';
 import { Outbox } from '../../../src/host/outbox.js';
 import type { RpcClient } from '../../../src/runtime/rpc-client.js';
@@ -14,9 +14,9 @@ import { forbidUnhandledRejections, settle } from '../node/virtual.js';
 forbidUnhandledRejections();
 
 /** A seat of its own, whose host does nothing but what a test gives it. */
-function seatOf(core: object, driver: object = {}): Seat {
+function replicaOf(core: object, driver: object = {}): GroupReplica {
   const group = { name: 'g' } as unknown as RaftGroup;
-  return new Seat(
+  return new GroupReplica(
     core as RaftCore,
     { now: () => 1, changed: () => {}, ...driver } as unknown as HostDriver,
     group,
@@ -43,7 +43,7 @@ describe('a core that refuses an input that it accepted before', () => {
     now: () => 1,
     fail: (error: RaftError) => failures.push(error),
   };
-  const beats = new HostBeats(driver as unknown as HostDriver, ['b:1']);
+  const heartbeats = new CoalescedHeartbeats(driver as unknown as HostDriver, ['b:1']);
 
   test('is a bug, which ends its host and is thrown at nobody', () => {
     const core = {
@@ -53,18 +53,18 @@ describe('a core that refuses an input that it accepted before', () => {
       },
       isLeader: () => true,
     };
-    const seat = seatOf(core, { beats });
-    seat.follows = new LeaderHost('b:1');
-    seat.follows.news = 1;
-    expect(() => seat.isLeader()).not.toThrow();
+    const replica = replicaOf(core, { heartbeats });
+    replica.follows = new RemoteLeader('b:1');
+    replica.follows.sequence = 1;
+    expect(() => replica.isLeader()).not.toThrow();
     expect(failures).toMatchObject([{ code: 'INTERNAL', cause: { code: 'OUT_OF_DATE' } }]);
   });
 
   test('is given no further input: its host is closed by then', async () => {
-    const host: { seat: Seat | null } = { seat: null };
+    const host: { replica: GroupReplica | null } = { replica: null };
     let inputs = 0;
-    host.seat = seatOf({ takeOutputs: () => [] }, { beats: { tell: () => host.seat?.stop() } });
-    await expect(host.seat.submit(() => inputs++)).rejects.toMatchObject({ code: 'NOT_RUNNING' });
+    host.replica = replicaOf({ takeOutputs: () => [] }, { heartbeats: { sync: () => host.replica?.stop() } });
+    await expect(host.replica.submit(() => inputs++)).rejects.toMatchObject({ code: 'NOT_RUNNING' });
     expect(inputs).toBe(0);
   });
 });
@@ -77,13 +77,13 @@ describe('what waits to be sent', () => {
       requests,
       isRunning: true,
       now: () => 1,
-      answersCame: () => {},
+      onReplies: () => {},
     };
     const outbox = new Outbox('b:1', driver as unknown as HostDriver);
-    for (const id of [1, 2]) outbox.put(seatOf({}), { type: 'peer', id });
+    for (const id of [1, 2]) outbox.put(replicaOf({}), { type: 'peer', id });
     await settle();
     expect(begun.map(({ request }) => request.type === 'groups' && request.requests.length)).toEqual([2]);
-    outbox.put(seatOf({}), { type: 'peer' });
+    outbox.put(replicaOf({}), { type: 'peer' });
     driver.isRunning = false;
     await settle();
     expect(begun).toHaveLength(1);

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Beats } from '../../../src/core/messages.js';
-import { FollowerHost } from '../../../src/host/heartbeats/remote-follower.js';
-import { LeaderHost } from '../../../src/host/heartbeats/remote-leader.js';
+import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.js';
+import { RemoteLeader } from '../../../src/host/heartbeats/remote-leader.js';
 import { SEED } from '../node/messages.js';
 import { A, L } from '../node/virtual.js';
 
@@ -24,11 +24,14 @@ const led = (...names: readonly string[]) => names.map((group) => ({ group, term
 
 describe('the list of led groups', () => {
   test('that a host holds of another has no more groups than a host can have', () => {
-    const host = new LeaderHost(A);
+    const host = new RemoteLeader(A);
     const names = Array.from({ length: 100_001 }, (_, at) => `group ${at}`);
-    host.take(beats({ led: led(...names) }), (group) => group);
+    host.applyChanges(beats({ led: led(...names) }), (group) => group);
     expect([host.termOf('group 99999'), host.termOf('group 100000')]).toEqual([1, null]);
-    host.take(beats({ since: 1, version: 2, led: [{ group: 'group 7', term: 2 }] }), (group) => group);
+    host.applyChanges(
+      beats({ since: 1, version: 2, led: [{ group: 'group 7', term: 2 }] }),
+      (group) => group,
+    );
     expect(host.termOf('group 7')).toBe(2);
   });
 
@@ -36,18 +39,18 @@ describe('the list of led groups', () => {
   const termOf = (group: string): number | null => (group === 'a' ? null : 7);
 
   test('reaches another host whole at first, and then by what changed since, each group once', () => {
-    const host = new FollowerHost(A);
+    const host = new RemoteFollower(A);
     for (const [at, group] of ['a', 'b', 'c', 'a'].entries()) host.changed(group, at + 1);
     const led = ['b', 'c'].map((group) => ({ group, term: 7 }));
     expect(host.changes(4, termOf)).toEqual({ since: 0, version: 4, led, unled: ['a'] });
-    host.answered(answer(2), 4, 0);
+    host.onReply(answer(2), 4, 0);
     expect(host.changes(4, termOf)).toEqual({ since: 2, version: 4, led: led.slice(1), unled: ['a'] });
-    host.answered(answer(4), 4, 0);
+    host.onReply(answer(4), 4, 0);
     expect(host.changes(4, termOf)).toEqual({ since: 4, version: 4, led: [], unled: [] });
   });
 
   test('reaches it in messages of less than 1 MiB, however many groups there are, in any script', () => {
-    const host = new FollowerHost(A);
+    const host = new RemoteFollower(A);
     const names = Array.from({ length: 5_000 }, (_, at) => `${at}${'\u7d44'.repeat(250)}`);
     for (const [at, name] of names.entries()) host.changed(name, at + 1);
     const listed: string[] = [];
@@ -56,7 +59,7 @@ describe('the list of led groups', () => {
       expect(sent.since).toBe(host.version);
       expect(Buffer.byteLength(JSON.stringify(sent))).toBeLessThan(1_000_000);
       listed.push(...sent.led.map(({ group }) => group));
-      host.answered(answer(sent.version), sent.version, 0);
+      host.onReply(answer(sent.version), sent.version, 0);
     }
     expect(listed).toEqual(names);
   });
@@ -64,31 +67,31 @@ describe('the list of led groups', () => {
 
 describe('the list of another host', () => {
   /** A host that holds version 3 of the list of a and b, which follow. */
-  function held(): LeaderHost {
-    const host = new LeaderHost(A);
-    expect(host.take(beats({ version: 3, led: led('a', 'b') }), (group) => group)).toBe(true);
-    host.apart.clear();
+  function held(): RemoteLeader {
+    const host = new RemoteLeader(A);
+    expect(host.applyChanges(beats({ version: 3, led: led('a', 'b') }), (group) => group)).toBe(true);
+    host.unconfirmed.clear();
     return host;
   }
 
   /** What `host` holds after these beats, of whom it takes leave, and who is apart. */
-  function taken(host: LeaderHost, fields: Partial<Beats>) {
+  function taken(host: RemoteLeader, fields: Partial<Beats>) {
     const left: string[] = [];
-    const counts = host.take(beats(fields), (group) => {
+    const counts = host.applyChanges(beats(fields), (group) => {
       left.push(group);
       return group;
     });
     const terms = ['a', 'b', 'c'].map((group) => host.termOf(group));
-    return { counts, left, terms, apart: [...host.apart], version: host.version };
+    return { counts, left, terms, unconfirmed: [...host.unconfirmed], version: host.version };
   }
 
   test('has each of its groups apart until its core has accepted a beat', () => {
-    const host = new LeaderHost(A);
+    const host = new RemoteLeader(A);
     expect(taken(host, { version: 3, led: led('a', 'b') })).toEqual({
       counts: true,
       left: ['a', 'b'],
       terms: [1, 1, null],
-      apart: ['a', 'b'],
+      unconfirmed: ['a', 'b'],
       version: 3,
     });
   });
@@ -98,7 +101,7 @@ describe('the list of another host', () => {
       counts: true,
       left: [],
       terms: [1, 1, null],
-      apart: [],
+      unconfirmed: [],
       version: 3,
     });
   });
@@ -109,7 +112,7 @@ describe('the list of another host', () => {
       counts: true,
       left: ['a', 'b', 'c'],
       terms: [null, 2, 1],
-      apart: ['b', 'c'],
+      unconfirmed: ['b', 'c'],
       version: 6,
     });
     expect(taken(held(), { since: 3, version: 4, led: led('c') }).left).toEqual(['c']);
@@ -117,7 +120,7 @@ describe('the list of another host', () => {
 
   test('keeps a group that is unled and led in the same beats: it was left, and opened again', () => {
     const change = { since: 3, version: 5, led: [{ group: 'a', term: 2 }], unled: ['a'] };
-    expect(taken(held(), change)).toMatchObject({ counts: true, terms: [2, 1, null], apart: ['a'] });
+    expect(taken(held(), change)).toMatchObject({ counts: true, terms: [2, 1, null], unconfirmed: ['a'] });
   });
 
   test('takes a change since an earlier version: it was repeated until it was answered', () => {
@@ -152,7 +155,7 @@ describe('the list of another host', () => {
       counts: true,
       left: ['a', 'c'],
       terms: [null, 1, 1],
-      apart: ['c'],
+      unconfirmed: ['c'],
       version: 9,
     });
   });
@@ -163,7 +166,7 @@ describe('the list of another host', () => {
         counts: true,
         left: ['a', 'b', 'b'],
         terms: [null, 1, null],
-        apart: ['b'],
+        unconfirmed: ['b'],
         version,
       });
     expect(taken(held(), { process: 2, since: 3, version: 3 })).toMatchObject({
@@ -183,8 +186,8 @@ describe('the list of another host', () => {
     });
     fc.assert(
       fc.property(fc.array(change, { maxLength: 40 }), (changes) => {
-        const follower = new FollowerHost(A);
-        const host = new LeaderHost(A);
+        const follower = new RemoteFollower(A);
+        const host = new RemoteLeader(A);
         const terms = new Map<string, number>();
         const late: Beats[] = [];
         let version = 0;
@@ -192,9 +195,9 @@ describe('the list of another host', () => {
           for (const name of names) expect(host.termOf(name)).toBe(terms.get(name) ?? null);
         };
         const deliver = (sent: Beats): void => {
-          if (host.take(sent, (group) => group) && sent.version === version) expectSame();
+          if (host.applyChanges(sent, (group) => group) && sent.version === version) expectSame();
           const reply = { process: 1, sentAt: sent.sentAt, version: host.version, refused: [] };
-          follower.answered(reply, sent.version, 0);
+          follower.onReply(reply, sent.version, 0);
         };
         let sentAt = 0;
         const next = (): Beats =>
@@ -225,61 +228,61 @@ describe('an answer to beats', () => {
   });
 
   /** A host that has acknowledged the beat of 10, with version 5. */
-  function heard(): FollowerHost {
-    const host = new FollowerHost(A);
-    expect(host.answered(answer({}), 5, 20)).toBe(true);
-    host.accepted(10, 20, 1);
+  function heard(): RemoteFollower {
+    const host = new RemoteFollower(A);
+    expect(host.onReply(answer({}), 5, 20)).toBe(true);
+    host.record(10, 20, 1);
     return host;
   }
 
   test('counts if it is of the version that the beats had, and acknowledges no older one than before', () => {
-    expect(heard().answered(answer({ sentAt: 11 }), 5, 21)).toBe(true);
-    expect(heard().answered(answer({ sentAt: 10 }), 5, 21)).toBe(true);
-    expect(heard().answered(answer({ sentAt: 11, version: 4 }), 5, 21)).toBe(false);
-    expect(heard().answered(answer({ sentAt: 9 }), 5, 21)).toBe(false);
+    expect(heard().onReply(answer({ sentAt: 11 }), 5, 21)).toBe(true);
+    expect(heard().onReply(answer({ sentAt: 10 }), 5, 21)).toBe(true);
+    expect(heard().onReply(answer({ sentAt: 11, version: 4 }), 5, 21)).toBe(false);
+    expect(heard().onReply(answer({ sentAt: 9 }), 5, 21)).toBe(false);
   });
 
   test('contains the version that the host holds, unless a later one has overtaken it', () => {
     const host = heard();
-    host.answered(answer({ sentAt: 11, version: 3 }), 5, 21);
+    host.onReply(answer({ sentAt: 11, version: 3 }), 5, 21);
     expect(host.version).toBe(3);
-    host.answered(answer({ sentAt: 9, version: 4 }), 4, 22);
+    host.onReply(answer({ sentAt: 9, version: 4 }), 4, 22);
     expect(host.version).toBe(3);
   });
 
   test('of a new process contains the version that it holds, and does not count if its beat is older', () => {
     const host = heard();
-    expect(host.answered(answer({ process: 2, sentAt: 9, version: 0 }), 5, 21)).toBe(false);
+    expect(host.onReply(answer({ process: 2, sentAt: 9, version: 0 }), 5, 21)).toBe(false);
     expect(host.version).toBe(0);
-    expect(heard().answered(answer({ process: 2, sentAt: 9 }), 5, 22)).toBe(false);
+    expect(heard().onReply(answer({ process: 2, sentAt: 9 }), 5, 22)).toBe(false);
   });
 
   test('shows since when the host answers each beat', () => {
     const host = heard();
     expect(host.upSince).toBe(20);
-    host.answered(answer({ sentAt: 30 }), 5, 31);
+    host.onReply(answer({ sentAt: 30 }), 5, 31);
     expect(host.upSince).toBe(20);
-    host.failed();
+    host.onFailure();
     expect(host.upSince).toBe(Number.POSITIVE_INFINITY);
-    host.answered(answer({ sentAt: 40 }), 5, 41);
+    host.onReply(answer({ sentAt: 40 }), 5, 41);
     expect(host.upSince).toBe(41);
   });
 
   test('makes the host steady after 2 L in which it answered each beat, as long as it is sent some', () => {
     const host = heard();
-    expect(host.isSteady(20 + 2 * L, L)).toBe(false);
-    host.accepted(30, 21 + L, 2);
-    expect(host.isSteady(19 + 2 * L, L)).toBe(false);
-    expect(host.isSteady(20 + 2 * L, L)).toBe(true);
-    expect(host.isSteady(21 + 2 * L, L)).toBe(false);
-    host.accepted(40, 21 + 2 * L, 3);
-    expect(host.isSteady(22 + 2 * L, L)).toBe(true);
-    host.failed();
-    expect(host.isSteady(22 + 2 * L, L)).toBe(false);
+    expect(host.isStable(20 + 2 * L, L)).toBe(false);
+    host.record(30, 21 + L, 2);
+    expect(host.isStable(19 + 2 * L, L)).toBe(false);
+    expect(host.isStable(20 + 2 * L, L)).toBe(true);
+    expect(host.isStable(21 + 2 * L, L)).toBe(false);
+    host.record(40, 21 + 2 * L, 3);
+    expect(host.isStable(22 + 2 * L, L)).toBe(true);
+    host.onFailure();
+    expect(host.isStable(22 + 2 * L, L)).toBe(false);
   });
 
   test('is that of each group, in its term', () => {
-    expect(heard().replyOf(7)).toMatchObject({
+    expect(heard().replyFor(7)).toMatchObject({
       ip: A,
       term: 7,
       requestTerm: 7,

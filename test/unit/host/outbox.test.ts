@@ -2,7 +2,7 @@ import { RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import type { Beats, GroupRequests } from '../../../src/core/messages.js';
 import { resolveTiming } from '../../../src/core/timing.js';
-import type { RunningHost, Seat } from '../../../src/host/group-replica.js';
+import type { GroupReplica, RunningHost } from '../../../src/host/group-replica.js';
 import { Outbox } from '../../../src/host/outbox.js';
 import { A, B, C, H, HOLD, L, peer, settle } from '../node/virtual.js';
 import { checkHosts, HostLab, leads, namesOf } from './lab.js';
@@ -12,27 +12,33 @@ checkHosts();
 type Message = [string[], GroupRequests, (reply: unknown) => void, (error: RaftError) => void, number];
 
 /** An outbox whose requests have 500 ms, with two messages under way. */
-async function busy(isAnyGone = false) {
+async function busy(isAnyDown = false) {
   const messages: Message[] = [];
   const clock = { ms: 0, now: () => clock.ms, afterMail: (run: () => void) => queueMicrotask(run) };
   const outbox = new Outbox(B, {
     isRunning: true,
     now: clock.now,
-    answersCame: () => {},
-    beats: { isGone: () => false, isAnyGone },
+    onReplies: () => {},
+    heartbeats: { isDown: () => false, isAnyDown },
     options: { clock, timing: resolveTiming({ clockDrift: 0 }) },
     requests: { begin: (...message: Message) => messages.push(message) },
   } as unknown as RunningHost);
   const ask = async (name: string) => {
     const core = { self: { ...peer(A), state: 'CANDIDATE' }, state: { round: null } };
-    const seat = { name, core, isRunning: true, letters: 0, deliver: () => {} } as unknown as Seat;
-    outbox.put(seat, { type: 'vote', peer: peer(A) });
+    const replica = {
+      name,
+      core,
+      isRunning: true,
+      pendingRequests: 0,
+      deliver: () => {},
+    } as unknown as GroupReplica;
+    outbox.put(replica, { type: 'vote', peer: peer(A) });
     await settle();
-    return seat;
+    return replica;
   };
-  const beatAt = (ms: number) => {
+  const receivedAt = (ms: number) => {
     clock.ms = ms;
-    outbox.atBeat();
+    outbox.onHeartbeat();
     return settle();
   };
   await ask('first');
@@ -40,7 +46,7 @@ async function busy(isAnyGone = false) {
   const [, , answer, fail] = messages[0] as Message;
   const later = () =>
     messages.slice(2).map(([, { requests }, , , ms]) => `${requests.map(({ group }) => group)} in ${ms} ms`);
-  return { outbox, messages, ask, beatAt, answer, fail, later };
+  return { outbox, messages, ask, receivedAt, answer, fail, later };
 }
 
 describe('While two messages to a host are under way, further requests', () => {
@@ -55,29 +61,29 @@ describe('While two messages to a host are under way, further requests', () => {
   });
 
   test('leave with the next beat at the latest, and their wait is part of their time limit', async () => {
-    const { ask, beatAt, later } = await busy();
+    const { ask, receivedAt, later } = await busy();
     await ask('x');
-    await beatAt(80);
+    await receivedAt(80);
     await ask('y');
     expect(later()).toEqual(['x in 420 ms', 'y in 500 ms']);
   });
 
   test('are not sent once their election is over', async () => {
-    const { ask, beatAt, later } = await busy();
-    const seat = await ask('x');
+    const { ask, receivedAt, later } = await busy();
+    const replica = await ask('x');
     await ask('y');
-    seat.core.self.state = 'LEADER';
-    await beatAt(0);
+    replica.core.self.state = 'LEADER';
+    await receivedAt(0);
     expect(later()).toEqual(['y in 500 ms']);
-    expect(seat.letters).toBe(0);
+    expect(replica.pendingRequests).toBe(0);
   });
 
   test('fail unsent if the process was paused beyond their time limit', async () => {
-    const { ask, beatAt, later } = await busy();
-    const seat = await ask('x');
-    await beatAt(500);
+    const { ask, receivedAt, later } = await busy();
+    const replica = await ask('x');
+    await receivedAt(500);
     expect(later()).toEqual([]);
-    expect(seat.letters).toBe(0);
+    expect(replica.pendingRequests).toBe(0);
   });
 });
 
@@ -85,10 +91,10 @@ test.each([
   ['UNREACHABLE', 'only from the next beat on', ['y in 500 ms']],
   ['TIMEOUT', 'as before', ['x in 500 ms', 'y in 500 ms']],
 ] as const)('After %s a host is asked for votes %s', async (code, _, expected) => {
-  const { ask, beatAt, fail, later } = await busy();
+  const { ask, receivedAt, fail, later } = await busy();
   fail(new RaftError(code, 'no answer'));
   await ask('x');
-  await beatAt(100);
+  await receivedAt(100);
   await ask('y');
   expect(later()).toEqual(expected);
 });
@@ -146,10 +152,10 @@ test('A host that has missed two beats is still asked for its vote', async () =>
 test('Groups that are elected while a long list is under way get their first beat together, when it is answered', async () => {
   const hosts = new HostLab([A, B, C], { groups: 300, balance: false });
   await hosts.elect();
-  const beats = () => hosts.sent(A, 'beats').filter(({ to }) => to === C);
-  const regular = beats().length;
-  await hosts.until(() => beats().length > regular);
-  const before = beats().length;
+  const heartbeats = () => hosts.sent(A, 'beats').filter(({ to }) => to === C);
+  const regular = heartbeats().length;
+  await hosts.until(() => heartbeats().length > regular);
+  const before = heartbeats().length;
   hosts.network.treat((from, to, { type }) =>
     from === A && to === C && type === 'beats' ? { does: 'carry', replyMs: H / 4 } : null,
   );
@@ -160,7 +166,7 @@ test('Groups that are elected while a long list is under way get their first bea
   }
   await hosts.advance(H / 2);
   expect(
-    beats()
+    heartbeats()
       .slice(before)
       .map(({ request }) => (request as Beats).led.length),
   ).toEqual([60, 2]);
@@ -169,11 +175,11 @@ test('Groups that are elected while a long list is under way get their first bea
 test.each([
   [1_000, 'all hosts are there', false],
   [2_500, 'another one is gone', true],
-])('A host that answers in time may get up to %i requests at once while %s', async (most, _, isAnyGone) => {
-  const { outbox, messages, ask, beatAt } = await busy(isAnyGone);
+])('A host that answers in time may get up to %i requests at once while %s', async (most, _, isAnyDown) => {
+  const { outbox, messages, ask, receivedAt } = await busy(isAnyDown);
   await Promise.all(namesOf(2_500).map(ask));
-  await beatAt(0);
+  await receivedAt(0);
   for (const [, { requests }, answer] of messages)
     answer({ replies: requests.map(() => ({ ...peer(B), granted: true })) });
-  expect(outbox.roomAt(0)).toBe(most);
+  expect(outbox.capacityAt(0)).toBe(most);
 });

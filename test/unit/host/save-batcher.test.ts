@@ -1,6 +1,6 @@
 import { RaftError, type StoredState } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { Saver } from '../../../src/host/save-batcher.js';
+import { SaveBatcher } from '../../../src/host/save-batcher.js';
 import { forbidUnhandledRejections, outcome, settle } from '../node/virtual.js';
 import { TestGroupStore } from './lab.js';
 
@@ -16,38 +16,42 @@ function written({ writes }: TestGroupStore): readonly string[] {
 /** A saver whose first write is under way, and hangs. */
 async function writing() {
   const store = new TestGroupStore();
-  const saver = new Saver(store);
+  const saveBatcher = new SaveBatcher(store);
   store.hangs = true;
-  const first = saver.save('a', state(1));
+  const first = saveBatcher.save('a', state(1));
   await settle();
-  return { store, saver, first };
+  return { store, saveBatcher, first };
 }
 
 describe('saves', () => {
   test('of one turn go along in one write', async () => {
     const store = new TestGroupStore();
-    const saver = new Saver(store);
-    await Promise.all([saver.save('a', state(1)), saver.save('b', state(2)), saver.save('c', state(3))]);
+    const saveBatcher = new SaveBatcher(store);
+    await Promise.all([
+      saveBatcher.save('a', state(1)),
+      saveBatcher.save('b', state(2)),
+      saveBatcher.save('c', state(3)),
+    ]);
     expect(written(store)).toEqual(['a 1, b 2, c 3']);
   });
 
   test('that come during a write go along in the next, and in no other', async () => {
-    const { store, saver, first } = await writing();
-    const later = [saver.save('b', state(2))];
+    const { store, saveBatcher, first } = await writing();
+    const later = [saveBatcher.save('b', state(2))];
     await settle();
-    later.push(saver.save('c', state(3)));
+    later.push(saveBatcher.save('c', state(3)));
     await settle();
     expect(written(store)).toEqual(['a 1']);
     store.release();
     await Promise.all([first, ...later]);
     expect(written(store)).toEqual(['a 1', 'b 2, c 3']);
-    await saver.save('a', state(4));
+    await saveBatcher.save('a', state(4));
     expect(written(store).at(-1)).toBe('a 4');
   });
 
   test('are done when their own write is durable, not when the former is', async () => {
-    const { store, saver, first } = await writing();
-    const second = saver.save('b', state(2));
+    const { store, saveBatcher, first } = await writing();
+    const second = saveBatcher.save('b', state(2));
     expect([await outcome(first), await outcome(second)]).toEqual(['pending', 'pending']);
     store.release();
     store.hangs = true;
@@ -63,10 +67,13 @@ describe('a write that fails', () => {
     ['throws at once', true],
   ])('reaches all who wait for it, as STORE_FAILED with its cause, if the store %s', async (_, throws) => {
     const store = new TestGroupStore();
-    const saver = new Saver(store);
+    const saveBatcher = new SaveBatcher(store);
     const cause = new Error('the disk is full');
     Object.assign(store, { saveFault: cause, throws });
-    const saves = await Promise.allSettled([saver.save('a', state(1)), saver.save('b', state(2))]);
+    const saves = await Promise.allSettled([
+      saveBatcher.save('a', state(1)),
+      saveBatcher.save('b', state(2)),
+    ]);
     for (const save of saves)
       expect(save).toMatchObject({ status: 'rejected', reason: { code: 'STORE_FAILED', cause } });
   });
@@ -74,12 +81,12 @@ describe('a write that fails', () => {
   test('reaches its callers as it is, if it is a RaftError', async () => {
     const store = new TestGroupStore();
     store.saveFault = new RaftError('STORE_CORRUPT', 'what is this?');
-    await expect(new Saver(store).save('a', state(1))).rejects.toBe(store.saveFault);
+    await expect(new SaveBatcher(store).save('a', state(1))).rejects.toBe(store.saveFault);
   });
 
   test('does not keep the next from being done', async () => {
-    const { store, saver, first } = await writing();
-    const second = saver.save('b', state(2));
+    const { store, saveBatcher, first } = await writing();
+    const second = saveBatcher.save('b', state(2));
     store.fail(new Error('once'));
     await expect(first).rejects.toThrow('once');
     await second;

@@ -11,8 +11,8 @@ import { Replication } from '../../../src/core/registry/replication.js';
 import { Snapshot } from '../../../src/core/registry/snapshot.js';
 import { Writes } from '../../../src/core/registry/writes.js';
 import { Rejoin } from '../../../src/core/rejoin.js';
-import { HostBeats } from '../../../src/host/heartbeats/coalesced-heartbeats.js';
-import { FollowerHost } from '../../../src/host/heartbeats/remote-follower.js';
+import { CoalescedHeartbeats } from '../../../src/host/heartbeats/coalesced-heartbeats.js';
+import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.js';
 import { Jobs } from '../../../src/runtime/jobs/running-jobs.js';
 import { type Finder, model, scenario, simulator } from './find.js';
 import { type Plant, wrong } from './wrong.js';
@@ -423,21 +423,21 @@ export const DEFECTS: readonly Defect[] = [
   defect(
     'an answer of a host counts for the list that it was sent',
     simulator(1, { groups: 3 }),
-    wrong(FollowerHost, 'answered', (right, reply, sentVersion, now) =>
+    wrong(RemoteFollower, 'onReply', (right, reply, sentVersion, now) =>
       right({ ...reply, version: sentVersion }, sentVersion, now),
     ),
   ),
   defect(
     'a host tells a group of the newest beat before anything else',
     simulator(1, { groups: 3 }),
-    wrong(HostBeats, 'tell', () => {}),
+    wrong(CoalescedHeartbeats, 'sync', () => {}),
   ),
   defect(
     'a group that is led anew is apart until its followers have heard of it',
     simulator(1, { groups: 3 }),
-    wrong(HostBeats, 'lead', function (right, seat) {
-      right(seat);
-      for (const { apart } of this.followers) apart.delete(seat);
+    wrong(CoalescedHeartbeats, 'addLed', function (right, replica) {
+      right(replica);
+      for (const { unconfirmed } of this.followers) unconfirmed.delete(replica);
     }),
   ),
 ];
