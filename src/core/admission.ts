@@ -57,14 +57,10 @@ export function checkRejoined(core: Core): void {
   throw refusal(core, 'REJOINING', message);
 }
 
-/** Refuses a beat if its sender does not lead, if its term is over, or if that term has another leader already (D5). */
-export function checkLeaderClaim(core: Core, { ip, state, term }: PeerSnapshot): void {
-  const own = core.self.term;
-  if (state !== 'LEADER') throw refusal(core, 'INVALID_STATE', `invalid state from master, state: ${state}`);
-  if (own > term)
-    throw refusal(core, 'OUT_OF_DATE', `out of date beat, beat-from-term: ${term}, beat-to-term: ${own}`);
+/** Rejects a heartbeat if its term already has another leader (D5). */
+export function checkSingleLeader(core: Core, { ip, term }: PeerSnapshot): void {
   const known = core.peers.lastLeader;
-  if (core.peers.isNacos || known?.term !== term || known.ip === ip) return;
+  if (known?.term !== term || known.ip === ip) return;
   const message = `two leaders in term ${term}: ${known.ip} and ${ip}; a store of a voter was lost or altered`;
   throw reported(core, 'CONFLICTING_LEADER', message);
 }

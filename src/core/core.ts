@@ -1,9 +1,9 @@
 import * as admission from './admission.js';
 import * as candidate from './candidate.js';
-import { answeredEmpty, askAsEmpty, peerReply, tickRejoin } from './empty-store.js';
+import { answeredEmpty, askAsEmpty, tickRejoin } from './empty-store.js';
 import { assert, type RaftError } from './errors.js';
 import * as follower from './follower.js';
-import { advance, enter, exit, exitWithReply, input } from './frame.js';
+import { enter, exit, exitWithReply, input } from './frame.js';
 import * as leader from './leader.js';
 import type { Beat, BeatReply, PeerReply, RaftRequest, Transfer, Vote, VoteReply } from './messages.js';
 import type { NacosDatums } from './nacos/datums.js';
@@ -28,6 +28,7 @@ import {
   leaseLeftMs,
   newCoreState,
   refusal,
+  saveForReply,
   snapshot,
 } from './state.js';
 import { resolveTiming, type Timing } from './timing.js';
@@ -171,32 +172,35 @@ export class RaftCore implements Core {
   }
 
   /**
-   * Accepts the beat of a leader, and promises to elect nobody else for a while.
+   * Accepts a leader's heartbeat and promises not to elect another node for one election timeout. Once the sender is admitted,
+   * the steps are those of `RaftCore.receivedBeat` in Nacos, in the same order.
    *
-   * @returns this peer's own state, and which beat it acknowledges
+   * @returns the local peer, and which heartbeat it acknowledges
    * @throws RaftError `INVALID_STATE`, `OUT_OF_DATE`, `CONFLICTING_LEADER`, `UNKNOWN_PEER`, `DUPLICATE_PEER`, `REJOINING`
    */
-  receivedBeat(beat: Beat, now: number): BeatReply {
-    if (!follower.isSteady(this, beat)) return this.#follow(beat, now);
-    advance(this, now);
-    this.peers.update(beat.peer);
-    follower.renewPromise(this, beat);
-    return follower.beatReply(this, beat);
-  }
-
-  /** Takes a beat that may change more than the promise: the first one of a leader, or one with data. */
-  #follow(beat: Beat, now: number): BeatReply {
-    const respelled = this.peers.respelled(beat);
+  receivedBeat(received: Beat, now: number): BeatReply {
+    const beat = this.peers.respelled(received);
+    const remote = beat.peer;
+    const local = this.self;
     enter(this, now);
     try {
-      const { peer, data } = respelled;
-      admission.checkBeatSender(this, peer.ip, data?.membersRevision);
-      if (data !== undefined) askAsEmpty(this, peer.ip);
+      admission.checkBeatSender(this, remote.ip, beat.data?.membersRevision);
+      if (beat.data !== undefined) askAsEmpty(this, remote.ip);
       admission.checkRejoined(this);
-      if (this.nacosDatums === null) follower.follow(this, respelled);
-      else this.nacosDatums.elections.follow(this, respelled);
-      const reply = follower.beatReply(this, beat);
-      return data === undefined ? reply : follower.withData(this, reply, peer, data);
+
+      if (remote.state !== 'LEADER')
+        throw refusal(this, 'INVALID_STATE', `invalid state from master, state: ${remote.state}`);
+      if (local.term > remote.term) {
+        this.nacosDatums?.refusedBeat(beat);
+        const message = `out of date beat, beat-from-term: ${remote.term}, beat-to-term: ${local.term}`;
+        throw refusal(this, 'OUT_OF_DATE', message);
+      }
+      if (this.nacosDatums === null) follower.becomeFollower(this, beat);
+      else this.nacosDatums.elections.becomeFollower(this, beat);
+      follower.resetTimers(this, beat);
+      this.peers.makeLeader(remote);
+      const progress = follower.syncData(this, beat); // Does nothing with `sendBeatOnly`.
+      return follower.localPeerReply(this, beat, progress);
     } finally {
       exitWithReply(this);
     }
@@ -224,7 +228,18 @@ export class RaftCore implements Core {
 
   /** Returns this peer's state for another peer. If that peer recovers from an empty store, it sends an `id`. */
   getPeer(now: number, id?: number): PeerReply {
-    return peerReply(this, now, id);
+    saveForReply(this);
+    const { rejoin, learner, founders, saving } = this.state;
+    const isForFounder = id !== undefined && founders.includes(id);
+    return {
+      ...snapshot(this, Math.max(now, this.state.now)),
+      empty: rejoin !== null || (isForFounder && this.self.term === 0),
+      promisedMs: Math.max(this.timing.leaderTimeoutMs, saving.promisedMs),
+      ...(id === undefined ? {} : { id }),
+      ...(rejoin === null ? {} : { rejoinId: rejoin.id }),
+      ...(isForFounder ? { founder: true } : {}),
+      ...(learner === undefined ? {} : { learner }),
+    };
   }
 
   /** Takes a reply to a vote or pre-vote request. It counts for the member that was asked, whatever ip it names (D6). */

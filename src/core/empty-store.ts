@@ -1,6 +1,6 @@
 import type { PeerReply } from './messages.js';
 import type { Rejoin } from './rejoin.js';
-import { type Core, save, saveForReply, snapshot } from './state.js';
+import { type Core, save } from './state.js';
 
 // A peer that finds its store empty may have voted or promised something and forgotten it. So it asks the others before it
 // takes part (section 3, empty store).
@@ -33,20 +33,4 @@ function recover(core: Core, rejoin: Rejoin): void {
   core.self.voteFor = core.self.ip;
   save(core, rejoin.longestPromiseMs);
   core.state.electionDue = core.timeouts.after(core.state.now);
-}
-
-/** This peer's own state at `now`, with all that a peer with an empty store, which sends an `id`, must know. */
-export function peerReply(core: Core, now: number, id?: number): PeerReply {
-  saveForReply(core);
-  const { rejoin, learner, founders, saving } = core.state;
-  const isForFounder = id !== undefined && founders.includes(id);
-  return {
-    ...snapshot(core, Math.max(now, core.state.now)),
-    empty: rejoin !== null || (isForFounder && core.self.term === 0),
-    promisedMs: Math.max(core.timing.leaderTimeoutMs, saving.promisedMs),
-    ...(id === undefined ? {} : { id }),
-    ...(rejoin === null ? {} : { rejoinId: rejoin.id }),
-    ...(isForFounder ? { founder: true } : {}),
-    ...(learner === undefined ? {} : { learner }),
-  };
 }

@@ -1,9 +1,9 @@
-import { checkLeaderClaim } from './admission.js';
+import { checkSingleLeader } from './admission.js';
 import { openRound } from './candidate.js';
-import type { Beat, BeatReply } from './messages.js';
-import type { PeerSnapshot } from './peer.js';
-import type { BeatData } from './registry/messages.js';
+import type { Beat, BeatReply, Draft } from './messages.js';
+import type { BeatDataReply } from './registry/messages.js';
 import { adoptTerm, type Core, left, promisedForMs, save } from './state.js';
+import type { Timing } from './timing.js';
 import { applyMembers, mayEverCampaign } from './voting-rights.js';
 
 // A follower accepts beats (AppendEntries in the paper), renews its promise to the leader with each, and stands for election
@@ -26,74 +26,68 @@ export function nextDue(core: Core): number {
 }
 
 /**
- * Whether a beat is one more of the leader that this peer follows, and brings nothing new, as nearly all beats do. Then
- * `renewPromise` is all that remains of `follow`: there is nothing to refuse, to save or to announce.
+ * Follows the sender of a heartbeat in its term, and promises not to elect another node (section 3, promise). A new term or a
+ * longer promise is saved before the reply is sent.
  */
-export function isSteady(core: Core, { peer, leaderTimeoutMs = 0 }: Beat): boolean {
-  const { state, term, voteFor } = core.self;
-  return (
-    state === 'FOLLOWER' &&
-    peer.state === 'LEADER' &&
-    peer.term === term &&
-    peer.ip === core.peers.leader?.ip &&
-    voteFor !== null &&
-    leaderTimeoutMs <= core.state.saving.promisedMs &&
-    core.state.openSaves === 0 &&
-    core.peers.state.markedLeaders === 1 &&
-    core.registry === null &&
-    core.nacosDatums === null
-  );
-}
-
-/**
- * Accepts a beat: follows its sender in its term, and promises to elect nobody else for L (section 3, promise). A new term or a
- * longer promise is saved before the reply leaves.
- */
-export function follow(core: Core, beat: Beat): void {
+export function becomeFollower(core: Core, beat: Beat): void {
   const { peer } = beat;
-  checkLeaderClaim(core, peer);
+  checkSingleLeader(core, peer);
   if (peer.term > core.self.term) adoptTerm(core, peer.term);
   core.self.voteFor ??= peer.ip;
   core.peers.become('FOLLOWER');
   core.state.round = null;
-  core.state.promise.holder = peer.ip;
-  save(core, promisedBy(core, beat));
-  core.peers.makeLeader(peer);
   core.timeouts.succeeded();
-  renewPromise(core, beat);
+  const promisedMs = promiseMs(core.timing, beat);
+  core.state.promise.holder = peer.ip;
+  core.state.promise.until = core.state.now + promisedMs;
+  save(core, promisedMs);
 }
 
-/** Promises anew to elect nobody else, and plans the next election of this peer for when that promise ends. */
-export function renewPromise(core: Core, beat: Beat): void {
-  core.state.heartbeatDue = core.state.now + core.timing.heartbeatMs;
-  core.state.promise.until = core.state.now + promisedBy(core, beat);
-  core.state.electionDue = core.timeouts.after(core.state.promise.until);
+/** Restarts the election timer and the heartbeat timer. */
+export function resetTimers(core: Core, beat: Beat): void {
+  const { state, timing } = core;
+  state.electionDue = core.timeouts.after(state.now + promiseMs(timing, beat), beat.peer.ip);
+  state.heartbeatDue = state.now + timing.heartbeatMs;
 }
 
-/** For how many ms a beat forbids another leader: L of its sender or of this peer, whichever is longer. */
-export function promisedBy(core: Core, { leaderTimeoutMs = 0 }: Beat): number {
-  return Math.max(core.timing.leaderTimeoutMs, leaderTimeoutMs);
+/** How long a heartbeat binds its receiver: the longer of the two nodes' election timeouts. */
+export function promiseMs(timing: Timing, { leaderTimeoutMs = 0 }: Pick<Beat, 'leaderTimeoutMs'>): number {
+  return Math.max(timing.leaderTimeoutMs, leaderTimeoutMs);
 }
 
-export function beatReply(core: Core, beat: Beat): BeatReply {
-  const { ip, voteFor, term, state } = core.self;
-  const requestTerm = beat.peer.term;
-  const leaderDueMs = left(core.state.electionDue - core.state.now);
-  const heartbeatDueMs = left(core.state.heartbeatDue - core.state.now);
-  const { sentAt } = beat;
-  // Written out twice, because a spread would cost more than the rest of a steady beat.
-  if (sentAt === undefined) return { ip, voteFor, term, leaderDueMs, heartbeatDueMs, state, requestTerm };
-  return { ip, voteFor, term, leaderDueMs, heartbeatDueMs, state, requestTerm, sentAt };
-}
-
-/** Stores the data of a beat, and adds to the reply how far this peer has got. */
-export function withData(core: Core, reply: BeatReply, peer: PeerSnapshot, data: BeatData): BeatReply {
-  const registry = core.registry;
-  if (registry === null) return reply;
-  const answer = registry.accept(data, peer.ip, peer.term);
+/**
+ * Brings the local data in line with the leader's. Under the Nacos rules the receiver's `sendBeatOnly` skips this; with a
+ * registry, a leader that has it set omits `data`.
+ *
+ * @returns the replication progress to report, if the heartbeat carried registry data
+ */
+export function syncData(core: Core, beat: Beat): BeatDataReply | undefined {
+  core.nacosDatums?.reconcile(beat);
+  if (core.registry === null || beat.data === undefined) return undefined;
+  const progress = core.registry.accept(beat.data, beat.peer.ip, beat.peer.term);
   applyMembers(core);
-  const { learner } = core.state;
-  return { ...reply, data: answer, ...(learner === undefined ? {} : { learner }) };
+  return progress;
+}
+
+/** The reply to a heartbeat: the local peer, as in Nacos, plus what it acknowledges. */
+export function localPeerReply(core: Core, beat: Beat, progress: BeatDataReply | undefined): BeatReply {
+  const { ip, voteFor, term, state } = core.self;
+  const { now, electionDue, heartbeatDue, learner } = core.state;
+  const reply: Draft<BeatReply> = {
+    ip,
+    voteFor,
+    term,
+    leaderDueMs: left(electionDue - now),
+    heartbeatDueMs: left(heartbeatDue - now),
+    state,
+    requestTerm: beat.peer.term,
+  };
+  if (beat.sentAt !== undefined) reply.sentAt = beat.sentAt;
+  if (progress !== undefined) {
+    reply.data = progress;
+    if (learner !== undefined) reply.learner = learner;
+  }
+  return reply;
 }
 
 /** Ends the promise, because the leader's process seems to be gone: this peer may vote, or stand in its turn. */

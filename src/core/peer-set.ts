@@ -273,22 +273,25 @@ export class RaftPeerSet extends Pending {
   makeLeader(candidate: PeerSnapshot): RaftPeer {
     const known = this.#known(candidate.ip);
     const isChange = this.#isChange(candidate);
-    if (isChange) this.local(); // A peer that is no member itself follows no new leader.
+    if (isChange) this.local(); // Throws if this node is not a member.
     this.hold();
-    if (isChange) this.#changeLeader(candidate);
+    if (isChange) {
+      this.loseLeader();
+      this.state.leader = known === this.self ? this.self : reportedBy(candidate.ip, candidate);
+      this.announceLeader(); // Emits MakeLeaderEvent.
+    }
+    this.#fetchFormerLeaders(known);
     this.update(candidate);
     if (isChange) this.state.isLeaderFresh = true;
-    const isMarked = known !== this.self && known.state === 'LEADER';
-    if (this.state.markedLeaders > (isMarked ? 1 : 0))
-      for (const from of toAsk(this.state, this.#heard, known.ip)) this.output({ type: 'fetchPeer', from });
     this.release();
     return known;
   }
 
-  #changeLeader(candidate: PeerSnapshot): void {
-    this.loseLeader();
-    this.state.leader = candidate.ip === this.self.ip ? this.self : reportedBy(candidate.ip, candidate);
-    this.announceLeader();
+  /** Requests the state of every peer other than `leader` that is still recorded as LEADER (D14). */
+  #fetchFormerLeaders(leader: RaftPeer): void {
+    const isMarked = leader !== this.self && leader.state === 'LEADER';
+    if (this.state.markedLeaders <= (isMarked ? 1 : 0)) return;
+    for (const from of toAsk(this.state, this.#heard, leader.ip)) this.output({ type: 'fetchPeer', from });
   }
 
   /**

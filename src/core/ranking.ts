@@ -51,11 +51,11 @@ export class ElectionTimeouts {
     this.#group = group;
   }
 
-  /** When this peer stands for election, if nobody may before `base`. */
-  after(base: number): number {
+  /** When this node campaigns if no node may do so before `base`. `leader` ranks last; it defaults to the last known leader. */
+  after(base: number, leader?: string): number {
     if (this.#peers.isNacos) return base + this.random() * this.#timing.randomMs;
     if (this.#peers.isAlone) return base;
-    return base + (this.#currentRank() + this.random() / 4) * this.#timing.staggerMs;
+    return base + (this.#currentRank(leader) + this.random() / 4) * this.#timing.staggerMs;
   }
 
   /** When this peer stands for election if all noticed at `now` that the leader is gone (D17): the first in order at once. */
@@ -82,16 +82,11 @@ export class ElectionTimeouts {
     return now + tripMs + this.random() * Math.max(randomMs, tripMs);
   }
 
-  #currentRank(): number {
-    const { self, voters, state } = this.#peers;
-    const leaderIp = state.lastLeader?.ip ?? null;
-    const isSame = this.#term === self.term && this.#lastLeader === leaderIp && this.#voters === voters;
-    return isSame ? this.#rank : this.#rankAnew(leaderIp);
-  }
-
-  /** Apart from `currentRank`, which runs for each beat and vote and is inlined only while it is short. */
-  #rankAnew(leaderIp: string | null): number {
+  /** Cached, because every heartbeat needs the rank and computing it hashes all voters. */
+  #currentRank(leaderIp: string | null = this.#peers.lastLeader?.ip ?? null): number {
     const { self, voters } = this.#peers;
+    if (this.#term === self.term && this.#lastLeader === leaderIp && this.#voters === voters)
+      return this.#rank;
     this.#term = self.term;
     this.#lastLeader = leaderIp;
     this.#voters = voters;

@@ -125,7 +125,7 @@ export interface NacosElections {
   start(core: Core): void;
   tick(core: Core): void;
   answerVote(core: Core, vote: Vote): VoteReply;
-  follow(core: Core, beat: Beat): void;
+  becomeFollower(core: Core, beat: Beat): void;
 }
 
 /** Sets lease time ahead of the clock by `ms` more. */

@@ -1,6 +1,4 @@
-import { checkLeaderClaim } from '../admission.js';
 import { campaign } from '../candidate.js';
-import { promisedBy } from '../follower.js';
 import { beat } from '../leader.js';
 import type { Beat, Vote, VoteReply } from '../messages.js';
 import type { Core, NacosElections } from '../state.js';
@@ -11,7 +9,7 @@ import { mayEverCampaign } from '../voting-rights.js';
  * How elections differ under the rules of Nacos (section 1). There are two timers: a leader beats, and a peer that has had no
  * beat for too long starts an election.
  */
-export const ORIGINAL: NacosElections = { start, tick, answerVote, follow };
+export const ORIGINAL: NacosElections = { start, tick, answerVote, becomeFollower };
 
 function start(core: Core): void {
   const { now } = core.state;
@@ -44,14 +42,7 @@ function answerVote(core: Core, { peer }: Vote): VoteReply {
   return voteReply(core, isHigher);
 }
 
-function follow(core: Core, beat: Beat): void {
-  const { peer } = beat;
-  if (peer.state === 'LEADER' && peer.term < core.self.term) core.nacosDatums?.refusedBeat(beat);
-  checkLeaderClaim(core, peer);
+function becomeFollower(core: Core, { peer }: Beat): void {
   if (core.self.state !== 'FOLLOWER') core.self.voteFor = peer.ip;
   core.peers.become('FOLLOWER');
-  core.state.heartbeatDue = core.state.now + core.timing.heartbeatMs;
-  core.peers.makeLeader(peer);
-  core.state.electionDue = core.timeouts.after(core.state.now + promisedBy(core, beat));
-  core.nacosDatums?.reconcile(beat);
 }
