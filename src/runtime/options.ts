@@ -4,6 +4,7 @@ import { isSameIp } from '../core/spelling.js';
 import { MAX_MS, resolveTiming, type Timing } from '../core/timing.js';
 import { type Clock, systemClock } from './clock.js';
 import { ownProcess } from './exit-signals.js';
+import type { Logger } from './health/logger.js';
 import type { Transport } from './transport.js';
 
 /** The name of a consistent set of timing options. */
@@ -37,6 +38,11 @@ export interface RuntimeOptions extends Partial<Timing> {
    * longer can overlap with the next leader's. Keep it below your platform's kill timeout (10 s for `docker stop`). @default 5000
    */
   readonly handoverMs?: number;
+  /**
+   * Receives leader changes, warnings and errors with structured fields: a pino logger, or `console`. Events are still emitted.
+   * @default none; errors and important warnings go to stderr unless they have a listener
+   */
+  readonly logger?: Logger | undefined;
   /** The clock and timers, for tests on fake time. @default the system clock */
   readonly clock?: Clock;
   /** Returns a random number in [0, 1), for reproducible tests. @default Math.random */
@@ -70,6 +76,7 @@ const RUNTIME_KEYS: readonly (keyof RuntimeOptions | 'preset')[] = [
   'rejoin',
   'stopOnSignals',
   'handoverMs',
+  'logger',
   'clock',
   'random',
 ];
@@ -97,13 +104,14 @@ export function resolveRuntimeOptions(
   canJoin = false,
 ): ResolvedRuntimeOptions {
   const { ip, preset = 'lan', bootstrap = false, rejoin = 'majority', handoverMs = 5_000 } = options;
-  const { clock = systemClock, random = Math.random } = options;
+  const { clock = systemClock, random = Math.random, logger } = options;
   checkIp('ip', ip);
   checkOption('preset', Object.hasOwn(PRESETS, preset), `one of ${Object.keys(PRESETS).join(', ')}`, preset);
   checkOption('bootstrap', typeof bootstrap === 'boolean', 'true or false', bootstrap);
   checkOption('rejoin', rejoin === 'majority' || rejoin === 'strict', `'majority' or 'strict'`, rejoin);
   checkOption('random', typeof random === 'function', 'a function', random);
   checkOption('clock', hasMethods(clock, 'now', 'wallNow', 'setTimer', 'afterMail'), 'a Clock', clock);
+  checkLogger(logger);
   const isDuration = Number.isFinite(handoverMs) && handoverMs >= 0 && handoverMs <= MAX_MS;
   checkOption('handoverMs', isDuration, `a number of milliseconds from 0 to ${MAX_MS}`, handoverMs);
   const members = resolveMembers(ip, options.members, canJoin);
@@ -119,9 +127,16 @@ export function resolveRuntimeOptions(
     rejoin,
     stopOnSignals: resolveSignals(options.stopOnSignals),
     handoverMs,
+    logger,
     clock,
     random,
   };
+}
+
+/** @throws RaftError `BAD_OPTION` */
+export function checkLogger(logger: unknown): void {
+  const isLogger = logger === undefined || hasMethods(logger, 'info', 'warn', 'error');
+  checkOption('logger', isLogger, 'an object with info, warn and error methods, such as pino or console');
 }
 
 function resolveSignals(given: RuntimeOptions['stopOnSignals'] = false): readonly string[] {
