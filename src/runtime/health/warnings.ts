@@ -11,6 +11,7 @@ export interface RaftWarning {
    * - `NO_MEMBERS`: there is a transport but no member list, so this node is a cluster of its own.
    * - `SLOW_JOB`: leadership was transferred while a job was still running.
    * - `STRANGER`: a node that is not in the member list is sending requests.
+   * - `UNKNOWN_OPTION`: a member field or an environment variable is ignored, probably because it is misspelled.
    */
   readonly code:
     | 'EMPTY_STORE'
@@ -22,7 +23,8 @@ export interface RaftWarning {
     | 'NO_LEADER'
     | 'NO_MEMBERS'
     | 'SLOW_JOB'
-    | 'STRANGER';
+    | 'STRANGER'
+    | 'UNKNOWN_OPTION';
   readonly message: string;
 }
 

@@ -1,0 +1,92 @@
+// Works out which member this process is, and where it listens.
+import { isIP, isIPv6 } from 'node:net';
+import { hostname, networkInterfaces } from 'node:os';
+import { checkOption, RaftError } from '../core/errors.js';
+import { isSameIp, keyOf } from '../core/spelling.js';
+import { type Endpoint, parseEndpoint } from '../transports/http/wire.js';
+import type { Environment } from './parse.js';
+
+/** Turns `http://host:port/` into `host:port`. */
+export function withoutScheme(address: string): string {
+  return address.replace(/^http:\/\/(.*?)\/?$/i, '$1');
+}
+
+/** @throws RaftError `BAD_OPTION` naming `name` */
+export function toEndpoint(name: string, address: string): Endpoint {
+  const endpoint = parseEndpoint(address);
+  checkOption(name, endpoint !== null, 'host:port, such as billing-0:7001', address);
+  return endpoint as Endpoint;
+}
+
+export function isLoopback(host: string): boolean {
+  return /^(?:localhost\.?|::1|(?:::ffff:)?127(?:\.\d+){3})$/i.test(host);
+}
+
+/**
+ * Finds this process among the members: by `address` if given, otherwise by the machine's host name or IP addresses. If several
+ * members run on this machine, pm2's `NODE_APP_INSTANCE` selects one of them.
+ *
+ * @throws RaftError `BAD_OPTION` unless exactly one member fits. A wrong guess would give two processes the same node id.
+ */
+export function findOwnAddress(
+  members: readonly string[],
+  address: string | undefined,
+  env: Environment,
+): string {
+  const exact = members.find((member) => isSameIp(member, address ?? ''));
+  const local = exact ? [exact] : address ? onHost(members, address) : onThisMachine(members, env);
+  if (local.length === 0) {
+    const subject = address ? `RAFTBEAT_ADDRESS (${address})` : `this host (${hostname()})`;
+    throw notFound(`${subject} is not in RAFTBEAT_MEMBERS`, members);
+  }
+  const instance = env['NODE_APP_INSTANCE']?.trim();
+  if (exact !== undefined) return exact;
+  if (!instance && local.length > 1) throw notFound('several of RAFTBEAT_MEMBERS are on this host', local);
+  const own = local[Number(instance ?? 0)];
+  if (own !== undefined) return own;
+  throw new RaftError(
+    'BAD_OPTION',
+    `NODE_APP_INSTANCE is ${instance}, but RAFTBEAT_MEMBERS lists only ${local.join(', ')} on this host; list one member per pm2 instance`,
+  );
+}
+
+function notFound(problem: string, choices: readonly string[]): RaftError {
+  return new RaftError('BAD_OPTION', `${problem}; set RAFTBEAT_ADDRESS to one of ${choices.join(', ')}`);
+}
+
+function onThisMachine(members: readonly string[], env: Environment): readonly string[] {
+  for (const name of [env['HOSTNAME'], hostname()]) {
+    const named = name ? onHost(members, name) : [];
+    if (named.length > 0) return named;
+  }
+  const ips = Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address));
+  return members.filter((member) => isLoopback(hostOf(member)) || ips.includes(hostOf(member)));
+}
+
+/** Either name may be fully qualified: the pod `billing-1` is the member `billing-1.billing:7001`, but not `billing-10:7001`. */
+function onHost(members: readonly string[], name: string): readonly string[] {
+  const own = `${keyOf(name)}.`;
+  return members.filter((member) => {
+    const host = `${hostOf(member)}.`;
+    return host.startsWith(own) || own.startsWith(host);
+  });
+}
+
+function hostOf(member: string): string {
+  return keyOf(parseEndpoint(member)?.host ?? member);
+}
+
+/**
+ * Returns where to listen, given `RAFTBEAT_BIND` as a host, a port or both. A member that is addressed by name listens on all
+ * interfaces by default, because its own name may not resolve yet, or may resolve to a loopback address.
+ */
+export function resolveBind(own: Endpoint, bind: string | undefined): Endpoint {
+  const host = isIP(own.host) !== 0 || isLoopback(own.host) ? own.host : '::';
+  if (bind === undefined) return { host, port: own.port };
+  const bracketed = (name: string): string => (isIPv6(name) ? `[${name}]` : name);
+  const endpoint = /^:?\d+$/.test(bind)
+    ? parseEndpoint(`${bracketed(host)}:${bind.replace(':', '')}`)
+    : (parseEndpoint(`${bracketed(bind)}:${own.port}`) ?? parseEndpoint(bind));
+  checkOption('RAFTBEAT_BIND', endpoint !== null, 'a host, a port, or host:port', bind);
+  return endpoint as Endpoint;
+}

@@ -1,0 +1,42 @@
+/** @module raftbeat/env */
+
+import { checkOption, RaftError } from '../core/errors.js';
+import type { RaftNode } from '../node/node.js';
+import type { RaftNodeOptions } from '../node/options.js';
+import { EnvNode } from './env-node.js';
+import { readSettings } from './settings.js';
+import { ignoredVariables } from './variables.js';
+
+/** `pm2 reload` starts the new worker first, and stops the old one once its `listen_timeout` has passed. */
+const PM2_RELOAD_MS = 60_000;
+
+/**
+ * Creates a node from environment variables. It uses HTTP, a file store, `preset: 'service'` and `stopOnSignals`.
+ *
+ * - `RAFTBEAT_MEMBERS`: every node's `host:port`. If unset, the node runs alone; with `NODE_ENV=production` that is an error.
+ * - `RAFTBEAT_ADDRESS`: this node's entry in that list. By default it is found by host name, IP address and `NODE_APP_INSTANCE`.
+ * - `RAFTBEAT_SECRET`, `RAFTBEAT_SECRET_FILE` or `RAFTBEAT_SECRETS` (a JSON array): required beyond loopback.
+ * - `RAFTBEAT_DATA_DIR`: a directory that survives restarts. The default is `.raftbeat`.
+ * - `RAFTBEAT_BIND`: the host, port or both to listen on, if they differ from the address.
+ * - `RAFTBEAT_TIMEOUT_MS`: the election timeout. The default is 5000.
+ *
+ * Under pm2, `start()` waits up to a minute, plus any `handoverMs` you set, for the old worker to release the port and the store.
+ *
+ * @param options node options, which override the environment. If you pass a `transport`, give it the secret yourself.
+ * @throws RaftError `BAD_OPTION` naming the variable or option
+ */
+export function fromEnv(options: Partial<RaftNodeOptions> = {}): RaftNode {
+  checkOption('options', typeof options === 'object' && options !== null, 'an object', options);
+  const { env } = process;
+  const ignored = ignoredVariables(env);
+  const waitMs = env['NODE_APP_INSTANCE'] ? PM2_RELOAD_MS + (options.handoverMs ?? 0) : 0;
+  try {
+    const settings = readSettings(env, options);
+    return new EnvNode({ ...settings, warnings: [...ignored, ...settings.warnings] }, waitMs);
+  } catch (error) {
+    if (!(error instanceof RaftError) || ignored.length === 0) throw error;
+    // A misspelled variable is the likely cause, and there is no node to emit its warning.
+    const notes = ignored.map(({ message }) => message).join('; ');
+    throw new RaftError(error.code, `${error.message}. Note: ${notes}`, { cause: error.cause });
+  }
+}

@@ -1,0 +1,95 @@
+// Turns environment variables into the options of a node.
+import { join } from 'node:path';
+import { RaftError } from '../core/errors.js';
+import { type Member, Membership } from '../core/membership.js';
+import { keyOf } from '../core/spelling.js';
+import type { RaftNodeOptions } from '../node/options.js';
+import type { RaftWarning } from '../runtime/health/warnings.js';
+import { FileStore } from '../stores/file/file.js';
+import { HttpTransport } from '../transports/http/http.js';
+import { findOwnAddress, isLoopback, resolveBind, toEndpoint, withoutScheme } from './address.js';
+import { type Environment, idOf, parseDuration, parseMembers, readSecrets } from './parse.js';
+import { readVariable } from './variables.js';
+
+type Members = readonly (string | Member)[];
+
+export interface Settings {
+  readonly options: RaftNodeOptions;
+  readonly warnings: readonly RaftWarning[];
+}
+
+/** The id of a single node that has no address, and therefore opens no port. */
+const SINGLE_NODE_ID = 'local';
+
+const SINGLE_NODE: RaftWarning = {
+  code: 'NO_MEMBERS',
+  message: 'RAFTBEAT_MEMBERS is not set; running as a single node, which is always the leader',
+};
+
+/** A variable is not read if an option overrides it. @throws RaftError `BAD_OPTION` naming the variable */
+export function readSettings(env: Environment, given: Partial<RaftNodeOptions>): Settings {
+  const members = given.members ?? readMembers(env, Boolean(given.registry));
+  const ids = members === undefined ? [] : Membership.of(members).ips;
+  const address = given.ip ?? readAddress(env, members);
+  const ip = address ?? SINGLE_NODE_ID;
+  const transport = given.transport ?? (address === undefined ? undefined : newTransport(env, address, ids));
+  const hasTimeout = given.leaderTimeoutMs !== undefined || given.preset !== undefined;
+  const timeout = hasTimeout ? undefined : readVariable(env, 'RAFTBEAT_TIMEOUT_MS');
+  const options: RaftNodeOptions = {
+    ...given,
+    ...(transport && { transport }),
+    ...(timeout && { leaderTimeoutMs: parseDuration('RAFTBEAT_TIMEOUT_MS', timeout, 10) }),
+    ip,
+    members: members ?? [ip],
+    store: given.store ?? newStore(env, ip),
+    preset: given.preset ?? 'service',
+    stopOnSignals: given.stopOnSignals ?? true,
+  };
+  return { options, warnings: members === undefined ? [SINGLE_NODE] : [] };
+}
+
+/** Returns undefined for a single node. With a registry, an explicit `[]` means that the node will join a running cluster. */
+function readMembers(env: Environment, canJoin: boolean): Members | undefined {
+  const text = readVariable(env, 'RAFTBEAT_MEMBERS') ?? '';
+  const members = parseMembers('RAFTBEAT_MEMBERS', text).map((member) =>
+    typeof member === 'string' ? withoutScheme(member) : { ...member, ip: withoutScheme(member.ip) },
+  );
+  const keys = members.map(idOf).map(keyOf);
+  const repeated = keys.find((key, at) => keys.indexOf(key) !== at);
+  if (repeated !== undefined) throw new RaftError('BAD_OPTION', `RAFTBEAT_MEMBERS lists ${repeated} twice`);
+  if (members.length > 0 || (canJoin && text.startsWith('['))) return members;
+  if (!/^\W*production\W*$/i.test(env['NODE_ENV'] ?? '')) return undefined;
+  throw new RaftError(
+    'BAD_OPTION',
+    'RAFTBEAT_MEMBERS is required when NODE_ENV is production: without it, every instance would be a leader. List all instances as host:port, separated by commas',
+  );
+}
+
+function readAddress(env: Environment, members: Members | undefined): string | undefined {
+  const text = readVariable(env, 'RAFTBEAT_ADDRESS');
+  const address = text && withoutScheme(text);
+  if (members === undefined) return address;
+  if (members.length > 0) return findOwnAddress(members.map(idOf), address, env);
+  if (address !== undefined) return address;
+  throw new RaftError('BAD_OPTION', 'RAFTBEAT_ADDRESS is required for a node that joins a running cluster');
+}
+
+function newTransport(env: Environment, address: string, members: readonly string[]): HttpTransport {
+  const endpoints = members.map((member) => toEndpoint('RAFTBEAT_MEMBERS', member));
+  const own = toEndpoint('RAFTBEAT_ADDRESS', address);
+  const bind = resolveBind(own, readVariable(env, 'RAFTBEAT_BIND'));
+  const secret = readSecrets(env);
+  if (secret !== undefined) return new HttpTransport({ bind, secret });
+  const exposed = [own, ...endpoints, bind].find(({ host }) => !isLoopback(host));
+  if (exposed === undefined) return new HttpTransport({ bind });
+  throw new RaftError(
+    'BAD_OPTION',
+    `RAFTBEAT_SECRET is required because ${exposed.host} is not a loopback address. Give every node the same secret of at least 16 characters, for example from "openssl rand -hex 32"`,
+  );
+}
+
+/** The file is named after the node, so that pm2 workers can share a directory. Changing the name would orphan existing stores. */
+function newStore(env: Environment, ip: string): FileStore {
+  const directory = readVariable(env, 'RAFTBEAT_DATA_DIR') ?? '.raftbeat';
+  return new FileStore(join(directory, `raft-${keyOf(ip).replace(/[^\p{L}\d.-]/gu, '_')}`));
+}
