@@ -120,12 +120,7 @@ export function checkOption(name: string, isRight: boolean, expected: string, ..
 
 /** Throws `INTERNAL` if `condition` is false, which only a bug of this library can cause. */
 export function assert(condition: boolean, message: string): asserts condition {
-  if (!condition) throw broken(message);
-}
-
-/** Apart from `assert`, which runs several times for each input and is inlined only while it is short. */
-function broken(message: string): RaftError {
-  return new RaftError('INTERNAL', `assertion failed: ${message}`);
+  if (!condition) throw new RaftError('INTERNAL', `assertion failed: ${message}`);
 }
 
 /** A refusal. */

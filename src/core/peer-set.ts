@@ -346,12 +346,8 @@ export class RaftPeerSet extends Pending {
 
   /** Changes this peer's state. Emits `stateChange`, also when a candidate begins another election. */
   become(state: PeerState): void {
-    if (this.self.state !== state || state === 'CANDIDATE') this.#changeState(state);
-  }
-
-  /** Apart from `become`, because the closure here would cost an allocation even when nothing changes. */
-  #changeState(state: PeerState): void {
     const from = this.self.state;
+    if (from === state && state !== 'CANDIDATE') return;
     this.self.state = state;
     const event = new StateChangeEvent(from, state, this.self.term);
     this.queue(() => this.emit('stateChange', event));

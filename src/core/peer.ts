@@ -62,10 +62,7 @@ export class RaftPeer implements PeerSnapshot {
   }
 }
 
-/**
- * The state that `ip` reports in a reply, whatever ip it names there (D6). It is written out, so that all snapshots have one shape:
- * with the many shapes of replies, V8 would search for each field of each beat by its name.
- */
+/** The peer fields of `reply`, attributed to the node that was asked, whichever id the reply names (D6). */
 export function reportedBy(ip: string, reply: PeerSnapshot): PeerSnapshot {
   const { voteFor, term, leaderDueMs, heartbeatDueMs, state } = reply;
   return { ip, voteFor, term, leaderDueMs, heartbeatDueMs, state };

@@ -11,9 +11,8 @@ export class Pending extends Emitter<RaftEvents> {
 
   /** Queues an output. */
   output(output: Output): void {
-    // An empty list would grow to seventeen places, and most inputs have one output.
-    if (this.#outputs === null) this.#outputs = [output];
-    else this.#outputs.push(output);
+    this.#outputs ??= [];
+    this.#outputs.push(output);
   }
 
   /** @internal Whether a save is queued. */
@@ -40,14 +39,11 @@ export class Pending extends Emitter<RaftEvents> {
 
   /** Ends a `hold`. The outermost one emits the events that waited, and those that their listeners cause. */
   release(): void {
-    if (this.#holds === 1 && this.#events !== null) this.#emitAll(this.#events);
+    if (this.#holds === 1 && this.#events !== null) {
+      for (const emit of this.#events) emit();
+      this.#events = null;
+    }
     this.#holds--;
-  }
-
-  /** Apart from `release`, which runs for each input and is inlined only while it is short. */
-  #emitAll(events: readonly (() => void)[]): void {
-    for (const emit of events) emit();
-    this.#events = null;
   }
 
   /** Emits an event as soon as the state is complete. */

@@ -217,13 +217,7 @@ export function save(core: Core, promisedMs: number = core.state.saving.promised
     voteFor === last.voteFor &&
     promisedMs <= last.promisedMs &&
     learner === last.learner;
-  if (!isSame || data !== null) saveState(core, promisedMs, data);
-}
-
-/** Apart from `save`, which runs for each input and is inlined only while it is short. */
-function saveState(core: Core, promisedMs: number, data: DataChanges | null): void {
-  const { term, voteFor } = core.self;
-  const { saving: last, learner } = core.state;
+  if (isSame && data === null) return;
   assert(term >= last.term, `a term never decreases: ${last.term}, ${term}`);
   assert(
     term > last.term || last.voteFor === null || voteFor === last.voteFor || core.peers.isNacos,
