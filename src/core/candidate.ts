@@ -52,9 +52,7 @@ export function campaign(core: Core, transfer: boolean): void {
   core.peers.campaign();
   save(core);
   core.state.heartbeatDue = core.state.now + core.timing.heartbeatMs;
-  core.state.electionDue = !core.peers.isNacos
-    ? core.timeouts.retryAfter(core.state.now)
-    : core.timeouts.after(core.state.now + core.timing.leaderTimeoutMs);
+  core.state.electionDue = core.elections.retryDue(core);
   const peer = snapshot(core);
   const revision = newestOf(core);
   askForVotes(core, transfer ? { type: 'vote', peer, transfer, revision } : { type: 'vote', peer, revision });

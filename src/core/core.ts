@@ -1,5 +1,6 @@
 import * as admission from './admission.js';
 import * as candidate from './candidate.js';
+import { RAFTBEAT_ELECTIONS } from './elections.js';
 import { answeredEmpty, askAsEmpty, tickRejoin } from './empty-store.js';
 import { assert, type RaftError } from './errors.js';
 import * as follower from './follower.js';
@@ -24,6 +25,7 @@ import {
   ageLease,
   type Core,
   type CoreState,
+  type Elections,
   isLeader,
   leaseLeftMs,
   newCoreState,
@@ -32,7 +34,6 @@ import {
   snapshot,
 } from './state.js';
 import { resolveTiming, type Timing } from './timing.js';
-import { answerPreVote, answerVote } from './voter.js';
 import { applyMembers, votes } from './voting-rights.js';
 
 /**
@@ -61,6 +62,8 @@ export class RaftCore implements Core {
   readonly beatEveryMs: number;
   /** @internal */
   readonly timeouts: ElectionTimeouts;
+  /** @internal */
+  readonly elections: Elections;
   readonly #releases: boolean;
 
   /** @throws RaftError `BAD_OPTION` */
@@ -79,6 +82,7 @@ export class RaftCore implements Core {
     this.self.term = this.state.durable.term;
     this.self.voteFor = this.state.durable.voteFor;
     this.nacosDatums = newNacosDatums(this, options);
+    this.elections = this.nacosDatums?.elections ?? RAFTBEAT_ELECTIONS;
     if (stored === null && !this.peers.isNacos)
       this.state.rejoin = new Rejoin({ ...options, timing: this.timing });
   }
@@ -128,10 +132,7 @@ export class RaftCore implements Core {
   nextDeadline(): number {
     if (this.state.now === -Infinity) return -Infinity;
     if (this.state.rejoin !== null) return this.state.rejoin.due;
-    const writesDue = this.nacosDatums?.due ?? Infinity;
-    if (this.self.state === 'LEADER')
-      return Math.min(this.state.heartbeatDue, this.state.lease.stepDownDue, writesDue);
-    return Math.min(follower.nextDue(this), writesDue);
+    return this.elections.nextDeadline(this);
   }
 
   /**
@@ -147,9 +148,7 @@ export class RaftCore implements Core {
   tick(now: number): void {
     enter(this, now);
     if (this.state.rejoin !== null) tickRejoin(this, this.state.rejoin);
-    else if (this.nacosDatums !== null) this.nacosDatums.elections.tick(this);
-    else if (this.self.state !== 'LEADER') follower.tickFollower(this);
-    else if (this.state.now >= this.state.heartbeatDue) leader.beat(this);
+    else this.elections.tick(this);
     exit(this);
   }
 
@@ -164,8 +163,7 @@ export class RaftCore implements Core {
     enter(this, now);
     try {
       admission.checkCandidate(this, vote);
-      if (this.nacosDatums !== null) return this.nacosDatums.elections.answerVote(this, vote);
-      return vote.preVote === true ? answerPreVote(this, vote) : answerVote(this, vote);
+      return this.elections.answerVote(this, vote);
     } finally {
       exitWithReply(this);
     }
@@ -195,8 +193,7 @@ export class RaftCore implements Core {
         const message = `out of date beat, beat-from-term: ${remote.term}, beat-to-term: ${local.term}`;
         throw refusal(this, 'OUT_OF_DATE', message);
       }
-      if (this.nacosDatums === null) follower.becomeFollower(this, beat);
-      else this.nacosDatums.elections.becomeFollower(this, beat);
+      this.elections.becomeFollower(this, beat); // By default, `follower.becomeFollower`.
       follower.resetTimers(this, beat);
       this.peers.makeLeader(remote);
       const progress = follower.syncData(this, beat); // Does nothing with `sendBeatOnly`.

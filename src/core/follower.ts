@@ -21,7 +21,7 @@ export function tickFollower(core: Core): void {
 /** When to call `tickFollower` next: to give the leader up, or to stand for election if that may come earlier. */
 export function nextDue(core: Core): number {
   const { electionDue, promise } = core.state;
-  const silenceDue = core.peers.leader === null || core.peers.isNacos ? Infinity : promise.until;
+  const silenceDue = core.peers.leader === null ? Infinity : promise.until;
   return electionDue < silenceDue && mayEverCampaign(core) ? electionDue : silenceDue;
 }
 

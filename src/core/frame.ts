@@ -1,8 +1,7 @@
 import { assert } from './errors.js';
 import { checkLease } from './leader.js';
 import type { Registry } from './registry/registry.js';
-import { assertOwnVoteSaved, type Core, isLeader, save, saveForReply, standAfterPromise } from './state.js';
-import { applyMembers } from './voting-rights.js';
+import { assertOwnVoteSaved, type Core, isLeader, save, saveForReply } from './state.js';
 
 // Before and after the work of each input: time advances, a leader whose lease is over steps down, and changes are saved before
 // anybody hears of them.
@@ -19,7 +18,11 @@ export function input<T>(core: Core, now: number, act: () => T): T {
 
 /** Begins an input. A leader whose lease is over steps down first, and so never answers as a leader. */
 export function enter(core: Core, now: number): void {
-  advance(core, now);
+  assert(Number.isFinite(now), 'now is a number of ms');
+  const isFirst = core.state.now === -Infinity;
+  // Time never goes backwards, even if the caller's clock does.
+  core.state.now = Math.max(core.state.now, now);
+  if (isFirst) core.elections.start(core);
   core.peers.hold();
   checkLease(core);
 }
@@ -43,25 +46,4 @@ function saveData(core: Core, registry: Registry): void {
   else if (isLeader(core, core.state.now)) registry.answerReads(core.state.lease.majoritySentAt);
   save(core);
   for (const output of registry.takeAfterSave()) core.peers.output(output);
-}
-
-/** Advances the time. It never goes backwards, even if `now` does. */
-export function advance(core: Core, now: number): void {
-  assert(Number.isFinite(now), 'now is a number of ms');
-  if (core.state.now === -Infinity) start(core, now);
-  core.state.now = Math.max(core.state.now, now);
-}
-
-function start(core: Core, now: number): void {
-  core.state.now = now;
-  if (core.nacosDatums !== null) {
-    core.nacosDatums.elections.start(core);
-    return;
-  }
-  core.peers.fixMembers();
-  applyMembers(core);
-  core.state.rejoin?.start(now);
-  if (!core.peers.isAlone)
-    core.state.promise.until = now + Math.max(core.timing.leaderTimeoutMs, core.state.durable.promisedMs);
-  standAfterPromise(core);
 }

@@ -100,6 +100,7 @@ export interface Core {
   readonly peers: RaftPeerSet;
   readonly self: RaftPeer;
   readonly timing: Timing;
+  readonly elections: Elections;
   readonly timeouts: ElectionTimeouts;
   /** How fresh this peer's data is, if it has no registry. */
   readonly revision: Revision;
@@ -112,18 +113,24 @@ export interface Core {
 
 /** The part of `NacosDatums` that the roles use. */
 export interface NacosData {
-  readonly elections: NacosElections;
+  readonly due: number;
   beatKeys(): readonly DatumKey[];
-  refusedBeat(beat: Beat): void;
   reconcile(beat: Beat): void;
   seeksLacking(): boolean;
   expire(now: number): void;
 }
 
-/** What peers do otherwise under the rules of Nacos. It comes with `NacosDatums`, so that no other program loads it. */
-export interface NacosElections {
+/**
+ * The steps that differ between the default rules (`elections.ts`) and those of Nacos (`nacos/elections.ts`). The latter come
+ * with `NacosDatums`, so other programs do not bundle them.
+ */
+export interface Elections {
+  /** Sets the timers on the first input. */
   start(core: Core): void;
   tick(core: Core): void;
+  nextDeadline(core: Core): number;
+  /** When an election that starts now is retried. */
+  retryDue(core: Core): number;
   answerVote(core: Core, vote: Vote): VoteReply;
   becomeFollower(core: Core, beat: Beat): void;
 }

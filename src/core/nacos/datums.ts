@@ -2,7 +2,8 @@ import { RaftError, type RaftErrorCode } from '../errors.js';
 import type { Beat, DatumKey, RaftRequest } from '../messages.js';
 import type { PeerSnapshot } from '../peer.js';
 import type { RaftPeerSet } from '../peer-set.js';
-import type { NacosElections } from '../state.js';
+import type { Elections } from '../state.js';
+import { NACOS_ELECTIONS } from './elections.js';
 import {
   batchesOf,
   briefKey,
@@ -21,7 +22,6 @@ import type {
   NacosGet,
   NacosValue,
 } from './messages.js';
-import { ORIGINAL } from './original.js';
 import { checkPublish } from './values.js';
 
 /** By how much each publication raises the term. */
@@ -71,7 +71,7 @@ export class NacosDatums {
   /** The original's switch: beats name no keys, and the keys that they name are not looked at. */
   sendBeatOnly = false;
   /** @internal */
-  readonly elections: NacosElections = ORIGINAL;
+  readonly elections: Elections = NACOS_ELECTIONS;
   readonly #host: NacosHost;
   readonly #datums: Map<string, NacosDatum>;
   /** By the term after the addition, which no two writes share. */

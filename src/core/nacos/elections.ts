@@ -1,19 +1,16 @@
 import { campaign } from '../candidate.js';
 import { beat } from '../leader.js';
 import type { Beat, Vote, VoteReply } from '../messages.js';
-import type { Core, NacosElections } from '../state.js';
+import type { Core, Elections } from '../state.js';
 import { grant, voteReply } from '../voter.js';
 import { mayEverCampaign } from '../voting-rights.js';
 
-/**
- * How elections differ under the rules of Nacos (section 1). There are two timers: a leader beats, and a peer that has had no
- * beat for too long starts an election.
- */
-export const ORIGINAL: NacosElections = { start, tick, answerVote, becomeFollower };
+/** The election rules of Nacos (section 1): a heartbeat timer and an election timer, with no promises, leases or pre-votes. */
+export const NACOS_ELECTIONS: Elections = { start, tick, nextDeadline, retryDue, answerVote, becomeFollower };
 
 function start(core: Core): void {
   const { now } = core.state;
-  // Otherwise a peer that restarts would unseat a healthy leader before it receives the first beat.
+  // Otherwise a restarted node would depose a healthy leader before its first heartbeat arrives.
   core.state.electionDue = core.timeouts.after(core.peers.isAlone ? now : now + core.timing.leaderTimeoutMs);
   core.state.heartbeatDue = now + core.timeouts.random() * core.timing.heartbeatMs;
 }
@@ -29,6 +26,16 @@ function tick(core: Core): void {
     else campaign(core, false);
   }
   core.nacosDatums?.expire(core.state.now);
+}
+
+function nextDeadline(core: Core): number {
+  const writesDue = core.nacosDatums?.due ?? Infinity;
+  if (core.self.state === 'LEADER') return Math.min(core.state.heartbeatDue, writesDue);
+  return mayEverCampaign(core) ? Math.min(core.state.electionDue, writesDue) : writesDue;
+}
+
+function retryDue(core: Core): number {
+  return core.timeouts.after(core.state.now + core.timing.leaderTimeoutMs);
 }
 
 function answerVote(core: Core, { peer }: Vote): VoteReply {
