@@ -4,11 +4,11 @@ import { RAFTBEAT_ELECTIONS } from './elections.js';
 import { answeredEmpty, askAsEmpty, tickRejoin } from './empty-store.js';
 import { assert, type RaftError } from './errors.js';
 import * as follower from './follower.js';
-import { enter, exit, exitWithReply, input } from './frame.js';
+import { enter, exit, exitWithReply, input, invalidTime } from './frame.js';
 import * as leader from './leader.js';
 import type { Beat, BeatReply, PeerReply, RaftRequest, Transfer, Vote, VoteReply } from './messages.js';
 import type { NacosDatums } from './nacos/datums.js';
-import { checkRules, newNacosDatums, newRegistry, type RaftCoreOptions } from './options.js';
+import { checkCoreOptions, newNacosDatums, newRegistry, type RaftCoreOptions } from './options.js';
 import type { Output, StoredState } from './outputs.js';
 import type { PeerSnapshot, RaftPeer } from './peer.js';
 import type { RaftPeerSet } from './peer-set.js';
@@ -65,14 +65,15 @@ export class RaftCore implements Core {
   /** @internal */
   readonly elections: Elections;
   readonly #releases: boolean;
+  #hasReportedTime = false;
 
   /** @throws RaftError `BAD_OPTION` */
   constructor(options: RaftCoreOptions) {
+    checkCoreOptions(options);
     this.peers = options.peers;
     this.self = options.peers.self;
     this.timing = resolveTiming(options.timing);
     this.revision = options.revision ?? NO_REVISION;
-    checkRules(options);
     this.registry = newRegistry(this, options);
     this.#releases = options.releaseOnDisconnect ?? false;
     this.beatEveryMs = options.group === undefined ? this.timing.heartbeatMs : Infinity;
@@ -109,6 +110,7 @@ export class RaftCore implements Core {
 
   /** Whether this peer leads at `now`: whether its lease runs. Once the lease has ended, it stays so for the term. */
   isLeader(now: number): boolean {
+    this.#checkQueryTime(now);
     return isLeader(this, now);
   }
 
@@ -117,6 +119,7 @@ export class RaftCore implements Core {
    * voter, or under the rules of Nacos.
    */
   leaseLeftMs(now: number): number {
+    this.#checkQueryTime(now);
     return leaseLeftMs(this, now);
   }
 
@@ -225,6 +228,7 @@ export class RaftCore implements Core {
 
   /** Returns this peer's state for another peer. If that peer recovers from an empty store, it sends an `id`. */
   getPeer(now: number, id?: number): PeerReply {
+    this.#checkQueryTime(now);
     saveForReply(this);
     const { rejoin, learner, founders, saving } = this.state;
     const isForFounder = id !== undefined && founders.includes(id);
@@ -445,6 +449,13 @@ export class RaftCore implements Core {
   /** Returns the outputs since the last call. Carry them out in order. */
   takeOutputs(): readonly Output[] {
     return this.peers.takeOutputs();
+  }
+
+  /** Queries never throw, so a missing `now` is reported once as an `error` event. Without it they cannot see a lease expire. */
+  #checkQueryTime(now: number): void {
+    if (typeof now === 'number' || this.#hasReportedTime) return;
+    this.#hasReportedTime = true;
+    this.peers.report(invalidTime(now));
   }
 
   #data(): Registry {

@@ -1,33 +1,50 @@
 import { EventEmitter } from 'eventemitter3';
 import { RaftError, textOf } from './errors.js';
 
-/** An emitter that survives its listeners: if one throws or rejects, the others run, and `error` reports it. */
+/** How eventemitter3 stores a listener. Its public `listeners()` omits the context, and its `emit` stops at the first throw. */
+interface Registration {
+  readonly fn: (...args: unknown[]) => unknown;
+  readonly context: unknown;
+  readonly once: boolean;
+}
+
+interface Registrations {
+  readonly _events: Record<PropertyKey, Registration | Registration[] | undefined>;
+}
+
+/** An emitter that isolates its listeners: if one throws or rejects, the others still run and an `error` event reports it. */
 export class Emitter<Events extends { error: (error: RaftError) => void }> extends EventEmitter<Events> {
-  /** Calls all listeners, with the emitter as `this`. If one fails, emits `error` with the code `LISTENER_FAILED`. */
+  /**
+   * Calls each listener with `this` set to the context it was registered with, or to the emitter. If a listener fails, emits
+   * `error` with the code `LISTENER_FAILED`.
+   */
   override emit<Name extends EventEmitter.EventNames<Events>>(
     name: Name,
     ...args: Parameters<EventEmitter.EventListener<Events, Name>>
   ): boolean {
-    const listeners = this.listeners(name);
-    for (const listener of listeners) {
-      this.removeListener(name, listener, undefined, true);
-      this.#call(name, listener as (...args: unknown[]) => unknown, args);
+    const registered = (this as unknown as Registrations)._events[name];
+    if (registered === undefined) return false;
+    // Iterate over a copy, because a listener may register another one.
+    for (const listener of Array.isArray(registered) ? [...registered] : [registered]) {
+      if (listener.once)
+        this.removeListener(name, listener.fn as EventEmitter.EventListener<Events, Name>, undefined, true);
+      this.#call(name, listener, args);
     }
-    return listeners.length > 0;
+    return true;
   }
 
-  #call(name: unknown, listener: (...args: unknown[]) => unknown, args: readonly unknown[]): void {
-    const failed = (cause: unknown): void => {
-      if (name === 'error') return; // There is nowhere left to report that.
+  #call(name: unknown, { fn, context }: Registration, args: readonly unknown[]): void {
+    const onFailure = (cause: unknown): void => {
+      if (name === 'error') return; // Reporting it would recurse.
       const message = `a listener of ${String(name)} failed: ${textOf(cause)}`;
       const error = new RaftError('LISTENER_FAILED', message, { cause });
       (this.emit as unknown as (name: 'error', error: RaftError) => boolean).call(this, 'error', error);
     };
     try {
-      const result = listener.apply(this, [...args]) as { readonly then?: unknown } | null | undefined;
-      if (typeof result?.then === 'function') result.then(undefined, failed);
+      const result = fn.call(context, ...args) as { readonly then?: unknown } | null | undefined;
+      if (typeof result?.then === 'function') result.then(undefined, onFailure);
     } catch (cause) {
-      failed(cause);
+      onFailure(cause);
     }
   }
 }

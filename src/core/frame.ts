@@ -1,4 +1,4 @@
-import { assert } from './errors.js';
+import { RaftError, shortText } from './errors.js';
 import { checkLease } from './leader.js';
 import type { Registry } from './registry/registry.js';
 import { assertOwnVoteSaved, type Core, isLeader, save, saveForReply } from './state.js';
@@ -18,7 +18,7 @@ export function input<T>(core: Core, now: number, act: () => T): T {
 
 /** Begins an input. A leader whose lease is over steps down first, and so never answers as a leader. */
 export function enter(core: Core, now: number): void {
-  assert(Number.isFinite(now), 'now is a number of ms');
+  if (!Number.isFinite(now)) throw invalidTime(now);
   const isFirst = core.state.now === -Infinity;
   // Time never goes backwards, even if the caller's clock does.
   core.state.now = Math.max(core.state.now, now);
@@ -46,4 +46,10 @@ function saveData(core: Core, registry: Registry): void {
   else if (isLeader(core, core.state.now)) registry.answerReads(core.state.lease.majoritySentAt);
   save(core);
   for (const output of registry.takeAfterSave()) core.peers.output(output);
+}
+
+/** The code is `INTERNAL` because drivers treat every other code as a rejected request, and must stop if their clock is broken. */
+export function invalidTime(now: unknown): RaftError {
+  const message = `now must be the current time in milliseconds, such as performance.now(), got ${shortText(now)}`;
+  return new RaftError('INTERNAL', message);
 }

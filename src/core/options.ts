@@ -56,7 +56,11 @@ export interface RaftCoreOptions {
   readonly nacosDatums?: ((host: NacosHost) => NacosDatums) | undefined;
 }
 
-export function checkRules({ peers, registry, releaseOnDisconnect, nacosDatums }: RaftCoreOptions): void {
+/** @throws RaftError `BAD_OPTION` */
+export function checkCoreOptions(options: RaftCoreOptions): void {
+  checkOption('peers', options?.peers?.self !== undefined, 'a RaftPeerSet', options?.peers);
+  const { peers, random, registry, releaseOnDisconnect, nacosDatums } = options;
+  checkOption('random', typeof random === 'function', 'a function such as Math.random', random);
   const isOurs = registry !== undefined || releaseOnDisconnect === true;
   checkOption('rules', !(peers.isNacos && isOurs), "'raftbeat' with registry or releaseOnDisconnect");
   const isRight = peers.isNacos === (nacosDatums !== undefined);

@@ -33,7 +33,7 @@ test('a beat that comes late by a clock that went back renews nothing', () => {
   const { core } = following();
   core.receivedBeat(beat(B, 5), 2 * L - 100);
   expect(core.nextDeadline()).toBe(3 * L);
-  expect(() => core.receivedBeat(beat(B, 5), Number.NaN)).toThrow('now is a number of ms');
+  expect(() => core.receivedBeat(beat(B, 5), Number.NaN)).toThrow(/^now must be .*NaN/);
 });
 
 test('what the leader says of itself is stored with each of its beats', () => {

@@ -1,0 +1,44 @@
+import { RaftCore, type RaftCoreOptions, RaftPeerSet } from 'raftbeat';
+import { expect, test } from 'vitest';
+import { A, B, C, L } from './cluster.js';
+import { beat, leaderOf, one, refusal } from './support.js';
+
+const MISSING = undefined as never;
+const newPeers = (): RaftPeerSet => new RaftPeerSet({ local: A, members: [A, B, C] });
+
+test.each(['random', 'peers'])('names the missing option %s', (name) => {
+  const options: RaftCoreOptions = { peers: newPeers(), random: Math.random, [name]: MISSING };
+  const error = refusal(() => new RaftCore(options));
+  expect(error).toMatchObject({ code: 'BAD_OPTION', message: expect.stringContaining(name) });
+});
+
+test('an input without `now` says what to pass, and leaves the core usable', () => {
+  const { core } = one();
+  for (const input of [() => core.tick(MISSING), () => core.receivedBeat(beat(B, 5), MISSING)])
+    expect(input).toThrow(/now .*performance\.now\(\).*undefined/);
+  expect(core.peers.leader).toBeNull();
+  expect(core.receivedBeat(beat(B, 5), 2 * L)).toMatchObject({ requestTerm: 5 });
+});
+
+test.each(['isLeader', 'leaseLeftMs', 'getPeer'] as const)('%s without `now` emits one error', (query) => {
+  const { core, errors } = one();
+  core[query](MISSING);
+  core[query](MISSING);
+  expect(errors).toMatchObject([{ message: expect.stringContaining('performance.now()') }]);
+});
+
+test('calls each listener with the context it was registered with', () => {
+  const peers = newPeers();
+  const calls: string[] = [];
+  function listener(this: { name: string }): void {
+    calls.push(this.name);
+  }
+  const removed = { name: 'removed' };
+  peers.on('makeLeader', listener, { name: 'on' });
+  peers.once('makeLeader', listener, { name: 'once' });
+  peers.addListener('makeLeader', listener, removed);
+  peers.makeLeader(leaderOf(B, 1));
+  peers.off('makeLeader', listener, removed);
+  peers.makeLeader(leaderOf(B, 2));
+  expect(calls).toEqual(['on', 'once', 'removed', 'on']);
+});
