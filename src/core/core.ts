@@ -79,7 +79,8 @@ export class RaftCore implements Core {
     this.beatEveryMs = options.group === undefined ? this.timing.heartbeatMs : Infinity;
     this.timeouts = new ElectionTimeouts(this.peers, this.timing, options.random, options.group);
     const { stored } = options;
-    this.state = newCoreState(Math.floor(options.random() * 2 ** 31), stored ?? undefined);
+    const durable = stored?.voteFor ? { ...stored, voteFor: this.peers.spelled(stored.voteFor) } : stored;
+    this.state = newCoreState(Math.floor(options.random() * 2 ** 31), durable ?? undefined);
     this.self.term = this.state.durable.term;
     this.self.voteFor = this.state.durable.voteFor;
     this.nacosDatums = newNacosDatums(this, options);
@@ -128,7 +129,7 @@ export class RaftCore implements Core {
    * lead, or without a registry.
    */
   progressOf(ip: string): { readonly seq: number; readonly isLearner: boolean } | null {
-    return this.self.state === 'LEADER' ? (this.registry?.progressOf(ip) ?? null) : null;
+    return this.self.state === 'LEADER' ? (this.registry?.progressOf(this.peers.spelled(ip)) ?? null) : null;
   }
 
   /** The latest time to call `tick`, in ms of the caller's clock; minus infinity before the first input. */
@@ -162,7 +163,7 @@ export class RaftCore implements Core {
    * @throws RaftError `UNKNOWN_PEER`, `DUPLICATE_PEER`, `NOT_A_VOTER`, `REJOINING`
    */
   receivedVote(asked: Vote, now: number): VoteReply {
-    const vote = this.peers.respelled(asked);
+    const vote = this.peers.normalized(asked);
     enter(this, now);
     try {
       admission.checkCandidate(this, vote);
@@ -180,7 +181,7 @@ export class RaftCore implements Core {
    * @throws RaftError `INVALID_STATE`, `OUT_OF_DATE`, `CONFLICTING_LEADER`, `UNKNOWN_PEER`, `DUPLICATE_PEER`, `REJOINING`
    */
   receivedBeat(received: Beat, now: number): BeatReply {
-    const beat = this.peers.respelled(received);
+    const beat = this.peers.normalized(received);
     const remote = beat.peer;
     const local = this.self;
     enter(this, now);
@@ -213,7 +214,7 @@ export class RaftCore implements Core {
    * @throws RaftError `REFUSED_TRANSFER`, `UNKNOWN_PEER`, `DUPLICATE_PEER`, `REJOINING`
    */
   receivedTransfer(order: Transfer, now: number): PeerSnapshot {
-    const { peer } = this.peers.respelled(order);
+    const { peer } = this.peers.normalized(order);
     enter(this, now);
     try {
       admission.checkSender(this, peer.ip);
@@ -245,15 +246,17 @@ export class RaftCore implements Core {
 
   /** Takes a reply to a vote or pre-vote request. It counts for the member that was asked, whatever ip it names (D6). */
   receivedVoteReply(from: string, reply: VoteReply, now: number): void {
+    const sender = this.peers.spelled(from);
     enter(this, now);
-    if (admission.listensTo(this, from, reply)) candidate.answered(this, from, reply);
+    if (admission.listensTo(this, sender, reply)) candidate.answered(this, sender, reply);
     exit(this);
   }
 
   /** Takes the acknowledgement of a beat, which extends this leader's lease. */
   receivedBeatReply(from: string, reply: BeatReply, now: number): void {
+    const sender = this.peers.spelled(from);
     enter(this, now);
-    if (admission.listensTo(this, from, reply)) leader.answered(this, from, reply);
+    if (admission.listensTo(this, sender, reply)) leader.answered(this, sender, reply);
     exit(this);
   }
 
@@ -262,21 +265,23 @@ export class RaftCore implements Core {
    * voters while it recovers from an empty store.
    */
   receivedPeer(from: string, reply: PeerReply, now: number): void {
+    const sender = this.peers.spelled(from);
     enter(this, now);
-    if (this.state.rejoin !== null) answeredEmpty(this, this.state.rejoin, from, reply);
-    else if (admission.listensTo(this, from, reply)) this.peers.receivedPeer(from, reply);
+    if (this.state.rejoin !== null) answeredEmpty(this, this.state.rejoin, sender, reply);
+    else if (admission.listensTo(this, sender, reply)) this.peers.receivedPeer(sender, reply);
     exit(this);
   }
 
   /** Reports that `to` refused `request`, or did not answer. A refusal with a higher term ends this leadership (D1). */
   requestFailed(to: string, request: RaftRequest, error: RaftError, now: number): void {
+    const target = this.peers.spelled(to);
     enter(this, now);
     if (error.code === 'CONFLICTING_LEADER') this.peers.report(error);
-    if (request.type === 'peer') this.peers.fetchFailed(to);
-    else (this.registry ?? this.nacosDatums)?.failed(to, request, error);
+    if (request.type === 'peer') this.peers.fetchFailed(target);
+    else (this.registry ?? this.nacosDatums)?.failed(target, request, error);
     // A peer that does not know this one may belong to another cluster, whose terms mean nothing here.
     if (error.term !== undefined && error.code !== 'UNKNOWN_PEER')
-      admission.listensTo(this, to, { term: error.term });
+      admission.listensTo(this, target, { term: error.term });
     exit(this);
   }
 
@@ -298,10 +303,11 @@ export class RaftCore implements Core {
    * acknowledged.
    */
   disconnected(ip: string, now: number): void {
+    const peer = this.peers.spelled(ip);
     input(this, now, () => {
       if (!this.#releases) return;
-      if (this.self.state === 'LEADER') leader.lostFollower(this, ip);
-      else if (this.state.promise.holder === ip && this.state.now < this.state.promise.until)
+      if (this.self.state === 'LEADER') leader.lostFollower(this, peer);
+      else if (this.state.promise.holder === peer && this.state.now < this.state.promise.until)
         follower.releasePromise(this);
     });
   }
@@ -338,7 +344,7 @@ export class RaftCore implements Core {
       const registry = this.#data();
       if (registry.isRepeated(asked)) return;
       leader.checkLeads(this, asked.term);
-      registry.changeMembers(asked, asked.term);
+      registry.changeMembers({ ...asked, change: this.#normalized(asked.change) }, asked.term);
       applyMembers(this);
       // Too few of the remaining members may have acknowledged a beat lately.
       leader.checkLease(this);
@@ -349,7 +355,7 @@ export class RaftCore implements Core {
 
   /** Whether this peer leads, and would accept `change` now. */
   mayChangeMembers(change: MemberChange): boolean {
-    return this.self.state === 'LEADER' && this.registry?.mayChangeMembers(change) === true;
+    return this.self.state === 'LEADER' && this.registry?.mayChangeMembers(this.#normalized(change)) === true;
   }
 
   /**
@@ -403,7 +409,7 @@ export class RaftCore implements Core {
   /** Takes a page of the leader's keys, which begins at position `place` of the whole list. */
   receivedKeys(from: string, place: number, reply: KeysReply, now: number): void {
     enter(this, now);
-    this.registry?.receivedKeys(from, place, reply, this.self.term);
+    this.registry?.receivedKeys(this.peers.spelled(from), place, reply, this.self.term);
     applyMembers(this);
     exit(this);
   }
@@ -411,7 +417,7 @@ export class RaftCore implements Core {
   /** Takes the leader's values of the keys `asked`. */
   receivedDatums(from: string, asked: readonly ListedKey[], reply: DatumsReply, now: number): void {
     enter(this, now);
-    this.registry?.receivedDatums(from, asked, reply, this.self.term);
+    this.registry?.receivedDatums(this.peers.spelled(from), asked, reply, this.self.term);
     applyMembers(this);
     exit(this);
   }
@@ -434,7 +440,7 @@ export class RaftCore implements Core {
    */
   successor(to?: string): string {
     leader.checkLeads(this);
-    return leader.successor(this, to);
+    return leader.successor(this, to === undefined ? undefined : this.peers.spelled(to));
   }
 
   /** Gives up leadership, to another voter if there is one, and does not lead again for `ms`, not even by order. */
@@ -456,6 +462,10 @@ export class RaftCore implements Core {
     if (typeof now === 'number' || this.#hasReportedTime) return;
     this.#hasReportedTime = true;
     this.peers.report(invalidTime(now));
+  }
+
+  #normalized(change: MemberChange): MemberChange {
+    return { ...change, ip: this.peers.spelled(change.ip) };
   }
 
   #data(): Registry {

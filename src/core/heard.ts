@@ -1,8 +1,9 @@
 import { Membership } from './membership.js';
 import { type PeerSnapshot, RaftPeer } from './peer.js';
+import { keyOf } from './spelling.js';
 
 /** How many peers to listen to that are not members yet as far as this peer knows: more than ever join at a time. */
-const MAX_STRANGERS = 1_000;
+const MAX_UNLISTED = 1_000;
 
 /** Ms until a peer's next election, and until its next beat. */
 export type Dues = Pick<PeerSnapshot, 'leaderDueMs' | 'heartbeatDueMs'>;
@@ -14,7 +15,7 @@ export class Heard {
   readonly #freshDues: (() => Dues) | undefined;
   /** In the order of the members; null for those of which nothing was heard. */
   #members: (RaftPeer | null)[] = [];
-  #strangers: Map<string, RaftPeer> | null = null;
+  #unlisted: Map<string, RaftPeer> | null = null;
 
   constructor(self: RaftPeer, freshDues?: () => Dues) {
     this.#self = self;
@@ -24,9 +25,14 @@ export class Heard {
   /** The last known state of `ip`; undefined if this peer does not listen to it. */
   find(ip: string): RaftPeer | undefined {
     const place = this.membership.placeOf(ip);
-    if (place === undefined) return this.#strangers?.get(ip);
+    if (place === undefined) return this.#unlisted?.get(keyOf(ip));
     this.#members[place] ??= this.#fresh(ip);
     return this.#members[place];
+  }
+
+  /** The spelling under which `ip` is known, if it is. */
+  idOf(ip: string): string | undefined {
+    return (this.membership.member(ip) ?? this.#unlisted?.get(keyOf(ip)))?.ip;
   }
 
   #fresh(ip: string): RaftPeer {
@@ -36,7 +42,7 @@ export class Heard {
   /** All of which something was heard. */
   all(): readonly RaftPeer[] {
     const members = this.#members.filter((peer) => peer !== null);
-    return this.#strangers === null ? members : [...members, ...this.#strangers.values()];
+    return this.#unlisted === null ? members : [...members, ...this.#unlisted.values()];
   }
 
   others(): readonly RaftPeer[] {
@@ -44,27 +50,27 @@ export class Heard {
   }
 
   contains(ip: string): boolean {
-    return this.membership.placeOf(ip) !== undefined || this.#strangers?.has(ip) === true;
+    return this.membership.placeOf(ip) !== undefined || this.#unlisted?.has(keyOf(ip)) === true;
   }
 
   /** Listens to `ip` until the next change of the members. */
   admit(ip: string): void {
     if (this.contains(ip)) return;
-    this.#strangers ??= new Map();
-    if (this.#strangers.size < MAX_STRANGERS) this.#strangers.set(ip, new RaftPeer(ip));
+    this.#unlisted ??= new Map();
+    if (this.#unlisted.size < MAX_UNLISTED) this.#unlisted.set(keyOf(ip), new RaftPeer(ip));
   }
 
   /** Replaces the members. Those that remain keep their state. */
   setMembers(membership: Membership): void {
     this.#members = membership.ips.map((ip) => (ip === this.#self.ip ? this.#self : this.#lastHeard(ip)));
-    this.#strangers = null;
+    this.#unlisted = null;
     this.membership = membership;
   }
 
   /** With `freshDues` the state is made here, so that the random numbers are drawn in a fixed order. */
   #lastHeard(ip: string): RaftPeer | null {
     const place = this.membership.placeOf(ip);
-    const heard = place === undefined ? this.#strangers?.get(ip) : this.#members[place];
+    const heard = place === undefined ? this.#unlisted?.get(keyOf(ip)) : this.#members[place];
     return heard ?? (this.#freshDues === undefined ? null : this.#fresh(ip));
   }
 }

@@ -1,7 +1,6 @@
 import { Lease } from './lease.js';
 import type { Beat, BeatReply, DatumKey } from './messages.js';
 import { reportedBy } from './peer.js';
-import { isSameIp } from './spelling.js';
 import {
   type Core,
   NO_LEASE,
@@ -155,7 +154,7 @@ export function successor(core: Core, to?: string): string {
 function bestTarget(core: Core, to?: string): string | undefined {
   const able = core.peers.voters.filter(({ ip, priority }) => ip !== core.self.ip && priority > 0);
   const upToDate = able.toSorted((a, b) => freshness(core, b.ip, a.ip));
-  return to === undefined ? upToDate[0]?.ip : able.find(({ ip }) => isSameIp(ip, to))?.ip;
+  return to === undefined ? upToDate[0]?.ip : able.find(({ ip }) => ip === to)?.ip;
 }
 
 /** More than 0 if `a` holds newer data than `b`, or the same and acknowledged a later beat. */

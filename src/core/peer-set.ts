@@ -134,7 +134,7 @@ export class RaftPeerSet extends Pending {
   /** Whether `ip` is the leader. */
   isLeader(ip: string): boolean {
     const { leader } = this.state;
-    return leader !== null && isSameIp(leader.ip, ip);
+    return leader !== null && leader.ip === this.spelled(ip);
   }
 
   /** All members. */
@@ -216,15 +216,13 @@ export class RaftPeerSet extends Pending {
     this.#isMember = true;
   }
 
-  /** `ip` in the spelling of this peer's own list. */
+  /** Normalizes a node id to the spelling under which this node knows it. An unknown id is returned unchanged. */
   spelled(ip: string): string {
-    const place = this.#heard.membership.placeOf(ip);
-    if (place !== undefined) return this.#heard.membership.ips[place] ?? ip;
-    return isSameIp(ip, this.self.ip) ? this.self.ip : ip;
+    return this.#heard.idOf(ip) ?? (isSameIp(ip, this.self.ip) ? this.self.ip : ip);
   }
 
-  /** @internal `message` with the ip of its peer in the spelling of this peer's own list. */
-  respelled<Message extends { readonly peer: PeerSnapshot }>(message: Message): Message {
+  /** @internal `message` with its sender's id normalized. */
+  normalized<Message extends { readonly peer: PeerSnapshot }>(message: Message): Message {
     const { peer } = message;
     const ip = this.spelled(peer.ip);
     return ip === peer.ip ? message : { ...message, peer: { ...peer, ip } };
@@ -258,9 +256,9 @@ export class RaftPeerSet extends Pending {
     const known = this.#known(peer.ip);
     if (known === this.self || (!this.isNacos && peer.term < known.term)) return known;
     // An answer that is still on its way is older.
-    if (this.state.fetching?.has(peer.ip) === true) this.state.fetching.set(peer.ip, false);
+    if (this.state.fetching?.has(known.ip) === true) this.state.fetching.set(known.ip, false);
     if (known.state !== peer.state) record(this.state, known, peer.state);
-    if (this.state.isLeaderFresh && this.isLeader(known.ip)) this.state.isLeaderFresh = false;
+    if (this.state.isLeaderFresh && this.state.leader?.ip === known.ip) this.state.isLeaderFresh = false;
     return known.assign(peer);
   }
 
@@ -272,12 +270,12 @@ export class RaftPeerSet extends Pending {
    */
   makeLeader(candidate: PeerSnapshot): RaftPeer {
     const known = this.#known(candidate.ip);
-    const isChange = this.#isChange(candidate);
+    const isChange = this.#isNewLeader(known.ip, candidate.term);
     if (isChange) this.local(); // Throws if this node is not a member.
     this.hold();
     if (isChange) {
       this.loseLeader();
-      this.state.leader = known === this.self ? this.self : reportedBy(candidate.ip, candidate);
+      this.state.leader = known === this.self ? this.self : reportedBy(known.ip, candidate);
       this.announceLeader(); // Emits MakeLeaderEvent.
     }
     this.#fetchFormerLeaders(known);
@@ -304,11 +302,12 @@ export class RaftPeerSet extends Pending {
    */
   decideLeader(reply: PeerSnapshot): PeerSnapshot | null {
     const self = this.self;
-    if (reply.ip !== self.ip) this.update(reply);
-    const isFor = isSameIp(reply.voteFor ?? '', self.ip);
+    const voter = this.spelled(reply.ip);
+    if (voter !== self.ip) this.update(reply);
+    const isFor = this.spelled(reply.voteFor ?? '') === self.ip;
     if (self.state !== 'CANDIDATE' || reply.term !== self.term || !isFor) return this.state.leader;
     this.state.votes ??= new Set();
-    if (this.isVoter(reply.ip)) this.state.votes.add(reply.ip);
+    if (this.isVoter(voter)) this.state.votes.add(voter);
     const hasOwn = this.state.votes.has(self.ip) || !this.isVoter(self.ip);
     if (hasOwn && this.state.votes.size >= this.majorityCount()) this.#win();
     return this.state.leader;
@@ -383,19 +382,20 @@ export class RaftPeerSet extends Pending {
 
   /** Stores the answer of a former leader, unless something newer was heard of it since it was asked (D14). */
   receivedPeer(from: string, peer: PeerSnapshot): void {
-    if (endQuestion(this.state, from)) this.update(reportedBy(from, peer));
+    if (endQuestion(this.state, this.spelled(from))) this.update(reportedBy(from, peer));
   }
 
   /** Records a former leader that did not answer as a follower, so that not every beat asks it again (D14). */
   fetchFailed(from: string): void {
     const peer = this.#heard.find(from);
-    if (endQuestion(this.state, from) && peer !== undefined) record(this.state, peer, 'FOLLOWER');
+    if (endQuestion(this.state, this.spelled(from)) && peer !== undefined)
+      record(this.state, peer, 'FOLLOWER');
   }
 
-  #isChange(candidate: PeerSnapshot): boolean {
+  #isNewLeader(ip: string, term: number): boolean {
     const leader = this.state.leader;
-    if (leader === null || leader.ip !== candidate.ip) return true;
-    return !this.isNacos && leader.term !== candidate.term;
+    if (leader === null || leader.ip !== ip) return true;
+    return !this.isNacos && leader.term !== term;
   }
 
   #win(): void {

@@ -1,10 +1,13 @@
-/** The names that `keyOf` need not change. Most are so, and testing for it is faster than the replacements. */
+// One node id has several spellings: host names may differ in case and in a trailing dot, `é` may be one code point or two, and
+// an IPv6 address may have brackets. Ids are normalized where they enter (options, public methods, messages and the store), to
+// the spelling that this node was configured with: see `RaftPeerSet.spelled`. Past that point, compare them with `===`.
+//
+// The functions here are for that boundary, and for code that has no peer set, such as transports and stores.
+
+/** Ids that are already their own key, as most are. */
 const PLAIN = /^[a-z\d:_-]+(?:\.[a-z\d_-][a-z\d:_-]*)*$/;
 
-/**
- * A key that is the same for all spellings of one ip: host names may differ in letter case and in a final dot, `é` may be one
- * character or two, and an IPv6 address may be in brackets.
- */
+/** A lookup key shared by all spellings of a node id. It is not necessarily a valid address. */
 export function keyOf(ip: string): string {
   if (PLAIN.test(ip)) return ip;
   const bare = ip.replace(/^\[(.*)\](?=:\d+$|$)/, '$1').replace(/(?<=.)\.(?=:\d+$|$)/, '');
@@ -13,4 +16,12 @@ export function keyOf(ip: string): string {
 
 export function isSameIp(a: string, b: string): boolean {
   return a === b || keyOf(a) === keyOf(b);
+}
+
+/** Finds a node in a list that is not normalized, such as a replicated member list, which must be identical on all nodes. */
+export function findMember<Entry extends { readonly ip: string }>(
+  members: readonly Entry[],
+  ip: string,
+): Entry | undefined {
+  return members.find((member) => isSameIp(member.ip, ip));
 }

@@ -1,7 +1,7 @@
 import type { Vote } from './messages.js';
 import type { StoredMember } from './registry/members.js';
 import { compareRevisions, NO_REVISION, type Revision } from './revision.js';
-import { isSameIp } from './spelling.js';
+import { findMember } from './spelling.js';
 import type { Core } from './state.js';
 
 // Who votes and who may lead, even while a change of the members is not committed.
@@ -70,7 +70,7 @@ export function applyMembers(core: Core): void {
   core.state.membersValue = value;
   const members = datums.memberList;
   core.peers.replaceMembers(members);
-  const own = members.find(({ ip }) => isSameIp(ip, core.self.ip));
+  const own = findMember(members, core.self.ip);
   if (own?.learner === core.state.learner) core.state.learner = undefined;
   if (core.self.state === 'LEADER')
     core.state.lease.changeMembers(core.peers.others, core.peers.otherVoters, needed(core));

@@ -1,5 +1,6 @@
 import { checkOption, refuseUnknown, textOf } from '../core/errors.js';
 import type { MembersRequest } from '../core/messages.js';
+import { findMember } from '../core/spelling.js';
 import type { RaftNode } from '../node/node.js';
 import { createDebug } from '../runtime/debug/debug.js';
 import type { LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.js';
@@ -52,11 +53,12 @@ type Change = Pick<MembersRequest, 'action' | 'ip'>;
 /** Returns the remaining changes, the most urgent first. All members count as found when this leadership begins. */
 function wanted(
   { ip: self, members }: RaftNode,
-  { peers }: Discovery,
+  discovery: Discovery,
   lastFound: Map<string, number>,
   removeAfterMs: number,
 ): readonly Change[] {
   const now = performance.now();
+  const peers = discovery.peers.map((peer) => ({ ...peer, ip: findMember(members, peer.ip)?.ip ?? peer.ip }));
   const voters = new Set(peers.flatMap(({ ip, observer }) => (observer === true ? [] : [ip])));
   const found = new Set(peers.map(({ ip }) => ip));
   for (const { ip } of members) if (found.has(ip) || !lastFound.has(ip)) lastFound.set(ip, now);

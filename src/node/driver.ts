@@ -128,7 +128,7 @@ export class Driver extends Mailbox {
   changeMembers(asked: Omit<MembersWrite, 'id'>): Promise<WriteReply> {
     const write = (): Promise<WriteReply> => this.calls.changeMembers(asked);
     const { action, ip } = asked.change;
-    const removesItself = action === 'remove' && ip === this.core.peers.self.ip;
+    const removesItself = action === 'remove' && this.core.peers.spelled(ip) === this.core.peers.self.ip;
     return removesItself && this.core.mayChangeMembers(asked.change)
       ? this.#hooks.leading.handOver(write)
       : write();

@@ -168,7 +168,11 @@ function resolveMembers(
   checkOption('members', members.some(isOwn), `a list that includes this node (${ip})`, members);
   const hasVoter = members.some((member) => typeof member === 'string' || member?.observer !== true);
   checkOption('members', hasVoter, 'at least one voting member', members);
-  return members;
+  // Give this node's entry the spelling of `ip`, so that the two can be compared with `===`.
+  return members.map((member) => {
+    if (!isOwn(member)) return member;
+    return typeof member === 'string' ? ip : { ...member, ip };
+  });
 }
 
 function resolveTransport(transport: Transport | undefined, { ips }: Membership, own: string): Transport {
@@ -177,7 +181,7 @@ function resolveTransport(transport: Transport | undefined, { ips }: Membership,
     throw new RaftError('BAD_OPTION', 'transport is required when there is more than one member');
   }
   checkOption('transport', hasMethods(transport, 'start', 'request', 'stop'), 'a Transport', transport);
-  for (const ip of ips) if (!isSameIp(ip, own)) transport.checkPeer?.(ip);
+  for (const ip of ips) if (ip !== own) transport.checkPeer?.(ip);
   return transport;
 }
 

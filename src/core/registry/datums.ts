@@ -1,6 +1,6 @@
 import { assert } from '../errors.js';
 import { NO_REVISION, type Revision, sameRevision } from '../revision.js';
-import { isSameIp } from '../spelling.js';
+import { findMember } from '../spelling.js';
 import {
   type Base,
   type Batch,
@@ -199,7 +199,7 @@ export class Datums {
    */
   standings(ip: string): readonly StoredMember[] {
     if (!this.isChangingMembers) return [];
-    return this.memberLists.flatMap(decodeMembers).filter((member) => isSameIp(member.ip, ip));
+    return this.memberLists.flatMap((list) => findMember(decodeMembers(list), ip) ?? []);
   }
 
   /** The revision at `seq`, if history or tail contain it. */

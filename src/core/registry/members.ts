@@ -1,6 +1,6 @@
 import { RaftError } from '../errors.js';
 import type { Member } from '../membership.js';
-import { isSameIp } from '../spelling.js';
+import { findMember } from '../spelling.js';
 
 /** The library's own keys begin with this. */
 export const RESERVED_PREFIX: string = 'raftbeat:';
@@ -51,7 +51,7 @@ export function changeMembers(
   change: MemberChange,
 ): readonly StoredMember[] {
   const { action, ip } = change;
-  const present = members.find((member) => isSameIp(member.ip, ip));
+  const present = findMember(members, ip);
   if (action === 'add') {
     if (present !== undefined) throw badTarget(`${ip} is a member already`);
     const { priority = 1, learner } = change;
