@@ -134,6 +134,8 @@ export type {
   RaftMetrics,
   ReceivedMetrics,
   SaveMetrics,
+  ScheduleRunStatus,
+  ScheduleStatus,
   SentMetrics,
   Tally,
 } from './wire/metrics-reply.js';

@@ -15,6 +15,8 @@
  * Something else failed: `UNREACHABLE`, `TIMEOUT`, `BAD_REPLY`, `STORE_CORRUPT`, `STORE_IN_USE`, `STORE_MISMATCH`,
  * `STORE_TOO_NEW`, `STORE_FAILED`, `LISTENER_FAILED`, `JOB_FAILED` (the job of `whileLeader` threw), and `INTERNAL` (a bug of
  * this library: please report it).
+ *
+ * Schedules report `JOB_FAILED` for a failed attempt, and `SCHEDULE_STATE_FAILED` if their state cannot be read or written.
  */
 export type RaftErrorCode =
   | 'ABORTED'
@@ -39,6 +41,7 @@ export type RaftErrorCode =
   | 'OUT_OF_DATE'
   | 'REFUSED_TRANSFER'
   | 'REJOINING'
+  | 'SCHEDULE_STATE_FAILED'
   | 'STORE_CORRUPT'
   | 'STORE_FAILED'
   | 'STORE_IN_USE'

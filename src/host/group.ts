@@ -12,6 +12,7 @@ import {
   type LeadingPeer,
   type WaitOptions,
 } from '../runtime/jobs/job-runner.js';
+import type { ScheduleHost, Scheduling } from '../runtime/jobs/schedule-host.js';
 import type { GroupReplica } from './group-replica.js';
 
 export interface GroupHost {
@@ -21,6 +22,7 @@ export interface GroupHost {
   readonly isStopping: () => boolean;
   /** The failure that stopped the host, if there was one and it was not started again. */
   readonly failure: () => RaftError | null;
+  readonly schedules: ScheduleHost;
   readonly leave: (group: RaftGroup) => Promise<void>;
   /** Called with each event, before the listeners of the group. */
   readonly told: (group: RaftGroup, name: keyof RaftEvents, event: unknown) => void;
@@ -47,6 +49,11 @@ export class RaftGroup extends Emitter<RaftEvents> {
     this.name = name;
     this.bootstrap = bootstrap;
     this.#host = host;
+  }
+
+  /** @internal */
+  get scheduling(): Scheduling {
+    return { host: this.#host.schedules, namePrefix: `${this.name}/` };
   }
 
   /** This peer's state. `LEADER` alone does not mean that it may act as the leader: ask `isLeader()`. `FOLLOWER` while the host is stopped. */

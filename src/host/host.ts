@@ -9,6 +9,7 @@ import { ExitSignals } from '../runtime/exit-signals.js';
 import { Counts } from '../runtime/health/counters.js';
 import { Reporter } from '../runtime/health/reporter.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
+import { ScheduleHost } from '../runtime/jobs/schedule-host.js';
 import { closeAll, Lifecycle } from '../runtime/lifecycle.js';
 import type { Receive } from '../runtime/transport.js';
 import { GROUP_NAME, isGroupName } from '../wire/group-name.js';
@@ -69,6 +70,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       leading: this.#options,
       isStopping: () => this.#isStopping,
       failure: () => this.#failure,
+      schedules: new ScheduleHost(this.#options, (warning) => this.emit('warning', warning)),
       leave: (group) => this.#leave(group),
       told: (group, name, event) => this.#told(group, name, event),
       warn: (code, message) => this.emit('warning', { code, message }),
@@ -138,6 +140,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       isRunning: this.#driver !== null,
       leaderTimeoutMs: timing.leaderTimeoutMs,
       groups: this.#groups.size,
+      ...this.#groupHost.schedules.metrics(),
       leads: this.#driver?.heartbeats.led.size ?? 0,
       ...this.#counts.metrics(),
       peers: members.ips

@@ -33,6 +33,7 @@ import {
   type LeadingPeer,
   type WaitOptions,
 } from '../runtime/jobs/job-runner.js';
+import { ScheduleHost, type Scheduling } from '../runtime/jobs/schedule-host.js';
 import { closeAll, Lifecycle } from '../runtime/lifecycle.js';
 import { copyInTurns } from '../runtime/store/registry-state.js';
 import type { Stored } from '../runtime/store/store.js';
@@ -77,6 +78,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     if (this.#driver === null) throw notRunning('node');
     return this.#driver.nacos;
   });
+  /** @internal */
+  readonly scheduling: Scheduling;
   readonly #options: ResolvedOptions;
   readonly #counts: Counts;
   readonly #leading: Leading;
@@ -105,6 +108,10 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       this.#warn('NO_LEADER', this.metrics().health.text);
       void this.#namesake?.look();
     });
+    this.scheduling = {
+      host: new ScheduleHost(this.#options, (warning) => this.emit('warning', warning)),
+      hasRegistry: this.#options.registry !== undefined,
+    };
     this.#sendBeatOnly = this.#options.sendBeatOnly;
     this.#peers = this.#newPeers();
     this.#leading = new Leading(this.#newLeadingPeer(), this.#options);
@@ -356,7 +363,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * only counters are kept for it.
    */
   metrics(): RaftMetrics {
-    return metricsOf({
+    const metrics = metricsOf({
       options: this.#options,
       counts: this.#counts,
       peers: this.#peers,
@@ -365,6 +372,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       isLeader: this.isLeader(),
       leader: this.leader?.ip ?? null,
     });
+    return { ...metrics, ...this.scheduling.host.metrics() };
   }
 
   /** Counts and logs each event before its listeners run. */

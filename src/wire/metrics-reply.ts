@@ -100,6 +100,8 @@ export interface CommonMetrics {
   /** The same for received requests; `unknown` counts those that could not be read. */
   readonly received: Readonly<Partial<Record<RaftRequest['type'] | 'unknown', ReceivedMetrics>>>;
   readonly saves: SaveMetrics;
+  /** The schedules registered with `raftbeat/schedule`; absent if there are none. */
+  readonly schedules?: readonly ScheduleStatus[];
   /** The `error` events: `STORE_FAILED`, `LISTENER_FAILED`, `CONFLICTING_LEADER`, ... */
   readonly errors: Tally<RaftErrorCode>;
 }
@@ -150,4 +152,30 @@ export interface HostMetrics extends CommonMetrics {
   readonly leads: number;
   /** The other hosts. */
   readonly peers: readonly LinkMetrics[];
+}
+
+/** The cluster-wide status of a schedule, which may lag slightly on a follower. Times are in ms since the epoch. */
+export interface ScheduleStatus {
+  /** For a group, `group/name`. */
+  readonly name: string;
+  readonly cron: string;
+  readonly timeZone: string;
+  readonly lastRun: ScheduleRunStatus | null;
+  /** When the last successful attempt finished. */
+  readonly lastSuccessAtMs: number | null;
+  /** When the next run is due. It is in the past while the schedule is behind. */
+  readonly nextRunAtMs: number | null;
+}
+
+/** The latest attempt of a scheduled run. Times are in ms since the epoch. */
+export interface ScheduleRunStatus {
+  readonly scheduledAtMs: number;
+  /** How many attempts the run has used. */
+  readonly attempt: number;
+  /** `pending` means that leadership ended just before the attempt could start. */
+  readonly result: 'pending' | 'running' | 'succeeded' | 'failed' | 'timedOut' | 'interrupted';
+  readonly startedAtMs: number;
+  readonly finishedAtMs: number | null;
+  /** When the next attempt is due; null if none is planned. */
+  readonly retryAtMs: number | null;
 }

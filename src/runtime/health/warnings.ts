@@ -9,6 +9,9 @@ export interface RaftWarning {
    * - `NACOS_RULES`: the cluster has only the guarantees of Nacos.
    * - `NO_LEADER`: there has been no leader for several election timeouts. The message says why and what to do.
    * - `NO_MEMBERS`: there is a transport but no member list, so this node is a cluster of its own.
+   * - `SCHEDULE_CLOCK_SKEW`: a schedule is waiting because its stored time is ahead of this node's clock.
+   * - `SCHEDULE_INTERRUPTED`: a scheduled run was cut short by a shutdown or failover, and will be retried.
+   * - `SCHEDULE_SKIPPED`: a schedule missed more runs than `catchUp` allows.
    * - `SLOW_JOB`: leadership was transferred while a job was still running.
    * - `STRANGER`: a node that is not in the member list is sending requests.
    * - `UNKNOWN_OPTION`: a member field or an environment variable is ignored, probably because it is misspelled.
@@ -22,6 +25,9 @@ export interface RaftWarning {
     | 'NACOS_RULES'
     | 'NO_LEADER'
     | 'NO_MEMBERS'
+    | 'SCHEDULE_CLOCK_SKEW'
+    | 'SCHEDULE_INTERRUPTED'
+    | 'SCHEDULE_SKIPPED'
     | 'SLOW_JOB'
     | 'STRANGER'
     | 'UNKNOWN_OPTION';

@@ -1,0 +1,36 @@
+import type { Clock } from '../runtime/clock.js';
+import type { Calendar } from './calendar.js';
+
+/** How many ticks to compute per turn of the event loop, so that a long backlog does not delay heartbeats. */
+const TICKS_PER_TURN = 100;
+
+/** The newest `limit` overdue ticks. The cost depends on `limit`, not on the length of an outage. */
+export class Backlog {
+  readonly #calendar: Calendar;
+  readonly #limit: number;
+  readonly #clock: Clock;
+  /** Oldest first. Reused between calls, or draining a backlog would compute each tick once per run. */
+  #ticks: readonly number[] = [];
+
+  constructor(calendar: Calendar, limit: number, clock: Clock) {
+    this.#calendar = calendar;
+    this.#limit = limit;
+    this.#clock = clock;
+  }
+
+  /** Returns the oldest tick within the limit, given that all ticks from `first` to `now` are overdue. */
+  async oldest(first: number, now: number): Promise<number> {
+    if (this.#calendar.next(first) > now) return first;
+    const isReusable = this.#ticks.includes(first) && this.#ticks.every((tick) => tick <= now);
+    const known = isReusable ? this.#ticks.filter((tick) => tick >= first) : [first];
+    const added: number[] = [];
+    for (const tick of this.#calendar.backwards(known.at(-1) ?? first, now)) {
+      added.push(tick);
+      if (added.length === this.#limit) break;
+      if (added.length % TICKS_PER_TURN === 0)
+        await new Promise<void>((resume) => this.#clock.afterMail(resume));
+    }
+    this.#ticks = [...known, ...added.reverse()].slice(-this.#limit);
+    return this.#ticks[0] ?? first;
+  }
+}

@@ -1,0 +1,102 @@
+import { checkOption } from '../core/errors.js';
+import type { SharedRecord } from '../replicas/record.js';
+import { checkUnknownOptions } from '../runtime/unknown-options.js';
+import { GROUP_NAME, isGroupName } from '../wire/group-name.js';
+import { Calendar } from './calendar.js';
+
+/** Options of {@link schedule}. */
+export interface ScheduleOptions {
+  /** Identifies the schedule across nodes and deploys; 1 to 256 characters. A new name starts with no history. */
+  readonly name: string;
+  /** A cron expression with five fields, or six with leading seconds, or an alias such as `@daily`. */
+  readonly cron: string;
+  /** The IANA time zone of `cron`. @default 'UTC' */
+  readonly timeZone?: string | undefined;
+  /**
+   * Where to keep the state. Required unless the node has a registry. Schedules may share a record with each other, but not with a
+   * replica's lease. @default the registry
+   */
+  readonly record?: SharedRecord | undefined;
+  /** How many attempts a run gets, across all nodes. 1 means at most once. @default 3 */
+  readonly maxAttempts?: number | undefined;
+  /**
+   * Which missed runs to make up: the latest, none, or up to this many of the newest, oldest first. A run that is late only because of
+   * a failover does not count as missed. @default 'latest'
+   */
+  readonly catchUp?: 'latest' | 'none' | number | undefined;
+  /** After this many ms an attempt's signal is aborted, and the attempt counts as failed. @default no limit */
+  readonly timeoutMs?: number | undefined;
+  /** Abort it to stop the schedule on this node. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The argument of a scheduled job. */
+export interface ScheduleContext {
+  /** When the run was due. It is the same for every attempt, so use it as the idempotency key. */
+  readonly scheduledAt: Date;
+  /** Counts from 1, across all nodes. */
+  readonly attempt: number;
+  /** Aborted when leadership ends, the schedule stops, or `timeoutMs` elapses. A job that quits early must throw to be retried. */
+  readonly signal: AbortSignal;
+  /** The term of this leadership. Send it with each write, so that the receiver can reject a former leader. */
+  readonly fencingToken: number;
+}
+
+export interface ResolvedSchedule extends Pick<ScheduleOptions, 'name' | 'record' | 'signal'> {
+  readonly calendar: Calendar;
+  readonly maxAttempts: number;
+  readonly maxCatchUp: number;
+  readonly timeoutMs: number;
+}
+
+/** @throws RaftError `BAD_OPTION` */
+export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
+  checkOption(
+    'options',
+    typeof options === 'object' && options !== null,
+    'an object with name and cron',
+    options,
+  );
+  const {
+    name,
+    cron,
+    timeZone = 'UTC',
+    record,
+    maxAttempts = 3,
+    catchUp = 'latest',
+    timeoutMs = Infinity,
+    signal,
+    ...unknown
+  } = options;
+  // node-cron and croner spell it `timezone`, which would silently mean UTC here.
+  checkUnknownOptions('schedule', unknown, { timeZone: options.timeZone, maxAttempts: options.maxAttempts });
+  checkOption('name', isGroupName(name), GROUP_NAME, name);
+  checkOption(
+    'maxAttempts',
+    Number.isInteger(maxAttempts) && maxAttempts > 0,
+    'a positive integer',
+    maxAttempts,
+  );
+  const maxCatchUp = typeof catchUp === 'number' ? catchUp : { none: 0, latest: 1 }[catchUp];
+  checkOption(
+    'catchUp',
+    Number.isInteger(maxCatchUp) && maxCatchUp >= 0,
+    "'latest', 'none' or a maximum count",
+    catchUp,
+  );
+  checkOption('timeoutMs', typeof timeoutMs === 'number' && timeoutMs > 0, 'a positive number', timeoutMs);
+  checkOption(
+    'signal',
+    signal === undefined || typeof signal?.aborted === 'boolean',
+    'an AbortSignal',
+    signal,
+  );
+  const isRecord = typeof record?.read === 'function' && typeof record.swap === 'function';
+  // The value is not shown: a pool passed by mistake contains a password.
+  checkOption(
+    'record',
+    record === undefined || isRecord,
+    "a SharedRecord such as inPostgres(pool, 'schedules')",
+  );
+  return { name, calendar: new Calendar(cron, timeZone), record, maxAttempts, maxCatchUp, timeoutMs, signal };
+}
