@@ -9,6 +9,8 @@ export interface RaftWarning {
    * - `NACOS_RULES`: the cluster has only the guarantees of Nacos.
    * - `NO_LEADER`: there has been no leader for several election timeouts. The message says why and what to do.
    * - `NO_MEMBERS`: there is a transport but no member list, so this node is a cluster of its own.
+   * - `RECORD_ROLLED_BACK`: the shared record of a `Replica` was deleted, or went back to an earlier term.
+   * - `RECORD_UNAVAILABLE`: a `Replica` cannot read or write its shared record. The message includes the database's error.
    * - `SCHEDULE_CLOCK_SKEW`: a schedule is waiting because its stored time is ahead of this node's clock.
    * - `SCHEDULE_INTERRUPTED`: a scheduled run was cut short by a shutdown or failover, and will be retried.
    * - `SCHEDULE_SKIPPED`: a schedule missed more runs than `catchUp` allows.
@@ -25,6 +27,8 @@ export interface RaftWarning {
     | 'NACOS_RULES'
     | 'NO_LEADER'
     | 'NO_MEMBERS'
+    | 'RECORD_ROLLED_BACK'
+    | 'RECORD_UNAVAILABLE'
     | 'SCHEDULE_CLOCK_SKEW'
     | 'SCHEDULE_INTERRUPTED'
     | 'SCHEDULE_SKIPPED'
