@@ -1,0 +1,85 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { MemoryStore, type RaftNode } from 'raftbeat';
+import { fromEnv } from 'raftbeat/env';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { systemClock } from '../../../src/runtime/clock.js';
+import { freeAddresses } from '../transports/ports.js';
+
+const nodes: RaftNode[] = [];
+
+function create(options = {}) {
+  const node = fromEnv({ stopOnSignals: false, ...options });
+  nodes.push(node);
+  return node;
+}
+
+beforeEach(() => {
+  const directory = mkdtempSync(join(tmpdir(), 'raftbeat-'));
+  vi.stubEnv('RAFTBEAT_DATA_DIR', directory);
+  return async () => {
+    vi.unstubAllEnvs();
+    await Promise.all(nodes.splice(0).map((node) => node.stop()));
+    rmSync(directory, { recursive: true });
+  };
+});
+
+test('runs as a single node without members, and logs that along with misspelled variables', async () => {
+  vi.stubEnv('RAFTBEAT_MEMBER', 'a:1');
+  const codes: string[] = [];
+  const logger = { info() {}, error() {}, warn: ({ code }: { code: string }) => codes.push(code) };
+  expect(await create({ logger }).elect()).toMatchObject({ fencingToken: 1 });
+  expect(codes).toEqual(expect.arrayContaining(['UNKNOWN_OPTION', 'NO_MEMBERS']));
+});
+
+test('mentions a misspelled variable in the error that it causes', () => {
+  vi.stubEnv('NODE_ENV', 'production').stubEnv('RAFTBEAT_MEMBRES', 'a:1');
+  expect(() => fromEnv()).toThrow(/RAFTBEAT_MEMBERS.*RAFTBEAT_MEMBRES/);
+});
+
+describe.each([
+  ['store', 'STORE_IN_USE', () => ({})],
+  ['port', 'UNREACHABLE', () => ({ store: new MemoryStore() })],
+])('while another process holds the %s, start()', (_, code, options) => {
+  let old: RaftNode;
+  beforeEach(async () => {
+    vi.stubEnv('RAFTBEAT_MEMBERS', (await freeAddresses(1)).join());
+    old = create(options());
+    await old.start();
+  });
+
+  /** Starts a pm2 worker, and resolves once its first attempt has failed. */
+  async function waitingWorker() {
+    vi.stubEnv('NODE_APP_INSTANCE', '0');
+    const clock = { ...systemClock, setTimer: vi.fn(systemClock.setTimer) };
+    const node = create({ ...options(), clock });
+    const outcome = node.start().then(() => 'started', (error) => error.code);
+    await expect.poll(() => clock.setTimer).toHaveBeenCalled();
+    return { node, clock, outcome };
+  }
+
+  test('fails at once outside pm2', async () => {
+    await expect(create(options()).start()).rejects.toMatchObject({ code });
+  });
+
+  test('waits for it under pm2, and then runs a job that was registered meanwhile', async () => {
+    const { node, outcome } = await waitingWorker();
+    const ran = new Promise((resolve) => node.whileLeader(resolve));
+    await old.stop();
+    expect(await outcome).toBe('started');
+    expect(await ran).toHaveProperty('fencingToken');
+  });
+
+  test('gives up after a minute', async () => {
+    const { clock, outcome } = await waitingWorker();
+    clock.now = () => systemClock.now() + 60_000;
+    expect(await outcome).toBe(code);
+  });
+
+  test('gives up when the node is stopped', async () => {
+    const { node, outcome } = await waitingWorker();
+    await node.stop();
+    expect(await outcome).toBe('NOT_RUNNING');
+  });
+});

@@ -1,0 +1,106 @@
+import { hostname } from 'node:os';
+import { resolve } from 'node:path';
+import { MemoryNetwork, MemoryStore } from 'raftbeat';
+import { HttpTransport } from 'raftbeat/http';
+import { expect, test } from 'vitest';
+import { resolveBind } from '../../../src/env/address.js';
+import { readSettings } from '../../../src/env/settings.js';
+import { ignoredVariables } from '../../../src/env/variables.js';
+import { resolveOptions } from '../../../src/node/options.js';
+
+const RAFTBEAT_SECRET = 'a secret of some length';
+const CLUSTER = { RAFTBEAT_MEMBERS: 'a:1,b:1,c:1', RAFTBEAT_ADDRESS: 'b:1', RAFTBEAT_SECRET };
+const read = (env: object, given = {}) => resolveOptions(readSettings({ ...env }, given).options);
+
+test('defaults to HTTP, a file store, a 5 s timeout and graceful shutdown', () => {
+  expect(read({ ...CLUSTER, RAFTBEAT_TIMEOUT_MS: '' }, { preset: undefined })).toMatchObject({
+    ip: 'b:1',
+    members: ['a:1', 'b:1', 'c:1'],
+    transport: expect.any(HttpTransport),
+    store: { path: resolve('.raftbeat/raft-b_1') },
+    timing: { leaderTimeoutMs: 5_000 },
+    stopOnSignals: ['SIGTERM', 'SIGINT'],
+  });
+});
+
+test('reads the data directory and the timeout', () => {
+  expect(read({ ...CLUSTER, RAFTBEAT_DATA_DIR: ' "my data"\n', RAFTBEAT_TIMEOUT_MS: '2s' })).toMatchObject({
+    store: { path: resolve('my data/raft-b_1') },
+    timing: { leaderTimeoutMs: 2_000 },
+  });
+});
+
+test('lets options override the environment', () => {
+  const given = { ip: 'x', members: ['x', 'y'], transport: new MemoryNetwork().transport(), store: new MemoryStore() };
+  const env = { ...CLUSTER, RAFTBEAT_SECRET: 'short', RAFTBEAT_TIMEOUT_MS: '9000' };
+  const options = read(env, { ...given, preset: 'lan', stopOnSignals: false });
+  expect(options).toMatchObject({ ip: 'x', members: ['x', 'y'], stopOnSignals: [], timing: { leaderTimeoutMs: 500 } });
+  expect(options.store).toBe(given.store);
+  expect(options.transport).toBe(given.transport);
+});
+
+test.each([
+  ['app-10.app:1,app-1.app:1', { HOSTNAME: 'app-1' }, 'app-1.app:1'],
+  ['a:1,b:1', { HOSTNAME: 'B.example.com' }, 'b:1'],
+  [`other.invalid:1,${hostname()}:1`, { HOSTNAME: '0.0.0.0' }, `${hostname()}:1`],
+  ['127.0.0.1:1,127.0.0.1:2', { NODE_APP_INSTANCE: '1' }, '127.0.0.1:2'],
+  ['a:1,a:2,b:1,b:2', { HOSTNAME: 'b', NODE_APP_INSTANCE: '1' }, 'b:2'],
+  ['a:1,b:1', { HOSTNAME: 'b', NODE_APP_INSTANCE: '0' }, 'b:1'],
+  ['a:1,b:1', { HOSTNAME: 'a', RAFTBEAT_ADDRESS: 'b' }, 'b:1'],
+  ['http://a:1/,http://b:1', { RAFTBEAT_ADDRESS: '"http://B:1/",' }, 'b:1'],
+])('finds itself in %s given %j', (RAFTBEAT_MEMBERS, env, ip) => {
+  expect(read({ RAFTBEAT_MEMBERS, RAFTBEAT_SECRET, ...env }).ip).toBe(ip);
+});
+
+test.each([
+  ['RAFTBEAT_MEMBERS', { NODE_ENV: 'production' }],
+  ['RAFTBEAT_MEMBERS', { NODE_ENV: 'production ', RAFTBEAT_MEMBERS: '[]' }],
+  ['RAFTBEAT_MEMBERS', { ...CLUSTER, RAFTBEAT_MEMBERS: 'a,b:1' }],
+  ['RAFTBEAT_MEMBERS', { ...CLUSTER, RAFTBEAT_MEMBERS: 'b:1,B:1' }],
+  ['RAFTBEAT_ADDRESS', { ...CLUSTER, RAFTBEAT_ADDRESS: 'b:2' }],
+  ['RAFTBEAT_ADDRESS', { ...CLUSTER, RAFTBEAT_ADDRESS: '', NODE_APP_INSTANCE: '0' }],
+  ['RAFTBEAT_ADDRESS', { RAFTBEAT_MEMBERS: '127.0.0.1:1,127.0.0.1:2' }],
+  ['NODE_APP_INSTANCE', { RAFTBEAT_MEMBERS: '127.0.0.1:1,127.0.0.1:2', NODE_APP_INSTANCE: '2' }],
+  ['RAFTBEAT_SECRET', { ...CLUSTER, RAFTBEAT_SECRET: '' }],
+  ['RAFTBEAT_SECRET', { RAFTBEAT_ADDRESS: '127.0.0.1:1', RAFTBEAT_BIND: '0.0.0.0' }],
+  ['RAFTBEAT_BIND', { ...CLUSTER, RAFTBEAT_BIND: 'b:70000' }],
+  ['RAFTBEAT_TIMEOUT_MS', { RAFTBEAT_TIMEOUT_MS: '5' }],
+])('names %s in the error for %j', (name, env) => {
+  expect(() => read(env)).toThrow(expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringContaining(name) }));
+});
+
+test('joins a running registry as an observer when the member list is []', () => {
+  const env = { ...CLUSTER, NODE_ENV: 'production', RAFTBEAT_MEMBERS: '[]' };
+  expect(read(env, { registry: true }).members).toEqual([{ ip: 'b:1', observer: true }]);
+});
+
+test.each([
+  ['billing-0', undefined, '::', 1],
+  ['localhost', undefined, 'localhost', 1],
+  ['192.0.2.1', undefined, '192.0.2.1', 1],
+  ['192.0.2.1', '0.0.0.0', '0.0.0.0', 1],
+  ['192.0.2.1', '0.0.0.0:2', '0.0.0.0', 2],
+  ['192.0.2.1', '::', '::', 1],
+  ['192.0.2.1', '[::]', '::', 1],
+  ['192.0.2.1', '[::]:2', '::', 2],
+  ['192.0.2.1', '::1', '::1', 1],
+  ['billing-0', ':2', '::', 2],
+  ['127.0.0.1', '2', '127.0.0.1', 2],
+])('binds %s:1 with RAFTBEAT_BIND=%s to %s port %d', (own, bind, host, port) => {
+  expect(resolveBind({ host: own, port: 1 }, bind)).toEqual({ host, port });
+});
+
+test.each([
+  ['RAFTBEAT_ADRESS', 'mean RAFTBEAT_ADDRESS'],
+  ['RAFTBEAT_TIMEOUT', 'mean RAFTBEAT_TIMEOUT_MS'],
+  ['raftbeat_datadir', 'mean RAFTBEAT_DATA_DIR'],
+  ['RAFTBEAT_PORT', 'RAFTBEAT_BIND'],
+  ['RAFTBEAT_SECRET_FILE', 'RAFTBEAT_SECRET is'],
+])('warns that %s is ignored', (name, hint) => {
+  const message = expect.stringMatching(`${name}.*${hint}`);
+  expect(ignoredVariables({ ...CLUSTER, [name]: 'x' })).toEqual([{ code: 'UNKNOWN_OPTION', message }]);
+});
+
+test('does not warn about variables that Kubernetes sets for a Service', () => {
+  expect(ignoredVariables({ RAFTBEAT_SERVICE_HOST: 'x', RAFTBEAT_PORT: 'x', RAFTBEAT_PORT_7001_TCP: 'x' })).toEqual([]);
+});
