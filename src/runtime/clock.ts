@@ -1,3 +1,5 @@
+import { MAX_MS } from '../core/timing.js';
+
 /** Time and timers, so that a simulator can bring its own. */
 export interface Clock {
   /** The time in ms of a clock that never jumps. */
@@ -15,7 +17,12 @@ export const systemClock: Clock = {
   now: () => performance.now(),
   wallNow: () => Date.now(),
   setTimer(run, ms) {
-    const timer = setTimeout(run, ms);
+    let timer: ReturnType<typeof setTimeout>;
+    // `setTimeout` fires at once if the delay exceeds MAX_MS, and a multiple of a valid option can.
+    const wait = (leftMs: number): void => {
+      timer = leftMs > MAX_MS ? setTimeout(() => wait(leftMs - MAX_MS), MAX_MS) : setTimeout(run, leftMs);
+    };
+    wait(ms);
     return () => clearTimeout(timer);
   },
   afterMail(run) {
