@@ -96,17 +96,6 @@ export function shortText(value: unknown): string {
 }
 
 /**
- * Refuses unknown options. `rest` is what remains after the known ones were taken. Otherwise a peer whose `secret` is misspelled
- * would start without one.
- *
- * @throws RaftError `BAD_OPTION`
- */
-export function refuseUnknown(rest: object): void {
-  const [name] = Object.keys(rest);
-  if (name !== undefined) throw new RaftError('BAD_OPTION', `${name}: there is no such option`);
-}
-
-/**
  * Throws unless the option `isRight`. All errors about options have this form: `port: expected an integer from 1 to 65535, got 0`.
  * Leave out `came` if it may be a secret.
  *

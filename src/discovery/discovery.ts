@@ -1,7 +1,8 @@
 import { Emitter } from '../core/emitter.js';
-import { checkOption, RaftError, refuseUnknown, textOf } from '../core/errors.js';
+import { checkOption, RaftError, textOf } from '../core/errors.js';
 import { createDebug } from '../runtime/debug/debug.js';
 import type { WaitOptions } from '../runtime/jobs/job-runner.js';
+import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import { Waiters } from '../runtime/waiters.js';
 import { checkFound, type Find, type FoundPeer } from './find.js';
 
@@ -48,7 +49,7 @@ export class Discovery extends Emitter<DiscoveryEvents> {
   /** Begins to look at once. @throws RaftError `BAD_OPTION` */
   constructor({ find, refreshMs = 5_000, ...unknown }: DiscoveryOptions) {
     super();
-    refuseUnknown(unknown);
+    checkUnknownOptions('Discovery', unknown);
     checkOption('find', typeof find === 'function', 'a function', find);
     const isWait = Number.isSafeInteger(refreshMs) && refreshMs >= 10;
     checkOption('refreshMs', isWait, 'an integer from 10', refreshMs);

@@ -5,6 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { checkOption, RaftError } from '../core/errors.js';
 import { checkIp, checkMember } from '../core/membership.js';
+import { checkUnknownOptions } from '../runtime/unknown-options.js';
 
 /** A peer that was found. */
 export interface FoundPeer {
@@ -118,6 +119,8 @@ export function checkFound(found: string | FoundPeer): FoundPeer {
   const { address, ...member } =
     typeof found === 'object' && found !== null ? found : { ip: found, address: found };
   const { ip, observer } = checkMember('peer', member);
+  const { ip: _ip, observer: _observer, ...unknown } = member;
+  checkUnknownOptions('discovered peer', unknown);
   return { ip, address: checkIp('address', address), observer };
 }
 

@@ -1,9 +1,10 @@
-import { checkOption, refuseUnknown, textOf } from '../core/errors.js';
+import { checkOption, textOf } from '../core/errors.js';
 import type { MembersRequest } from '../core/messages.js';
 import { findMember } from '../core/spelling.js';
 import type { RaftNode } from '../node/node.js';
 import { createDebug } from '../runtime/debug/debug.js';
 import type { LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.js';
+import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import type { Discovery } from './discovery.js';
 
 const debug = createDebug('raftbeat:discovery');
@@ -31,7 +32,7 @@ export async function follow(
   discovery: Discovery,
   { signal, removeAfterMs = Infinity, ...unknown }: FollowOptions = {},
 ): Promise<void> {
-  refuseUnknown(unknown);
+  checkUnknownOptions('follow', unknown);
   const isWait = typeof removeAfterMs === 'number' && removeAfterMs > 0;
   checkOption('removeAfterMs', isWait, 'a number above 0', removeAfterMs);
   const lead = async ({ signal: over }: LeaderContext): Promise<void> => {

@@ -5,7 +5,9 @@ import { MAX_MS, resolveTiming, type Timing } from '../core/timing.js';
 import { type Clock, systemClock } from './clock.js';
 import { ownProcess } from './exit-signals.js';
 import type { Logger } from './health/logger.js';
+import type { RaftWarning } from './health/warnings.js';
 import type { Transport } from './transport.js';
+import { memberWarnings } from './unknown-options.js';
 
 /** The name of a consistent set of timing options. */
 export type PresetName = 'lan' | 'service' | 'wan' | 'nacos';
@@ -53,6 +55,8 @@ export interface ResolvedRuntimeOptions
   extends Required<Omit<RuntimeOptions, keyof Timing | 'stopOnSignals'>> {
   /** Whether a transport was given without `members`, which is probably a mistake. */
   readonly listsNobody: boolean;
+  /** Problems with the options, to be emitted at startup. */
+  readonly warnings: readonly RaftWarning[];
   readonly timing: Timing;
   readonly stopOnSignals: readonly string[];
 }
@@ -122,6 +126,7 @@ export function resolveRuntimeOptions(
     members,
     listsNobody: options.members === undefined && options.transport !== undefined,
     transport: resolveTransport(options.transport, Membership.of(members), ip),
+    warnings: memberWarnings(options.members ?? []),
     timing: resolveTiming({ ...PRESETS[preset], ...Object.fromEntries(given) }),
     bootstrap,
     rejoin,

@@ -1,6 +1,7 @@
 /** @module raftbeat/broadcast */
 
-import { checkOption, refuseUnknown } from '../core/errors.js';
+import { checkOption } from '../core/errors.js';
+import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
 
 /** The options of a {@link BroadcastTransport}. */
@@ -30,7 +31,7 @@ export interface BroadcastTransportChannel {
 export class BroadcastTransport extends BusTransport {
   /** @throws RaftError `BAD_OPTION` */
   constructor({ channel, ...unknown }: BroadcastTransportOptions = {}) {
-    refuseUnknown(unknown);
+    checkUnknownOptions('BroadcastTransport', unknown);
     const isChannel = channel === undefined || typeof channel?.postMessage === 'function';
     checkOption('channel', isChannel, 'a BroadcastChannel or a MessagePort', channel);
     super(new ChannelBus(channel ?? null));

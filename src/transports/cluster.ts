@@ -1,7 +1,8 @@
 /** @module raftbeat/cluster */
 
 import { EventEmitter } from 'node:events';
-import { checkOption, refuseUnknown } from '../core/errors.js';
+import { checkOption } from '../core/errors.js';
+import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import { type Bus, type BusListener, type BusMessage, BusTransport, isBusMessage } from './shared/bus.js';
 
 /** The part of a `ChildProcess`, a `Worker` of `node:cluster`, or `process` that is used here. */
@@ -38,7 +39,7 @@ export interface ClusterTransportOptions {
 export class ClusterTransport extends BusTransport {
   /** @throws RaftError `BAD_OPTION` if there is no channel to a parent */
   constructor({ port = process, ...unknown }: ClusterTransportOptions = {}) {
-    refuseUnknown(unknown);
+    checkUnknownOptions('ClusterTransport', unknown);
     checkOption(
       'port',
       typeof port?.send === 'function',

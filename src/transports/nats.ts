@@ -1,6 +1,7 @@
 /** @module raftbeat/nats */
 
-import { checkOption, RaftError, refuseUnknown } from '../core/errors.js';
+import { checkOption, RaftError } from '../core/errors.js';
+import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import { parsed } from '../wire/parse-json.js';
 import { soleOf, subscribed, wellFormed } from './shared/broker.js';
 import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
@@ -49,7 +50,7 @@ export interface NatsTransportMessage {
 export class NatsTransport extends BusTransport {
   /** @throws RaftError `BAD_OPTION` */
   constructor({ connection, subject = 'raftbeat', ...unknown }: NatsTransportOptions) {
-    refuseUnknown(unknown);
+    checkUnknownOptions('NatsTransport', unknown);
     checkOption('connection', typeof connection?.publish === 'function', 'a connection to NATS');
     const isSubject = typeof subject === 'string' && /^[^\s.*>]+(\.[^\s.*>]+)*$/.test(subject);
     checkOption('subject', isSubject, 'a subject without wildcards', subject);

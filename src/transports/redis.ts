@@ -2,7 +2,8 @@
 
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import { checkOption, RaftError, refuseUnknown } from '../core/errors.js';
+import { checkOption, RaftError } from '../core/errors.js';
+import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import { parsed } from '../wire/parse-json.js';
 import { soleOf, subscribed, wellFormed } from './shared/broker.js';
 import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
@@ -61,7 +62,7 @@ export interface RedisTransportSubscriber {
 export class RedisTransport extends BusTransport {
   /** @throws RaftError `BAD_OPTION` */
   constructor({ client, subscriber, channel = 'raftbeat', ...unknown }: RedisTransportOptions) {
-    refuseUnknown(unknown);
+    checkUnknownOptions('RedisTransport', unknown);
     checkOption('client', typeof client?.publish === 'function', 'a client of ioredis');
     const isOther = typeof subscriber?.subscribe === 'function' && (subscriber as unknown) !== client;
     checkOption('subscriber', isOther, 'another client of ioredis');

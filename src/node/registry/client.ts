@@ -1,9 +1,10 @@
-import { RaftError, refuseUnknown, shortText, textOf } from '../../core/errors.js';
+import { RaftError, shortText, textOf } from '../../core/errors.js';
 import { checkIp, checkMember } from '../../core/membership.js';
 import type { RegistryLimits } from '../../core/registry/limits.js';
 import type { MemberChange } from '../../core/registry/members.js';
 import type { WriteReply } from '../../core/registry/messages.js';
 import type { Revision } from '../../core/revision.js';
+import { checkUnknownOptions } from '../../runtime/unknown-options.js';
 import { decodeReadReply, isOwnKey, OWN_KEY } from '../../wire/data.js';
 import { decodePeerReply } from '../../wire/decode.js';
 import { MESSAGE_FRAME_BYTES } from '../../wire/limits.js';
@@ -68,7 +69,7 @@ export class RegistryClient {
 
   /** Sends along what the new peer said of itself, so that only this very process is added. */
   async addPeer(ip: string, { priority = 1, ...unknown }: AddPeerOptions = {}): Promise<void> {
-    refuseUnknown(unknown);
+    checkUnknownOptions('addPeer', unknown);
     checkIp('ip', ip);
     checkMember('addPeer', { ip, priority });
     this.#driver.options.transport.checkPeer?.(ip);
@@ -99,7 +100,7 @@ export class RegistryClient {
     value: string | null,
     { ifTimestamp, ...unknown }: WriteOptions,
   ): Promise<WriteReply> {
-    refuseUnknown(unknown);
+    checkUnknownOptions(value === null ? 'remove' : 'publish', unknown, { ifTimestamp });
     if (ifTimestamp !== undefined && !(Number.isSafeInteger(ifTimestamp) && ifTimestamp >= 0)) {
       const message = `ifTimestamp: expected an integer from 0, got ${shortText(ifTimestamp)}`;
       throw new RaftError('BAD_REQUEST', message);

@@ -1,8 +1,9 @@
-import { checkOption, RaftError, refuseUnknown, textOf } from '../../core/errors.js';
+import { checkOption, RaftError, textOf } from '../../core/errors.js';
 import { type Base, NO_DATA, type StoredDatum } from '../../core/registry/datum.js';
 import { type DatumChange, type Datums, differences } from '../../core/registry/datums.js';
 import { RESERVED_PREFIX } from '../../core/registry/members.js';
 import type { Revision } from '../../core/revision.js';
+import { checkUnknownOptions } from '../../runtime/unknown-options.js';
 
 /** A committed datum of the registry. */
 export interface Datum {
@@ -44,7 +45,7 @@ export function matches(prefix: string, key: string): boolean {
 function checkPattern(pattern: KeyPattern): void {
   if (typeof pattern === 'string') return;
   const { prefix, ...unknown } = pattern ?? {};
-  refuseUnknown(unknown);
+  checkUnknownOptions('listen', unknown);
   checkOption('prefix', typeof prefix === 'string', 'a text', prefix);
 }
 

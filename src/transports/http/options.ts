@@ -1,7 +1,8 @@
 import type { Server } from 'node:http';
 import { Server as TlsServer } from 'node:https';
 import type { SecureContextOptions } from 'node:tls';
-import { checkOption, refuseUnknown } from '../../core/errors.js';
+import { checkOption } from '../../core/errors.js';
+import { checkUnknownOptions } from '../../runtime/unknown-options.js';
 import { HttpAuth } from './auth.js';
 
 export const BODY_LIMIT_BYTES = 1_048_576;
@@ -164,7 +165,8 @@ export function validate(options: HttpTransportOptions): void {
   const { path, listen, bind, secret, server, tls, address, ...others } = options;
   const { remoteOrders, ui, authWindowMs, bodyLimitBytes, ...unknown } = others;
   const { host, port, ...unknownOfBind } = bind ?? {};
-  refuseUnknown({ ...unknown, ...unknownOfBind });
+  checkUnknownOptions('transport', unknown, { secret, tls, remoteOrders });
+  checkUnknownOptions('bind', unknownOfBind);
   expect('path', path, isPath, "a path such as '/raft', without a slash at its end");
   expect('address', address, (it) => typeof it === 'function', 'a function');
   expect('secret', secret, isSecret, 'at least 16 characters, or a non-empty list of such strings', false);

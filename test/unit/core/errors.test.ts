@@ -1,6 +1,6 @@
 import { RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { assert, checkOption, refuseUnknown, textOf } from '../../../src/core/errors.js';
+import { assert, checkOption, textOf } from '../../../src/core/errors.js';
 import { refusal } from './support.js';
 
 describe('errors', () => {

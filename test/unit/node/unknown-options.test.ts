@@ -1,5 +1,7 @@
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Discovery } from '../../../src/discovery/discovery.js';
+import { checkFound } from '../../../src/discovery/find.js';
+import { RaftHost } from '../../../src/host/host.js';
 import { RaftNode } from '../../../src/node/node.js';
 import { BroadcastTransport } from '../../../src/transports/broadcast.js';
 import { ClusterTransport } from '../../../src/transports/cluster.js';
@@ -12,21 +14,78 @@ import { WebSocketTransport } from '../../../src/transports/websocket/websocket.
 
 const SECRET = 'a secret of some length';
 
-test.each([
-  ['HttpTransport', () => new HttpTransport({ secrt: SECRET } as object)],
-  ['HttpTransport.bind', () => new HttpTransport({ bind: { secrt: 1 } as object })],
-  ['WebSocketTransport', () => new WebSocketTransport({ secrt: SECRET } as object)],
-  ['NacosTransport', () => new NacosTransport({ secrt: SECRET } as object)],
-  ['NatsTransport', () => new NatsTransport({ secrt: SECRET } as never)],
-  ['RedisTransport', () => new RedisTransport({ secrt: SECRET } as never)],
-  ['BroadcastTransport', () => new BroadcastTransport({ secrt: SECRET } as object)],
-  ['ClusterTransport', () => new ClusterTransport({ secrt: SECRET } as object)],
-  ['Discovery', () => new Discovery({ find: async () => [], secrt: SECRET } as never)],
-])('%s refuses an option that it does not know', (_name, make) => {
-  expect(make).toThrow(
-    expect.objectContaining({ code: 'BAD_OPTION', message: 'secrt: there is no such option' }),
-  );
+function processWarnings() {
+  const spy = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => spy.mockRestore());
+  return () => spy.mock.calls.map(([message]) => message);
+}
+
+/** Passes the checks for a broker client or an IPC channel. */
+const client = new Proxy({}, { get: (_, name) => (name === 'isCluster' ? false : () => {}) }) as never;
+
+async function registry() {
+  const node = new RaftNode({ ip: 'a', registry: true });
+  nodes.push(node);
+  await node.elect();
+  return node;
+}
+
+test.each<[string, (extra: object) => unknown]>([
+  ['HttpTransport', (extra) => new HttpTransport(extra)],
+  ['bind', (extra) => new HttpTransport({ bind: extra })],
+  ['WebSocketTransport', (extra) => new WebSocketTransport(extra)],
+  ['NacosTransport', (extra) => new NacosTransport(extra)],
+  ['NatsTransport', (extra) => new NatsTransport({ connection: client, ...extra })],
+  ['RedisTransport', (extra) => new RedisTransport({ client, subscriber: new Proxy(client, {}), ...extra })],
+  ['BroadcastTransport', (extra) => new BroadcastTransport(extra)],
+  ['ClusterTransport', (extra) => new ClusterTransport({ port: client, ...extra })],
+  ['Discovery', (extra) => new Discovery({ find: async () => [], ...extra })[Symbol.dispose]()],
+  ['a discovered peer', (extra) => checkFound({ ip: 'a', address: 'a:1', ...extra })],
+  ['listen', async (extra) => (await registry()).listen({ prefix: 'a', ...extra }, () => {})],
+  ['publish', async (extra) => (await registry()).publish('a', 1, extra)],
+  ['remove', async (extra) => (await registry()).remove('a', extra)],
+  [
+    'addPeer',
+    async (extra) =>
+      expect((await registry()).addPeer('b', extra)).rejects.toHaveProperty('code', 'UNREACHABLE'),
+  ],
+])('%s accepts an unknown field and warns once, without its value', async (name, use) => {
+  const warnings = processWarnings();
+  await use({ [`extra of ${name}`]: SECRET });
+  await use({ [`extra of ${name}`]: SECRET });
+  expect(warnings()).toEqual([expect.stringContaining(`extra of ${name}`)]);
+  expect(warnings().join()).not.toContain(SECRET);
 });
+
+test.each(['secrt', 'Secret', 'secrets', 'secert', 'TLS', 'tsl', 'mtls', 'remote_order'])(
+  'transports reject the likely misspelling %s',
+  (name) => {
+    for (const Transport of [HttpTransport, WebSocketTransport])
+      expect(() => new Transport({ [name]: SECRET })).toThrow(
+        expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringContaining(name) }),
+      );
+  },
+);
+
+test('fields that merely resemble a protective option are accepted', async () => {
+  const warnings = processWarnings();
+  new HttpTransport({ ttl: 1, tld: 1, ts: 1, urls: 1, socket: 1, jwtSecret: 1 } as object);
+  new HttpTransport({ secret: SECRET, secrets: {} } as object);
+  await (await registry()).publish('a', 1, { timestamp: 5 } as object);
+  expect(warnings()).toHaveLength(3);
+});
+
+test.each(Object.entries({ RaftNode, RaftHost }))(
+  'a %s warns about unknown member fields',
+  async (_, Subject) => {
+    const logger = { info() {}, warn: vi.fn(), error() {} };
+    await using subject = new Subject({ ip: 'a', members: [{ ip: 'a', priorty: 0 } as never], logger });
+    await subject.start();
+    expect(logger.warn.mock.calls).toMatchObject([
+      [{ code: 'UNKNOWN_OPTION' }, expect.stringContaining('priorty')],
+    ]);
+  },
+);
 
 test('A text where a number is expected is shown as a text', () => {
   expect(() => new HttpTransport({ authWindowMs: '5' as never })).toThrow('got "5"');
@@ -50,11 +109,10 @@ test.each<[string, string, (node: RaftNode) => unknown]>([
     'prefix: expected a text, got undefined',
     (it) => it.listen({ prefix: undefined } as never, () => {}),
   ],
-  ['listen', 'prefx: there is no such option', (it) => it.listen({ prefx: 'a' } as never, () => {})],
+  ['listen', 'prefix', (it) => it.listen({ prefx: 'a' } as never, () => {})],
   ['listen', 'listener: expected a function', (it) => it.listen('a', undefined as never)],
-  ['publish', 'ifTimestap: there is no such option', (it) => it.publish('a', 1, { ifTimestap: 0 } as object)],
-  ['remove', 'ifTimestap: there is no such option', (it) => it.remove('a', { ifTimestap: 0 } as object)],
-  ['addPeer', 'priorty: there is no such option', (it) => it.addPeer('b', { priorty: 0 } as object)],
+  ['publish', 'ifTimestap', (it) => it.publish('a', 1, { ifTimestap: 0 } as object)],
+  ['remove', 'ifTimestap', (it) => it.remove('a', { ifTimestap: 0 } as object)],
   ['addPeer', 'an integer from 0 to 1000, got NaN', (it) => it.addPeer('b', { priority: Number.NaN })],
   ['addPeer', 'an integer from 0 to 1000, got "2"', (it) => it.addPeer('b', { priority: '2' as never })],
 ])('%s refuses what it cannot use: %s', async (_name, what, call) => {
