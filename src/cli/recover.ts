@@ -4,6 +4,7 @@ import { parseArgs } from 'node:util';
 import { MEMBERS_KEY } from '../core/registry/members.js';
 import { recoverCluster, recoverGroups } from '../host/recover.js';
 import { FileGroupStore, FileStore } from '../stores/file/file.js';
+import { resolveStorePath } from '../stores/paths.js';
 import { bad, type Command } from './command.js';
 
 export const recover: Command = {
@@ -22,9 +23,10 @@ Exit codes: 0: the store is recovered; 1: it is not; 2: the command was called w
   run: async (args) => {
     const options = { json: { type: 'boolean', default: false } } as const;
     const { values, positionals } = parseArgs({ args: [...args], options, allowPositionals: true });
-    const [ip, path, more] = positionals;
-    if (ip === undefined || path === undefined || more !== undefined)
+    const [ip, given, more] = positionals;
+    if (ip === undefined || given === undefined || more !== undefined)
       throw bad('recover: expected an ip, and the path of its store');
+    const path = resolveStorePath(given);
     const hasGroups = statOf(path).isDirectory();
     const file = hasGroups ? new FileGroupStore(path).path : path;
     const owner = statOf(file);

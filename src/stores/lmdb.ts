@@ -1,8 +1,10 @@
 /** @module raftbeat/lmdb */
 
 import { createHash } from 'node:crypto';
+import { access, writeFile } from 'node:fs/promises';
+import { constants } from 'node:os';
 import { dirname } from 'node:path';
-import { setImmediate as turn } from 'node:timers/promises';
+import { setTimeout as delay, setImmediate as turn } from 'node:timers/promises';
 import { type Database, open as openDatabase, type RootDatabase } from 'lmdb';
 import type { RaftError } from '../core/errors.js';
 import type { StoredState } from '../core/outputs.js';
@@ -19,7 +21,7 @@ import {
 import { mapFor } from '../runtime/store/large-map.js';
 import { checkChanges, type OwnChanges } from '../runtime/store/registry-state.js';
 import type { RaftStore, Stored } from '../runtime/store/store.js';
-import { checkFormat, corrupt, readFileOrNull, syncDirectory, unsound } from './file/files.js';
+import { checkFormat, corrupt, readFileOrNull, rm, syncDirectory, unsound } from './file/files.js';
 import { LockedPlace } from './locked-place.js';
 import { parseStored } from './parse-stored.js';
 import { checkOwner, isStoredState, stateOf } from './stored-state.js';
@@ -28,6 +30,10 @@ const FORMAT = 1;
 const HEAD = 'store';
 /** How many datums to read before other work of the process has its turn. */
 const READ_AT_ONCE = 1_000;
+/** How long to wait for the reason of a failed commit. For some error numbers, lmdb never reports one. */
+const COMMIT_ERROR_WAIT_MS = 1_000;
+/** Enough space for an empty database and LMDB's own lock file. */
+const INITIAL_BYTES = 256 * 1024;
 const MAGIC = { at: 24, bytes: Buffer.from([0xde, 0xc0, 0xef, 0xbe]) };
 
 /** The entry that describes all others. */
@@ -100,7 +106,7 @@ export class LmdbStore implements RaftStore {
       if (changes !== null) checkChanges(changes, opened.committedSeq, opened.lastSeq);
       try {
         // Only a child transaction is undone if something throws in it.
-        await opened.root.childTransaction(() => write(opened, kept, changes));
+        await committed(opened.root.childTransaction(() => write(opened, kept, changes)));
       } catch (cause) {
         opened.failure = cause;
         throw cause;
@@ -125,11 +131,14 @@ export class LmdbStore implements RaftStore {
 
   async #load(ip: string): Promise<readonly [Opened, Stored | null]> {
     await refuseOtherFiles(this.path);
+    await checkSpaceToCreate(this.path);
     // Without `overlappingSync` a commit is durable before anybody can read it.
     const root = openDatabase<string, string>(this.path, {
       noSubdir: true,
       encoding: 'string',
       overlappingSync: false,
+      // Batching creates a promise that we cannot reach, so a failed commit would be an unhandled rejection.
+      eventTurnBatching: false,
     });
     try {
       // Read this first, before anything is created in the database.
@@ -147,7 +156,7 @@ export class LmdbStore implements RaftStore {
 
   async #read(opened: Opened, head: Head): Promise<Stored> {
     // The last commit of a process that was killed may be readable, but not durable yet. Another commit makes it durable.
-    await opened.root.put(HEAD, JSON.stringify(head));
+    await committed(opened.root.put(HEAD, JSON.stringify(head)));
     if (head.base === null) return stateOf(head);
     const data = await readData(opened, head.base, this.path);
     opened.base = head.base;
@@ -157,11 +166,43 @@ export class LmdbStore implements RaftStore {
   }
 }
 
+/**
+ * Waits for a commit. If it fails, lmdb rejects a second promise, `commitError`, with the real reason. That rejection would
+ * terminate the process if it were left unhandled.
+ */
+async function committed(commit: Promise<unknown>): Promise<void> {
+  try {
+    await commit;
+  } catch (error) {
+    const { commitError } = error as { readonly commitError?: Promise<never> };
+    if (commitError === undefined) throw error;
+    const cause = await Promise.race([
+      commitError.catch((reason) => reason),
+      delay(COMMIT_ERROR_WAIT_MS, error),
+    ]);
+    // LMDB reports a partial write as EIO.
+    if (cause.code !== constants.errno.EIO) throw cause;
+    throw new Error(`${cause.message} (the disk may be full)`, { cause });
+  }
+}
+
 /** LMDB would end the process if it opened another kind of file, or an incomplete one. */
 async function refuseOtherFiles(path: string): Promise<void> {
   const beginning = await readFileOrNull(path, MAGIC.at + MAGIC.bytes.length);
   if (beginning === null || beginning.subarray(MAGIC.at).equals(MAGIC.bytes)) return;
   throw corrupt(path, 'it is not an LMDB database, or not a complete one');
+}
+
+/** LMDB crashes the process if the disk fills up while it creates its files, so try an ordinary write first. */
+async function checkSpaceToCreate(path: string): Promise<void> {
+  const files = await Promise.allSettled([access(path), access(`${path}-lock`)]);
+  if (files.every(({ status }) => status === 'fulfilled')) return;
+  const probe = `${path}.lock.probe`;
+  try {
+    await writeFile(probe, Buffer.alloc(INITIAL_BYTES));
+  } finally {
+    await rm(probe, { force: true });
+  }
 }
 
 function readHead(root: RootDatabase<string, string>, path: string, ip: string): Head | null {

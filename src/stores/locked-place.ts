@@ -1,10 +1,12 @@
-import { dirname, resolve } from 'node:path';
+import { stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { assert, checkOption, RaftError } from '../core/errors.js';
 import type { StoredState } from '../core/outputs.js';
 import type { DataChanges } from '../core/registry/datum.js';
 import { copyChanges, type OwnChanges } from '../runtime/store/registry-state.js';
 import { makeDirectory, patiently } from './file/files.js';
 import { FileLock } from './lock.js';
+import { resolveStorePath } from './paths.js';
 import { isStoredState, stateOf } from './stored-state.js';
 
 /**
@@ -22,7 +24,7 @@ export class LockedPlace<Opened> {
   /** @throws RaftError `BAD_OPTION` unless `path` is a string that is not empty */
   constructor(path: string) {
     checkOption('path', isPath(path), 'the path of a file', path);
-    this.path = resolve(path);
+    this.path = resolveStorePath(path);
   }
 
   /**
@@ -115,9 +117,13 @@ export class LockedPlace<Opened> {
   }
 
   #take<T>(what: string, work: () => Promise<T>): Promise<T> {
-    const result = this.#last.then(work).catch((cause: unknown) => {
+    const result = this.#last.then(work).catch(async (cause: unknown) => {
       if (cause instanceof RaftError) throw cause;
-      throw new RaftError('STORE_FAILED', `${what} of ${this.path} failed: ${String(cause)}`, { cause });
+      const isDirectory = what === 'open' && (await stat(this.path).catch(() => null))?.isDirectory();
+      const reason = isDirectory
+        ? `it is a directory, but the store needs a file path, such as ${join(this.path, 'raft')}`
+        : String(cause);
+      throw new RaftError('STORE_FAILED', `cannot ${what} ${this.path}: ${reason}`, { cause });
     });
     this.#last = result.catch(() => {});
     return result;

@@ -1,11 +1,12 @@
 import { createHash } from 'node:crypto';
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { checkOption, RaftError, textOf } from '../core/errors.js';
 import type { NacosDatum } from '../core/nacos/messages.js';
 import type { NacosDatumStore } from '../node/nacos/store.js';
 import { checkFormat, replaceFile } from './file/files.js';
 import { isPath } from './locked-place.js';
+import { resolveStorePath } from './paths.js';
 
 const FORMAT = 1;
 const SUFFIX = '.datum.json';
@@ -24,7 +25,7 @@ export class NacosDatumFiles implements NacosDatumStore {
    */
   constructor(path: string) {
     checkOption('path', isPath(path), 'the path of a directory', path);
-    this.path = resolve(path);
+    this.path = resolveStorePath(path);
   }
 
   open(): Promise<readonly NacosDatum[]> {

@@ -59,7 +59,7 @@ export function recorded(real: FileSystem, isOfStore: (name: string) => boolean)
   };
   const rm: FileSystem['rm'] = async (path, options) => {
     await real.rm(path, options);
-    if (!String(path).endsWith('.lock')) note({ type: 'remove', name: basename(String(path)) });
+    if (!basename(String(path)).includes('.lock')) note({ type: 'remove', name: basename(String(path)) });
   };
   return { ...real, open: open as unknown as FileSystem['open'], rename, rm };
 }

@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, readFileSync, rmdirSync, utimesSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { StoredState } from '../../../src/core/outputs.js';
@@ -12,8 +12,6 @@ interface Asked {
   noHardLinks: boolean;
   /** How much a write takes at most. */
   bytesAtOnce: number;
-  /** What another process does in the moment before a lock's guard is renamed; done once. */
-  beforeRename: (() => void) | null;
 }
 
 /** The file system as the store sees it: notes every step, and fails the one that is asked for. */
@@ -24,14 +22,10 @@ const disk = vi.hoisted(() => {
     code: 'EIO',
     noHardLinks: false,
     bytesAtOnce: 1_000_000,
-    beforeRename: null,
   };
   const begin = (what: string): boolean => steps.push(what) - 1 !== asked.failAt;
   const failure = (what: string): Error =>
     Object.assign(new Error(`${asked.code}: ${what}`), { code: asked.code });
-  const stepNow = (what: string): void => {
-    if (!begin(what)) throw failure(what);
-  };
   const step = async <T>(
     what: string,
     action: () => Promise<T>,
@@ -41,25 +35,7 @@ const disk = vi.hoisted(() => {
     await half?.();
     throw failure(what);
   };
-  return { steps, asked, step, stepNow };
-});
-
-vi.mock('node:fs', async (original) => {
-  const real = await original<typeof import('node:fs')>();
-  const linkSync: typeof real.linkSync = (from, to) => {
-    if (disk.asked.noHardLinks) throw Object.assign(new Error('EPERM: link'), { code: 'EPERM' });
-    real.linkSync(from, to);
-  };
-  const renameSync: typeof real.renameSync = (from, to) => {
-    disk.asked.beforeRename?.();
-    disk.asked.beforeRename = null;
-    real.renameSync(from, to);
-  };
-  const readFileSync = (file: string, how: 'utf8'): string => {
-    if (file.endsWith('state.lock')) disk.stepNow('read state.lock');
-    return real.readFileSync(file, how);
-  };
-  return { ...real, linkSync, renameSync, readFileSync };
+  return { steps, asked, step };
 });
 
 vi.mock('node:fs/promises', async (original) => {
@@ -98,7 +74,18 @@ vi.mock('node:fs/promises', async (original) => {
       disk.step(`mkdir ${name(path)}`, () => real.mkdir(path, options)),
     rename: (from: string, to: string) =>
       disk.step(`rename ${name(from)} to ${name(to)}`, () => real.rename(from, to)),
-    rm: (path: string, options: object) => disk.step(`remove ${name(path)}`, () => real.rm(path, options)),
+    rm: (path: string, options: object) =>
+      name(path).startsWith('state.lock.')
+        ? real.rm(path, options)
+        : disk.step(`remove ${name(path)}`, () => real.rm(path, options)),
+    stat: (path: string, options: object) =>
+      name(path) === 'state.lock'
+        ? disk.step('check state.lock', () => real.stat(path, options))
+        : real.stat(path, options),
+    link: async (from: string, to: string) => {
+      if (disk.asked.noHardLinks) throw Object.assign(new Error('EPERM: link'), { code: 'EPERM' });
+      await real.link(from, to);
+    },
   };
 });
 
@@ -106,7 +93,7 @@ const IP = 'a:1';
 const OLD: StoredState = { term: 7, voteFor: 'b:1', promisedMs: 500 };
 const NEW: StoredState = { term: 8, voteFor: null, promisedMs: 750 };
 const SAVE = [
-  'read state.lock',
+  'check state.lock',
   'open state.tmp',
   'write state.tmp',
   'sync state.tmp',
@@ -143,7 +130,6 @@ afterEach(async () => {
     code: 'EIO',
     noHardLinks: false,
     bytesAtOnce: 1_000_000,
-    beforeRename: null,
   });
   vi.useRealTimers();
   await removeDirectory();
@@ -409,38 +395,12 @@ describe('an open', () => {
   });
 });
 
-describe('a takeover of the lock', () => {
-  it('gives back the guard that another entered just when an abandoned one was to be removed', async () => {
-    const guard = `${path}.lock.takeover`;
-    writeFileSync(`${path}.lock`, '');
-    mkdirSync(guard);
-    utimesSync(guard, 0, 0);
-    const replaced = new Promise<void>((resolve) => {
-      disk.asked.beforeRename = () => {
-        rmdirSync(guard);
-        mkdirSync(guard);
-        resolve();
-      };
-    });
-    const store = new FileStore(path);
-    const opening = store.open(IP);
-    await replaced;
-    expect(readdirSync(directory).filter((name) => name.includes('takeover'))).toEqual([
-      'state.lock.takeover',
-    ]);
-    rmdirSync(guard);
-    await opening;
-    await store.close();
-    expect(readdirSync(directory)).toEqual([]);
-  });
-});
-
 describe('a close', () => {
   it('that cannot remove the lock rejects, and the store can be opened again', async () => {
     const store = await openedWithOld();
-    failAt(1);
+    failAt(0);
     await expect(store.close()).rejects.toMatchObject({ code: 'STORE_FAILED', cause: { code: 'EIO' } });
-    expect(disk.steps).toEqual(['read state.lock', 'remove state.lock']);
+    expect(disk.steps).toEqual(['remove state.lock']);
     failAt(null);
     await store.close();
     expect(await store.open(IP)).toEqual(OLD);

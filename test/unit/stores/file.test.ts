@@ -213,7 +213,10 @@ describe('a file that cannot be trusted is STORE_CORRUPT, never an empty store',
 describe('what the file system refuses is STORE_FAILED with its cause', () => {
   it('when the path is a directory', async () => {
     await mkdir(path);
-    expect(await failure(read())).toMatchObject({ code: 'STORE_FAILED', cause: { code: 'EISDIR' } });
+    const error = await failure(read());
+    expect(error).toMatchObject({ code: 'STORE_FAILED', cause: { code: 'EISDIR' } });
+    expect(error.message).toContain('is a directory');
+    expect(error.message).toContain(join(path, 'raft'));
   });
 
   it('when the parent is a file', async () => {
