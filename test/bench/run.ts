@@ -22,6 +22,11 @@ const ETCD = ['etcd', 'etcd-server'] as const;
 
 const PARTS: Readonly<Record<string, Part>> = {
   hot: { programs: ['hot-path'], needs: [], short: [] },
+  busy: {
+    programs: ['busy', 'busy/service'],
+    needs: [],
+    short: ['--seconds', '6', '--clients', '25', '--kills', '1', '--rounds', '4'],
+  },
   import: { programs: ['import'], needs: [], short: ['--runs', '10'] },
   keys: { programs: ['keys', 'keys/open'], needs: [], short: ['--stored', '50000', '--rounds', '1'] },
   rest: {

@@ -1,0 +1,117 @@
+// Leadership in saturated HTTP services: npm run bench -- busy [--seconds 20] [--clients 15,25,50] [--kills 3] [--rounds 40] [--preset service]
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { freeAddresses } from '../unit/transports/ports.js';
+import { directoryOfRun, limitRun } from './bounds.js';
+import { startLoad } from './busy/load.js';
+import type { ServiceCalls, ServiceOptions } from './busy/service.js';
+import { Worker } from './worker.js';
+
+interface Service {
+  readonly address: string;
+  readonly process: Worker<ServiceCalls>;
+}
+
+const { values } = parseArgs({
+  options: {
+    seconds: { type: 'string', default: '20' },
+    clients: { type: 'string', default: '15,25,50' },
+    kills: { type: 'string', default: '3' },
+    rounds: { type: 'string', default: '40' },
+    preset: { type: 'string', default: 'service' },
+  },
+});
+const preset = values.preset === 'lan' ? 'lan' : 'service';
+const TIMEOUT_MS = preset === 'lan' ? 500 : 5_000;
+const ROUND_MS = 250;
+const PROGRAM = fileURLToPath(new URL('busy/service.mjs', import.meta.url));
+const directory = directoryOfRun();
+limitRun(20 * 60_000);
+
+console.log(`Node ${process.version}, preset '${preset}', three services over HTTP`);
+const cluster = await startCluster('load');
+for (const clients of values.clients.split(',')) await measureLeadership(cluster, Number(clients));
+await measureThroughput(await leaderOf(cluster));
+await stop(cluster);
+for (let kill = 0; kill < Number(values.kills); kill++) await measureFailover(kill);
+
+async function measureLeadership(services: readonly Service[], clients: number): Promise<void> {
+  await Promise.all(services.map(({ process }) => process.ask('takeStats')));
+  const loads = services.map(({ address }) => startLoad(`http://${address}/block`, clients));
+  await delay(Number(values.seconds) * 1_000);
+  await Promise.all(loads.map((load) => load.stop()));
+  const stats = await Promise.all(services.map(({ process }) => process.ask('takeStats')));
+  // Each service is inside a handler nearly all the time, so its share of requests is its share of time.
+  const share = stats.reduce((sum, { asLeader, requests }) => sum + asLeader / requests, 0);
+  const changes = stats.reduce((sum, { leaderships }) => sum + leaderships, 0);
+  const warnings = [...new Set(stats.flatMap((each) => each.warnings))].join(' ') || 'none';
+  console.log(
+    `${clients} clients each: a leader ${(100 * share).toFixed(1)}% of the time, ${changes} leader changes, warnings: ${warnings}`,
+  );
+}
+
+/** Compares the leader, with its job running, to the same program without a node. Short alternating rounds cancel machine noise. */
+async function measureThroughput(leader: Service): Promise<void> {
+  const plain = await startService(null);
+  for (const [path, about] of [
+    ['block', '5 ms handler'],
+    ['await', 'handler that only awaits 20 times'],
+  ]) {
+    const rate = async ({ address }: Service, ms = ROUND_MS): Promise<number> => {
+      const load = startLoad(`http://${address}/${path}`, 15);
+      await delay(ms);
+      return load.stop();
+    };
+    for (const service of [leader, plain]) await rate(service, 1_500); // Warms up the JIT.
+    let [withRaft, without] = [0, 0];
+    const rounds = Number(values.rounds);
+    for (let round = 0; round < rounds; round++) {
+      if (round % 2 === 0) without += await rate(plain);
+      withRaft += await rate(leader);
+      if (round % 2 === 1) without += await rate(plain);
+    }
+    console.log(
+      `throughput, ${about}: ${(withRaft / without).toFixed(3)} of ${Math.round(without / rounds)} requests/s without raftbeat`,
+    );
+  }
+  await stop([plain]);
+}
+
+async function measureFailover(trial: number): Promise<void> {
+  const services = await startCluster(`failover-${trial}`);
+  const leader = await leaderOf(services);
+  const followers = services.filter((service) => service !== leader);
+  const load = startLoad(`http://${followers[trial % 2]!.address}/block`, 50);
+  await delay(8_000 + (Math.random() * TIMEOUT_MS) / 5);
+  leader.process.kill();
+  const killedAt = performance.now();
+  await leaderOf(followers);
+  const timeouts = (performance.now() - killedAt) / TIMEOUT_MS;
+  console.log(`failover with one busy follower (50 clients): ${timeouts.toFixed(2)} timeouts`);
+  await load.stop();
+  await stop(services);
+}
+
+async function startCluster(name: string): Promise<readonly Service[]> {
+  const members = await freeAddresses(3);
+  const services = await Promise.all(
+    members.map((ip, at) => startService({ ip, members, preset, path: join(directory, `${name}-${at}`) })),
+  );
+  await leaderOf(services);
+  return services;
+}
+
+async function startService(options: ServiceOptions | null): Promise<Service> {
+  const process = new Worker<ServiceCalls>(PROGRAM, []);
+  return { process, address: await process.ask('start', options) };
+}
+
+function leaderOf(services: readonly Service[]): Promise<Service> {
+  return Promise.any(services.map((service) => service.process.ask('elected').then(() => service)));
+}
+
+async function stop(services: readonly Service[]): Promise<void> {
+  await Promise.all(services.map(({ process }) => process.killed()));
+}
