@@ -87,6 +87,7 @@ export type {
   ListedKey,
   MemberRequest,
   ReadReply,
+  StoreIdentity,
   WriteReply,
   WritesReply,
   WritesRequest,

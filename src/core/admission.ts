@@ -40,9 +40,11 @@ export function checkBeatSender(core: Core, ip: string, membersRevision?: Revisi
 }
 
 /** As `checkSender`; and a candidate must be a voter, by this peer's list or by a newer one of its own. */
-export function checkCandidate(core: Core, { peer: { ip }, membersRevision }: Vote): void {
+export function checkCandidate(core: Core, { peer, preVote, membersRevision }: Vote): void {
+  const { ip } = peer;
   const isHeard = checkSender(core, ip, membersRevision);
-  checkRejoined(core);
+  // The term of a pre-vote may never start.
+  checkRejoined(core, preVote === true ? null : peer);
   if (!isHeard && !core.peers.isVoter(ip) && !isNews(core, membersRevision))
     throw refusal(core, 'NOT_A_VOTER', `${ip} does not vote`);
 }
@@ -51,8 +53,10 @@ function refusalOfStranger(core: Core, ip: string): RaftError {
   return refusal(core, 'UNKNOWN_PEER', `can not find peer: ${ip}`);
 }
 
-export function checkRejoined(core: Core): void {
+/** Rejects a request while this node recovers from an empty store, but remembers the term of its `sender`. */
+export function checkRejoined(core: Core, sender: PeerSnapshot | null): void {
   if (core.state.rejoin === null) return;
+  if (sender !== null) core.state.rejoin.noteTerm(sender);
   const message = `${core.self.ip} recovers from an empty store and takes part in nothing yet`;
   throw refusal(core, 'REJOINING', message);
 }

@@ -2,6 +2,7 @@ import { elected } from './leader.js';
 import type { Draft, Vote, VoteReply } from './messages.js';
 import { type PeerSnapshot, reportedBy } from './peer.js';
 import { type Core, newestOf, type PreVoteRound, save, send, snapshot } from './state.js';
+import { replyCounts } from './voting-rights.js';
 
 // How a follower becomes the leader. When its election timeout ends, it first asks whether it would win (pre-vote), and only
 // with a majority enters a new term and asks for votes. Otherwise a peer that comes back from a network failure would unseat a
@@ -26,6 +27,7 @@ function askForVotes(core: Core, vote: { readonly type: 'vote' } & Vote): void {
 
 /** Counts a reply to a vote or a pre-vote. After a refusal by a promise, tries again when that ends, if it is earlier than planned. */
 export function answered(core: Core, from: string, reply: VoteReply): void {
+  if (reply.granted && !replyCounts(core, from, reply)) return;
   if (reply.round !== undefined) countPreVote(core, from, reply);
   else if (reply.granted) decide(core, reportedBy(from, reply));
   else core.peers.update(reportedBy(from, reply));

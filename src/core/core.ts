@@ -1,7 +1,7 @@
 import * as admission from './admission.js';
 import * as candidate from './candidate.js';
 import { RAFTBEAT_ELECTIONS } from './elections.js';
-import { answeredEmpty, askAsEmpty, tickRejoin } from './empty-store.js';
+import { answeredEmpty, askAsEmpty, roleOf, tickRejoin } from './empty-store.js';
 import { assert, type RaftError } from './errors.js';
 import * as follower from './follower.js';
 import { enter, exit, exitWithReply, input, invalidTime } from './frame.js';
@@ -34,7 +34,7 @@ import {
   snapshot,
 } from './state.js';
 import { resolveTiming, type Timing } from './timing.js';
-import { applyMembers, votes } from './voting-rights.js';
+import { applyMembers, storeIdentity, votes } from './voting-rights.js';
 
 /**
  * The election protocol of one peer, as a state machine. A driver passes it messages and the time; it never reads a clock, sets
@@ -92,6 +92,11 @@ export class RaftCore implements Core {
   /** Whether this peer is still recovering from an empty store. Until then it neither votes nor leads. */
   get rejoining(): boolean {
     return this.state.rejoin !== null;
+  }
+
+  /** The peers that keep this node from recovering from an empty store, because they do not list it in its configured role. */
+  get unlistedBy(): readonly string[] {
+    return this.state.rejoin?.state.unlistedBy ?? [];
   }
 
   /** Whether this peer found its store empty in a cluster that holds data. It then copies the data, and does not vote. */
@@ -188,7 +193,7 @@ export class RaftCore implements Core {
     try {
       admission.checkBeatSender(this, remote.ip, beat.data?.membersRevision);
       if (beat.data !== undefined) askAsEmpty(this, remote.ip);
-      admission.checkRejoined(this);
+      admission.checkRejoined(this, remote);
 
       if (remote.state !== 'LEADER')
         throw refusal(this, 'INVALID_STATE', `invalid state from master, state: ${remote.state}`);
@@ -218,7 +223,7 @@ export class RaftCore implements Core {
     enter(this, now);
     try {
       admission.checkSender(this, peer.ip);
-      admission.checkRejoined(this);
+      admission.checkRejoined(this, peer);
       admission.checkTransfer(this, peer);
       candidate.campaign(this, true);
       return snapshot(this);
@@ -227,20 +232,21 @@ export class RaftCore implements Core {
     }
   }
 
-  /** Returns this peer's state for another peer. If that peer recovers from an empty store, it sends an `id`. */
-  getPeer(now: number, id?: number): PeerReply {
+  /** Returns this peer's state for another peer. If that peer recovers from an empty store, it sends an `id` and names itself as `sender`. */
+  getPeer(now: number, id?: number, sender?: string): PeerReply {
     this.#checkQueryTime(now);
     saveForReply(this);
-    const { rejoin, learner, founders, saving } = this.state;
+    const { rejoin, founders, foundingTerm, saving } = this.state;
     const isForFounder = id !== undefined && founders.includes(id);
     return {
       ...snapshot(this, Math.max(now, this.state.now)),
-      empty: rejoin !== null || (isForFounder && this.self.term === 0),
+      empty: rejoin !== null || (isForFounder && this.self.term === foundingTerm),
       promisedMs: Math.max(this.timing.leaderTimeoutMs, saving.promisedMs),
       ...(id === undefined ? {} : { id }),
-      ...(rejoin === null ? {} : { rejoinId: rejoin.id }),
+      ...(rejoin === null ? {} : { rejoinId: rejoin.id, term: rejoin.highestTerm }),
       ...(isForFounder ? { founder: true } : {}),
-      ...(learner === undefined ? {} : { learner }),
+      ...(sender === undefined ? {} : { senderRole: roleOf(this, sender) }),
+      ...(rejoin === null ? storeIdentity(this) : {}),
     };
   }
 

@@ -28,9 +28,17 @@ export function answeredEmpty(core: Core, rejoin: Rejoin, from: string, reply: P
 function recover(core: Core, rejoin: Rejoin): void {
   core.state.rejoin = null;
   core.state.founders = rejoin.founders;
+  if (rejoin.areAllEmpty && !rejoin.learnsOnly) core.state.foundingTerm = rejoin.highestTerm;
   if (rejoin.learnsOnly) core.state.learner = rejoin.id;
   core.self.term = rejoin.highestTerm;
   core.self.voteFor = core.self.ip;
   save(core, rejoin.longestPromiseMs);
   core.state.electionDue = core.timeouts.after(core.state.now);
+}
+
+/** The role of `ip` in this node's member list. */
+export function roleOf(core: Core, ip: string): NonNullable<PeerReply['senderRole']> {
+  const member = core.peers.member(core.peers.spelled(ip));
+  if (member === null) return 'unlisted';
+  return member.observer ? 'observer' : 'voter';
 }

@@ -4,7 +4,7 @@ import type { Beat, BeatReply, Draft } from './messages.js';
 import type { BeatDataReply } from './registry/messages.js';
 import { adoptTerm, type Core, left, promisedForMs, save } from './state.js';
 import type { Timing } from './timing.js';
-import { applyMembers, mayEverCampaign } from './voting-rights.js';
+import { applyMembers, mayEverCampaign, storeIdentity } from './voting-rights.js';
 
 // A follower accepts beats (AppendEntries in the paper), renews its promise to the leader with each, and stands for election
 // when they stop.
@@ -72,7 +72,7 @@ export function syncData(core: Core, beat: Beat): BeatDataReply | undefined {
 /** The reply to a heartbeat: the local peer, as in Nacos, plus what it acknowledges. */
 export function localPeerReply(core: Core, beat: Beat, progress: BeatDataReply | undefined): BeatReply {
   const { ip, voteFor, term, state } = core.self;
-  const { now, electionDue, heartbeatDue, learner } = core.state;
+  const { now, electionDue, heartbeatDue } = core.state;
   const reply: Draft<BeatReply> = {
     ip,
     voteFor,
@@ -83,11 +83,8 @@ export function localPeerReply(core: Core, beat: Beat, progress: BeatDataReply |
     requestTerm: beat.peer.term,
   };
   if (beat.sentAt !== undefined) reply.sentAt = beat.sentAt;
-  if (progress !== undefined) {
-    reply.data = progress;
-    if (learner !== undefined) reply.learner = learner;
-  }
-  return reply;
+  if (progress !== undefined) reply.data = progress;
+  return core.registry === null ? reply : Object.assign(reply, storeIdentity(core));
 }
 
 /** Ends the promise, because the leader's process seems to be gone: this peer may vote, or stand in its turn. */

@@ -3,6 +3,7 @@ import type { Beat, BeatReply, DatumKey } from './messages.js';
 import { reportedBy } from './peer.js';
 import {
   type Core,
+  isLeader,
   NO_LEASE,
   postponeElection,
   refusal,
@@ -10,7 +11,7 @@ import {
   snapshot,
   standAfterPromise,
 } from './state.js';
-import { applyMembers, isRemoved, needed } from './voting-rights.js';
+import { applyMembers, isRemoved, needed, replyCounts } from './voting-rights.js';
 
 // A leader sends beats, extends its lease with their acknowledgements, commits data, and steps down.
 
@@ -56,18 +57,30 @@ export function sendData(core: Core, isBeat: boolean): void {
 export function answered(core: Core, from: string, reply: BeatReply): void {
   core.peers.update(reportedBy(from, reply));
   if (core.self.state !== 'LEADER' || reply.requestTerm !== core.self.term) return;
-  const { sentAt, data, learner } = reply;
-  if (sentAt !== undefined && learner === undefined)
-    core.state.lease.acknowledged(from, sentAt, core.state.now);
+  const { sentAt, data, learner, store } = reply;
+  const counts = replyCounts(core, from, reply);
+  if (sentAt !== undefined && counts) core.state.lease.acknowledged(from, sentAt, core.state.now);
   if (data !== undefined) {
-    core.registry?.answered(from, data, learner !== undefined);
+    core.registry?.answered(from, data, !counts, learner ?? store);
     commit(core);
   }
   // That commit may have removed this very peer: then it no longer leads.
   if (core.self.state !== 'LEADER') return;
   leadOnceLeased(core);
+  advanceMembers(core, from, reply);
   if (data !== undefined) sendData(core, false);
   askForReads(core);
+}
+
+/** Takes the next step in readmitting a voter that lost its store (section 4, readmission). */
+function advanceMembers(core: Core, from: string, { learner, sentAt = -Infinity }: BeatReply): void {
+  const { registry, state } = core;
+  if (registry === null) return;
+  const applicant = core.peers.isVoter(from) ? learner : undefined;
+  registry.readmission?.onReply(from, applicant, state.lease.timeOf(state.now));
+  if (!isLeader(core, state.now) || !registry.advanceMembers(from, sentAt, core.self.term)) return;
+  applyMembers(core);
+  checkLease(core);
 }
 
 /** Starts a round of beats for waiting reads, one at a time: reads that arrive meanwhile share the next. */
@@ -159,7 +172,9 @@ function bestTarget(core: Core, to?: string): string | undefined {
 
 /** More than 0 if `a` holds newer data than `b`, or the same and acknowledged a later beat. */
 function freshness(core: Core, a: string, b: string): number {
-  const ahead = (core.registry?.match(a) ?? 0) - (core.registry?.match(b) ?? 0);
+  // A learner would reject the transfer, however much data it has.
+  const match = (ip: string): number => (core.registry?.isLearner(ip) ? -1 : (core.registry?.match(ip) ?? 0));
+  const ahead = match(a) - match(b);
   return ahead || core.state.lease.sentAt(a) - core.state.lease.sentAt(b);
 }
 

@@ -5,6 +5,7 @@ import type {
   BeatDataReply,
   ListedKey,
   MemberRequest,
+  StoreIdentity,
   WritesRequest,
 } from './registry/messages.js';
 import type { Revision } from './revision.js';
@@ -55,7 +56,7 @@ export interface Transfer {
 }
 
 /** The reply to a vote request: the state of the peer that answers, as in Nacos, and whether it granted the vote. */
-export interface VoteReply extends PeerSnapshot {
+export interface VoteReply extends PeerSnapshot, StoreIdentity {
   readonly granted: boolean;
   /** The round of the pre-vote that this answers. */
   readonly round?: number;
@@ -64,15 +65,13 @@ export interface VoteReply extends PeerSnapshot {
 }
 
 /** The reply to a beat: the state of the peer that answers, as in Nacos, and which beat it acknowledges. */
-export interface BeatReply extends PeerSnapshot {
+export interface BeatReply extends PeerSnapshot, StoreIdentity {
   /** The term of the beat. */
   readonly requestTerm: number;
   /** `sentAt` of the beat. */
   readonly sentAt?: number;
   /** The answer to the data of the beat. */
   readonly data?: BeatDataReply;
-  /** Present while this peer only learns (section 4, members). Then its answer counts for no majority. */
-  readonly learner?: number;
 }
 
 /** A follower asks its leader to leave this request open. When it ends, each knows that the other may be gone (D17). */
@@ -117,7 +116,7 @@ export interface GroupRequests {
 }
 
 /** The reply to a request of the type `peer`: the state of the peer that answers, as in Nacos. */
-export interface PeerReply extends PeerSnapshot {
+export interface PeerReply extends PeerSnapshot, StoreIdentity {
   /** The id of the request, if it had one. */
   readonly id?: number;
   /**
@@ -129,8 +128,8 @@ export interface PeerReply extends PeerSnapshot {
   readonly rejoinId?: number;
   /** Whether this peer began a new cluster together with the process that asks, even if that was long ago. */
   readonly founder?: boolean;
-  /** Present while this peer only learns (section 4, members). */
-  readonly learner?: number;
+  /** The role of the request's `sender` in this node's member list. Version 0.2.0 omits it. */
+  readonly senderRole?: 'voter' | 'observer' | 'unlisted';
   /** The longest promise in ms that this peer ever made, or asks of others (its L). */
   readonly promisedMs?: number;
 }
@@ -152,7 +151,7 @@ export type RaftRequest =
   | ({ readonly type: 'vote' } & Vote)
   | ({ readonly type: 'beat' } & Beat)
   | ({ readonly type: 'transfer' } & Transfer)
-  | { readonly type: 'peer'; readonly id?: number }
+  | { readonly type: 'peer'; readonly id?: number; readonly sender?: string }
   | ({ readonly type: 'writes' } & WritesRequest)
   | { readonly type: 'read'; readonly key: string }
   | ({ readonly type: 'member' } & MemberRequest)

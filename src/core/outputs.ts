@@ -35,7 +35,7 @@ export interface SendOutput {
 export interface FetchPeerOutput {
   readonly type: 'fetchPeer';
   readonly from: string;
-  /** Present if this peer recovers from an empty store. The answer must repeat it. */
+  /** Present if this peer recovers from an empty store. Pass it to the peer's `getPeer`, with this node's id as `sender`. */
   readonly id?: number;
 }
 

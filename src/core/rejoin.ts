@@ -1,4 +1,5 @@
 import type { PeerReply } from './messages.js';
+import type { PeerSnapshot } from './peer.js';
 import type { RaftPeerSet } from './peer-set.js';
 import type { Timing } from './timing.js';
 
@@ -14,7 +15,12 @@ export interface RejoinRules {
 }
 
 export interface RejoinState {
+  /** The answers that count, by voter. */
   readonly answers: Map<string, PeerReply>;
+  /** The voters whose latest answer does not list this node in its configured role. */
+  unlistedBy: readonly string[];
+  /** The highest term seen from a member, in an answer or in a rejected request. */
+  seenTerm: number;
   /** An answer that shows that the cluster is not new. With a registry, this peer can then only learn. */
   witness: PeerReply | null;
   startedAt: number;
@@ -35,6 +41,8 @@ export class Rejoin {
   readonly #rules: RejoinRules;
   readonly state: RejoinState = {
     answers: new Map(),
+    unlistedBy: [],
+    seenTerm: 0,
     witness: null,
     startedAt: -Infinity,
     askDue: -Infinity,
@@ -63,16 +71,34 @@ export class Rejoin {
     return this.#rules.peers.otherVoters.filter((ip) => this.state.answers.get(ip)?.empty !== false);
   }
 
-  /** Takes an answer. Ignores it if it is for another process, not of a voter, or older than one that is known. */
+  /** Records an answer, unless it is meant for another process. A non-empty answer is never replaced by an empty or older one. */
   answered(from: string, reply: PeerReply): void {
     if (reply.id !== this.id) return;
-    if (this.#rules.registry !== undefined && reply.empty === false && reply.founder !== true)
-      this.state.witness = reply;
+    const { state } = this;
+    const isListed = this.isListedIn(reply);
+    const isCofounder = reply.founder === true && isListed;
+    if (this.#rules.registry !== undefined && reply.empty === false && !isCofounder) state.witness = reply;
     if (!this.#rules.peers.otherVoters.includes(from)) return;
-    const known = this.state.answers.get(from);
-    const isNewer =
-      known === undefined || reply.term > known.term || (reply.term === known.term && known.empty !== false);
-    if (isNewer) this.state.answers.set(from, reply);
+    state.seenTerm = Math.max(state.seenTerm, reply.term);
+    state.unlistedBy = state.unlistedBy.filter((ip) => ip !== from).concat(isListed ? [] : from);
+    const known = state.answers.get(from);
+    if (!isListed) state.answers.delete(from);
+    else if (known?.empty !== false || (reply.empty === false && reply.term > known.term))
+      state.answers.set(from, reply);
+  }
+
+  /**
+   * Whether the peer that sent `reply` includes this node in its quorums. If other answers counted, growing `[a]` to `[a, b, c]`
+   * with the new nodes first would let b and c elect a leader while a still leads alone.
+   */
+  isListedIn({ senderRole }: PeerReply): boolean {
+    const { peers } = this.#rules;
+    return senderRole === 'observer' ? !peers.isVoter(peers.self.ip) : senderRole !== 'unlisted';
+  }
+
+  /** Remembers the term of a rejected request, so that fencing tokens keep rising if its sender loses its store next. */
+  noteTerm({ ip, term }: PeerSnapshot): void {
+    if (this.#rules.peers.isListed(ip)) this.state.seenTerm = Math.max(this.state.seenTerm, term);
   }
 
   recovers(now: number): boolean {
@@ -80,7 +106,12 @@ export class Rejoin {
   }
 
   get highestTerm(): number {
-    return Math.max(0, this.state.witness?.term ?? 0, ...this.#replies().map((reply) => reply.term));
+    return Math.max(this.state.seenTerm, this.state.witness?.term ?? 0);
+  }
+
+  /** Whether every answer that counts came from an empty store. */
+  get areAllEmpty(): boolean {
+    return this.#replies().every(({ empty }) => empty !== false);
   }
 
   get longestPromiseMs(): number {
@@ -127,12 +158,13 @@ export class Rejoin {
 
   /**
    * Whether to begin a new cluster, as the operator says. That may be outdated, for example after a restart with the same
-   * options, so one answer from a store that holds something is enough to refute it.
+   * options, so one answer from a store that holds something is enough to refute it. So is one from a peer with another
+   * member list.
    */
   #isNew(): boolean {
     const { peers, rejoin, bootstrap } = this.#rules;
     const isTaken =
-      bootstrap === true && rejoin !== 'strict' && this.#replies().every(({ empty }) => empty !== false);
+      bootstrap === true && rejoin !== 'strict' && this.areAllEmpty && this.state.unlistedBy.length === 0;
     return isTaken && this.state.answers.size + 1 >= peers.majorityCount();
   }
 

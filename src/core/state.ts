@@ -44,6 +44,8 @@ export interface CoreState {
   rejoin: Rejoin | null;
   /** The ids of the processes that began a new cluster together with this one. */
   founders: readonly number[];
+  /** The term in which they began it: 0, unless they remembered a term from nodes that have since lost their stores. */
+  foundingTerm: number;
   /** The list of members in force, as the registry stores it. */
   membersValue: string | null;
 
@@ -83,6 +85,7 @@ export function newCoreState(
     roundNumber,
     rejoin: null,
     founders: NOBODY,
+    foundingTerm: 0,
     membersValue: null,
     lease: NO_LEASE,
     aheadMs: 0,
@@ -234,7 +237,7 @@ export function save(core: Core, promisedMs: number = core.state.saving.promised
   core.state.saving = learner === undefined ? state : { ...state, learner };
   // After its first election a cluster is no longer new, and its founders can be forgotten. Not with a registry: a founder that
   // is still recovering must be able to learn that there was no data that it could have lost.
-  if (term > 0 && core.registry === null) core.state.founders = NOBODY;
+  if (term > core.state.foundingTerm && core.registry === null) core.state.founders = NOBODY;
   queueSave(core, data);
 }
 

@@ -2,7 +2,7 @@ import type { Draft, Vote, VoteReply } from './messages.js';
 import type { PeerSnapshot } from './peer.js';
 import { compareRevisions, NO_REVISION } from './revision.js';
 import { adoptTerm, type Core, newestOf, postponeElection, promisedForMs, snapshot } from './state.js';
-import { mayVote } from './voting-rights.js';
+import { mayVote, storeIdentity } from './voting-rights.js';
 
 // How a peer answers candidates. `frame.ts` saves a vote before its reply leaves.
 
@@ -44,5 +44,5 @@ export function voteReply(core: Core, granted: boolean, promisedMs: number = 0, 
   reply.granted = granted;
   if (round !== undefined) reply.round = round;
   if (promisedMs > 0) reply.promiseMs = Math.ceil(promisedMs);
-  return reply;
+  return core.registry === null ? reply : Object.assign(reply, storeIdentity(core));
 }

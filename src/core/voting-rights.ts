@@ -1,7 +1,7 @@
 import type { Vote } from './messages.js';
 import type { StoredMember } from './registry/members.js';
+import type { StoreIdentity } from './registry/messages.js';
 import { compareRevisions, NO_REVISION, type Revision } from './revision.js';
-import { findMember } from './spelling.js';
 import type { Core } from './state.js';
 
 // Who votes and who may lead, even while a change of the members is not committed.
@@ -9,6 +9,16 @@ import type { Core } from './state.js';
 /** Whether this peer votes, by the newest list of members that it knows. */
 export function votes(core: Core): boolean {
   return core.state.learner === undefined && core.peers.isVoter(core.self.ip);
+}
+
+/** The fields that identify this node's store in a reply; undefined without a registry. */
+export function storeIdentity(core: Core): StoreIdentity | undefined {
+  return core.registry?.binding.identity(core.state.learner);
+}
+
+/** Whether a reply comes from the store that holds the vote of `ip` (section 4, readmission, R4). */
+export function replyCounts(core: Core, ip: string, reply: StoreIdentity): boolean {
+  return core.registry?.binding.counts(ip, reply) ?? reply.learner === undefined;
 }
 
 /** Whether the sender of `membersRevision` knows a newer list of members than this peer. */
@@ -64,14 +74,12 @@ export function needed(core: Core): number {
 
 /** Puts the newest list of members into force, committed or not (section 4, members). */
 export function applyMembers(core: Core): void {
-  const datums = core.registry?.datums;
-  const value = datums?.members?.value;
-  if (datums === undefined || value === undefined || value === core.state.membersValue) return;
+  const { registry } = core;
+  const value = registry?.datums.members?.value;
+  if (registry === null || value === undefined || value === core.state.membersValue) return;
   core.state.membersValue = value;
-  const members = datums.memberList;
-  core.peers.replaceMembers(members);
-  const own = findMember(members, core.self.ip);
-  if (own?.learner === core.state.learner) core.state.learner = undefined;
+  core.peers.replaceMembers(registry.datums.memberList);
+  core.state.learner = registry.binding.onMembersChanged(core.state.learner);
   if (core.self.state === 'LEADER')
     core.state.lease.changeMembers(core.peers.others, core.peers.otherVoters, needed(core));
 }

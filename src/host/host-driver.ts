@@ -254,7 +254,9 @@ export class HostDriver implements RunningHost {
   send(replica: GroupReplica, output: Output): void {
     if (output.type === 'fetchPeer') {
       const { from, id } = output;
-      this.#outboxes.get(from)?.put(replica, id === undefined ? { type: 'peer' } : { type: 'peer', id });
+      this.#outboxes
+        .get(from)
+        ?.put(replica, id === undefined ? { type: 'peer' } : { type: 'peer', id, sender: this.options.ip });
     } else if (output.type === 'send') {
       const { request, to } = output;
       if (request.type === 'beat') this.heartbeats.addLed(replica);
@@ -397,6 +399,6 @@ function inputOf(request: GroupRequest): Input<Exclude<GroupReply, ErrorReply>> 
     case 'transfer':
       return (core, now) => core.receivedTransfer(request, now);
     case 'peer':
-      return (core, now) => core.getPeer(now, request.id);
+      return (core, now) => core.getPeer(now, request.id, request.sender);
   }
 }

@@ -111,8 +111,8 @@ export class RaftController {
   }
 
   /** Returns this peer's own view of itself, with the `id` that the request brought. */
-  async getPeer(id?: number): Promise<PeerReply> {
-    return this.#submit((core, now) => core.getPeer(now, id));
+  async getPeer(id?: number, sender?: string): Promise<PeerReply> {
+    return this.#submit((core, now) => core.getPeer(now, id, sender));
   }
 
   /** Returns the leader, as this peer sees it. */
@@ -155,7 +155,7 @@ export class RaftController {
         return this.#submit((core, now) => core.receivedTransfer(request, now));
       case 'peer':
         this.#watch?.asked?.(request.id);
-        return this.getPeer(request.id);
+        return this.getPeer(request.id, request.sender);
       case 'writes':
         return this.#write(request);
       case 'read':

@@ -401,7 +401,9 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
         ...this.#options,
         peers: this.#peers,
         stored,
-        registry: registry && ((host) => new Registry(host, { ...own, limits: registry })),
+        registry:
+          registry &&
+          ((host) => new Registry(host, { ...own, limits: registry, readmit: this.#options.readmit })),
         nacosDatums: rules === 'nacos' ? (host) => new NacosDatums(host, keptDatums) : undefined,
       });
       core.sendBeatOnly = this.#sendBeatOnly;

@@ -37,6 +37,11 @@ export interface RaftNodeOptions extends RuntimeOptions {
   readonly rules?: RulesName;
   /** Enables the registry, a replicated key-value store: `true`, or the limits to override. Must match on all nodes. @default false */
   readonly registry?: boolean | Partial<RegistryLimits>;
+  /**
+   * With a registry, lets the leader restore the vote of a voter that lost its store, once it has caught up and while a quorum remains.
+   * With `false`, remove, add and promote the node yourself. The leader's setting applies, so use the same on all nodes. @default true
+   */
+  readonly readmit?: boolean;
   /** Sends heartbeats without data, as in Nacos; see `RaftNode.sendBeatOnly`. @default false */
   readonly sendBeatOnly?: boolean;
   /**
@@ -52,6 +57,7 @@ export interface ResolvedOptions extends ResolvedRuntimeOptions {
   readonly nacosDatums: NacosDatumStore | null;
   readonly rules: RulesName;
   readonly registry: RegistryLimits | undefined;
+  readonly readmit: boolean;
   readonly sendBeatOnly: boolean;
   readonly releaseOnDisconnect: boolean;
 }
@@ -61,6 +67,7 @@ const NODE_KEYS: readonly (keyof RaftNodeOptions)[] = [
   'nacosDatums',
   'rules',
   'registry',
+  'readmit',
   'sendBeatOnly',
   'releaseOnDisconnect',
 ];
@@ -74,7 +81,7 @@ export function resolveOptions(options: RaftNodeOptions): ResolvedOptions {
   checkOptionNames(options, NODE_KEYS);
   const { rules = options.preset === 'nacos' ? 'nacos' : 'raftbeat' } = options;
   const { store = new MemoryStore(), nacosDatums = null } = options;
-  const { sendBeatOnly = false, releaseOnDisconnect = false } = options;
+  const { readmit = true, sendBeatOnly = false, releaseOnDisconnect = false } = options;
   checkOption('rules', Object.hasOwn(RULES, rules), `one of ${Object.keys(RULES).join(', ')}`, rules);
   checkOption('store', hasMethods(store, 'open', 'save', 'close'), 'a RaftStore', store);
   if (nacosDatums !== null) {
@@ -82,6 +89,7 @@ export function resolveOptions(options: RaftNodeOptions): ResolvedOptions {
     const expected = "a NacosDatumStore together with rules: 'nacos'";
     checkOption('nacosDatums', isStore && rules === 'nacos', expected, nacosDatums);
   }
+  checkOption('readmit', typeof readmit === 'boolean', 'true or false', readmit);
   checkOption('sendBeatOnly', typeof sendBeatOnly === 'boolean', 'true or false', sendBeatOnly);
   const mayRelease = releaseOnDisconnect === false || (releaseOnDisconnect === true && rules === 'raftbeat');
   const allowed = rules === 'nacos' ? "false with rules: 'nacos'" : 'true or false';
@@ -94,6 +102,7 @@ export function resolveOptions(options: RaftNodeOptions): ResolvedOptions {
     nacosDatums,
     rules,
     registry: registry && fitToTransport(registry, shared.transport),
+    readmit,
     sendBeatOnly,
     releaseOnDisconnect,
   };

@@ -59,7 +59,12 @@ export class Dispatcher {
     const over = (): void => {
       this.#questioned.delete(from);
     };
-    this.#ask([from], { type: 'peer', id }, over, 4 * this.#mailbox.core.timing.leaderTimeoutMs);
+    this.#ask(
+      [from],
+      { type: 'peer', id, sender: this.#mailbox.core.peers.self.ip },
+      over,
+      4 * this.#mailbox.core.timing.leaderTimeoutMs,
+    );
   }
 
   /**

@@ -133,6 +133,7 @@ export function decodeVoteReply(raw: unknown): VoteReply {
   reply.granted = fields.boolean('granted');
   if (fields.has('round')) reply.round = fields.integer('round');
   if (fields.has('promiseMs')) reply.promiseMs = fields.number('promiseMs', 1, MAX_MS);
+  if (fields.has('store')) reply.store = fields.integer('store');
   return reply;
 }
 
@@ -144,6 +145,7 @@ export function decodeBeatReply(raw: unknown): BeatReply {
   if (fields.has('sentAt')) reply.sentAt = fields.number('sentAt');
   if (fields.has('data')) reply.data = readDataReply(fields.object('data'));
   if (fields.has('learner')) reply.learner = fields.integer('learner');
+  if (fields.has('store')) reply.store = fields.integer('store');
   return reply;
 }
 
@@ -157,6 +159,8 @@ export function decodePeerReply(raw: unknown): PeerReply {
     ...(fields.has('rejoinId') ? { rejoinId: fields.integer('rejoinId') } : {}),
     ...(fields.has('founder') ? { founder: fields.boolean('founder') } : {}),
     ...(fields.has('learner') ? { learner: fields.integer('learner') } : {}),
+    ...(fields.has('store') ? { store: fields.integer('store') } : {}),
+    ...(fields.has('senderRole') ? { senderRole: readRole(fields) } : {}),
     ...(fields.has('promisedMs') ? { promisedMs: fields.number('promisedMs', 0, MAX_MS) } : {}),
   };
 }
@@ -190,6 +194,12 @@ function readBeat(fields: Fields): RequestOf<'beat'> {
   return beat;
 }
 
+function readRole(fields: Fields): NonNullable<PeerReply['senderRole']> {
+  const role = fields.text('senderRole', 20);
+  if (role === 'voter' || role === 'observer' || role === 'unlisted') return role;
+  throw fields.wrong('senderRole', 'voter, observer or unlisted', role);
+}
+
 function readAction(fields: Fields): MembersRequest['action'] {
   const action = fields.text('action', 20);
   if (action === 'addPeer' || action === 'promote' || action === 'removePeer') return action;
@@ -210,7 +220,11 @@ function readGroupRequest(type: string, fields: Fields): GroupRequest {
     case 'transfer':
       return { type, peer: readPeer(fields.object('peer')) };
     case 'peer':
-      return fields.has('id') ? { type, id: fields.integer('id') } : { type };
+      return {
+        type,
+        ...(fields.has('id') ? { id: fields.integer('id') } : {}),
+        ...(fields.has('sender') ? { sender: fields.ip('sender') } : {}),
+      };
     default:
       throw fields.wrong('type', 'vote, transfer or peer', type);
   }

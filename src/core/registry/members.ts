@@ -10,11 +10,10 @@ export const MEMBERS_KEY: string = `${RESERVED_PREFIX}members`;
 
 /** A member as it is stored. */
 export interface StoredMember extends Required<Member> {
-  /**
-   * The random id of a peer that lost its data and was added again. It may vote once it is promoted; any other process of this
-   * ip may not.
-   */
+  /** The id of the only store that may vote under this node id. Absent until the node joins or is readmitted with a new store. */
   readonly learner?: number;
+  /** The id of the store that this voter is being readmitted with. Meanwhile no store counts for it. */
+  readonly readmit?: number;
 }
 
 /** One change of the members. */
@@ -26,17 +25,24 @@ export type MemberChange =
 /** The members as a value of `MEMBERS_KEY`. */
 export function encodeMembers(members: readonly StoredMember[]): string {
   return JSON.stringify(
-    members.map(({ ip, priority, observer, learner }) => ({ ip, priority, voter: !observer, learner })),
+    members.map(({ ip, priority, observer, learner, readmit }) => ({
+      ip,
+      priority,
+      voter: !observer,
+      learner,
+      readmit,
+    })),
   );
 }
 
 export function decodeMembers(value: string): readonly StoredMember[] {
   const members = JSON.parse(value) as readonly ({ readonly voter: boolean } & StoredMember)[];
-  return members.map(({ ip, priority, voter, learner }) => ({
+  return members.map(({ ip, priority, voter, learner, readmit }) => ({
     ip,
     priority,
     observer: !voter,
     ...(learner === undefined ? {} : { learner }),
+    ...(readmit === undefined ? {} : { readmit }),
   }));
 }
 

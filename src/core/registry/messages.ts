@@ -3,6 +3,14 @@ import type { Revision } from '../revision.js';
 import type { Batch, StoredDatum } from './datum.js';
 import type { MemberChange } from './members.js';
 
+/** Identifies the store that a reply comes from (section 4, readmission). Only nodes with a registry send these fields. */
+export interface StoreIdentity {
+  /** The store id of a learner, whose reply never counts toward a quorum. */
+  readonly learner?: number;
+  /** The store id of any other member. Version 0.2.0 omits it. */
+  readonly store?: number;
+}
+
 /** The data that a beat carries (section 4, message). Most beats have no batches. */
 export interface BeatData {
   /** The revision just before the batches. */

@@ -10,22 +10,15 @@ import { type Base, type DataChanges, NO_DATA, type StoredData } from './datum.j
 import { Datums, sizeOfOp } from './datums.js';
 import { Forwards } from './forwards.js';
 import { objection, REGISTRY_LIMITS, type RegistryLimits } from './limits.js';
-import {
-  changeMembers,
-  decodeMembers,
-  encodeMembers,
-  MEMBERS_KEY,
-  type MemberChange,
-  type StoredMember,
-} from './members.js';
+import { MemberChanges } from './member-changes.js';
+import { encodeMembers, MEMBERS_KEY, type MemberChange, type StoredMember } from './members.js';
 import type { BeatData, BeatDataReply, DatumsReply, KeysReply, ListedKey } from './messages.js';
 import { PinnedBase } from './pinned-base.js';
+import { Readmission } from './readmission.js';
 import { type Addressed, Replication } from './replication.js';
 import type { Read, RegistryState } from './state.js';
+import { StoreBinding } from './store-binding.js';
 import { type MembersWrite, noLeader, type Write, Writes } from './writes.js';
-
-/** How many batches a peer may lack and still be promoted to a voter. */
-const NEAR = 100;
 
 /** The part of the core that the registry uses. */
 export interface RegistryHost {
@@ -46,6 +39,8 @@ export interface RegistryOptions {
   readonly ownSize?: number | undefined;
   /** Limits that differ from the defaults. */
   readonly limits?: Partial<RegistryLimits>;
+  /** Whether this node, as leader, restores the vote of a voter that lost its store. @default true */
+  readonly readmit?: boolean;
 }
 
 /**
@@ -56,6 +51,12 @@ export class Registry {
   readonly datums: Datums;
   /** @internal Followers, waiting writes and catch-ups. */
   readonly state: RegistryState;
+  /** @internal */
+  readonly binding: StoreBinding;
+  /** @internal Null if readmission is turned off. */
+  readonly readmission: Readmission | null;
+  /** @internal */
+  readonly memberChanges: MemberChanges;
   /**
    * Whether the leader's beats carry no data, as in Nacos. Followers still receive each write and its commit. But one that
    * missed something does not get it before the next write.
@@ -73,7 +74,7 @@ export class Registry {
 
   constructor(
     { peers, timing, lastSentAt }: RegistryHost,
-    { stored = NO_DATA, ownSize, limits: given }: RegistryOptions = {},
+    { stored = NO_DATA, ownSize, limits: given, readmit = true }: RegistryOptions = {},
   ) {
     const limits = { ...REGISTRY_LIMITS, ...given };
     this.datums = new Datums(stored, limits.maxHistorySize, ownSize);
@@ -108,6 +109,9 @@ export class Registry {
     );
     this.#pinned = new PinnedBase(datums, state, limits.maxMessageSize, 2 * timing.leaderTimeoutMs);
     this.#lastSentAt = lastSentAt;
+    this.binding = new StoreBinding(datums, peers.self.ip);
+    this.readmission = readmit ? new Readmission(timing.leaderTimeoutMs) : null;
+    this.memberChanges = new MemberChanges(this, this.#replication);
   }
 
   /** Returns the changes to save, if any. */
@@ -147,21 +151,44 @@ export class Registry {
   }
 
   /**
-   * Changes the members, at the leader of `term`. The change is in effect at once, and answered when it is committed.
+   * Changes the members, at the leader of `term`. The change takes effect at once, or right after an uncommitted readmission
+   * step, and is answered when it is committed.
    *
    * @throws RaftError `BUSY` while another change is open, this leader has not committed anything yet, or the peer to promote
    * is far behind; `BAD_TARGET`, which with `releaseOnDisconnect` arrives as an answer. Nothing was changed
    */
-  changeMembers({ id, change, forward }: MembersWrite, term: number): void {
+  changeMembers(write: MembersWrite, term: number): void {
+    const { id, forward } = write;
     if (forward !== undefined) this.#forwards.note(id, forward);
+    if (this.memberChanges.wouldQueue) this.memberChanges.queued = write;
+    // A forwarded request may be delivered twice, and both copies must get the same answer.
+    else this.#appendChange(write, term, forward === undefined ? 'throw' : 'answer');
+  }
+
+  /**
+   * Appends a queued manual change or else the next readmission step, after `ip` has acknowledged the heartbeat sent at `sentAt`.
+   *
+   * @returns whether the member list may have changed
+   * @internal
+   */
+  advanceMembers(ip: string, sentAt: number, term: number): boolean {
+    const { isIdle, queued } = this.memberChanges;
+    if (!isIdle) return false;
+    if (queued === null) return this.memberChanges.readmit(ip, sentAt, term);
+    this.memberChanges.queued = null;
+    this.#appendChange(queued, term, 'answer');
+    return true;
+  }
+
+  #appendChange({ id, change }: MembersWrite, term: number, onError: 'throw' | 'answer'): void {
     try {
-      this.#writes.take([{ id, key: MEMBERS_KEY, value: this.#changed(change) }], term);
+      this.#writes.take([{ id, key: MEMBERS_KEY, value: this.memberChanges.listAfter(change) }], term);
+      this.readmission?.applicants.delete(change.ip);
     } catch (error) {
       if (!(error instanceof RaftError)) throw error;
       // A newer leader may know other members, so first make sure that there is none.
       if (error.code === 'BAD_TARGET' && this.#lastSentAt !== undefined) this.#read(id, () => error);
-      // If the request is delivered twice, both get the same answer.
-      else if (forward !== undefined) this.#forwards.answered({ type: 'answer', id, result: error });
+      else if (onError === 'answer') this.#forwards.answered({ type: 'answer', id, result: error });
       else throw error;
     }
   }
@@ -169,31 +196,11 @@ export class Registry {
   /** Whether the leader would accept `change` now. */
   mayChangeMembers(change: MemberChange): boolean {
     try {
-      this.#changed(change);
+      this.memberChanges.listAfter(change);
       return true;
     } catch {
       return false;
     }
-  }
-
-  /** The list of members after `change`. @throws RaftError as `changeMembers` */
-  #changed(change: MemberChange): string {
-    const { members, isChangingMembers } = this.datums;
-    if (!this.isCurrent || isChangingMembers || members === null)
-      throw new RaftError('BUSY', 'another change of the members is under way');
-    const { action, ip } = change;
-    const isPromotion = action === 'promote';
-    if (isPromotion && this.isLearner(ip))
-      throw new RaftError(
-        'BAD_TARGET',
-        `${ip} lost its store since it was added: remove it, and add it again`,
-      );
-    const value = encodeMembers(changeMembers(decodeMembers(members.value), change));
-    const match = this.match(ip);
-    // A new voter that is far behind would delay every commit that needs it for a majority.
-    if (isPromotion && (match === 0 || this.datums.last.seq - match > NEAR))
-      throw new RaftError('BUSY', `${ip} still catches up`);
-    return value;
   }
 
   /** Stops leading. Does nothing if this peer did not lead. */
@@ -202,6 +209,11 @@ export class Registry {
     this.state.ownSince = Infinity;
     this.#pinned.drop();
     this.#writes.lost();
+    this.readmission?.applicants.clear();
+    const { queued } = this.memberChanges;
+    this.memberChanges.queued = null;
+    this.memberChanges.automaticSeq = 0;
+    if (queued !== null) this.#forwards.answered({ type: 'answer', id: queued.id, result: noLeader() });
     for (const { id } of this.state.reads.splice(0))
       this.#forwards.answered({ type: 'answer', id, result: noLeader() });
   }
@@ -215,14 +227,14 @@ export class Registry {
     return this.#replication.messages(followers, isBeat, now);
   }
 
-  /** Whether some writes, or their commits, were not sent to followers yet. */
+  /** Whether some writes, or their commits, were not sent to followers yet, or a learner needs data to be readmitted. */
   get hasNews(): boolean {
-    return this.datums.last.seq > this.state.toldSeq;
+    return this.datums.last.seq > this.state.toldSeq || (this.readmission?.applicants.size ?? 0) > 0;
   }
 
   /** Takes the answer of `ip` to the data of a beat of this term. */
-  answered(ip: string, reply: BeatDataReply, isLearner: boolean): void {
-    this.#replication.answered(ip, reply, isLearner);
+  answered(ip: string, reply: BeatDataReply, isLearner: boolean, store?: number): void {
+    this.#replication.answered(ip, reply, isLearner, store);
   }
 
   /** `ip` did not answer `request`, or refused it. */

@@ -11,6 +11,8 @@ export interface Progress {
   busyUntil: number;
   /** Whether it only learns. Then it counts for no majority. */
   isLearner: boolean;
+  /** The id of the store that `match` describes, if the follower named one. */
+  store?: number | undefined;
 }
 
 /** A message, and its receivers. */
@@ -63,10 +65,14 @@ export class Replication {
   }
 
   /** Takes the answer of `ip` to the data of a beat of this term. */
-  answered(ip: string, { ok, match, base, last }: BeatDataReply, isLearner: boolean): void {
+  answered(ip: string, { ok, match, base, last }: BeatDataReply, isLearner: boolean, store?: number): void {
     const progress = this.#of(ip);
-    // A peer that lost its disk, and learns since, need not hold what it held before.
-    if (progress.isLearner !== isLearner) progress.match = 0;
+    // A new store does not hold what the previous one acknowledged.
+    if (progress.isLearner !== isLearner || progress.store !== store) {
+      progress.match = 0;
+      progress.from = Math.min(progress.from, Math.max(0, this.#datums.last.seq - 1));
+    }
+    progress.store = store;
     progress.isLearner = isLearner;
     if (!ok) {
       const known = this.#datums.holds(last) ? last : base;

@@ -3,6 +3,7 @@ import { checkIp, checkMember } from '../../core/membership.js';
 import type { RegistryLimits } from '../../core/registry/limits.js';
 import type { MemberChange } from '../../core/registry/members.js';
 import type { WriteReply } from '../../core/registry/messages.js';
+import { ORIGINAL_STORE } from '../../core/registry/store-binding.js';
 import type { Revision } from '../../core/revision.js';
 import { checkUnknownOptions } from '../../runtime/unknown-options.js';
 import { decodeReadReply, isOwnKey, OWN_KEY } from '../../wire/data.js';
@@ -74,7 +75,8 @@ export class RegistryClient {
     checkMember('addPeer', { ip, priority });
     this.#driver.options.transport.checkPeer?.(ip);
     const reply = decodePeerReply(await this.#driver.ask(ip, { type: 'peer' }));
-    const learner = reply.learner ?? reply.rejoinId;
+    const learner =
+      reply.learner ?? reply.rejoinId ?? (reply.store === ORIGINAL_STORE ? undefined : reply.store);
     await this.#change({ action: 'add', ip, priority, ...(learner === undefined ? {} : { learner }) });
   }
 

@@ -58,6 +58,8 @@ export interface Local {
   rejoin: number;
   /** The answer of each peer to it: twice the term, plus one if that peer's store was empty, too. */
   answers: number[];
+  /** The highest term that it has seen while it recovers. */
+  seenTerm: number;
   /** Whether it ever lost its store. Then its earlier promises no longer bind it. */
   wiped: number;
   savedTerm: number;
@@ -96,7 +98,7 @@ export const FIELDS: {
     // They matter if an input comes during a save. Here inputs wait until it is done.
     'openSaves',
     // They exist in a cluster that has not begun, with a registry, after a host was suspended, or with releaseOnDisconnect.
-    ...(['founders', 'membersValue', 'aheadMs', 'lastSentAt'] as const),
+    ...(['founders', 'foundingTerm', 'membersValue', 'aheadMs', 'lastSentAt'] as const),
   ],
   leaders: [
     ...(['leader', 'lastLeader', 'votes'] as const),
@@ -107,8 +109,8 @@ export const FIELDS: {
     ...(['others', 'voters', 'needed', 'sentAt', 'electedAt', 'end', 'isGained', 'isOver'] as const),
     ...(['aheadMs', 'lostAt', 'majoritySentAt'] as const),
   ],
-  // Without a registry nobody is a witness.
-  rejoin: ['answers', 'startedAt', 'askDue', 'witness'],
+  // Without a registry there is no witness, and all nodes have the same member list.
+  rejoin: ['answers', 'startedAt', 'askDue', 'seenTerm', 'witness', 'unlistedBy'],
 };
 
 /** The number of the open round. No other number is needed, because messages of older rounds are gone. */
@@ -270,7 +272,8 @@ export class Cores {
     return { term, voteFor: this.#ip(voteFor), promisedMs: promise * UNIT };
   }
 
-  #loadRejoin({ state }: Rejoin, { owner, rejoin: left, answers }: Local): void {
+  #loadRejoin({ state }: Rejoin, { owner, rejoin: left, answers, seenTerm }: Local): void {
+    state.seenTerm = seenTerm;
     state.startedAt = NOW + left * UNIT - this.#timingOf(owner).leaderTimeoutMs;
     state.askDue = NOW + left * UNIT;
     for (const [from, answer] of answers.entries()) {
@@ -279,14 +282,18 @@ export class Cores {
     }
   }
 
-  #rejoinOf(rejoin: Rejoin | null, owner: number, now: number): Pick<Local, 'rejoin' | 'answers'> {
-    if (rejoin === null) return { rejoin: NONE, answers: this.names.map(() => NONE) };
-    const { answers: known, startedAt } = rejoin.state;
+  #rejoinOf(
+    rejoin: Rejoin | null,
+    owner: number,
+    now: number,
+  ): Pick<Local, 'rejoin' | 'answers' | 'seenTerm'> {
+    if (rejoin === null) return { rejoin: NONE, answers: this.names.map(() => NONE), seenTerm: 0 };
+    const { answers: known, startedAt, seenTerm } = rejoin.state;
     const answers = this.names.map((ip) => {
       const answer = known.get(ip);
       return answer === undefined ? NONE : 2 * answer.term + (answer.empty === false ? 0 : 1);
     });
-    return { rejoin: unitsIn(startedAt + this.#timingOf(owner).leaderTimeoutMs - now), answers };
+    return { rejoin: unitsIn(startedAt + this.#timingOf(owner).leaderTimeoutMs - now), answers, seenTerm };
   }
 
   #newLease(peers: RaftPeerSet, local: Local): Lease {

@@ -175,6 +175,7 @@ function colourOf(local: Local): string {
     count(local.round),
     local.sent.toSorted((a, b) => a - b),
     local.rejoin,
+    local.seenTerm,
     local.wiped,
     local.answers.toSorted((a, b) => a - b),
   ].join(' ');

@@ -1,0 +1,50 @@
+import type { StoredMember } from './members.js';
+
+/** A voter that replies as a learner. */
+interface Applicant {
+  readonly store: number;
+  /** When the leader first heard from this store, in lease time. */
+  since: number;
+}
+
+/** A leader's decisions about restoring the vote of a node that lost its store (section 4, readmission, R1 to R3). */
+export class Readmission {
+  /** @internal */
+  readonly applicants: Map<string, Applicant> = new Map();
+  readonly #waitMs: number;
+
+  constructor(waitMs: number) {
+    this.#waitMs = waitMs;
+  }
+
+  /** Records a heartbeat reply from a voter. `learner` is its store id if it replied as a learner. */
+  onReply(ip: string, learner: number | undefined, now: number): void {
+    if (learner === undefined) this.applicants.delete(ip);
+    else if (this.applicants.get(ip)?.store !== learner)
+      this.applicants.set(ip, { store: learner, since: now });
+  }
+
+  /**
+   * The store to readmit, if it alone has replied for `ip` for a whole election timeout. Without the wait, a node started briefly
+   * without its volume would displace its intact store, and a two-node cluster would never have a quorum again.
+   *
+   * @param sentAt when the heartbeat that it has just acknowledged was sent
+   */
+  eligibleStore(ip: string, sentAt: number): number | undefined {
+    const applicant = this.applicants.get(ip);
+    return applicant !== undefined && sentAt - applicant.since >= this.#waitMs ? applicant.store : undefined;
+  }
+
+  /**
+   * The first step: no store counts for `member`, so the other voters must commit this entry. Without it, a deposed leader a could
+   * readmit c and commit with it, although c had elected b and acknowledged b's writes before the wipe.
+   */
+  suspend(member: StoredMember, store: number): StoredMember {
+    return { ...member, readmit: store };
+  }
+
+  /** The second step: only the new store counts. */
+  bind({ readmit, ...member }: StoredMember): StoredMember {
+    return readmit === undefined ? member : { ...member, learner: readmit };
+  }
+}

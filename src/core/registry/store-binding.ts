@@ -1,0 +1,69 @@
+import { findMember } from '../spelling.js';
+import type { Datums } from './datums.js';
+import type { StoredMember } from './members.js';
+import type { StoreIdentity } from './messages.js';
+
+/** The id of a store whose member entry has never been bound, such as that of a founding node. */
+export const ORIGINAL_STORE = 0;
+
+/** Ties each vote to one store, so that two stores never count under the same node id (section 4, readmission, R4 and R5). */
+export class StoreBinding {
+  readonly #datums: Datums;
+  readonly #self: string;
+  /** The store that the member list names for this node; undefined if the node is not listed. */
+  #store: number | undefined;
+  /** The entries that restrict which store counts. Usually empty, and searched on every reply. */
+  #bound: readonly StoredMember[] = [];
+
+  constructor(datums: Datums, self: string) {
+    this.#datums = datums;
+    this.#self = self;
+    this.#readMembers();
+  }
+
+  /** The fields that identify this node's store in a reply. */
+  identity(learner: number | undefined): StoreIdentity {
+    if (learner !== undefined) return { learner };
+    return this.#store === undefined ? {} : { store: this.#store };
+  }
+
+  /**
+   * Whether a reply from `ip` may count toward a quorum. Without the store check, a surviving old process of c could vote for a
+   * while its replacement votes for b in the same term.
+   */
+  counts(ip: string, { learner, store }: StoreIdentity): boolean {
+    if (learner !== undefined) return false;
+    const entry = findMember(this.#bound, ip);
+    if (entry === undefined) return true;
+    return entry.readmit === undefined && (store === undefined || store === entry.learner);
+  }
+
+  /**
+   * Applies a new member list. A node whose entry passes to another store becomes a learner; otherwise it would assume that
+   * store's identity along with the list.
+   *
+   * @returns this node's learner id from now on, or undefined if it is not a learner
+   */
+  onMembersChanged(learner: number | undefined): number | undefined {
+    const store = learner ?? this.#store;
+    const own = this.#readMembers();
+    if (own?.readmit !== undefined) return store ?? ORIGINAL_STORE;
+    if (own?.learner === undefined) return learner;
+    return own.learner === store ? undefined : store;
+  }
+
+  /** Refreshes the fields derived from the member list, and returns this node's entry. */
+  #readMembers(): StoredMember | undefined {
+    const members = this.#datums.memberList;
+    const own = findMember(members, this.#self);
+    const isUnlisted = own === undefined && members.length > 0;
+    this.#store = isUnlisted ? undefined : (own?.learner ?? ORIGINAL_STORE);
+    this.#bound = members.filter(({ learner, readmit }) => learner !== undefined || readmit !== undefined);
+    return own;
+  }
+
+  /** The voter whose readmission is in progress, if any. */
+  get suspended(): StoredMember | undefined {
+    return this.#bound.find(({ readmit }) => readmit !== undefined);
+  }
+}
