@@ -13,6 +13,7 @@ const OPTIONAL: Readonly<Record<string, readonly string[]>> = {
   './lmdb': ['lmdb'],
   './opentelemetry': ['@opentelemetry/api'],
   './prometheus': ['prom-client'],
+  './schedule': ['croner'],
   './websocket': ['ws'],
 };
 
