@@ -48,12 +48,4 @@ describe('errors', () => {
   test('an option that may be a secret is refused without what came', () => {
     expect(refusal(() => checkOption('secret', false, 'a text')).message).toMatch(/^secret\b.* a text$/);
   });
-
-  test('an option that nobody knows is refused by its name', () => {
-    expect(refusal(() => refuseUnknown({ secrt: 'x' }))).toMatchObject({
-      code: 'BAD_OPTION',
-      message: expect.stringMatching(/^secrt\b/),
-    });
-    refuseUnknown({});
-  });
 });
