@@ -19,9 +19,11 @@ export async function connect(
 ): Promise<net.Socket> {
   const addresses = await addressesOf(host);
   signal.throwIfAborted();
+  // The callback must be asynchronous. Without a route, connecting fails at once, and `tls.connect` would then throw before returning the
+  // socket, whose error would have no listener and crash the process.
   const lookup: net.LookupFunction = (_host, { all }, done) => {
-    if (all) done(null, [...addresses]);
-    else done(null, addresses[0]?.address ?? '', addresses[0]?.family);
+    if (all) process.nextTick(done, null, [...addresses]);
+    else process.nextTick(done, null, addresses[0]?.address ?? '', addresses[0]?.family);
   };
   const to = { host, port, lookup, noDelay: true, keepAlive: true };
   const servername = net.isIP(host) === 0 ? host : '';
