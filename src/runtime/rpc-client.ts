@@ -1,8 +1,9 @@
-import { type ErrorReply, RaftError, textOf } from '../core/errors.js';
+import { type ErrorReply, RaftError } from '../core/errors.js';
 import type { RaftRequest } from '../core/messages.js';
 import { MESSAGE_FORMAT } from '../wire/decode.js';
 import type { Clock } from './clock.js';
 import { Traffic } from './health/rpc-stats.js';
+import { reasonOf } from './reason.js';
 import type { Transport } from './transport.js';
 
 /** How many peers share a signal. Node warns when it has more than ten listeners, and a transport may add two for each request. */
@@ -132,7 +133,7 @@ export class RpcClient {
     const error =
       cause instanceof RaftError
         ? cause
-        : new RaftError('UNREACHABLE', `no answer from ${to}: ${textOf(cause)}`, { ip: to, cause });
+        : new RaftError('UNREACHABLE', `no answer from ${to}: ${reasonOf(cause)}`, { ip: to, cause });
     this.#traffic.unanswered(to, open.type, error, this.#clock.now());
     open.failed(error, to);
   }

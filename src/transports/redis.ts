@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { checkOption, RaftError } from '../core/errors.js';
+import { reasonOf } from '../runtime/reason.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import { parsed } from '../wire/parse-json.js';
 import { soleOf, subscribed, wellFormed } from './shared/broker.js';
@@ -71,6 +72,25 @@ export class RedisTransport extends BusTransport {
   }
 }
 
+/** node-redis has the same method names as ioredis, but other signatures and events. Only node-redis spells `pSubscribe` in camel case. */
+function rejectNodeRedis(option: string, client: { readonly status?: string }): void {
+  if (client.status !== undefined || !('pSubscribe' in client)) return;
+  throw new RaftError(
+    'BAD_OPTION',
+    `${option} is a node-redis client (the "redis" package), but RedisTransport requires ioredis. Install ioredis and pass new Redis(url)`,
+  );
+}
+
+/** @param cause why publishing failed, if it did */
+function noEcho(cause: unknown): RaftError {
+  if (cause !== undefined)
+    return new RaftError('BAD_OPTION', `client cannot publish: ${reasonOf(cause)}`, { cause });
+  return new RaftError(
+    'BAD_OPTION',
+    'subscriber: expected to receive what client publishes, got nothing; connect both to the same server',
+  );
+}
+
 class RedisBus implements Bus {
   readonly #client: RedisTransportClient;
   readonly #subscriber: RedisTransportSubscriber;
@@ -95,6 +115,8 @@ class RedisBus implements Bus {
   }
 
   async open(local: string, { heard, unheard, failed }: BusListener): Promise<void> {
+    rejectNodeRedis('client', this.#client);
+    rejectNodeRedis('subscriber', this.#subscriber);
     this.#unheard = unheard;
     this.#failed = failed;
     this.#channels = [this.#channelOf(local), `${this.#channel}:all`];
@@ -138,13 +160,15 @@ class RedisBus implements Bus {
       throw new RaftError('BAD_OPTION', 'client: expected one of the primary server, got one of a replica');
     this.#isEchoed = false;
     let count = 0;
+    let publishError: unknown;
     for (const end = performance.now() + WAY_MS; !this.#isEchoed; await delay(10)) {
-      if (performance.now() > end)
-        throw new RaftError(
-          'BAD_OPTION',
-          'subscriber: expected to receive what client publishes, got nothing; connect both to the same server',
-        );
-      count = await this.#client.publish(this.#channels[0] ?? '', this.#echo).catch(() => 0);
+      if (performance.now() > end) throw noEcho(publishError);
+      try {
+        count = await this.#client.publish(this.#channels[0] ?? '', this.#echo);
+        publishError = undefined;
+      } catch (error) {
+        publishError = error;
+      }
     }
     this.#countsAll = count > 0 && !/"mode"[,:]"cluster"/.test(server);
   }

@@ -6,6 +6,7 @@ import { aborted, stopped } from '../shared/rpc-channel.js';
 import { type Asking, PeerAgent } from './agent.js';
 import { AUTH_HEADER, type Signature } from './auth.js';
 import { Bodies } from './bodies.js';
+import { foreignReply, unreachable, unreadableReply, unsignedReply } from './client-errors.js';
 import type { HttpSettings } from './options.js';
 import { asHeader, CONTENT_TYPE, MISDIRECTED, mediaType, parseEndpoint, TO_HEADER } from './wire.js';
 
@@ -78,7 +79,7 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
           over();
           resolve({ message, status: message.statusCode ?? 0, body });
         };
-        this.#bodies.read(message).then(answered, (error: RaftError) => end(unreadable(to, error)));
+        this.#bodies.read(message).then(answered, (error: RaftError) => end(unreadableReply(to, error)));
       });
     });
   }
@@ -122,32 +123,18 @@ export class HttpClient extends RawHttpClient<HttpClientOptions> {
     const headers: http.OutgoingHttpHeaders = { 'content-type': CONTENT_TYPE, [TO_HEADER]: asHeader(to) };
     if (signature !== null) headers[AUTH_HEADER] = signature.header;
     const answer = await this.send(to, { method: 'POST', path, headers, body }, signal);
+    if (mediaType(answer.message) !== CONTENT_TYPE) throw foreignReply(to, answer.message);
     if (signature !== null) this.#verify(to, answer, signature);
     if (answer.status === MISDIRECTED)
       throw new RaftError('BAD_REPLY', `another peer answers at the address of ${to}`, { ip: to });
-    if (mediaType(answer.message) !== CONTENT_TYPE) {
-      const what = `status ${answer.status}, content-type '${mediaType(answer.message)}'`;
-      throw new RaftError('BAD_REPLY', `something other than raftbeat answers at ${to}: ${what}`, { ip: to });
-    }
     return parse(to, answer.body);
   }
 
   #verify(to: string, { message, status, body }: HttpIncoming, { digest }: Signature): void {
     const header = String(message.headers[AUTH_HEADER] ?? '');
     if (this.options.auth?.verifyReply(digest, status, body, header) === true) return;
-    const what = `the answer of ${to} (status ${status}) is not signed with the secret`;
-    throw new RaftError('UNAUTHORIZED', what, { ip: to });
+    throw unsignedReply(to, status, body);
   }
-}
-
-export function unreachable(to: string, cause?: Error): RaftError {
-  const why = cause === undefined ? 'the connection was closed' : cause.message;
-  return new RaftError('UNREACHABLE', `${to} cannot be reached: ${why}`, { ip: to, cause });
-}
-
-function unreadable(to: string, cause: RaftError): RaftError {
-  const code = cause.code === 'TOO_LARGE' ? 'BAD_REPLY' : cause.code;
-  return new RaftError(code, `the answer of ${to} could not be read: ${cause.message}`, { ip: to, cause });
 }
 
 function parse(to: string, body: Buffer): unknown {

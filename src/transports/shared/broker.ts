@@ -1,4 +1,5 @@
-import { RaftError, textOf } from '../../core/errors.js';
+import { RaftError } from '../../core/errors.js';
+import { reasonOf } from '../../runtime/reason.js';
 import type { BusMessage } from './bus.js';
 
 /** How long to wait for the broker at the start, in ms. */
@@ -32,7 +33,7 @@ export async function subscribed(
   } catch (cause) {
     await undo();
     if (cause instanceof RaftError) throw cause;
-    const what = `the broker does not confirm the subscription: ${textOf(cause)}`;
+    const what = `the broker does not confirm the subscription: ${reasonOf(cause)}`;
     throw new RaftError('UNREACHABLE', what, { cause });
   } finally {
     clearTimeout(timer);

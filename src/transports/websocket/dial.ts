@@ -1,10 +1,11 @@
 import type { IncomingMessage } from 'node:http';
 import type { createConnection as createSocket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { RaftError, textOf } from '../../core/errors.js';
 import { refuseUpgrade, type UpgradeHandler } from '../http/answers.js';
-import { unreachable } from '../http/client.js';
+import { foreignReply, unreachable } from '../http/client-errors.js';
 import type { HttpSettings } from '../http/options.js';
-import { parseEndpoint } from '../http/wire.js';
+import { CONTENT_TYPE, mediaType, parseEndpoint } from '../http/wire.js';
 import { connect } from '../shared/connect.js';
 import { aborted } from '../shared/rpc-channel.js';
 import { WebSocket, WebSocketServer } from '../ws.js';
@@ -37,7 +38,7 @@ export async function dial<T>(
   to: string,
   { path, handshake, address, tls, maxPayload }: LinkingOptions,
   signal: AbortSignal,
-  connected: (introduced: Introduced, socket: WebSocket) => T,
+  connected: (introduced: Introduced, socket: WebSocket, stream: Duplex) => T,
 ): Promise<T> {
   const host = address(to);
   const endpoint = parseEndpoint(host);
@@ -70,7 +71,7 @@ export async function dial<T>(
         const introduced = taken(answer);
         socket.once('open', () => {
           settled();
-          resolve(connected(introduced, socket));
+          resolve(connected(introduced, socket, connection));
         });
       } catch (error) {
         fail(error as RaftError);
@@ -83,7 +84,7 @@ export async function dial<T>(
 export function take(
   { handshake, maxPayload }: LinkingOptions,
   [req, socket, head]: Parameters<UpgradeHandler>,
-  connected: (introduced: Introduced, socket: WebSocket) => void,
+  connected: (introduced: Introduced, socket: WebSocket, stream: Duplex) => void,
 ): void {
   try {
     const introduced = handshake.take(req);
@@ -103,15 +104,21 @@ export function take(
     server.on('headers', (lines: string[]) => {
       for (const [name, value] of Object.entries(introduced.headers)) lines.push(`${name}: ${value}`);
     });
-    server.handleUpgrade(req, socket, head, (taken) => connected(introduced, taken));
+    server.handleUpgrade(req, socket, head, (taken) => connected(introduced, taken, socket));
   } catch (error) {
     refuseUpgrade(socket, error instanceof RaftError ? error : { code: 'INTERNAL', message: textOf(error) });
   }
 }
 
-function refused(to: string, { statusCode }: IncomingMessage): RaftError {
-  if (statusCode === 401) return new RaftError('UNAUTHORIZED', `${to} has another secret`, { ip: to });
-  if (statusCode === 503) return new RaftError('UNREACHABLE', `${to} does not run`, { ip: to });
+function refused(to: string, response: IncomingMessage): RaftError {
+  if (mediaType(response) !== CONTENT_TYPE) return foreignReply(to, response);
+  const { statusCode } = response;
+  if (statusCode === 401)
+    return new RaftError('UNAUTHORIZED', `${to} rejected the signature: its secret or its clock differs`, {
+      ip: to,
+    });
+  if (statusCode === 503)
+    return new RaftError('UNREACHABLE', `${to} is not running or has too many connections`, { ip: to });
   return new RaftError('BAD_REPLY', `something other than this peer answers at ${to}: status ${statusCode}`, {
     ip: to,
   });

@@ -1,9 +1,11 @@
+import type { Duplex } from 'node:stream';
 import { setImmediate as turn } from 'node:timers/promises';
 import type { RawData, WebSocket } from 'ws';
 import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import type { Receive } from '../../runtime/transport.js';
 import { isShort, parsed, parseJsonInTurns } from '../../wire/parse-json.js';
+import { unreachable } from '../http/client-errors.js';
 import { type Frame, RpcChannel } from '../shared/rpc-channel.js';
 import type { Seal } from './seal.js';
 
@@ -31,6 +33,8 @@ export interface LinkOptions {
   readonly peer: LinkPeer;
   readonly isDialed: boolean;
   readonly bodyLimitBytes: number;
+  /** The connection that carries the WebSocket. */
+  readonly stream: Duplex;
   readonly seal: Seal | null;
   readonly receive: Receive;
 }
@@ -66,10 +70,15 @@ export class Link extends RpcChannel {
     socket.on('pong', () => {
       this.#silentLooks = 0;
     });
-    // Any error ends the connection, and only that matters.
-    socket.on('error', () => {});
-    socket.once('close', () => {
-      this.end(ended(peer.ip));
+    let cause: Error | undefined;
+    // Every error is followed by 'close'.
+    for (const source of [socket, options.stream]) {
+      source.on('error', (error: Error) => {
+        cause ??= error;
+      });
+    }
+    socket.once('close', (code) => {
+      this.end(unreachable(peer.ip, cause ?? new Error(`the WebSocket was closed with code ${code}`)));
       this.onEnd();
     });
     if (options.isDialed && options.seal !== null) this.#send(NOTHING);
@@ -85,7 +94,7 @@ export class Link extends RpcChannel {
    * @throws RaftError `UNREACHABLE` if the connection ends before the answer; `ABORTED`; `TOO_LARGE`
    */
   override ask(request: RaftRequest, signal: AbortSignal): Promise<unknown> {
-    if (!this.isOpen) throw ended(this.peer.ip);
+    if (!this.isOpen) throw unreachable(this.peer.ip);
     return super.ask(request, signal);
   }
 
@@ -206,8 +215,4 @@ export class Link extends RpcChannel {
     this.onIdle = () => this.#endWhenIdle();
     if (this.isIdle && this.#parsing === 0 && this.#waiting.length === 0) this.#socket.close(GOING_AWAY);
   }
-}
-
-function ended(ip: string): RaftError {
-  return new RaftError('UNREACHABLE', `the connection to ${ip} has ended`, { ip });
 }

@@ -1,6 +1,7 @@
 /** @module raftbeat/websocket */
 
 import { randomBytes } from 'node:crypto';
+import type { Duplex } from 'node:stream';
 import type { WebSocket } from 'ws';
 import { checkOption } from '../../core/errors.js';
 import type { Receive } from '../../runtime/transport.js';
@@ -56,8 +57,8 @@ export class WebSocketTransport extends BaseHttpTransport {
     const path = `${settings.path}/link`;
     const process = randomBytes(8).toString('hex');
     const handshake = new Handshake(path, { ip: local, process }, settings.auth);
-    const linkOf = (isDialed: boolean, { peer, seal }: Introduced, socket: WebSocket): Link =>
-      new Link(socket, { peer, seal, isDialed, bodyLimitBytes, receive });
+    const linkOf = (isDialed: boolean, { peer, seal }: Introduced, socket: WebSocket, stream: Duplex): Link =>
+      new Link(socket, { peer, stream, seal, isDialed, bodyLimitBytes, receive });
     const linking = { ...settings, path, handshake, maxPayload: bodyLimitBytes + FRAME_BYTES };
     const links = new Links(
       local,

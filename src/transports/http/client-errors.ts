@@ -1,0 +1,44 @@
+// Diagnoses failed requests for the HTTP and WebSocket clients.
+import type { IncomingMessage } from 'node:http';
+import { RaftError } from '../../core/errors.js';
+import { reasonOf } from '../../runtime/reason.js';
+import { parsed } from '../../wire/parse-json.js';
+import { mediaType } from './wire.js';
+
+/** The statuses with which a proxy reports that its backend is down. */
+const GATEWAY_ERRORS: ReadonlySet<unknown> = new Set([502, 503, 504]);
+
+export function unreachable(to: string, cause?: Error): RaftError {
+  const reason = cause === undefined ? 'the connection was closed' : reasonOf(cause);
+  return new RaftError('UNREACHABLE', `${to} cannot be reached: ${reason}`, { ip: to, cause });
+}
+
+export function unreadableReply(to: string, cause: RaftError): RaftError {
+  const code = cause.code === 'TOO_LARGE' ? 'BAD_REPLY' : cause.code;
+  return new RaftError(code, `cannot read the reply from ${to}: ${reasonOf(cause)}`, { ip: to, cause });
+}
+
+/** The error for a response from a proxy or another application. It says nothing about the peer's secret. */
+export function foreignReply(to: string, response: IncomingMessage): RaftError {
+  const { statusCode } = response;
+  if (GATEWAY_ERRORS.has(statusCode))
+    return unreachable(to, new Error(`a proxy or server in front of it returned status ${statusCode}`));
+  const details = `status ${statusCode}, content-type '${mediaType(response)}'`;
+  return new RaftError('BAD_REPLY', `something other than raftbeat answers at ${to}: ${details}`, { ip: to });
+}
+
+/**
+ * The error for a raftbeat reply without a valid signature. A peer with the right secret cannot sign either when it rejects a request before
+ * verifying it. The body only selects the diagnosis: it is unauthenticated, so it never reaches the protocol as a reply.
+ */
+export function unsignedReply(to: string, status: number, body: Buffer): RaftError {
+  const { code, message } = Object(parsed(body.toString()));
+  const detail = typeof message === 'string' ? JSON.stringify(message.slice(0, 200)) : 'no message';
+  const rejected = `${to} rejected the request with status ${status}: ${detail}`;
+  if (code === 'NOT_RUNNING' || code === 'BUSY') return new RaftError('UNREACHABLE', rejected, { ip: to });
+  const isWrongPath = code === 'BAD_REQUEST' && status === 404;
+  if (isWrongPath || code === 'TOO_LARGE' || code === 'INTERNAL')
+    return new RaftError('BAD_REPLY', rejected, { ip: to });
+  const unsigned = `the reply from ${to} (status ${status}) is not signed with the secret`;
+  return new RaftError('UNAUTHORIZED', unsigned, { ip: to });
+}
