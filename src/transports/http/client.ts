@@ -8,6 +8,7 @@ import { AUTH_HEADER, type Signature } from './auth.js';
 import { Bodies } from './bodies.js';
 import { foreignReply, unreachable, unreadableReply, unsignedReply } from './client-errors.js';
 import type { HttpSettings } from './options.js';
+import { type Permit, RequestLimiter } from './request-limiter.js';
 import { asHeader, CONTENT_TYPE, MISDIRECTED, mediaType, parseEndpoint, TO_HEADER } from './wire.js';
 
 /**
@@ -25,6 +26,8 @@ export interface HttpOutgoing {
   readonly path: string;
   readonly headers: http.OutgoingHttpHeaders;
   readonly body: Buffer | string;
+  /** Whether an abort closes the connection, so that the peer notices it. @default false */
+  readonly closeOnAbort?: boolean;
 }
 
 export interface HttpIncoming {
@@ -40,6 +43,7 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
   readonly #bodies: Bodies;
   /** End the requests under way. */
   readonly #outstanding = new Set<(reason: RaftError) => void>();
+  readonly #limiters = new Map<string, RequestLimiter>();
   #isClosed = false;
 
   constructor(options: Options) {
@@ -49,59 +53,88 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
   }
 
   /**
-   * Sends a request to the peer `to`, once.
+   * Sends a request to the peer `to`, once. An abort rejects at once, but the connection stays open for the late reply and is then reused.
    *
    * @throws RaftError `ABORTED`, `UNREACHABLE`, `BAD_REPLY` (the answer is too large), `TOO_LARGE`
    */
-  send(to: string, outgoing: HttpOutgoing, signal: AbortSignal): Promise<HttpIncoming> {
+  async send(to: string, outgoing: HttpOutgoing, signal: AbortSignal): Promise<HttpIncoming> {
+    if (signal.aborted) throw aborted(to, signal.reason);
+    const length = Buffer.byteLength(outgoing.body);
+    if (length > this.options.bodyLimitBytes)
+      throw new RaftError('TOO_LARGE', `a request to ${to} of ${length} bytes is too large`, { ip: to });
+    const permit = await this.#limiterFor(to).acquire(signal);
+    let request: http.ClientRequest;
+    try {
+      request = this.#open(to, outgoing, signal);
+    } catch (error) {
+      permit.release(false);
+      throw error;
+    }
+    return this.#readResponse(to, request, permit, signal, outgoing.closeOnAbort);
+  }
+
+  /** Rejects all pending requests and closes all connections. */
+  close(): void {
+    this.#isClosed = true;
+    for (const limiter of this.#limiters.values()) limiter.close();
+    for (const fail of this.#outstanding) fail(stopped());
+    this.#agent.destroy();
+  }
+
+  #limiterFor(to: string): RequestLimiter {
+    const limiter = this.#limiters.get(to) ?? new RequestLimiter(to, () => this.#limiters.delete(to));
+    this.#limiters.set(to, limiter);
+    return limiter;
+  }
+
+  #readResponse(
+    to: string,
+    request: http.ClientRequest,
+    permit: Permit,
+    signal: AbortSignal,
+    closeOnAbort = false,
+  ): Promise<HttpIncoming> {
     return new Promise((resolve, reject) => {
-      if (signal.aborted) throw aborted(to, signal.reason);
-      const request = this.#open(to, outgoing, signal);
-      const over = (): void => {
-        signal.removeEventListener('abort', abort);
-        this.#outstanding.delete(end);
+      const finish = (isReusable: boolean): void => {
+        signal.removeEventListener('abort', onAbort);
+        this.#outstanding.delete(fail);
+        permit.release(isReusable);
       };
-      const end = (error: RaftError): void => {
-        over();
+      const fail = (error: RaftError): void => {
+        finish(false);
         reject(error);
         request.destroy();
       };
-      // While a request has no connection, destroying it emits nothing.
-      const abort = (): void => end(aborted(to, signal.reason));
-      const lose = (cause?: Error): void => end(unreachable(to, cause));
-      signal.addEventListener('abort', abort);
-      this.#outstanding.add(end);
-      // The listener for errors stays: one after the answer matters to nobody, but must not end the process.
-      request.on('error', lose).on('close', lose);
+      const onAbort = (): void => {
+        const error = aborted(to, signal.reason);
+        reject(error);
+        // Without a socket nothing was sent, and the agent passes the connection attempt on to the next request.
+        if (closeOnAbort || request.socket === null) fail(error);
+        else permit.markOverdue(() => fail(error));
+      };
+      const onDisconnect = (cause?: Error): void => fail(unreachable(to, cause));
+      signal.addEventListener('abort', onAbort);
+      this.#outstanding.add(fail);
+      // The error listener is never removed, because an error after the response must not crash the process.
+      request.on('error', onDisconnect).on('close', onDisconnect);
       request.on('response', (message) => {
-        request.off('close', lose);
-        const answered = (body: Buffer): void => {
-          over();
+        request.off('close', onDisconnect);
+        const onBody = (body: Buffer): void => {
+          finish(true);
           resolve({ message, status: message.statusCode ?? 0, body });
         };
-        this.#bodies.read(message).then(answered, (error: RaftError) => end(unreadableReply(to, error)));
+        this.#bodies.read(message).then(onBody, (error: RaftError) => fail(unreadableReply(to, error)));
       });
     });
   }
 
-  /** Ends all open requests, and closes all connections. */
-  close(): void {
-    this.#isClosed = true;
-    for (const end of this.#outstanding) end(stopped());
-    this.#agent.destroy();
-  }
-
   #open(to: string, { method, path, headers, body }: HttpOutgoing, signal: AbortSignal): http.ClientRequest {
     if (this.#isClosed) throw stopped();
-    const length = Buffer.byteLength(body);
-    if (length > this.options.bodyLimitBytes) {
-      const what = `a request to ${to} of ${length} bytes is too large`;
-      throw new RaftError('TOO_LARGE', what, { ip: to });
-    }
+    if (signal.aborted) throw aborted(to, signal.reason);
     const endpoint = parseEndpoint(this.options.address(to));
     if (endpoint === null) throw new RaftError('UNREACHABLE', `${to} has no address host:port`, { ip: to });
     const { host, port } = endpoint;
-    const all = { ...headers, 'content-length': length };
+    const all = { ...headers, 'content-length': Buffer.byteLength(body) };
     const asking: Asking = { host, port, method, path, headers: all, agent: this.#agent, asker: signal };
     return http.request(asking).end(body);
   }
@@ -122,7 +155,8 @@ export class HttpClient extends RawHttpClient<HttpClientOptions> {
     const signature = this.options.auth?.sign({ method: 'POST', path, to, body }) ?? null;
     const headers: http.OutgoingHttpHeaders = { 'content-type': CONTENT_TYPE, [TO_HEADER]: asHeader(to) };
     if (signature !== null) headers[AUTH_HEADER] = signature.header;
-    const answer = await this.send(to, { method: 'POST', path, headers, body }, signal);
+    const closeOnAbort = request.type === 'hold';
+    const answer = await this.send(to, { method: 'POST', path, headers, body, closeOnAbort }, signal);
     if (mediaType(answer.message) !== CONTENT_TYPE) throw foreignReply(to, answer.message);
     if (signature !== null) this.#verify(to, answer, signature);
     if (answer.status === MISDIRECTED)

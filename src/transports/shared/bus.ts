@@ -6,6 +6,9 @@ import { type Frame, RpcChannel, stopped } from './rpc-channel.js';
 
 /** How often to check that the peers that were asked are still there, in ms. */
 const LOOK_MS = 250;
+/** After how many silent checks the requests to a peer fail. A peer known to be running may just be busy, so it gets ten seconds. */
+const MAX_SILENT_CHECKS = 2;
+const MAX_SILENT_CHECKS_IF_ALIVE = 40;
 
 export interface BusMessage {
   readonly from: string;
@@ -51,6 +54,8 @@ interface Running {
   readonly peers: Map<string, BusPeer>;
   /** How other peers spell their own names: over a broker only that spelling reaches them. */
   readonly names: Map<string, string>;
+  /** The peers in `names` that have sent a message and have not announced their shutdown. */
+  readonly alive: Set<string>;
   /** The listeners for answers to what was published. */
   readonly published: Map<number, (from: string, reply: unknown) => void>;
   readonly looker: ReturnType<typeof setInterval>;
@@ -95,6 +100,7 @@ export class BusTransport implements Transport {
       isDoubled: false,
       peers: new Map(),
       names: new Map(),
+      alive: new Set(),
       published: new Map(),
       looker,
     };
@@ -178,7 +184,7 @@ export class BusTransport implements Transport {
     const isOwn = isSameIp(from, running.local);
     if (isOwn && !this.#processes.has(process)) this.#doubled(running);
     if (isOwn || !(to === null || to.some((ip) => isSameIp(ip, running.local)))) return;
-    if (running.names.has(keyOf(from))) running.names.set(keyOf(from), from);
+    trackSender(running, message);
     const peer = this.#peer(running, from);
     if (frame.end !== undefined) peer.ended(process);
     else this.#heard(running, peer, message);
@@ -205,12 +211,21 @@ export class BusTransport implements Transport {
   /** Forgets peers with whom nothing is under way, because anybody on the bus can use any name. */
   #look(): void {
     if (this.#running === null) return;
-    const { peers, names } = this.#running;
+    const { peers, names, alive } = this.#running;
     for (const [key, peer] of peers) {
       if (peer.isIdle) peers.delete(key);
-      else if (peer.look()) this.#send(this.#running, [names.get(key) ?? peer.ip], { p: 1 });
+      else if (peer.look(alive.has(key))) this.#send(this.#running, [names.get(key) ?? peer.ip], { p: 1 });
     }
   }
+}
+
+/** Tracks only peers that this node has sent requests to, because anyone on the bus can use any name. */
+function trackSender({ names, alive }: Running, { from, frame }: BusMessage): void {
+  const key = keyOf(from);
+  if (!names.has(key)) return;
+  names.set(key, from);
+  if (frame.end === undefined) alive.add(key);
+  else alive.delete(key);
 }
 
 function forsake({ looker, peers }: Running): void {
@@ -240,11 +255,11 @@ class BusPeer extends RpcChannel {
     this.forsake(unreachable(this.ip));
   }
 
-  /** Returns whether to ask if it is there, because it owes an answer and stays silent. Gives it up if it is still silent at the next check. */
-  look(): boolean {
+  /** Fails the pending requests of a peer that has been silent for too long. Returns whether to ping it. */
+  look(isAlive: boolean): boolean {
     this.#silentLooks = this.isWaiting ? this.#silentLooks + 1 : 0;
-    if (this.#silentLooks > 2) this.unheard();
-    return this.#silentLooks === 2;
+    if (this.#silentLooks > (isAlive ? MAX_SILENT_CHECKS_IF_ALIVE : MAX_SILENT_CHECKS)) this.unheard();
+    return this.isWaiting && this.#silentLooks % 2 === 0;
   }
 }
 

@@ -4,8 +4,10 @@ import * as tls from 'node:tls';
 import type { Endpoint } from '../http/wire.js';
 import { addressesOf } from './dns.js';
 
-/** Time limit of each step of a connection attempt, in ms. When a network heals, a new attempt succeeds before an old one. */
-const STEP_MS = 1_000;
+/** Timeout of a TCP connection attempt, in ms. It is short because a new attempt succeeds sooner than an old one when a partition heals. */
+const CONNECT_MS = 1_000;
+/** Timeout of a TLS or WebSocket handshake, in ms. Unlike the TCP handshake, these take several event loop turns of a peer that may be busy. */
+export const HANDSHAKE_MS = 5_000;
 
 /**
  * Connects to a peer, over TLS if `secure` has options for it. The lookup of its name has no time limit.
@@ -30,8 +32,13 @@ export async function connect(
   const socket = secure === null ? net.connect(to) : tls.connect({ servername, ...secure, ...to });
   // This listener stays: an error that occurs while no request uses the socket must not end the process.
   socket.on('error', () => {});
-  const late = setTimeout(() => socket.destroy(new Error(`no answer within ${STEP_MS} ms`)), STEP_MS);
-  for (const step of ['connectionAttempt', 'connect']) socket.on(step, () => late.refresh());
+  let cancelTimeout = destroyAfter(socket, CONNECT_MS);
+  const restartTimeout = (ms: number): void => {
+    cancelTimeout();
+    cancelTimeout = destroyAfter(socket, ms);
+  };
+  socket.on('connectionAttempt', () => restartTimeout(CONNECT_MS));
+  socket.once('connect', () => restartTimeout(HANDSHAKE_MS));
   try {
     await once(socket, secure === null ? 'connect' : 'secureConnect', { signal });
     return socket;
@@ -39,6 +46,18 @@ export async function connect(
     socket.destroy();
     throw error;
   } finally {
-    clearTimeout(late);
+    cancelTimeout();
   }
+}
+
+/** Starts a timeout and returns a function that cancels it. Pending I/O is handled first, in case this process was the one that was blocked. */
+function destroyAfter(socket: net.Socket, ms: number): () => void {
+  let immediate: NodeJS.Immediate | undefined;
+  const timer = setTimeout(() => {
+    immediate = setImmediate(() => socket.destroy(new Error(`no answer within ${ms} ms`)));
+  }, ms);
+  return () => {
+    clearTimeout(timer);
+    clearImmediate(immediate);
+  };
 }

@@ -6,13 +6,10 @@ import { refuseUpgrade, type UpgradeHandler } from '../http/answers.js';
 import { foreignReply, unreachable } from '../http/client-errors.js';
 import type { HttpSettings } from '../http/options.js';
 import { CONTENT_TYPE, mediaType, parseEndpoint } from '../http/wire.js';
-import { connect } from '../shared/connect.js';
+import { connect, HANDSHAKE_MS } from '../shared/connect.js';
 import { aborted } from '../shared/rpc-channel.js';
 import { WebSocket, WebSocketServer } from '../ws.js';
 import type { Handshake, Introduced } from './handshake.js';
-
-/** How long the other end may take to accept a connection, in ms. */
-const ANSWER_MS = 1_000;
 
 /**
  * The most pieces of one message. Each takes memory of its own, however small it is. Peers send a message as one frame, which the network
@@ -57,8 +54,8 @@ export async function dial<T>(
     };
     const abort = (): void => fail(aborted(to, signal.reason));
     signal.addEventListener('abort', abort, { once: true });
-    const slow = new Error(`no answer within ${ANSWER_MS} ms`);
-    const late = setTimeout(() => fail(unreachable(to, slow)), ANSWER_MS);
+    const slow = new Error(`no answer within ${HANDSHAKE_MS} ms`);
+    const late = setTimeout(() => fail(unreachable(to, slow)), HANDSHAKE_MS);
     const settled = (): void => {
       signal.removeEventListener('abort', abort);
       clearTimeout(late);

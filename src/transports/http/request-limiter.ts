@@ -1,0 +1,122 @@
+import { aborted, stopped } from '../shared/rpc-channel.js';
+
+/** With this many overdue requests, a peer is throttled: new requests wait for one of its connections instead of opening another. */
+export const THROTTLE_AT = 4;
+/** How often a throttled peer still gets a new connection, in ms. All existing ones may be dead. */
+export const PROBE_MS = 1_000;
+/** How long an overdue request stays open before its connection is presumed dead, in ms. */
+export const OVERDUE_MS = 10_000;
+/** The most overdue requests per peer. Only a burst that times out together reaches it. */
+export const MAX_OVERDUE = 16;
+
+/** Permission to keep one request open. */
+export interface Permit {
+  /** Reports that the caller has stopped waiting. `close` is called if the request must not stay open any longer. */
+  markOverdue(close: () => void): void;
+  /** Ends the request. Idempotent. @param isReusable whether its connection returns to the pool */
+  release(isReusable: boolean): void;
+}
+
+interface Waiter {
+  admit(): void;
+  reject(error: Error): void;
+}
+
+/**
+ * Bounds the open requests to one slow peer.
+ *
+ * HTTP/1.1 can only cancel a request by closing its connection, and a busy Node server accepts one connection per event loop turn. If every
+ * late heartbeat caused a reconnect, the accept queue would grow until vote requests waited in it for tens of seconds. So an overdue request
+ * keeps its connection until the reply arrives.
+ *
+ * Throttled requests wait instead of failing, because `releaseOnDisconnect` would take a failure for the death of the peer.
+ */
+export class RequestLimiter {
+  readonly #peer: string;
+  readonly #onIdle: () => void;
+  readonly #open = new Set<Permit>();
+  readonly #overdue = new Map<Permit, NodeJS.Timeout>();
+  readonly #waiting = new Set<Waiter>();
+  #freeConnections = 0;
+  #probeTimer: NodeJS.Timeout | undefined;
+  #isProbeDue = false;
+
+  /** @param onIdle called when no request is open or waiting */
+  constructor(peer: string, onIdle: () => void) {
+    this.#peer = peer;
+    this.#onIdle = onIdle;
+  }
+
+  /** Resolves when a request may be sent. @throws RaftError `ABORTED` */
+  acquire(signal: AbortSignal): Promise<Permit> {
+    if (this.#hasCapacity) return Promise.resolve(this.#newPermit());
+    return new Promise((resolve, reject) => {
+      const onAbort = (): void => waiter.reject(aborted(this.#peer, signal.reason));
+      const dequeue = (): void => {
+        this.#waiting.delete(waiter);
+        signal.removeEventListener('abort', onAbort);
+      };
+      const waiter: Waiter = {
+        admit: () => {
+          dequeue();
+          resolve(this.#newPermit());
+        },
+        reject: (error) => {
+          dequeue();
+          reject(error);
+        },
+      };
+      this.#waiting.add(waiter);
+      signal.addEventListener('abort', onAbort);
+    });
+  }
+
+  /** Rejects the waiting requests. The holders of permits release them. */
+  close(): void {
+    for (const waiter of this.#waiting) waiter.reject(stopped());
+  }
+
+  get #hasCapacity(): boolean {
+    return this.#overdue.size < THROTTLE_AT || this.#freeConnections > 0 || this.#isProbeDue;
+  }
+
+  #newPermit(): Permit {
+    if (this.#freeConnections > 0) this.#freeConnections--;
+    else this.#isProbeDue = false;
+    const permit: Permit = {
+      markOverdue: (close) => this.#markOverdue(permit, close),
+      release: (isReusable) => this.#release(permit, isReusable),
+    };
+    this.#open.add(permit);
+    return permit;
+  }
+
+  #markOverdue(permit: Permit, close: () => void): void {
+    if (this.#overdue.size >= MAX_OVERDUE) close();
+    else this.#overdue.set(permit, setTimeout(close, OVERDUE_MS));
+    this.#probeTimer ??= setInterval(() => {
+      this.#isProbeDue = true;
+      this.#admitWaiting();
+    }, PROBE_MS);
+  }
+
+  #release(permit: Permit, isReusable: boolean): void {
+    if (!this.#open.delete(permit)) return;
+    clearTimeout(this.#overdue.get(permit));
+    this.#overdue.delete(permit);
+    if (this.#overdue.size === 0) {
+      clearInterval(this.#probeTimer);
+      this.#probeTimer = undefined;
+    }
+    if (isReusable) this.#freeConnections++;
+    this.#admitWaiting();
+    if (this.#open.size === 0) this.#onIdle();
+  }
+
+  #admitWaiting(): void {
+    for (const waiter of this.#waiting) {
+      if (!this.#hasCapacity) return;
+      waiter.admit();
+    }
+  }
+}
