@@ -136,7 +136,9 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
     const { host, port } = endpoint;
     const all = { ...headers, 'content-length': Buffer.byteLength(body) };
     const asking: Asking = { host, port, method, path, headers: all, agent: this.#agent, asker: signal };
-    return http.request(asking).end(body);
+    // Packages such as global-agent patch `http.request` to force their own agent. Ours provides the TLS, so that would send clear text.
+    const request = this.options.tls === null ? http.request(asking) : new http.ClientRequest(asking);
+    return request.end(body);
   }
 }
 

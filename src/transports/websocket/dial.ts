@@ -1,4 +1,4 @@
-import type { IncomingMessage } from 'node:http';
+import http, { type IncomingMessage } from 'node:http';
 import type { createConnection as createSocket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { RaftError, textOf } from '../../core/errors.js';
@@ -47,7 +47,7 @@ export async function dial<T>(
   const createConnection = (() => connection) as typeof createSocket;
   const options = { createConnection, headers: { ...headers, host }, maxPayload, perMessageDeflate: false };
   return new Promise((resolve, reject) => {
-    const socket = new WebSocket(`ws://peer${path}`, options);
+    const socket = withUnpatchedRequest(() => new WebSocket(`ws://peer${path}`, options));
     const fail = (error: RaftError): void => {
       reject(error);
       socket.terminate();
@@ -75,6 +75,20 @@ export async function dial<T>(
       }
     });
   });
+}
+
+/**
+ * Packages such as global-agent patch `http.request` to force their own agent, which would ignore our connection and send the handshake in
+ * clear text. `ws` has no option to avoid that function, so it is replaced for the duration of the synchronous constructor call.
+ */
+function withUnpatchedRequest(create: () => WebSocket): WebSocket {
+  const { request } = http;
+  Reflect.set(http, 'request', (options: http.RequestOptions) => new http.ClientRequest(options));
+  try {
+    return create();
+  } finally {
+    Reflect.set(http, 'request', request);
+  }
 }
 
 /** Accepts a connection, or refuses it with the reason. */
