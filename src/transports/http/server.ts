@@ -59,10 +59,9 @@ class OwnServer implements HttpListener {
         : createHttpsServer({ handshakeTimeout: SLOW_CLIENT_MS, ...tls, ...limits }, received);
     this.#server.on('connection', (socket) => this.#connections.add(socket));
     if (upgrade === undefined) return;
-    const take = orRefused(this.#server, upgrade);
     this.#server.on('upgrade', (...args: Parameters<UpgradeHandler>) => {
       this.#connections.upgraded(args[0]);
-      take(...args);
+      if (!upgrade(...args)) refuseUpgrade(args[1], UNKNOWN_UPGRADE);
     });
   }
 
@@ -90,45 +89,39 @@ class OwnServer implements HttpListener {
 
 /** Puts `mounted` on somebody else's server, before its own request listeners. */
 function mount(server: Server | TlsServer, mounted: Mounted): HttpListener {
-  const door = doors.get(server) ?? new SharedServer(server);
-  doors.set(server, door);
+  const shared = sharedServers.get(server) ?? new SharedServer(server);
+  sharedServers.set(server, shared);
   return {
-    open: async () => door.add(mounted),
+    open: async () => shared.add(mounted),
     close: (answered) => {
-      door.remove(mounted);
+      shared.remove(mounted);
       return answered;
     },
   };
 }
 
-/** Refuses an upgrade that `upgrade` does not accept, unless somebody else listens for upgrades. */
-function orRefused(server: Server | TlsServer, upgrade: UpgradeHandler) {
-  return (...args: Parameters<UpgradeHandler>): void => {
-    if (upgrade(...args) || server.listenerCount('upgrade') > 1) return;
-    refuseUpgrade(args[1], { code: 'BAD_REQUEST', message: 'there is nothing to upgrade to' });
-  };
-}
+const UNKNOWN_UPGRADE = { code: 'BAD_REQUEST', message: 'there is nothing to upgrade to' } as const;
 
-/** One front door for each server, because several transports may be mounted on it, and removed in any order. */
-const doors = new WeakMap<Server | TlsServer, SharedServer>();
+/** One wrapper per server, because several transports may be mounted on it and removed in any order. */
+const sharedServers = new WeakMap<Server | TlsServer, SharedServer>();
 
 class SharedServer {
   readonly #server: Server | TlsServer;
   readonly #mounted = new Map<string, Mounted>();
-  /** One listener for all that is mounted. Several would each leave it to the others to refuse an upgrade that is for nobody. */
-  readonly #onUpgrade: ReturnType<typeof orRefused>;
+  /** Receives the upgrades that no transport took, and rejects them unless the application listens for upgrades too. */
+  readonly #onUpgrade = (...[, socket]: Parameters<UpgradeHandler>): void => {
+    if (this.#server.listenerCount('upgrade') === 1) refuseUpgrade(socket, UNKNOWN_UPGRADE);
+  };
 
   /**
-   * Takes each request before the server's listeners are called. One more listener could not keep a request from the others, and they would
-   * answer those of peers, too. This stays for good, because somebody else may replace `emit` after it; without a transport it changes nothing.
+   * Wraps `emit` to intercept requests and upgrades. A listener could not hide them from the application's own handler or `WebSocketServer`,
+   * which would respond as well. The wrapper is never removed, because other code may wrap `emit` later; without a transport it does nothing.
    */
   constructor(server: Server | TlsServer) {
     this.#server = server;
-    this.#onUpgrade = orRefused(server, (...args) =>
-      [...this.#mounted.values()].some(({ upgrade }) => upgrade?.(...args)),
-    );
     const emit: (event: string, ...args: unknown[]) => boolean = server.emit.bind(server);
     server.emit = (event: string, ...args: unknown[]): boolean => {
+      if (event === 'upgrade' && this.#takeUpgrade(args as Parameters<UpgradeHandler>)) return true;
       if (event !== 'request' || this.#mounted.size === 0) return emit(event, ...args);
       const [req, res] = args as Parameters<RequestListener>;
       // Each transport is asked in turn. What is for none of them goes to the server's own listeners.
@@ -154,6 +147,10 @@ class SharedServer {
   remove(mounted: Mounted): void {
     if (this.#mounted.get(mounted.path) === mounted) this.#mounted.delete(mounted.path);
     this.#listenForUpgrades();
+  }
+
+  #takeUpgrade(args: Parameters<UpgradeHandler>): boolean {
+    return [...this.#mounted.values()].some(({ upgrade }) => upgrade?.(...args));
   }
 
   /** Without a listener for upgrades, a server answers such requests like any other. */
