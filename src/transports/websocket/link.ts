@@ -7,6 +7,7 @@ import type { Receive } from '../../runtime/transport.js';
 import { isShort, parsed, parseJsonInTurns } from '../../wire/parse-json.js';
 import { unreachable } from '../http/client-errors.js';
 import { type Frame, RpcChannel } from '../shared/rpc-channel.js';
+import type { MessageBudget } from './message-budget.js';
 import type { Seal } from './seal.js';
 
 /** How much the other end may leave unread, as a multiple of the largest message. If it is more, that end has stopped reading. */
@@ -35,6 +36,7 @@ export interface LinkOptions {
   readonly bodyLimitBytes: number;
   /** The connection that carries the WebSocket. */
   readonly stream: Duplex;
+  readonly budget: MessageBudget;
   readonly seal: Seal | null;
   readonly receive: Receive;
 }
@@ -55,7 +57,8 @@ export class Link extends RpcChannel {
   #heardAtOnce = 0;
   /** Handles messages that were read, but came after those. */
   readonly #waiting: (() => void)[] = [];
-  #parsing = 0;
+  /** Long messages that wait to be parsed. The first may be in progress. */
+  readonly #unparsed: string[] = [];
   #marks = 0;
 
   constructor(socket: WebSocket, options: LinkOptions) {
@@ -66,6 +69,8 @@ export class Link extends RpcChannel {
     this.peer = peer;
     this.isDialed = options.isDialed;
     this.isProven = options.isDialed || options.seal === null;
+    options.budget.add(this);
+    this.#meterIncoming();
     socket.on('message', (data, isBinary) => this.#inTurn(() => this.#hear(data, isBinary)));
     socket.on('pong', () => {
       this.#silentLooks = 0;
@@ -78,6 +83,7 @@ export class Link extends RpcChannel {
       });
     }
     socket.once('close', (code) => {
+      this.#dropBuffers();
       this.end(unreachable(peer.ip, cause ?? new Error(`the WebSocket was closed with code ${code}`)));
       this.onEnd();
     });
@@ -128,7 +134,30 @@ export class Link extends RpcChannel {
   }
 
   cut(): void {
+    this.#dropBuffers();
     this.#socket.terminate();
+  }
+
+  #dropBuffers(): void {
+    this.#unparsed.length = 0;
+    this.#options.budget.remove(this);
+  }
+
+  /** Charges the budget for the incomplete message that `ws` is buffering: the bytes since the last message, less control frames. */
+  #meterIncoming(): void {
+    const { stream, budget, isDialed } = this.#options;
+    // Frames from the dialing end carry a four-byte mask.
+    const controlHeaderBytes = isDialed ? 2 : 6;
+    let buffered = 0;
+    const charge = (bytes: number): void => {
+      buffered += bytes;
+      budget.charge(this, bytes);
+    };
+    const onControlFrame = ({ length }: Buffer): void =>
+      charge(-Math.min(buffered, controlHeaderBytes + length));
+    stream.prependListener('data', ({ length }: Buffer) => charge(length));
+    this.#socket.on('message', () => charge(-buffered));
+    this.#socket.on('ping', onControlFrame).on('pong', onControlFrame);
   }
 
   /** Calls `handle` now, or after the messages that came before. */
@@ -153,7 +182,7 @@ export class Link extends RpcChannel {
 
   /** Reads on when everything that was read is handled, or will be in this turn. */
   #readOn(): void {
-    if (this.#parsing > 0 || this.#heardAtOnce === MAX_AT_ONCE) return;
+    if (this.#unparsed.length > 0 || this.#heardAtOnce === MAX_AT_ONCE) return;
     this.#socket.resume();
     // The end may have waited for these messages only.
     this.onIdle?.();
@@ -167,15 +196,24 @@ export class Link extends RpcChannel {
     const text = seal === null ? data.toString() : seal.open(data.toString());
     if (text === null || isBinary) this.#socket.close(PROTOCOL_ERROR);
     else if (isShort(text)) this.#take(parsed(text));
-    else void this.#hearLong(text);
+    else this.#enqueueLong(text);
   }
 
-  /** Parses a long message in small parts. Nothing else is read meanwhile. */
-  async #hearLong(text: string): Promise<void> {
-    this.#parsing++;
+  /** Queues a long message for incremental parsing. Nothing more is read from this connection until it is parsed. */
+  #enqueueLong(text: string): void {
+    const { budget } = this.#options;
     this.#socket.pause();
+    this.#unparsed.push(text);
+    budget.charge(this, heapBytesOf(text));
+    budget.enqueueParse(() => this.#parseNext());
+  }
+
+  async #parseNext(): Promise<void> {
+    const [text] = this.#unparsed;
+    if (text === undefined) return;
     const frame = await parseJsonInTurns(text, turn).catch(() => null);
-    this.#parsing--;
+    this.#unparsed.shift();
+    this.#options.budget.charge(this, -heapBytesOf(text));
     if (this.isOpen) this.#take(frame);
     this.#readOn();
   }
@@ -200,12 +238,24 @@ export class Link extends RpcChannel {
       throw new RaftError('TOO_LARGE', what, { ip: peer.ip });
     }
     if (!this.isOpen) return;
+    const message = seal === null ? text : seal.close(text);
     if (this.#socket.bufferedAmount > MAX_UNTAKEN * bodyLimitBytes) this.cut();
-    else this.#socket.send(seal === null ? text : seal.close(text));
+    else if (frame.a === undefined) this.#socket.send(message);
+    else this.#sendReply(message);
+  }
+
+  /** Any client can cause replies, so they count against the budget. Requests go only to members, and the limit per connection suffices. */
+  #sendReply(message: string): void {
+    const { budget } = this.#options;
+    const bytes = heapBytesOf(message);
+    this.#socket.send(message, () => budget.charge(this, -bytes));
+    budget.charge(this, bytes);
   }
 
   /** Pings the other end if it was silent for two checks, and ends the connection if it stays silent until the next one. */
   look(): void {
+    // A paused connection cannot receive a pong.
+    if (this.#unparsed.length > 0) return;
     this.#silentLooks++;
     if (this.#silentLooks > 2) this.cut();
     else if (this.#silentLooks === 2 && this.isOpen) this.#socket.ping();
@@ -213,6 +263,12 @@ export class Link extends RpcChannel {
 
   #endWhenIdle(): void {
     this.onIdle = () => this.#endWhenIdle();
-    if (this.isIdle && this.#parsing === 0 && this.#waiting.length === 0) this.#socket.close(GOING_AWAY);
+    if (this.isIdle && this.#unparsed.length === 0 && this.#waiting.length === 0)
+      this.#socket.close(GOING_AWAY);
   }
+}
+
+/** V8 needs up to two bytes per character. */
+function heapBytesOf(text: string): number {
+  return 2 * text.length;
 }

@@ -13,6 +13,7 @@ import { dial, take } from './dial.js';
 import { Handshake, type Introduced } from './handshake.js';
 import { FRAME_BYTES, Link } from './link.js';
 import { Links } from './links.js';
+import { MessageBudget } from './message-budget.js';
 
 export type { HttpTlsOptions, HttpTransportOptions } from '../http/options.js';
 
@@ -57,8 +58,9 @@ export class WebSocketTransport extends BaseHttpTransport {
     const path = `${settings.path}/link`;
     const process = randomBytes(8).toString('hex');
     const handshake = new Handshake(path, { ip: local, process }, settings.auth);
+    const budget = new MessageBudget(bodyLimitBytes);
     const linkOf = (isDialed: boolean, { peer, seal }: Introduced, socket: WebSocket, stream: Duplex): Link =>
-      new Link(socket, { peer, stream, seal, isDialed, bodyLimitBytes, receive });
+      new Link(socket, { peer, stream, budget, seal, isDialed, bodyLimitBytes, receive });
     const linking = { ...settings, path, handshake, maxPayload: bodyLimitBytes + FRAME_BYTES };
     const links = new Links(
       local,
