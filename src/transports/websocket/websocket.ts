@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import type { WebSocket } from 'ws';
 import { checkOption } from '../../core/errors.js';
+import { MAX_MS } from '../../core/timing.js';
 import type { Receive } from '../../runtime/transport.js';
 import { refuseUpgrade, type UpgradeHandler } from '../http/answers.js';
 import { HttpHandler } from '../http/handler.js';
@@ -24,7 +25,7 @@ const LEAST_LIMIT_BYTES = 128;
 export interface WebSocketTransportOptions extends HttpTransportOptions {
   /**
    * How often to check that the other end of a connection is still there, in ms: an integer from 10. If it was silent for two checks, it
-   * is pinged. If it stays silent until the next one, the connection ends.
+   * is pinged. If it stays silent until the next one, the connection ends. Values above Node's timer limit (about 24.8 days) are capped.
    *
    * @default 1_000
    */
@@ -50,7 +51,7 @@ export class WebSocketTransport extends BaseHttpTransport {
   constructor({ pingMs = 1_000, ...options }: WebSocketTransportOptions = {}) {
     super(options);
     checkOption('pingMs', Number.isSafeInteger(pingMs) && pingMs >= 10, 'an integer from 10', pingMs);
-    this.#pingMs = pingMs;
+    this.#pingMs = Math.min(pingMs, MAX_MS);
   }
 
   protected override assemble(local: string, receive: Receive, settings: HttpSettings): HttpParts {
