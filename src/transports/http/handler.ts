@@ -11,6 +11,10 @@ import { asHeader, CONTENT_TYPE, METHODS, MISDIRECTED, mediaType, TO_HEADER, tex
 /** The most `GET` requests that are answered at a time. Anybody may send them, and they wait in the same queue as those of peers. */
 const MAX_GETS = 100;
 
+/** The load balancer check. HAProxy sends `OPTIONS` by default. */
+const LEADER_CHECK = 'is-leader';
+const ROUTES = { ...METHODS, [LEADER_CHECK]: ['GET', 'HEAD', 'OPTIONS'] };
+
 export interface HttpHandlerOptions extends Pick<HttpSettings, 'auth' | 'bodyLimitBytes' | 'path' | 'ui'> {
   readonly local: string;
   readonly receive: Receive;
@@ -43,13 +47,14 @@ export class HttpHandler extends BaseHandler {
   ): HttpReply | null | Promise<HttpReply> {
     const { method = '' } = req;
     const page = Object.hasOwn(PAGE_METHODS, type) ? this.#page : null;
-    const all: Readonly<Record<string, readonly string[]>> = page === null ? METHODS : PAGE_METHODS;
+    const all: Readonly<Record<string, readonly string[]>> = page === null ? ROUTES : PAGE_METHODS;
     const allowed = Object.hasOwn(all, type) ? all[type] : undefined;
     if (allowed === undefined) return this.#refuseUnknown(req, res, type);
     if (!allowed.includes(method)) {
       res.setHeader('allow', allowed.join(', '));
       return written({ code: 'BAD_REQUEST', message: `${type} takes ${allowed.join(', ')}` }, 405);
     }
+    if (type === LEADER_CHECK) return this.#checkLeader(req);
     if (method === 'POST') return this.#post(req, res, type);
     return page === null ? this.#get(req, type) : page.answer(req, res, type);
   }
@@ -59,6 +64,13 @@ export class HttpHandler extends BaseHandler {
     const { auth, path } = this.#options;
     if (auth !== null && req.method === 'POST') this.#verify(auth, res, type, await this.bodies.read(req));
     return written({ code: 'UNSUPPORTED', message: `there is nothing at ${path}/${type}` }, 404);
+  }
+
+  /** Needs no secret, so it reveals only one bit. It reads the metrics because, unlike `state`, they never wait behind a slow disk write. */
+  async #checkLeader(req: IncomingMessage): Promise<HttpReply> {
+    const reply = await this.#options.receive({ type: 'metrics' }, nameOf(req.socket));
+    const isLeader = 'isLeader' in reply && reply.isLeader;
+    return { status: isLeader ? 200 : 503, type: 'application/json', body: JSON.stringify({ isLeader }) };
   }
 
   async #get(req: IncomingMessage, type: string): Promise<HttpReply> {

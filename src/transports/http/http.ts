@@ -14,6 +14,8 @@ export type { HttpTlsOptions, HttpTransportOptions } from './options.js';
  *
  * `GET {path}/peer`, `/leader` and `/state` are for people and health checks. `/state` has the status 503 while no leader is known. `{path}/ui`
  * is the status page. `POST {path}/resign` makes the leader hand over; see `remoteOrders`.
+ *
+ * `GET {path}/is-leader` is for load balancers: it returns 200 while this node holds the lease and 503 otherwise, and needs no secret.
  */
 export class HttpTransport extends BaseHttpTransport {
   protected override assemble(local: string, receive: Receive, settings: HttpSettings): HttpParts {
