@@ -7,8 +7,10 @@ export interface RaftWarning {
    * - `LEARNING`: this node joined a cluster that holds data with an empty store, so it cannot vote.
    * - `NACOS_LACKS`: this node cannot fetch some of the leader's data, and will not become the leader without it.
    * - `NACOS_RULES`: the cluster has only the guarantees of Nacos.
+   * - `NO_AUTHENTICATION`: the transport listens beyond loopback without a secret or client certificates.
    * - `NO_LEADER`: there has been no leader for several election timeouts. The message says why and what to do.
    * - `NO_MEMBERS`: there is a transport but no member list, so this node is a cluster of its own.
+   * - `OUTDATED_DEPENDENCY`: the installed version of `ws` lacks memory limits that `WebSocketTransport` relies on.
    * - `RECORD_ROLLED_BACK`: the shared record of a `Replica` was deleted, or went back to an earlier term.
    * - `RECORD_UNAVAILABLE`: a `Replica` cannot read or write its shared record. The message includes the database's error.
    * - `SCHEDULE_CLOCK_SKEW`: a schedule is waiting because its stored time is ahead of this node's clock.
@@ -25,8 +27,10 @@ export interface RaftWarning {
     | 'LEARNING'
     | 'NACOS_LACKS'
     | 'NACOS_RULES'
+    | 'NO_AUTHENTICATION'
     | 'NO_LEADER'
     | 'NO_MEMBERS'
+    | 'OUTDATED_DEPENDENCY'
     | 'RECORD_ROLLED_BACK'
     | 'RECORD_UNAVAILABLE'
     | 'SCHEDULE_CLOCK_SKEW'

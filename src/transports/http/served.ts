@@ -1,9 +1,11 @@
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { type ErrorReply, RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { withoutOrders } from '../../node/controller.js';
+import type { RaftWarning } from '../../runtime/health/warnings.js';
 import type { Receive, RequestOptions, Transport } from '../../runtime/transport.js';
 import { type RequestHandler, refuseUpgrade, send, type UpgradeHandler, written } from './answers.js';
+import { exposedAddressOfServer, exposedAddressOfSocket, noAuthentication } from './exposure.js';
 import {
   BODY_LIMIT_BYTES,
   type HttpSettings,
@@ -32,6 +34,7 @@ export interface HttpParts {
 
 interface Running extends HttpParts {
   readonly host: HttpListener | null;
+  readonly warn: (warning: RaftWarning) => void;
 }
 
 /** The common part of all transports over HTTP. It starts, stops, and recognizes the requests that are for it. */
@@ -39,6 +42,9 @@ export abstract class BaseHttpTransport implements Transport {
   protected readonly path: string;
   readonly maxRequestBytes: number;
   readonly #options: HttpTransportOptions;
+  /** @internal */
+  protected readonly supportsSecret: boolean = true;
+  #hasWarnedOfExposure = false;
   #running: Running | null = null;
   /** Resolves when the last start or stop has ended. They take turns, because the port is free only after the stop. */
   #turn: Promise<void> = Promise.resolve();
@@ -58,6 +64,7 @@ export abstract class BaseHttpTransport implements Transport {
    */
   readonly handler: RequestHandler = (req, res, next) => {
     const type = this.#typeOf(req);
+    if (type !== null) this.#checkConnection(req);
     if (type === null && next !== undefined) next();
     else if (type === null) {
       const message = `there is nothing here except ${this.path}`;
@@ -69,6 +76,7 @@ export abstract class BaseHttpTransport implements Transport {
   /** @internal Accepts upgrades at `link` below the path. */
   protected readonly takeLink: UpgradeHandler = (req, socket, head) => {
     if (this.#typeOf(req) !== 'link') return false;
+    this.#checkConnection(req);
     if (this.#running === null) refuseUpgrade(socket, NOT_RUNNING);
     else this.#running.inbound.upgrade?.(req, socket, head);
     return true;
@@ -96,15 +104,21 @@ export abstract class BaseHttpTransport implements Transport {
    * @throws RaftError `UNREACHABLE` with its `cause` if it cannot listen; `DUPLICATE_PEER` if another transport is mounted at this `path` of the
    *   `server`; `INVALID_STATE` if it is in use; `BAD_OPTION` if `local` is not an address; `ABORTED` if it was stopped meanwhile
    */
-  async start(local: string, receive: Receive): Promise<void> {
+  async start(
+    local: string,
+    receive: Receive,
+    _failed?: (error: RaftError) => void,
+    warn: (warning: RaftWarning) => void = () => {},
+  ): Promise<void> {
     if (this.#running !== null)
       throw new RaftError('INVALID_STATE', 'this transport is in use: give each node its own');
     const { secret, remoteOrders = secret !== undefined } = this.#options;
     const settings = settingsOf(this.#options);
-    const parts = this.assemble(local, remoteOrders ? receive : withoutOrders(receive), settings);
+    const parts = this.assemble(local, remoteOrders ? receive : withoutOrders(receive), settings, warn);
     const upgrade = parts.inbound.upgrade === undefined ? undefined : this.takeLink;
-    const mounted = { path: this.path, handler: this.handler, upgrade };
-    const running = { ...parts, host: listenerFor(this.#options, settings.address(local), mounted) };
+    const onListening = (server: Server): void => this.#warnIfExposed(exposedAddressOfServer(server));
+    const mounted = { path: this.path, handler: this.handler, upgrade, onListening };
+    const running = { ...parts, warn, host: listenerFor(this.#options, settings.address(local), mounted) };
     this.#running = running;
     const opened = this.#turn.then(() => running.host?.open());
     this.#turn = opened.catch(() => {});
@@ -131,7 +145,28 @@ export abstract class BaseHttpTransport implements Transport {
   }
 
   /** @internal */
-  protected abstract assemble(local: string, receive: Receive, settings: HttpSettings): HttpParts;
+  protected abstract assemble(
+    local: string,
+    receive: Receive,
+    settings: HttpSettings,
+    warn: (warning: RaftWarning) => void,
+  ): HttpParts;
+
+  #checkConnection({ socket }: IncomingMessage): void {
+    if (this.#running?.host === null) this.#warnIfExposed(exposedAddressOfSocket(socket));
+  }
+
+  #warnIfExposed(address: string | null): void {
+    if (
+      address === null ||
+      this.#options.secret !== undefined ||
+      this.#hasWarnedOfExposure ||
+      this.#running === null
+    )
+      return;
+    this.#hasWarnedOfExposure = true;
+    this.#running.warn(noAuthentication(address, this.supportsSecret));
+  }
 
   /** Returns the part of the path below that of the transport, or null if the request is for somebody else. */
   #typeOf(req: IncomingMessage & { originalUrl?: string }): string | null {

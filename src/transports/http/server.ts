@@ -23,6 +23,8 @@ interface Mounted {
   readonly handler: RequestHandler;
   /** Accepts connections that are upgraded. */
   readonly upgrade: UpgradeHandler | undefined;
+  /** Called once the server has an address. */
+  readonly onListening: (server: Server | TlsServer) => void;
 }
 
 /** Returns the server for these options, or null if requests come only through a handler that is mounted elsewhere. */
@@ -43,7 +45,7 @@ class OwnServer implements HttpListener {
   readonly #server: Server | TlsServer;
   readonly #connections: Connections;
 
-  constructor(endpoint: Endpoint, tls: TlsOptions | null, { handler, upgrade }: Mounted) {
+  constructor(endpoint: Endpoint, tls: TlsOptions | null, { handler, upgrade, onListening }: Mounted) {
     this.#endpoint = endpoint;
     const limits = {
       headersTimeout: SLOW_CLIENT_MS,
@@ -58,6 +60,7 @@ class OwnServer implements HttpListener {
         ? createHttpServer(limits, received)
         : createHttpsServer({ handshakeTimeout: SLOW_CLIENT_MS, ...tls, ...limits }, received);
     this.#server.on('connection', (socket) => this.#connections.add(socket));
+    this.#server.on('listening', () => onListening(this.#server));
     if (upgrade === undefined) return;
     this.#server.on('upgrade', (...args: Parameters<UpgradeHandler>) => {
       this.#connections.upgraded(args[0]);
@@ -91,9 +94,15 @@ class OwnServer implements HttpListener {
 function mount(server: Server | TlsServer, mounted: Mounted): HttpListener {
   const shared = sharedServers.get(server) ?? new SharedServer(server);
   sharedServers.set(server, shared);
+  const onListening = (): void => mounted.onListening(server);
   return {
-    open: async () => shared.add(mounted),
+    open: async () => {
+      shared.add(mounted);
+      if (server.listening) onListening();
+      else server.once('listening', onListening);
+    },
     close: (answered) => {
+      server.off('listening', onListening);
       shared.remove(mounted);
       return answered;
     },

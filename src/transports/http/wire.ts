@@ -96,6 +96,11 @@ export interface Endpoint {
   readonly port: number;
 }
 
+/** Whether a host name or IP address (without brackets) is reachable only from this machine. */
+export function isLoopback(host: string): boolean {
+  return /^(?:localhost|::1|(?:::ffff:)?127(?:\.\d+){3})$/i.test(host);
+}
+
 /** Reads `host:port`, with or without brackets around an IPv6 address. Returns null for anything else. */
 export function parseEndpoint(address: string): Endpoint | null {
   const match = /^(?:\[([\da-f:.]+)\]|([^\s/?#@[\]]+)):(\d{1,5})$/i.exec(address);

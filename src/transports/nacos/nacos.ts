@@ -36,6 +36,8 @@ export interface NacosTransportOptions
  * Numbers in values are those of JavaScript: an integer above 2^53 loses digits when it passes through a raftbeat peer.
  */
 export class NacosTransport extends BaseHttpTransport {
+  /** @internal */
+  protected override readonly supportsSecret: boolean = false;
   readonly #bodyLimitBytes: number;
 
   /** @throws RaftError `BAD_OPTION` naming the option */

@@ -10,14 +10,7 @@ import { connect, HANDSHAKE_MS } from '../shared/connect.js';
 import { aborted } from '../shared/rpc-channel.js';
 import { WebSocket, WebSocketServer } from '../ws.js';
 import type { Handshake, Introduced } from './handshake.js';
-
-/**
- * The most pieces of one message. Each takes memory of its own, however small it is. Peers send a message as one frame, which the network
- * cuts into packets.
- */
-const MAX_FRAGMENTS = 1_024;
-const MAX_PACKETS = 16_384;
-const MIN_PACKET_BYTES = 256;
+import { wsLimits } from './ws-limits.js';
 
 export interface LinkingOptions extends Pick<HttpSettings, 'address' | 'tls'> {
   readonly path: string;
@@ -45,7 +38,7 @@ export async function dial<T>(
   });
   const { headers, taken } = handshake.call(to);
   const createConnection = (() => connection) as typeof createSocket;
-  const options = { createConnection, headers: { ...headers, host }, maxPayload, perMessageDeflate: false };
+  const options = { createConnection, headers: { ...headers, host }, ...wsLimits(maxPayload) };
   return new Promise((resolve, reject) => {
     const socket = withUnpatchedRequest(() => new WebSocket(`ws://peer${path}`, options));
     const fail = (error: RaftError): void => {
@@ -99,18 +92,11 @@ export function take(
 ): void {
   try {
     const introduced = handshake.take(req);
-    // The types of `ws` lack the last two options.
-    const limits = {
-      maxPayload,
-      maxFragments: MAX_FRAGMENTS,
-      maxBufferedChunks: MAX_PACKETS + Math.floor(maxPayload / MIN_PACKET_BYTES),
-    };
     // One for each connection, because the headers of each answer are its own.
     const server = new WebSocketServer({
       noServer: true,
       clientTracking: false,
-      perMessageDeflate: false,
-      ...limits,
+      ...wsLimits(maxPayload),
     });
     server.on('headers', (lines: string[]) => {
       for (const [name, value] of Object.entries(introduced.headers)) lines.push(`${name}: ${value}`);

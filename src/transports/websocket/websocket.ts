@@ -5,6 +5,7 @@ import type { Duplex } from 'node:stream';
 import type { WebSocket } from 'ws';
 import { checkOption } from '../../core/errors.js';
 import { MAX_MS } from '../../core/timing.js';
+import type { RaftWarning } from '../../runtime/health/warnings.js';
 import type { Receive } from '../../runtime/transport.js';
 import { refuseUpgrade, type UpgradeHandler } from '../http/answers.js';
 import { HttpHandler } from '../http/handler.js';
@@ -15,6 +16,7 @@ import { Handshake, type Introduced } from './handshake.js';
 import { FRAME_BYTES, Link } from './link.js';
 import { Links } from './links.js';
 import { MessageBudget } from './message-budget.js';
+import { warnIfWsIsOutdated } from './ws-limits.js';
 
 export type { HttpTlsOptions, HttpTransportOptions } from '../http/options.js';
 
@@ -54,7 +56,13 @@ export class WebSocketTransport extends BaseHttpTransport {
     this.#pingMs = Math.min(pingMs, MAX_MS);
   }
 
-  protected override assemble(local: string, receive: Receive, settings: HttpSettings): HttpParts {
+  protected override assemble(
+    local: string,
+    receive: Receive,
+    settings: HttpSettings,
+    warn: (warning: RaftWarning) => void,
+  ): HttpParts {
+    warnIfWsIsOutdated(warn);
     const bodyLimitBytes = Math.max(settings.bodyLimitBytes, LEAST_LIMIT_BYTES);
     const path = `${settings.path}/link`;
     const process = randomBytes(8).toString('hex');

@@ -1,0 +1,34 @@
+// Detects servers that unauthenticated clients on other machines can reach.
+import type { Server, Socket } from 'node:net';
+import type { TLSSocket, TlsOptions } from 'node:tls';
+import type { RaftWarning } from '../../runtime/health/warnings.js';
+import { isLoopback } from './wire.js';
+
+/** Returns the address of a server that listens beyond loopback without requiring client certificates, or null. */
+export function exposedAddressOfServer(server: Server): string | null {
+  const bound = server.address();
+  // A string is the path of a Unix socket.
+  if (bound === null || typeof bound === 'string') return null;
+  const { requestCert, rejectUnauthorized } = server as TlsOptions;
+  return requestCert && rejectUnauthorized ? null : unlessLoopback(bound.address, bound.port);
+}
+
+/** The same for one connection, where the transport is mounted as a handler and does not know its server. */
+export function exposedAddressOfSocket(socket: Socket): string | null {
+  const { localAddress, localPort, authorized } = socket as Partial<TLSSocket>;
+  if (authorized || localAddress === undefined || localPort === undefined) return null;
+  return unlessLoopback(localAddress, localPort);
+}
+
+export function noAuthentication(address: string, supportsSecret: boolean): RaftWarning {
+  const remedy = supportsSecret ? 'Give all nodes the same secret' : 'Restrict access to the port';
+  return {
+    code: 'NO_AUTHENTICATION',
+    message: `listening on ${address} without a secret or client certificates, so anyone who can reach this port can act as a cluster member. ${remedy}, or require client certificates`,
+  };
+}
+
+function unlessLoopback(address: string, port: number): string | null {
+  if (isLoopback(address)) return null;
+  return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
+}

@@ -1,0 +1,40 @@
+import type { RaftWarning } from '../../runtime/health/warnings.js';
+import { WebSocketServer } from '../ws.js';
+
+/** Each fragment and each packet takes memory, however small it is. Peers send a message as one frame, which the network splits into packets. */
+const MAX_FRAGMENTS = 1_024;
+const MAX_PACKETS = 16_384;
+const MIN_PACKET_BYTES = 256;
+
+/** The limits that older versions of `ws` lack. For the last one, the default is used. */
+const REQUIRED_LIMITS = ['maxFragments', 'maxBufferedChunks', 'maxPendingAutoPongs'];
+
+interface WsLimits {
+  readonly maxPayload: number;
+  readonly maxFragments: number;
+  readonly maxBufferedChunks: number;
+  readonly perMessageDeflate: false;
+}
+
+/** Returns the `ws` options that bound the memory of one connection. */
+export function wsLimits(maxMessageBytes: number): WsLimits {
+  // `ws` truncates its limits to 32 bits.
+  const maxPayload = Math.min(maxMessageBytes, 2 ** 31 - 1);
+  return {
+    maxPayload,
+    maxFragments: MAX_FRAGMENTS,
+    maxBufferedChunks: MAX_PACKETS + Math.floor(maxPayload / MIN_PACKET_BYTES),
+    perMessageDeflate: false,
+  };
+}
+
+/** Warns if the installed `ws` lacks a limit. Checks its default options, because a bundle has no `package.json` to read a version from. */
+export function warnIfWsIsOutdated(warn: (warning: RaftWarning) => void): void {
+  const { options } = new WebSocketServer({ noServer: true });
+  const missing = REQUIRED_LIMITS.filter((name) => !(name in options));
+  if (missing.length === 0) return;
+  warn({
+    code: 'OUTDATED_DEPENDENCY',
+    message: `the installed version of ws does not support ${missing.join(', ')}, so a connected client could exhaust this process's memory. Upgrade to ws 8.23 or later`,
+  });
+}
