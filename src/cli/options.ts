@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { SecureContextOptions } from 'node:tls';
 import { MAX_MS } from '../core/timing.js';
-import { withoutLineEnd } from '../transports/http/options.js';
+import { readSecretFile, readSecrets } from '../env/parse.js';
 import { bad } from './command.js';
 
 /** The options of all commands that ask peers, for `parseArgs`. */
@@ -21,8 +21,8 @@ export const ASKING_HELP = `  --json            print JSON
 export interface Asking {
   readonly timeoutMs: number;
   readonly tls: SecureContextOptions;
-  /** Signs orders. */
-  readonly secret?: string | undefined;
+  /** The first one signs admin commands. */
+  readonly secret?: readonly string[] | undefined;
 }
 
 /** @throws RaftError `BAD_OPTION` */
@@ -49,7 +49,8 @@ export function read(name: string, path: string): string {
 /** The help text about who may give orders, and that of the option `--secret-file`. */
 export const SECRET_HELP =
   'It obeys only if you have the secret of the\nmembers, or if its transport has `remoteOrders: true`.';
-export const SECRET_FILE_HELP = `  --secret-file FILE    a file with the secret of the members (default: the environment variable RAFTBEAT_SECRET)`;
+export const SECRET_FILE_HELP = `  --secret-file FILE    a file with the cluster's secret (default: the environment variable RAFTBEAT_SECRETS, a JSON array
+                    whose first secret signs; else RAFTBEAT_SECRET; else RAFTBEAT_SECRET_FILE)`;
 
 /** Reads the options of a command that gives orders to peers. @throws RaftError `BAD_OPTION` */
 export function readOrdering(values: Readonly<Record<string, unknown>>): Asking {
@@ -57,16 +58,11 @@ export function readOrdering(values: Readonly<Record<string, unknown>>): Asking 
 }
 
 /**
- * Reads the secret of the members from a file, without its line end, or from the environment. It cannot be an argument, because everybody
- * on the machine can see those.
+ * Reads the cluster's secrets from `--secret-file` or the environment. There is no flag for the secret itself, because other users of the
+ * machine can see a process's arguments.
  *
  * @throws RaftError `BAD_OPTION`
  */
-export function readSecret(file: string | undefined): string | undefined {
-  const secret = file === undefined ? process.env['RAFTBEAT_SECRET'] : read('secret-file', file);
-  const whole = withoutLineEnd(secret ?? '');
-  if (whole === '' && file === undefined) return undefined;
-  const source = file === undefined ? 'RAFTBEAT_SECRET' : '--secret-file';
-  if (whole.length < 16) throw bad(`${source}: expected a secret of at least 16 characters`);
-  return whole;
+export function readSecret(file: string | undefined): readonly string[] | undefined {
+  return file === undefined ? readSecrets(process.env) : [readSecretFile('--secret-file', file)];
 }

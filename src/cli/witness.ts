@@ -1,6 +1,8 @@
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { RaftError } from '../core/errors.js';
+import { isSameIp } from '../core/spelling.js';
+import { idOf, parseMembers, SECRET_VARIABLES, secretVariables } from '../env/parse.js';
 import { RaftNode } from '../node/node.js';
 import type { Receive, Transport } from '../runtime/transport.js';
 import { FileStore } from '../stores/file/file.js';
@@ -26,7 +28,7 @@ Without it nobody leads when one of them fails. Run it on a third machine, which
   --members IP,...  all members, the witness included
   --data DIR        where to keep its vote; this directory must survive restarts
   --bind HOST       where to listen (default: the host of IP)
-  --preset NAME     the preset of the servers: lan or wan (default: lan)
+  --preset NAME     the preset of the servers: lan, wan or service (default: lan)
 ${SECRET_FILE_HELP}
 
 Exit codes: 0: a signal ended it; 1: it failed; 2: the command was called wrongly.`,
@@ -35,12 +37,16 @@ Exit codes: 0: a signal ended it; 1: it failed; 2: the command was called wrongl
     const [ip, more] = positionals;
     if (ip === undefined || more !== undefined) throw bad('witness: expected one IP, that of the witness');
     const { data, bind } = values;
-    const others = (values.members ?? '').split(/[\s,]+/).filter((member) => member !== '' && member !== ip);
+    const others = parseMembers('--members', values.members ?? '').filter(
+      (member) => !isSameIp(idOf(member), ip),
+    );
     if (others.length < 2) throw bad('--members: expected at least two others beside the witness');
     if (data === undefined) throw bad('--data: expected a directory');
     const { preset } = values;
-    if (preset !== 'lan' && preset !== 'wan') throw bad(`--preset: expected lan or wan, got '${preset}'`);
+    if (preset !== 'lan' && preset !== 'wan' && preset !== 'service')
+      throw bad(`--preset: expected lan, wan or service, got '${preset}'`);
     const secret = readSecret(values['secret-file']);
+    warnOfEmptySecrets(secret !== undefined);
     const http = new HttpTransport({
       ...(secret === undefined ? {} : { secret }),
       ...(bind === undefined ? {} : { bind: { host: bind } }),
@@ -66,12 +72,24 @@ Exit codes: 0: a signal ended it; 1: it failed; 2: the command was called wrongl
   },
 };
 
+/** An empty variable usually means that a template substituted one that was not set. */
+function warnOfEmptySecrets(hasSecret: boolean): void {
+  const nonEmpty = secretVariables(process.env);
+  const effect = hasSecret
+    ? 'it is ignored'
+    : "the witness runs without a secret. Set it to the cluster's secret";
+  for (const name of SECRET_VARIABLES) {
+    if (name in process.env && !nonEmpty.includes(name))
+      console.error(`raftbeat: warning: ${name} is empty, so ${effect}`);
+  }
+}
+
 const HAS_REGISTRY = 'the members have a registry: run a third server in place of the witness';
 
 /** Refuses requests of a cluster with a registry. A witness has no data, so it would also vote for a leader that lacks some. */
 function withoutRegistry(transport: Transport, found: () => void): Transport {
   return {
-    start: (local, receive, failed) => {
+    start: (local, receive, failed, warn) => {
       const guarded: Receive = async (request, from, gone) => {
         const hasRegistry =
           typeof request === 'object' &&
@@ -81,7 +99,7 @@ function withoutRegistry(transport: Transport, found: () => void): Transport {
         found();
         return { code: 'UNSUPPORTED', message: HAS_REGISTRY };
       };
-      return transport.start(local, guarded, failed);
+      return transport.start(local, guarded, failed, warn);
     },
     request: (to, request, options) => transport.request(to, request, options),
     stop: () => transport.stop(),

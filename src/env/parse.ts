@@ -54,7 +54,7 @@ export function parseDuration(name: string, text: string, minMs: number): number
   return ms;
 }
 
-const SECRET_VARIABLES = ['RAFTBEAT_SECRETS', 'RAFTBEAT_SECRET', 'RAFTBEAT_SECRET_FILE'] as const;
+export const SECRET_VARIABLES = ['RAFTBEAT_SECRETS', 'RAFTBEAT_SECRET', 'RAFTBEAT_SECRET_FILE'] as const;
 
 /**
  * Reads the cluster's secrets from the first of `RAFTBEAT_SECRETS` (a JSON array), `RAFTBEAT_SECRET` and `RAFTBEAT_SECRET_FILE` that is
