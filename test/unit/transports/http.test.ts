@@ -29,7 +29,7 @@ import {
 } from './http-kit.js';
 import { freeAddress } from './ports.js';
 
-/** For what a busy machine takes long for. */
+const HOLD: RaftRequest = { type: 'hold', ip: 'client', wait: true };
 
 describe('A request between peers', () => {
   test('is a POST of the request to path/type, with a media type of its own', async () => {
@@ -223,12 +223,12 @@ describe('A request fails', () => {
     expect(receive).not.toHaveBeenCalled();
   });
 
-  test('with ABORTED when its signal is, though the peer never answers, and its connection is closed', async () => {
+  test('with ABORTED when a hold request is aborted, which closes its connection', async () => {
     const reached = new EventEmitter();
     const ip = await impostor((req) => reached.emit('request', req.socket));
     const abort = new AbortController();
     const arrival = once(reached, 'request');
-    const asked = rejection((await client()).request(ip, PEER, { signal: abort.signal }));
+    const asked = rejection((await client()).request(ip, HOLD, { signal: abort.signal }));
     const [socket] = await arrival;
     const closed = once(socket, 'close');
     abort.abort(new Error('too late'));
@@ -464,7 +464,7 @@ describe('The server', () => {
     });
     const arrival = once(arrivals, 'arrival');
     const abort = new AbortController();
-    const asked = rejection((await client()).request(ip, PEER, { signal: abort.signal }));
+    const asked = rejection((await client()).request(ip, HOLD, { signal: abort.signal }));
     await arrival;
     abort.abort();
     await asked;
