@@ -1,48 +1,38 @@
 /**
- * An Express service with a job that only one of its processes may do. The peers talk on the service's own port.
- * Start it three times:
+ * An Express service with a job that runs on only one instance. Start three instances:
  *
- *     M=127.0.0.1:3001,127.0.0.1:3002,127.0.0.1:3003
- *     node --import tsx examples/express.ts 127.0.0.1:3001 $M
- *     node --import tsx examples/express.ts 127.0.0.1:3002 $M
- *     node --import tsx examples/express.ts 127.0.0.1:3003 $M
+ *     export RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
+ *     PORT=3001 RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/express.ts
+ *     PORT=3002 RAFTBEAT_ADDRESS=127.0.0.1:7002 node --import tsx examples/express.ts
+ *     PORT=3003 RAFTBEAT_ADDRESS=127.0.0.1:7003 node --import tsx examples/express.ts
  *
- * then ask any of them, `curl 127.0.0.1:3001`, and end the leader with SIGTERM: it hands over before it goes.
+ * `curl 127.0.0.1:3001` shows the leader. Stop the leader with Ctrl+C, and the job moves to another instance.
  */
-import { once } from 'node:events';
-import { setInterval } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import express from 'express';
-import { RaftNode } from 'raftbeat';
-import { HttpTransport } from 'raftbeat/http';
+import { fromEnv } from 'raftbeat/env';
 
-const CRON_MS = 200;
+const { HOST = '127.0.0.1', PORT = '3001' } = process.env;
 
-const [ip = '127.0.0.1:3001', members = ip] = process.argv.slice(2);
-const { hostname, port } = new URL(`http://${ip}`);
-const transport = new HttpTransport({ listen: false });
-const raft = new RaftNode({ ip, members: members.split(','), transport });
-raft.on('makeLeader', ({ leader, term }) => console.log(`${leader.ip} leads term ${term}`));
-let cronRuns = 0;
-
-const app = express();
-app.use(transport.handler); // before anything that reads bodies
-app.use(express.json());
-app.get('/', (_req, res) => {
-  res.json({ ip, leads: raft.isLeader(), leader: raft.leader?.ip ?? null, cronRuns });
-});
-
-const server = app.listen(Number(port), hostname);
-await once(server, 'listening');
+const raft = fromEnv({ logger: console });
 await raft.start();
-process.once('SIGTERM', () => raft.stop()); // hands over, and ends the loop below
-console.log(`http://${ip}`);
+
+let steps = 0;
+const app = express();
+app.get('/', (_request, response) => {
+  response.json({ ip: raft.ip, isLeader: raft.isLeader(), leader: raft.leader?.ip ?? null, steps });
+});
+const server = app.listen(Number(PORT), HOST);
+
+async function shutDown(): Promise<void> {
+  await raft.stop(); // Waits for the job and transfers leadership. Exiting earlier would cut the job short.
+  server.close(() => process.exit(0));
+}
+process.once('SIGTERM', shutDown).once('SIGINT', shutDown);
 
 await raft.whileLeader(async ({ signal, fencingToken }) => {
-  for await (const _ of setInterval(CRON_MS, undefined, { signal })) {
-    // After a long pause of the process the timer may come before the event that ends the loop.
-    if (signal.aborted) break;
-    cronRuns += 1;
-    console.log(`cron run ${cronRuns} with fencing token ${fencingToken}`);
+  while (!signal.aborted) {
+    console.log(`job step ${++steps} with fencing token ${fencingToken}`);
+    await sleep(1_000, undefined, { signal });
   }
 });
-server.close();

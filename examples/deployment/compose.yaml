@@ -1,36 +1,34 @@
-# Two servers of which one leads, and a witness that votes and never leads: `docker compose up`. Either server may fail. Where the
-# machine may fail, too, give each service one of its own, with addresses in place of these names.
-x-billing: &billing
-  image: billing # Node, service.js and raftbeat
-  # SIGTERM hands leadership over; what is not over after that is killed.
+# Two servers and a witness, which votes but never becomes the leader. Any one of the three can fail.
+# Start with: RAFTBEAT_SECRET=... docker compose up
+x-common: &common
+  image: billing # contains Node, service.js and node_modules in its working directory
+  # Longer than handoverMs (5 s), so the job can finish after SIGTERM.
   stop_grace_period: 20s
   restart: always
 
 x-server: &server
-  <<: *billing
-  command: node service.js
-  healthcheck:
-    test: [CMD, node, -e, "fetch('http://localhost:7001/raft/state').then(({ ok }) => process.exit(ok ? 0 : 1))"]
-    interval: 5s
-
-x-environment: &environment
-  MEMBERS: billing-0:7001 billing-1:7001 witness:7001
-  WITNESS: witness:7001
-  RAFTBEAT_SECRET: ${RAFTBEAT_SECRET:?a secret of at least 16 characters}
+  <<: *common
+  command: [node, service.js]
+  environment:
+    RAFTBEAT_MEMBERS: '["billing-0:7001", "billing-1:7001", {"ip": "witness:7001", "priority": 0}]'
+    RAFTBEAT_SECRET: ${RAFTBEAT_SECRET:?set a secret of at least 16 characters}
+    RAFTBEAT_DATA_DIR: /data
 
 services:
   billing-0:
     <<: *server
-    environment: { <<: *environment, POD: 'billing-0:7001' }
+    hostname: billing-0 # tells the node which member it is
     volumes: ['billing-0:/data']
   billing-1:
     <<: *server
-    environment: { <<: *environment, POD: 'billing-1:7001' }
+    hostname: billing-1
     volumes: ['billing-1:/data']
   witness:
-    <<: *billing
-    command: npx raftbeat witness witness:7001 --members billing-0:7001,billing-1:7001,witness:7001 --data /data
-    environment: { RAFTBEAT_SECRET: '${RAFTBEAT_SECRET}' }
+    <<: *common
+    # Not npx, which does not pass SIGTERM on to the witness.
+    command: node node_modules/.bin/raftbeat witness witness:7001 --members billing-0:7001,billing-1:7001,witness:7001 --preset service --data /data
+    environment:
+      RAFTBEAT_SECRET: ${RAFTBEAT_SECRET:?set a secret of at least 16 characters}
     volumes: ['witness:/data']
 
 volumes: { billing-0: {}, billing-1: {}, witness: {} }

@@ -1,31 +1,28 @@
-// Three peers on one machine under pm2: `pm2 start ecosystem.config.cjs`. For a rolling restart `pm2 reload billing --parallel 1`: pm2
-// restarts two at a time by default, and then nobody leads for a while.
-const names = ['billing-0', 'billing-1', 'billing-2'];
-
+// Three workers on one machine, in pm2's cluster mode.
+//   Start:  pm2 start ecosystem.config.cjs
+//   Deploy: pm2 reload billing --parallel 1
+// By default pm2 reloads two workers at a time, which loses the quorum for a few seconds.
 module.exports = {
-  apps: names.map((name, at) => ({
-    name,
-    namespace: 'billing',
-    script: 'service.js',
-    env: {
-      POD: name,
-      MEMBERS: names.join(' '),
-      PEERS: 'peers.json',
-      DATA: `data/${name}`,
-      HOST: '127.0.0.1',
-      PORT: String(7001 + 2 * at),
-      ADMIN_PORT: String(7002 + 2 * at),
+  apps: [
+    {
+      name: 'billing',
+      script: 'service.js',
+      exec_mode: 'cluster',
+      instances: 3,
+      env: {
+        // One member per worker, selected by NODE_APP_INSTANCE.
+        RAFTBEAT_MEMBERS: '127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003',
+        RAFTBEAT_DATA_DIR: 'data',
+      },
+      // During a reload the new worker waits in start() until pm2 stops the old one, after this time. It is longer than the election
+      // timeout (5 s), so that the previously reloaded worker can vote again by then.
+      listen_timeout: 7_000,
+      // Longer than handoverMs (5 s), so the job can finish after SIGINT.
+      kill_timeout: 10_000,
+      // Without a delay, pm2 gives up after 16 failed starts, for example while the disk is full.
+      restart_delay: 1_000,
+      // Otherwise pm2 swallows the error of a failed node and keeps the worker running without it.
+      pmx: false,
     },
-    // Not `cluster`, which starts the new process beside the old one: a peer is one process.
-    exec_mode: 'fork',
-    // pm2 ends a process by SIGINT, which hands leadership over, and kills what is not over after that.
-    kill_timeout: 10_000,
-    // The next one is restarted when this one says that it is ready, or after that time.
-    wait_ready: true,
-    listen_timeout: 10_000,
-    // Goes on starting it again, however long a disk is full: without a delay pm2 gives up after 16 starts.
-    restart_delay: 1_000,
-    // Otherwise pm2 catches the error that ends a process, and leaves it running without its node.
-    pmx: false,
-  })),
+  ],
 };

@@ -1,11 +1,12 @@
-# Three pods of which one leads. `examples/deployment/service.ts` is the program in them.
+# Three pods that run service.ts, in any namespace. Create the secret first:
+#   kubectl create secret generic billing --from-literal=raft="$(openssl rand -hex 32)"
 apiVersion: v1
 kind: Service
 metadata:
   name: billing
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true
+  publishNotReadyAddresses: true # peers must find each other before they are ready
   selector: { app: billing }
   ports:
     - { name: raft, port: 7001 }
@@ -19,13 +20,6 @@ spec:
   selector:
     matchLabels: { app: billing }
 ---
-apiVersion: v1
-kind: Secret
-metadata:
-  name: billing
-stringData:
-  raft: replace this by a secret that all members share
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -33,7 +27,8 @@ metadata:
 spec:
   serviceName: billing
   replicas: 3
-  podManagementPolicy: Parallel # all must be up once before anybody leads
+  podManagementPolicy: Parallel # the first election needs every pod
+  minReadySeconds: 15 # paces a rollout: a restarted node may not vote for one election timeout (5 s)
   selector:
     matchLabels: { app: billing }
   template:
@@ -44,22 +39,19 @@ spec:
       containers:
         - name: billing
           image: billing
+          command: [node, service.js]
           env:
-            - name: POD
-              valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            - { name: PEERS, value: _raft._tcp.billing.default.svc.cluster.local }
-            - { name: MEMBERS, value: billing-0 billing-1 billing-2 }
+            # Each pod finds itself in this list by its host name.
+            - { name: RAFTBEAT_MEMBERS, value: 'billing-0.billing:7001,billing-1.billing:7001,billing-2.billing:7001' }
+            - { name: RAFTBEAT_DATA_DIR, value: /data }
             - name: RAFTBEAT_SECRET
               valueFrom: { secretKeyRef: { name: billing, key: raft } }
           ports:
             - { name: raft, containerPort: 7001 }
-            - { name: admin, containerPort: 7002 }
+          # Use your service's own probe. Never tie readiness to the election: losing the quorum would take every pod out of service.
           readinessProbe:
-            httpGet: { path: /raft/state, port: raft }
+            tcpSocket: { port: raft }
             periodSeconds: 2
-          lifecycle:
-            preStop:
-              httpGet: { path: /resign, port: admin }
           volumeMounts:
             - { name: data, mountPath: /data }
   volumeClaimTemplates:

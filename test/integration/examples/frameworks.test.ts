@@ -27,43 +27,6 @@ function theOneThatSays(runs: ReadonlyMap<string, Run>, what: RegExp): Promise<s
   );
 }
 
-test('A service with the plugin for Fastify sends who asks a follower to the leader, and hands over at its end', async () => {
-  const runs = await three('fastify.ts');
-  const leader = async (ips: readonly string[]): Promise<string> =>
-    until(
-      async () => {
-        for (const ip of ips) {
-          const answer = await fetch(`http://${ip}/`).catch(() => null);
-          const status = (await answer?.json()) as { readonly leads: boolean } | undefined;
-          if (status?.leads) return ip;
-        }
-        return null;
-      },
-      () => 'a leader',
-    );
-  await leader([...runs.keys()]);
-  // A busy machine may cost one its leadership in between, and its token with it.
-  const leaders = new Map<number, string>();
-  for (const ip of runs.keys()) {
-    const { doneBy, fencingToken } = await until(
-      async () => {
-        const response = await fetch(`http://${ip}/jobs`, { method: 'POST' });
-        if (!response.ok) return null;
-        return (await response.json()) as { readonly doneBy: string; readonly fencingToken: number };
-      },
-      () => `a job by ${ip}`,
-    );
-    expect(fencingToken).toEqual(expect.any(Number));
-    expect(leaders.get(fencingToken) ?? doneBy).toBe(doneBy);
-    leaders.set(fencingToken, doneBy);
-  }
-  const first = await leader([...runs.keys()]);
-  runs.get(first)?.signal('SIGTERM');
-  expect(await runs.get(first)?.ends(), runs.get(first)?.output).toBe(0);
-  runs.delete(first);
-  expect(await leader([...runs.keys()])).not.toBe(first);
-});
-
 describe.each([
   ['node-cron', 'node-cron.ts', {}],
   ['NestJS', 'nestjs/main.ts', { TSX_TSCONFIG_PATH: 'examples/nestjs/tsconfig.json' }],

@@ -1,11 +1,11 @@
 import { execFile } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { buildProgram } from '../../support/bundled.js';
-import { until } from '../../support/runs.js';
 import { freeAddresses } from '../../unit/transports/ports.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
@@ -24,57 +24,60 @@ async function hasPm2(): Promise<boolean> {
   return false;
 }
 
-test.skipIf(!(await hasPm2()))('Of three peers that pm2 reloads two are there at any time', async () => {
-  mkdirSync(PLACE, { recursive: true });
-  const folder = mkdtempSync(join(PLACE, 'pm2-site-'));
-  const pm2 = (...args: readonly string[]) =>
-    run(process.execPath, [PM2, ...args], {
-      cwd: folder,
-      env: { ...process.env, PM2_HOME: join(folder, 'home') },
-    });
-  const addresses = await freeAddresses(6);
-  const portOf = (at: number): string => addresses[at]?.split(':')[1] ?? '';
-  const ports = [0, 1, 2].map(portOf);
-  const isThere = (port: string): Promise<boolean> =>
-    fetch(`http://127.0.0.1:${port}/raft/peer`).then(
-      ({ ok }) => ok,
-      () => false,
-    );
-  const countThere = async (): Promise<number> =>
-    (await Promise.all(ports.map(isThere))).filter(Boolean).length;
-  try {
-    await buildProgram(join(ROOT, 'examples/deployment/service.ts'), join(folder, 'service.mjs'));
-    writeFileSync(
-      join(folder, 'peers.json'),
-      JSON.stringify(ports.map((port, at) => ({ ip: `billing-${at}`, address: `127.0.0.1:${port}` }))),
-    );
-    const own = [0, 1, 2].map((at) => ({
-      PORT: portOf(at),
-      ADMIN_PORT: portOf(at + 3),
-      DATA: join(folder, `${at}`),
-    }));
-    writeFileSync(
-      join(folder, 'ecosystem.config.cjs'),
-      `const { apps } = require(${JSON.stringify(CONFIG)});
-const own = ${JSON.stringify(own)};
-const merged = (app, at) => ({ ...app, script: 'service.mjs', env: { ...app.env, ...own[at] } });
-module.exports = { apps: apps.map(merged) };`,
-    );
-    await pm2('start', 'ecosystem.config.cjs');
-    await until(
-      async () => (await countThere()) === 3,
-      () => 'three peers',
-    );
-    let isOver = false;
-    const reloading = pm2('reload', 'billing', '--parallel', '1').finally(() => {
-      isOver = true;
-    });
-    const counts = new Set<number>();
-    while (!isOver) counts.add(await countThere());
-    await reloading;
-    expect([...counts].sort()).toEqual([2, 3]);
-  } finally {
-    await pm2('kill');
-    rmSync(folder, { recursive: true, force: true });
-  }
-});
+test.skipIf(!(await hasPm2()))(
+  'pm2 reloads a cluster-mode service without crashes or overlapping jobs',
+  async () => {
+    mkdirSync(PLACE, { recursive: true });
+    const folder = mkdtempSync(join(PLACE, 'pm2-site-'));
+    const pm2 = (...args: readonly string[]) =>
+      run(process.execPath, [PM2, ...args], {
+        cwd: folder,
+        env: { ...process.env, PM2_HOME: join(folder, 'home') },
+      });
+    const events = (...names: string[]) =>
+      readFileSync(join(folder, 'events'), 'utf8')
+        .split('\n')
+        .filter(Boolean)
+        .map((line) => JSON.parse(line))
+        .filter(({ event }) => names.includes(event));
+    const isLeading = () => {
+      const last = events('begin', 'end').at(-1);
+      return (
+        last?.event === 'begin' &&
+        events('started')
+          .slice(-3)
+          .some(({ pid }) => pid === last.pid)
+      );
+    };
+    try {
+      await buildProgram(
+        fileURLToPath(new URL('pm2-worker.ts', import.meta.url)),
+        join(folder, 'service.mjs'),
+      );
+      const [app] = createRequire(import.meta.url)(CONFIG).apps;
+      const env = { ...app.env, RAFTBEAT_MEMBERS: (await freeAddresses(3)).join() };
+      writeFileSync(
+        join(folder, 'apps.json'),
+        JSON.stringify({ apps: [{ ...app, script: 'service.mjs', env }] }),
+      );
+      await pm2('start', 'apps.json');
+      await expect.poll(isLeading).toBe(true);
+      for (const [at, flags] of [['--parallel', '1'], []].entries()) {
+        await pm2('reload', 'billing', ...flags);
+        await expect.poll(() => events('started').length).toBe(6 + 3 * at);
+        await expect.poll(isLeading).toBe(true);
+      }
+      expect(events('spawned')).toHaveLength(9);
+      const tokens = events('begin').map(({ token }) => token);
+      expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b));
+      expect(
+        events('begin', 'end')
+          .map(({ event }) => event)
+          .join(),
+      ).toMatch(/^(begin,end,){2,}begin$/);
+    } finally {
+      await pm2('kill');
+      rmSync(folder, { recursive: true, force: true });
+    }
+  },
+);

@@ -59,7 +59,7 @@ export class Site implements AsyncDisposable {
     await site.#equip();
     const names = ['billing-0', 'billing-1', 'billing-2'];
     const peers = names.map((ip, at) => ({ ip, address: `${site.#network}${at + 1}:7001` }));
-    const environment = `MEMBERS='${names.join(' ')}'\nRAFTBEAT_SECRET='${SECRET}'\nREGISTRY=${hasRegistry}\n`;
+    const environment = `RAFTBEAT_MEMBERS='${names.join(' ')}'\nRAFTBEAT_SECRET='${SECRET}'\nREGISTRY=${hasRegistry}\nRAFTBEAT_TIMEOUT_MS=500\n`;
     for (const [at, name] of names.entries()) {
       site.#place(name, at + 1);
       writeFileSync(site.path(name, 'etc/billing/peers.json'), JSON.stringify(peers));
@@ -160,7 +160,10 @@ export class Site implements AsyncDisposable {
       mode: 0o755,
     });
     writeFileSync(join(bin, 'sleep'), '#!/bin/sh\nexec /bin/sleep 0.1\n', { mode: 0o755 });
-    await buildProgram(join(ROOT, 'examples/deployment/service.ts'), join(this.#directory, 'service.mjs'));
+    await buildProgram(
+      join(ROOT, 'examples/deployment/service-with-discovery.ts'),
+      join(this.#directory, 'service.mjs'),
+    );
   }
 
   #place(name: string, address: number): void {
