@@ -33,7 +33,7 @@ const PATIENT_BEATS = 3;
 /** How many failed requests to split in half and repeat between two beats. */
 const MAX_HALVED = 100;
 /** Errors of a peer that did not answer at all: another request would fail as well. */
-const SILENCE: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
+export const NO_RESPONSE: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
   'ABORTED',
   'NOT_RUNNING',
   'TIMEOUT',
@@ -60,7 +60,8 @@ interface OpenWrite {
   readonly key: string;
   readonly due: number;
   readonly acks: Set<string>;
-  readonly refusals: Set<string>;
+  /** The latest error from a voter. */
+  cause?: RaftError;
 }
 
 /**
@@ -76,6 +77,11 @@ export class NacosDatums {
   readonly #datums: Map<string, NacosDatum>;
   /** By the term after the addition, which no two writes share. */
   readonly #writes = new Map<number, OpenWrite>();
+  /**
+   * For each rolled-back key, its timestamp before the failed writes. Those inflate the local timestamp, which would otherwise
+   * make a successor's write look older, so that this node would never fetch it.
+   */
+  readonly #rolledBack = new Map<string, number>();
   readonly #lacking = new NacosLacking();
   /** The highest timestamp of a write that failed. A member may hold that write still, and new keys count on from here. */
   #failedStamp = 0;
@@ -126,9 +132,33 @@ export class NacosDatums {
       this.#commit(datum, self.term, at);
       this.#send({ type: 'nacosCommit', datum, source: this.#saved(at) });
       const due = at + PUBLISH_TIMEOUT_MS;
-      this.#writes.set(self.term, { key, due, acks: new Set([self.ip]), refusals: new Set() });
+      this.#writes.set(self.term, { key, due, acks: new Set([self.ip]) });
       this.#settle(self.term);
       return { write: self.term };
+    });
+  }
+
+  /**
+   * Undoes the publish of `failed`, unless another value has replaced it. Unlike a publish, this does not raise the term.
+   *
+   * @param previous the datum before the publish, or null if the key was new
+   */
+  rollBack(failed: NacosDatum, previous: NacosDatum | null, now: number): void {
+    const { key } = failed;
+    this.#host.input(now, (at) => {
+      if (this.get(key) !== failed) return;
+      const { peers } = this.#host;
+      const isLeader = peers.isLeader(peers.self.ip);
+      if (previous === null) {
+        this.#drop(key);
+        if (isLeader) this.#send({ type: 'nacosDelete', key, source: this.#saved(at) });
+        return;
+      }
+      if (!this.#rolledBack.has(key)) this.#rolledBack.set(key, previous.timestamp);
+      // A follower that holds the failed value only fetches a datum with a higher timestamp.
+      const datum = isLeader ? { ...previous, timestamp: failed.timestamp + 1 } : previous;
+      this.#put(datum, isPersistentKey(key));
+      if (isLeader) this.#send({ type: 'nacosCommit', datum, source: this.#saved(at) });
     });
   }
 
@@ -162,6 +192,7 @@ export class NacosDatums {
         throw new RaftError('BAD_REQUEST', 'received empty datum');
       if (this.#host.peers.contains(source.ip)) this.#heardOf(datum);
       this.#checkSource(source);
+      this.#rolledBack.delete(datum.key);
       this.#commit(datum, source.term, at);
     });
   }
@@ -272,7 +303,7 @@ export class NacosDatums {
     if (request.type !== 'nacosGet') return;
     this.#failure = error.message;
     const { keys } = request;
-    if (keys.length < 2 || SILENCE.has(error.code) || this.#halved >= MAX_HALVED) return;
+    if (keys.length < 2 || NO_RESPONSE.has(error.code) || this.#halved >= MAX_HALVED) return;
     // One of these keys may be the cause: its answer is too large, or the URL too long for a proxy.
     this.#halved++;
     const half = Math.ceil(keys.length / 2);
@@ -286,8 +317,8 @@ export class NacosDatums {
 
   /** Ends what waited too long. */
   expire(now: number): void {
-    for (const [term, { due, key }] of this.#writes) {
-      if (now >= due) this.#end(term, noMajority(key));
+    for (const [term, { due, key, cause }] of this.#writes) {
+      if (now >= due) this.#end(term, noMajority(key, cause));
     }
   }
 
@@ -318,24 +349,28 @@ export class NacosDatums {
 
   #drop(key: string): void {
     const isStored = this.#datums.delete(key);
+    this.#rolledBack.delete(key);
     this.#lacking.forget(key);
     this.#host.peers.output({ type: 'nacosDatum', key, datum: null, isStored });
   }
 
   /** Takes what was asked for; whether it was new. */
   #take(datum: NacosDatum | null): boolean {
-    if (datum === null || !isKnownKey(datum.key)) return false;
-    const known = this.get(datum.key);
-    if (known !== null && datum.timestamp <= known.timestamp) return false;
+    if (datum === null || !isKnownKey(datum.key) || !this.#isNewer(datum)) return false;
+    this.#rolledBack.delete(datum.key);
     this.#put(datum, true);
     return true;
   }
 
   /** A leader holds this. Whether it is newer there, and so lacking here. */
   #heardOf(datum: DatumKey): boolean {
-    const isLacking = datum.timestamp > (this.get(datum.key)?.timestamp ?? -Infinity);
+    const isLacking = this.#isNewer(datum);
     if (isLacking) this.#lacking.note(datum);
     return isLacking;
+  }
+
+  #isNewer({ key, timestamp }: DatumKey): boolean {
+    return timestamp > (this.#rolledBack.get(key) ?? this.get(key)?.timestamp ?? -Infinity);
   }
 
   // ---- The term, which stands for the freshness of data here (D11)
@@ -396,14 +431,13 @@ export class NacosDatums {
     this.#host.peers.output({ type: 'nacosLacks', message });
   }
 
-  /** Ends a publication at once if too few peers can still accept it, because others wait behind it. */
+  /**
+   * Records why a commit failed. The publish still waits for its timeout, as in Nacos. If it failed early, a retrying client
+   * could raise a deposed leader's term above its successor's, and that leader would then delete the successor's writes.
+   */
   #refused(from: string, { source }: NacosCommit, error: RaftError): void {
-    const { peers } = this.#host;
     const write = this.#writes.get(source.term);
-    if (write === undefined || !peers.isVoter(from)) return;
-    write.refusals.add(from);
-    if (peers.voters.length - write.refusals.size < peers.majorityCount())
-      this.#end(source.term, noMajority(write.key, error));
+    if (write !== undefined && this.#host.peers.isVoter(from)) write.cause = error;
   }
 
   #settle(term: number): void {
@@ -414,7 +448,8 @@ export class NacosDatums {
 
   #end(term: number, error: RaftError | null): void {
     const key = this.#writes.get(term)?.key ?? '';
-    if (error !== null) this.#failedStamp = Math.max(this.#failedStamp, this.get(key)?.timestamp ?? 0);
+    if (error === null) this.#rolledBack.delete(key);
+    else this.#failedStamp = Math.max(this.#failedStamp, this.get(key)?.timestamp ?? 0);
     this.#writes.delete(term);
     this.#host.peers.output({ type: 'nacosWritten', write: term, error });
   }

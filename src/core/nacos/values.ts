@@ -1,94 +1,181 @@
+/**
+ * Validates a datum before it is published. A Nacos server parses each value into Java classes. If that fails, it discards the
+ * whole batch that it fetched, while the raftbeat nodes alone may be enough to acknowledge the write.
+ */
 import { RaftError } from '../errors.js';
 import { fitsUrl, isInstanceListKey, isKnownKey } from './keys.js';
 import type { NacosValue } from './messages.js';
 
-type Check = readonly [expected: string, isRight: (value: unknown) => boolean];
-type Checks = Readonly<Partial<Record<string, Check>>>;
+/** Throws `BAD_REQUEST`, naming `path`, if `value` is invalid. */
+type Check = (value: unknown, path: string) => void;
+type Fields = Readonly<Record<string, Check>>;
 
-const TEXT: Check = ['a text', (value) => typeof value === 'string' && value !== ''];
-const OBJECT: Check = ['an object', isObject];
-const LIST: Check = ['a list', Array.isArray];
-/** Original peers read numbers and booleans from texts, too. */
-const NUMBER: Check = [
-  'a number',
-  (value) => !isContainer(value) && value !== '' && Number.isFinite(Number(value)),
-];
-const BOOLEAN: Check = ['true or false', (value) => /^(true|false|0|1)$/i.test(String(value))];
+/** Nacos splits key lists at commas and URL-decodes keys. */
+const RESERVED_IN_KEYS = /[,%+]/;
+/** fastjson, the parser in Nacos 1.2, treats these field names as instructions. */
+const RESERVED_FIELD = /[{,]("@type"|"\$ref"):/;
 
-const SERVICE: Checks = {
-  metadata: OBJECT,
-  clusterMap: OBJECT,
-  selector: OBJECT,
-  owners: LIST,
-  protectThreshold: NUMBER,
-  ipDeleteTimeout: NUMBER,
-  enabled: BOOLEAN,
-  resetWeight: BOOLEAN,
-};
-
-const INSTANCE: Checks = {
-  ip: TEXT,
-  metadata: OBJECT,
-  port: NUMBER,
-  weight: NUMBER,
-  healthy: BOOLEAN,
-  enabled: BOOLEAN,
-  ephemeral: BOOLEAN,
-};
-
-/** Original peers lose keys with one of these characters, because they split or decode keys. */
-const LOST_IN_KEYS = /[,%+]/;
-
-/**
- * Refuses values that original peers cannot store: they would keep an empty service, or reject everything that they fetch
- * together with it.
- *
- * @throws RaftError `BAD_REQUEST` naming the field
- */
+/** @throws RaftError `BAD_REQUEST` naming the key or field that a Nacos server would reject or corrupt */
 export function checkPublish(key: string, value: NacosValue): void {
-  if (!isKnownKey(key)) throw refusal(`unknown type publish key: ${key.slice(0, 100)}`);
-  if (LOST_IN_KEYS.test(key))
-    throw refusal(`key: original peers do not keep ',', '%' or '+': ${key.slice(0, 100)}`);
-  if (!fitsUrl(key)) throw refusal(`key: too long for the URLs of original peers: ${key.slice(0, 100)}`);
-  check('value', value, OBJECT);
-  if (JSON.stringify(value).includes('"@type":'))
-    throw refusal('value: original peers refuse a field "@type"; rename it');
-  if (isInstanceListKey(key)) checkInstances(value['instanceList']);
-  else {
-    check('value.name', value['name'], TEXT);
-    checkFields('value', value, SERVICE);
+  const shownKey = key.slice(0, 100);
+  if (!isKnownKey(key)) throw badRequest(`unknown type publish key: ${shownKey}`);
+  if (RESERVED_IN_KEYS.test(key)) throw badRequest(`key must not contain ',', '%' or '+': ${shownKey}`);
+  if (!fitsUrl(key)) throw badRequest(`key is too long for a Nacos URL: ${shownKey}`);
+  object(value, 'value');
+  const reserved = RESERVED_FIELD.exec(JSON.stringify(value))?.[1];
+  if (reserved !== undefined)
+    throw badRequest(`value: Nacos reserves the field name ${reserved}; rename the field`);
+  if (isInstanceListKey(key)) arrayOf(instance)(value['instanceList'], 'value.instanceList');
+  else service(value, 'value');
+}
+
+// ---- The Java classes
+
+function service(value: unknown, path: string): void {
+  const { name, clusterMap = {} } = object(value, path, {
+    appName: string,
+    checksum: string,
+    enabled: boolean,
+    finalizeCount: int,
+    groupName: string,
+    ipDeleteTimeout: long,
+    lastModifiedMillis: long,
+    metadata: mapOf(string),
+    namespaceId: string,
+    owners: arrayOf(string),
+    protectThreshold: float,
+    resetWeight: boolean,
+    selector,
+    token: string,
+  });
+  nonEmptyString(name, `${path}.name`);
+  mapOf(cluster)(clusterMap, `${path}.clusterMap`);
+}
+
+function selector(value: unknown, path: string): void {
+  const { type } = object(value, path, { expression: string, labels: arrayOf(string) });
+  expect(type === 'none' || type === 'label', '"none" or "label"', type, `${path}.type`);
+}
+
+function cluster(value: unknown, path: string): void {
+  const { defIPPort, healthChecker: checker } = object(value, path, {
+    defaultCheckPort: int,
+    defaultPort: int,
+    defCkport: int,
+    defIPPort: int,
+    metadata: mapOf(string),
+    name: string,
+    serviceName: string,
+    sitegroup: string,
+    useIPPort4Check: boolean,
+  });
+  expect(String(defIPPort) !== '0', 'a port other than 0', defIPPort, `${path}.defIPPort`);
+  if (checker !== undefined) healthChecker(checker, `${path}.healthChecker`);
+}
+
+function healthChecker(value: unknown, path: string): void {
+  const { type } = object(value, path, {
+    cmd: string,
+    expectedResponseCode: int,
+    headers: string,
+    path: string,
+    pwd: string,
+    user: string,
+  });
+  // Server plugins can add types, so there is no fixed list to check against.
+  nonEmptyString(type, `${path}.type`);
+}
+
+function instance(value: unknown, path: string): void {
+  object(value, path, {
+    app: string,
+    clusterName: string,
+    enabled: boolean,
+    ephemeral: boolean,
+    healthy: boolean,
+    instanceId: string,
+    ip: nonEmptyString,
+    lastBeat: long,
+    marked: boolean,
+    metadata: mapOf(string),
+    port: int,
+    serviceName: string,
+    tenant: string,
+    weight: float,
+  });
+}
+
+// ---- Containers
+
+/** Checks an object and its optional fields. Nacos ignores unknown fields, and writes null for unset ones. */
+function object(value: unknown, path: string, fields: Fields = {}): NacosValue {
+  expect(!isScalar(value) && !Array.isArray(value), 'an object', value, path);
+  for (const [name, check] of Object.entries(fields)) {
+    const field = (value as NacosValue)[name] ?? null;
+    if (field !== null) check(field, `${path}.${name}`);
   }
+  return value as NacosValue;
 }
 
-function checkInstances(list: unknown): void {
-  check('value.instanceList', list, LIST);
-  for (const [at, instance] of (list as readonly NacosValue[]).entries()) {
-    check(`value.instanceList[${at}]`, instance, OBJECT);
-    checkFields(`value.instanceList[${at}]`, instance, INSTANCE);
-  }
+function mapOf(check: Check): Check {
+  return (value, path) => {
+    for (const [name, item] of Object.entries(object(value, path)))
+      check(item, `${path}.${name.slice(0, 50)}`);
+  };
 }
 
-function checkFields(path: string, value: NacosValue, checks: Checks): void {
-  for (const [name, field] of Object.entries(value)) {
-    const known = Object.hasOwn(checks, name) ? checks[name] : undefined;
-    if (known !== undefined && field !== null) check(`${path}.${name}`, field, known);
-  }
+function arrayOf(check: Check): Check {
+  return (value, path) => {
+    expect(Array.isArray(value), 'an array', value, path);
+    for (const [index, item] of (value as readonly unknown[]).entries()) check(item, `${path}[${index}]`);
+  };
 }
 
-function check(path: string, value: unknown, [expected, isRight]: Check): void {
-  if (isRight(value)) return;
-  const came = JSON.stringify(value)?.slice(0, 100) ?? 'nothing';
-  throw refusal(`${path}: original peers expect ${expected}, got ${came}`);
+// ---- Scalars. Nacos converts between them without loss, for example from "80" to 80 and back.
+
+function string(value: unknown, path: string): void {
+  expect(isScalar(value), 'a string', value, path);
 }
 
-function refusal(message: string): RaftError {
+function nonEmptyString(value: unknown, path: string): void {
+  expect(typeof value === 'string' && value !== '', 'a non-empty string', value, path);
+}
+
+function boolean(value: unknown, path: string): void {
+  expect(matches(value, /^(true|false|0|1)$/i), 'true or false', value, path);
+}
+
+function float(value: unknown, path: string): void {
+  const isDecimal = matches(value, /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i);
+  expect(isDecimal && Number.isFinite(Math.fround(Number(value))), 'a number', value, path);
+}
+
+function int(value: unknown, path: string): void {
+  expect(isInteger(value, 32), 'a 32-bit integer', value, path);
+}
+
+function long(value: unknown, path: string): void {
+  expect(isInteger(value, 64), 'a 64-bit integer', value, path);
+}
+
+function isInteger(value: unknown, bits: number): boolean {
+  return matches(value, /^[+-]?\d+$/) && Math.abs(Number(value)) < 2 ** (bits - 1);
+}
+
+function matches(value: unknown, pattern: RegExp): boolean {
+  return isScalar(value) && pattern.test(String(value));
+}
+
+function isScalar(value: unknown): boolean {
+  return typeof value !== 'object' || value === null;
+}
+
+function expect(isValid: boolean, expected: string, value: unknown, path: string): void {
+  if (isValid) return;
+  const received = JSON.stringify(value)?.slice(0, 100) ?? 'nothing';
+  throw badRequest(`${path}: Nacos expects ${expected}, got ${received}`);
+}
+
+function badRequest(message: string): RaftError {
   return new RaftError('BAD_REQUEST', message);
-}
-
-function isContainer(value: unknown): boolean {
-  return typeof value === 'object' && value !== null;
-}
-
-function isObject(value: unknown): boolean {
-  return isContainer(value) && !Array.isArray(value);
 }

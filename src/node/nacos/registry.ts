@@ -1,7 +1,7 @@
 import type { RaftCore } from '../../core/core.js';
 import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
-import type { NacosDatums } from '../../core/nacos/datums.js';
+import { type NacosDatums, NO_RESPONSE } from '../../core/nacos/datums.js';
 import type { NacosDatum, NacosPublish, NacosRemove, NacosValue } from '../../core/nacos/messages.js';
 import type { NacosWrittenOutput } from '../../core/outputs.js';
 import type { Submit } from '../../runtime/mailbox.js';
@@ -121,29 +121,22 @@ export class NacosRegistry {
       const former = datums.get(key);
       const write = datums.publish(key, value, now);
       // In an object, because a promise by itself would be awaited before the output that resolves it is carried out.
-      return 'write' in write ? { former, written: this.#written(write.write) } : write;
+      return 'write' in write
+        ? { former, datum: datums.get(key) as NacosDatum, written: this.#written(write.write) }
+        : write;
     });
     if ('forwardTo' in outcome) return outcome.forwardTo;
     try {
       await outcome.written;
       return null;
     } catch (error) {
-      // If a peer refused this value, that says nothing about the next one.
-      if (error instanceof RaftError && error.code === 'TIMEOUT' && error.cause === undefined)
-        this.#unanswered = error;
-      await this.#takeBack(key, outcome.former);
+      if (isUnanswered(error)) this.#unanswered = error;
+      // Otherwise a value that the peers reject would stay in every heartbeat. This fails only if the node has stopped.
+      await this.#submit((core, now) => nacosDatums(core).rollBack(outcome.datum, outcome.former, now)).catch(
+        () => {},
+      );
       throw error;
     }
-  }
-
-  /** Undoes a publish that failed. Otherwise a value that the others refuse would stay in every beat of this leader. */
-  async #takeBack(key: string, former: NacosDatum | null): Promise<void> {
-    const undo = (core: RaftCore, now: number): unknown =>
-      former === null
-        ? nacosDatums(core).remove(key, now)
-        : nacosDatums(core).publish(key, former.value, now);
-    // This fails if the peer stops or no longer leads. Then the next leader decides what stays.
-    await this.#submit(undo).catch(() => {});
   }
 
   #written(write: number): Promise<void> {
@@ -152,4 +145,10 @@ export class NacosRegistry {
     written.catch(() => {});
     return written;
   }
+}
+
+/** Whether a publish failed because peers did not respond. A rejected value, by contrast, says nothing about the next one. */
+function isUnanswered(error: unknown): error is RaftError {
+  if (!(error instanceof RaftError) || error.code !== 'TIMEOUT') return false;
+  return error.cause === undefined || NO_RESPONSE.has((error.cause as RaftError).code);
 }

@@ -104,7 +104,7 @@ export async function writeRequest(base: string, request: RaftRequest): Promise<
     case 'nacosCommit': {
       const { datum, source } = request;
       const body = urlProofJson({ datum, source: wirePeer(source) });
-      return write('POST', `${base}/datum/commit`, Buffer.from(body), { key: datum.key });
+      return write('POST', `${base}/datum/commit`, Buffer.from(body), { key: keyHeader(datum.key) });
     }
     case 'nacosDelete': {
       const { key, source } = request;
@@ -114,7 +114,7 @@ export async function writeRequest(base: string, request: RaftRequest): Promise<
     case 'nacosPublish': {
       const { key, value, forwarded = false } = request;
       return write('POST', `${base}/datum`, Buffer.from(urlProofJson({ key, value })), {
-        key,
+        key: keyHeader(key),
         ...(forwarded ? { [FORWARDED_HEADER]: '1' } : {}),
       });
     }
@@ -132,6 +132,11 @@ export async function writeRequest(base: string, request: RaftRequest): Promise<
 /** Encodes a text as Java does: half of a surrogate pair becomes a question mark. */
 function encoded(text: string): string {
   return encodeURIComponent(text.replaceAll(/\p{Surrogate}/gu, '?'));
+}
+
+/** Nacos repeats the key in a header but reads it from the body, so characters that headers cannot carry are safe to escape. */
+function keyHeader(key: string): string {
+  return key.replaceAll(/[^ -~]+/g, encoded);
 }
 
 function write(

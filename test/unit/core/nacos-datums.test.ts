@@ -96,7 +96,7 @@ describe('publish', () => {
     expect(datumsOf(host).get(KEY)?.timestamp).toBe(1);
   });
 
-  test('fails at once when so many refuse it that no majority is left', () => {
+  test('still takes 5 s when every peer rejects it, and reports their reason', () => {
     const host = leader();
     datumsOf(host).publish(KEY, value, ELECTED);
     const [commit] = requests(host) as [RaftRequest];
@@ -105,7 +105,9 @@ describe('publish', () => {
       return host.core.takeOutputs();
     };
     expect([refusedBy(B), refusedBy('x:1'), refusedBy(B)]).toEqual([[], [], []]);
-    expect(refusedBy(C)).toMatchObject([
+    expect(refusedBy(C)).toEqual([]);
+    datumsOf(host).expire(ELECTED + 5_000);
+    expect(host.core.takeOutputs()).toMatchObject([
       { type: 'nacosWritten', write: 106, error: { cause: { message: 'autoType' } } },
     ]);
   });
@@ -135,6 +137,25 @@ describe('publish', () => {
     ['no value', KEY, null, 'value: '],
     ['a value that is no object', KEY, 'text', 'value: '],
     ['a field @type, however deep', KEY, { ...value, metadata: { a: [{ '@type': 'x' }] } }, '@type'],
+    ['a $ref field', KEY, { ...value, metadata: { a: 'b', $ref: '$' } }, '$ref'],
+    ['a string as a cluster', KEY, { ...value, clusterMap: { c: 'text' } }, 'value.clusterMap.c: '],
+    ['null as a cluster', KEY, { ...value, clusterMap: { c: null } }, 'value.clusterMap.c: '],
+    ['a default port of 0', KEY, { ...value, clusterMap: { c: { defIPPort: 0 } } }, 'c.defIPPort: '],
+    [
+      'an untyped health check',
+      KEY,
+      { ...value, clusterMap: { c: { healthChecker: {} } } },
+      'Checker.type: ',
+    ],
+    ['a word as a time', KEY, { ...value, lastModifiedMillis: 'yesterday' }, 'value.lastModifiedMillis: '],
+    ['a time beyond 64 bits', KEY, { ...value, lastModifiedMillis: 1e19 }, 'value.lastModifiedMillis: '],
+    ['nested metadata', KEY, { ...value, metadata: { a: { b: 'c' } } }, 'value.metadata.a: '],
+    ['an object as an owner', KEY, { ...value, owners: [{}] }, 'value.owners[0]: '],
+    ['an unknown selector', KEY, { ...value, selector: { type: 'x' } }, 'value.selector.type: '],
+    ['an array as a boolean', KEY, { ...value, enabled: [true] }, 'value.enabled: '],
+    ['a fractional port', LIST, { instanceList: [{ ip: 'a', port: 80.5 }] }, '[0].port: '],
+    ['a port beyond 32 bits', LIST, { instanceList: [{ ip: 'a', port: 2 ** 31 }] }, '[0].port: '],
+    ['a hexadecimal weight', LIST, { instanceList: [{ ip: 'a', weight: '0x10' }] }, '[0].weight: '],
     ['a list of instances as a service', KEY, { instanceList: [] }, 'value.name: '],
     ['a service without a name', KEY, { name: '' }, 'value.name: '],
     ['a service as a list of instances', LIST, value, 'got nothing'],
@@ -167,6 +188,17 @@ describe('publish', () => {
       'a service',
       KEY,
       { ...value, metadata: { text: '"@type":' }, owners: [], selector: null, protectThreshold: 0.5 },
+    ],
+    [
+      'a service with a cluster',
+      KEY,
+      {
+        ...value,
+        token: '',
+        lastModifiedMillis: 1_700_000_000_000,
+        selector: { type: 'label', labels: ['zone'] },
+        clusterMap: { c: { name: 'c', defIPPort: 80, healthChecker: { type: 'TCP' }, metadata: { v: 2 } } },
+      },
     ],
     [
       'instances',
@@ -561,5 +593,49 @@ describe('the registry of the original', () => {
     expect(datumsOf(host).received({ keys: [LIST, 'x'] })).toEqual({ datums: [nacosDatums[1], null] });
     datumsOf(host).sendBeatOnly = true;
     expect(datumsOf(host).beatKeys()).toEqual([]);
+  });
+});
+
+describe('rolling back a failed publish', () => {
+  const acknowledged = { key: KEY, value, timestamp: 1 };
+  const successors = { key: KEY, value: { name: 'successor' }, timestamp: 2 };
+  const heartbeat = { ...beat(B, 1_000), datums: [{ key: 'meta.public##G@@a', timestamp: 2 }] };
+
+  function publishTwice() {
+    const host = leader();
+    const datums = datumsOf(host);
+    datums.publish(KEY, value, ELECTED);
+    datums.publish(KEY, { name: 'failed' }, ELECTED);
+    const failed = datums.get(KEY)!;
+    host.core.takeOutputs();
+    return { host, datums, rollBack: () => datums.rollBack(failed, acknowledged, ELECTED) };
+  }
+
+  test('replicates the previous value with a newer timestamp, in the same term', () => {
+    const { host, rollBack } = publishTwice();
+    rollBack();
+    expect(host.self.term).toBe(206);
+    expect(requests(host)).toMatchObject([{ type: 'nacosCommit', datum: { value, timestamp: 3 } }]);
+  });
+
+  test.each(['before', 'after'])("fetches the successor's write if it happens %s stepping down", (when) => {
+    const { host, datums, rollBack } = publishTwice();
+    if (when === 'after') host.core.receivedBeat(heartbeat, ELECTED);
+    rollBack();
+    host.core.takeOutputs();
+    host.core.receivedBeat(heartbeat, ELECTED);
+    expect(requests(host)).toContainEqual(expect.objectContaining({ type: 'nacosGet', keys: [KEY] }));
+    datums.receivedDatums(1_000, { datums: [successors] }, ELECTED);
+    expect(datums.get(KEY)).toEqual(successors);
+    host.core.receivedBeat(heartbeat, ELECTED);
+    expect(types(host.core.takeOutputs())).not.toContain('nacosGet');
+  });
+
+  test('keeps a value that the successor has sent in the meantime', () => {
+    const { host, datums, rollBack } = publishTwice();
+    host.core.receivedBeat(heartbeat, ELECTED);
+    datums.receivedCommit({ datum: successors, source: leaderOf(B, 1_000) }, ELECTED);
+    rollBack();
+    expect(datums.get(KEY)).toEqual(successors);
   });
 });

@@ -61,7 +61,7 @@ async function ask(lab: Lab, ip: string, request: RaftRequest): Promise<unknown>
   void lab.network.receive(ip, request).then((answer) => {
     reply = answer;
   });
-  await lab.until(() => reply !== undefined, 10 * L);
+  await lab.until(() => reply !== undefined, 5_000 + 10 * L);
   return reply;
 }
 
@@ -217,6 +217,35 @@ describe('under the rules of Nacos', () => {
     lab.network.treat((_from, _to, request) => (request.type === 'nacosCommit' ? { does: 'lose' } : null));
     expect(await ask(lab, leader.ip, publish)).toMatchObject({ code: 'TIMEOUT' });
   });
+
+  test.each([
+    ['connections fail', { does: 'reject', cause: new Error('reset') }],
+    ['requests time out', LOSE],
+    ['peers reject it', { does: 'answer', reply: { code: 'NOT_LEADER', message: 'deposed' } }],
+  ] as const)(
+    "a deposed leader gains 100 terms per 5 s and keeps its successor's writes when %s",
+    async (_, fault) => {
+      const { lab, leader, followers } = await cluster();
+      await ask(lab, leader.ip, publish);
+      await lab.advance(H);
+      const { term } = leader.node;
+      const heal = lab.network.treat((from, to) => ([from, to].includes(leader.ip) ? fault : null));
+      for (let attempt = 0; attempt < 12; attempt++) {
+        void lab.network.receive(leader.ip, { ...publish, value: { name: 'failed' } });
+        await lab.advance(500);
+      }
+      expect(leader.node.term - term).toBeLessThanOrEqual(200);
+      const successor = followers.find(({ node }) => node.isLeader())?.ip as string;
+      const keys = [KEY, `${KEY}1`, `${KEY}2`];
+      const value = { name: 'acknowledged' };
+      for (const key of keys)
+        expect(await ask(lab, successor, { ...publish, key, value })).toEqual({ done: true });
+      heal();
+      await lab.advance(2 * H);
+      for (const { node } of lab.peers)
+        expect(keys.map((key) => node.nacos.get(key)?.value)).toEqual([value, value, value]);
+    },
+  );
 
   test('acknowledgements that are none do not count', async () => {
     const { lab, leader } = await cluster();

@@ -109,6 +109,11 @@ describe('a publish', () => {
 
   test.each([
     ['all that wait behind it fail', new RaftError('TIMEOUT', 'nobody answered'), 'rejected'],
+    [
+      'the queue fails if peers are unreachable',
+      new RaftError('TIMEOUT', '', { cause: new RaftError('UNREACHABLE', '') }),
+      'rejected',
+    ],
     ['the next one has its turn if it was refused', refused, 'pending'],
   ])('that no majority takes fails, and %s', async (_what, error, next) => {
     const { nacos } = registry(A);

@@ -93,6 +93,20 @@ describe('a cluster over the wire of Nacos', () => {
     await clock.until(async () => !(await datum(late, keys.join(','))).text.includes('null'));
   });
 
+  test('replicates a non-ASCII key from any node, and serves a fetch with a 500 KB URL', async () => {
+    const { members, start } = await cluster();
+    const nodes = await Promise.all(members.map(start));
+    await clock.until(() =>
+      nodes.every(({ leader }) => leader !== null && leader.ip === nodes[0]?.leader?.ip),
+    );
+    const key = `${META}é😀${'订单'.repeat(150)}`;
+    for (const node of nodes) await node.nacos.publish(key, { name: 'a' });
+    await clock.until(() => nodes.every(({ nacos }) => nacos.get(key)?.timestamp === 3));
+    const { status, text } = await datum(members[0] as string, Array(180).fill(key).join());
+    expect(status).toBe(200);
+    expect(JSON.parse(text)).toEqual(Array(180).fill({ key, value: { name: 'a' }, timestamp: 3 }));
+  });
+
   test('says who leads, and describes itself, as the original does', async () => {
     const ip = await freeAddress();
     const node = await start({ ...TIMES, clock, ip, rules: 'nacos', transport: new NacosTransport() });
