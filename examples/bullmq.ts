@@ -15,6 +15,10 @@ const [ip = '127.0.0.1:3001', members = ip, url = 'redis://127.0.0.1:6379'] = pr
 const connection = { url, maxRetriesPerRequest: null };
 const queue = new Queue('reports', { connection });
 const worker = new Worker('reports', async ({ id }) => console.log(`worked off ${id}`), { connection });
+// Both reconnect automatically when Redis restarts.
+const logError = (error: Error): void => console.error(`Redis: ${error.message}`);
+queue.on('error', logError);
+worker.on('error', logError);
 const raft = new RaftNode({ ip, members: members.split(','), transport: new HttpTransport() });
 await raft.start();
 process.once('SIGTERM', () => raft.stop()); // hands over, and ends what follows
@@ -26,7 +30,9 @@ await raft.whileLeader(async ({ signal, fencingToken }) => {
     if (signal.aborted) break; // after a long pause the timer may come before the event that ends the loop
     // BullMQ takes an id once: if two leaders added the same report, it would be made once.
     const jobId = `report-${Math.floor(Date.now() / EVERY_MS)}`;
-    await queue.add('report', { fencingToken, count: count++ }, { jobId, removeOnComplete: 1_000 });
+    await queue
+      .add('report', { fencingToken, count: count++ }, { jobId, removeOnComplete: 1_000 })
+      .catch(logError);
   }
 });
 await worker.close();

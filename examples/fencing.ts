@@ -34,9 +34,14 @@ await raft.whileLeader(async ({ signal, fencingToken }) => {
   for (let line = 1; !signal.aborted; line++) {
     console.log(`works on line ${line}`);
     await work(WORK_MS);
-    const isWritten = await report.write(fencingToken, `line ${line} of ${ip}`);
-    console.log(isWritten ? `wrote line ${line}` : `refused: token ${fencingToken} is out of date`);
-    if (!isWritten) return;
+    try {
+      const isWritten = await report.write(fencingToken, `line ${line} of ${ip}`);
+      console.log(isWritten ? `wrote line ${line}` : `refused: token ${fencingToken} is out of date`);
+      if (!isWritten) return;
+    } catch (error) {
+      // The store may be restarting. Throwing would reject whileLeader and end the process.
+      console.error(`could not write line ${line}: ${error}`);
+    }
   }
 });
 await report.close();

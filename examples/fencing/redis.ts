@@ -11,6 +11,7 @@ const WRITE = `
 
 export async function inRedis(url: string, key = 'report'): Promise<Guarded> {
   const redis = new Redis(url);
+  redis.on('error', (error) => console.error(`Redis: ${error.message}`)); // ioredis reconnects automatically
   return {
     write: async (token, value) => (await redis.eval(WRITE, 1, key, token, value)) === 1,
     read: async () => {

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from 'node:net';
 import { RaftNode } from 'raftbeat';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { Guarded } from '../../../examples/fencing/guarded.js';
@@ -8,6 +8,7 @@ import { inPostgres } from '../../../examples/fencing/postgres.js';
 import { inRedis } from '../../../examples/fencing/redis.js';
 import { inRegistry } from '../../../examples/fencing/registry.js';
 import { inS3 } from '../../../examples/fencing/s3.js';
+import { cleanups } from '../../support/cleanups.js';
 import { isInstalled } from '../../support/debian.js';
 import { type Run, runExample, until } from '../../support/runs.js';
 import { freeAddresses } from '../../unit/transports/ports.js';
@@ -43,6 +44,29 @@ async function startS3(): Promise<Store> {
 async function startRedis(): Promise<Store> {
   const server = await Server.start(REDIS);
   return { url: `redis://${server.address}`, end: () => server.end() };
+}
+
+/** A TCP relay to `url`. While it is down, it drops every connection, as a restarting server does. */
+async function startRelay(url: string): Promise<{ readonly url: string; setDown(isDown: boolean): void }> {
+  const { port } = new URL(url);
+  const sockets: Socket[] = [];
+  let isDown = false;
+  const relay = createTcpServer((client) => {
+    if (isDown) return void client.resetAndDestroy();
+    const server = connect(Number(port), '127.0.0.1');
+    sockets.push(client, server);
+    client.on('error', () => server.destroy()).pipe(server);
+    server.on('error', () => client.destroy()).pipe(client);
+  }).listen(0, '127.0.0.1');
+  await once(relay, 'listening');
+  cleanups.push(() => relay.close());
+  return {
+    url: url.replace(`:${port}`, `:${(relay.address() as AddressInfo).port}`),
+    setDown: (value) => {
+      isDown = value;
+      for (const socket of sockets.splice(0)) socket.destroy();
+    },
+  };
 }
 
 const KINDS = [
@@ -93,6 +117,18 @@ function fences({ start, open }: (typeof KINDS)[number]): void {
     );
     await Promise.all(writes);
     expect(await reports[0].read()).toMatchObject({ token: 15, value: expect.stringMatching(/^15 by/) });
+  });
+
+  test('is written again by the same process after an outage of the store', async () => {
+    const relay = await startRelay(store.url);
+    const [ip = ''] = await freeAddresses(1);
+    const run = runExample('fencing.ts', [ip, ip, relay.url]);
+    runs.push(run);
+    await run.says(/wrote line/);
+    relay.setDown(true);
+    await run.says(/could not write|Redis: /);
+    relay.setDown(false);
+    await run.says(/(could not write|Redis: ).*wrote line/s);
   });
 
   test('refuses what a leader writes that was paused while another one led', async () => {
