@@ -5,6 +5,7 @@ import { freeAddresses } from './demo/addresses.js';
 import { Cluster, type Member } from './demo/cluster.js';
 import { judge } from './demo/ledger.js';
 import { openScreen } from './demo/screen.js';
+import { EMULATES_SIGNALS } from './demo/signals.js';
 
 /**
  * Three processes elect a leader over HTTP, each with a store in a file. The leader works. In the middle of its work it gets SIGTERM, the
@@ -59,6 +60,7 @@ async function tell(cluster: Cluster): Promise<void> {
   const { members, ledger } = cluster;
   const say = openScreen(cluster);
   cluster.changed = say;
+  if (EMULATES_SIGNALS) say('Signals are emulated on Windows: SIGSTOP blocks the event loop instead.');
   const start = (member: Member): void => say(`${member.ip} starts, pid ${cluster.start(member)}`);
   for (const member of members) start(member);
   const first = await cluster.until('a leader', () => ledger.steps[0]);
@@ -80,7 +82,7 @@ async function tell(cluster: Cluster): Promise<void> {
       await cluster.pause(STOPPED_MS);
       await cluster.until('a result of the next leader', () => ledger.acceptedToken > fencingToken);
       say(`${member.ip} goes on: SIGCONT`);
-      member.process?.kill('SIGCONT');
+      cluster.resume(member);
       await cluster.until('the late result', () => ledger.openStepOf(member.ip) === undefined);
     } else {
       await cluster.pause(PAUSE_MS);

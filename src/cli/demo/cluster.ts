@@ -7,6 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { PeerState } from '../../core/peer.js';
 import { Ledger, type Strike } from './ledger.js';
+import { exitedBy, resume } from './signals.js';
 
 const PEER = fileURLToPath(new URL('demo/peer.js', import.meta.url));
 const PATIENCE_MS = 30_000;
@@ -81,7 +82,7 @@ export class Cluster {
   start(member: Member): number | undefined {
     const { ip } = member;
     const ips = this.members.map((each) => each.ip).join(',');
-    const process = fork(PEER, [ip, ips, join(this.#directory, ip.replace(':', '-'))]);
+    const process = fork(PEER, [ip, ips, this.#storePath(ip)]);
     Object.assign(member, { process, struckBy: null, report: null });
     process.on('message', (message: Message) => this.#heard(member, message));
     process.once('error', (error) => this.fail(error));
@@ -89,7 +90,7 @@ export class Cluster {
     process.once('close', (code, signal) => {
       member.process = null;
       this.ledger.ended(ip);
-      if (signal === null || signal !== member.struckBy)
+      if (!exitedBy(member.struckBy, code, signal))
         this.fail(new Error(`the process of ${ip} ended unexpectedly: ${signal ?? `exit code ${code}`}`));
       this.changed();
     });
@@ -101,6 +102,11 @@ export class Cluster {
     this.#signal = signal;
     this.#struck = undefined;
     return this.until('a leader in the middle of a step', () => this.#struck);
+  }
+
+  /** Resumes a paused member. */
+  resume({ ip, process }: Member): void {
+    if (process !== null) resume(process, this.#storePath(ip));
   }
 
   async end(): Promise<void> {
@@ -137,6 +143,10 @@ export class Cluster {
         member.struckBy = null;
     }
     this.changed();
+  }
+
+  #storePath(ip: string): string {
+    return join(this.#directory, ip.replace(':', '-'));
   }
 
   #removeAll(): void {

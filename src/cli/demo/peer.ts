@@ -5,6 +5,7 @@ import { FileStore } from '../../stores/file/file.js';
 import { HttpTransport } from '../../transports/http/http.js';
 import type { Message } from './cluster.js';
 import type { Strike } from './ledger.js';
+import { raise } from './signals.js';
 
 const STEP_MS = 100;
 /** How much longer the step with a signal takes: long enough for another process to lead, if that one did not wait. */
@@ -57,7 +58,7 @@ await raft.whileLeader(async ({ signal: leadership, fencingToken }) => {
     if (order !== null && !leadership.aborted) {
       const signal: Strike['signal'] = order;
       await tell({ type: 'strikes', at: now(), fencingToken, signal });
-      process.kill(process.pid, signal);
+      raise(signal, file);
       // SIGSTOP pauses the process inside that call. When it continues here, no timer and no message has had its turn, so only the clock can
       // show that its leadership is over.
       const isLeader = !leadership.aborted || raft.isLeader();

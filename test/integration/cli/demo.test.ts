@@ -42,6 +42,18 @@ test('the demo shows what it promises, and leaves nothing behind', async () => {
   await expectNothingLeft(demo);
 });
 
+test('the demo passes with the signal behavior of Windows', async () => {
+  const preload = new URL('windows-signals.mjs', import.meta.url).href;
+  await using demo = new Run(['--import', preload, 'dist/cli/main.js', 'demo'], {
+    TMPDIR: directory,
+    TEMP: directory,
+  });
+  expect(await demo.ends(), demo.output).toBe(0);
+  expect(demo.output).toContain('Windows');
+  expect(demo.output.match(/^SIG\w+/gm)).toEqual(['SIGTERM', 'SIGKILL', 'SIGSTOP']);
+  await expectNothingLeft(demo);
+});
+
 test.each([
   ['SIGINT', 'while one of its processes is stopped', / is paused: SIGSTOP/, 130],
   ['SIGINT', 'while its processes start', /(pid \d+[\s\S]*){3}/, 130],

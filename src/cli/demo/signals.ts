@@ -1,0 +1,32 @@
+/** The demo's signals. Windows has no SIGSTOP and cannot catch SIGTERM, so both are emulated there. */
+import type { ChildProcess } from 'node:child_process';
+import { existsSync, writeFileSync } from 'node:fs';
+import type { Strike } from './ledger.js';
+
+export const EMULATES_SIGNALS: boolean = process.platform === 'win32';
+const POLL_MS = 10;
+
+/** Sends `signal` to this process. For SIGSTOP, returns once the parent has called {@link resume} with the same store path. */
+export function raise(signal: Strike['signal'], storePath: string): void {
+  if (!EMULATES_SIGNALS || signal === 'SIGKILL') process.kill(process.pid, signal);
+  else if (signal === 'SIGTERM') process.emit(signal, signal);
+  else {
+    const neverNotified = new Int32Array(new SharedArrayBuffer(4));
+    while (!existsSync(`${storePath}.resume`)) Atomics.wait(neverNotified, 0, 0, POLL_MS);
+  }
+}
+
+export function resume(child: ChildProcess, storePath: string): void {
+  if (EMULATES_SIGNALS) writeFileSync(`${storePath}.resume`, '');
+  else child.kill('SIGCONT');
+}
+
+/** Whether a process exited because it raised `raised`. Windows reports that as exit code 1, without a signal. */
+export function exitedBy(
+  raised: Strike['signal'] | null,
+  code: number | null,
+  signal: string | null,
+): boolean {
+  if (raised === null || raised === 'SIGSTOP') return false;
+  return signal === raised || (EMULATES_SIGNALS && code === 1);
+}
