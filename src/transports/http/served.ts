@@ -18,6 +18,8 @@ import { checkEndpoint } from './wire.js';
 
 /** The parts of a running transport. */
 export interface HttpParts {
+  /** Overrides Node's limit on URL plus headers, in bytes. */
+  readonly maxHeaderSize?: number;
   readonly client: {
     /** Asks the peer `to`, once. */
     request(to: string, request: RaftRequest, signal: AbortSignal): Promise<unknown>;
@@ -117,7 +119,8 @@ export abstract class BaseHttpTransport implements Transport {
     const parts = this.assemble(local, remoteOrders ? receive : withoutOrders(receive), settings, warn);
     const upgrade = parts.inbound.upgrade === undefined ? undefined : this.takeLink;
     const onListening = (server: Server): void => this.#warnIfExposed(exposedAddressOfServer(server));
-    const mounted = { path: this.path, handler: this.handler, upgrade, onListening };
+    const { maxHeaderSize } = parts;
+    const mounted = { path: this.path, handler: this.handler, upgrade, onListening, maxHeaderSize };
     const running = { ...parts, warn, host: listenerFor(this.#options, settings.address(local), mounted) };
     this.#running = running;
     const opened = this.#turn.then(() => running.host?.open());

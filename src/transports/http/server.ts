@@ -19,6 +19,8 @@ export interface HttpListener {
 
 /** The requests below a path, and what answers them. */
 interface Mounted {
+  /** The limit on URL plus headers, in bytes, if the transport creates the server. */
+  readonly maxHeaderSize?: number | undefined;
   readonly path: string;
   readonly handler: RequestHandler;
   /** Accepts connections that are upgraded. */
@@ -45,9 +47,14 @@ class OwnServer implements HttpListener {
   readonly #server: Server | TlsServer;
   readonly #connections: Connections;
 
-  constructor(endpoint: Endpoint, tls: TlsOptions | null, { handler, upgrade, onListening }: Mounted) {
+  constructor(
+    endpoint: Endpoint,
+    tls: TlsOptions | null,
+    { handler, upgrade, onListening, maxHeaderSize }: Mounted,
+  ) {
     this.#endpoint = endpoint;
     const limits = {
+      ...(maxHeaderSize === undefined ? {} : { maxHeaderSize }),
       headersTimeout: SLOW_CLIENT_MS,
       requestTimeout: SLOW_CLIENT_MS,
       connectionsCheckingInterval: 1_000,

@@ -11,6 +11,9 @@ import { writeRequest } from './requests.js';
 
 export { NacosDatumFiles } from '../../stores/nacos-files.js';
 
+/** The limit that Nacos's startup script sets. A server fetches 50 keys in one URL, however long they are. */
+const MAX_HEADER_BYTES = 512 * 1024;
+
 /** The options of a {@link NacosTransport}: those of `HttpTransport` that original peers support. */
 export interface NacosTransportOptions
   extends Pick<HttpTransportOptions, 'server' | 'listen' | 'bind' | 'address' | 'tls'> {
@@ -52,6 +55,7 @@ export class NacosTransport extends BaseHttpTransport {
     const bodyLimitBytes = this.#bodyLimitBytes;
     const exchange = new RawHttpClient({ ...settings, bodyLimitBytes });
     return {
+      maxHeaderSize: MAX_HEADER_BYTES,
       client: {
         request: async (to, request, signal) => {
           const asked = await writeRequest(settings.path, request);
