@@ -1,89 +1,105 @@
+import type { EventEmitter } from 'eventemitter3';
 import { Emitter } from '../core/emitter.js';
-import { checkOption, RaftError, textOf } from '../core/errors.js';
+import { checkOption, RaftError } from '../core/errors.js';
+import { systemClock } from '../runtime/clock.js';
 import { createDebug } from '../runtime/debug/debug.js';
+import { StderrFallback } from '../runtime/health/stderr-fallback.js';
+import type { RaftWarning } from '../runtime/health/warnings.js';
 import type { WaitOptions } from '../runtime/jobs/job-runner.js';
+import { reasonOf } from '../runtime/reason.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import { Waiters } from '../runtime/waiters.js';
 import { checkFound, type Find, type FoundPeer } from './find.js';
 
 const debug = createDebug('raftbeat:discovery');
-/** How long to wait after a change before looking, in ms, because it may still be going on. */
-const SETTLE_MS = 20;
+/** The delay between a change notification and the lookup, because the change may still be in progress. */
+const DEBOUNCE_MS = 20;
+/** How long discovery may make no progress before it warns. Shorter delays are normal while peers start. */
+export const STALLED_AFTER_MS = 30_000;
 
-/** The options of a {@link Discovery}. */
+/** Options for {@link Discovery}. */
 export interface DiscoveryOptions {
-  /** Where to look for peers: {@link byAddress}, {@link bySrv}, {@link byFile}, or your own function. */
+  /** The lookup function: {@link byAddress}, {@link bySrv}, {@link byFile}, or your own. */
   readonly find: Find;
   /**
-   * How often to look again, in ms: an integer from 10. If `find` watches for changes, as that of a file does, those are found at once.
+   * The interval between lookups in ms, an integer of at least 10. Sources that watch for changes, such as {@link byFile}, also
+   * trigger a lookup on each change.
    *
    * @default 5_000
    */
   readonly refreshMs?: number;
 }
 
-/** The events of a {@link Discovery}. */
+/** Events of {@link Discovery}. Errors and warnings without a listener are printed to stderr, once per cause. */
 export interface DiscoveryEvents {
   /** The peers or their addresses have changed. */
   found: (peers: readonly FoundPeer[]) => void;
-  /** A look failed. The peers that were found before stay. */
+  /** A lookup failed. The previous result remains in use. */
   error: (error: RaftError) => void;
+  /** `DISCOVERY_STALLED`: all peers have disappeared, or a lookup or `members()` has been pending for 30 s. */
+  warning: (warning: RaftWarning) => void;
 }
 
-/**
- * Looks for the peers of a cluster again and again: who they are, and where they can be reached. A look that fails, or finds nobody, changes
- * nothing: the peers that were found before stay.
- */
+/** Periodically looks up the ids and addresses of a cluster's nodes. A failed or empty lookup leaves the previous result in use. */
 export class Discovery extends Emitter<DiscoveryEvents> {
   readonly #find: Find;
   readonly #refreshMs: number;
-  readonly #looked = new Waiters<readonly FoundPeer[]>();
-  #peers: readonly FoundPeer[] = [];
-  /** Null during a look. */
-  #timer: NodeJS.Timeout | null = null;
-  /** Whether something changed during the look. */
-  #isStale = false;
-  #isClosed = false;
+  readonly #lookups = new Waiters<readonly FoundPeer[]>();
+  readonly #stderr = new StderrFallback('discovery');
   readonly #unwatch: () => void;
+  #peers: readonly FoundPeer[] = [];
+  /** Cancels the next lookup; null while one is running. */
+  #cancelTimer: (() => void) | null = null;
+  #changedDuringLookup = false;
+  #wasEmpty = true;
+  #isClosed = false;
 
-  /** Begins to look at once. @throws RaftError `BAD_OPTION` */
+  /** Starts the first lookup immediately. @throws RaftError `BAD_OPTION` */
   constructor({ find, refreshMs = 5_000, ...unknown }: DiscoveryOptions) {
     super();
     checkUnknownOptions('Discovery', unknown);
     checkOption('find', typeof find === 'function', 'a function', find);
-    const isWait = Number.isSafeInteger(refreshMs) && refreshMs >= 10;
-    checkOption('refreshMs', isWait, 'an integer from 10', refreshMs);
+    const isInterval = Number.isSafeInteger(refreshMs) && refreshMs >= 10;
+    checkOption('refreshMs', isInterval, 'an integer of at least 10', refreshMs);
     this.#find = find;
     this.#refreshMs = refreshMs;
-    this.#unwatch = find.watch?.(() => this.#changed()) ?? (() => {});
-    void this.#look();
+    this.#unwatch = find.watch?.(() => this.#onChange()) ?? (() => {});
+    void this.#lookUp();
   }
 
-  /** The peers that were found last, sorted by `ip`. */
+  /** The latest known peers, sorted by `ip`. */
   get peers(): readonly FoundPeer[] {
     return this.#peers;
   }
 
   /**
-   * Returns where `ip` was found last, or an empty text, which is no address, if it was never found. Pass it to a transport as the option
-   * `address`; it needs no `this`.
+   * Returns the current address of `ip`, or an empty string if it is unknown. The function is bound, so you can pass it directly
+   * as a transport's `address` option.
    */
   readonly address = (ip: string): string => this.#peers.find((peer) => peer.ip === ip)?.address ?? '';
 
   /**
-   * Resolves with the names of all peers as soon as exactly `count` are found. Use it for the option `members` of a new cluster, which must
-   * be the same on all peers: otherwise they would begin with different lists.
+   * Resolves with the node ids once a lookup finds exactly `count` peers. Use it for the `members` option of a new cluster,
+   * where every node must start with the same list.
    *
-   * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the discovery is closed meanwhile
+   * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the discovery is closed
    */
   async members(count: number, { signal }: WaitOptions = {}): Promise<readonly string[]> {
     let peers = this.#peers;
-    while (peers.length !== count) peers = await this.nextLook({ signal });
-    return peers.map(({ ip }) => ip);
+    const ids = (): readonly string[] => peers.map(({ ip }) => ip);
+    const stalled = this.#warnLater(
+      () => `still waiting for exactly ${count} peers; found ${peers.length}: ${JSON.stringify(ids())}`,
+    );
+    try {
+      while (peers.length !== count) peers = await this.nextLook({ signal });
+      return ids();
+    } finally {
+      clearTimeout(stalled);
+    }
   }
 
   /**
-   * Resolves with the known peers after the next look, whether or not something has changed.
+   * Resolves with the known peers after the next lookup, even if nothing has changed.
    *
    * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the discovery is closed
    */
@@ -92,58 +108,87 @@ export class Discovery extends Emitter<DiscoveryEvents> {
   }: {
     readonly signal?: AbortSignal | undefined;
   } = {}): Promise<readonly FoundPeer[]> {
-    if (this.#isClosed) throw closed();
-    return this.#looked.next(signal);
+    if (this.#isClosed) throw closedError();
+    return this.#lookups.next(signal);
   }
 
-  /** Stops looking. Until then the discovery keeps the process running. Safe to call again. */
+  /** Stops the lookups, which otherwise keep the process alive. Idempotent. */
   close(): void {
     this.#isClosed = true;
     this.#unwatch();
-    if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#looked.rejectAll(closed());
+    this.#cancelTimer?.();
+    this.#lookups.rejectAll(closedError());
   }
 
-  /** Closes it at the end of a `using` block. */
+  /** Calls `close` at the end of a `using` block. */
   [Symbol.dispose](): void {
     this.close();
   }
 
-  #changed(): void {
-    if (this.#timer === null) this.#isStale = true;
-    else this.#lookIn(SETTLE_MS);
+  #onChange(): void {
+    if (this.#cancelTimer === null) this.#changedDuringLookup = true;
+    else this.#scheduleLookup(DEBOUNCE_MS);
   }
 
-  #lookIn(ms: number): void {
-    if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => void this.#look(), ms);
+  #scheduleLookup(ms: number): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = systemClock.setTimer(() => void this.#lookUp(), ms);
   }
 
-  async #look(): Promise<void> {
-    this.#timer = null;
-    this.#isStale = false;
+  async #lookUp(): Promise<void> {
+    this.#cancelTimer = null;
+    this.#changedDuringLookup = false;
+    const stalled = this.#warnLater(() => `a peer lookup has not finished after ${STALLED_AFTER_MS} ms`);
     try {
-      this.#found((await this.#find()).map(checkFound));
+      this.#update((await this.#find()).map(checkFound));
     } catch (cause) {
-      debug('%s', textOf(cause));
-      this.emit('error', new RaftError('UNREACHABLE', `no peers were found: ${textOf(cause)}`, { cause }));
+      this.#report(
+        'error',
+        new RaftError('UNREACHABLE', `peer lookup failed: ${reasonOf(cause)}`, { cause }),
+      );
     }
+    clearTimeout(stalled);
     if (this.#isClosed) return;
-    this.#looked.resolveAll(this.#peers);
-    this.#lookIn(this.#isStale ? SETTLE_MS : this.#refreshMs);
+    this.#lookups.resolveAll(this.#peers);
+    this.#scheduleLookup(this.#changedDuringLookup ? DEBOUNCE_MS : this.#refreshMs);
   }
 
-  #found(peers: readonly FoundPeer[]): void {
-    if (new Set(peers.map(({ ip }) => ip)).size < peers.length)
-      throw new RaftError('DUPLICATE_PEER', 'two peers have the same identity');
+  #update(peers: readonly FoundPeer[]): void {
     const sorted = peers.toSorted((a, b) => (a.ip < b.ip ? -1 : 1));
-    const isSame = JSON.stringify(sorted) === JSON.stringify(this.#peers);
-    if (this.#isClosed || peers.length === 0 || isSame) return;
+    const duplicate = sorted.find(({ ip }, index) => ip === sorted[index + 1]?.ip);
+    if (duplicate !== undefined) throw new RaftError('DUPLICATE_PEER', `duplicate node id "${duplicate.ip}"`);
+    const isEmpty = peers.length === 0;
+    if (isEmpty && !this.#wasEmpty) this.#warn('a lookup found no peers; keeping the previous result');
+    this.#wasEmpty = isEmpty;
+    if (this.#isClosed || isEmpty || JSON.stringify(sorted) === JSON.stringify(this.#peers)) return;
     this.#peers = sorted;
     this.emit('found', this.#peers);
   }
+
+  #warnLater(describe: () => string): NodeJS.Timeout {
+    return setTimeout(() => this.#warn(describe()), STALLED_AFTER_MS).unref();
+  }
+
+  #warn(message: string): void {
+    this.#report('warning', { code: 'DISCOVERY_STALLED', message });
+  }
+
+  #report(event: 'error' | 'warning', problem: RaftError | RaftWarning): void {
+    debug('%s', problem.message);
+    if (!this.#isClosed) this.emit(event, problem as never);
+  }
+
+  /** @internal Prints problems that have no listener, including the failure of a `found` listener. */
+  override emit<Name extends keyof DiscoveryEvents>(
+    name: Name,
+    ...args: Parameters<EventEmitter.EventListener<DiscoveryEvents, Name>>
+  ): boolean {
+    const hasListener = super.emit(name, ...args);
+    if (!hasListener && name !== 'found') this.#stderr.print(name, args[0] as RaftError | RaftWarning);
+    return hasListener;
+  }
 }
 
-function closed(): RaftError {
-  return new RaftError('NOT_RUNNING', 'this discovery was closed');
+function closedError(): RaftError {
+  return new RaftError('NOT_RUNNING', 'discovery is closed');
 }

@@ -1,11 +1,12 @@
-import { checkOption, textOf } from '../core/errors.js';
+import { checkOption } from '../core/errors.js';
 import type { MembersRequest } from '../core/messages.js';
 import { findMember } from '../core/spelling.js';
 import type { RaftNode } from '../node/node.js';
 import { createDebug } from '../runtime/debug/debug.js';
 import type { LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.js';
+import { reasonOf } from '../runtime/reason.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
-import type { Discovery } from './discovery.js';
+import { type Discovery, STALLED_AFTER_MS } from './discovery.js';
 
 const debug = createDebug('raftbeat:discovery');
 
@@ -37,9 +38,10 @@ export async function follow(
   checkOption('removeAfterMs', isWait, 'a number above 0', removeAfterMs);
   const lead = async ({ signal: over }: LeaderContext): Promise<void> => {
     const lastFound = new Map<string, number>();
+    const warnAt = new Map<string, number>();
     while (!over.aborted) {
       const changes = wanted(raft, discovery, lastFound, removeAfterMs);
-      if (await changeOne(raft, changes)) continue;
+      if (await changeOne(raft, changes, warnAt)) continue;
       await discovery.nextLook({ signal: over }).catch((error: unknown) => {
         if (!over.aborted) throw error;
       });
@@ -74,15 +76,33 @@ function wanted(
   ];
 }
 
-/** Makes the first change that succeeds. Returns whether there was one. */
-async function changeOne(raft: RaftNode, changes: readonly Change[]): Promise<boolean> {
-  for (const { action, ip } of changes) {
+/**
+ * Tries the changes in order until one succeeds, and returns whether one did.
+ *
+ * @param warnAt when to warn about each change that keeps failing
+ */
+async function changeOne(
+  raft: RaftNode,
+  changes: readonly Change[],
+  warnAt: Map<string, number>,
+): Promise<boolean> {
+  const calls = new Map(changes.map((change) => [`${change.action}("${change.ip}")`, change]));
+  for (const call of warnAt.keys()) if (!calls.has(call)) warnAt.delete(call);
+  for (const [call, { action, ip }] of calls) {
     try {
       await raft[action](ip);
-      debug('%s %s', action, ip);
+      debug('%s', call);
       return true;
     } catch (error) {
-      debug('%s %s: %s', action, ip, textOf(error));
+      debug('%s: %s', call, reasonOf(error));
+      const due = warnAt.get(call) ?? performance.now() + STALLED_AFTER_MS;
+      const isDue = performance.now() >= due;
+      warnAt.set(call, isDue ? Infinity : due);
+      if (isDue)
+        raft.emit('warning', {
+          code: 'DISCOVERY_STALLED',
+          message: `${call} keeps failing: ${reasonOf(error)}`,
+        });
     }
   }
   return false;

@@ -1,6 +1,7 @@
 /** A condition that needs an operator's attention, although no call has failed. */
 export interface RaftWarning {
   /**
+   * - `DISCOVERY_STALLED`: discovery cannot find the expected peers, or `follow` cannot apply a membership change.
    * - `EMPTY_STORE`: a durable store was empty at startup.
    * - `EVENT_LOOP_DELAY`: event loop delay threatens or has ended a lease. The message suggests a longer election timeout.
    * - `LARGE_REGISTRY`: the registry is approaching its size limit or the available memory.
@@ -21,6 +22,7 @@ export interface RaftWarning {
    * - `UNKNOWN_OPTION`: a member field or an environment variable is ignored, probably because it is misspelled.
    */
   readonly code:
+    | 'DISCOVERY_STALLED'
     | 'EMPTY_STORE'
     | 'EVENT_LOOP_DELAY'
     | 'LARGE_REGISTRY'
