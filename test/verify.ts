@@ -27,6 +27,12 @@ const PARTS: Readonly<Record<string, Part>> = {
       tests('compat/package'),
     ],
   },
+  install: {
+    about: 'installation from a tarball, from a git URL, and with the oldest supported peer dependencies',
+    needs: 'git',
+    minutes: 1,
+    commands: [tests('compat/install')],
+  },
   commands: { about: 'the command line, and the demo', minutes: 1, commands: [tests('integration/cli')] },
   coverage: {
     about: 'which lines of src the quick tests run',

@@ -1,12 +1,17 @@
-# Publishes what a release of this repository is made of, once that has passed `.ci/run`. npm knows by this file who may publish
-# (a trusted publisher, without a token), and shows where the package comes from.
+# Publishes a release to npm once it has passed the ci workflow. This file must be registered with npm as a trusted publisher,
+# which replaces a token and records the package's provenance.
 name: release
 on:
   release:
     types: [published]
 permissions: {}
 jobs:
+  checks:
+    uses: ./.github/workflows/ci.yml
+    permissions:
+      contents: read
   pack:
+    needs: checks
     runs-on: ubuntu-latest
     permissions:
       contents: read
@@ -26,7 +31,7 @@ jobs:
           path: |
             raftbeat-*.tgz
             sbom.cdx.json
-  # Apart from all that development needs: none of it may publish.
+  # A separate job, so that no development dependency runs with permission to publish.
   publish:
     needs: pack
     runs-on: ubuntu-latest

@@ -4,7 +4,7 @@ import { expect, test, vi } from 'vitest';
 vi.mock('rolldown', () => ({ build: vi.fn() }));
 
 await import(new URL('../../../src/build.mjs', import.meta.url).href);
-const { external, output } = vi.mocked(build).mock.lastCall?.[0] as unknown as {
+const { external, output } = vi.mocked(build).mock.lastCall![0] as unknown as {
   external: (id: string) => boolean;
   output: { codeSplitting: { groups: { name: string; test: RegExp }[] } };
 };

@@ -65,3 +65,12 @@ test('nothing that development needs runs where the package is published, and ea
   for (const { uses } of [...jobs.pack.steps, ...steps])
     if (uses !== undefined) expect(uses).toMatch(/^actions\/[\w-]+@[\da-f]{40}$/);
 });
+
+test('a release is published only after .ci/run and the smoke jobs have passed', () => {
+  const { checks, pack, publish } = parse(read('.github/workflows/release.yml')).jobs;
+  expect([publish.needs, pack.needs]).toEqual(['pack', 'checks']);
+  const { on, jobs } = parse(read(checks.uses));
+  expect(on).toHaveProperty('workflow_call');
+  expect(jobs.run.steps).toContainEqual({ run: '.ci/run' });
+  expect(jobs.smoke.strategy.matrix.os).toEqual(['windows-latest', 'macos-latest']);
+});

@@ -9,8 +9,8 @@ import { HttpTransport } from 'raftbeat/http';
 const folder = mkdtempSync(join(tmpdir(), 'raftbeat-'));
 const members = process.argv.slice(2);
 
-function newNode(ip, at) {
-  const store = new FileStore(join(folder, `${at}`));
+function newNode(ip) {
+  const store = new FileStore(join(folder, ip));
   return new RaftNode({
     ip,
     members,

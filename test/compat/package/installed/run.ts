@@ -130,7 +130,9 @@ async function checkAll(): Promise<void> {
   await check('node, an election', () => run(process.execPath, ['program.mjs', ...ips]), 'elected');
   await check('the command', () => run('npx', ['raftbeat', '--version']), version);
   const tsc = [join(ROOT, 'node_modules/typescript/bin/tsc'), '--noEmit', '--strict', '--target', 'es2023'];
-  for (const module of [['NodeNext'], ['ESNext', '--moduleResolution', 'bundler']])
+  // TypeScript 5 defaults to node10 resolution under "module": "commonjs".
+  const commonJs = ['CommonJS', '--ignoreDeprecations', '6.0', '--moduleResolution', 'node10'];
+  for (const module of [['NodeNext'], commonJs, ['ESNext', '--moduleResolution', 'bundler']])
     await check(
       `types, ${module.at(-1)}, libraries checked as well`,
       () => run(process.execPath, [...tsc, '--types', 'node', '--module', ...module, 'types.ts']),

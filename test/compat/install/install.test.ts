@@ -1,0 +1,99 @@
+// Installs the package the ways users do. The Windows and macOS smoke jobs run this file too, so it must stay portable.
+import { execFile } from 'node:child_process';
+import { cp, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
+import { expect, test } from 'vitest';
+import { cleanups } from '../../support/cleanups.js';
+import { isInstalled } from '../../support/debian.js';
+import { makeDirectory } from '../../unit/stores/places.js';
+import { freeAddresses } from '../../unit/transports/ports.js';
+
+const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+const ELECTION = '../package/installed/program.mjs';
+const { peerDependencies, version } = JSON.parse(await readFile(join(ROOT, 'package.json'), 'utf8'));
+
+async function run(cwd: string, command: string, ...args: string[]): Promise<string> {
+  return (await promisify(execFile)(command, args, { cwd, timeout: 280_000 })).stdout.trim();
+}
+
+/** On Windows, `npm` is a batch file that only a shell can start, so prefer the script that is running the tests. */
+function npm(cwd: string, ...args: string[]): Promise<string> {
+  const script = process.env['npm_execpath'];
+  return script === undefined ? run(cwd, 'npm', ...args) : run(cwd, process.execPath, script, ...args);
+}
+
+async function temporaryDirectory(): Promise<string> {
+  const [directory, remove] = await makeDirectory();
+  cleanups.push(remove);
+  return directory;
+}
+
+async function tarball(): Promise<string> {
+  const directory = await temporaryDirectory();
+  await npm(ROOT, 'pack', '--ignore-scripts', '--silent', '--pack-destination', directory);
+  return join(directory, `raftbeat-${version}.tgz`);
+}
+
+/** Commits the working tree's sources to a new repository, so that uncommitted changes are tested too. */
+async function gitUrl(): Promise<string> {
+  const directory = await temporaryDirectory();
+  const files = [
+    '.gitattributes',
+    '.gitignore',
+    '.npmrc',
+    'package.json',
+    'package-lock.json',
+    'tsconfig.json',
+    'src',
+  ];
+  for (const name of files) await cp(join(ROOT, name), join(directory, name), { recursive: true });
+  await run(directory, 'git', 'init');
+  await run(directory, 'git', 'add', '.');
+  await run(
+    directory,
+    'git',
+    '-c',
+    'user.name=test',
+    '-c',
+    'user.email=test@example.com',
+    'commit',
+    '-m',
+    'Test',
+  );
+  return `git+${pathToFileURL(directory)}`;
+}
+
+/** Installs `packages` into an empty project, runs `program` there, and returns its output. */
+async function installAndRun(packages: readonly string[], program: string): Promise<string> {
+  const project = await temporaryDirectory();
+  await writeFile(join(project, 'package.json'), '{ "private": true }');
+  await npm(
+    project,
+    'install',
+    '--no-audit',
+    '--no-fund',
+    '--prefer-offline',
+    '--strict-peer-deps',
+    ...packages,
+  );
+  expect(await npm(project, 'exec', '--no', '--', 'raftbeat', '--version')).toBe(version);
+  await cp(new URL(program, import.meta.url), join(project, 'main.mjs'));
+  return run(project, process.execPath, 'main.mjs', ...(await freeAddresses(3)));
+}
+
+test('installs from a tarball and elects a leader', async () => {
+  expect(await installAndRun([await tarball()], ELECTION)).toBe('elected');
+});
+
+test.runIf(await isInstalled('git'))('installs from a git URL and elects a leader', async () => {
+  expect(await installAndRun([await gitUrl()], ELECTION)).toBe('elected');
+});
+
+test('works with the lowest supported version of each optional peer dependency', async () => {
+  const lowest = Object.entries<string>(peerDependencies).map(
+    ([name, range]) => `${name}@${/\d+\.\d+\.\d+/.exec(range)}`,
+  );
+  expect(await installAndRun([...lowest, await tarball()], 'peers.mjs')).toBe('replicated');
+});
