@@ -1,0 +1,210 @@
+import { RaftError } from '../core/errors.js';
+import type { RaftRequest } from '../core/messages.js';
+import type { PeerSnapshot, PeerState } from '../core/peer.js';
+import { reasonOf } from '../runtime/reason.js';
+import type { Receive } from '../runtime/transport.js';
+import type { LeaseEntry } from './lease-entry.js';
+import { type LeaseOptions, RecordLease } from './record-lease.js';
+
+/** The arbiter's id in the node's member list, and the `peer` label of its metrics. */
+export const ARBITER_ID = 'record';
+
+export interface ArbiterOptions extends LeaseOptions {
+  readonly nodeTerm: () => number;
+  /** Called when `lease.otherHolder` may have changed. */
+  readonly onChange: () => void;
+}
+
+interface Write {
+  readonly action: 'acquire' | 'renew' | 'release';
+  readonly term: number;
+  readonly signal: AbortSignal;
+  readonly settle: (isStored: boolean) => void;
+}
+
+/**
+ * Plays the second member of a replica's two-node cluster, from a start to the next stop. Every quorum includes it, and it answers from
+ * the shared record, so the quorums of all replicas intersect.
+ *
+ * ```text
+ * node -> arbiter                          arbiter -> node
+ *   vote request   acquire the entry         another replica wrote            heartbeat
+ *   heartbeat      renew it                  the entry expired or was freed   leadership transfer
+ *   transfer       release it
+ * ```
+ */
+export class Arbiter {
+  readonly lease: RecordLease;
+  readonly #options: ArbiterOptions;
+  readonly #receive: Receive;
+  /** Only the newest write waits, so a slow database cannot build up a queue. */
+  #waiting: Write | null = null;
+  #failure: { readonly reason: string; readonly isWrite: boolean } | null = null;
+  #forwarded: LeaseEntry | null = null;
+  #heartbeatTerm = -1;
+  /** The term of a vote request, until its first heartbeat is acknowledged. No job has started in that term. */
+  #unusedTerm: number | null = null;
+  #isStopped = false;
+  #loop: Promise<void> = Promise.resolve();
+  #wake = (): void => {};
+  #cancelExpiry = (): void => {};
+
+  constructor(options: ArbiterOptions, receive: Receive) {
+    this.#options = options;
+    this.#receive = receive;
+    this.lease = new RecordLease(options);
+  }
+
+  /** Why the record cannot be used at the moment, or null. */
+  get problem(): string | null {
+    return this.#failure && `cannot use the shared record: ${this.#failure.reason}`;
+  }
+
+  /** Rejects if the record is misconfigured. An outage only causes a warning, so that the service can still start. */
+  async start(): Promise<void> {
+    await this.lease.refresh().catch((error: unknown) => {
+      if (error instanceof RaftError && error.code !== 'TIMEOUT') throw error;
+      this.#onFailure(error, false);
+    });
+    this.#loop = this.#run();
+  }
+
+  async request(request: RaftRequest, signal: AbortSignal): Promise<object> {
+    const reply = snapshotOf(ARBITER_ID, 'FOLLOWER', 0);
+    if (request.type !== 'vote' && request.type !== 'beat' && request.type !== 'transfer') return reply;
+    const { ip, term } = request.peer;
+    if (request.type === 'vote') {
+      // The node's own timer starts no election: only the arbiter knows when the entry expires.
+      if (request.preVote === true) return { ...reply, granted: false, round: request.round };
+      const granted = await this.#enqueue('acquire', term, signal);
+      return { ...reply, term, granted, voteFor: granted ? ip : null };
+    }
+    if (!(await this.#enqueue(request.type === 'beat' ? 'renew' : 'release', term, signal)))
+      throw new RaftError('UNREACHABLE', this.problem ?? 'the shared record was not updated');
+    return request.type === 'beat' ? { ...reply, term, requestTerm: term, sentAt: request.sentAt } : reply;
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#waiting?.settle(false);
+    this.#cancelExpiry();
+    this.#wake();
+    const term = this.#unusedTerm;
+    if (term !== null) {
+      // The node does not know that it has won, so it sends no transfer. The other replicas would wait for a full timeout.
+      await this.#loop;
+      await this.lease.release(term).catch(() => {});
+    }
+    this.lease.close();
+  }
+
+  #enqueue(action: Write['action'], term: number, signal: AbortSignal): Promise<boolean> {
+    return new Promise((settle) => {
+      this.#waiting?.settle(false);
+      this.#waiting = { action, term, signal, settle };
+      this.#wake();
+    });
+  }
+
+  /** Makes all calls to the record, one at a time. */
+  async #run(): Promise<void> {
+    const { clock, timing } = this.#options;
+    let calledAt = clock.now();
+    // Let `start()` resolve before the first event.
+    await this.#sleep(0);
+    while (!this.#isStopped) {
+      this.#forwardChange();
+      const { expiresAt, ownTerm } = this.lease;
+      // A holder does not poll, because its renewals already reveal any change.
+      const pollMs = ownTerm !== null && expiresAt > calledAt ? Infinity : timing.heartbeatMs;
+      const pollAt = Math.min(calledAt + pollMs, expiresAt > calledAt ? expiresAt : Infinity);
+      const write = this.#waiting;
+      this.#waiting = null;
+      if (write === null && clock.now() < pollAt) await this.#sleep(pollAt - clock.now());
+      else {
+        calledAt = clock.now();
+        if (write === null) await this.#poll();
+        else write.settle(!write.signal.aborted && (await this.#write(write)));
+      }
+    }
+  }
+
+  async #poll(): Promise<void> {
+    this.#unusedTerm = null;
+    try {
+      await this.lease.refresh();
+    } catch (error) {
+      return this.#onFailure(error, false);
+    }
+    // A read-only standby answers reads, so a failed write counts until some replica has written.
+    if (this.#failure?.isWrite === false || this.lease.entry !== this.#forwarded) this.#failure = null;
+    if (this.#isStopped || !this.lease.isExpired) return;
+    this.#forwardChange();
+    // The time of day keeps fencing tokens increasing if the record is lost.
+    const peer = this.#sendHeartbeat(Math.floor(this.#options.clock.wallNow()));
+    await this.#receive({ type: 'transfer', peer }, ARBITER_ID);
+  }
+
+  async #write({ action, term, signal }: Write): Promise<boolean> {
+    if (action === 'acquire') this.#unusedTerm = term;
+    try {
+      const isStored = await this.lease[action](term);
+      this.#failure = null;
+      if (action === 'renew' && isStored && !signal.aborted) this.#unusedTerm = null;
+      return isStored;
+    } catch (error) {
+      this.#onFailure(error, true);
+      return false;
+    }
+  }
+
+  #forwardChange(): void {
+    const { entry, ownTerm } = this.lease;
+    if (entry === this.#forwarded) return;
+    this.#forwarded = entry;
+    if (ownTerm === null) this.#sendHeartbeat();
+    this.#watchExpiry();
+  }
+
+  /** Uses a separate timer, because the loop may be stuck in a call when the entry expires. */
+  #watchExpiry(): void {
+    const { clock, onChange } = this.#options;
+    this.#cancelExpiry();
+    if (this.lease.otherHolder !== null) {
+      const remainingMs = Math.ceil(this.lease.expiresAt - clock.now());
+      this.#cancelExpiry = clock.setTimer(() => this.#watchExpiry(), remainingMs);
+    }
+    onChange();
+  }
+
+  /** Makes the node a follower. It would reject a term below its own, or one in which it was the leader. */
+  #sendHeartbeat(minTerm = 0): PeerSnapshot {
+    const nodeTerm = this.#options.nodeTerm();
+    const acceptable = nodeTerm > this.#heartbeatTerm ? nodeTerm + 1 : this.#heartbeatTerm;
+    this.#heartbeatTerm = Math.max(acceptable, this.lease.highestTerm, minTerm);
+    const peer = snapshotOf(ARBITER_ID, 'LEADER', this.#heartbeatTerm);
+    void this.#receive({ type: 'beat', peer, datums: [] }, ARBITER_ID);
+    return peer;
+  }
+
+  /** Warns once per outage. `NO_LEADER` repeats the latest reason while it lasts. */
+  #onFailure(error: unknown, isWrite: boolean): void {
+    const isNew = this.#failure === null && !this.#isStopped;
+    this.#failure = { reason: reasonOf(error), isWrite };
+    if (isNew) this.#options.warn({ code: 'RECORD_UNAVAILABLE', message: `${this.problem}; retrying` });
+  }
+
+  #sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const cancel = this.#options.clock.setTimer(resolve, Math.ceil(ms));
+      this.#wake = () => {
+        cancel();
+        resolve();
+      };
+    });
+  }
+}
+
+export function snapshotOf(ip: string, state: PeerState, term: number): PeerSnapshot {
+  return { ip, state, term, voteFor: state === 'FOLLOWER' ? null : ip, leaderDueMs: 0, heartbeatDueMs: 0 };
+}

@@ -1,0 +1,62 @@
+import { RaftError, shortText } from '../core/errors.js';
+import { MAX_MS } from '../core/timing.js';
+
+/** Readers ignore unknown fields, so this changes only when older replicas must not take part. */
+const FORMAT = 1;
+const KIND = 'raftbeat-lease';
+
+/** The content of a record that replicas use for their election. */
+export interface LeaseEntry {
+  /** `vacant` replaces a missing record, whose holder is unknown. */
+  readonly state: 'held' | 'released' | 'vacant';
+  /** A random id that the writer drew at its start. */
+  readonly writer: string;
+  /** Counts the writer's swaps, so that no value is written twice. */
+  readonly sequence: number;
+  readonly label: string;
+  readonly term: number;
+  /** How long the entry must stay unchanged before another replica may replace it. */
+  readonly timeoutMs: number;
+}
+
+export function encodeEntry(entry: LeaseEntry): string {
+  return JSON.stringify({ kind: KIND, format: FORMAT, ...entry });
+}
+
+/** @throws RaftError `STORE_MISMATCH`, `STORE_TOO_NEW` or `STORE_CORRUPT`. Such a value is never overwritten */
+export function decodeEntry(value: string): LeaseEntry {
+  const { kind, format, ...entry } = parse(value);
+  if (kind !== KIND)
+    throw new RaftError(
+      'STORE_MISMATCH',
+      `the shared record contains ${shortText(value)}, which is not a lease; give the election its own record`,
+    );
+  if (Number(format) > FORMAT)
+    throw new RaftError(
+      'STORE_TOO_NEW',
+      `the shared record has format ${format}, but this version supports only format ${FORMAT}; upgrade raftbeat`,
+    );
+  if (format !== FORMAT || !isEntry(entry))
+    throw new RaftError('STORE_CORRUPT', 'the lease in the shared record is malformed; delete the record');
+  return entry;
+}
+
+function parse(value: string): Partial<LeaseEntry> & { readonly kind?: unknown; readonly format?: unknown } {
+  try {
+    return JSON.parse(value) ?? {};
+  } catch {
+    return {};
+  }
+}
+
+function isEntry(entry: Partial<LeaseEntry>): entry is LeaseEntry {
+  const { state, writer, label, sequence = -1, term = -1, timeoutMs } = entry;
+  return (
+    (state === 'held' || state === 'released' || state === 'vacant') &&
+    [writer, label].every((text) => typeof text === 'string') &&
+    [sequence, term].every((count) => Number.isSafeInteger(count) && count >= 0) &&
+    typeof timeoutMs === 'number' &&
+    timeoutMs > 0 &&
+    timeoutMs <= MAX_MS
+  );
+}

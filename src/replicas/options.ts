@@ -1,0 +1,55 @@
+import { hostname } from 'node:os';
+import { RaftError, shortText } from '../core/errors.js';
+import { hasMethods, type RuntimeOptions } from '../runtime/options.js';
+import type { SharedRecord } from './record.js';
+
+/** Options of a {@link Replica}. */
+export interface ReplicaOptions
+  extends Pick<
+    RuntimeOptions,
+    'heartbeatMs' | 'clockDrift' | 'handoverMs' | 'stopOnSignals' | 'logger' | 'clock' | 'random'
+  > {
+  /** The record that decides the election, such as `inPostgres(pool, 'billing')`. All replicas must use the same one. */
+  readonly record: SharedRecord;
+  /**
+   * How other replicas, logs and metrics refer to this process, in 1 to 1,000 characters. Use its URL to forward requests to the leader.
+   * It does not have to be unique. @default the host name and process id
+   */
+  readonly label?: string | undefined;
+  /** The election timeout, in ms: how long other replicas wait after this one's last renewal. At least 10. @default 5000 */
+  readonly leaderTimeoutMs?: number;
+}
+
+const KEYS: readonly string[] = [
+  'record',
+  'label',
+  'leaderTimeoutMs',
+  'heartbeatMs',
+  'clockDrift',
+  'handoverMs',
+  'stopOnSignals',
+  'logger',
+  'clock',
+  'random',
+] satisfies (keyof ReplicaOptions)[];
+
+const MAX_LABEL_LENGTH = 1_000;
+
+/** Validates the options that a node does not have, and applies the default label. @throws RaftError `BAD_OPTION` */
+export function resolveReplicaOptions(options: ReplicaOptions): ReplicaOptions & { readonly label: string } {
+  if (!hasMethods(options?.record, 'read', 'swap'))
+    throw new RaftError('BAD_OPTION', "record must be a SharedRecord, such as inPostgres(pool, 'billing')");
+  const unknown = Object.keys(options).find((key) => !KEYS.includes(key));
+  if (unknown !== undefined)
+    throw new RaftError(
+      'BAD_OPTION',
+      `${unknown} is not a Replica option; valid options are ${KEYS.join(', ')}`,
+    );
+  const { label = `${hostname()}/${process.pid}` } = options;
+  if (typeof label !== 'string' || label === '' || label.length > MAX_LABEL_LENGTH)
+    throw new RaftError(
+      'BAD_OPTION',
+      `label must be a string of 1 to ${MAX_LABEL_LENGTH} characters, got ${shortText(label)}`,
+    );
+  return { ...options, label };
+}

@@ -1,0 +1,165 @@
+import { RaftError } from '../core/errors.js';
+import type { Timing } from '../core/timing.js';
+import type { Clock } from '../runtime/clock.js';
+import type { RaftWarning } from '../runtime/health/warnings.js';
+import { abortable } from './abortable.js';
+import { decodeEntry, encodeEntry, type LeaseEntry } from './lease-entry.js';
+import type { DedicatedRecord, RecordCallOptions, SharedRecord } from './record.js';
+
+export interface LeaseOptions {
+  readonly record: SharedRecord;
+  readonly label: string;
+  readonly timing: Timing;
+  readonly clock: Clock;
+  readonly warn: (warning: RaftWarning) => void;
+}
+
+/**
+ * One replica's view of the record from a start to the next stop, and the rules for changing it (protocol, section 6). Calls must not
+ * overlap. A call that rejects leaves the view as it was; if its swap took effect, the next mismatch reveals that.
+ */
+export class RecordLease {
+  /** The last entry read or written. */
+  entry: LeaseEntry | null = null;
+  /** When that entry may be replaced, on the local monotonic clock. */
+  expiresAt: number = Infinity;
+  /** The highest term seen. It exceeds the entry's term after a restore. */
+  highestTerm = 0;
+  /** Not derived from the label: two workers with one label would each treat the other's entry as their own. */
+  readonly #id: string = crypto.randomUUID();
+  readonly #options: LeaseOptions;
+  readonly #dedicated: DedicatedRecord | undefined;
+  #value: string | null = null;
+  #observedAt = -Infinity;
+  #sequence = 0;
+  #currentCall: AbortController | null = null;
+  #isClosed = false;
+
+  constructor(options: LeaseOptions) {
+    this.#options = options;
+    this.#dedicated = options.record.dedicated?.();
+  }
+
+  get isExpired(): boolean {
+    return this.#options.clock.now() >= this.expiresAt;
+  }
+
+  /** The term in which this replica holds the entry, or null. */
+  get ownTerm(): number | null {
+    return this.entry?.state === 'held' && this.entry.writer === this.#id ? this.entry.term : null;
+  }
+
+  /** The unexpired entry of another replica, or null. */
+  get otherHolder(): LeaseEntry | null {
+    return this.entry?.state === 'held' && this.ownTerm === null && !this.isExpired ? this.entry : null;
+  }
+
+  /** Reads the record, and creates it if it is missing. */
+  async refresh(): Promise<void> {
+    if (await this.#read()) return;
+    // The record may have been deleted under a leader. Waiting on the missing value would not prove that its lease has ended:
+    // a record can be created and deleted again between two reads. A unique value cannot come back.
+    const timeoutMs = Math.max(this.#options.timing.leaderTimeoutMs, this.entry?.timeoutMs ?? 0);
+    if (!(await this.#swap(null, { state: 'vacant', term: this.highestTerm, timeoutMs }))) await this.#read();
+  }
+
+  acquire(term: number): Promise<boolean> {
+    return this.#writeIf(() => this.isExpired && term > this.highestTerm, 'held', term);
+  }
+
+  renew(term: number): Promise<boolean> {
+    return this.#writeIf(() => this.ownTerm === term, 'held', term);
+  }
+
+  /** Keeps the term in the record, which a deletion would lose. */
+  release(term: number): Promise<boolean> {
+    return this.#writeIf(() => this.ownTerm === term, 'released', term);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#currentCall?.abort();
+    this.#dedicated?.close();
+  }
+
+  /** Tries twice, because a mismatch may come from this replica's own earlier swap, whose reply was lost. */
+  async #writeIf(isAllowed: () => boolean, state: LeaseEntry['state'], term: number): Promise<boolean> {
+    const timeoutMs = this.#options.timing.leaderTimeoutMs;
+    for (let attempt = 0; attempt < 2 && isAllowed(); attempt++) {
+      if (await this.#swap(this.#value, { state, term, timeoutMs })) return true;
+      await this.refresh();
+    }
+    return false;
+  }
+
+  async #read(): Promise<boolean> {
+    const value = await this.#call((record, options) => record.read(options));
+    if (value !== null) this.#observe(value);
+    return value !== null;
+  }
+
+  async #swap(
+    expected: string | null,
+    fields: Pick<LeaseEntry, 'state' | 'term' | 'timeoutMs'>,
+  ): Promise<boolean> {
+    const { label } = this.#options;
+    const next = encodeEntry({ ...fields, label, writer: this.#id, sequence: ++this.#sequence });
+    const isStored = await this.#call((record, options) => record.swap(expected, next, options));
+    // A driver's result object is truthy even when no row matched, which would make every replica the leader.
+    if (typeof isStored !== 'boolean')
+      throw new RaftError('BAD_REPLY', `record.swap() must return a boolean, got ${typeof isStored}`);
+    if (isStored) this.#observe(next);
+    return isStored;
+  }
+
+  /** The wait starts when a value arrives. A slow read can return a renewal that was written after the read began. */
+  #observe(value: string): void {
+    const now = this.#options.clock.now();
+    if (value !== this.#value) {
+      const entry = decodeEntry(value);
+      this.#warnIfRolledBack(entry);
+      this.expiresAt = this.#isHandover(entry, now) ? now : now + entry.timeoutMs;
+      this.highestTerm = Math.max(this.highestTerm, entry.term);
+      this.entry = entry;
+      this.#value = value;
+    }
+    this.#observedAt = now;
+  }
+
+  /**
+   * Whether `entry` releases the leadership last seen, or a newer one that began and ended between two polls. Any other release may
+   * have been restored from a backup while a later leader is still active. The writer itself waits, so that another replica wins.
+   */
+  #isHandover(entry: LeaseEntry, now: number): boolean {
+    if (entry.state !== 'released' || entry.writer === this.#id) return false;
+    if (entry.term === this.highestTerm) return entry.writer === this.entry?.writer;
+    return entry.term > this.highestTerm && now - this.#observedAt < entry.timeoutMs;
+  }
+
+  #warnIfRolledBack({ state, term }: LeaseEntry): void {
+    if (this.entry === null || (state !== 'vacant' && term >= this.entry.term)) return;
+    const change = state === 'vacant' ? 'was deleted' : `went back to term ${term}`;
+    this.#options.warn({
+      code: 'RECORD_ROLLED_BACK',
+      message: `the shared record ${change} after term ${this.entry.term}; check for a database restore or failover, which can cause split brain and reuse fencing tokens`,
+    });
+  }
+
+  /** The time limit leaves a leader time to reconnect and renew before its lease ends. */
+  async #call<T>(run: (record: SharedRecord, options: RecordCallOptions) => Promise<T>): Promise<T> {
+    const { clock, timing, record } = this.#options;
+    const call = new AbortController();
+    this.#currentCall = call;
+    if (this.#isClosed) call.abort();
+    const limitMs = timing.leaderTimeoutMs / 2;
+    const timeOut = (): void => call.abort(new RaftError('TIMEOUT', `no response within ${limitMs} ms`));
+    // After the event loop was blocked, the response may already be waiting in the socket.
+    const cancelTimer = clock.setTimer(() => clock.afterMail(timeOut), limitMs);
+    try {
+      return await abortable(call.signal, () => run(this.#dedicated ?? record, { signal: call.signal }));
+    } finally {
+      cancelTimer();
+      this.#currentCall = null;
+    }
+  }
+}

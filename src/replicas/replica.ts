@@ -1,0 +1,265 @@
+import type { EventEmitter } from 'eventemitter3';
+import { Emitter } from '../core/emitter.js';
+import { RaftError } from '../core/errors.js';
+import {
+  LeaderElectFinishedEvent,
+  LeaderLostEvent,
+  MakeLeaderEvent,
+  type RaftEvents,
+  StateChangeEvent,
+} from '../core/events.js';
+import type { PeerSnapshot, PeerState } from '../core/peer.js';
+import { RaftNode } from '../node/node.js';
+import { Counts } from '../runtime/health/counters.js';
+import { Leaderless } from '../runtime/health/no-leader.js';
+import { Reporter } from '../runtime/health/reporter.js';
+import type { RaftWarning } from '../runtime/health/warnings.js';
+import type { JobOptions, LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.js';
+import { resolveRuntimeOptions } from '../runtime/options.js';
+import type { RaftStore } from '../runtime/store/store.js';
+import type { Transport } from '../runtime/transport.js';
+import { Waiters } from '../runtime/waiters.js';
+import type { RaftMetrics } from '../wire/metrics-reply.js';
+import { ARBITER_ID, Arbiter, type ArbiterOptions, snapshotOf } from './arbiter.js';
+import { replicaHealth } from './health.js';
+import { type ReplicaOptions, resolveReplicaOptions } from './options.js';
+
+/** The events of a {@link Replica}. In each of them, `ip` is a replica's label. */
+export interface ReplicaEvents extends RaftEvents {
+  warning: (warning: RaftWarning) => void;
+}
+
+const NODE_ID = 'replica';
+
+/** The record holds the only vote that matters, so the node has nothing to persist or to recover. */
+const NO_STORE: RaftStore = {
+  durable: false,
+  open: async () => ({ term: 0, voteFor: null, promisedMs: 0 }),
+  save: async () => {},
+  close: async () => {},
+};
+
+/**
+ * Elects a leader among identical processes that have no disks or stable names, with a lease in a shared record.
+ *
+ * At most one replica is the leader at any time, provided that the database never loses an acknowledged write and clocks run within
+ * `clockDrift` of real time. There is no leader while the database is down.
+ */
+export class Replica extends Emitter<ReplicaEvents> {
+  /** How other replicas, logs and metrics refer to this process. */
+  readonly label: string;
+  readonly #node: RaftNode;
+  readonly #counters: Counts;
+  readonly #reporter: Reporter;
+  readonly #noLeader: Leaderless;
+  readonly #leaderWaiters = new Waiters<PeerSnapshot>();
+  #arbiter: Arbiter | null = null;
+  /** The leader in the last `makeLeader` event, until `leaderLost`. Labels may repeat, so they cannot tell whether it is this replica. */
+  #announced: { readonly leader: PeerSnapshot; readonly isSelf: boolean } | null = null;
+
+  /** @throws RaftError `BAD_OPTION` naming the option */
+  constructor(options: ReplicaOptions) {
+    super();
+    const { record, label, logger, ...shared } = resolveReplicaOptions(options);
+    const nodeOptions = { ...shared, ip: NODE_ID, preset: 'service' } as const;
+    const { clock, timing } = resolveRuntimeOptions({ ...nodeOptions, logger });
+    const warn = (warning: RaftWarning): void => void this.emit('warning', warning);
+    this.label = label;
+    this.#counters = new Counts(label, clock);
+    this.#reporter = new Reporter({ ip: label, clock, logger });
+    this.#noLeader = new Leaderless({ clock, timing }, () =>
+      warn({ code: 'NO_LEADER', message: this.metrics().health.text }),
+    );
+    const transport = this.#createTransport({
+      record,
+      label,
+      clock,
+      timing,
+      warn,
+      nodeTerm: () => this.#node.term,
+      onChange: () => this.#announceOtherHolder(),
+    });
+    this.#node = new RaftNode({ ...nodeOptions, members: [NODE_ID, ARBITER_ID], store: NO_STORE, transport });
+    this.#forwardEvents();
+  }
+
+  /** The same as `label`, for code that also accepts a `RaftNode`. */
+  get ip(): string {
+    return this.label;
+  }
+
+  /** This replica's role. Use `isLeader()` to decide whether it may act as the leader. */
+  get state(): PeerState {
+    return this.#node.state;
+  }
+
+  /** The term last seen in the record, or 0 while the replica is stopped. */
+  get term(): number {
+    return this.#arbiter?.lease.entry?.term ?? 0;
+  }
+
+  /** The current leader, or null. Its `ip` is its label. After a crash, it can be out of date for one election timeout. */
+  get leader(): PeerSnapshot | null {
+    return this.#announced?.isSelf === true && !this.isLeader() ? null : (this.#announced?.leader ?? null);
+  }
+
+  /** The term while this replica is the leader, otherwise null. Tokens are at least the Unix time in ms: store them as `bigint`. */
+  get fencingToken(): number | null {
+    return this.#node.fencingToken;
+  }
+
+  /** The time until the lease ends unless it is renewed, in ms; 0 if this replica is not the leader. */
+  get leaseLeftMs(): number {
+    return this.#node.leaseLeftMs;
+  }
+
+  /** Whether this replica is the leader. It checks the local lease without a query, so it is correct even right after a pause. */
+  isLeader(): boolean {
+    return this.#node.isLeader();
+  }
+
+  /**
+   * Reads the record and joins the election. Idempotent. If the database is unreachable, it resolves with a `RECORD_UNAVAILABLE`
+   * warning, and the replica keeps retrying.
+   *
+   * @throws RaftError `STORE_FAILED` for wrong credentials or missing privileges; `STORE_MISMATCH`, `STORE_TOO_NEW` or `STORE_CORRUPT`
+   * if the record contains something other than a supported lease
+   */
+  start(): Promise<void> {
+    return this.#node.start();
+  }
+
+  /** Waits up to `handoverMs` for running jobs, releases the lease and closes the dedicated connection. Idempotent. */
+  stop(): Promise<void> {
+    return this.#node.stop();
+  }
+
+  /** Stops the replica at the end of an `await using` block. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  /**
+   * Resolves with the leader as soon as one is known.
+   *
+   * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the replica stops first
+   */
+  async waitForLeader({ signal }: WaitOptions = {}): Promise<PeerSnapshot> {
+    return this.leader ?? this.#leaderWaiters.next(signal);
+  }
+
+  /** Starts the replica if necessary, and resolves when it is the leader. See `RaftNode.elect`. */
+  elect(options?: WaitOptions): Promise<LeaderContext> {
+    return this.#node.elect(options);
+  }
+
+  /** Runs `job` each time this replica becomes the leader. See `RaftNode.whileLeader`. */
+  whileLeader(job: (context: LeaderContext) => unknown, options?: JobOptions): Promise<void> {
+    return this.#node.whileLeader(job, options);
+  }
+
+  /**
+   * Waits up to `handoverMs` for running jobs, then releases the lease to whichever replica reads the record next. If there is none,
+   * this replica becomes the leader again after one election timeout.
+   *
+   * @throws RaftError `NOT_LEADER` or `NOT_RUNNING`. After any other code leadership has ended too, and the lease expires by itself
+   */
+  async resign(): Promise<void> {
+    await this.#node.resign();
+  }
+
+  /** Returns the same JSON-serializable metrics as a node. The only entry in `peers` describes the record. */
+  metrics(): RaftMetrics {
+    const { changes } = this.#counters;
+    const { leaderChanges, errors } = this.#counters.metrics();
+    const leader = this.leader?.ip ?? null;
+    const leaderSinceMs = leader === null ? null : (changes.at(-1)?.atMs ?? null);
+    const view = { ip: this.label, term: this.term, leader, leaderSinceMs, leaderChanges, changes, errors };
+    const metrics = { ...this.#node.metrics(), ...view };
+    return { ...metrics, health: replicaHealth(metrics, this.#arbiter?.problem ?? null) };
+  }
+
+  /** Counts and logs each event before its listeners run. */
+  override emit<Name extends EventEmitter.EventNames<ReplicaEvents>>(
+    name: Name,
+    ...args: Parameters<EventEmitter.EventListener<ReplicaEvents, Name>>
+  ): boolean {
+    this.#counters.told(name, args[0]);
+    this.#reporter.report(name, args[0], this.listenerCount(name) > 0);
+    return super.emit(name, ...args);
+  }
+
+  #createTransport(options: ArbiterOptions): Transport {
+    return {
+      start: async (_, receive) => {
+        this.#arbiter = new Arbiter(options, receive);
+        await this.#arbiter.start();
+        this.#noLeader.begin();
+      },
+      request: async (to, request, { signal }) => {
+        if (to === ARBITER_ID && this.#arbiter !== null) return this.#arbiter.request(request, signal);
+        throw new RaftError('UNREACHABLE', `a replica cannot send requests to ${to}`);
+      },
+      stop: async () => {
+        const arbiter = this.#arbiter;
+        this.#arbiter = null;
+        this.#announced = null;
+        this.#noLeader.end();
+        this.#leaderWaiters.rejectAll(new RaftError('NOT_RUNNING', 'this replica is not running'));
+        await arbiter?.stop();
+      },
+    };
+  }
+
+  /** The node sees the arbiter in place of every other replica, so only its events about itself are passed on. */
+  #forwardEvents(): void {
+    const node = this.#node;
+    node.on('error', (error) => this.emit('error', error));
+    node.on('warning', (warning) => {
+      if (warning.code !== 'NO_LEADER') this.emit('warning', warning);
+    });
+    node.on('stateChange', ({ from, to, term }) =>
+      this.emit('stateChange', new StateChangeEvent(from, to, to === 'FOLLOWER' ? this.term : term)),
+    );
+    node.on('leaderElectFinished', () =>
+      this.emit('leaderElectFinished', new LeaderElectFinishedEvent(this.#snapshot(), this.#snapshot())),
+    );
+    node.on('makeLeader', ({ leader, term }) => {
+      if (leader.ip === NODE_ID) this.#announce(snapshotOf(this.label, 'LEADER', term), true);
+    });
+    node.on('leaderLost', ({ leader }) => {
+      if (leader.ip !== NODE_ID) return;
+      this.#loseLeader();
+      this.#announceOtherHolder();
+    });
+  }
+
+  #announceOtherHolder(): void {
+    if (this.#announced?.isSelf === true) return;
+    const holder = this.#arbiter?.lease.otherHolder ?? null;
+    const known = this.#announced?.leader;
+    if (holder === null) this.#loseLeader();
+    else if (holder.term !== known?.term || holder.label !== known.ip)
+      this.#announce(snapshotOf(holder.label, 'LEADER', holder.term), false);
+  }
+
+  #announce(leader: PeerSnapshot, isSelf: boolean): void {
+    this.#loseLeader();
+    this.#announced = { leader, isSelf };
+    this.#noLeader.end();
+    this.#leaderWaiters.resolveAll(leader);
+    this.emit('makeLeader', new MakeLeaderEvent(leader, this.#snapshot()));
+  }
+
+  #loseLeader(): void {
+    if (this.#announced === null) return;
+    const { leader } = this.#announced;
+    this.#announced = null;
+    this.#noLeader.begin();
+    this.emit('leaderLost', new LeaderLostEvent(leader, this.#snapshot()));
+  }
+
+  #snapshot(): PeerSnapshot {
+    return snapshotOf(this.label, this.state, this.term);
+  }
+}

@@ -1,0 +1,40 @@
+import type { SharedRecord } from 'raftbeat/replicas';
+import { type ContractCase, MemoryRecord, recordContract } from 'raftbeat/testing';
+import { expect, test } from 'vitest';
+
+type Fault = (record: MemoryRecord) => Partial<SharedRecord>;
+
+function contractWith(fault: Fault): readonly ContractCase[] {
+  const records = new Map<string, MemoryRecord>();
+  return recordContract({
+    open(name) {
+      const record = records.get(name) ?? new MemoryRecord();
+      records.set(name, record);
+      return { read: record.read.bind(record), swap: record.swap.bind(record), ...fault(record) };
+    },
+  });
+}
+
+test.each(contractWith(() => ({})))('MemoryRecord: $name', ({ run }) => run());
+
+test.each(
+  Object.entries<Fault>({
+    'ignores the expected value': (record) => ({
+      swap: (_, next, call) => record.swap(record.value, next, call),
+    }),
+    'compares and writes in two steps': (record) => ({
+      swap: async (expected, next, call) =>
+        (await record.read(call)) === expected && record.swap(record.value, next, call),
+    }),
+    'reads an empty string as null': (record) => ({ read: async () => record.value || null }),
+    'returns undefined for null': (record) => ({ read: async () => record.value ?? (undefined as never) }),
+    'ignores the signal': (record) => ({
+      swap: (expected, next) => record.swap(expected, next, new AbortController()),
+    }),
+    'connects to another database': () => ({
+      dedicated: () => Object.assign(new MemoryRecord(), { close() {} }),
+    }),
+  }),
+)('the contract rejects a record that %s', async (_, fault) => {
+  await expect(Promise.all(contractWith(fault).map(({ run }) => run()))).rejects.toThrow(/^expected/);
+});

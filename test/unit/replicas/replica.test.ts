@@ -1,0 +1,208 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics';
+import { Registry } from 'prom-client';
+import { MakeLeaderEvent } from 'raftbeat';
+import { publishDiagnostics } from 'raftbeat/diagnostics';
+import { exportToOpenTelemetry } from 'raftbeat/opentelemetry';
+import { exportToPrometheus } from 'raftbeat/prometheus';
+import { inPostgres } from 'raftbeat/replicas';
+import { describe, expect, test, vi } from 'vitest';
+import { cleanups } from '../../support/cleanups.js';
+import { runChaos } from './chaos.js';
+import { checkRule, RULE_NAMES } from './rules.js';
+import { TIMEOUT, World } from './world.js';
+
+const FORMAT_1 = {
+  kind: 'raftbeat-lease',
+  format: 1,
+  state: 'held',
+  writer: 'w',
+  sequence: 7,
+  label: 'old',
+  term: 2 ** 50,
+  timeoutMs: TIMEOUT,
+};
+
+describe('elections', () => {
+  test.each(RULE_NAMES)('%s', (name) => checkRule(name));
+
+  test.each([1, 2, 3, 4])('survives random faults with seed %i', async (seed) => {
+    expect(await runChaos(seed)).toBeGreaterThan(1);
+  });
+
+  test('makes one query per replica per heartbeat', async () => {
+    const world = new World();
+    const pair = await world.pair();
+    for (const process of pair) process.calls = 0;
+    await world.run(4 * TIMEOUT);
+    expect(pair.map(({ calls }) => calls)).toEqual([20, 20]);
+  });
+
+  test('elects one stable leader with a round trip of a fifth of the timeout', async () => {
+    const world = new World();
+    for (let count = 0; count < 3; count++) world.start().link = () => ({ requestMs: 100, replyMs: 100 });
+    await world.run(8 * TIMEOUT);
+    expect(world.tokens).toEqual([world.leader?.replica.fencingToken]);
+  });
+
+  test.each(['stateChange', 'leaderElectFinished', 'makeLeader'] as const)(
+    'hands over again without a timeout when the successor stops at %s',
+    async (event) => {
+      const world = new World();
+      const [leader, successor] = await world.pair();
+      const last = world.start();
+      await world.run(10);
+      successor.replica.once(event, () => successor.replica.stop());
+      void leader.replica.stop();
+      await world.run(0.3 * TIMEOUT);
+      expect(successor.replica.metrics().isRunning).toBe(false);
+      expect(last.replica.isLeader()).toBe(true);
+    },
+  );
+
+  test('a single replica leads again one timeout after it resigns', async () => {
+    const world = new World();
+    const { replica } = world.create();
+    const resigned = replica.elect().then(() => replica.resign());
+    await world.run(2.1 * TIMEOUT);
+    await resigned;
+    expect(replica.metrics()).toMatchObject({ isLeader: true, electionsWon: 2, leadershipsLost: 1 });
+  });
+
+  test('stop rejects waiters and ends all queries and timers, even during an outage', async () => {
+    const world = new World();
+    const process = world.start();
+    process.link = () => ({ requestMs: Infinity });
+    const waiting = process.replica.waitForLeader().catch((error) => error.code);
+    await world.run(0.8 * TIMEOUT);
+    await process.replica.stop();
+    process.calls = 0;
+    await world.run(10 * TIMEOUT);
+    expect([await waiting, process.calls, world.scheduler.next]).toEqual(['NOT_RUNNING', 0, Infinity]);
+  });
+});
+
+describe('observability', () => {
+  test('events, logs and metrics name each leader by its label', async () => {
+    const world = new World();
+    const [first] = await world.pair();
+    const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() };
+    const { replica } = world.create({ label: 'http://Web:3000', logger });
+    const listener = vi.fn();
+    void replica.start().then(() => replica.on('makeLeader', listener));
+    await world.run(10);
+    void first.replica.resign();
+    await world.run(TIMEOUT);
+    const [before, after] = world.tokens;
+    expect(listener.mock.calls).toEqual([[expect.any(MakeLeaderEvent)], [expect.any(MakeLeaderEvent)]]);
+    expect(logger.info.mock.calls.map(([fields]) => fields)).toMatchObject([
+      { node: 'http://Web:3000', event: 'makeLeader', leader: 'replica-0', term: before },
+      { event: 'leaderLost', leader: 'replica-0', term: before },
+      { event: 'makeLeader', leader: 'replica-1', term: after },
+    ]);
+    for (const { replica: each } of world.processes)
+      expect(each.metrics()).toMatchObject({
+        ip: each.label,
+        leader: 'replica-1',
+        term: after,
+        leaderChanges: 2,
+        health: { ok: true },
+      });
+  });
+
+  test.each(['all calls', 'writes'])(
+    'warns once with the cause while %s fail, and recovers',
+    async (kind) => {
+      const world = new World();
+      const pair = await world.pair();
+      for (const process of pair)
+        process.link = (call) => (kind === 'writes' && call === 'read' ? {} : { fails: 'before' });
+      await world.run(7 * TIMEOUT);
+      const message = expect.stringContaining('ECONNRESET');
+      for (const process of pair) {
+        expect(process.warnings).toEqual([
+          { code: 'RECORD_UNAVAILABLE', message },
+          { code: 'NO_LEADER', message },
+        ]);
+        expect(process.replica.metrics()).toMatchObject({
+          leader: null,
+          health: { ok: false, text: message },
+        });
+        process.link = () => ({});
+      }
+      await world.run(TIMEOUT / 2);
+      for (const { replica } of pair) expect(replica.metrics().health.ok).toBe(true);
+    },
+  );
+
+  test('works with the Prometheus, OpenTelemetry and diagnostics exporters', async () => {
+    const world = new World();
+    const { replica } = world.start({ label: 'web' });
+    const registry = new Registry();
+    const reader = new (class extends MetricReader {
+      protected async onForceFlush(): Promise<void> {}
+      protected async onShutdown(): Promise<void> {}
+    })();
+    const subscriber = vi.fn();
+    subscribe('raftbeat:makeLeader', subscriber);
+    cleanups.push(
+      () => unsubscribe('raftbeat:makeLeader', subscriber),
+      publishDiagnostics(replica),
+      exportToPrometheus(replica, registry),
+      exportToOpenTelemetry(replica, new MeterProvider({ readers: [reader] }).getMeter('test')),
+    );
+    await world.run(2 * TIMEOUT);
+    expect(await registry.metrics()).toContain('raftbeat_leader{ip="web"} 1');
+    const metrics = (await reader.collect()).resourceMetrics.scopeMetrics[0]?.metrics;
+    expect(
+      metrics?.find(({ descriptor }) => descriptor.name === 'raftbeat.leader')?.dataPoints,
+    ).toMatchObject([{ value: 1 }]);
+    expect(subscriber.mock.calls[0]?.[0].node).toBe(replica);
+  });
+});
+
+describe('input', () => {
+  test('reads format 1 with unknown fields, and continues after its term', async () => {
+    const world = new World();
+    world.record.value = JSON.stringify({ ...FORMAT_1, addedLater: true });
+    const leader = world.start().replica.waitForLeader();
+    await world.run(2 * TIMEOUT);
+    expect(await leader).toMatchObject({ ip: 'old', term: FORMAT_1.term });
+    expect(world.tokens).toEqual([FORMAT_1.term + 1]);
+    expect(Object.keys(JSON.parse(world.record.value)).sort()).toEqual(Object.keys(FORMAT_1).sort());
+  });
+
+  test.each([
+    ['STORE_MISMATCH', 'not JSON'],
+    ['STORE_MISMATCH', '{"format":1}'],
+    ['STORE_TOO_NEW', JSON.stringify({ ...FORMAT_1, format: 2 })],
+    ['STORE_CORRUPT', JSON.stringify({ ...FORMAT_1, timeoutMs: '5' })],
+  ])('start rejects with %s, and running replicas leave the value alone', async (code, value) => {
+    const world = new World();
+    await world.pair();
+    world.record.value = value;
+    await expect(world.create({ record: world.record }).replica.start()).rejects.toMatchObject({ code });
+    await world.run(3 * TIMEOUT);
+    expect([world.record.value, world.leader]).toEqual([value, undefined]);
+  });
+
+  test('rejects a record whose swap does not return a boolean', async () => {
+    const record = { read: async () => null, swap: async () => ({ rowCount: 0 }) as never };
+    await expect(new World().create({ record }).replica.start()).rejects.toMatchObject({ code: 'BAD_REPLY' });
+  });
+
+  test.each(Object.entries({ record: {}, label: '', members: [], leaderTimeoutMs: '5s', logger: 1 }))(
+    'rejects a bad %s option by name',
+    (name, value) => {
+      expect(() => new World().create({ [name]: value })).toThrow(
+        expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringContaining(name) }),
+      );
+    },
+  );
+
+  test('inPostgres rejects a connection string without showing its password', () => {
+    expect(() => inPostgres('postgres://app:hunter2@127.0.0.1/app' as never, 'billing')).toThrow(
+      expect.objectContaining({ code: 'BAD_OPTION', message: expect.not.stringContaining('hunter2') }),
+    );
+  });
+});
