@@ -1,37 +1,70 @@
-import { execFileSync, spawnSync } from 'node:child_process';
-import { chownSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { execFile, execFileSync } from 'node:child_process';
+import { chownSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import { isInstalled } from '../../support/debian.js';
 import { Server } from './server.js';
 
 const VERSIONS = '/usr/lib/postgresql';
+const run = promisify(execFile);
 
 /** Whether there is PostgreSQL. */
 export function hasPostgres(): Promise<boolean> {
   return isInstalled('pg_lsclusters', 'postgresql');
 }
 
-/** A server with a database of its own. */
-export async function startPostgres(): Promise<{ readonly url: string; end(): Promise<void> }> {
+export interface Postgres {
+  readonly url: string;
+  readonly port: number;
+  /** Stops all server processes without a checkpoint, and discards unwritten WAL. */
+  crash(): Promise<void>;
+  /** Starts the server after a crash, and waits for recovery. */
+  recover(): Promise<void>;
+  end(): Promise<void>;
+}
+
+/** Starts a temporary server on loopback, without fsync unless `settings` enable it. Only the role `postgres` needs no password. */
+export async function startPostgres(...settings: readonly string[]): Promise<Postgres> {
   const [version] = readdirSync(VERSIONS);
   const bin = `${VERSIONS}/${version}/bin`;
   const directory = mkdtempSync(join(tmpdir(), 'raftbeat-postgres-'));
   const user = otherThanRoot();
   if (user.uid !== undefined) chownSync(directory, user.uid, -1);
   const init = ['-D', directory, '-U', 'postgres', '-A', 'trust', '--no-sync'];
-  execFileSync(`${bin}/initdb`, init, { ...user, stdio: 'ignore' });
+  await run(`${bin}/initdb`, init, user);
+  writeFileSync(
+    join(directory, 'pg_hba.conf'),
+    'host all postgres all trust\nhost all all all scram-sha-256\n',
+  );
   const server = await Server.start({
     name: `${bin}/postgres`,
-    args: (port) => ['-D', directory, '-p', port, '-k', '', '-F'],
+    args: (port) => [
+      '-D',
+      directory,
+      '-p',
+      port,
+      '-k',
+      '',
+      '-F',
+      ...settings.map((setting) => `--${setting}`),
+    ],
     ...user,
   });
-  // It takes connections, and refuses them, before it is ready.
-  const look = ['-h', '127.0.0.1', '-p', String(server.port)];
-  while (spawnSync(`${bin}/pg_isready`, look).status !== 0) await delay(20);
+  // The port opens before the server accepts queries.
+  const ready = async (): Promise<void> => {
+    const address = ['-h', '127.0.0.1', '-p', String(server.port)];
+    while (!(await run(`${bin}/pg_isready`, address).catch(() => false))) await delay(20);
+  };
+  await ready();
   return {
     url: `postgres://postgres@${server.address}/postgres`,
+    port: server.port,
+    crash: async () => {
+      await run(`${bin}/pg_ctl`, ['stop', '-D', directory, '-m', 'immediate'], user);
+    },
+    recover: () => server.restart().then(ready),
     end: async () => {
       await server.end();
       rmSync(directory, { recursive: true, force: true, maxRetries: 50, retryDelay: 20 });
@@ -39,8 +72,8 @@ export async function startPostgres(): Promise<{ readonly url: string; end(): Pr
   };
 }
 
-/** It refuses to run as root. */
-function otherThanRoot(): { readonly uid?: number } {
+/** PostgreSQL and PgBouncer do not run as root. */
+export function otherThanRoot(): { readonly uid?: number } {
   if (process.getuid?.() !== 0) return {};
   return { uid: Number(execFileSync('id', ['-u', 'postgres'], { encoding: 'utf8' })) };
 }
