@@ -21,6 +21,7 @@ import type { Registry } from './registry/registry.js';
 import type { MembersWrite, Write } from './registry/writes.js';
 import { Rejoin } from './rejoin.js';
 import { NO_REVISION, type Revision } from './revision.js';
+import type { SharedLease } from './shared-lease.js';
 import {
   ageLease,
   type Core,
@@ -264,6 +265,16 @@ export class RaftCore implements Core {
     enter(this, now);
     if (admission.listensTo(this, sender, reply)) leader.answered(this, sender, reply);
     exit(this);
+  }
+
+  /**
+   * Applies the acknowledgements that a host collected while this group was idle. Each of them must cover this group in its
+   * current term. It has no outputs, and never grants a first lease or revives an expired one.
+   *
+   * @internal
+   */
+  extendLease(shared: SharedLease): void {
+    if (this.self.state === 'LEADER') shared.extend(this.state.lease);
   }
 
   /**

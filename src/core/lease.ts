@@ -109,6 +109,11 @@ export class Lease {
     this.#count();
   }
 
+  /** Counts the acknowledgements recorded in `other`, which uses the same lease time and has validated them. */
+  merge(other: Lease): void {
+    for (const ip of this.state.others) this.acknowledged(ip, other.sentAt(ip), Infinity);
+  }
+
   /** Ignores what a member has acknowledged: its connection is lost, so it may have dropped its promise (D17). */
   disconnected(ip: string, now: number): void {
     const at = this.state.others.indexOf(ip);
@@ -152,12 +157,15 @@ export class Lease {
     return this.state.end - this.timeOf(now);
   }
 
+  /** When the acknowledgements so far expire, on the caller's clock. */
+  get expiresAt(): number {
+    return this.state.end - this.state.aheadMs;
+  }
+
   /** When the leader must step down: at the end of the lease, or L after the election if it never got one. */
   get stepDownDue(): number {
     if (this.state.isOver) return -Infinity;
-    return this.state.isGained
-      ? this.state.end - this.state.aheadMs
-      : this.state.electedAt + this.#timing.leaderTimeoutMs;
+    return this.state.isGained ? this.expiresAt : this.state.electedAt + this.#timing.leaderTimeoutMs;
   }
 
   /** Finds the newest beat that enough voters acknowledged. It runs for each answer, so it does not allocate. */

@@ -3,6 +3,7 @@ import type { RaftError } from '../core/errors.js';
 import type { RaftEvents } from '../core/events.js';
 import type { Output, SaveOutput } from '../core/outputs.js';
 import { RaftPeerSet } from '../core/peer-set.js';
+import type { SharedLease } from '../core/shared-lease.js';
 import { notRunning } from '../runtime/errors.js';
 import { type DurableOutput, Mailbox } from '../runtime/mailbox.js';
 import type { RpcClient } from '../runtime/rpc-client.js';
@@ -41,8 +42,7 @@ export interface RunningHost {
   };
   /** Whether it takes input: until its stop, or a failure. */
   readonly isRunning: boolean;
-  /** How many ms lease time is ahead of the clock. */
-  readonly aheadMs: number;
+  readonly lease: SharedLease;
   now(): number;
   /** Sends requests of a core. */
   send(replica: GroupReplica, output: Output): void;

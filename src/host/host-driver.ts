@@ -3,6 +3,8 @@ import { type ErrorReply, RaftError } from '../core/errors.js';
 import type { Member } from '../core/membership.js';
 import type { GroupRequest, RaftRequest } from '../core/messages.js';
 import type { Output, StoredState } from '../core/outputs.js';
+import { RaftPeerSet } from '../core/peer-set.js';
+import { SharedLease } from '../core/shared-lease.js';
 import { leaseMs } from '../core/timing.js';
 import { errorReply } from '../node/controller.js';
 import { newHostTime } from '../runtime/clock.js';
@@ -47,7 +49,7 @@ export class HostDriver implements RunningHost {
   readonly now: () => number;
   /** Nobody reads them: they only have to stay alive. */
   readonly specimens: readonly object[] = specimens();
-  aheadMs = 0;
+  readonly lease: SharedLease;
   isRunning = true;
   readonly #counts: Counts;
   readonly #metrics: () => HostMetrics;
@@ -78,6 +80,7 @@ export class HostDriver implements RunningHost {
     this.#metrics = metrics;
     this.#failed = failed;
     const { clock, transport, store, timing, ip, members } = options;
+    this.lease = new SharedLease(new RaftPeerSet({ local: ip, members }), timing);
     this.now = newHostTime(clock, (ms) => this.#onClockJump(ms));
     this.requests = new RpcClient(transport, clock, Math.floor(leaseMs(timing)), counts.traffic);
     this.saveBatcher = new SaveBatcher({ save: (states) => counts.saving(() => store.save(states)) });
@@ -100,7 +103,7 @@ export class HostDriver implements RunningHost {
     const replica = new GroupReplica(core, this, group);
     peers.replica = replica;
     // Leases of all groups go by the same time, which beats are stamped with.
-    if (this.aheadMs > 0) core.wallClockGained(this.aheadMs);
+    core.wallClockGained(this.lease.aheadMs);
     this.replicas.set(name, replica);
     this.#schedule(replica);
     this.#setAlarm();
@@ -183,7 +186,7 @@ export class HostDriver implements RunningHost {
       replica.core.wallClockGained(ms);
       this.#schedule(replica);
     }
-    this.aheadMs += ms;
+    this.lease.wallClockGained(ms);
   }
 
   #answer(request: RaftRequest): Promise<RaftReply> | RaftReply {

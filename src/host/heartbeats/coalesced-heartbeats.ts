@@ -1,6 +1,5 @@
 import { RaftError, textOf } from '../../core/errors.js';
 import type { Beats } from '../../core/messages.js';
-import { isSameIp, keyOf } from '../../core/spelling.js';
 import { decodeBeatsReply } from '../../wire/groups.js';
 import type { BeatsReply, RefusedBeat } from '../../wire/replies.js';
 import type { GroupReplica, RunningHost } from '../group-replica.js';
@@ -45,7 +44,7 @@ export class CoalescedHeartbeats {
     this.#host = host;
     this.#process = Math.floor(host.options.random() * 2 ** 48);
     this.followers = others.map((ip) => new RemoteFollower(ip));
-    this.#leaders = new Map(others.map((ip) => [keyOf(ip), new RemoteLeader(ip)]));
+    this.#leaders = new Map(others.map((ip) => [ip, new RemoteLeader(ip)]));
   }
 
   /** Passes the newest beats and answers to a core. An assertion fails if it refuses what it accepted before. */
@@ -64,10 +63,8 @@ export class CoalescedHeartbeats {
       if (follows.sequence > syncedSequence)
         core.receivedBeat(follows.heartbeatFor(replica.name), follows.receivedAt);
     } else if (replica.ledVersion > 0) {
-      // The lease of a group that rests has had no gap, or it would have been woken. Its core must not find one between two distant answers.
-      if (replica.isIdle && syncedSequence < this.#sequence)
-        for (const { ip, sentAt, repliedAt } of this.followers)
-          core.state.lease.acknowledged(ip, sentAt, repliedAt);
+      // An idle group has skipped replies for longer than a lease. Given only the latest ones, its core would step down.
+      if (replica.isIdle && syncedSequence < this.#sequence) core.extendLease(this.#host.lease);
       for (const follower of this.followers) {
         if (follower.sequence <= syncedSequence || follower.unconfirmed.has(replica)) continue;
         core.receivedBeatReply(follower.ip, follower.replyFor(core.peers.self.term), follower.repliedAt);
@@ -169,9 +166,10 @@ export class CoalescedHeartbeats {
   }
 
   #leaderOf(ip: string): RemoteLeader {
-    const leader = this.#leaders.get(keyOf(ip));
+    const id = this.#host.options.members.member(ip)?.ip ?? ip;
+    const leader = this.#leaders.get(id);
     if (leader !== undefined) return leader;
-    if (isSameIp(ip, this.#host.options.ip))
+    if (id === this.#host.options.ip)
       throw new RaftError('DUPLICATE_PEER', `another process uses the ip of this host: ${ip}`, { ip });
     throw new RaftError('UNKNOWN_PEER', `can not find peer: ${ip}`, { ip });
   }
@@ -227,10 +225,10 @@ export class CoalescedHeartbeats {
 
   /** @param now the time at which expired leases were ended; the clock is not read again before the beat is sent */
   #sendTo(follower: RemoteFollower, now: number): void {
-    const { aheadMs, requests, options } = this.#host;
+    const { lease, requests, options } = this.#host;
     const { ip, timing } = options;
     const { leaderTimeoutMs } = timing;
-    const sentAt = now + aheadMs;
+    const sentAt = lease.timeOf(now);
     const { listResets } = follower;
     const newest = this.#version;
     const changes = follower.changes(newest, this.#termOf);
@@ -293,6 +291,7 @@ export class CoalescedHeartbeats {
       if (replica !== undefined && isListed(sent, replica)) this.#markUnconfirmed(follower, replica);
     }
     this.#sequence++;
+    this.#host.lease.acknowledged(follower.ip, sent.sentAt, now);
     follower.record(sent.sentAt, now, this.#sequence);
     for (const replica of [...follower.unconfirmed]) {
       if (!isListed(sent, replica) || refused.has(replica.name)) continue;

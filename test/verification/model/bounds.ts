@@ -25,6 +25,8 @@ export interface Bounds {
   readonly stands: number;
   /** Whether saves take time. Meanwhile a peer handles nothing, and may crash. Then it finds the old or the new record. */
   readonly lateSaves: boolean;
+  /** Whether acknowledgements go through `extendLease` first, as they do for the idle groups of a host. */
+  readonly idleGroups: boolean;
   /**
    * Whether to keep what cannot matter by the rules: votes and lease tables of peers that are neither candidates nor leaders, and answers to
    * closed rounds and former leaders. A defect may make it matter.
@@ -56,6 +58,7 @@ export const SMALL: Bounds = {
   slowClocks: 0,
   stands: 15,
   lateSaves: false,
+  idleGroups: false,
   keepDead: false,
   waypoints: [],
   depth: 10_000,

@@ -52,6 +52,8 @@ const ELECTION_CASES: readonly Case[] = [
   electionCase('wiped', { wipes: 1 }),
   electionCase('wiped-crash-transfer', { timeout: 1, wipes: 1, crashes: 1, transfers: 1 }),
   electionCase('wiped-twice', { timeout: 1, wipes: 2 }),
+  electionCase('idle-groups', { idleGroups: true, crashes: 1, transfers: 1 }),
+  electionCase('idle-groups-slow-clocks', { idleGroups: true, timeout: 3, slowClocks: 2 }),
   electionCase('four-terms', { terms: 4, timeout: 1 }),
   electionCase('three-voters-observer', { observers: 1 }),
   electionCase('five', { voters: 5, states: 50_000_000 }),

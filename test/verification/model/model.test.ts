@@ -78,6 +78,10 @@ describe('three peers', () => {
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
 
+  test('keep S1 to S4 in every state of two terms when idle groups extend their leases late', () => {
+    expect(explore({ ...SMALL, idleGroups: true })).toMatchObject({ violation: null, isExhausted: true });
+  });
+
   test('keep S1 to S4 with saves that take time, as far as a hundred thousand states go', () => {
     const bounds = { ...SMALL, crashes: 1, transfers: 1, lateSaves: true, states: 100_000 };
     expect(explore(bounds)).toMatchObject({ violation: null });

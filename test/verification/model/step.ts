@@ -1,5 +1,6 @@
 import type { RaftCore } from '../../../src/core/core.js';
 import type { Output } from '../../../src/core/outputs.js';
+import { SharedLease } from '../../../src/core/shared-lease.js';
 import type { Bounds } from './bounds.js';
 import { CANDIDATE, type Cores, FOLLOWER, ID, LEADER, type Local, NONE, NOW, UNIT } from './local.js';
 import {
@@ -135,13 +136,15 @@ class Run {
   violation: string | null = null;
   readonly #cores: Cores;
   readonly #lateSaves: boolean;
+  readonly #idleGroups: boolean;
   readonly #core: RaftCore;
   readonly #local: Local;
   #waits = false;
 
-  constructor(cores: Cores, { lateSaves }: Bounds, core: RaftCore, local: Local) {
+  constructor(cores: Cores, { lateSaves, idleGroups }: Bounds, core: RaftCore, local: Local) {
     this.#cores = cores;
     this.#lateSaves = lateSaves;
+    this.#idleGroups = idleGroups;
     this.#core = core;
     this.#local = local;
   }
@@ -226,10 +229,24 @@ class Run {
       default: {
         const { sentAt } = cores.beat(from, term, ageOf(code));
         const answer = { ...cores.snapshot(from, FOLLOWER, term, owner), requestTerm: term };
+        if (this.#idleGroups && sentAt !== undefined && term === this.#local.term)
+          this.#extendLease(name, sentAt);
         core.receivedBeatReply(name, sentAt === undefined ? answer : { ...answer, sentAt }, NOW);
         return undefined;
       }
     }
+  }
+
+  /**
+   * Assumes the worst case, which includes more than a host can do: the acknowledgement reached the host at once, and an
+   * expired lease ran out only just now, unobserved. So every late acknowledgement can extend it.
+   */
+  #extendLease(from: string, sentAt: number): void {
+    const { peers, timing, state } = this.#core;
+    if (this.#local.over === 1) Object.assign(state.lease.state, { isOver: false, end: NOW });
+    const shared = new SharedLease(peers, timing);
+    shared.acknowledged(from, sentAt, sentAt);
+    this.#core.extendLease(shared);
   }
 
   #carryOut(outputs: readonly Output[]): void {

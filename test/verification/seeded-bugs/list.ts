@@ -421,6 +421,16 @@ export const DEFECTS: readonly Defect[] = [
   ),
   // ---- Hosts of many groups
   defect(
+    'the lease of an idle group counts from the heartbeat, not from when the group wakes',
+    model({ idleGroups: true }),
+    wrong(RaftCore, 'extendLease', function (right, shared) {
+      const { lease, now } = this.state;
+      const wasDue = lease.expiresAt <= now;
+      right(shared);
+      if (wasDue && lease.expiresAt > now) lease.state.end = now + this.timing.leaderTimeoutMs;
+    }),
+  ),
+  defect(
     'an answer of a host counts for the list that it was sent',
     simulator(1, { groups: 3 }),
     wrong(RemoteFollower, 'onReply', (right, reply, sentVersion, now) =>

@@ -1,0 +1,82 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { SharedLease } from '../../../src/core/shared-lease.js';
+import { SEED } from '../node/messages.js';
+import { A, B, C, D, L, LEASE } from './cluster.js';
+import { ack, winner } from './support.js';
+
+const ELECTED = 2 * L;
+const OBSERVER = 'o:1';
+
+/** The winner of an election among four voters and an observer, and the shared lease of its host. */
+function elected(acknowledgedBy: readonly string[] = [B, C]) {
+  const { core } = winner(ELECTED, [A, B, C, D, { ip: OBSERVER, observer: true }], { group: 'g' });
+  const shared = new SharedLease(core.peers, core.timing);
+  for (const ip of acknowledgedBy) {
+    core.receivedBeatReply(ip, ack(ELECTED), ELECTED);
+    shared.acknowledged(ip, ELECTED, ELECTED);
+  }
+  const quorumAt = (now: number): void => {
+    for (const ip of [B, C]) shared.acknowledged(ip, now, now);
+  };
+  return { core, shared, quorumAt };
+}
+
+test('extendLease gives the same lease as delivering every acknowledgement on arrival', () => {
+  const reply = fc.record({
+    from: fc.constantFrom(B, C, D, OBSERVER),
+    afterMs: fc.nat(L / 4),
+    ageMs: fc.nat(L / 4),
+  });
+  const outcomes = new Set<boolean>();
+  fc.assert(
+    fc.property(fc.array(reply, { minLength: 10, maxLength: 30 }), (replies) => {
+      const eager = elected().core;
+      const { core, shared } = elected();
+      let now = ELECTED;
+      for (const { from, afterMs, ageMs } of replies) {
+        now += afterMs;
+        eager.receivedBeatReply(from, ack(now - ageMs), now);
+        shared.acknowledged(from, now - ageMs, now);
+      }
+      core.extendLease(shared);
+      expect(core.leaseLeftMs(now)).toBe(eager.leaseLeftMs(now));
+      outcomes.add(core.isLeader(now));
+    }),
+    { seed: SEED, numRuns: 200 },
+  );
+  expect(outcomes.size).toBe(2);
+});
+
+test.each([
+  [-1, true],
+  [0, false],
+])('a quorum that arrives %d ms from expiry extends the lease: %s', (offsetMs, isExtended) => {
+  const { core, shared, quorumAt } = elected();
+  quorumAt(shared.expiresAt + offsetMs);
+  core.extendLease(shared);
+  expect(core.isLeader(ELECTED + LEASE + 1)).toBe(isExtended);
+});
+
+test('extendLease does not revive a lease that was seen to expire', () => {
+  const { core, shared, quorumAt } = elected();
+  quorumAt(ELECTED + L / 2);
+  expect(core.isLeader(ELECTED + L)).toBe(false);
+  core.extendLease(shared);
+  expect(core.isLeader(ELECTED + L)).toBe(false);
+});
+
+test('extendLease does not count towards a first lease', () => {
+  const { core, shared, quorumAt } = elected([]);
+  quorumAt(ELECTED);
+  core.extendLease(shared);
+  core.receivedBeatReply(B, ack(ELECTED), ELECTED);
+  expect(core.isLeader(ELECTED)).toBe(false);
+});
+
+test('a suspension shortens the shared lease', () => {
+  const { shared } = elected();
+  shared.wallClockGained(100);
+  expect(shared.expiresAt).toBeCloseTo(ELECTED + LEASE - 100);
+  expect(shared.timeOf(ELECTED)).toBe(ELECTED + 100);
+});
