@@ -26,7 +26,6 @@ import { IdleGroups } from './heartbeats/idle-groups.js';
 import type { ResolvedHostOptions } from './host-options.js';
 import { Outbox } from './outbox.js';
 import { SaveBatcher } from './save-batcher.js';
-import { specimens } from './specimens.js';
 
 const debug = createDebug('raftbeat:host');
 
@@ -47,8 +46,6 @@ export class HostDriver implements RunningHost {
   readonly replicas: Map<string, GroupReplica> = new Map();
   /** Reads the clock. */
   readonly now: () => number;
-  /** Nobody reads them: they only have to stay alive. */
-  readonly specimens: readonly object[] = specimens();
   readonly lease: SharedLease;
   isRunning = true;
   readonly #counts: Counts;
