@@ -18,7 +18,6 @@ import {
   type StoredData,
   type StoredDatum,
 } from '../core/registry/datum.js';
-import { mapFor } from '../runtime/store/large-map.js';
 import { checkChanges, type OwnChanges } from '../runtime/store/registry-state.js';
 import type { RaftStore, Stored } from '../runtime/store/store.js';
 import { checkFormat, corrupt, readFileOrNull, rm, syncDirectory, unsound } from './file/files.js';
@@ -221,8 +220,7 @@ async function readData(
   base: NonNullable<Head['base']>,
   path: string,
 ): Promise<StoredData> {
-  const { entryCount } = datums.getStats() as { readonly entryCount: number };
-  const map = mapFor<StoredDatum>(entryCount);
+  const map = new Map<string, StoredDatum>();
   let count = 0;
   for (const { value } of datums.getRange()) {
     const datum = parseStored(value) as StoredDatum;

@@ -10,7 +10,6 @@ import {
   type StoredDatum,
 } from '../../core/registry/datum.js';
 import { sizeOfOp } from '../../core/registry/datums.js';
-import { mapFor } from './large-map.js';
 
 /** How many datums to copy before others have their turn. */
 const COPIED_AT_ONCE = 2_000;
@@ -34,7 +33,7 @@ export async function copyInTurns(
   { base, tail }: StoredData,
   turn: () => Promise<unknown>,
 ): Promise<{ readonly stored: StoredData; readonly ownSize: number }> {
-  const datums = mapFor<StoredDatum>(base.datums.size);
+  const datums = new Map<string, StoredDatum>();
   let ownSize = 0;
   let count = 0;
   for (const [key, datum] of base.datums) {

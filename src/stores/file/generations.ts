@@ -2,7 +2,6 @@ import { readdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Batch, DataChanges, StoredData, StoredDatum } from '../../core/registry/datum.js';
 import type { Revision } from '../../core/revision.js';
-import { mapFor } from '../../runtime/store/large-map.js';
 import { KeptData } from '../../runtime/store/registry-state.js';
 import { corrupt, removeFiles } from './files.js';
 import { encodeHeader, encodeList, LineReader } from './lines.js';
@@ -114,7 +113,7 @@ export async function readData(path: string, ip: string): Promise<ReadData> {
 async function readBase(path: string, generation: number, ip: string): Promise<Beginning> {
   const reader = await LineReader.open(path);
   const header = reader.header('base', generation, ip) as BaseHeader;
-  const datums = mapFor<StoredDatum>(header.datums);
+  const datums = new Map<string, StoredDatum>();
   const append: Batch[] = [];
   for (let sequence = 1; datums.size + append.length < header.datums + header.batches; sequence += 1) {
     for (const item of reader.next({ generation, sequence }) as (StoredDatum | Batch)[]) {
