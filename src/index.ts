@@ -104,8 +104,6 @@ export type { Revision } from './core/revision.js';
 export type { Rules, RulesName } from './core/rules.js';
 export type { Timing } from './core/timing.js';
 export { type GroupStore, MemoryGroupStore } from './host/group-store.js';
-export { recoverCluster } from './host/recover.js';
-export type { Recovery } from './host/recovery.js';
 export { type LateCalls, type MemberChanges, RaftController, type Watch } from './node/controller.js';
 export type { NacosChange, NacosData } from './node/nacos/data.js';
 export type { NacosRegistry } from './node/nacos/registry.js';
@@ -121,8 +119,10 @@ export type { JobOptions, LeaderContext, WaitOptions } from './runtime/jobs/job-
 export type { Submit } from './runtime/mailbox.js';
 export type { PresetName, RuntimeOptions } from './runtime/options.js';
 export { MemoryStore } from './runtime/store/memory-store.js';
+export type { Recovery } from './runtime/store/recovery.js';
 export type { RaftStore, Stored } from './runtime/store/store.js';
 export type { BroadcastOptions, Receive, RequestOptions, Transport } from './runtime/transport.js';
+export { recoverCluster } from './stores/recover.js';
 export { MemoryNetwork, MemoryTransport } from './transports/memory.js';
 export type {
   CommonMetrics,

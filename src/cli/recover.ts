@@ -2,9 +2,10 @@ import { lchownSync, readdirSync, type Stats, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { MEMBERS_KEY } from '../core/registry/members.js';
-import { recoverCluster, recoverGroups } from '../host/recover.js';
+import { recoverGroups } from '../host/recover-groups.js';
 import { FileGroupStore, FileStore } from '../stores/file/file.js';
 import { resolveStorePath } from '../stores/paths.js';
+import { recoverCluster } from '../stores/recover.js';
 import { bad, type Command } from './command.js';
 
 export const recover: Command = {

@@ -20,7 +20,7 @@ import { type RaftHostOptions, type ResolvedHostOptions, resolveHostOptions } fr
 
 export type { RaftGroup } from './group.js';
 export type { RaftHostOptions } from './host-options.js';
-export { recoverGroups } from './recover.js';
+export { recoverGroups } from './recover-groups.js';
 
 /** The events of a `RaftHost`, and their listeners. */
 export interface RaftHostEvents {

@@ -7,7 +7,7 @@ import {
   type MemberChange,
 } from '../../../../src/core/registry/members.js';
 import { NO_REVISION } from '../../../../src/core/revision.js';
-import { recover } from '../../../../src/host/recovery.js';
+import { recover } from '../../../../src/runtime/store/recovery.js';
 import type { Stored } from '../../../../src/runtime/store/store.js';
 import { A, B, C, Cluster, D, E, H, IN_USE, L } from '../cluster.js';
 import { ABC, contents, datumsOf, LIMITS, told } from './support.js';

@@ -1,8 +1,9 @@
-import type { StoredState } from '../core/outputs.js';
-import type { Base, StoredData, StoredDatum } from '../core/registry/datum.js';
-import { Datums } from '../core/registry/datums.js';
-import { decodeMembers, encodeMembers, MEMBERS_KEY } from '../core/registry/members.js';
-import { isSameIp } from '../core/spelling.js';
+import { RaftError } from '../../core/errors.js';
+import type { StoredState } from '../../core/outputs.js';
+import type { Base, StoredData, StoredDatum } from '../../core/registry/datum.js';
+import { Datums } from '../../core/registry/datums.js';
+import { decodeMembers, encodeMembers, MEMBERS_KEY } from '../../core/registry/members.js';
+import { findMember } from '../../core/spelling.js';
 
 /** More changes than this peer can have missed if its clock is behind: ten thousand a second for three years. */
 const MISSED = 2 ** 40;
@@ -50,7 +51,11 @@ function rewritten(ip: string, term: number, now: number, data: StoredData): Bas
 /** The list of members with `ip` alone. It votes and may lead, even if it did not before. */
 function alone(ip: string, list?: StoredDatum): Omit<StoredDatum, 'revision'> {
   const { value = '[]', timestamp = 0 } = list ?? {};
-  const priority = decodeMembers(value).find((member) => isSameIp(member.ip, ip))?.priority ?? 1;
+  const priority = findMember(decodeMembers(value), ip)?.priority ?? 1;
   const members = [{ ip, priority: Math.max(1, priority), observer: false }];
   return { key: MEMBERS_KEY, value: encodeMembers(members), timestamp };
+}
+
+export function emptyStore(ip: string): RaftError {
+  return new RaftError('BAD_TARGET', `the store of ${ip} is empty: there is nothing to recover from`);
 }

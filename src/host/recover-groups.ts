@@ -1,0 +1,26 @@
+import type { StoredState } from '../core/outputs.js';
+import { emptyStore, recover } from '../runtime/store/recovery.js';
+import type { GroupStore } from './group-store.js';
+
+/**
+ * Like `recoverCluster`, for all groups of a `RaftHost`. They continue from the store of `ip`, with the members given in the
+ * options. A group known only to the lost hosts starts over, and so do its fencing tokens.
+ *
+ * @returns the new contents of the store, by group name
+ * @throws RaftError `BAD_TARGET` if the store is empty, `STORE_IN_USE`, or any other store error; safe to retry
+ */
+export async function recoverGroups(
+  store: GroupStore,
+  ip: string,
+): Promise<ReadonlyMap<string, StoredState>> {
+  const stored = await store.open(ip);
+  try {
+    if (stored.size === 0) throw emptyStore(ip);
+    const now = Date.now();
+    const states = new Map([...stored].map(([name, state]) => [name, recover(ip, state, now).state]));
+    await store.save(states);
+    return states;
+  } finally {
+    await store.close();
+  }
+}
