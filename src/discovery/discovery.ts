@@ -1,6 +1,7 @@
 import type { EventEmitter } from 'eventemitter3';
 import { Emitter } from '../core/emitter.js';
 import { checkOption, RaftError } from '../core/errors.js';
+import { findMember } from '../core/spelling.js';
 import { systemClock } from '../runtime/clock.js';
 import { createDebug } from '../runtime/debug/debug.js';
 import { StderrFallback } from '../runtime/health/stderr-fallback.js';
@@ -76,7 +77,7 @@ export class Discovery extends Emitter<DiscoveryEvents> {
    * Returns the current address of `ip`, or an empty string if it is unknown. The function is bound, so you can pass it directly
    * as a transport's `address` option.
    */
-  readonly address = (ip: string): string => this.#peers.find((peer) => peer.ip === ip)?.address ?? '';
+  readonly address = (ip: string): string => findMember(this.#peers, ip)?.address ?? '';
 
   /**
    * Resolves with the node ids once a lookup finds exactly `count` peers. Use it for the `members` option of a new cluster,

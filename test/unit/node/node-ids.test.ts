@@ -38,3 +38,13 @@ test('follow() recognizes a member that discovery spells differently', async () 
   while (calls.length < 5) await discovery.nextLook();
   expect(new Set(calls)).toEqual(new Set(['promote B']));
 });
+
+test('discovery resolves the address of a node under any spelling', async () => {
+  const discovery = new Discovery({
+    find: async () => [{ ip: 'web-1', address: '127.0.0.1:7001' }],
+    refreshMs: 10,
+  });
+  onTestFinished(() => discovery.close());
+  await discovery.nextLook();
+  expect(discovery.address('WEB-1')).toBe('127.0.0.1:7001');
+});
