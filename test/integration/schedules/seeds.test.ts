@@ -1,0 +1,10 @@
+import { test } from 'vitest';
+import { forbidUnhandledRejections } from '../../unit/node/virtual.js';
+import { FaultyRun } from '../../unit/schedule/property.js';
+
+forbidUnhandledRejections();
+
+test.each(Array.from({ length: 120 }, (_, at) => 5 + at))(
+  'loses no tick and repeats no recorded success under the faults of seed %d',
+  (seed) => new FaultyRun(seed).check(),
+);

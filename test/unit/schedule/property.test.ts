@@ -1,0 +1,9 @@
+import { test } from 'vitest';
+import { forbidUnhandledRejections } from '../node/virtual.js';
+import { FaultyRun } from './property.js';
+
+forbidUnhandledRejections();
+
+test.each([1, 2, 3, 4])('loses no tick and repeats no recorded success under the faults of seed %d', (seed) =>
+  new FaultyRun(seed).check(),
+);
