@@ -35,3 +35,15 @@ groups:
         expr: increase(raftbeat_errors_total{job="billing"}[10m]) > 0
         annotations:
           summary: '{{ $labels.ip }} reported {{ $labels.code }}'
+
+      # 26 hours suits daily schedules. For other periods, copy the rule and filter on the `schedule` label.
+      - alert: ScheduleNotSucceeding
+        # abs() also catches a time that a wrong clock stored in the future.
+        expr: abs(time() - max by (schedule) (raftbeat_schedule_last_success_timestamp_seconds{job="billing"})) > 26 * 3600
+        annotations:
+          summary: 'Schedule {{ $labels.schedule }} has not succeeded for 26 hours'
+
+      - alert: ScheduleOverdue
+        expr: time() - max by (schedule) (raftbeat_schedule_next_run_timestamp_seconds{job="billing"}) > 15 * 60
+        annotations:
+          summary: 'Schedule {{ $labels.schedule }} is more than 15 minutes behind'

@@ -7,7 +7,7 @@ export interface Watched {
 }
 
 /** The labels that distinguish the numbers of one metric. The label `ip`, of the node itself, is added to them. */
-type Label = 'peer' | 'type' | 'outcome' | 'code';
+type Label = 'peer' | 'type' | 'outcome' | 'code' | 'schedule';
 
 interface Sample {
   readonly labels: Readonly<Partial<Record<Label, string>>>;
@@ -125,6 +125,20 @@ export const INSTRUMENTS: readonly Instrument[] = [
   counter('errors', '{error}', 'Error events, by code', ({ errors }) => byName('code', errors, ERRORS), [
     'code',
   ]),
+  gauge(
+    'schedule.last_success_timestamp',
+    's',
+    'Unix time of the last successful run of a schedule',
+    ofSchedules('lastSuccessAtMs'),
+    ['schedule'],
+  ),
+  gauge(
+    'schedule.next_run_timestamp',
+    's',
+    'Unix time at which the next run of a schedule is due',
+    ofSchedules('nextRunAtMs'),
+    ['schedule'],
+  ),
 ];
 
 function instrument(kind: Instrument['kind']) {
@@ -164,6 +178,11 @@ function ofFollowers(name: Plain<LinkMetrics>): Read {
     if (isNode(metrics) && !metrics.isLeader) return [];
     return metrics.peers.flatMap((peer: LinkMetrics) => sampleOf(peer, name, { peer: peer.ip }));
   };
+}
+
+function ofSchedules(name: 'lastSuccessAtMs' | 'nextRunAtMs'): Read {
+  return ({ schedules = [] }) =>
+    schedules.flatMap((status) => sampleOf(status, name, { schedule: status.name }));
 }
 
 function behind(metrics: RaftMetrics | HostMetrics): readonly Sample[] {

@@ -206,3 +206,17 @@ describe('The status page', () => {
     expect(await page.evaluate('String(getSelection())')).toBe('b:1');
   });
 });
+
+test('the status page lists schedules as text, and only if there are any', async () => {
+  const { page, faults } = await look(await serve(HOST));
+  await page.locator('#scheduling').waitFor();
+  const time = expect.stringMatching(/^2023-11-1\d \d\d:\d\d:\d\d$/);
+  expect(await texts(page, '#schedules td')).toEqual([
+    ...['eu/<b>report</b> 0 3 * * * (UTC)', 'succeeded, attempt 2', time, time, time],
+    ...['eu/new @daily (UTC)', 'no runs yet', '–', '–', time],
+  ]);
+  expect(faults).toEqual([]);
+  const without = await look(await serve(LEADER));
+  await until(without.page, '#leader', /a:1/);
+  expect(await without.page.locator('#scheduling').isVisible()).toBe(false);
+});

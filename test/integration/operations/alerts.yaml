@@ -27,3 +27,24 @@ tests:
         exp_alerts:
           - exp_labels: { job: billing, ip: a, code: JOB_FAILED }
             exp_annotations: { summary: a reported JOB_FAILED }
+
+  - name: A daily schedule stops running
+    interval: 5m
+    input_series:
+      - series: 'raftbeat_schedule_last_success_timestamp_seconds{job="billing", ip="a", schedule="report"}'
+        values: 0x330
+      - series: 'raftbeat_schedule_next_run_timestamp_seconds{job="billing", ip="a", schedule="report"}'
+        values: 86400x330
+    alert_rule_test:
+      - { eval_time: 24h, alertname: ScheduleOverdue, exp_alerts: [] }
+      - { eval_time: 25h, alertname: ScheduleNotSucceeding, exp_alerts: [] }
+      - eval_time: 25h
+        alertname: ScheduleOverdue
+        exp_alerts:
+          - exp_labels: { schedule: report }
+            exp_annotations: { summary: Schedule report is more than 15 minutes behind }
+      - eval_time: 27h
+        alertname: ScheduleNotSucceeding
+        exp_alerts:
+          - exp_labels: { schedule: report }
+            exp_annotations: { summary: Schedule report has not succeeded for 26 hours }

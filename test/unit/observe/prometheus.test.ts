@@ -128,7 +128,7 @@ test('names and units are as Prometheus wants them', async () => {
   const registry = new Registry();
   exportToPrometheus([telling(LEADER), telling(HOST)], registry);
   const metrics = await registry.getMetricsAsJSON();
-  expect(metrics).toHaveLength(28);
+  expect(metrics).toHaveLength(30);
   for (const { name, type, help } of metrics) {
     expect(name).toMatch(/^raftbeat_[a-z]+(_[a-z]+)*$/);
     expect(name.endsWith('_total')).toBe(String(type) === 'counter');
@@ -154,4 +154,12 @@ test('a node is watched as it runs', async () => {
   await lab.elect();
   await lab.advance(H);
   expect(lines(await registry.metrics())).toContain('raftbeat_leader{ip="a:1"} 1');
+});
+
+test('exports the last success and the next run of each schedule', async () => {
+  expect((await scraped(HOST)).filter((line) => line.startsWith('raftbeat_schedule'))).toEqual([
+    'raftbeat_schedule_last_success_timestamp_seconds{ip="h:1",schedule="eu/<b>report</b>"} 1700017202',
+    'raftbeat_schedule_next_run_timestamp_seconds{ip="h:1",schedule="eu/<b>report</b>"} 1700103600',
+    'raftbeat_schedule_next_run_timestamp_seconds{ip="h:1",schedule="eu/new"} 1700092800',
+  ]);
 });

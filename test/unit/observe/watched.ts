@@ -81,6 +81,31 @@ export const HOST: HostMetrics = {
   ip: 'h:1',
   groups: 20,
   leads: 7,
+  schedules: [
+    {
+      name: 'eu/<b>report</b>',
+      cron: '0 3 * * *',
+      timeZone: 'UTC',
+      lastRun: {
+        scheduledAtMs: 1_700_017_200_000,
+        attempt: 2,
+        result: 'succeeded',
+        startedAtMs: 1_700_017_201_000,
+        finishedAtMs: 1_700_017_202_000,
+        retryAtMs: null,
+      },
+      lastSuccessAtMs: 1_700_017_202_000,
+      nextRunAtMs: 1_700_103_600_000,
+    },
+    {
+      name: 'eu/new',
+      cron: '@daily',
+      timeZone: 'UTC',
+      lastRun: null,
+      lastSuccessAtMs: null,
+      nextRunAtMs: 1_700_092_800_000,
+    },
+  ],
   peers: [{ ip: 'i:1', roundTripMs: 2, smoothedRoundTripMs: 1.5, silentMs: 70, problem: null }],
 };
 
