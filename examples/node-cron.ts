@@ -1,26 +1,22 @@
 /**
- * Cron work in one of several processes, such as a report each night. node-cron fires in each of them, and what falls due while
- * nobody leads is lost; `onSchedule`, in place of its `cron.schedule`, makes up for it. Start it three times, and kill the leader:
+ * Replaces node-cron's `cron.schedule()`, which fires in every process, with a schedule that runs once across all of them.
+ * Start it once for each address, then kill the leader:
  *
- *     M=127.0.0.1:3001,127.0.0.1:3002,127.0.0.1:3003
- *     node --import tsx examples/node-cron.ts 127.0.0.1:3001 $M '0 3 * * *'
+ *     export RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 REPORT_CRON='* * * * * *'
+ *     RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/node-cron.ts
  */
-import { RaftNode } from 'raftbeat';
-import { HttpTransport } from 'raftbeat/http';
-import { inRegistry } from './fencing/registry.js';
-import { onSchedule } from './on-schedule.js';
+import { fromEnv } from 'raftbeat/env';
+import { schedule } from 'raftbeat/schedule';
 
-const [ip = '127.0.0.1:3001', members = ip, schedule = '* * * * * *'] = process.argv.slice(2);
-const raft = new RaftNode({
-  ip,
-  members: members.split(','),
-  transport: new HttpTransport(),
-  registry: true, // remembers the last run; a FileStore would keep it when all processes are down
-  stopOnSignals: true,
-});
+const raft = fromEnv({ registry: true, logger: console });
 await raft.start();
-console.log(`${ip} runs`);
 
-await onSchedule(raft, schedule, inRegistry(raft, 'last report'), (due) => {
-  console.log(`the job of ${due.toISOString()}`);
-});
+const cron = process.env['REPORT_CRON'] ?? '0 3 * * *';
+// node-cron defaults to the host's time zone; `schedule` defaults to UTC.
+await schedule(
+  raft,
+  { name: 'report', cron, timeZone: 'Europe/Berlin', catchUp: 60 },
+  ({ scheduledAt, attempt }) => {
+    console.log(`report for ${scheduledAt.toISOString()}, attempt ${attempt}`);
+  },
+);

@@ -1,42 +1,77 @@
 /**
- * A NestJS service with a schedule that runs on one of its processes only. Start it three times:
+ * A NestJS service with a cron job that runs once across all instances. Start it once for each address:
  *
- *     export TSX_TSCONFIG_PATH=examples/nestjs/tsconfig.json M=127.0.0.1:3001,127.0.0.1:3002,127.0.0.1:3003
- *     node --import tsx examples/nestjs/main.ts 127.0.0.1:3001 $M
+ *     export TSX_TSCONFIG_PATH=examples/nestjs/tsconfig.json REPORT_CRON='* * * * * *'
+ *     export RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
+ *     RAFTBEAT_ADDRESS=127.0.0.1:7001 PORT=3001 node --import tsx examples/nestjs/main.ts
+ *
+ * Any instance reports the status: `curl 127.0.0.1:3001/api/schedules`.
  */
 import 'reflect-metadata';
-import { Inject, Injectable, Module, type OnApplicationBootstrap } from '@nestjs/common';
+import { Controller, Get, Inject, Injectable, Module, type OnApplicationBootstrap } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { RaftNode } from 'raftbeat';
-import { inRegistry } from '../fencing/registry.js';
-import { onSchedule } from '../on-schedule.js';
+import { RaftNode, type ScheduleStatus } from 'raftbeat';
+import { type ScheduleContext, schedule } from 'raftbeat/schedule';
 import { RaftModule } from './raft.module.js';
 
-const [ip = '127.0.0.1:3001', members = ip] = process.argv.slice(2);
+/** Stands in for your configuration service, such as `@nestjs/config`. */
+@Injectable()
+class Config {
+  readonly port = Number(process.env['PORT'] ?? 3000);
+  readonly reportCron = process.env['REPORT_CRON'] ?? '0 3 * * *';
+  readonly shutdownGraceMs = 10_000;
+}
+
+@Module({ providers: [Config], exports: [Config] })
+class ConfigModule {}
 
 @Injectable()
-class Reports implements OnApplicationBootstrap {
+class ReportService implements OnApplicationBootstrap {
   @Inject(RaftNode) private readonly raft!: RaftNode;
+  @Inject(Config) private readonly config!: Config;
 
-  /** In place of `@Cron`, which fires in each process, and whose work is lost if nobody leads at that moment. */
+  /** Replaces `@Cron()`, which fires on every instance. */
   onApplicationBootstrap(): void {
-    const lastRun = inRegistry(this.raft, 'last report');
-    void onSchedule(this.raft, '* * * * * *', lastRun, (due) => this.make(due));
+    const options = { name: 'report', cron: this.config.reportCron, catchUp: 60 };
+    // Not awaited, because it resolves only at shutdown. A rejection (an invalid option or a failed node) ends the process.
+    void schedule(this.raft, options, (run) => this.send(run));
   }
 
-  make(due: Date): void {
-    console.log(`the job of ${due.toISOString()}, on ${ip}`);
+  send({ scheduledAt, attempt }: ScheduleContext): void {
+    console.log(`report for ${scheduledAt.toISOString()}, attempt ${attempt}`);
+  }
+}
+
+@Controller('schedules')
+class SchedulesController {
+  @Inject(RaftNode) private readonly raft!: RaftNode;
+
+  @Get()
+  list(): readonly ScheduleStatus[] {
+    return this.raft.metrics().schedules ?? [];
   }
 }
 
 @Module({
-  imports: [RaftModule.forRoot({ ip, members: members.split(','), registry: true })],
-  providers: [Reports],
+  imports: [
+    ConfigModule,
+    RaftModule.forRootAsync({
+      imports: [ConfigModule],
+      inject: [Config],
+      useFactory: async (config: Config) => ({
+        registry: true,
+        handoverMs: config.shutdownGraceMs,
+        logger: console,
+      }),
+    }),
+  ],
+  controllers: [SchedulesController],
+  providers: [ReportService],
 })
 class AppModule {}
 
-const { hostname, port } = new URL(`http://${ip}`);
 const app = await NestFactory.create(AppModule, { logger: ['error', 'warn'] });
+app.setGlobalPrefix('api');
 app.enableShutdownHooks();
-await app.listen(Number(port), hostname);
-console.log(`http://${ip}`);
+await app.listen(app.get(Config).port, '127.0.0.1');
+console.log(`listening on ${await app.getUrl()}/api`);

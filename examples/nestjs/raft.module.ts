@@ -1,41 +1,44 @@
-/** A module of NestJS: the node starts with the application, answers on its port, and hands over when it shuts down. */
 import {
   type BeforeApplicationShutdown,
-  type DynamicModule,
+  ConfigurableModuleBuilder,
   Global,
   Inject,
-  type MiddlewareConsumer,
   Module,
-  type NestModule,
-  type OnApplicationBootstrap,
+  type OnModuleInit,
 } from '@nestjs/common';
 import { RaftNode, type RaftNodeOptions } from 'raftbeat';
-import { HttpTransport } from 'raftbeat/http';
+import { fromEnv } from 'raftbeat/env';
 
+type Options = Partial<RaftNodeOptions>;
+
+const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModuleBuilder<Options>()
+  .setClassMethodName('forRoot')
+  .build();
+
+/**
+ * Provides a `RaftNode` through `forRoot` or `forRootAsync`. The node listens on its own port, so global prefixes, guards and body
+ * parsers do not affect it.
+ */
 @Global()
-@Module({})
-export class RaftModule implements NestModule, OnApplicationBootstrap, BeforeApplicationShutdown {
+@Module({
+  providers: [
+    {
+      provide: RaftNode,
+      inject: [MODULE_OPTIONS_TOKEN],
+      // Nest handles SIGTERM, through enableShutdownHooks().
+      useFactory: (options: Options) => fromEnv({ stopOnSignals: false, ...options }),
+    },
+  ],
+  exports: [RaftNode],
+})
+export class RaftModule extends ConfigurableModuleClass implements OnModuleInit, BeforeApplicationShutdown {
   @Inject(RaftNode) private readonly raft!: RaftNode;
-  @Inject(HttpTransport) private readonly transport!: HttpTransport;
 
-  /** Provides a `RaftNode` for the whole application. */
-  static forRoot(options: Omit<RaftNodeOptions, 'transport'>): DynamicModule {
-    const transport = new HttpTransport({ listen: false });
-    const providers = [
-      { provide: HttpTransport, useValue: transport },
-      { provide: RaftNode, useFactory: () => new RaftNode({ ...options, transport }) },
-    ];
-    return { module: RaftModule, providers, exports: [RaftNode] };
-  }
-
-  configure(consumer: MiddlewareConsumer): void {
-    consumer.apply(this.transport.handler).forRoutes('{*path}');
-  }
-
-  onApplicationBootstrap(): Promise<void> {
+  onModuleInit(): Promise<void> {
     return this.raft.start();
   }
 
+  /** Waits for running jobs. Close the connections that they use in `onApplicationShutdown`, which runs afterwards. */
   beforeApplicationShutdown(): Promise<void> {
     return this.raft.stop();
   }
