@@ -42,7 +42,7 @@ export interface Transport {
    *
    * @param failed must be called with a problem that somebody has to solve before the transport works again; the node emits it as `error`
    * @param warn may be called at any time with a problem that does not stop the transport; the node emits it as `warning`
-   * @throws RaftError `INVALID_STATE` if it was started before, or another error if it cannot serve this address
+   * @throws if it cannot serve this address
    */
   start(
     local: string,
@@ -52,9 +52,9 @@ export interface Transport {
   ): Promise<void>;
 
   /**
-   * Asks the peer `to`; resolves with its answer, be it a refusal.
+   * Sends a request to the peer `to` and resolves with its reply, even an error reply. Needs no timeout: the node aborts `signal`.
    *
-   * @throws if there is no answer: the peer cannot be reached, `signal` was aborted, or the transport does not run
+   * @throws when `signal` is aborted, or earlier if the transport knows that no reply will come
    */
   request(to: string, request: RaftRequest, options: RequestOptions): Promise<unknown>;
 
@@ -65,8 +65,8 @@ export interface Transport {
   broadcast?(to: readonly string[], request: RaftRequest, options: BroadcastOptions): void;
 
   /**
-   * Stops serving, rejects all open requests, and closes all connections; resolves when that is done. Safe to call more than once, and
-   * before the start. The transport can be started again afterwards.
+   * Stops serving and closes all connections. The node has already aborted its requests. It also calls this to clean up after a failed
+   * start, and may call `start` again afterwards.
    */
   stop(): Promise<void>;
 }

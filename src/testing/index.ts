@@ -27,4 +27,9 @@ export type { SimGroup, SimGroupHost, SimHostClass, SimNode, SimNodeClass, SimPe
 export { formatTimeline, type TimelineEntry } from './sim/timeline.js';
 export type { StoreHarness, StorePlace } from './store-bench.js';
 export { storeContract } from './store-contract.js';
-export { type TransportHarness, type TransportNetwork, transportContract } from './transport-contract.js';
+export {
+  type TransportContractOptions,
+  type TransportHarness,
+  type TransportNetwork,
+  transportContract,
+} from './transport-contract.js';

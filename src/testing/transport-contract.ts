@@ -6,6 +6,8 @@ import { type ContractCase, check, show } from './contract.js';
 
 /** How long a case waits for what should happen at once, in ms. */
 const PATIENCE_MS = 30_000;
+/** The deadline of a request that is expected to be lost, in ms. */
+const DEADLINE_MS = 100;
 
 /** Transports to be tested. */
 export interface TransportNetwork {
@@ -23,23 +25,42 @@ export interface TransportHarness {
   create(count: number): Promise<TransportNetwork>;
 }
 
+/** Options for {@link transportContract}. */
+export interface TransportContractOptions {
+  /**
+   * Also checks what the built-in transports guarantee beyond a node's needs: they detect a stopped peer without a deadline, deliver no
+   * duplicates, survive a `receive` that rejects, and handle calls in any order.
+   *
+   * @default false
+   */
+  readonly strict?: boolean;
+}
+
 /**
- * The rules for transports, on a network without faults: `for (const { name, run } of transportContract(harness)) test(name,
- * run);`
+ * Returns test cases for the behavior that a node needs from a transport. They assume a network that loses no messages.
+ *
+ * @example for (const { name, run } of transportContract(harness)) test(name, run);
  */
-export function transportContract(harness: TransportHarness): readonly ContractCase[] {
-  return Object.entries(RULES).map(([name, rule]) => ({ name, run: () => keeps(harness, rule) }));
+export function transportContract(
+  harness: TransportHarness,
+  { strict = false }: TransportContractOptions = {},
+): readonly ContractCase[] {
+  const rules = strict ? { ...RULES, ...STRICT_RULES } : RULES;
+  return Object.entries(rules).map(([name, rule]) => ({ name, run: () => runRule(harness, rule, strict) }));
 }
 
 /** The first two are started. */
 type Peers = readonly [Peer, Peer, Peer];
 
-const RULES: Readonly<Record<string, (peers: Peers) => Promise<void>>> = {
+type Rule = (peers: Peers) => Promise<void>;
+type Rules = Readonly<Record<string, Rule>>;
+
+const RULES: Rules = {
   'A request reaches the addressed peer only, and its reply comes back': async ([a, b, c]) => {
     await c.start();
-    for (const to of [b, c, b]) {
-      const reply = await a.ask(to, peerRequest(7));
-      checkSame(reply, { ...snapshot(to.ip), id: 7 }, `the reply of ${to.ip}`);
+    for (const [id, to] of [b, c, b].entries()) {
+      const reply = await a.ask(to, peerRequest(id));
+      checkSame(reply, { ...snapshot(to.ip), id }, `the reply of ${to.ip}`);
     }
     const counts = [a, b, c].map((peer) => peer.received.length);
     checkSame(counts, [0, 2, 1], 'the requests that a, b and c received');
@@ -69,8 +90,8 @@ const RULES: Readonly<Record<string, (peers: Peers) => Promise<void>>> = {
   'A request to a peer that does not run rejects': async ([a, b, c]) => {
     await a.ask(b, peerRequest(1));
     await b.stop();
-    await checkRejects(a.send(b, peerRequest(2)), 'a request to a peer that was stopped');
-    await checkRejects(a.send(c, peerRequest(3)), 'a request to a peer that was never started');
+    await checkRejects(a.sendWithDeadline(b, peerRequest(2)), 'a request to a peer that was stopped');
+    await checkRejects(a.sendWithDeadline(c, peerRequest(3)), 'a request to a peer that was never started');
   },
   'Aborting rejects at once, though the peer never answers': async ([a, b]) => {
     const usual = b.receive;
@@ -83,21 +104,6 @@ const RULES: Readonly<Record<string, (peers: Peers) => Promise<void>>> = {
     b.receive = usual;
     checkSame(await a.ask(b, peerRequest(2)), { ...snapshot(b.ip), id: 2 }, 'the reply after that');
   },
-  'A request that is aborted already rejects, and is not sent': async ([a, b]) => {
-    await checkRejects(a.send(b, peerRequest(1), AbortSignal.abort()), 'a request that is aborted already');
-    await a.ask(b, peerRequest(2));
-    checkSame(b.received.map(idOf), [2], 'the ids of the requests that arrived');
-  },
-  'A receiver that rejects neither leaves the asker waiting nor ends the service': async ([a, b]) => {
-    const usual = b.receive;
-    b.receive = () => Promise.reject(new Error('thrown by the contract'));
-    // Whether it rejects or resolves with a refusal is up to the transport.
-    const outcome = await outcomeOf(a.send(b, peerRequest(1)), 'the request that failed there');
-    const isReply = outcome.status === 'fulfilled' && !isRefusal(outcome.value);
-    check(!isReply, 'a request at which the receiver rejected was answered as if nothing had happened');
-    b.receive = usual;
-    checkSame(await a.ask(b, peerRequest(2)), { ...snapshot(b.ip), id: 2 }, 'the reply after that');
-  },
   'Requests at the same time each get their own reply, in whatever order': async ([a, b, c]) => {
     const total = 8;
     const waiting: (() => void)[] = [];
@@ -105,7 +111,7 @@ const RULES: Readonly<Record<string, (peers: Peers) => Promise<void>>> = {
     b.receive = (request) => {
       return new Promise((resolve) => {
         waiting.push(() => resolve({ ...snapshot(b.ip), id: idOf(request) }));
-        if (waiting.length === total) for (const answer of waiting.reverse()) answer();
+        if (b.received.length >= total) for (const answer of waiting.reverse()) answer();
       });
     };
     const ids = Array.from({ length: total }, (_, id) => id);
@@ -125,25 +131,11 @@ const RULES: Readonly<Record<string, (peers: Peers) => Promise<void>>> = {
       checkSame(kept, EVERYTHING_REPLIED, 'what the receiver holds');
     }
   },
-  'A request rejects before the start and after the stop': async ([, b, c]) => {
-    await checkRejects(c.send(b, peerRequest(1)), 'a request before the start');
-    await c.start();
-    await c.ask(b, peerRequest(2));
-    await c.stop();
-    await checkRejects(c.send(b, peerRequest(3)), 'a request after the stop');
-    checkSame(b.received.map(idOf), [2], 'the ids of the requests that arrived');
-  },
-  'Stopping is safe at any time and any number of times': async ([, b, c]) => {
-    await c.stop();
-    await c.start();
-    await c.ask(b, peerRequest(1));
-    await Promise.all([c.stop(), c.stop()]);
-    await c.stop();
-  },
   'After the stop nothing is received': async ([a, b]) => {
     await a.ask(b, peerRequest(1));
     await b.stop();
-    for (const id of [2, 3]) await outcomeOf(a.send(b, peerRequest(id)), 'a request to a stopped peer');
+    for (const id of [2, 3])
+      await outcomeOf(a.sendWithDeadline(b, peerRequest(id)), 'a request to a stopped peer');
     checkSame(b.received.map(idOf), [1], 'the ids of the requests that arrived');
   },
   'A transport can be started again after the stop': async ([a, b]) => {
@@ -157,22 +149,6 @@ const RULES: Readonly<Record<string, (peers: Peers) => Promise<void>>> = {
       checkSame(idOf(await b.askAnew(a, peerRequest(id))), id, 'the id of a reply of who was started again');
     }
   },
-  'A start while it runs is refused, and the first one stays in force until the stop': async ([a, b, c]) => {
-    const usurper: Receive = async () => ({ ...snapshot(b.ip), id: 999 });
-    for (const ip of [b.ip, c.ip]) {
-      await checkRejects(b.transport.start(ip, usurper), `a second start, at ${ip},`);
-      checkSame(idOf(await a.ask(b, peerRequest(1))), 1, 'the id of a reply after that');
-    }
-    await b.stop();
-    for (const peer of [b, c]) await checkRejects(a.send(peer, peerRequest(2)), 'a request after the stop');
-  },
-  'Stopping rejects the requests under way': async ([a, b]) => {
-    const arrival = b.silence();
-    const sent = a.send(b, peerRequest(1));
-    await arrival;
-    await a.stop();
-    await checkRejects(sent, 'a request under way when its transport stopped');
-  },
   'Stopping does not wait for an answer that never comes': async ([a, b]) => {
     const arrival = b.silence();
     const abort = new AbortController();
@@ -185,10 +161,13 @@ const RULES: Readonly<Record<string, (peers: Peers) => Promise<void>>> = {
   /** Useful with `releaseOnDisconnect` only. A transport without such a signal passes, too. */
   'The signal of a held request is aborted when its asker is gone, and not before': async ([a, b]) => {
     const arrival = b.silence();
-    const sent = a.send(b, { type: 'hold', ip: a.ip, wait: true });
+    const abort = new AbortController();
+    const sent = a.send(b, { type: 'hold', ip: a.ip, wait: true }, abort.signal);
     const gone = await arrival;
     check(gone?.aborted !== true, 'the signal was aborted while the asker waited');
     const told = new Promise((resolve) => gone?.addEventListener('abort', resolve));
+    // A node aborts its requests before it stops the transport.
+    if (!a.isStrict) abort.abort();
     await a.stop();
     if (gone?.aborted === false) await within(told, 'the signal that the asker is gone');
     await outcomeOf(sent, 'a request under way when its asker stopped');
@@ -215,22 +194,76 @@ const RULES: Readonly<Record<string, (peers: Peers) => Promise<void>>> = {
   },
 };
 
+/** Behavior that a node never relies on: it orders its own starts and stops, and its `receive` never rejects. */
+const STRICT_RULES: Rules = {
+  'A request that is aborted already rejects, and is not sent': async ([a, b]) => {
+    await checkRejects(a.send(b, peerRequest(1), AbortSignal.abort()), 'a request that is aborted already');
+    await a.ask(b, peerRequest(2));
+    checkSame(b.received.map(idOf), [2], 'the ids of the requests that arrived');
+  },
+  'A receiver that rejects neither leaves the asker waiting nor ends the service': async ([a, b]) => {
+    const usual = b.receive;
+    b.receive = () => Promise.reject(new Error('thrown by the contract'));
+    // Whether it rejects or resolves with a refusal is up to the transport.
+    const outcome = await outcomeOf(a.send(b, peerRequest(1)), 'the request that failed there');
+    const isReply = outcome.status === 'fulfilled' && !isRefusal(outcome.value);
+    check(!isReply, 'a request at which the receiver rejected was answered as if nothing had happened');
+    b.receive = usual;
+    checkSame(await a.ask(b, peerRequest(2)), { ...snapshot(b.ip), id: 2 }, 'the reply after that');
+  },
+  'A request rejects before the start and after the stop': async ([, b, c]) => {
+    await checkRejects(c.send(b, peerRequest(1)), 'a request before the start');
+    await c.start();
+    await c.ask(b, peerRequest(2));
+    await c.stop();
+    await checkRejects(c.send(b, peerRequest(3)), 'a request after the stop');
+    checkSame(b.received.map(idOf), [2], 'the ids of the requests that arrived');
+  },
+  'Stopping is safe at any time and any number of times': async ([, b, c]) => {
+    await c.stop();
+    await c.start();
+    await c.ask(b, peerRequest(1));
+    await Promise.all([c.stop(), c.stop()]);
+    await c.stop();
+  },
+  'A start while it runs is refused, and the first one stays in force until the stop': async ([a, b, c]) => {
+    const usurper: Receive = async () => ({ ...snapshot(b.ip), id: 999 });
+    for (const ip of [b.ip, c.ip]) {
+      await checkRejects(b.transport.start(ip, usurper), `a second start, at ${ip},`);
+      checkSame(idOf(await a.ask(b, peerRequest(1))), 1, 'the id of a reply after that');
+    }
+    await b.stop();
+    for (const peer of [b, c]) await checkRejects(a.send(peer, peerRequest(2)), 'a request after the stop');
+  },
+  'Stopping rejects the requests under way': async ([a, b]) => {
+    const arrival = b.silence();
+    const sent = a.send(b, peerRequest(1));
+    await arrival;
+    await a.stop();
+    await checkRejects(sent, 'a request under way when its transport stopped');
+  },
+};
+
 class Peer {
   readonly transport: Transport;
   readonly ip: string;
+  readonly isStrict: boolean;
+  /** The requests that arrived. Duplicates are recorded only in strict mode. */
   readonly received: unknown[] = [];
   readonly senders: unknown[] = [];
   /** How it answers; a case may change that at any time. */
   receive: Receive = async (request) => ({ ...snapshot(this.ip), id: idOf(request) });
 
-  constructor(transport: Transport, ip: string) {
+  constructor(transport: Transport, ip: string, isStrict: boolean) {
+    this.isStrict = isStrict;
     this.transport = transport;
     this.ip = ip;
   }
 
   async start(): Promise<void> {
     const started = this.transport.start(this.ip, (request, from, gone) => {
-      this.received.push(structuredClone(request));
+      const isDuplicate = this.received.some((earlier) => isSame(earlier, request));
+      if (this.isStrict || !isDuplicate) this.received.push(structuredClone(request));
       this.senders.push(from);
       return this.receive(request, from, gone);
     });
@@ -260,6 +293,14 @@ class Peer {
     return sent;
   }
 
+  /** Sends a request that may be lost, and aborts it at a deadline as a node would. In strict mode the transport must notice the loss itself. */
+  sendWithDeadline(to: Peer, request: RaftRequest): Promise<unknown> {
+    if (this.isStrict) return this.send(to, request);
+    const deadline = new AbortController();
+    const timer = setTimeout(() => deadline.abort(), DEADLINE_MS);
+    return this.send(to, request, deadline.signal).finally(() => clearTimeout(timer));
+  }
+
   ask(to: Peer, request: RaftRequest): Promise<unknown> {
     return within(this.send(to, request), `the reply of ${to.ip}`);
   }
@@ -270,16 +311,16 @@ class Peer {
    */
   async askAnew(to: Peer, request: RaftRequest): Promise<unknown> {
     for (let attempt = 1; attempt < 3; attempt++) {
-      const outcome = await outcomeOf(this.send(to, request), `the reply of ${to.ip}`);
+      const outcome = await outcomeOf(this.sendWithDeadline(to, request), `the reply of ${to.ip}`);
       if (outcome.status === 'fulfilled') return outcome.value;
     }
     return this.ask(to, request);
   }
 }
 
-async function keeps(harness: TransportHarness, rule: (peers: Peers) => Promise<void>): Promise<void> {
+async function runRule(harness: TransportHarness, rule: Rule, isStrict: boolean): Promise<void> {
   const { transports, ips, dispose } = await harness.create(3);
-  const peers = transports.map((transport, at) => new Peer(transport, ips[at] ?? ''));
+  const peers = transports.map((transport, at) => new Peer(transport, ips[at] ?? '', isStrict));
   const [a, b, c] = peers;
   try {
     const isComplete = a !== undefined && b !== undefined && c !== undefined && peers.length === 3;

@@ -65,5 +65,5 @@ describe.each([
     overMedium(() => channels((channel) => new NextBroadcast({ channel }))),
   ],
 ] as const)('%s keeps the contract between %s and this:', (_transport, _version, harness) => {
-  for (const { name, run } of transportContract(harness)) test(name, run);
+  for (const { name, run } of transportContract(harness, { strict: true })) test(name, run);
 });

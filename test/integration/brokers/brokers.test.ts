@@ -38,7 +38,7 @@ function rules({ program, newClient, shout }: Medium): void {
         dispose: async () => void (await Promise.all(clients.map((client) => client.close()))),
       };
     };
-    for (const { name, run } of transportContract({ create })) test(name, run);
+    for (const { name, run } of transportContract({ create }, { strict: true })) test(name, run);
   });
 
   /** A started transport, how to ask, and its way to the broker. */

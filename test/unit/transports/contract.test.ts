@@ -34,7 +34,7 @@ describe.each([
   ['WebSocketTransport', overTcp(() => new WebSocketTransport())],
   ['WebSocketTransport with a secret', overTcp(() => new WebSocketTransport({ secret }))],
 ] as const)('%s keeps the contract', (_, harness) => {
-  for (const { name, run } of transportContract(harness)) test(name, run);
+  for (const { name, run } of transportContract(harness, { strict: true })) test(name, run);
 });
 
 /** A transport that works, as the base of faulty ones. */
@@ -404,16 +404,46 @@ const BROKEN: readonly (readonly [what: string, make: Make, rules: readonly stri
   ['rejects with a text', (network) => new RejectsWithText(network), [GONE]],
 ];
 
-describe('The contract refuses a transport that', () => {
+describe('The strict contract rejects a transport that', () => {
   test.each(BROKEN)('%s', async (_, make, rules) => {
     expect(await brokenRules(make)).toEqual(expect.arrayContaining([...rules]));
   });
 });
 
+/** The entries of `BROKEN` that a node works with. */
+const TOLERATED: ReadonlySet<string> = new Set([
+  'sends what is aborted',
+  'sends while it does not run',
+  'takes a second start for a change',
+  'runs twice after a second start',
+  'says nothing when the receiver rejects',
+  'ends when the receiver rejects',
+  'broadcasts twice',
+]);
+
+describe('The default contract', () => {
+  test.each(BROKEN.filter(([what]) => TOLERATED.has(what)))(
+    'accepts a transport that %s',
+    async (_, make) => {
+      expect(await brokenRules(make, false)).toEqual([]);
+    },
+  );
+
+  test.each(BROKEN.filter(([what]) => !TOLERATED.has(what)))(
+    'rejects a transport that %s',
+    async (_, make) => {
+      expect(await brokenRules(make, false)).not.toEqual([]);
+    },
+  );
+});
+
 describe('The contract', () => {
   test('has no rule that every transport keeps', () => {
     const refuted = new Set(BROKEN.flatMap(([, , rules]) => rules));
-    const rules = transportContract(overMemory((network) => network.transport())).map(({ name }) => name);
+    const rules = transportContract(
+      overMemory((network) => network.transport()),
+      { strict: true },
+    ).map(({ name }) => name);
     expect([...refuted].sort()).toEqual([...rules].sort());
   });
 
@@ -423,11 +453,11 @@ describe('The contract', () => {
 });
 
 /** Returns the rules that a faulty transport breaks. In memory everything happens at once or never, so no case has to wait. */
-async function brokenRules(make: Make): Promise<string[]> {
+async function brokenRules(make: Make, strict = true): Promise<string[]> {
   const { setTimeout: setTimer } = globalThis;
   const impatient = vi.spyOn(globalThis, 'setTimeout');
   impatient.mockImplementation(((run: () => void) => setTimer(run, 0)) as typeof setTimeout);
-  const cases = transportContract(overMemory(make));
+  const cases = transportContract(overMemory(make), { strict });
   const outcomes = await Promise.allSettled(cases.map(({ run }) => run()));
   impatient.mockRestore();
   return cases.filter((_, at) => outcomes[at]?.status === 'rejected').map(({ name }) => name);

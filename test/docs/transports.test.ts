@@ -1,0 +1,64 @@
+// Runs every transport class in the README, the manual and the examples through the contract.
+import { EventEmitter } from 'node:events';
+import { readdirSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { transformSync } from 'esbuild';
+import * as raftbeat from 'raftbeat';
+import { transportContract } from 'raftbeat/testing';
+import { describe, expect, test } from 'vitest';
+import { freeAddresses } from '../unit/transports/ports.js';
+import { DOCUMENTS, ROOT } from './documents.js';
+
+const TRANSPORT_CLASS = /\bclass (\w+) implements Transport\b/g;
+const TOP_LEVEL_FUNCTION = /^(?:async )?function [\s\S]*?^}$/gm;
+
+const examples = readdirSync(join(ROOT, 'examples'), { recursive: true, encoding: 'utf8' })
+  .filter((path) => path.endsWith('.ts'))
+  .map((path) => ({ name: `examples/${path}`, code: readFileSync(join(ROOT, 'examples', path), 'utf8') }));
+
+/** Each program up to the end of its transport class, plus its later functions. The statements that use the class are dropped. */
+const transports = [...DOCUMENTS.flatMap(({ snippets }) => snippets), ...examples].flatMap(({ name, code }) =>
+  [...code.matchAll(TRANSPORT_CLASS)].map(({ 1: className = '', index }) => {
+    const end = code.indexOf('\n}\n', index) + 2;
+    const source = [code.slice(0, end), ...(code.slice(end).match(TOP_LEVEL_FUNCTION) ?? [])].join('\n');
+    return { name, className, source };
+  }),
+);
+
+/** Compiles `source`, and returns a function that evaluates it with the given `process`. */
+function compile(source: string, className: string): (process: object) => new () => raftbeat.Transport {
+  const { code } = transformSync(source, { loader: 'ts', format: 'cjs', target: 'node20' });
+  const load = (id: string): unknown => (id === 'raftbeat' ? raftbeat : createRequire(import.meta.url)(id));
+  return new Function('require', 'module', 'process', `${code}\nreturn ${className};`).bind(null, load, {});
+}
+
+/** Stands in for child processes whose parent forwards their messages. */
+function fakeChildren(ips: readonly string[]): EventEmitter[] {
+  const send = (message: { to: string }): void => {
+    const json = JSON.stringify(message);
+    setImmediate(() => children[ips.indexOf(message.to)]?.emit('message', JSON.parse(json)));
+  };
+  const children = ips.map(() => Object.assign(new EventEmitter(), { send }));
+  return children;
+}
+
+test('the documented transports are found', () => {
+  expect(transports.map(({ className }) => className)).toEqual(
+    expect.arrayContaining(['BusTransport', 'UdpTransport', 'TcpTransport', 'IpcTransport']),
+  );
+});
+
+describe.each(transports)('$className in $name', ({ source, className }) => {
+  const evaluate = compile(source, className);
+  const cases = transportContract({
+    async create(count) {
+      const ips = await freeAddresses(count);
+      const classes = source.includes('process.send')
+        ? fakeChildren(ips).map(evaluate)
+        : Array(count).fill(evaluate(process));
+      return { ips, transports: classes.map((Transport) => new Transport()), dispose: async () => {} };
+    },
+  });
+  for (const { name, run } of cases) test.concurrent(name, run);
+});
