@@ -15,6 +15,7 @@ import { Leaderless } from '../runtime/health/no-leader.js';
 import { Reporter } from '../runtime/health/reporter.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import type { JobOptions, LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.js';
+import type { Scheduling } from '../runtime/jobs/schedule-host.js';
 import { resolveRuntimeOptions } from '../runtime/options.js';
 import type { RaftStore } from '../runtime/store/store.js';
 import type { Transport } from '../runtime/transport.js';
@@ -48,6 +49,8 @@ const NO_STORE: RaftStore = {
 export class Replica extends Emitter<ReplicaEvents> {
   /** How other replicas, logs and metrics refer to this process. */
   readonly label: string;
+  /** @internal */
+  readonly scheduling: Scheduling;
   readonly #node: RaftNode;
   readonly #counters: Counts;
   readonly #reporter: Reporter;
@@ -80,6 +83,7 @@ export class Replica extends Emitter<ReplicaEvents> {
       onChange: () => this.#announceOtherHolder(),
     });
     this.#node = new RaftNode({ ...nodeOptions, members: [NODE_ID, ARBITER_ID], store: NO_STORE, transport });
+    this.scheduling = { host: this.#node.scheduling.host, leaseRecord: record };
     this.#forwardEvents();
   }
 

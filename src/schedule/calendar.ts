@@ -10,14 +10,13 @@ export class Calendar {
   readonly id: string;
   #cached = { after: 0, next: 0 };
 
-  /** @throws RaftError `BAD_OPTION` */
+  /** @throws RaftError `BAD_OPTION`, or `UNSUPPORTED` if croner is too old */
   constructor(cron: string, timeZone: string) {
-    // croner reads any string with a colon as a single date, and an empty zone as the host's.
+    checkCronerVersion();
+    // croner reads any string with a colon as a single date.
     const isExpression = typeof cron === 'string' && !cron.includes(':');
     checkOption('cron', isExpression, 'a cron expression with five or six fields', cron);
-    const isZone =
-      typeof timeZone === 'string' && timeZone !== '' && Cron.validate('@daily', zoneOption(timeZone)).valid;
-    checkOption('timeZone', isZone, "an IANA time zone such as 'Europe/Berlin'", timeZone);
+    checkOption('timeZone', isTimeZone(timeZone), "an IANA time zone such as 'Europe/Berlin'", timeZone);
     this.cron = cron.trim().replaceAll(/\s+/g, ' ');
     this.timeZone = timeZone;
     this.id = `${this.cron} ${timeZone}`;
@@ -55,6 +54,25 @@ export class Calendar {
         cause,
       });
     }
+  }
+}
+
+/** The peer range accepts any version, or npm would refuse to install raftbeat in applications that use an older croner themselves. */
+function checkCronerVersion(): void {
+  if (new Cron('* * * * *').options.fixedTimeRule === undefined)
+    throw new RaftError(
+      'UNSUPPORTED',
+      'raftbeat/schedule requires croner 11 or later; run `npm install croner@latest`',
+    );
+}
+
+function isTimeZone(zone: unknown): boolean {
+  // croner reads an empty zone as the host's.
+  if (typeof zone !== 'string' || zone === '') return false;
+  try {
+    return new Cron('* * * * *', zoneOption(zone)).nextRun(new Date(0)) !== null;
+  } catch {
+    return false;
   }
 }
 

@@ -4,6 +4,7 @@ import { checkOption, RaftError } from '../core/errors.js';
 import type { RaftGroup } from '../host/group.js';
 import type { RaftNode } from '../node/node.js';
 import type { SharedRecord } from '../replicas/record.js';
+import type { Replica } from '../replicas/replica.js';
 import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';
 import {
   type ResolvedSchedule,
@@ -20,7 +21,7 @@ import { WallTimer } from './timers.js';
 export type { ScheduleContext, ScheduleOptions } from './options.js';
 
 /** Anything that can run a schedule. */
-export type ScheduleTarget = RaftNode | RaftGroup;
+export type ScheduleTarget = RaftNode | RaftGroup | Replica;
 
 /** What the schedules of one node or host share. */
 interface Shared {
@@ -31,7 +32,7 @@ interface Shared {
 const sharedByHost = new WeakMap<ScheduleHost, Shared>();
 
 /**
- * Runs `job` on the leader at each time that matches a cron expression. Call it on every node; it requires the `croner` package.
+ * Runs `job` on the leader at each time that matches a cron expression. Call it on every node; it requires `croner` 11 or later.
  * Resolves when the node stops or `signal` aborts. A failing job is reported by an `error` event and does not affect leadership.
  *
  * A run can repeat if its process dies before the result is recorded. Exactly-once needs a job that is idempotent per `scheduledAt`.
