@@ -49,6 +49,11 @@ const PARTS: Readonly<Record<string, Part>> = {
     needs: [ETCD],
     short: ['--seconds', '9'],
   },
+  schedules: {
+    programs: ['schedules', 'schedules/member'],
+    needs: [['pg_lsclusters', 'postgresql']],
+    short: ['--warm-up', '5', '--seconds', '5', '--ticks', '3'],
+  },
   failover: {
     programs: ['failover', ...MEMBERS],
     needs: [ETCD, ['redis-server']],
