@@ -45,6 +45,12 @@ const PARTS: Readonly<Record<string, Part>> = {
     minutes: 1,
     commands: [tests('integration/examples')],
   },
+  schedules: {
+    about: 'cron schedules through deploys, crashes and pauses, in real processes and on virtual time',
+    needs: 'postgresql for replicas',
+    minutes: 1,
+    commands: [tests('integration/schedules')],
+  },
   brokers: {
     about: 'elections over NATS and Redis, addresses from DNS',
     needs: 'nats-server, redis-server, dnsmasq-base',

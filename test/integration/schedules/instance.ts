@@ -1,0 +1,63 @@
+// One instance of a service with an every-second schedule: a replica if DATABASE_URL is set, otherwise a node with a registry.
+import { appendFileSync, existsSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import pg from 'pg';
+import { fromEnv } from 'raftbeat/env';
+import { inPostgres, Replica } from 'raftbeat/replicas';
+import { schedule } from 'raftbeat/schedule';
+
+export interface LogEntry {
+  readonly event: 'started' | 'finished' | 'recorded' | NodeJS.Signals;
+  readonly instance: number;
+  readonly tick: number;
+  readonly attempt: number;
+  readonly atMs: number;
+}
+
+const [directory = '', instance] = process.argv.slice(2);
+const connectionString = process.env['DATABASE_URL'];
+const pool = connectionString ? new pg.Pool({ connectionString, max: 1 }) : undefined;
+const options = { leaderTimeoutMs: 1_500, stopOnSignals: false };
+const raft = pool
+  ? new Replica({ ...options, record: inPostgres(pool, 'lease') })
+  : fromEnv({ ...options, registry: true });
+process.once('SIGTERM', () => raft.stop());
+await raft.start();
+void raft.waitForLeader().then(() => console.log('ready'));
+
+const lastRun = () => raft.metrics().schedules?.[0]?.lastRun;
+
+function log(event: LogEntry['event'], tick: number, attempt: number, atMs = Date.now()): void {
+  const entry: LogEntry = { event, instance: Number(instance), tick, attempt, atMs };
+  appendFileSync(join(directory, 'log'), `${JSON.stringify(entry)}\n`);
+}
+
+let lastRecorded = 0;
+setInterval(() => {
+  const run = lastRun();
+  if (run?.result !== 'succeeded' || run.scheduledAtMs === lastRecorded) return;
+  lastRecorded = run.scheduledAtMs;
+  log('recorded', run.scheduledAtMs, run.attempt);
+}, 50).unref();
+
+const record = pool && inPostgres(pool, 'schedules');
+await schedule(
+  raft,
+  { name: 'tick', cron: '* * * * * *', catchUp: 1_000, maxAttempts: 9, record },
+  async ({ scheduledAt, attempt }) => {
+    const tick = scheduledAt.getTime();
+    log('started', tick, attempt, lastRun()?.startedAtMs);
+    // The test requests a fault with a file, so that it always strikes in the middle of a run.
+    for (const fault of ['SIGTERM', 'SIGKILL', 'SIGSTOP'] as const) {
+      if (!existsSync(join(directory, fault))) continue;
+      rmSync(join(directory, fault));
+      log(fault, tick, attempt);
+      process.kill(process.pid, fault);
+    }
+    await sleep(100);
+    log('finished', tick, attempt);
+  },
+);
+await raft.stop();
+await pool?.end();
