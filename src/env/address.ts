@@ -3,7 +3,7 @@ import { isIP, isIPv6 } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
 import { checkOption, RaftError } from '../core/errors.js';
 import { isSameIp, keyOf } from '../core/spelling.js';
-import { type Endpoint, parseEndpoint } from '../transports/http/wire.js';
+import { type Endpoint, isLoopback, parseEndpoint } from '../transports/http/wire.js';
 import type { Environment } from './parse.js';
 
 /** Turns `http://host:port/` into `host:port`. */
@@ -16,10 +16,6 @@ export function toEndpoint(name: string, address: string): Endpoint {
   const endpoint = parseEndpoint(address);
   checkOption(name, endpoint !== null, 'host:port, such as billing-0:7001', address);
   return endpoint as Endpoint;
-}
-
-export function isLoopback(host: string): boolean {
-  return /^(?:localhost\.?|::1|(?:::ffff:)?127(?:\.\d+){3})$/i.test(host);
 }
 
 /**

@@ -1,4 +1,5 @@
 // Turns environment variables into the options of a node.
+
 import { join } from 'node:path';
 import { RaftError } from '../core/errors.js';
 import { type Member, Membership } from '../core/membership.js';
@@ -7,7 +8,8 @@ import type { RaftNodeOptions } from '../node/options.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import { FileStore } from '../stores/file/file.js';
 import { HttpTransport } from '../transports/http/http.js';
-import { findOwnAddress, isLoopback, resolveBind, toEndpoint, withoutScheme } from './address.js';
+import { isLoopback } from '../transports/http/wire.js';
+import { findOwnAddress, resolveBind, toEndpoint, withoutScheme } from './address.js';
 import { type Environment, idOf, parseDuration, parseMembers, readSecrets } from './parse.js';
 import { readVariable } from './variables.js';
 

@@ -21,23 +21,26 @@ async function site() {
 test('With a witness either of two servers may be killed, and the other one leads', async () => {
   const { a, b, witness, args, folder } = await site();
   const serverAt = async (ip: string): Promise<Run> => {
-    const [HOST = '', PORT] = ip.split(':');
-    const [, ADMIN_PORT] = (await freeAddresses(1))[0]?.split(':') ?? [];
-    const MEMBERS = `${a} ${b} ${witness}`;
-    const env = { POD: ip, MEMBERS, WITNESS: witness, HOST, PORT, ADMIN_PORT, DATA: join(folder, ip) };
+    const RAFTBEAT_MEMBERS = JSON.stringify([a, b, { ip: witness, priority: 0 }]);
+    const env = {
+      RAFTBEAT_ADDRESS: ip,
+      RAFTBEAT_MEMBERS,
+      RAFTBEAT_DATA_DIR: folder,
+      RAFTBEAT_TIMEOUT_MS: '500',
+    };
     return runExample('deployment/service.ts', [], { ...env, RAFTBEAT_SECRET: SECRET });
   };
   await using voter = new Run(['dist/cli/main.js', ...args], { RAFTBEAT_SECRET: SECRET });
   await using first = await serverAt(a);
   await using second = await serverAt(b);
-  await Promise.all([first, second].map((server) => server.says(/ leads term \d/)));
+  await Promise.all([first, second].map((server) => server.says(/ is now the leader/)));
   first.signal('SIGKILL');
   await first.ends();
-  await second.says(new RegExp(`${b} leads term `));
+  await second.says(new RegExp(`${b} is now the leader`));
   await using again = await serverAt(a);
-  await again.says(new RegExp(`${b} leads term `));
+  await again.says(new RegExp(`${b} is now the leader`));
   second.signal('SIGKILL');
-  await again.says(new RegExp(`${a} leads term `));
+  await again.says(new RegExp(`${a} is now the leader`));
   expect(voter.output).not.toContain(`${witness} leads`);
 });
 
