@@ -1,28 +1,19 @@
 import { execFile } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { buildProgram } from '../../support/bundled.js';
+import { hasPm2, PM2, pm2Env } from '../../support/pm2.js';
 import { freeAddresses } from '../../unit/transports/ports.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const CONFIG = join(ROOT, 'examples/deployment/ecosystem.config.cjs');
 /** Below the packages, so that the service finds them. */
 const PLACE = join(ROOT, 'node_modules/.cache/raftbeat');
-const PM2 = join(PLACE, 'pm2/node_modules/pm2/bin/pm2');
 const run = promisify(execFile);
-
-/** Whether there is a pm2; under `CI`, where nobody minds, it is installed. */
-async function hasPm2(): Promise<boolean> {
-  if (existsSync(PM2)) return true;
-  const install = ['install', '--prefix', join(PLACE, 'pm2'), '--no-audit', '--no-fund', 'pm2'];
-  if (process.env['CI'] !== undefined) return run('npm', install).then(() => true);
-  console.warn(`skipped: what needs pm2, which is not installed (npm ${install.join(' ')})`);
-  return false;
-}
 
 test.skipIf(!(await hasPm2()))(
   'pm2 reloads a cluster-mode service without crashes or overlapping jobs',
@@ -32,7 +23,7 @@ test.skipIf(!(await hasPm2()))(
     const pm2 = (...args: readonly string[]) =>
       run(process.execPath, [PM2, ...args], {
         cwd: folder,
-        env: { ...process.env, PM2_HOME: join(folder, 'home') },
+        env: pm2Env(join(folder, 'home')),
       });
     const events = (...names: string[]) =>
       readFileSync(join(folder, 'events'), 'utf8')

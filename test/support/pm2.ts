@@ -1,0 +1,25 @@
+import { execFile } from 'node:child_process';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+
+const PREFIX = fileURLToPath(new URL('../../node_modules/.cache/raftbeat/pm2', import.meta.url));
+export const PM2: string = join(PREFIX, 'node_modules/pm2/bin/pm2');
+
+/** Whether pm2 is available. Under `CI` it is installed if necessary. */
+export async function hasPm2(): Promise<boolean> {
+  if (existsSync(PM2)) return true;
+  const install = ['install', '--prefix', PREFIX, '--no-audit', '--no-fund', 'pm2'];
+  if (process.env['CI'] !== undefined) return promisify(execFile)('npm', install).then(() => true);
+  console.warn(`skipped: what needs pm2, which is not installed (npm ${install.join(' ')})`);
+  return false;
+}
+
+/** Returns the environment for a private pm2 daemon in `home`. */
+export function pm2Env(home: string): NodeJS.ProcessEnv {
+  // Without this file, pm2 reports a new installation to its vendor's server.
+  mkdirSync(home, { recursive: true });
+  writeFileSync(join(home, 'touch'), '');
+  return { ...process.env, PM2_HOME: home, PM2_DISABLE_VERSION_CHECK: 'true' };
+}
