@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { directoryOfRun } from './bounds.js';
-import type { Candidate, Failover } from './failover/candidate.js';
+import type { Candidate, Failover, Pause } from './failover/candidate.js';
 import { candidates } from './failover/candidates.js';
 import { Machine } from './report.js';
 
@@ -48,13 +48,13 @@ process.exit();
 async function measure(candidate: Candidate, deadline: number): Promise<readonly Row[]> {
   const { name, timeoutMs } = candidate;
   const resign: Failover[] = [];
-  const overlaps: number[] = [];
+  const pauses: Pause[] = [];
   const kill: Failover[] = [];
   await candidate.start();
   const begun = performance.now();
   try {
     await repeat(candidate.resign, begun + (deadline - begun) / 4, resign);
-    await repeat(candidate.pause?.bind(candidate), begun + (deadline - begun) / 2, overlaps);
+    await repeat(candidate.pause?.bind(candidate), begun + (deadline - begun) / 2, pauses);
     await repeat(() => candidate.kill(), deadline, kill);
   } catch (error) {
     console.warn(`${name}: ${error}; what it did before counts`);
@@ -64,7 +64,12 @@ async function measure(candidate: Candidate, deadline: number): Promise<readonly
   const made: readonly Row[] = [
     { ...row, what: 'SIGKILL', samples: kill },
     { ...row, what: 'resign', samples: resign },
-    { ...row, what: 'SIGSTOP', overlaps },
+    {
+      ...row,
+      what: 'SIGSTOP',
+      samples: pauses.flatMap(({ failover }) => failover ?? []),
+      overlaps: pauses.map(({ overlapMs }) => overlapMs),
+    },
   ];
   return made.filter(({ samples, overlaps: times }) => samples.length + times.length > 0);
 }
@@ -95,7 +100,8 @@ function asTableRow({ name, what, timeoutMs, samples, overlaps }: Row): object {
   return {
     name,
     what,
-    trials: samples.length + overlaps.length,
+    trials: Math.max(samples.length, overlaps.length),
+    failovers: samples.length,
     'leads: p50 ms': round(quantile(led, 0.5)),
     'all know: p50 ms': round(quantile(known, 0.5)),
     'p95 ms': round(quantile(known.length > 0 ? known : led, 0.95)),

@@ -19,6 +19,7 @@ const MEMBERS = readdirSync(`${HERE}failover`)
   .filter((name) => name.endsWith('-member.ts'))
   .map((name) => `failover/${name.replace('.ts', '')}`);
 const ETCD = ['etcd', 'etcd-server'] as const;
+const POSTGRES = ['pg_lsclusters', 'postgresql'] as const;
 
 const PARTS: Readonly<Record<string, Part>> = {
   hot: { programs: ['hot-path'], needs: [], short: [] },
@@ -54,9 +55,10 @@ const PARTS: Readonly<Record<string, Part>> = {
     needs: [['pg_lsclusters', 'postgresql']],
     short: ['--warm-up', '5', '--seconds', '5', '--ticks', '3'],
   },
+  replicas: { programs: ['replicas'], needs: [POSTGRES], short: ['--seconds', '2'] },
   failover: {
     programs: ['failover', ...MEMBERS],
-    needs: [ETCD, ['redis-server']],
+    needs: [ETCD, POSTGRES, ['redis-server']],
     short: ['--trials', '1', '--minutes', '1'],
   },
 };

@@ -8,6 +8,14 @@ export interface Failover {
   readonly terms: number | null;
 }
 
+/** The result of pausing the leader. */
+export interface Pause {
+  /** Null if no other process took over during the pause. */
+  readonly failover: Failover | null;
+  /** How long two processes both claimed leadership after the pause, in ms. */
+  readonly overlapMs: number;
+}
+
 /** Something that elects a leader among processes, and is put to the test. */
 export interface Candidate {
   readonly name: string;
@@ -19,8 +27,8 @@ export interface Candidate {
   kill(): Promise<Failover>;
   /** Has the leader hand over; absent where there is no such thing. */
   resign?(): Promise<Failover>;
-  /** Stops the leader's process, lets it go on once another leads; for how many ms both believed that they lead. */
-  pause?(): Promise<number>;
+  /** Pauses the leader's process until another takes over, or for five timeouts. */
+  pause?(): Promise<Pause>;
   /** Ends its processes. */
   end(): Promise<void>;
 }

@@ -1,3 +1,4 @@
+import { startPostgres } from '../../integration/brokers/postgres.js';
 import { REDIS, Server } from '../../integration/brokers/server.js';
 import type { Candidate } from './candidate.js';
 import { EtcdServers } from './etcd-servers.js';
@@ -14,6 +15,7 @@ export function candidates(directory: string): readonly Candidate[] {
   const websocket = { transport: 'websocket' };
   const liferaft = { heartbeat: '100 ms', 'election min': '500 ms', 'election max': '1000 ms' };
   const byRedis = { timeoutMs: LEASE_MS, directory, options: { leaseMs: LEASE_MS }, service: redis };
+  const byPostgres = { timeoutMs: LEASE_MS, directory, service: postgres, resigns: true };
   return [
     new Processes({ ...raftbeat, name: 'raftbeat', timeoutMs: 1_000, options: SLOW }),
     new Processes({ ...raftbeat, name: 'raftbeat, lan', timeoutMs: 500, options: { preset: 'lan' } }),
@@ -55,7 +57,19 @@ export function candidates(directory: string): readonly Candidate[] {
     }),
     new Processes({ ...byRedis, name: 'redlock', program: program('redlock') }),
     new Processes({ ...byRedis, name: 'safe-redis-leader', program: program('safe-redis') }),
+    new Processes({
+      ...byPostgres,
+      name: 'Replica, PostgreSQL',
+      program: program('replica'),
+      options: { leaderTimeoutMs: LEASE_MS },
+    }),
+    new Processes({ ...byPostgres, name: 'advisory lock, PostgreSQL', program: program('advisory-lock') }),
   ];
+}
+
+async function postgres(): Promise<Service> {
+  const { url, end } = await startPostgres('fsync=on');
+  return { options: { url }, end };
 }
 
 async function redis(): Promise<Service> {

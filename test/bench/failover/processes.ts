@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { freeAddresses } from '../../../src/cli/demo/addresses.js';
 import { Worker } from '../worker.js';
-import type { Candidate, Failover } from './candidate.js';
+import type { Candidate, Failover, Pause } from './candidate.js';
 import type { MemberCalls } from './member.js';
 import { type Belief, nowMs } from './watch.js';
 
@@ -84,18 +84,18 @@ export class Processes implements Candidate {
     return failover;
   }
 
-  async pause(): Promise<number> {
+  async pause(): Promise<Pause> {
     const leader = await this.#calm();
     const { pid } = leader.worker;
     const at = nowMs();
     process.kill(pid, 'SIGSTOP');
-    await this.#next(leader, at);
+    const failover = await Promise.race([this.#next(leader, at), delay(5 * this.timeoutMs, null)]);
     await delay(this.timeoutMs / 2);
     const awakeAt = nowMs();
     process.kill(pid, 'SIGCONT');
     await delay(WATCH_MS);
     const beliefs = await Promise.all(this.#members.map(({ worker }) => worker.ask('beliefsSince', awakeAt)));
-    return overlapMs(beliefs);
+    return { failover, overlapMs: overlapMs(beliefs) };
   }
 
   /** Returns the memory of each process, and the size of its messages. */

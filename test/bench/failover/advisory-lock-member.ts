@@ -1,0 +1,28 @@
+/** A service that waits for a PostgreSQL session advisory lock, and leads while it holds the lock. */
+import pg from 'pg';
+import { memberArguments, serveMember } from './member.js';
+
+const { directory, options } = memberArguments();
+const client = new pg.Client({ connectionString: options.url });
+let leads = false;
+
+async function acquire(): Promise<void> {
+  await client.query('SELECT pg_advisory_lock(1)');
+  leads = true;
+}
+
+serveMember(
+  {
+    start: async () => {
+      await client.connect();
+      void acquire();
+    },
+    leads: () => leads,
+    resign: async () => {
+      leads = false;
+      await client.query('SELECT pg_advisory_unlock(1)');
+      void acquire();
+    },
+  },
+  directory,
+);
