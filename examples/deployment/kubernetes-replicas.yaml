@@ -1,0 +1,55 @@
+# An autoscaled Deployment with one leader and no volumes. The pods run `examples/deployment/replica.ts`.
+# First: kubectl create secret generic billing-database --from-literal=url=postgres://...
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: billing
+spec:
+  strategy:
+    # Start a new pod before stopping an old one, so that the leader always has a successor.
+    rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }
+  selector:
+    matchLabels: { app: billing }
+  template:
+    metadata:
+      labels: { app: billing }
+    spec:
+      terminationGracePeriodSeconds: 20 # longer than handoverMs plus leaderTimeoutMs
+      containers:
+        - name: billing
+          image: billing
+          env:
+            - name: POD_IP
+              valueFrom: { fieldRef: { fieldPath: status.podIP } }
+            - name: DATABASE_URL
+              valueFrom: { secretKeyRef: { name: billing-database, key: url } }
+          ports:
+            - { name: http, containerPort: 3000 }
+          readinessProbe:
+            httpGet: { path: /ready, port: http }
+            periodSeconds: 2
+          resources:
+            requests: { cpu: 250m, memory: 128Mi }
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: billing
+spec:
+  selector: { app: billing }
+  ports:
+    - { name: http, port: 80, targetPort: http }
+---
+apiVersion: autoscaling/v2
+kind: HorizontalPodAutoscaler
+metadata:
+  name: billing
+spec:
+  scaleTargetRef: { apiVersion: apps/v1, kind: Deployment, name: billing }
+  minReplicas: 2
+  maxReplicas: 20 # each pod opens one database connection in addition to its pool
+  metrics:
+    - type: Resource
+      resource:
+        name: cpu
+        target: { type: Utilization, averageUtilization: 70 }
