@@ -57,6 +57,12 @@ const PARTS: Readonly<Record<string, Part>> = {
     minutes: 1,
     commands: [tests('integration/brokers')],
   },
+  replicas: {
+    about: 'elections through a shared record: real processes on PostgreSQL, and 1,000 simulated runs',
+    needs: 'postgresql, pgbouncer, pm2',
+    minutes: 2,
+    commands: [tests('integration/replicas', 'verification/replicas')],
+  },
   browser: {
     about: 'the status page, the playground, and the site of the manual',
     needs: 'chromium',

@@ -1,0 +1,70 @@
+// A service with one replica. It appends what it observes to a log that all processes of a test share.
+import { appendFileSync } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
+import pg from 'pg';
+import { inPostgres, Replica } from 'raftbeat/replicas';
+import { nowMs } from '../../bench/failover/watch.js';
+
+export interface Settings {
+  readonly url: string;
+  readonly name: string;
+  readonly logFile: string;
+  readonly leaderTimeoutMs: number;
+  /** How long the job keeps running after its signal is aborted. */
+  readonly cleanupMs?: number;
+  readonly wallOffsetMs?: number;
+  /** Whether a query occupies the pool's only connection for the life of the process. */
+  readonly fillsPool?: boolean;
+}
+
+export interface Entry {
+  readonly type: 'started' | 'leading' | 'makeLeader' | 'jobStart' | 'jobEnd' | 'warning' | 'error';
+  readonly pid: number;
+  /** On the machine's monotonic clock. For `leading`, `isLeader()` was true at some point between `since` and `at`. */
+  readonly at: number;
+  readonly since?: number;
+  readonly token?: number;
+  readonly text?: string;
+}
+
+const settings: Settings = JSON.parse(process.env['SETTINGS'] ?? '');
+const { leaderTimeoutMs, cleanupMs = 0, wallOffsetMs = 0 } = settings;
+
+function log(type: Entry['type'], fields: Partial<Entry> = {}): void {
+  appendFileSync(settings.logFile, `${JSON.stringify({ type, pid: process.pid, at: nowMs(), ...fields })}\n`);
+}
+
+const wallNow = Date.now;
+Date.now = () => wallNow() + wallOffsetMs;
+
+const pool = new pg.Pool({ connectionString: settings.url, max: 1 });
+if (settings.fillsPool) void pool.query('SELECT pg_sleep(600)');
+const raft = new Replica({
+  record: inPostgres(pool, settings.name),
+  label: String(process.pid),
+  leaderTimeoutMs,
+  handoverMs: 5 * leaderTimeoutMs,
+  stopOnSignals: true,
+});
+raft.on('makeLeader', ({ leader }) => log('makeLeader', { text: leader.ip }));
+for (const type of ['warning', 'error'] as const)
+  raft.on(type, ({ code, message }: { code: string; message: string }) =>
+    log(type, { text: `${code}: ${message}` }),
+  );
+
+function sample(): void {
+  const since = nowMs();
+  if (raft.isLeader()) log('leading', { since, token: raft.term });
+}
+setInterval(sample, 25);
+
+void raft.whileLeader(async ({ signal }) => {
+  log('jobStart');
+  sample();
+  if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve));
+  await delay(cleanupMs);
+  log('jobEnd');
+});
+await raft.start();
+log('started');
+process.send?.('ready');

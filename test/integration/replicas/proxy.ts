@@ -1,0 +1,47 @@
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+
+/** `late` delivers a request after `lateMs`, even if its sender has gone. `reset` lets it take effect, then closes the connection. */
+export type Fault = 'hang' | 'late' | 'reset';
+
+/** A TCP proxy in front of PostgreSQL that injects network faults. */
+export class FaultyProxy implements Disposable {
+  url = '';
+  isPartitioned = false;
+  roundTripMs = 0;
+  lateMs = 0;
+  /** Applied to the next UPDATE statement, then cleared. */
+  nextUpdate: Fault | null = null;
+  readonly #server = createServer({ noDelay: true });
+  readonly #sockets: Socket[] = [];
+
+  static async start(port: number): Promise<FaultyProxy> {
+    const proxy = new FaultyProxy();
+    proxy.#server.on('connection', (client) =>
+      proxy.#relay(client, connect({ port, host: '127.0.0.1', noDelay: true })),
+    );
+    await once(proxy.#server.listen(0, '127.0.0.1'), 'listening');
+    proxy.url = `postgres://postgres@127.0.0.1:${(proxy.#server.address() as AddressInfo).port}/postgres`;
+    return proxy;
+  }
+
+  #relay(client: Socket, server: Socket): void {
+    let fault: Fault | null = null;
+    const later = (send: () => void): void => {
+      if (this.isPartitioned || fault === 'hang') return;
+      setTimeout(send, fault === 'late' ? this.lateMs : this.roundTripMs / 2);
+    };
+    for (const socket of [client, server]) this.#sockets.push(socket.on('error', () => {}));
+    client.on('data', (data) => {
+      if (data.includes('UPDATE')) [fault, this.nextUpdate] = [this.nextUpdate, null];
+      later(() => server.write(data));
+    });
+    server.on('data', (data) => (fault === 'reset' ? client.destroy() : later(() => client.write(data))));
+    client.on('close', () => later(() => server.end()));
+  }
+
+  [Symbol.dispose](): void {
+    this.#server.close();
+    for (const socket of this.#sockets) socket.destroy();
+  }
+}

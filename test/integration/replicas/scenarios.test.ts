@@ -1,0 +1,243 @@
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import pg from 'pg';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { nowMs } from '../../bench/failover/watch.js';
+import { hasPm2, PM2, pm2Env } from '../../support/pm2.js';
+import { runExample, until } from '../../support/runs.js';
+import { freeAddresses } from '../../unit/transports/ports.js';
+import { hasPostgres, type Postgres, startPostgres } from '../brokers/postgres.js';
+import { Fleet, PROGRAM, TIMEOUT } from './fleet.js';
+import { FaultyProxy } from './proxy.js';
+
+const isPm2Installed = await hasPm2();
+
+/** Requires a new leader after `faultAt`, within two timeouts of `readyAt`. */
+async function expectFailover(fleet: Fleet, faultAt: number, readyAt = nowMs()): Promise<number> {
+  const { at, pid } = await fleet.nextLeader(faultAt);
+  expect(at - readyAt).toBeLessThan(2 * TIMEOUT);
+  return pid;
+}
+
+/** Requires that jobs never overlap, and that each starts within half a timeout of the previous one's end. */
+function expectHandovers(fleet: Fleet): void {
+  const [starts, ends] = [fleet.entries('jobStart').slice(1), fleet.entries('jobEnd')];
+  expect(starts).not.toEqual([]);
+  for (const [index, { at }] of starts.entries()) {
+    const gapMs = at - (ends[index]?.at ?? Infinity);
+    expect(gapMs).toBeGreaterThan(0);
+    expect(gapMs).toBeLessThan(TIMEOUT / 2);
+  }
+}
+
+describe.skipIf(!(await hasPostgres()))('replica processes on PostgreSQL', () => {
+  let postgres: Postgres;
+  beforeAll(async () => {
+    postgres = await startPostgres();
+  });
+  afterAll(() => postgres.end());
+
+  async function startTogether(count: number): Promise<void> {
+    await using fleet = new Fleet(postgres.url);
+    const pids = await fleet.start(count);
+    const leader = await expectFailover(fleet, 0);
+    for (const each of pids)
+      await fleet.find('makeLeader', ({ pid, text }) => pid === each && text === String(leader));
+  }
+
+  // First and alone: the table does not exist yet, and 20 starting processes would starve the other tests.
+  test('20 replicas that start together create the table and agree on a leader', () => startTogether(20));
+
+  test('hands over quickly in rolling and blue/green deploys, and when scaling 3, 10, 2, 1', async () => {
+    await using fleet = new Fleet(postgres.url);
+    let pids = await fleet.start(1);
+    await fleet.nextLeader();
+    /** Adds replicas, then stops the leader and the oldest followers. */
+    const change = async (added: number, removed: number): Promise<void> => {
+      pids.push(...(await fleet.start(added)));
+      const leader = fleet.entries('jobStart').at(-1)?.pid;
+      pids = pids.toSorted((a, b) => Number(b === leader) - Number(a === leader));
+      await fleet.signal(pids.splice(0, removed), 'SIGTERM');
+      await fleet.find('jobStart', ({ pid }) => pids.includes(pid));
+    };
+    await change(1, 1);
+    await change(2, 0);
+    for (let count = 0; count < 3; count++) await change(1, 1);
+    await change(3, 3);
+    await change(7, 8);
+    await change(0, 1);
+    expect(fleet.entries('jobEnd').length).toBeGreaterThanOrEqual(7);
+    expectHandovers(fleet);
+  });
+
+  describe.concurrent('faults and deploys', () => {
+    test('has no leader while the database is down, warns with its error, and recovers', async ({
+      onTestFinished,
+    }) => {
+      const own = await startPostgres();
+      onTestFinished(() => own.end());
+      await using fleet = new Fleet(own.url);
+      const pids = await fleet.start(2);
+      await fleet.nextLeader();
+      await own.crash();
+      const crashedAt = nowMs();
+      pids.push(...(await fleet.start(1)));
+      await delay(6 * TIMEOUT);
+      expect(fleet.entries('leading').at(-1)?.since).toBeLessThan(crashedAt + TIMEOUT);
+      for (const each of pids)
+        await fleet.find('warning', ({ pid, text = '' }) => pid === each && text.includes('ECONNREFUSED'));
+      await own.recover();
+      await expectFailover(fleet, crashedAt);
+    });
+
+    test('keeps its leader on a slow link, and survives hung, late and unacknowledged calls', async () => {
+      using proxy = await FaultyProxy.start(postgres.port);
+      await using fleet = new Fleet(proxy.url);
+      await fleet.start(2);
+      await fleet.nextLeader();
+      proxy.roundTripMs = TIMEOUT / 5;
+      await delay(2 * TIMEOUT);
+      expect(fleet.entries('jobEnd')).toEqual([]);
+      proxy.roundTripMs = 0;
+      proxy.lateMs = 0.7 * TIMEOUT;
+      for (const fault of ['reset', 'hang', 'late'] as const) {
+        proxy.nextUpdate = fault;
+        await until(
+          () => proxy.nextUpdate === null,
+          () => 'an UPDATE',
+        );
+        const leaseEnd = nowMs() + TIMEOUT;
+        expect((await fleet.find('leading', ({ at }) => at > leaseEnd)).at - leaseEnd).toBeLessThan(TIMEOUT);
+      }
+    });
+
+    test.skipIf(!isPm2Installed)('waits for a slow job during pm2 reload in cluster mode', async () => {
+      await using fleet = new Fleet(postgres.url);
+      const SETTINGS = JSON.stringify({ ...fleet.settings, cleanupMs: 2.5 * TIMEOUT });
+      const env = { ...pm2Env(join(fleet.directory, 'pm2')), SETTINGS };
+      const pm2 = (...args: string[]) => promisify(execFile)(process.execPath, [PM2, ...args], { env });
+      try {
+        await pm2(
+          'start',
+          PROGRAM,
+          '-i',
+          '2',
+          '--wait-ready',
+          '--listen-timeout',
+          '60000',
+          '--kill-timeout',
+          '60000',
+        );
+        await fleet.nextLeader();
+        const old = fleet.entries('started').map(({ pid }) => pid);
+        await pm2('reload', 'all');
+        await fleet.find('jobStart', ({ pid }) => !old.includes(pid));
+        expectHandovers(fleet);
+      } finally {
+        await pm2('kill');
+      }
+    });
+
+    test('waits for a job that needs 2.5 timeouts to end', async () => {
+      await using fleet = new Fleet(postgres.url);
+      await fleet.start(2, { cleanupMs: 2.5 * TIMEOUT });
+      const { pid, at } = await fleet.nextLeader();
+      await fleet.signal([pid], 'SIGTERM');
+      await fleet.nextLeader(at);
+      expectHandovers(fleet);
+    });
+
+    test.each(['SIGKILL', 'SIGSTOP'] as const)(
+      'fails over after %s of the leader, a majority, and all',
+      async (signal) => {
+        await using fleet = new Fleet(postgres.url);
+        let pids = await fleet.start(4);
+        let leader = await expectFailover(fleet, 0);
+        const victims: number[] = [];
+        for (const count of [1, 2, 1]) {
+          pids = [leader, ...pids.filter((pid) => pid !== leader)];
+          victims.push(...pids.splice(0, count));
+          const faultAt = nowMs();
+          await fleet.signal(victims, signal);
+          if (pids.length === 0) await fleet.start(1);
+          leader = await expectFailover(fleet, faultAt);
+        }
+        await fleet.signal(victims, 'SIGCONT');
+        for (const each of signal === 'SIGSTOP' ? victims : [])
+          await fleet.find('makeLeader', ({ pid, text }) => pid === each && text === String(leader));
+      },
+    );
+
+    test('new replicas take over from partitioned ones that keep running', async () => {
+      using proxy = await FaultyProxy.start(postgres.port);
+      await using fleet = new Fleet(postgres.url);
+      const old = await fleet.start(2, { url: proxy.url });
+      const { at } = await fleet.nextLeader();
+      proxy.isPartitioned = true;
+      const pids = await fleet.start(2);
+      const leader = await expectFailover(fleet, at);
+      expect(pids).toContain(leader);
+      proxy.isPartitioned = false;
+      for (const each of old)
+        await fleet.find('makeLeader', ({ pid, text }) => pid === each && text === String(leader));
+    });
+
+    test.each([{ wallOffsetMs: -25_000 }, { leaderTimeoutMs: TIMEOUT / 3 }])(
+      'replacements with %o wait for the old lease and get a higher token',
+      async (settings) => {
+        using proxy = await FaultyProxy.start(postgres.port);
+        await using fleet = new Fleet(postgres.url);
+        await fleet.start(1, { url: proxy.url });
+        const { at } = await fleet.nextLeader();
+        await fleet.start(2, settings);
+        proxy.isPartitioned = true;
+        const leader = await expectFailover(fleet, at);
+        await fleet.find('leading', ({ pid }) => pid === leader);
+        await fleet.find('jobEnd');
+      },
+    );
+
+    test("keeps its leader while the application's pool is full", async () => {
+      await using fleet = new Fleet(postgres.url);
+      await fleet.start(2, { fillsPool: true });
+      const first = await fleet.nextLeader();
+      await fleet.find('leading', ({ at }) => at > first.at + 3 * TIMEOUT);
+      expect(fleet.entries('jobStart', 'jobEnd')).toEqual([first]);
+    });
+
+    test('warns and elects again without overlap after the record is deleted', async () => {
+      await using fleet = new Fleet(postgres.url);
+      const pids = await fleet.start(2);
+      const { at } = await fleet.nextLeader();
+      const pool = new pg.Pool({ connectionString: postgres.url });
+      await pool.query('DELETE FROM raftbeat_records WHERE name = $1', [fleet.settings.name]);
+      await pool.end();
+      await expectFailover(fleet, at);
+      for (const each of pids)
+        await fleet.find(
+          'warning',
+          ({ pid, text = '' }) => pid === each && text.startsWith('RECORD_ROLLED_BACK'),
+        );
+    });
+
+    test('the example forwards requests to the leader, and hands over at SIGTERM', async () => {
+      const [a = '', b = ''] = await freeAddresses(2);
+      const start = (address: string) =>
+        runExample('deployment/replica.ts', [], { DATABASE_URL: postgres.url, PORT: address.split(':')[1] });
+      const post = async () => (await fetch(`http://${b}/close-books`, { method: 'POST' })).text();
+      await using first = start(a);
+      await first.says(/sending invoices/);
+      await using second = start(b);
+      await second.says(/makeLeader/);
+      expect((await fetch(`http://${b}/ready`)).status).toBe(200);
+      expect(await post()).toBe(`closed by http://${a}`);
+      first.signal('SIGTERM');
+      await Promise.all([first.ends(), second.says(/sending invoices/)]);
+      expect(await post()).toBe(`closed by http://${b}`);
+    });
+
+    test.each([1, 2, 3])('%i replicas that start together agree on a leader', startTogether);
+  });
+});

@@ -1,0 +1,140 @@
+import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { expect, test } from 'vitest';
+import { buildProgram } from '../../support/bundled.js';
+import { runChaos } from '../../unit/replicas/chaos.js';
+import type { RuleName } from '../../unit/replicas/rules.js';
+
+test('1,000 simulated runs with clock drift, pauses, partitions and crashes are safe and recover', async () => {
+  let leaderships = 0;
+  for (let seed = 1; seed <= 1_000; seed++)
+    leaderships += await runChaos(seed).catch((cause) => {
+      throw new Error(`seed ${seed} failed`, { cause });
+    });
+  expect(leaderships).toBeGreaterThan(4_000);
+});
+
+type Mutant = readonly [rule: number, caughtBy: RuleName, file: string, find: string, replace: string];
+
+/** Each entry removes a rule in section 6 of the protocol, or a part of it. */
+const MUTANTS: readonly Mutant[] = [
+  [
+    1,
+    'replicas with the same label and random source are distinct',
+    'record-lease',
+    'crypto.randomUUID()',
+    "'worker'",
+  ],
+  [2, 'a healthy leader stays the leader', 'record-lease', '++this.#sequence', '0'],
+  [
+    3,
+    "a leader does not renew another replica's entry",
+    'record-lease',
+    "this.ownTerm === term, 'held'",
+    "true, 'held'",
+  ],
+  [
+    4,
+    "a replica waits for the holder's timeout, not its own",
+    'record-lease',
+    'now + entry.timeoutMs',
+    'now + this.#options.timing.leaderTimeoutMs',
+  ],
+  [
+    4,
+    'a slow read does not shorten the wait',
+    'record-lease',
+    'async #read(): Promise<boolean> {',
+    `async #read() {
+      const [sentAt, before] = [this.#options.clock.now(), this.#value];
+      const exists = await this.originalRead();
+      if (this.#value !== before) this.expiresAt -= this.#options.clock.now() - sentAt;
+      return exists;
+    }
+    async originalRead() {`,
+  ],
+  [
+    5,
+    'a failed swap does not extend the lease',
+    'arbiter',
+    'this.#onFailure(error, true);',
+    'if (error) return true;',
+  ],
+  [5, 'a lost reply does not depose the leader', 'record-lease', 'await this.refresh();', ''],
+  [
+    6,
+    'the leader renews until its job has ended, then releases',
+    'replica',
+    'store: NO_STORE',
+    'store: NO_STORE, handoverMs: 0',
+  ],
+  [
+    6,
+    'the leader renews until its job has ended, then releases',
+    'record-lease',
+    "'released', term",
+    "'held', term",
+  ],
+  [
+    7,
+    'a deleted record counts as held, even for a replica that found it missing before',
+    'record-lease',
+    'term: this.highestTerm, timeoutMs',
+    'term: this.highestTerm, timeoutMs: this.entry ? 1 : timeoutMs',
+  ],
+  [
+    8,
+    'a restored release does not end the wait',
+    'record-lease',
+    'this.#isHandover(entry, now)',
+    "entry.state === 'released'",
+  ],
+  [
+    9,
+    'tokens increase after the record and all replicas are lost',
+    'arbiter',
+    'this.#options.clock.wallNow()',
+    '0',
+  ],
+  [
+    10,
+    'a hung call is abandoned in time to keep the lease',
+    'record-lease',
+    'clock.afterMail(timeOut)',
+    '{}',
+  ],
+  [
+    10,
+    'a slow database gets one call at a time, for the newest heartbeat',
+    'arbiter',
+    'this.#waiting?.settle(false);\n      this.#waiting =',
+    'this.#waiting ??=',
+  ],
+  [
+    11,
+    "a candidate that lost with a higher term follows the winner and reports the record's term",
+    'arbiter',
+    'Math.max(acceptable, ',
+    'Math.max(',
+  ],
+  [
+    12,
+    'the lease uses a dedicated connection, and closes it at stop',
+    'record-lease',
+    'this.#dedicated ?? record',
+    'record',
+  ],
+];
+
+test.each(MUTANTS)('removing rule %i fails "%s"', async (rule, caughtBy, file, find, replace) => {
+  const source = new URL('../../unit/replicas/rules.ts', import.meta.url);
+  const built = new URL(`../../../node_modules/.cache/raftbeat/replicas/rule-${rule}.mjs`, import.meta.url);
+  await buildProgram(fileURLToPath(source), fileURLToPath(built), [
+    { file: `replicas/${file}.ts`, find, replace },
+  ]);
+  const script = 'import(process.argv[1]).then(({ checkRule }) => checkRule(process.argv[2]))';
+  await expect(promisify(execFile)(process.execPath, ['-e', script, built.href, caughtBy])).rejects.toThrow(
+    'ERR_ASSERTION',
+  );
+});
