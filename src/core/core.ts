@@ -460,6 +460,11 @@ export class RaftCore implements Core {
     return leader.successor(this, to === undefined ? undefined : this.peers.spelled(to));
   }
 
+  /** @internal The voters that could take over from this leader and have acknowledged a recent heartbeat, best first. */
+  liveSuccessors(): readonly string[] {
+    return leader.liveSuccessors(this);
+  }
+
   /** Gives up leadership, to another voter if there is one, and does not lead again for `ms`, not even by order. */
   standBack(ms: number, now: number): void {
     input(this, now, () => {

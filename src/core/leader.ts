@@ -163,11 +163,24 @@ export function successor(core: Core, to?: string): string {
   throw refusal(core, 'BAD_TARGET', `no other voter of priority above 0 ${wanted}`);
 }
 
+/** The possible successors that keep up with the heartbeats, best first. */
+export function liveSuccessors(core: Core): readonly string[] {
+  const { lease } = core.state;
+  const since = lease.majoritySentAt - core.timing.leaderTimeoutMs / 2;
+  return rankSuccessors(core)
+    .map(({ ip }) => ip)
+    .filter((ip) => lease.sentAt(ip) > since);
+}
+
 /** The voter to hand over to: `to`, or by default the one with the newest data; undefined if it cannot lead. */
 function bestTarget(core: Core, to?: string): string | undefined {
+  const upToDate = rankSuccessors(core);
+  return to === undefined ? upToDate[0]?.ip : upToDate.find(({ ip }) => ip === to)?.ip;
+}
+
+function rankSuccessors(core: Core): readonly { readonly ip: string }[] {
   const able = core.peers.voters.filter(({ ip, priority }) => ip !== core.self.ip && priority > 0);
-  const upToDate = able.toSorted((a, b) => freshness(core, b.ip, a.ip));
-  return to === undefined ? upToDate[0]?.ip : able.find(({ ip }) => ip === to)?.ip;
+  return able.toSorted((a, b) => freshness(core, b.ip, a.ip));
 }
 
 /** More than 0 if `a` holds newer data than `b`, or the same and acknowledged a later beat. */

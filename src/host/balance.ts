@@ -26,10 +26,10 @@ export interface Leaderships {
  * one host too much, even if several hand over at once.
  */
 export function planTransfers({ ip, able, steady, counts, led }: Leaderships): readonly PlannedTransfer[] {
-  const unconfirmed = new Map(steady.map((host) => [host.ip, host.unconfirmed]));
+  const followers = new Map(steady.map((host) => [host.ip, host]));
   // Busy hosts come first: if the number of groups cannot be divided evenly, they keep one more.
   const hosts = able
-    .filter((member) => member.ip === ip || unconfirmed.has(member.ip))
+    .filter((member) => member.ip === ip || followers.has(member.ip))
     .map((member) => ({ ...member, count: counts.get(member.ip) ?? 0 }))
     .sort((a, b) => b.priority - a.priority || b.count - a.count || (a.ip < b.ip ? -1 : 1));
   const total = hosts.reduce((sum, { count }) => sum + count, 0);
@@ -43,11 +43,22 @@ export function planTransfers({ ip, able, steady, counts, led }: Leaderships): r
   const from = surplus.slice(0, own).reduce((sum, above) => sum + Math.max(0, above), 0);
   const receivers = lacking.slice(from, from + Math.min(MAX_AT_ONCE, Math.max(0, surplus[own] ?? 0)));
 
+  const quotas = new Map<string, number>();
+  for (const to of receivers) quotas.set(to, (quotas.get(to) ?? 0) + 1);
   const moves: PlannedTransfer[] = [];
   for (const replica of led) {
-    const to = receivers[moves.length];
-    if (to === undefined) break;
-    if (!replica.isSaving && unconfirmed.get(to)?.has(replica) !== true) moves.push({ replica, to });
+    if (moves.length === receivers.length) break;
+    for (const [to, quota] of quotas) {
+      if (quota === 0 || !canReceive(followers.get(to), replica)) continue;
+      quotas.set(to, quota - 1);
+      moves.push({ replica, to });
+      break;
+    }
   }
   return moves;
+}
+
+function canReceive(host: RemoteFollower | undefined, replica: GroupReplica): boolean {
+  if (host === undefined || replica.isSaving) return false;
+  return !host.unconfirmed.has(replica) && !host.hasJobFault(replica.name);
 }

@@ -82,6 +82,8 @@ export class GroupReplica extends Mailbox implements HeapItem {
   pendingRequests = 0;
   /** The number of the newest message of other hosts that the core got. */
   syncedSequence = 0;
+  /** The outcome of its latest transfer request; set by the host. */
+  transfer: Promise<RaftError | null> | null = null;
   readonly #host: RunningHost;
   readonly #group: ReplicaOwner;
 
@@ -93,7 +95,7 @@ export class GroupReplica extends Mailbox implements HeapItem {
   }
 
   /** Whether this peer leads the group, computed from the clock at the call. */
-  isLeader(): boolean {
+  override isLeader(): boolean {
     if (!this.isRunning || this.core.peers.self.state !== 'LEADER') return false;
     const now = this.#host.now();
     if (!this.isSaving) this.#host.heartbeats.sync(this);
@@ -124,6 +126,10 @@ export class GroupReplica extends Mailbox implements HeapItem {
   stop(): void {
     this.close();
     this.emitOwed();
+  }
+
+  protected override async lastTransfer(): Promise<RaftError | null> {
+    return this.transfer;
   }
 
   protected override now(): number {

@@ -3,30 +3,36 @@ import { Emitter } from '../core/emitter.js';
 import type { RaftError } from '../core/errors.js';
 import type { MakeLeaderEvent, RaftEvents } from '../core/events.js';
 import type { PeerSnapshot, PeerState } from '../core/peer.js';
+import { detached } from '../runtime/async-context.js';
 import { notRunning } from '../runtime/errors.js';
 import {
   type JobOptions,
+  type JobOwner,
+  JobRunner,
+  type JobRunnerOptions,
   type LeaderContext,
-  Leading,
-  type LeadingOptions,
-  type LeadingPeer,
   type WaitOptions,
 } from '../runtime/jobs/job-runner.js';
 import type { ScheduleHost, Scheduling } from '../runtime/jobs/schedule-host.js';
+import type { Waiters } from '../runtime/waiters.js';
+import type { JobFault } from '../wire/metrics-reply.js';
 import type { GroupReplica } from './group-replica.js';
 
 export interface GroupHost {
   readonly ip: string;
-  readonly leading: LeadingOptions;
+  readonly options: JobRunnerOptions;
   /** Whether the host is stopping, and hands over everything that it leads. */
   readonly isStopping: () => boolean;
   /** The failure that stopped the host, if there was one and it was not started again. */
   readonly failure: () => RaftError | null;
   readonly schedules: ScheduleHost;
+  readonly pendingStart: (group: RaftGroup) => Waiters<void> | null;
+  readonly onJobFault: (group: RaftGroup) => void;
+  readonly peerHasJobFault: (group: RaftGroup, ip: string) => boolean;
   readonly leave: (group: RaftGroup) => Promise<void>;
   /** Called with each event, before the listeners of the group. */
   readonly told: (group: RaftGroup, name: keyof RaftEvents, event: unknown) => void;
-  readonly warn: LeadingPeer['warn'];
+  readonly warn: JobOwner['warn'];
 }
 
 /**
@@ -41,7 +47,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
   #replica: GroupReplica | null = null;
   #knownLeader: PeerSnapshot | null = null;
   /** Created when somebody waits. */
-  #leading: Leading | null = null;
+  #jobs: JobRunner | null = null;
 
   /** @internal */
   constructor(name: string, bootstrap: boolean, host: GroupHost) {
@@ -81,9 +87,9 @@ export class RaftGroup extends Emitter<RaftEvents> {
 
   /** Whether this host leads the group, computed from its lease at the call, like `RaftNode.isLeader`. */
   isLeader(): boolean {
-    const isHandingOver = this.#host.isStopping() || this.#leading?.isHandingOver === true;
+    const isHandingOver = this.#host.isStopping() || this.#jobs?.isHandingOver === true;
     if (!isHandingOver && this.#replica?.isLeader() === true) return true;
-    this.#leading?.over();
+    this.#jobs?.onLeadershipLost();
     return false;
   }
 
@@ -93,7 +99,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
    * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the host is stopped, or leaves the group, meanwhile
    */
   async waitForLeader({ signal }: WaitOptions = {}): Promise<PeerSnapshot> {
-    return this.leader ?? this.#waiters.nextLeader(signal);
+    return this.leader ?? this.#runner.nextLeader(signal);
   }
 
   /**
@@ -103,7 +109,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
    * @throws as `RaftNode.whileLeader`
    */
   async whileLeader(job: (context: LeaderContext) => unknown, options: JobOptions = {}): Promise<void> {
-    return this.#waiters.whileLeader(job, options);
+    return this.#runner.whileLeader(job, options);
   }
 
   /**
@@ -113,31 +119,32 @@ export class RaftGroup extends Emitter<RaftEvents> {
    * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the host is stopped, or leaves the group, meanwhile
    */
   async elect({ signal }: WaitOptions = {}): Promise<LeaderContext> {
-    return this.#waiters.leadership(signal);
+    return this.#runner.elect(signal);
   }
 
   /**
-   * Hands leadership over to another voter: `to`, or the one that has acknowledged the latest beat.
+   * Transfers leadership to another voter: `to`, or the one that acknowledged the latest heartbeat. The jobs' signals are aborted at
+   * once, and the transfer begins when the jobs have ended, or after `handoverMs`.
    *
-   * @returns the ip of that host
-   * @throws RaftError `NOT_LEADER`; `BAD_TARGET` if `to` is this host, unknown, an observer or of priority 0, or if there is no
-   * other voter; `NOT_RUNNING`. Nothing changes then
+   * @returns the id of the host that accepted
+   * @throws RaftError `NOT_LEADER`, `NOT_RUNNING`, or `BAD_TARGET` if the target is not another voter with priority > 0: nothing has
+   * changed. After any other code, such as `UNREACHABLE`, this host has stepped down and an election follows
    */
   async resign(to?: string): Promise<string> {
     const replica = this.#replica;
     if (replica === null) throw notRunning('host');
-    const resign = async (): Promise<string> => replica.submit((core, now) => core.resign(now, to));
-    if (this.#leading === null) return resign();
+    const transfer = (): Promise<string> => replica.transferLeadership(to);
+    if (this.#jobs === null) return transfer();
     replica.core.successor(to);
-    return this.#leading.handOver(resign);
+    return this.#jobs.handOver(replica, transfer);
   }
 
   /**
-   * Leaves the group on this host, and gives up leadership first. The store keeps the state of the group, so that
-   * `RaftHost.group` can join it again. Safe to call again.
+   * Hands over leadership and leaves the group on this host. The store keeps the group's state, so `RaftHost.group` can rejoin it. If
+   * that is called while the host is still leaving, it rejoins as soon as it has left. Idempotent.
    */
   leave(): Promise<void> {
-    return this.#host.leave(this);
+    return this.#runner.exemptCaller(detached(() => this.#host.leave(this)));
   }
 
   /** @internal Called by the host with the seat of this group, or null when it no longer takes part. */
@@ -148,22 +155,32 @@ export class RaftGroup extends Emitter<RaftEvents> {
 
   /** @internal Called when the host starts. */
   started(): void {
-    this.#leading?.started();
+    this.#jobs?.onStarted();
   }
 
-  /** @internal Ends the jobs of a leader; resolves when they have ended, or `handoverMs` later. */
-  async letGo(): Promise<void> {
-    if (this.#replica?.isLeader() === true) await this.#leading?.letGo();
+  /** @internal See `JobRunner.beginStop`. */
+  async beginStop(): Promise<void> {
+    await this.#jobs?.beginStop();
+  }
+
+  /** @internal See `JobRunner.exemptCaller`. */
+  exemptCaller(call: Promise<void>): Promise<void> {
+    return this.#jobs?.exemptCaller(call) ?? call;
+  }
+
+  /** @internal */
+  jobFaults(): readonly JobFault[] {
+    return this.#jobs?.faults() ?? [];
   }
 
   /** @internal Called when the host leaves the group or stops, because of `error` if there is one. Ends everything that waits. */
   stopped(error: RaftError | null = null): void {
-    this.#leading?.stopped(error);
+    this.#jobs?.onStopped(error);
   }
 
   /** @internal Called when the core gives up leadership, perhaps before that is saved. */
   lost(): void {
-    this.#leading?.over();
+    this.#jobs?.onLeadershipLost();
   }
 
   /** @internal Hands this leadership over to another host, for balance. Does nothing while a handover is under way. */
@@ -176,41 +193,45 @@ export class RaftGroup extends Emitter<RaftEvents> {
     name: Name,
     ...args: Parameters<EventEmitter.EventListener<RaftEvents, Name>>
   ): boolean {
-    this.#host.told(this, name, args[0]);
-    return super.emit(name, ...args);
+    return detached(() => {
+      this.#host.told(this, name, args[0]);
+      return super.emit(name, ...args);
+    });
   }
 
   /** @internal Called with an event when everything that it depends on is saved and sent. */
   tell(name: keyof RaftEvents, event: unknown): void {
     if (name === 'leaderLost') {
       this.#knownLeader = null;
-      this.#leading?.over();
+      this.#jobs?.onLeadershipLost();
     } else if (name === 'makeLeader') {
       const { leader } = event as MakeLeaderEvent;
       this.#knownLeader = leader;
-      this.#leading?.made(leader, leader.ip === this.#host.ip && this.isLeader());
+      this.#jobs?.onLeader(leader);
     }
     (this.emit as (name: string, event: unknown) => boolean).call(this, name, event);
   }
 
-  get #waiters(): Leading {
-    if (this.#leading !== null) return this.#leading;
-    this.#leading = new Leading(this.#newLeadingPeer(), this.#host.leading);
+  get #runner(): JobRunner {
+    if (this.#jobs !== null) return this.#jobs;
+    this.#jobs = new JobRunner(this.#newJobOwner(), this.#host.options);
     const failure = this.#host.failure();
-    if (failure !== null) this.#leading.stopped(failure);
+    if (failure !== null) this.#jobs.onStopped(failure);
     // This leadership may have begun before anybody waited for it.
     const { leader } = this;
-    if (leader?.ip === this.#host.ip) this.#leading.made(leader, true);
-    return this.#leading;
+    if (leader?.ip === this.#host.ip) this.#jobs.onLeader(leader);
+    return this.#jobs;
   }
 
-  #newLeadingPeer(): LeadingPeer {
+  #newJobOwner(): JobOwner {
     return {
       isLeader: () => this.isLeader(),
       leaseLeftMs: () => this.#replica?.leaseLeftMs() ?? 0,
-      resign: () => this.resign(),
-      standBack: async (ms) => this.#replica?.submit((core, now) => core.standBack(ms, now)),
-      emit: (name, error) => this.emit(name, error),
+      mailbox: () => this.#replica,
+      pendingStart: () => this.#host.pendingStart(this),
+      peerHasFault: (ip) => this.#host.peerHasJobFault(this, ip),
+      onFault: () => this.#host.onJobFault(this),
+      emitError: (error) => this.emit('error', error),
       warn: (code, message) => this.#host.warn(code, `${this.name}: ${message}`),
     };
   }

@@ -1,7 +1,7 @@
 import { RaftCore } from '../core/core.js';
 import { type ErrorReply, RaftError } from '../core/errors.js';
 import type { Member } from '../core/membership.js';
-import type { GroupRequest, RaftRequest } from '../core/messages.js';
+import type { Beats, GroupRequest, RaftRequest } from '../core/messages.js';
 import type { Output, StoredState } from '../core/outputs.js';
 import { RaftPeerSet } from '../core/peer-set.js';
 import { SharedLease } from '../core/shared-lease.js';
@@ -16,9 +16,10 @@ import type { Input } from '../runtime/mailbox.js';
 import { RpcClient } from '../runtime/rpc-client.js';
 import { decodeRequest } from '../wire/decode.js';
 import type { HostMetrics } from '../wire/metrics-reply.js';
-import type { GroupReplies, RaftReply } from '../wire/replies.js';
+import type { BeatsReply, GroupReplies, RaftReply } from '../wire/replies.js';
 import { planTransfers } from './balance.js';
 import { DeadlineHeap } from './deadline-heap.js';
+import { FaultyGroups } from './faulty-groups.js';
 import type { RaftGroup } from './group.js';
 import { GroupPeers, GroupReplica, type RunningHost } from './group-replica.js';
 import { CoalescedHeartbeats } from './heartbeats/coalesced-heartbeats.js';
@@ -47,6 +48,7 @@ export class HostDriver implements RunningHost {
   /** Reads the clock. */
   readonly now: () => number;
   readonly lease: SharedLease;
+  readonly faultyGroups: FaultyGroups = new FaultyGroups();
   isRunning = true;
   readonly #counts: Counts;
   readonly #metrics: () => HostMetrics;
@@ -56,6 +58,8 @@ export class HostDriver implements RunningHost {
   readonly #leases = new DeadlineHeap<GroupReplica>();
   readonly #elections = new DeadlineHeap<GroupReplica>();
   readonly #idleGroups: IdleGroups;
+  /** The leadership transfers that await a reply. */
+  readonly #transfers = new Set<Promise<unknown>>();
   #replyWaiters: (() => void)[] = [];
   #heartbeatDue: number;
   #balanceDue: number;
@@ -136,9 +140,15 @@ export class HostDriver implements RunningHost {
     const replicas = [...this.heartbeats.led];
     for (let from = 0; from < replicas.length; from += MAX_AT_ONCE) {
       const now = replicas.slice(from, from + MAX_AT_ONCE);
-      for (const [at, replica] of now.entries()) replica.deliver(resignTo(able[at % able.length]?.ip));
+      for (const [at, replica] of now.entries()) {
+        const healthy = able.filter((host) => !host.hasJobFault(replica.name));
+        const successors = healthy.length > 0 ? healthy : able;
+        replica.deliver(resignTo(successors[at % successors.length]?.ip));
+      }
       await this.#drainOutboxes();
     }
+    // A group that has just resigned or left may still have its transfer in flight.
+    await Promise.all(this.#transfers);
   }
 
   /**
@@ -166,6 +176,7 @@ export class HostDriver implements RunningHost {
     for (const replica of [...this.replicas.values()]) this.#close(replica);
     this.saveBatcher.stop(notRunning('host'));
     this.requests.abortAll(notRunning('host'));
+    for (const outbox of this.#outboxes.values()) outbox.stop(notRunning('host'));
     for (const resolve of this.#replyWaiters.splice(0)) resolve();
   }
 
@@ -189,7 +200,7 @@ export class HostDriver implements RunningHost {
   #answer(request: RaftRequest): Promise<RaftReply> | RaftReply {
     switch (request.type) {
       case 'beats':
-        return this.heartbeats.receive(request);
+        return this.#answerHeartbeats(request);
       case 'groups':
         return this.#answerAll(request.requests);
       case 'state':
@@ -199,6 +210,12 @@ export class HostDriver implements RunningHost {
       default:
         throw new RaftError('UNSUPPORTED', `this peer is a host of groups, and takes no ${request.type}`);
     }
+  }
+
+  async #answerHeartbeats(request: Beats): Promise<BeatsReply> {
+    const reply = await this.heartbeats.receive(request);
+    const faulty = this.faultyGroups.names();
+    return faulty.length === 0 ? reply : { ...reply, faulty };
   }
 
   async #answerAll(
@@ -260,8 +277,18 @@ export class HostDriver implements RunningHost {
     } else if (output.type === 'send') {
       const { request, to } = output;
       if (request.type === 'beat') this.heartbeats.addLed(replica);
+      else if (request.type === 'transfer') for (const ip of to) this.#sendTransfer(replica, ip, request);
       else for (const ip of to) this.#outboxes.get(ip)?.put(replica, request as GroupRequest);
     }
+  }
+
+  #sendTransfer(replica: GroupReplica, to: string, request: GroupRequest): void {
+    const transfer = new Promise<RaftError | null>((settle) =>
+      this.#outboxes.get(to)?.put(replica, request, settle),
+    );
+    replica.transfer = transfer;
+    this.#transfers.add(transfer);
+    void transfer.then(() => this.#transfers.delete(transfer));
   }
 
   changed(replica: GroupReplica): void {

@@ -5,6 +5,8 @@ import { Emitter } from '../core/emitter.js';
 import { checkOption, RaftError } from '../core/errors.js';
 import type { LeaderLostEvent, MakeLeaderEvent, RaftEvents } from '../core/events.js';
 import type { StoredState } from '../core/outputs.js';
+import { detached } from '../runtime/async-context.js';
+import { notRunning } from '../runtime/errors.js';
 import { ExitSignals } from '../runtime/exit-signals.js';
 import { Counts } from '../runtime/health/counters.js';
 import { Reporter } from '../runtime/health/reporter.js';
@@ -12,6 +14,7 @@ import type { RaftWarning } from '../runtime/health/warnings.js';
 import { ScheduleHost } from '../runtime/jobs/schedule-host.js';
 import { closeAll, Lifecycle } from '../runtime/lifecycle.js';
 import type { Receive } from '../runtime/transport.js';
+import { Waiters } from '../runtime/waiters.js';
 import { GROUP_NAME, isGroupName } from '../wire/group-name.js';
 import type { HostMetrics } from '../wire/metrics-reply.js';
 import { type GroupHost, RaftGroup } from './group.js';
@@ -34,6 +37,13 @@ export interface RaftHostEvents {
   error: (error: RaftError) => void;
 }
 
+/** A `leave()` in progress. */
+interface Departure {
+  readonly left: Waiters<void>;
+  /** Set if the group was opened again meanwhile. Calls on the group then wait here until the host has rejoined. */
+  rejoined: Waiters<void> | null;
+}
+
 /** Options of a group. */
 export interface GroupOptions {
   /** Whether the group is new: a majority of hosts without a state for it may then begin it. @default the option of the host */
@@ -49,6 +59,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   readonly #counts: Counts;
   readonly #groupHost: GroupHost;
   readonly #groups = new Map<string, RaftGroup>();
+  readonly #departures = new Map<RaftGroup, Departure>();
   /** Stored states of groups that were not opened yet, or that this host has left. */
   #stored = new Map<string, StoredState>();
   #driver: HostDriver | null = null;
@@ -67,10 +78,15 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     this.#reporter = new Reporter(this.#options);
     this.#groupHost = {
       ip,
-      leading: this.#options,
+      options: this.#options,
       isStopping: () => this.#isStopping,
       failure: () => this.#failure,
       schedules: new ScheduleHost(this.#options, (warning) => this.emit('warning', warning)),
+      pendingStart: (group) => this.#lifecycle.pendingStart ?? this.#departures.get(group)?.rejoined ?? null,
+      onJobFault: (group) => this.#driver?.faultyGroups.add(group),
+      peerHasJobFault: ({ name }, peer) =>
+        this.#driver?.heartbeats.followers.some((host) => host.ip === peer && host.hasJobFault(name)) ===
+        true,
       leave: (group) => this.#leave(group),
       told: (group, name, event) => this.#told(group, name, event),
       warn: (code, message) => this.emit('warning', { code, message }),
@@ -96,7 +112,11 @@ export class RaftHost extends Emitter<RaftHostEvents> {
    */
   group(name: string, options: GroupOptions = {}): RaftGroup {
     const known = this.#groups.get(name);
-    if (known !== undefined) return known;
+    if (known !== undefined) {
+      const departure = this.#departures.get(known);
+      if (departure !== undefined) departure.rejoined ??= new Waiters();
+      return known;
+    }
     checkOption('name', isGroupName(name), GROUP_NAME, name);
     const { bootstrap = this.#options.bootstrap } = options;
     checkOption('bootstrap', typeof bootstrap === 'boolean', 'true or false', bootstrap);
@@ -123,7 +143,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
    * @throws the first error of the transport or the store, after both are closed
    */
   stop(): Promise<void> {
-    return this.#lifecycle.stop((started) => this.#stop(started));
+    const stopped = this.#lifecycle.stop((started) => this.#stop(started));
+    return this.groups.reduce((call, group) => group.exemptCaller(call), stopped);
   }
 
   /** Stops the host at the end of an `await using` block. */
@@ -157,7 +178,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     if (name === 'error') this.#counts.told('error', args[0]);
     if (name === 'error' || name === 'warning')
       this.#reporter.report(name, args[0], this.listenerCount(name) > 0);
-    return super.emit(name, ...args);
+    return detached(() => super.emit(name, ...args));
   }
 
   #open(driver: HostDriver, group: RaftGroup): void {
@@ -167,16 +188,40 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   async #leave(group: RaftGroup): Promise<void> {
-    const isIn = (): boolean => this.#groups.get(group.name) === group;
-    if (!isIn()) return;
-    await group.letGo();
+    if (this.#groups.get(group.name) !== group) return;
+    const departure = this.#departures.get(group) ?? { left: new Waiters<void>(), rejoined: null };
+    // The latest call counts.
+    departure.rejoined?.rejectAll(notRunning('group'));
+    departure.rejoined = null;
+    const left = departure.left.next();
+    if (!this.#departures.has(group)) void this.#depart(group, departure);
+    await left;
+  }
+
+  async #depart(group: RaftGroup, departure: Departure): Promise<void> {
+    this.#departures.set(group, departure);
+    // A shutdown completes all departures itself.
+    const isPending = (): boolean => this.#departures.get(group) === departure;
+    await group.beginStop();
+    if (!isPending()) return;
     const driver = this.#driver;
-    const stored = (await driver?.leave(group.name)) ?? null;
-    if (!isIn()) return;
-    this.#groups.delete(group.name);
+    const stored = driver === null ? null : await driver.leave(group.name);
+    if (!isPending()) return;
     if (stored !== null && driver === this.#driver) this.#stored.set(group.name, stored);
     group.attach(null);
     group.stopped();
+    this.#completeDeparture(group, departure);
+  }
+
+  #completeDeparture(group: RaftGroup, { left, rejoined }: Departure): void {
+    this.#departures.delete(group);
+    this.#driver?.faultyGroups.delete(group);
+    if (rejoined === null) this.#groups.delete(group.name);
+    else if (this.#driver !== null) this.#open(this.#driver, group);
+    // A graceful stop ends the waiting calls. After a failure they go on and get its error.
+    if (this.#isStopping) rejoined?.rejectAll(notRunning('host'));
+    else rejoined?.resolveAll();
+    left.resolveAll();
   }
 
   #told(group: RaftGroup, name: keyof RaftEvents, event: unknown): void {
@@ -217,7 +262,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   async #stop(started: Promise<void> | null): Promise<void> {
     // In this same turn, so that nothing new begins.
     this.#isStopping = true;
-    const jobsEnded = Promise.all([...this.#groups.values()].map((group) => group.letGo()));
+    const jobsEnded = Promise.all([...this.#groups.values()].map((group) => group.beginStop()));
     await started?.catch(() => {});
     await jobsEnded;
     await this.#driver?.resignAll();
@@ -229,6 +274,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     if (this.#driver !== null) this.#end(this.#driver);
     this.#failure = error;
     for (const group of this.#groups.values()) group.stopped(error);
+    for (const [group, departure] of this.#departures) this.#completeDeparture(group, departure);
     this.#isStopping = false;
     await this.#close();
   }

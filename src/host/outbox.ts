@@ -9,6 +9,8 @@ import type { GroupReplica, RunningHost } from './group-replica.js';
 interface QueuedRequest {
   readonly replica: GroupReplica;
   readonly request: GroupRequest;
+  /** Called with null after a successful reply, and otherwise with the error. */
+  readonly onSettled?: ((error: RaftError | null) => void) | undefined;
 }
 
 /** How many requests to send in one message. With more, the receiver would have to parse it in turns. */
@@ -75,7 +77,7 @@ export class Outbox {
   }
 
   /** Sends `request` of the group of `seat` at the end of this turn, or with the next message that may leave. */
-  put(replica: GroupReplica, request: GroupRequest): void {
+  put(replica: GroupReplica, request: GroupRequest, onSettled?: QueuedRequest['onSettled']): void {
     // A candidate need not learn that its request is lost. After a crash that would be thousands of inputs.
     if (request.type === 'vote' && (this.#recent.isUnreachable || this.#host.heartbeats.isDown(this.#to)))
       return;
@@ -85,10 +87,15 @@ export class Outbox {
       this.#rejoinRequests.set(replica, request);
     } else {
       if (this.#recent.messages >= MAX_MESSAGES) this.#heldSince ??= this.#host.options.clock.now();
-      this.#waiting.push({ replica, request });
+      this.#waiting.push({ replica, request, onSettled });
     }
     replica.pendingRequests++;
     this.#flushLater();
+  }
+
+  /** Fails the requests that have not been sent. */
+  stop(error: RaftError): void {
+    for (const { onSettled } of this.#waiting.splice(0)) onSettled?.(error);
   }
 
   /** Stops waiting for older messages, and sends waiting requests if there is room again. */
@@ -169,21 +176,23 @@ export class Outbox {
     else this.#host.requests.begin([this.#to], { type: 'groups', requests }, onReply, onFailure, leftMs);
   }
 
-  #deliver({ replica, request }: QueuedRequest, reply: unknown): void {
+  #deliver({ replica, request, onSettled }: QueuedRequest, reply: unknown): void {
     let input: Input<void>;
     try {
       input = inputOf(this.#to, request, reply);
     } catch (error) {
-      this.#reject({ replica, request }, error as RaftError);
+      this.#reject({ replica, request, onSettled }, error as RaftError);
       return;
     }
     replica.pendingRequests--;
     replica.deliver(input);
+    onSettled?.(null);
   }
 
-  #reject({ replica, request }: QueuedRequest, error: RaftError): void {
+  #reject({ replica, request, onSettled }: QueuedRequest, error: RaftError): void {
     replica.pendingRequests--;
     replica.deliver((core, now) => core.requestFailed(this.#to, request, error, now));
+    onSettled?.(error);
   }
 }
 

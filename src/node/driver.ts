@@ -7,13 +7,14 @@ import type { DatumChange } from '../core/registry/datums.js';
 import type { ReadReply, WriteReply } from '../core/registry/messages.js';
 import type { MembersWrite, Write } from '../core/registry/writes.js';
 import { leaseMs } from '../core/timing.js';
+import { detached } from '../runtime/async-context.js';
 import { newHostTime } from '../runtime/clock.js';
 import { Alarm } from '../runtime/deadline-timer.js';
 import { createDebug } from '../runtime/debug/debug.js';
 import { Dispatcher } from '../runtime/dispatcher.js';
 import { failureOf, notRunning, stored } from '../runtime/errors.js';
 import type { Counts } from '../runtime/health/counters.js';
-import type { Leading } from '../runtime/jobs/job-runner.js';
+import type { JobRunner } from '../runtime/jobs/job-runner.js';
 import { type DurableOutput, Mailbox } from '../runtime/mailbox.js';
 import { RpcClient } from '../runtime/rpc-client.js';
 import type { HoldReply } from '../wire/replies.js';
@@ -36,7 +37,7 @@ export interface DriverHooks {
   /** Called when this peer turns out to have lost its data, so that it no longer votes (`RaftCore.isLearner`). */
   readonly learns: () => void;
   /** The jobs of this leader, which end before it hands over. */
-  readonly leading: Leading;
+  readonly jobs: JobRunner;
   /** Called when a save or an assertion failed. The driver takes no more input. */
   readonly failed: (error: RaftError) => void;
 }
@@ -101,7 +102,7 @@ export class Driver extends Mailbox {
   }
 
   /** Whether the core leads now, computed from the clock at the call. */
-  isLeader(): boolean {
+  override isLeader(): boolean {
     return this.isRunning && this.core.isLeader(this.now());
   }
 
@@ -126,12 +127,29 @@ export class Driver extends Mailbox {
    * @throws RaftError, see `Calls.changeMembers`
    */
   changeMembers(asked: Omit<MembersWrite, 'id'>): Promise<WriteReply> {
-    const write = (): Promise<WriteReply> => this.calls.changeMembers(asked);
     const { action, ip } = asked.change;
     const removesItself = action === 'remove' && this.core.peers.spelled(ip) === this.core.peers.self.ip;
-    return removesItself && this.core.mayChangeMembers(asked.change)
-      ? this.#hooks.leading.handOver(write)
-      : write();
+    return removesItself ? this.#removeSelf(asked) : this.calls.changeMembers(asked);
+  }
+
+  #removeSelf(asked: Omit<MembersWrite, 'id'>): Promise<WriteReply> {
+    const { core } = this;
+    const isAcceptable = (): boolean =>
+      asked.term === core.peers.self.term && core.mayChangeMembers(asked.change);
+    if (!isAcceptable())
+      // The core gives the reason. But an input queued ahead may clear the obstacle, and the removal must not bypass the jobs then.
+      return this.calls.changeMembers(asked, () => {
+        if (isAcceptable())
+          throw new RaftError('BUSY', 'another membership change was in progress; try again');
+      });
+    return new Promise((resolve, reject) => {
+      // The caller is answered at the commit. The handover lasts until the transfer has settled, so that `stop()` waits for it.
+      const transfer = async (): Promise<void> => {
+        resolve(await this.calls.changeMembers(asked));
+        await this.transferSettled();
+      };
+      this.#hooks.jobs.handOver(this, transfer).catch(reject);
+    });
   }
 
   /**
@@ -156,7 +174,8 @@ export class Driver extends Mailbox {
    * @throws RaftError, see `RpcClient.ask`
    */
   ask(to: string, request: RaftRequest, longerMs = 0): Promise<unknown> {
-    return this.#requests.ask(to, request, 2 * this.core.timing.leaderTimeoutMs + longerMs);
+    // The transport may open a connection that outlives the caller's async context.
+    return detached(() => this.#requests.ask(to, request, 2 * this.core.timing.leaderTimeoutMs + longerMs));
   }
 
   /**
@@ -166,15 +185,7 @@ export class Driver extends Mailbox {
    */
   async resign(to?: string): Promise<string> {
     this.core.successor(to);
-    return this.#hooks.leading.handOver(() => this.resignAtOnce(to));
-  }
-
-  /** Does the same as `resign`, but does not wait for jobs. */
-  async resignAtOnce(to?: string): Promise<string> {
-    const target = await this.post((core, now) => core.resign(now, to));
-    const error = await this.#dispatcher.transfer;
-    if (error !== null) throw error;
-    return target;
+    return this.#hooks.jobs.handOver(this, () => this.transferLeadership(to));
   }
 
   /**
@@ -190,6 +201,10 @@ export class Driver extends Mailbox {
     this.#requests.abortAll(error);
     this.nacos.abortAll(error);
     this.emitOwed();
+  }
+
+  protected override lastTransfer(): Promise<RaftError | null> {
+    return this.#dispatcher.transfer;
   }
 
   protected override notRunning(): RaftError {
@@ -249,7 +264,7 @@ export class Driver extends Mailbox {
         this.afterwards(() => this.#hooks.emit(name, event as never), name === 'leaderLost'),
       );
     // At once, before anything is saved or sent.
-    peers.on('leaderLost', () => this.#hooks.leading.over());
+    peers.on('leaderLost', () => this.#hooks.jobs.onLeadershipLost());
   }
 
   async #save({ state, data }: SaveOutput): Promise<void> {

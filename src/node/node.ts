@@ -10,6 +10,7 @@ import type { PeerSnapshot, PeerState } from '../core/peer.js';
 import { RaftPeerSet } from '../core/peer-set.js';
 import type { Datums } from '../core/registry/datums.js';
 import { Registry } from '../core/registry/registry.js';
+import { detached } from '../runtime/async-context.js';
 import { createDebug } from '../runtime/debug/debug.js';
 import { notRunning } from '../runtime/errors.js';
 import { ExitSignals } from '../runtime/exit-signals.js';
@@ -28,9 +29,9 @@ import {
 } from '../runtime/health/warnings.js';
 import {
   type JobOptions,
+  type JobOwner,
+  JobRunner,
   type LeaderContext,
-  Leading,
-  type LeadingPeer,
   type WaitOptions,
 } from '../runtime/jobs/job-runner.js';
 import { ScheduleHost, type Scheduling } from '../runtime/jobs/schedule-host.js';
@@ -82,7 +83,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   readonly scheduling: Scheduling;
   readonly #options: ResolvedOptions;
   readonly #counts: Counts;
-  readonly #leading: Leading;
+  readonly #jobs: JobRunner;
   readonly #reporter: Reporter;
   readonly #leaderless: Leaderless;
   #peers: RaftPeerSet;
@@ -114,7 +115,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     };
     this.#sendBeatOnly = this.#options.sendBeatOnly;
     this.#peers = this.#newPeers();
-    this.#leading = new Leading(this.#newLeadingPeer(), this.#options);
+    this.#jobs = new JobRunner(this.#newJobOwner(), this.#options);
     this.#lifecycle = new Lifecycle(new ExitSignals(this.#options.stopOnSignals, () => this.stop()));
   }
 
@@ -163,9 +164,9 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    */
   isLeader(): boolean {
     // A leader that is being removed begins no more work, because it hands over once its removal is committed.
-    const stays = !this.#leading.isHandingOver && this.#driver?.look((core) => core.votes) === true;
+    const stays = !this.#jobs.isHandingOver && this.#driver?.look((core) => core.votes) === true;
     if (stays && this.#driver?.isLeader() === true) return true;
-    this.#leading.over();
+    this.#jobs.onLeadershipLost();
     return false;
   }
 
@@ -174,7 +175,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * voter, and under the rules of Nacos. Each beat that a majority acknowledges extends it.
    */
   get leaseLeftMs(): number {
-    if (this.#leading.isHandingOver) return 0;
+    if (this.#jobs.isHandingOver) return 0;
     return this.#driver?.look((core, now) => core.leaseLeftMs(now)) ?? 0;
   }
 
@@ -195,7 +196,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * @throws the first error of the transport or the store, after both are closed
    */
   stop(): Promise<void> {
-    return this.#lifecycle.stop((started) => this.#stop(started));
+    return this.#jobs.exemptCaller(this.#lifecycle.stop((started) => this.#stop(started)));
   }
 
   /** Stops the node at the end of an `await using` block. */
@@ -209,7 +210,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the node is stopped meanwhile
    */
   async waitForLeader({ signal }: WaitOptions = {}): Promise<PeerSnapshot> {
-    return this.leader ?? this.#leading.nextLeader(signal);
+    return this.leader ?? this.#jobs.nextLeader(signal);
   }
 
   /**
@@ -221,7 +222,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    */
   async elect({ signal }: WaitOptions = {}): Promise<LeaderContext> {
     await this.start();
-    return this.#leading.leadership(signal);
+    return this.#jobs.elect(signal);
   }
 
   /**
@@ -285,7 +286,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * removed. Listeners stay when the node stops. If one throws or rejects, an `error` event reports it.
    */
   listen(pattern: KeyPattern, listener: DatumListener): void {
-    this.#listeners.add(pattern, listener);
+    detached(() => this.#listeners.add(pattern, listener));
   }
 
   /** Removes a listener; returns whether there was one. */
@@ -355,7 +356,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * the signal. RaftError `STORE_FAILED` or `INTERNAL` if the node stops because of a failure
    */
   async whileLeader(job: (context: LeaderContext) => unknown, options: JobOptions = {}): Promise<void> {
-    return this.#leading.whileLeader(job, options);
+    return this.#jobs.whileLeader(job, options);
   }
 
   /**
@@ -382,12 +383,12 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   ): boolean {
     this.#counts.told(name, args[0]);
     this.#reporter.report(name, args[0], this.listenerCount(name) > 0);
-    return super.emit(name, ...args);
+    return detached(() => super.emit(name, ...args));
   }
 
   async #start(): Promise<void> {
     const { ip, store, transport, clock, rules, registry } = this.#options;
-    this.#leading.started();
+    this.#jobs.onStarted();
     const opened = await store.open(ip, (error) => this.#failed(error));
     // The core keeps the stored state, and would hold the data in memory twice.
     const { data, ...state } = opened ?? ({} as Stored);
@@ -425,7 +426,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       const controller = new RaftController(submit, driver, driver.nacos, watch, client);
       const receive: Receive = (request, from, gone) => {
         debug('request from %s', from);
-        return controller.receive(request, gone);
+        return detached(() => controller.receive(request, gone));
       };
       await transport.start(
         ip,
@@ -466,10 +467,10 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
 
   async #stop(started: Promise<void> | null): Promise<void> {
     // Before the first `await`: from here on this peer begins nothing that only a leader may do.
-    const jobsEnded = this.#driver?.isLeader() === true ? this.#leading.letGo() : null;
+    const jobsEnded = this.#jobs.beginStop();
     await started?.catch(() => {});
     await jobsEnded;
-    if (this.#driver?.isLeader() === true) await this.#driver.resignAtOnce().catch(() => {});
+    if (this.#driver?.isLeader() === true) await this.#driver.transferLeadership().catch(() => {});
     await this.#shutDown();
   }
 
@@ -481,7 +482,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     this.#knownLeader = null;
     this.#leaderless.end();
     this.#namesake?.stop();
-    this.#leading.stopped(error);
+    this.#jobs.onStopped(error);
     await this.#close();
   }
 
@@ -509,7 +510,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       const { leader } = event as MakeLeaderEvent;
       this.#knownLeader = leader;
       this.#leaderless.end();
-      this.#leading.made(leader, leader.ip === this.ip && this.isLeader());
+      this.#jobs.onLeader(leader);
     }
     (this.emit as (name: Name, event: unknown) => boolean).call(this, name, event);
   }
@@ -534,18 +535,18 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       nacosChanged: (change) => this.emit('nacosDatum', change),
       nacosLacks: (message) => this.#warn('NACOS_LACKS', message),
       learns: () => this.#learns(),
-      leading: this.#leading,
+      jobs: this.#jobs,
       failed: (error) => this.#failed(error),
     };
   }
 
-  #newLeadingPeer(): LeadingPeer {
+  #newJobOwner(): JobOwner {
     return {
       isLeader: () => this.isLeader(),
       leaseLeftMs: () => this.leaseLeftMs,
-      resign: () => this.resign(),
-      standBack: async (ms) => this.#driver?.post((core, now) => core.standBack(ms, now)),
-      emit: (name, error) => this.emit(name, error),
+      mailbox: () => this.#driver,
+      pendingStart: () => this.#lifecycle.pendingStart,
+      emitError: (error) => this.emit('error', error),
       warn: (code, message) => this.#warn(code, message),
     };
   }

@@ -1,4 +1,5 @@
 import { MAX_MS } from '../core/timing.js';
+import { detached } from './async-context.js';
 import type { Clock } from './clock.js';
 
 /**
@@ -29,10 +30,11 @@ export class Alarm {
     this.#cancel();
     this.#at = due;
     const waitMs = Math.min(MAX_MS, Math.max(0, Math.ceil(due - this.#now())));
-    this.#cancel = this.#clock.setTimer(() => {
+    const onTimer = (): void => {
       this.#at = Infinity;
       this.#clock.afterMail(this.#look);
-    }, waitMs);
+    };
+    this.#cancel = detached(() => this.#clock.setTimer(onTimer, waitMs));
   }
 
   stop(): void {

@@ -1,5 +1,7 @@
+import { detached } from './async-context.js';
 import { createDebug } from './debug/debug.js';
 import type { ExitSignals } from './exit-signals.js';
+import { Waiters } from './waiters.js';
 
 const debug = createDebug('raftbeat:node');
 
@@ -10,22 +12,38 @@ export class Lifecycle {
   readonly #signals: ExitSignals;
   #starting: Promise<void> | null = null;
   #stopping: Promise<void> | null = null;
+  #pendingStart: Waiters<void> | null = null;
 
   constructor(signals: ExitSignals) {
     this.#signals = signals;
   }
 
-  /** Starts by `work`, after any stop that is under way. If a start is under way already, returns that one. */
+  /** Set from a call of `start` until its work begins, which may have to wait for a stop. */
+  get pendingStart(): Waiters<void> | null {
+    return this.#pendingStart;
+  }
+
+  /** Runs `work` after any stop in progress. If already started or starting, returns the promise of that start. */
   start(work: () => Promise<void>): Promise<void> {
-    if (this.#starting !== null) return this.#starting;
+    return this.#starting ?? detached(() => this.#start(work));
+  }
+
+  #start(work: () => Promise<void>): Promise<void> {
+    const pending = new Waiters<void>();
+    const begin = (): Promise<void> => {
+      if (this.#pendingStart === pending) this.#pendingStart = null;
+      pending.resolveAll();
+      return work();
+    };
     const stopped = this.#stopping?.catch(() => {}) ?? Promise.resolve();
-    const starting = stopped.then(work).catch((error: unknown) => {
+    const starting = stopped.then(begin).catch((error: unknown) => {
       if (this.#starting === starting) {
         this.#starting = null;
         this.#signals.unlisten();
       }
       throw error;
     });
+    this.#pendingStart = pending;
     this.#starting = starting;
     this.#signals.listen();
     return starting;
@@ -36,12 +54,17 @@ export class Lifecycle {
     const started = this.#starting;
     if (this.#stopping !== null && started === null) return this.#stopping;
     this.#starting = null;
-    const stopping = work(started).finally(() => {
+    let settle = (_stopped: Promise<void>): void => {};
+    const stopping = new Promise<void>((resolve) => {
+      settle = resolve;
+    }).finally(() => {
       if (this.#stopping !== stopping) return;
       this.#stopping = null;
       if (this.#starting === null) this.#signals.unlisten();
     });
+    // Set before `work` runs: it aborts the jobs' signals, and their listeners may call `stop` or `start`.
     this.#stopping = stopping;
+    settle(detached(() => work(started)));
     return stopping;
   }
 

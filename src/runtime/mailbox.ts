@@ -2,6 +2,7 @@ import type { RaftCore } from '../core/core.js';
 import { RaftError } from '../core/errors.js';
 import type { NacosDatumOutput, Output, SaveOutput } from '../core/outputs.js';
 import type { DatumChange } from '../core/registry/datums.js';
+import { detached } from './async-context.js';
 
 /** The most requests of other peers that may wait during a save. */
 const MAX_MAIL = 1_000;
@@ -53,6 +54,12 @@ export abstract class Mailbox {
   constructor(core: RaftCore) {
     this.core = core;
   }
+
+  /** Whether the core holds a valid lease right now. */
+  abstract isLeader(): boolean;
+
+  /** The outcome of the latest transfer request: null if it was accepted, or if there was none. */
+  protected abstract lastTransfer(): Promise<RaftError | null>;
 
   /** Returns the time, after the core got all news that it must have before its next input. */
   protected abstract now(): number;
@@ -108,7 +115,26 @@ export abstract class Mailbox {
     }
     const mail = { input, resolve: resolve as Mail['resolve'], reject, result: undefined, refusal: null };
     if (this.#isHandling) this.#mail.push(mail);
-    else this.#handleAll(mail);
+    // Otherwise the next heartbeat, and every one after it, would inherit the async context of this caller.
+    else detached(() => this.#handleAll(mail));
+  }
+
+  /**
+   * Transfers leadership without waiting for jobs. Resolves with the successor once it has accepted.
+   *
+   * @throws RaftError like `RaftCore.resign`, or the error of the transfer request, after which the core no longer leads
+   */
+  async transferLeadership(to?: string): Promise<string> {
+    const successor = await this.post((core, now) => core.resign(now, to));
+    const error = await this.lastTransfer();
+    if (error !== null) throw error;
+    return successor;
+  }
+
+  /** Resolves when any leadership transfer caused by the inputs so far has been accepted or has failed. */
+  async transferSettled(): Promise<void> {
+    await this.post(ignore).catch(ignore);
+    await this.lastTransfer();
   }
 
   /** Calls `emit` when everything that follows from the present input is done. If this peer stops before, only if `isOwed`. */

@@ -10,6 +10,9 @@ export const MAX_GROUPS = 100_000;
 
 export const MAX_GROUP_REQUESTS = 1_000;
 
+/** How many groups with a job fault a host lists. A full list stands for all of its groups. */
+export const MAX_FAULTY_GROUPS = 100;
+
 export function readBeats(fields: Fields): Beats {
   return {
     ip: fields.ip('ip'),
@@ -31,6 +34,7 @@ export function decodeBeatsReply(raw: unknown): BeatsReply {
     sentAt: fields.number('sentAt'),
     version: fields.integer('version'),
     refused: fields.list('refused', MAX_GROUPS, readRefusedBeat),
+    ...(fields.has('faulty') && { faulty: fields.texts('faulty', MAX_FAULTY_GROUPS, MAX_GROUP_LENGTH) }),
   };
 }
 

@@ -179,3 +179,13 @@ export interface ScheduleRunStatus {
   /** When the next attempt is due; null if none is planned. */
   readonly retryAtMs: number | null;
 }
+
+/** A `whileLeader` job that a node would not be running as the leader. */
+export interface JobFault {
+  /** `failed`: it threw without `retry`. `retrying`: it threw and will be retried. `hung`: it did not end on its signal. */
+  readonly state: 'failed' | 'retrying' | 'hung';
+  /** The cause and what to do about it. */
+  readonly message: string;
+  /** On a host, the job's group. */
+  readonly group?: string;
+}

@@ -32,6 +32,8 @@ export interface BeatsReply {
   /** The version of the list that the receiver holds now. If the beats had another one, nothing was accepted. */
   readonly version: number;
   readonly refused: readonly RefusedBeat[];
+  /** The groups whose job has failed or hangs on the receiver, if any. A hint for balancing. */
+  readonly faulty?: readonly string[];
 }
 
 /** One reply to each request, in their order. */

@@ -1,4 +1,5 @@
 import type { BeatReply, Beats, LedGroup } from '../../core/messages.js';
+import { MAX_FAULTY_GROUPS } from '../../wire/groups.js';
 import type { BeatsReply } from '../../wire/replies.js';
 import type { GroupReplica } from '../group-replica.js';
 
@@ -30,6 +31,7 @@ export class RemoteFollower {
   /** Whether its beat was sent a second time, because it held another list than expected. */
   isRetried = false;
   #process = -1;
+  #faultyGroups: readonly string[] = [];
   /** The groups that changed in the list since its version, and the version that changed each, oldest first. */
   readonly #changed = new Map<string, number>();
 
@@ -82,9 +84,10 @@ export class RemoteFollower {
   }
 
   /** Takes its answer. Returns whether it counts: for the list that the beats stood for, and no older than the last. */
-  onReply({ process, sentAt, version }: BeatsReply, sentVersion: number, now: number): boolean {
+  onReply({ process, sentAt, version, faulty = [] }: BeatsReply, sentVersion: number, now: number): boolean {
     if (process === this.#process && sentAt < this.sentAt) return false;
     this.#process = process;
+    this.#faultyGroups = faulty;
     this.failures = 0;
     this.version = version;
     for (const [group, changedBy] of this.#changed) {
@@ -105,6 +108,11 @@ export class RemoteFollower {
   /** Whether it has answered each beat for 2 L. A host that got no beat for L may be gone. */
   isStable(now: number, leaderTimeoutMs: number): boolean {
     return this.upSince <= now - 2 * leaderTimeoutMs && this.repliedAt > now - leaderTimeoutMs;
+  }
+
+  /** Whether it has reported that a job of `group` has failed or hangs there. */
+  hasJobFault(group: string): boolean {
+    return this.#faultyGroups.length === MAX_FAULTY_GROUPS || this.#faultyGroups.includes(group);
   }
 
   onFailure(): void {

@@ -4,6 +4,7 @@ export interface RaftWarning {
    * - `DISCOVERY_STALLED`: discovery cannot find the expected peers, or `follow` cannot apply a membership change.
    * - `EMPTY_STORE`: a durable store was empty at startup.
    * - `EVENT_LOOP_DELAY`: event loop delay threatens or has ended a lease. The message suggests a longer election timeout.
+   * - `JOB_NOT_RUNNING`: this node is the leader, but a `whileLeader` job has failed or still hangs from an earlier term.
    * - `LARGE_REGISTRY`: the registry is approaching its size limit or the available memory.
    * - `LEARNING`: this node joined a cluster that holds data with an empty store, so it cannot vote.
    * - `NACOS_LACKS`: this node cannot fetch some of the leader's data, and will not become the leader without it.
@@ -25,6 +26,7 @@ export interface RaftWarning {
     | 'DISCOVERY_STALLED'
     | 'EMPTY_STORE'
     | 'EVENT_LOOP_DELAY'
+    | 'JOB_NOT_RUNNING'
     | 'LARGE_REGISTRY'
     | 'LEARNING'
     | 'NACOS_LACKS'

@@ -1,263 +1,340 @@
-import { RaftError, textOf } from '../../core/errors.js';
-import type { PeerSnapshot } from '../../core/peer.js';
-import type { ResolvedOptions } from '../../node/options.js';
-import { notRunning } from '../errors.js';
-import { Waiters } from '../waiters.js';
-import { anySignal, Leadership } from './lease-signal.js';
-import { Jobs } from './running-jobs.js';
-
-/** The argument of the function that `whileLeader` runs. */
-export interface LeaderContext {
-  /**
-   * Aborted the moment this peer no longer leads. `aborted` and `throwIfAborted()` are computed from the lease at the call, so they
-   * are right even in the first statement after a pause of the process. `fetch`, timers and signals derived from this one notice it
-   * only by its event, a little later.
-   */
-  readonly signal: AbortSignal;
-  /** The term of this leadership. Send it with each write, so that the receiver can refuse writes of an older leader. */
-  readonly fencingToken: number;
-}
-
-/** Options of a call that waits. Abort `signal` to stop waiting. */
-export interface WaitOptions {
-  readonly signal?: AbortSignal;
-}
-
-export interface JobOptions extends WaitOptions {
-  /**
-   * What happens if the job throws while its process leads. `false`: another process takes over, and `whileLeader` rejects. `true`:
-   * another process takes over, and an `error` event (`JOB_FAILED`) reports why. This process does not lead again for 2 L, then 4 L,
-   * up to 20 L; when it leads again, it runs the job again. @default false
-   */
-  readonly retry?: boolean;
-}
-
-export interface LeadingPeer {
-  /** Whether this peer leads, computed from the lease. If not, it calls `Leading.over`. */
-  isLeader(): boolean;
-  leaseLeftMs(): number;
-  /** Hands leadership to another peer, once its jobs have ended. */
-  resign(): Promise<unknown>;
-  /** Gives up leadership, and does not lead again for `ms`. */
-  standBack(ms: number): Promise<void>;
-  emit(name: 'error', error: RaftError): unknown;
-  warn(code: 'SLOW_JOB', message: string): void;
-}
-
-export type LeadingOptions = Pick<ResolvedOptions, 'clock' | 'handoverMs' | 'timing'>;
-
-/** The time from a start of the peer to its next stop. */
-class Run {
-  isOver = false;
-  /** How many planned handovers are under way. */
-  handovers = 0;
-  /** Why the peer stopped by itself, if it did. */
-  error: RaftError | null = null;
-  /** The callers that wait for this failure. */
-  readonly failure = new Waiters<never>();
-}
-
-/**
- * Everything that waits for a leader or for leadership, and the jobs that run while this peer leads.
+/*
+ * The job runner of a node or group. Jobs start only in `leading`, and leaving it aborts their signals.
  *
- * A leadership ends here when the lease does, or earlier: when a planned handover begins. The core then leads on until the jobs have
- * ended, so that no other process starts its own job meanwhile.
+ *                   elected              handOver()              jobs ended, or handoverMs
+ *   ┌─► following ◄─────────► leading ─────────────► draining ───────────────────────────► transferring
+ *   │              lease lost    ▲                                                            │    │
+ *   │                            └──────────────── elected in a later term ───────────────────┘    │
+ *   ├───────────────────────────────────────────── transfer accepted or failed ────────────────────┘
+ *   │     stopped
+ *   ├───────────── stopping ◄── beginStop(), from any state; drains, and lets a transfer finish
+ *   │     started
+ *   └───────────── failed ◄──── stopped by an error, from any state
+ *
+ * Each `whileLeader` call is a `Job`. It ends when its caller aborts it, the runner stops, or it throws without `retry`.
+ *
+ *                leading             returns                 leadership ends
+ *   ┌─► waiting ────────► running ─┬────────────► returned ────────────────────┐
+ *   │                              │ throws                  2 to 20 timeouts  │
+ *   │                              ├────────────► backoff ─────────────────────┤
+ *   │                              │ leadership              function ends     │
+ *   │                              └─ ends ─────► aborted ─────────────────────┤
+ *   │                                                └─ handoverMs ─► hung ────┤
+ *   └──────────────────────────────────────────────────────────────────────────┘
+ *
+ * The runner makes three promises:
+ * 1. No overlap. While it drains, the core keeps its lease, so no other node can start a job.
+ * 2. No idle leader in silence. A leader starts each job, hands over, or reports a fault (`#supervise`).
+ * 3. A failing job does not take the cluster down. The job backs off, not the node (`Job`, `JobFailover`).
  */
-export class Leading {
-  readonly #peer: LeadingPeer;
-  readonly #options: LeadingOptions;
-  readonly #jobs: Jobs;
-  readonly #leader = new Waiters<PeerSnapshot>();
-  readonly #leadership = new Waiters<Leadership>();
-  #current: Leadership | null = null;
-  #cancelAlarm: () => void = () => {};
-  #run = new Run();
-  /** Why the last job failed; null after `whileLeader` is called again. A leader without a job reports it. */
-  #failure: { readonly cause: unknown } | null = null;
 
-  constructor(peer: LeadingPeer, options: LeadingOptions) {
-    this.#peer = peer;
+import { RaftError } from '../../core/errors.js';
+import type { PeerSnapshot } from '../../core/peer.js';
+import type { JobFault } from '../../wire/metrics-reply.js';
+import { detached } from '../async-context.js';
+import { notRunning } from '../errors.js';
+import type { Mailbox } from '../mailbox.js';
+import { Waiters } from '../waiters.js';
+import { FailedJobs } from './failed-jobs.js';
+import { Handover } from './handover.js';
+import { Job } from './job.js';
+import { JobFailover } from './job-failover.js';
+import { Leadership } from './lease-signal.js';
+import { RunningJobs } from './running-jobs.js';
+import type { JobFunction, JobOptions, JobOwner, JobRunnerOptions, LeaderContext } from './types.js';
+
+export type { JobOptions, JobOwner, JobRunnerOptions, LeaderContext, WaitOptions } from './types.js';
+
+type State =
+  | { readonly name: 'following' }
+  | { readonly name: 'leading'; readonly leadership: Leadership; readonly reported: WeakSet<JobFault> }
+  | { readonly name: 'draining'; readonly handover: Handover }
+  | { readonly name: 'transferring'; readonly handover: Handover; readonly term: number }
+  | { readonly name: 'stopping'; readonly handover: Handover | null; readonly finished: Promise<void> }
+  | { readonly name: 'failed'; readonly error: RaftError };
+
+/** A pending `whileLeader` call. */
+interface Call {
+  readonly job: Job;
+  /** Settles the call without waiting for the job any longer. */
+  readonly abandon: () => void;
+  /** The error that stopped the node during this call. */
+  stoppedBy: RaftError | null;
+}
+
+/** Runs jobs while its owner is the leader, and serves the calls that wait for a leader. */
+export class JobRunner {
+  readonly #owner: JobOwner;
+  readonly #options: JobRunnerOptions;
+  readonly #running: RunningJobs;
+  readonly #failover: JobFailover;
+  readonly #failed = new FailedJobs();
+  readonly #calls = new Set<Call>();
+  readonly #leaderWaiters = new Waiters<PeerSnapshot>();
+  readonly #leadershipWaiters = new Waiters<void>();
+  #state: State = { name: 'following' };
+  #cancelTimer: () => void = () => {};
+
+  constructor(owner: JobOwner, options: JobRunnerOptions) {
+    this.#owner = owner;
     this.#options = options;
-    this.#jobs = new Jobs(options.clock);
+    this.#running = new RunningJobs(options.clock);
+    this.#failover = new JobFailover(owner, options);
   }
 
-  /** Whether a planned handover is under way. Then this peer must not begin anything that only a leader may do. */
+  /** Whether a handover or stop is in progress. The owner must not act as the leader then, even though it holds the lease. */
   get isHandingOver(): boolean {
-    return this.#run.handovers > 0;
+    return 'handover' in this.#state;
   }
 
-  /** There is a new leader; `isOwn` if it is this peer. */
-  made(leader: PeerSnapshot, isOwn: boolean): void {
-    if (isOwn) {
-      this.#current = new Leadership(leader.term, () => this.#peer.isLeader());
-      this.#setAlarm();
-      this.#leadership.resolveAll(this.#current);
-      if (this.#failure !== null) this.#reportIdle(this.#failure.cause);
+  /** The jobs that this node should run as the leader, but cannot. */
+  faults(): readonly JobFault[] {
+    const faults = this.#failed.all.map(({ fault }) => fault);
+    for (const { job } of this.#calls) {
+      const fault = job.fault(this.#state.name === 'leading');
+      if (fault !== null) faults.push(fault);
     }
-    this.#leader.resolveAll(leader);
+    return faults;
   }
 
-  /** This peer leads no longer; safe to call again. */
-  over(): void {
-    const over = this.#current;
-    this.#current = null;
-    this.#cancelAlarm();
-    over?.end();
+  // ---- Transitions
+
+  onStarted(): void {
+    if (this.#state.name === 'failed') this.#enter({ name: 'following' });
   }
 
-  started(): void {
-    if (this.#run.error !== null) this.#run = new Run();
+  /** A leader has been elected: the owner or a peer. */
+  onLeader(leader: PeerSnapshot): void {
+    this.#failover.onLeader(leader.ip);
+    if (leader.ip === this.#options.ip) this.#onElected(leader.term);
+    this.#leaderWaiters.resolveAll(leader);
   }
 
-  /** The peer stops, because of `error` if there is one. Ends everything that waits. */
-  stopped(error: RaftError | null = null): void {
-    this.over();
-    const run = this.#run;
-    run.isOver = true;
-    run.error = error;
-    this.#failure = null;
-    this.#leadership.rejectAll(error ?? notRunning('node'));
-    this.#leader.rejectAll(error ?? notRunning('node'));
-    if (error === null) this.#run = new Run();
-    // Let jobs finish their step first: many programs exit as soon as `whileLeader` rejects.
-    else void this.#jobs.ended(this.#options.handoverMs).then(() => run.failure.rejectAll(error));
+  /** Idempotent. */
+  onLeadershipLost(): void {
+    if (this.#state.name === 'leading') this.#enter({ name: 'following' });
   }
 
-  /**
-   * Begins a planned handover: aborts the signals of the jobs, and makes `isLeader()` false. Resolves when the jobs have ended, or after
-   * `handoverMs`. Only then may the core give up its lease.
-   */
-  async letGo(): Promise<void> {
-    this.#run.handovers++;
-    this.over();
-    const { handoverMs } = this.#options;
-    if ((await this.#jobs.ended(handoverMs)) || handoverMs === 0) return;
-    this.#peer.warn(
-      'SLOW_JOB',
-      `a job of whileLeader still runs ${handoverMs} ms after its signal was aborted, and another process may lead: end the job when its signal is aborted, or raise handoverMs`,
-    );
+  /** Aborts the jobs at once, waits for them, and calls `transfer`. The core gives up leadership even if `transfer` fails. */
+  handOver<T>(mailbox: Mailbox, transfer: () => Promise<T>): Promise<T> {
+    return this.exemptCaller(detached(() => this.#handOver(mailbox, transfer)));
   }
 
-  /** Waits for the jobs to end, then calls `give` to hand over. If that fails, leadership is given up all the same. */
-  async handOver<T>(give: () => Promise<T>): Promise<T> {
-    const run = this.#run;
-    await this.letGo();
+  /** Aborts the jobs at once. Resolves when the owner may give up its lease and close its transport. */
+  beginStop(): Promise<void> {
+    if (this.#state.name === 'stopping') return this.#state.finished;
+    const hasLease = this.#owner.mailbox()?.isLeader() === true;
+    const handover = this.#handover ?? (hasLease ? this.#newHandover() : null);
+    const finished = handover?.finished() ?? Promise.resolve();
+    this.#enter({ name: 'stopping', handover, finished });
+    return finished;
+  }
+
+  /** Ends all pending calls. `error` is the failure that stopped the owner, if any. */
+  onStopped(error: RaftError | null = null): void {
+    const calls = [...this.#calls];
+    this.#calls.clear();
+    this.#failed.clear();
+    this.#enter(error === null ? { name: 'following' } : { name: 'failed', error });
+    const reason = error ?? notRunning('node');
+    this.#leadershipWaiters.rejectAll(reason);
+    this.#leaderWaiters.rejectAll(reason);
+    for (const call of calls) {
+      call.stoppedBy = error;
+      call.job.close();
+    }
+    if (error === null) return;
+    // Many programs exit as soon as `whileLeader` rejects, so a job gets time to finish its step.
+    void this.#running.drain(this.#options.handoverMs).then(() => {
+      for (const call of calls) call.abandon();
+    });
+  }
+
+  #onElected(term: number): void {
+    // Leadership can return before the reply to the transfer does. While draining, the transfer is still to come and applies to the new term.
+    if (this.#state.name === 'transferring' && term > this.#state.term) this.#enter({ name: 'following' });
+    if (!this.#owner.isLeader()) return;
+    const leadership = new Leadership(term, () => this.#owner.isLeader());
+    this.#enter({ name: 'leading', leadership, reported: new WeakSet() });
+    this.#leadershipWaiters.resolveAll();
+    this.#supervise();
+  }
+
+  async #handOver<T>(mailbox: Mailbox, transfer: () => Promise<T>): Promise<T> {
+    const handover = this.#handover ?? this.#newHandover();
+    const isCurrent = (): boolean => this.#handover === handover && this.#state.name !== 'stopping';
+    handover.beginTransfer();
+    if (this.#state.name !== 'stopping') this.#enter({ name: 'draining', handover });
+    await handover.drained;
+    if (isCurrent()) this.#enter({ name: 'transferring', handover, term: mailbox.core.peers.self.term });
     try {
-      return await give();
-    } catch (error) {
-      await this.#peer.standBack(0);
-      throw error;
+      return await transfer();
     } finally {
-      run.handovers--;
+      // The jobs have been aborted, so a core that still leads would be idle. Only the last call decides, as an earlier one may succeed.
+      if (isCurrent() && handover.transfers === 1) await stepDown(mailbox, isCurrent);
+      handover.endTransfer();
+      if (isCurrent() && handover.transfers === 0) this.#enter({ name: 'following' });
     }
   }
 
-  /** Resolves with the next leader. @throws RaftError `ABORTED`, `NOT_RUNNING`, or why the peer stopped by itself */
+  #enter(state: State): void {
+    const previous = this.#state;
+    this.#state = state;
+    this.#cancelTimer();
+    // Abort listeners may call back into the runner, so the new state is set first.
+    if (previous.name === 'leading') previous.leadership.end();
+    if (previous.name === 'leading' || state.name === 'leading')
+      for (const { job } of this.#calls) job.update();
+  }
+
+  get #handover(): Handover | null {
+    return 'handover' in this.#state ? this.#state.handover : null;
+  }
+
+  #newHandover(): Handover {
+    return new Handover(this.#running, this.#owner, this.#options);
+  }
+
+  // ---- Calls of the application
+
+  /** Wraps a call that waits for the jobs, so that a job that makes it does not wait for itself. */
+  exemptCaller<T>(call: Promise<T>): Promise<T> {
+    return this.#running.exemptCaller(call);
+  }
+
+  /** Resolves with the next leader. @throws RaftError `ABORTED`, `NOT_RUNNING`, or the failure that stopped the owner */
   async nextLeader(signal?: AbortSignal): Promise<PeerSnapshot> {
-    this.#checkRuns();
-    return this.#leader.next(signal);
+    const start = this.#owner.pendingStart();
+    if (start !== null) await start.next(signal);
+    this.#throwIfFailed();
+    return this.#leaderWaiters.next(signal);
   }
 
-  /** Resolves with the leadership of this peer, at once while it leads. @throws RaftError as `nextLeader` */
-  async leadership(signal?: AbortSignal): Promise<LeaderContext> {
-    this.#failure = null;
-    return this.#nextLeadership(signal);
-  }
-
-  /** Runs `job` once for each leadership; see `RaftNode.whileLeader`. */
-  async whileLeader(job: (context: LeaderContext) => unknown, options: JobOptions = {}): Promise<void> {
-    this.#checkRuns();
-    this.#failure = null;
-    const run = this.#run;
-    await Promise.race([this.#work(job, options), run.failure.next()]);
-    if (run.error !== null && options.signal?.aborted !== true) throw run.error;
-  }
-
-  async #work(
-    job: (context: LeaderContext) => unknown,
-    { signal, retry = false }: JobOptions,
-  ): Promise<void> {
-    const run = this.#run;
-    const { clock } = this.#options;
-    const { leaderTimeoutMs } = this.#options.timing;
-    const longestMs = 20 * leaderTimeoutMs;
-    let standBackMs = 2 * leaderTimeoutMs;
-    while (!run.isOver && signal?.aborted !== true) {
-      const leadership = await this.#nextLeadership(signal).catch(() => null);
-      if (leadership === null) return;
-      const over = signal === undefined ? leadership.signal : anySignal(leadership.signal, signal);
-      const begunAt = clock.now();
-      try {
-        await this.#jobs.run(() => job({ signal: over, fencingToken: leadership.fencingToken }));
-      } catch (cause) {
-        if (over.aborted) this.#failedLate(cause, over);
-        else if (retry) {
-          if (clock.now() - begunAt > longestMs) standBackMs = 2 * leaderTimeoutMs;
-          await this.#standBack(cause, standBackMs);
-          standBackMs = Math.min(2 * standBackMs, longestMs);
-        } else {
-          await this.#makeWay(cause);
-          throw cause;
-        }
-      }
-      await untilAborted(over);
-    }
-  }
-
-  /** Skips a leadership that is over already: the process may have been paused since it began. */
-  async #nextLeadership(signal: AbortSignal | undefined): Promise<Leadership> {
+  /** Resolves as soon as the owner is the leader. @throws RaftError like `nextLeader` */
+  async elect(signal?: AbortSignal): Promise<LeaderContext> {
+    const start = this.#owner.pendingStart();
+    if (start !== null) await start.next(signal);
+    this.#failed.clear();
+    // A loop, because the process may be paused past the end of the lease before the wait returns.
     for (;;) {
-      this.#checkRuns();
-      const leads = this.#peer.isLeader();
-      const leadership =
-        leads && this.#current !== null ? this.#current : await this.#leadership.next(signal);
-      if (!leadership.signal.aborted) return leadership;
+      this.#throwIfFailed();
+      const leadership = this.#leadership();
+      if (leadership !== null) return leadership;
+      await this.#leadershipWaiters.next(signal);
     }
   }
 
-  #checkRuns(): void {
-    if (this.#run.error !== null) throw this.#run.error;
+  /** See `RaftNode.whileLeader`. */
+  async whileLeader(work: JobFunction, options: JobOptions = {}): Promise<void> {
+    const start = this.#owner.pendingStart();
+    try {
+      if (start !== null) await start.next(options.signal);
+    } catch {
+      return; // Aborted, or the start was called off.
+    }
+    this.#throwIfFailed();
+    this.#failed.replaceWith(work);
+    const job = new Job(work, options, {
+      options: this.#options,
+      running: this.#running,
+      leadership: () => this.#leadership(),
+      onFault: () => this.#onFault(),
+      onFailure: (cause) => this.#onFailure(work, options, cause),
+      emitError: (error) => this.#owner.emitError(error),
+    });
+    let settle = (): void => {};
+    const call: Call = { job, abandon: () => settle(), stoppedBy: null };
+    this.#calls.add(call);
+    await new Promise<void>((resolve, reject) => {
+      settle = resolve;
+      job.run().then(resolve, reject);
+    }).finally(() => this.#calls.delete(call));
+    if (call.stoppedBy !== null && options.signal?.aborted !== true) throw call.stoppedBy;
   }
 
-  /** Sets a timer for the lease alone, so that no save, no message and no listener can delay its end. */
-  #setAlarm(): void {
+  #leadership(): Leadership | null {
+    return this.#owner.isLeader() && this.#state.name === 'leading' ? this.#state.leadership : null;
+  }
+
+  #throwIfFailed(): void {
+    if (this.#state.name === 'failed') throw this.#state.error;
+  }
+
+  // ---- Supervision
+
+  /** Checks the lease and the jobs of a leader. It has its own timer, so that no save or message can delay the end of the lease. */
+  #supervise(): void {
+    const mailbox = this.#owner.mailbox();
+    if (mailbox === null || !this.#owner.isLeader() || this.#state.name !== 'leading') return;
+    const { leadership, reported } = this.#state;
+    const faults = this.faults();
+    const hasJustFailed =
+      faults.length > 0 && [...this.#calls].some(({ job }) => job.hasFailedIn(leadership));
+    const handsOver = hasJustFailed
+      ? this.#failover.tryBegin(mailbox)
+      : this.#failed.all.length > 0 && this.#failover.tryRepeat(mailbox);
+    if (handsOver) {
+      void this.#failOver(mailbox);
+      return;
+    }
     const { clock, timing } = this.#options;
-    // The lease of a single voter has no end, but gets one when a second voter joins.
-    const waitMs = Math.min(this.#peer.leaseLeftMs(), timing.leaderTimeoutMs);
-    this.#cancelAlarm = clock.setTimer(() => {
-      if (this.#peer.isLeader()) this.#setAlarm();
-    }, waitMs);
+    // A successor may appear with any heartbeat. A single voter's lease is infinite, but only until a second voter joins.
+    const intervalMs = hasJustFailed ? timing.heartbeatMs : timing.leaderTimeoutMs;
+    const waitMs = Math.min(this.#owner.leaseLeftMs(), intervalMs);
+    this.#cancelTimer();
+    this.#cancelTimer = detached(() => clock.setTimer(() => this.#supervise(), waitMs));
+    for (const fault of faults) {
+      if (reported.has(fault)) continue;
+      reported.add(fault);
+      this.#reportIdle(fault);
+    }
   }
 
-  #failedLate(cause: unknown, signal: AbortSignal): void {
-    const isAbort = cause instanceof Error && cause.name === 'AbortError';
-    if (isAbort || cause === signal.reason) return;
-    const message = `the job of whileLeader failed after its leadership: ${textOf(cause)}`;
-    this.#peer.emit('error', new RaftError('LISTENER_FAILED', message, { cause }));
+  #onFault(): void {
+    this.#owner.onFault?.();
+    this.#supervise();
   }
 
-  async #standBack(cause: unknown, ms: number): Promise<void> {
-    const message = `the job of whileLeader failed: ${textOf(cause)}; this process stands back for ${ms} ms, then it may lead and run the job again`;
-    this.#peer.emit('error', new RaftError('JOB_FAILED', message, { cause }));
-    await this.handOver(() => this.#peer.standBack(ms)).catch(() => {});
+  /** Hands over regardless of any cooldown, because the process is likely to exit when `whileLeader` rejects. */
+  async #onFailure(work: JobFunction, { signal }: JobOptions, cause: unknown): Promise<void> {
+    this.#failed.add(work, signal, cause);
+    this.#failover.resetRepeats();
+    const mailbox = this.#owner.mailbox();
+    const handedOver = mailbox !== null && canTransfer(mailbox) ? this.#failOver(mailbox) : null;
+    this.#onFault();
+    // The handover waits for an enclosing job, which may in turn be waiting for this `whileLeader` call.
+    if (!this.#running.includesCaller) await handedOver;
   }
 
-  /** Lets another process do the work. If there is none, this peer goes on leading, and reports that nobody works. */
-  async #makeWay(cause: unknown): Promise<void> {
-    this.#failure = { cause };
-    await this.#peer.resign().catch(() => {});
-    if (this.#peer.isLeader()) this.#reportIdle(cause);
+  /** A failed transfer needs no handling: the core has stepped down, and an election follows. */
+  async #failOver(mailbox: Mailbox): Promise<void> {
+    await detached(() => this.#handOver(mailbox, () => this.#failover.transfer(mailbox))).catch(() => {});
   }
 
-  #reportIdle(cause: unknown): void {
-    const message = `this process leads without working, because its job of whileLeader has failed: ${textOf(cause)}; call whileLeader again, for example with retry: true, or end the process`;
-    this.#peer.emit('error', new RaftError('JOB_FAILED', message, { cause }));
+  #reportIdle(fault: JobFault): void {
+    const message = `this node is the leader, but a job is not running: ${fault.message}`;
+    const failed = this.#failed.all.find((job) => job.fault === fault);
+    this.#owner.onFault?.();
+    this.#owner.warn('JOB_NOT_RUNNING', message);
+    if (failed !== undefined)
+      this.#owner.emitError(new RaftError('JOB_FAILED', message, { cause: failed.cause }));
   }
 }
 
-function untilAborted(signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) resolve();
-    signal.addEventListener('abort', () => resolve());
+function canTransfer({ core }: Mailbox): boolean {
+  try {
+    core.successor();
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Makes a core that still leads step down, provided that `isWanted` holds when the input reaches it. */
+async function stepDown(mailbox: Mailbox, isWanted: () => boolean): Promise<void> {
+  if (mailbox.core.peers.self.state !== 'LEADER') return;
+  mailbox.deliver((core, now) => {
+    if (isWanted()) core.standBack(0, now);
   });
+  await mailbox.transferSettled();
 }

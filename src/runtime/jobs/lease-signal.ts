@@ -1,53 +1,63 @@
 import { RaftError } from '../../core/errors.js';
+import { detached } from '../async-context.js';
 
-/** One period in which this peer leads, always in one term. */
-export class Leadership {
-  /** The term. Send it with each write, so that the receiver can refuse writes of an older leader. */
-  readonly fencingToken: number;
-  /** Aborted with `NOT_LEADER` when this leadership ends. `aborted` is computed from the lease each time that it is read. */
+/**
+ * An `AbortController` whose signal is refreshed on every read. A paused process resumes in the middle of its job, before any timer
+ * could abort an ordinary signal.
+ */
+export class LeaseAbortController {
   readonly signal: AbortSignal;
-  readonly #aborter = new AbortController();
+  readonly #controller = new AbortController();
 
-  /** @param checkLease calls `end` if the lease is over */
+  /** @param refresh calls `abort` if the signal should be aborted by now */
+  constructor(refresh: () => void) {
+    this.signal = refreshOnRead(this.#controller.signal, refresh);
+  }
+
+  abort(reason: unknown): void {
+    detached(() => this.#controller.abort(reason));
+  }
+}
+
+/** One uninterrupted period as the leader, within one term. */
+export class Leadership {
+  /** The term. */
+  readonly fencingToken: number;
+  /** Aborted with `NOT_LEADER` when this leadership ends. */
+  readonly signal: AbortSignal;
+  readonly #controller: LeaseAbortController;
+
+  /** @param checkLease calls `end` if the lease has expired */
   constructor(fencingToken: number, checkLease: () => void = () => {}) {
     this.fencingToken = fencingToken;
-    this.signal = withFreshAnswers(this.#aborter.signal, () => {
-      checkLease();
-      return undefined;
-    });
+    this.#controller = new LeaseAbortController(checkLease);
+    this.signal = this.#controller.signal;
   }
 
   end(): void {
-    this.#aborter.abort(
-      new RaftError('NOT_LEADER', 'this peer leads no longer', { term: this.fencingToken }),
-    );
+    this.#controller.abort(new RaftError('NOT_LEADER', 'leadership lost', { term: this.fencingToken }));
   }
 }
 
-/** Returns a signal that is aborted as soon as one of `sources` is, even if it is read before any event was delivered. */
+/** Like `AbortSignal.any`, but reading the result also checks the lease behind each source. */
 export function anySignal(...sources: readonly AbortSignal[]): AbortSignal {
-  return withFreshAnswers(AbortSignal.any([...sources]), () => sources.find(({ aborted }) => aborted));
+  const combined = AbortSignal.any([...sources]);
+  return refreshOnRead(combined, () => sources.some(({ aborted }) => aborted));
 }
 
-/**
- * Makes `signal` check the lease each time that it is read. A process that was paused goes on in the middle of its job, before any
- * timer could abort a signal. `throwIfAborted` is replaced too, because Node's own one reads an internal field.
- *
- * @param look aborts `signal` if its time is over, or returns another signal that is aborted already
- */
-function withFreshAnswers(signal: AbortSignal, look: () => AbortSignal | undefined): AbortSignal {
-  const own = (name: 'aborted' | 'reason'): unknown => Reflect.get(AbortSignal.prototype, name, signal);
-  const isAborted = (): boolean => look() !== undefined || own('aborted') === true;
-  const reason = (): unknown => {
-    const other = look();
-    return own('aborted') === true ? own('reason') : other?.reason;
+function refreshOnRead(signal: AbortSignal, refresh: () => void): AbortSignal {
+  const stored = (name: 'aborted' | 'reason'): unknown => Reflect.get(AbortSignal.prototype, name, signal);
+  const read = (name: 'aborted' | 'reason'): unknown => {
+    if (stored('aborted') !== true) refresh();
+    return stored(name);
   };
   return Object.defineProperties(signal, {
-    aborted: { get: isAborted },
-    reason: { get: reason },
+    aborted: { get: () => read('aborted') },
+    reason: { get: () => read('reason') },
+    // Node's own implementation reads an internal field.
     throwIfAborted: {
       value: () => {
-        if (isAborted()) throw reason();
+        if (signal.aborted) throw signal.reason;
       },
     },
   });

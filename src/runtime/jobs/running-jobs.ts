@@ -1,67 +1,85 @@
+import { createContextStorage } from '../async-context.js';
 import type { Clock } from '../clock.js';
 
-interface Job {
-  readonly ended: Promise<void>;
-  readonly outer: Job | undefined;
+/** One invocation of a job function. */
+interface Invocation {
+  /** The number of its pending `stop()`, `resign()` and similar calls. While there is one, waiting for the job would deadlock. */
+  handoverCalls: number;
 }
 
-/** The part of `AsyncLocalStorage` that is used here. */
-interface Storage {
-  run<T>(job: Job, work: () => T): T;
-  getStore(): Job | undefined;
-}
+/** The job that the current code belongs to, and its enclosing jobs. Without it, in browsers, `handoverMs` ends the deadlock. */
+const callers = createContextStorage<readonly Invocation[]>();
 
-/** The running jobs of `whileLeader`, so that others can wait for their end. */
-export class Jobs {
+/** The running invocations of all nodes and groups in this process. */
+const runningInProcess = new Set<Invocation>();
+
+/** Tracks the job functions that are executing on one node or group, so that a handover can wait for them. */
+export class RunningJobs {
   readonly #clock: Clock;
-  readonly #running = new Set<Job>();
+  readonly #running = new Set<Invocation>();
+  readonly #onDrained = new Set<() => void>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
+  /** Whether there is no job left to wait for. */
+  get isDrained(): boolean {
+    for (const { handoverCalls } of this.#running) if (handoverCalls === 0) return false;
+    return true;
+  }
+
+  /** Whether the calling code belongs to one of these jobs. */
+  get includesCaller(): boolean {
+    return callersAmong(this.#running).length > 0;
+  }
+
+  /** Calls `work` synchronously and tracks it until it settles. */
   async run(work: () => unknown): Promise<void> {
-    let end = (): void => {};
-    const ended = new Promise<void>((resolve) => {
-      end = resolve;
-    });
-    const job: Job = { ended, outer: CALLER?.getStore() };
-    this.#running.add(job);
+    const invocation: Invocation = { handoverCalls: 0 };
+    this.#running.add(invocation);
+    runningInProcess.add(invocation);
     try {
-      await (CALLER === null ? work() : CALLER.run(job, work));
+      await (callers === null ? work() : callers.run([...callersAmong(runningInProcess), invocation], work));
     } finally {
-      this.#running.delete(job);
-      end();
+      this.#running.delete(invocation);
+      runningInProcess.delete(invocation);
+      // Before Node 24, an enabled storage slows down every promise in the process.
+      if (runningInProcess.size === 0) callers?.disable();
+      this.#notifyIfDrained();
     }
   }
 
-  /** Waits for all jobs to end, for `ms` at most, and returns whether they have. A job that calls this does not wait for itself. */
-  async ended(ms: number): Promise<boolean> {
-    const others = [...this.#running].filter((job) => !isWithin(job));
-    if (others.length === 0) return true;
-    if (ms === 0) return false;
-    return new Promise((resolve) => {
-      const cancel = this.#clock.setTimer(() => resolve(false), ms);
-      void Promise.all(others.map((job) => job.ended)).then(() => {
-        cancel();
-        resolve(true);
-      });
+  /** Until `call` settles, no drain waits for the calling job or its enclosing jobs, even a drain that began earlier. */
+  exemptCaller<T>(call: Promise<T>): Promise<T> {
+    const exempt = callersAmong(this.#running);
+    if (exempt.length === 0) return call;
+    for (const invocation of exempt) invocation.handoverCalls++;
+    this.#notifyIfDrained();
+    return call.finally(() => {
+      for (const invocation of exempt) invocation.handoverCalls--;
     });
+  }
+
+  /** Waits up to `timeoutMs` for the jobs to end, and returns whether they did. */
+  async drain(timeoutMs: number): Promise<boolean> {
+    if (this.isDrained || timeoutMs === 0) return this.isDrained;
+    return new Promise((resolve) => {
+      const finish = (): void => {
+        cancelTimer();
+        this.#onDrained.delete(finish);
+        resolve(this.isDrained);
+      };
+      const cancelTimer = this.#clock.setTimer(finish, timeoutMs);
+      this.#onDrained.add(finish);
+    });
+  }
+
+  #notifyIfDrained(): void {
+    if (this.isDrained) for (const finish of this.#onDrained) finish();
   }
 }
 
-const { process } = globalThis as {
-  readonly process?: { getBuiltinModule?(name: string): { AsyncLocalStorage: new () => Storage } };
-};
-const HOOKS = process?.getBuiltinModule?.('async_hooks');
-
-/**
- * Remembers which job a call comes from. Otherwise a job that awaits `stop()` would wait for itself. Browsers have no such storage:
- * there the time limit ends that wait.
- */
-const CALLER: Storage | null = HOOKS === undefined ? null : new HOOKS.AsyncLocalStorage();
-
-function isWithin(job: Job): boolean {
-  for (let at = CALLER?.getStore(); at !== undefined; at = at.outer) if (at === job) return true;
-  return false;
+function callersAmong(invocations: ReadonlySet<Invocation>): readonly Invocation[] {
+  return callers?.getStore()?.filter((invocation) => invocations.has(invocation)) ?? [];
 }

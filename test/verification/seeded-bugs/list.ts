@@ -13,7 +13,7 @@ import { Writes } from '../../../src/core/registry/writes.js';
 import { Rejoin } from '../../../src/core/rejoin.js';
 import { CoalescedHeartbeats } from '../../../src/host/heartbeats/coalesced-heartbeats.js';
 import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.js';
-import { Jobs } from '../../../src/runtime/jobs/running-jobs.js';
+import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.js';
 import { type Finder, model, scenario, simulator } from './find.js';
 import { type Plant, wrong } from './wrong.js';
 
@@ -276,7 +276,7 @@ export const DEFECTS: readonly Defect[] = [
   defect(
     'another leads only when the job of the leader has ended',
     simulator(1),
-    wrong(Jobs, 'ended', async () => true),
+    wrong(RunningJobs, 'drain', async () => true),
   ),
   defect(
     'a peer with an empty store asks when its start wait is over',

@@ -1,0 +1,59 @@
+import { systemClock } from '../clock.js';
+import { warnOnExit } from './exit-warning.js';
+import type { RunningJobs } from './running-jobs.js';
+import type { JobOwner, JobRunnerOptions } from './types.js';
+
+/** One planned handover. Concurrent `resign()`, `removePeer()` and `stop()` calls share it, and with it one `handoverMs` deadline. */
+export class Handover {
+  /** Resolves when all jobs have ended, or after `handoverMs`. */
+  readonly drained: Promise<void>;
+  readonly #options: JobRunnerOptions;
+  #transfers = 0;
+  #onLastTransfer: () => void = () => {};
+
+  constructor(running: RunningJobs, owner: Pick<JobOwner, 'warn'>, options: JobRunnerOptions) {
+    this.#options = options;
+    this.drained = this.#drain(running, owner);
+  }
+
+  /** The number of calls that are transferring leadership, or will once the jobs have ended. */
+  get transfers(): number {
+    return this.#transfers;
+  }
+
+  beginTransfer(): void {
+    this.#transfers++;
+  }
+
+  endTransfer(): void {
+    if (--this.#transfers === 0) this.#onLastTransfer();
+  }
+
+  /** Waits for the jobs, and then for pending transfers. Those get one election timeout, so that a stalled disk cannot block a stop. */
+  async finished(): Promise<void> {
+    const { clock, timing } = this.#options;
+    await this.drained;
+    if (this.#transfers === 0) return;
+    await new Promise<void>((resolve) => {
+      const cancelTimer = clock.setTimer(resolve, timing.leaderTimeoutMs);
+      this.#onLastTransfer = () => {
+        cancelTimer();
+        resolve();
+      };
+    });
+  }
+
+  async #drain(running: RunningJobs, owner: Pick<JobOwner, 'warn'>): Promise<void> {
+    const { ip, clock, handoverMs } = this.#options;
+    if (handoverMs === 0 || running.isDrained) return;
+    // A simulation may abandon its nodes at any point, which is not worth a warning.
+    const cancelExitWarning = clock === systemClock ? warnOnExit(ip) : null;
+    const isDrained = await running.drain(handoverMs);
+    cancelExitWarning?.();
+    if (isDrained) return;
+    owner.warn(
+      'SLOW_JOB',
+      `a whileLeader job is still running ${handoverMs} ms into a handover and may overlap with the next leader's job. A job must end on its signal, not on leaderLost, which is emitted only after this wait. If it needs more time, raise handoverMs`,
+    );
+  }
+}

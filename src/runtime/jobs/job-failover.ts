@@ -1,0 +1,96 @@
+import type { Mailbox } from '../mailbox.js';
+import type { JobOwner, JobRunnerOptions } from './types.js';
+
+/** A failover that interrupted the other jobs for some time is not repeated for this many times as long. */
+const COOLDOWN_FACTOR = 40;
+
+/** The longest such cooldown, in election timeouts. */
+const MAX_COOLDOWN = 60;
+
+/** The first interval between failovers for a job that is not retried, in election timeouts. It doubles each time. */
+const FIRST_REPEAT = 20;
+
+/** More than the voters of any practical cluster. */
+const MAX_RECENT_LEADERS = 32;
+
+/**
+ * Decides when, and to whom, a leader with a failed job hands over. A node cannot tell whether a failure is local, so every node
+ * gets a turn, but seldom enough that a job that fails everywhere leaves the registry and the other jobs available.
+ */
+export class JobFailover {
+  readonly #owner: JobOwner;
+  readonly #options: JobRunnerOptions;
+  /** The nodes that have led or were asked to, most recent last. */
+  #recentLeaders: readonly string[] = [];
+  #leaderSince = -Infinity;
+  /** When the failover in progress began. */
+  #startedAt: number | null = null;
+  #cooldownUntil = -Infinity;
+  #repeats = 0;
+  #nextRepeatAt = -Infinity;
+
+  constructor(owner: JobOwner, options: JobRunnerOptions) {
+    this.#owner = owner;
+    this.#options = options;
+  }
+
+  onLeader(ip: string): void {
+    const { clock, timing } = this.#options;
+    const now = clock.now();
+    this.#leaderSince = now;
+    this.#noteTurn(ip);
+    if (this.#startedAt === null) return;
+    const cooldownMs = COOLDOWN_FACTOR * (now - this.#startedAt);
+    this.#cooldownUntil = now + Math.min(cooldownMs, MAX_COOLDOWN * timing.leaderTimeoutMs);
+    this.#startedAt = null;
+  }
+
+  /** Whether to hand over now for a job that has just failed. If so, the caller must. */
+  tryBegin(mailbox: Mailbox): boolean {
+    const now = this.#options.clock.now();
+    const { isNacos, otherVoters } = mailbox.core.peers;
+    const hasSuccessor = isNacos ? otherVoters.length > 0 : this.#successor(mailbox) !== undefined;
+    if (!hasSuccessor || now < this.#cooldownUntil) return false;
+    this.#startedAt = now;
+    return true;
+  }
+
+  /** Like `tryBegin`, when leadership has returned to a node whose job is not retried. */
+  tryRepeat(mailbox: Mailbox): boolean {
+    const { clock, timing } = this.#options;
+    const now = clock.now();
+    // The delay lets the application register the job again, and every live peer acknowledge a heartbeat.
+    const dueAt = Math.max(this.#leaderSince + timing.leaderTimeoutMs, this.#nextRepeatAt);
+    if (now < dueAt || !this.tryBegin(mailbox)) return false;
+    this.#nextRepeatAt = now + FIRST_REPEAT * 2 ** this.#repeats++ * timing.leaderTimeoutMs;
+    return true;
+  }
+
+  resetRepeats(): void {
+    this.#repeats = 0;
+    this.#nextRepeatAt = -Infinity;
+  }
+
+  /** Gives up leadership. The Nacos protocol has no transfer, so there the node sits out one election. */
+  transfer(mailbox: Mailbox): Promise<unknown> {
+    if (mailbox.core.peers.isNacos)
+      return mailbox.post((core, now) => core.standBack(2 * core.timing.leaderTimeoutMs, now));
+    const successor = this.#successor(mailbox);
+    if (successor !== undefined) this.#noteTurn(successor);
+    return mailbox.transferLeadership(successor);
+  }
+
+  /** The live peer whose turn was longest ago. The default successor could bounce between two broken nodes and skip a healthy third. */
+  #successor({ core }: Mailbox): string | undefined {
+    const rank = (ip: string): number =>
+      this.#recentLeaders.indexOf(ip) +
+      (this.#owner.peerHasFault?.(ip) === true ? MAX_RECENT_LEADERS + 1 : 0);
+    return core.liveSuccessors().toSorted((a, b) => rank(a) - rank(b))[0];
+  }
+
+  #noteTurn(ip: string): void {
+    this.#recentLeaders = [...this.#recentLeaders.filter((other) => other !== ip), ip].slice(
+      -MAX_RECENT_LEADERS,
+    );
+  }
+}

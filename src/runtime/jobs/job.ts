@@ -1,0 +1,206 @@
+import { RaftError, textOf } from '../../core/errors.js';
+import type { JobFault } from '../../wire/metrics-reply.js';
+import { detached } from '../async-context.js';
+import { type Leadership, LeaseAbortController } from './lease-signal.js';
+import type { RunningJobs } from './running-jobs.js';
+import type { JobFunction, JobOptions, JobRunnerOptions } from './types.js';
+
+/** The range of the retry backoff, in election timeouts. */
+const MIN_BACKOFF = 2;
+const MAX_BACKOFF = 20;
+
+/** A follower cannot retry, so its fault expires after this many backoffs. Then balancing may give it another chance. */
+const FAULT_LIFETIME = 10;
+
+/** One execution of the job, with a signal of its own. */
+interface Attempt {
+  readonly leadership: Leadership;
+  readonly controller: LeaseAbortController;
+}
+
+/** See the second diagram in job-runner.ts. */
+type JobState =
+  | { readonly name: 'waiting' }
+  | { readonly name: 'running' | 'returned'; readonly attempt: Attempt }
+  | { readonly name: 'aborted' | 'hung'; readonly fault: JobFault }
+  | { readonly name: 'backoff'; readonly failedIn: Leadership };
+
+/** What a job needs from its runner. */
+export interface JobHooks {
+  readonly options: JobRunnerOptions;
+  readonly running: RunningJobs;
+  /** The current leadership, if the lease is valid right now. */
+  leadership(): Leadership | null;
+  /** The job has entered `backoff` or `hung`. */
+  onFault(): void;
+  /** The job has thrown and will not be retried. `run` rejects once the returned promise resolves. */
+  onFailure(cause: unknown): Promise<void>;
+  emitError(error: RaftError): void;
+}
+
+/** One `whileLeader` call. */
+export class Job {
+  readonly #work: JobFunction;
+  readonly #retry: boolean;
+  readonly #callerSignal: AbortSignal | undefined;
+  readonly #hooks: JobHooks;
+  #state: JobState = { name: 'waiting' };
+  #isClosed = false;
+  #backoffMs = 0;
+  #retryFault: { readonly fault: JobFault; readonly expiresAt: number } | null = null;
+  #cancelTimer: () => void = () => {};
+  #wake: () => void = () => {};
+
+  constructor(work: JobFunction, { signal, retry = false }: JobOptions, hooks: JobHooks) {
+    this.#work = work;
+    this.#retry = retry;
+    this.#callerSignal = signal;
+    this.#hooks = hooks;
+  }
+
+  /** Runs the job once per leadership until it is closed. This loop keeps the async context of the `whileLeader` call. */
+  async run(): Promise<void> {
+    // Listen on a derived signal: Node warns about more than ten listeners, and many jobs may share one signal.
+    const cancelled = this.#callerSignal && AbortSignal.any([this.#callerSignal]);
+    const close = (): void => this.close();
+    cancelled?.addEventListener('abort', close);
+    try {
+      // The job may refer to the result of `whileLeader`, so let that call return first.
+      await Promise.resolve();
+      while (!this.#isClosed && this.#callerSignal?.aborted !== true) {
+        // No await between this check and the start, or a handover could begin without waiting for the job.
+        const leadership = this.#hooks.leadership();
+        if (leadership !== null && this.#state.name === 'waiting') await this.#attempt(leadership);
+        else await this.#nextUpdate();
+      }
+    } finally {
+      cancelled?.removeEventListener('abort', close);
+      this.close();
+    }
+  }
+
+  /** Reacts to a change of leadership or of the caller's signal. */
+  update(): void {
+    if ('attempt' in this.#state) this.#abortIfOver(this.#state.attempt);
+    this.#wake();
+  }
+
+  /** Makes `run` return as soon as the job function has ended. */
+  close(): void {
+    this.#isClosed = true;
+    this.update();
+    this.#cancelTimer();
+  }
+
+  /** Why this job cannot run. A job that is still finishing its last step is a fault only if it blocks a new leadership. */
+  fault(isLeader: boolean): JobFault | null {
+    const state = this.#state;
+    if (this.#isClosed) return null;
+    if (state.name === 'hung' || (state.name === 'aborted' && isLeader)) return state.fault;
+    if (this.#retryFault === null || (state.name === 'waiting' && isLeader)) return null;
+    return this.#hooks.options.clock.now() < this.#retryFault.expiresAt ? this.#retryFault.fault : null;
+  }
+
+  /** Whether the job is backing off from a failure during `leadership`, so that no other node has had a turn since. */
+  hasFailedIn(leadership: Leadership): boolean {
+    return !this.#isClosed && this.#state.name === 'backoff' && this.#state.failedIn === leadership;
+  }
+
+  async #attempt(leadership: Leadership): Promise<void> {
+    const { clock, timing } = this.#hooks.options;
+    const controller = new LeaseAbortController(() => this.#abortIfOver(attempt));
+    const attempt: Attempt = { leadership, controller };
+    const { signal } = controller;
+    const work = this.#work;
+    const startedAt = clock.now();
+    this.#retryFault = null;
+    this.#enter({ name: 'running', attempt });
+    let failure: { readonly cause: unknown } | null = null;
+    try {
+      await this.#hooks.running.run(() => work({ signal, fencingToken: leadership.fencingToken }));
+    } catch (cause) {
+      failure = { cause };
+    }
+    if (clock.now() - startedAt > MAX_BACKOFF * timing.leaderTimeoutMs) this.#backoffMs = 0;
+    if (signal.aborted) {
+      this.#enter({ name: 'waiting' });
+      if (failure !== null) this.#reportLateFailure(failure.cause, signal);
+    } else if (failure === null) {
+      this.#backoffMs = 0;
+      this.#enter({ name: 'returned', attempt });
+    } else if (this.#retry) {
+      this.#backOff(leadership, failure.cause);
+      abortFailed(attempt, failure.cause);
+    } else {
+      this.close();
+      const handedOver = this.#hooks.onFailure(failure.cause);
+      abortFailed(attempt, failure.cause);
+      await handedOver;
+      throw failure.cause;
+    }
+  }
+
+  #abortIfOver(attempt: Attempt): void {
+    const source = [attempt.leadership.signal, this.#callerSignal].find((signal) => signal?.aborted);
+    if (source === undefined) return;
+    if (this.#state.name === 'running') this.#awaitEnd(attempt.leadership);
+    else if (this.#state.name === 'returned') this.#enter({ name: 'waiting' });
+    attempt.controller.abort(source.reason);
+  }
+
+  #awaitEnd({ fencingToken }: Leadership): void {
+    const { handoverMs, timing } = this.#hooks.options;
+    const message = `the whileLeader job from term ${fencingToken} has not ended although its signal was aborted, so it cannot start again; make it return on its signal, or restart the process`;
+    const fault: JobFault = { state: 'hung', message };
+    this.#enter({ name: 'aborted', fault });
+    this.#after(Math.max(handoverMs, timing.leaderTimeoutMs), () => {
+      this.#enter({ name: 'hung', fault });
+      this.#hooks.onFault();
+    });
+  }
+
+  #backOff(failedIn: Leadership, cause: unknown): void {
+    const { clock, timing } = this.#hooks.options;
+    const doubledMs = Math.max(2 * this.#backoffMs, MIN_BACKOFF * timing.leaderTimeoutMs);
+    this.#backoffMs = Math.min(doubledMs, MAX_BACKOFF * timing.leaderTimeoutMs);
+    const message = `the whileLeader job failed: ${textOf(cause)}; this node backs off for ${this.#backoffMs} ms and then retries whenever it is the leader`;
+    const expiresAt = clock.now() + FAULT_LIFETIME * this.#backoffMs;
+    this.#retryFault = { fault: { state: 'retrying', message }, expiresAt };
+    this.#enter({ name: 'backoff', failedIn });
+    this.#after(this.#backoffMs, () => this.#enter({ name: 'waiting' }));
+    this.#hooks.emitError(new RaftError('JOB_FAILED', message, { cause }));
+    this.#hooks.onFault();
+  }
+
+  #reportLateFailure(cause: unknown, signal: AbortSignal): void {
+    const isAbort = cause instanceof Error && cause.name === 'AbortError';
+    if (isAbort || cause === signal.reason) return;
+    const message = `the whileLeader job failed after its signal was aborted: ${textOf(cause)}`;
+    this.#hooks.emitError(new RaftError('LISTENER_FAILED', message, { cause }));
+  }
+
+  #enter(state: JobState): void {
+    this.#cancelTimer();
+    this.#state = state;
+    this.#wake();
+  }
+
+  /** Sets a timer that lasts until the next transition. */
+  #after(ms: number, run: () => void): void {
+    if (!this.#isClosed) this.#cancelTimer = detached(() => this.#hooks.options.clock.setTimer(run, ms));
+  }
+
+  async #nextUpdate(): Promise<void> {
+    // The lease check runs abort listeners, which may have closed this job.
+    if (this.#isClosed) return;
+    await new Promise<void>((resolve) => {
+      this.#wake = resolve;
+    });
+  }
+}
+
+/** Stops any work that a failed attempt left behind, which would otherwise overlap with a retry in the same term. */
+function abortFailed({ controller }: Attempt, cause: unknown): void {
+  if (!controller.signal.aborted)
+    controller.abort(new RaftError('JOB_FAILED', 'the whileLeader job failed', { cause }));
+}

@@ -1,0 +1,54 @@
+import type { RaftError } from '../../core/errors.js';
+import type { Mailbox } from '../mailbox.js';
+import type { ResolvedRuntimeOptions } from '../options.js';
+import type { Waiters } from '../waiters.js';
+
+/** The argument of a `whileLeader` job, and the result of `elect`. */
+export interface LeaderContext {
+  /**
+   * Aborted as soon as leadership is lost or a handover begins, and after the job throws. `aborted` and `throwIfAborted()` check the
+   * lease on every call, so they are correct even in the first statement after a process pause. `fetch`, timers and derived signals
+   * rely on the `abort` event, which comes slightly later.
+   */
+  readonly signal: AbortSignal;
+  /** The term of this leadership. Send it with each write, so that the receiver can reject writes from an earlier leader. */
+  readonly fencingToken: number;
+}
+
+/** Options of a call that waits. Abort `signal` to stop waiting. */
+export interface WaitOptions {
+  readonly signal?: AbortSignal;
+}
+
+/** Options of `whileLeader`. */
+export interface JobOptions extends WaitOptions {
+  /**
+   * Whether to run the job again after it throws. Either way, leadership is handed over so that another node can try. With `false`,
+   * `whileLeader` rejects. With `true`, an `error` event (`JOB_FAILED`) reports the failure, and this node does not run the job for 2
+   * election timeouts, doubling with each failure up to 20. The node can still lead and run its other jobs during that backoff.
+   *
+   * @default false
+   */
+  readonly retry?: boolean;
+}
+
+export type JobFunction = (context: LeaderContext) => unknown;
+
+export type JobRunnerOptions = Pick<ResolvedRuntimeOptions, 'ip' | 'clock' | 'handoverMs' | 'timing'>;
+
+/** The node or group that a `JobRunner` belongs to. */
+export interface JobOwner {
+  /** Its core and input queue, or null while it is stopped. */
+  mailbox(): Mailbox | null;
+  /** Whether it may act as the leader right now. If not, it calls `JobRunner.onLeadershipLost`. */
+  isLeader(): boolean;
+  leaseLeftMs(): number;
+  /** Set while a requested start has not begun. Calls made in that time belong to the next run. */
+  pendingStart(): Waiters<void> | null;
+  /** Whether the peer `ip` is known to have a job fault. */
+  peerHasFault?(ip: string): boolean;
+  /** Called when `JobRunner.faults` may have a new entry. */
+  onFault?(): void;
+  emitError(error: RaftError): void;
+  warn(code: 'SLOW_JOB' | 'JOB_NOT_RUNNING', message: string): void;
+}
