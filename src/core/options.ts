@@ -60,7 +60,12 @@ export interface RaftCoreOptions {
 export function checkCoreOptions(options: RaftCoreOptions): void {
   checkOption('peers', options?.peers?.self !== undefined, 'a RaftPeerSet', options?.peers);
   const { peers, random, registry, releaseOnDisconnect, nacosDatums } = options;
-  checkOption('random', typeof random === 'function', 'a function such as Math.random', random);
+  checkOption(
+    'random',
+    typeof random === 'function',
+    'a function that returns a random number in [0, 1)',
+    random,
+  );
   const isOurs = registry !== undefined || releaseOnDisconnect === true;
   checkOption('rules', !(peers.isNacos && isOurs), "'raftbeat' with registry or releaseOnDisconnect");
   const isRight = peers.isNacos === (nacosDatums !== undefined);

@@ -173,6 +173,7 @@ function resolveMembers(
   checkOption('members', members.some(isOwn), `a list that includes this node (${ip})`, members);
   const hasVoter = members.some((member) => typeof member === 'string' || member?.observer !== true);
   checkOption('members', hasVoter, 'at least one voting member', members);
+  if (members.some((member) => (typeof member === 'string' ? member : member?.ip) === ip)) return members;
   // Give this node's entry the spelling of `ip`, so that the two can be compared with `===`.
   return members.map((member) => {
     if (!isOwn(member)) return member;
