@@ -34,6 +34,7 @@ import {
   saveForReply,
   snapshot,
 } from './state.js';
+import { acceptSteady, isSteady } from './steady-heartbeat.js';
 import { resolveTiming, type Timing } from './timing.js';
 import { applyMembers, storeIdentity, votes } from './voting-rights.js';
 
@@ -187,6 +188,9 @@ export class RaftCore implements Core {
    * @throws RaftError `INVALID_STATE`, `OUT_OF_DATE`, `CONFLICTING_LEADER`, `UNKNOWN_PEER`, `DUPLICATE_PEER`, `REJOINING`
    */
   receivedBeat(received: Beat, now: number): BeatReply {
+    // Shortcut for a repeated heartbeat that only moves the timers. The result is the same as below.
+    if (isSteady(this, received)) return acceptSteady(this, received, now);
+
     const beat = this.peers.normalized(received);
     const remote = beat.peer;
     const local = this.self;

@@ -18,13 +18,18 @@ export function input<T>(core: Core, now: number, act: () => T): T {
 
 /** Begins an input. A leader whose lease is over steps down first, and so never answers as a leader. */
 export function enter(core: Core, now: number): void {
+  advance(core, now);
+  core.peers.hold();
+  checkLease(core);
+}
+
+/** Advances the clock, and starts the timers on the first input. */
+export function advance(core: Core, now: number): void {
   if (!Number.isFinite(now)) throw invalidTime(now);
   const isFirst = core.state.now === -Infinity;
   // Time never goes backwards, even if the caller's clock does.
   core.state.now = Math.max(core.state.now, now);
   if (isFirst) core.elections.start(core);
-  core.peers.hold();
-  checkLease(core);
 }
 
 /** Ends an input: queues the save of what changed, then emits the events. */

@@ -1,0 +1,33 @@
+import { localPeerReply, promiseMs, resetTimers } from './follower.js';
+import { advance } from './frame.js';
+import type { Beat, BeatReply } from './messages.js';
+import type { Core } from './state.js';
+
+// An optimization of `RaftCore.receivedBeat` that adds no rules. Without it, that method is 3.8 times as fast as liferaft
+// (`npm run bench -- hot`), below the project's floor of 5.
+
+/** Whether a heartbeat comes from the current leader and leaves nothing to reject, save, fetch or announce. */
+export function isSteady(core: Core, { peer, leaderTimeoutMs = 0 }: Beat): boolean {
+  const { state, term, voteFor } = core.self;
+  return (
+    state === 'FOLLOWER' &&
+    peer.state === 'LEADER' &&
+    peer.term === term &&
+    peer.ip === core.peers.leader?.ip &&
+    voteFor !== null &&
+    leaderTimeoutMs <= core.state.saving.promisedMs &&
+    core.state.openSaves === 0 &&
+    core.peers.state.markedLeaders === 1 &&
+    core.registry === null &&
+    core.nacosDatums === null
+  );
+}
+
+/** The steps of `receivedBeat` that have an effect on a steady heartbeat. */
+export function acceptSteady(core: Core, beat: Beat, now: number): BeatReply {
+  advance(core, now);
+  core.state.promise.until = core.state.now + promiseMs(core.timing, beat);
+  resetTimers(core, beat);
+  core.peers.update(beat.peer);
+  return localPeerReply(core, beat, undefined);
+}
