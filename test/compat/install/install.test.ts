@@ -92,7 +92,8 @@ test.runIf(await isInstalled('git'))('installs from a git URL and elects a leade
 });
 
 test('works with the lowest supported version of each optional peer dependency', async () => {
-  const lowest = Object.entries<string>(peerDependencies).map(
+  // Any croner may be installed beside raftbeat; raftbeat/schedule checks the version when it is used.
+  const lowest = Object.entries<string>({ ...peerDependencies, croner: '11.0.0' }).map(
     ([name, range]) => `${name}@${/\d+\.\d+\.\d+/.exec(range)}`,
   );
   expect(await installAndRun([...lowest, await tarball()], 'peers.mjs')).toBe('replicated');
