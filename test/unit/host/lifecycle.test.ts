@@ -179,7 +179,11 @@ describe('a save that fails', () => {
     await hosts.advance(0);
     site.store.saveFault = new Error('the disk is full');
     for (const other of others(hosts, site))
-      for (const name of leads(other.raft)) void other.raft.group(name).resign(site.ip);
+      for (const name of leads(other.raft))
+        other.raft
+          .group(name)
+          .resign(site.ip)
+          .catch(() => {});
     await hosts.until(() => site.errors.length > 0);
     expect(leads(site.raft)).toEqual([]);
     expect(signals.map(({ aborted }) => aborted)).toEqual([true]);
@@ -271,9 +275,10 @@ describe('resign', () => {
     await hosts.elect();
     const { leader, others } = hosts.rolesOf('g0');
     const before = hosts.names.slice(1).map((name) => hosts.leadersOf(name));
-    expect(await hosts.group(leader.ip).resign(others[1].ip)).toBe(others[1].ip);
+    const resigned = hosts.group(leader.ip).resign(others[1].ip);
     expect(hosts.group(leader.ip).isLeader()).toBe(false);
     await hosts.until(() => hosts.leadersOf('g0')[0] === others[1].ip, H);
+    expect(await resigned).toBe(others[1].ip);
     expect(hosts.names.slice(1).map((name) => hosts.leadersOf(name))).toEqual(before);
   });
 

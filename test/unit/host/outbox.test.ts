@@ -144,7 +144,11 @@ test('A host that has missed two beats is still asked for its vote', async () =>
   );
   const before = hosts.sent(A, 'beats').length;
   await hosts.until(() => hosts.sent(A, 'beats').length >= before + 4);
-  await hosts.group(B, name).resign(A);
+  hosts
+    .group(B, name)
+    .resign(A)
+    .catch(() => {});
+  await hosts.advance(0);
   await hosts.advance(H / 10);
   expect(hosts.group(A, name).state).toBe('LEADER');
 });
@@ -161,7 +165,8 @@ test('Groups that are elected while a long list is under way get their first bea
   );
   const names = leads(hosts.site(B).raft);
   for (const some of [names.slice(0, 60), names.slice(60, 61), names.slice(61, 62)]) {
-    await Promise.all(some.map((name) => hosts.group(B, name).resign(A)));
+    void Promise.allSettled(some.map((name) => hosts.group(B, name).resign(A)));
+    await hosts.advance(0);
     await hosts.advance(1);
   }
   await hosts.advance(H / 2);

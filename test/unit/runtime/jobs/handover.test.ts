@@ -158,7 +158,9 @@ describe('the signal of a job', () => {
     await lab.advance(2 * L);
     // Each is asked first by one of the ways in which it can be asked.
     expect(contexts[0]?.signal.reason).toMatchObject({ code: 'NOT_LEADER', term: 1 });
-    expect(() => contexts[1]?.signal.throwIfAborted()).toThrow('leads no longer');
+    expect(() => contexts[1]?.signal.throwIfAborted()).toThrow(
+      expect.objectContaining({ code: 'NOT_LEADER' }),
+    );
     expect(contexts.map(({ signal }) => signal.aborted)).toEqual([true, true, true]);
   });
 

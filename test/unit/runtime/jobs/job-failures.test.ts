@@ -68,7 +68,7 @@ describe('a job that throws while its process leads', () => {
     expect(leader.errors).toMatchObject([{ code: 'JOB_FAILED', cause: failure }]);
   });
 
-  test('is run again with `retry`, by a leadership of its own, after delays that grow', async () => {
+  test('is retried in the same term with exponential backoff if no other node can lead', async () => {
     const lab = new Lab([A]);
     await lab.start();
     const { node, errors } = lab.peer(A);
@@ -85,7 +85,7 @@ describe('a job that throws while its process leads', () => {
     await lab.until(() => begun.length === 6, 100 * L);
     const pauses = begun.slice(1).map((at, index) => Math.round((at - (begun[index] ?? 0)) / L));
     expect(pauses).toEqual([2, 4, 8, 16, 20]);
-    expect(tokens).toEqual([1, 2, 3, 4, 5, 6]);
+    expect(tokens).toEqual([1, 1, 1, 1, 1, 1]);
     expect(errors[0]).toMatchObject({ code: 'JOB_FAILED', cause: failure });
     await node.stop();
     expect(await outcome(ended)).toBe('resolved');
@@ -123,16 +123,22 @@ describe('a job that throws while its process leads', () => {
     await lab.until(() => runs === 3, 20 * L);
   });
 
-  test('stands back with `retry`, not even to be ordered to lead, while another process works', async () => {
+  test('leaves its node electable with `retry`, and sits out its backoff if leadership returns', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
-    const ended = leader.node.whileLeader(() => Promise.reject(failure), { retry: true });
+    const startedAt: number[] = [];
+    const job = (): never => {
+      startedAt.push(lab.now);
+      throw failure;
+    };
+    void leader.node.whileLeader(job, { retry: true });
     await lab.until(() => lab.leaders.some((ip) => ip !== leader.ip));
-    const next = lab.node(lab.leaders[0] ?? '');
-    const refused = expect(next.resign(leader.ip)).rejects.toMatchObject({ code: 'REFUSED_TRANSFER' });
-    await lab.advance(L / 2);
-    await refused;
-    expect(await outcome(ended)).toBe('pending');
+    void lab.node(lab.leaders[0] ?? '').resign(leader.ip);
+    await lab.advance(L);
+    expect([lab.leaders, startedAt.length]).toEqual([[leader.ip], 1]);
+    expect(leader.events).toContain('warning JOB_NOT_RUNNING');
+    await lab.until(() => startedAt.length === 2);
+    expect(startedAt[1]! - startedAt[0]!).toBe(2 * L);
   });
 });
 

@@ -380,15 +380,19 @@ describe('resign', () => {
     expect(lab.sent(leader.ip, 'transfer')).toHaveLength(1);
   });
 
-  test('rejects when the node is stopped before the answer', async () => {
+  test('delays a stop until its transfer has been answered or has timed out', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     lab.network.treat((_from, _to, { type }) => (type === 'transfer' ? LOSE : null));
     const resigned = leader.node.resign();
     resigned.catch(() => {});
     await settle();
-    await leader.node.stop();
-    await expect(resigned).rejects.toMatchObject({ code: 'NOT_RUNNING' });
+    const stopped = leader.node.stop();
+    await lab.advance(L / 2);
+    expect(leader.transport.stops).toBe(0);
+    await lab.advance(L / 2);
+    await stopped;
+    await expect(resigned).rejects.toMatchObject({ code: 'TIMEOUT' });
   });
 });
 
