@@ -126,8 +126,10 @@ export { recoverCluster } from './stores/recover.js';
 export { MemoryNetwork, MemoryTransport } from './transports/memory.js';
 export type {
   CommonMetrics,
+  EventLoopDelay,
   Health,
   HostMetrics,
+  JobFault,
   LeaderChange,
   LinkMetrics,
   PeerMetrics,

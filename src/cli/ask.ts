@@ -5,8 +5,8 @@ import { settingsOf } from '../transports/http/options.js';
 import { readRevision } from '../wire/data.js';
 import { REFUSALS, replyFields } from '../wire/error-reply.js';
 import type { Fields } from '../wire/fields.js';
-import type { Health } from '../wire/metrics-reply.js';
 import type { StateReply } from '../wire/replies.js';
+import { type ReportedHealth, readHealth } from '../wire/voting-status.js';
 import type { Address } from './address.js';
 import type { Asking } from './options.js';
 
@@ -21,13 +21,18 @@ const FAILURES: ReadonlySet<string> = new Set([
 
 /** Asks a peer for its state. @throws RaftError with the reason why there is no answer */
 export async function askState(address: Address, asking: Asking): Promise<View> {
+  return readView(await fetchState(address, asking));
+}
+
+/** Returns the undecoded `state` reply of a node or host. @throws RaftError with the reason why there is none */
+export async function fetchState(address: Address, asking: Asking): Promise<unknown> {
   const exchange = new RawHttpClient(reaching(address, asking));
   const request = { method: 'GET', path: `${address.path}/state`, headers: {}, body: Buffer.alloc(0) };
   try {
     const { status, body } = await inTime(address, asking, (signal) =>
       exchange.send(address.url, request, signal),
     );
-    return readView(parse(status, body));
+    return parse(status, body);
   } finally {
     exchange.close();
   }
@@ -81,19 +86,24 @@ function parse(status: number, body: Buffer): unknown {
 }
 
 /** A peer's answer to `state`. An older version does not say whether it votes, or how the cluster is. */
-export interface View extends Omit<StateReply, 'peers' | 'votes'>, Partial<Pick<StateReply, 'votes'>> {
+export interface View
+  extends Omit<StateReply, 'peers' | 'votes' | 'members' | 'health'>,
+    Partial<Pick<StateReply, 'votes'>> {
   /** The ips of all members, as it knows them. */
   readonly members: readonly string[];
+  readonly health?: ReportedHealth;
 }
 
 const MAX_MEMBERS = 1_000;
-const MAX_TEXT = 100_000;
 
 /** Reads the answer to `state`. @throws RaftError the refusal, `UNSUPPORTED`, or `BAD_REPLY` */
-function readView(raw: unknown): View {
+export function readView(raw: unknown): View {
   const fields = replyFields(raw);
   if (fields.has('groups'))
-    throw new RaftError('UNSUPPORTED', 'it is a host of groups, and each group has its own leader');
+    throw new RaftError(
+      'UNSUPPORTED',
+      'it is a host of groups, and each group has its own leader; check it with `raftbeat state --voters`',
+    );
   return {
     ip: fields.ip('ip'),
     state: fields.state('state'),
@@ -107,8 +117,4 @@ function readView(raw: unknown): View {
     ...(fields.has('health') ? { health: readHealth(fields.object('health')) } : {}),
     members: fields.has('peers') ? fields.list('peers', MAX_MEMBERS, (peer) => peer.ip('ip')) : [],
   };
-}
-
-function readHealth(fields: Fields): Health {
-  return { ok: fields.boolean('ok'), text: fields.text('text', MAX_TEXT) };
 }

@@ -2,10 +2,20 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { RaftError } from '../core/errors.js';
 import type { MembersRequest } from '../core/messages.js';
+import { decodeVotingStatus } from '../wire/voting-status.js';
 import { type Address, readAddress } from './address.js';
-import { askState, giveOrder } from './ask.js';
+import { askState, fetchState, giveOrder } from './ask.js';
 import { bad, type Command } from './command.js';
-import { ASKING, ASKING_HELP, type Asking, readOrdering, SECRET_FILE_HELP, SECRET_HELP } from './options.js';
+import {
+  ASKING,
+  ASKING_HELP,
+  type Asking,
+  readAsking,
+  readOrdering,
+  SECRET_FILE_HELP,
+  SECRET_HELP,
+} from './options.js';
+import { tableOf } from './table.js';
 
 const CHANGES = {
   add: { action: 'addPeer', done: 'is a member now, and receives all data; promote it to give it a vote' },
@@ -20,6 +30,7 @@ const POLL_MS = 200;
 const OPTIONS = {
   ...ASKING,
   'secret-file': { type: 'string' },
+  list: { type: 'boolean', default: false },
   add: { type: 'string', multiple: true },
   promote: { type: 'string', multiple: true },
   remove: { type: 'string', multiple: true },
@@ -27,9 +38,10 @@ const OPTIONS = {
 
 export const members: Command = {
   usage: 'members URL',
-  summary: 'Changes the members of a cluster with a registry, one at a time: adds, promotes or removes one.',
+  summary: 'Lists the members, or adds, promotes or removes one in a cluster with a registry.',
   details: `URL is the address of any member, as for \`raftbeat state\`. ${SECRET_HELP}
 
+  --list            list the members with their roles and priorities; needs neither a secret nor a registry
   --add IP          add a running peer as an observer, which receives all data
   --promote IP      give an observer a vote, once it has nearly all data
   --remove IP       remove a peer, whether it runs or not
@@ -38,12 +50,18 @@ ${ASKING_HELP}
 
 If a peer is still starting or catching up, or there is no leader, the command tries again until --timeout is over.
 
-Exit codes: 0: the change is committed; 1: it is not, or that is unknown; 2: the command was called wrongly.`,
+Exit codes: 0: the members were listed or the change is committed; 1: it failed, or the outcome is unknown; 2: the command was called wrongly.`,
   run: async (args) => {
     const { values, positionals } = parseArgs({ args: [...args], options: OPTIONS, allowPositionals: true });
-    const asking = readOrdering(values);
     const [url, more] = positionals;
     if (url === undefined || more !== undefined) throw bad('members: expected one URL, that of any member');
+    if (values.list) {
+      if (values.add ?? values.promote ?? values.remove)
+        throw bad('members: --list cannot be combined with a change');
+      await list(readAddress(url), readAsking(values), values.json);
+      return 0;
+    }
+    const asking = readOrdering(values);
     const { name, ip } = readChange(values);
     const { action, done } = CHANGES[name];
     await change(readAddress(url), asking, { type: 'members', action, ip });
@@ -51,6 +69,21 @@ Exit codes: 0: the change is committed; 1: it is not, or that is unknown; 2: the
     return 0;
   },
 };
+
+async function list(address: Address, asking: Asking, asJson: boolean): Promise<void> {
+  const status = decodeVotingStatus(await fetchState(address, asking));
+  // Older versions report ids without roles.
+  const members = status.members ?? status.memberIds?.map((ip) => ({ ip, priority: null, observer: null }));
+  if (members === undefined)
+    throw new RaftError('UNSUPPORTED', `${status.ip} runs a version that does not report its members`);
+  const rows = members.map(({ ip, priority, observer }) => [
+    ip,
+    observer === null ? '-' : observer ? 'observer' : 'voter',
+    `${priority ?? '-'}`,
+  ]);
+  if (asJson) console.log(JSON.stringify({ members }));
+  else process.stdout.write(tableOf([['member', 'role', 'priority'], ...rows]));
+}
 
 async function change(
   address: Address,
@@ -92,7 +125,7 @@ function readChange(values: Partial<Record<keyof typeof CHANGES, string[]>>) {
   const [change, more] = names.flatMap((name) => (values[name] ?? []).map((ip) => ({ name, ip })));
   if (change === undefined || more !== undefined)
     throw bad(
-      'members: expected one of --add, --promote and --remove, once, because members change one at a time',
+      'members: expected one of --add, --promote and --remove, once, because members change one at a time; or --list',
     );
   return change;
 }

@@ -2,36 +2,51 @@ import { parseArgs } from 'node:util';
 import { RaftError, textOf } from '../core/errors.js';
 import { keyOf } from '../core/spelling.js';
 import { parseEndpoint } from '../transports/http/wire.js';
-import type { Health } from '../wire/metrics-reply.js';
+import { decodeVotingStatus, type ReportedHealth, type VotingStatus } from '../wire/voting-status.js';
 import { type Address, readAddress } from './address.js';
-import { askState, type View } from './ask.js';
+import { fetchState, readView, type View } from './ask.js';
 import { bad, type Command, plain } from './command.js';
 import { ASKING, ASKING_HELP, type Asking, readAsking } from './options.js';
+import { tableOf } from './table.js';
+import { voterProblems, votersOf } from './voters.js';
+
+const OPTIONS = {
+  ...ASKING,
+  voters: { type: 'boolean', default: false },
+  local: { type: 'boolean', default: false },
+} as const;
 
 export const state: Command = {
   usage: 'state URL...',
-  summary: 'Shows who leads, who is missing, and why.',
-  details: `URL is the address of any member, such as 127.0.0.1:7001. Add the scheme if it is https, and the path of the transport if it is
-not /raft. The other members are asked as well, if their names are addresses. The table shows what each peer reported: for example how
-much of its lease was left, and the newest data that it holds.
+  summary: 'Shows the leader, the state of each member, and how many more failures the cluster tolerates.',
+  details: `URL is the address of any member, such as 127.0.0.1:7001; separate several with spaces or commas. Add the scheme for https,
+and the transport's path if it is not /raft. The other members are queried too if their ids are addresses; otherwise pass every URL.
 
+  --voters          the deploy gate: succeed only when there is a leader and every voter can vote and has finished its startup
+                    wait; also works for hosts of groups
+  --local           query and judge only the given URLs: succeed if they respond and agree on a leader
 ${ASKING_HELP}
 
-Exit codes: 0: all agree on one leader, and nobody is missing; 1: not so; 2: the command was called wrongly.`,
+Exit codes: 0: all members respond and agree on one leader, or the flag's condition holds; 1: otherwise; 2: usage error.`,
   run: async (args) => {
-    const { values, positionals } = parseArgs({ args: [...args], options: ASKING, allowPositionals: true });
+    const { values, positionals } = parseArgs({ args: [...args], options: OPTIONS, allowPositionals: true });
     const asking = readAsking(values);
-    if (positionals.length === 0) throw bad('state: expected the URL of a member');
-    const findings = await findAll(positionals.map(readAddress), asking);
-    const agreement = agreementOf(findings);
-    if (values.json) console.log(JSON.stringify(asJson(findings, agreement), null, 2));
+    const addresses = positionals.flatMap((text) => text.match(/[^\s,]+/g) ?? []).map(readAddress);
+    if (addresses.length === 0) throw bad('state: expected the URL of a member');
+    if (values.voters && values.local) throw bad('state: --voters and --local cannot be combined');
+    const given = await Promise.all(addresses.map((address) => find(address, asking)));
+    const findings = values.local ? given : [...given, ...(await findOthers(addresses, given, asking))];
+    const agreement = values.voters ? agreementOfVoters(findings) : agreementOf(findings);
+    const ok =
+      agreement.problems.length === 0 && (values.local || values.voters || allRespond(agreement.health));
+    if (values.json) console.log(JSON.stringify({ ok, ...asJson(findings, agreement) }, null, 2));
     else print(findings, agreement);
-    return isWell(agreement) ? 0 : 1;
+    return ok ? 0 : 1;
   },
 };
 
-/** The outcome of a question to one peer: what it says of itself, or why there is no answer. */
-export type Finding = { readonly url: string } & (
+/** One member's reply, or the reason why there is none. A host has a `status` but no `view`. */
+export type Finding = { readonly url: string; readonly status?: VotingStatus } & (
   | { readonly view: View }
   | { readonly view: null; readonly problem: string }
 );
@@ -43,7 +58,7 @@ export interface Agreement {
   /** The reasons why they do not agree; empty if they do. */
   readonly problems: readonly string[];
   /** The state of the cluster, as its leader says, or else the first peer that answered; null if none says. */
-  readonly health: Health | null;
+  readonly health: ReportedHealth | null;
 }
 
 /** Judges the findings: all peers must answer, and name the same leader of the same term. */
@@ -68,45 +83,69 @@ function unled({ ip, rejoining }: View): string {
   return `${ip} knows no leader${rejoining ? ': its store is empty, and it waits for others' : ''}`;
 }
 
-function isWell({ problems, health }: Agreement): boolean {
-  return problems.length === 0 && health?.ok !== false;
+/** Like `agreementOf`, but ignores observers and requires every voter to be able to vote. */
+function agreementOfVoters(findings: readonly Finding[]): Agreement {
+  const statuses = findings.flatMap(({ status }) => status ?? []);
+  const voters = new Set(votersOf(statuses).map(keyOf));
+  const nodes = agreementOf(findings.filter(({ view }) => view !== null && voters.has(keyOf(view.ip))));
+  const problems = [...nodes.problems, ...voterProblems(statuses)];
+  const unreachable = agreementOf(findings.filter(({ status }) => status === undefined)).problems;
+  const informed = statuses.find(({ health }) => typeof health?.failuresTolerated === 'number');
+  return {
+    leader: nodes.leader,
+    problems: problems.length === 0 ? [] : [...unreachable, ...problems],
+    health: nodes.health ?? informed?.health ?? null,
+  };
 }
 
-/** Asks the peers at these addresses, and then all other members that the first answer names. */
-async function findAll(addresses: readonly Address[], asking: Asking): Promise<readonly Finding[]> {
-  const findings = await Promise.all(addresses.map((address) => find(address, asking)));
-  const first = findings.findIndex(({ view }) => view !== null);
-  const [address, view] = [addresses[first], findings[first]?.view];
-  if (address === undefined || view === undefined || view === null) return findings;
-  const known = new Set(findings.flatMap((it) => (it.view === null ? [] : keyOf(it.view.ip))));
-  const urls = new Set(addresses.map(({ endpoint }) => keyOf(endpoint)));
-  const others = view.members.filter(
-    (ip) => !known.has(keyOf(ip)) && !urls.has(keyOf(ip)) && parseEndpoint(ip) !== null,
+/** A voter that lost its disk must not fail plain `state`: the runbook waits for success before it readmits that voter. */
+function allRespond(health: ReportedHealth | null): boolean {
+  return health?.missing === undefined ? health?.ok !== false : health.missing.length === 0;
+}
+
+/** Queries the members that the first reply names and that were not queried yet. */
+async function findOthers(
+  addresses: readonly Address[],
+  given: readonly Finding[],
+  asking: Asking,
+): Promise<readonly Finding[]> {
+  const first = given.findIndex(({ status }) => status?.memberIds);
+  const address = addresses[first];
+  if (address === undefined) return [];
+  const queried = new Set(
+    [...given.flatMap(({ status }) => status?.ip ?? []), ...addresses.map(({ endpoint }) => endpoint)].map(
+      keyOf,
+    ),
   );
-  const asked = others.map((ip) => find({ ...address, url: ip, endpoint: ip }, asking));
-  return [...findings, ...(await Promise.all(asked))];
+  const others = (given[first]?.status?.memberIds ?? []).filter(
+    (ip) => !queried.has(keyOf(ip)) && parseEndpoint(ip) !== null,
+  );
+  return Promise.all(others.map((ip) => find({ ...address, url: ip, endpoint: ip }, asking)));
 }
 
 async function find(address: Address, asking: Asking): Promise<Finding> {
-  const { url } = address;
+  let known: Pick<Finding, 'url' | 'status'> = { url: address.url };
   try {
-    return { url, view: await askState(address, asking) };
+    const reply = await fetchState(address, asking);
+    const status = decodeVotingStatus(reply);
+    if (status.isHost) known = { ...known, status };
+    return { ...known, status, view: readView(reply) };
   } catch (error) {
-    return { url, view: null, problem: error instanceof RaftError ? error.message : textOf(error) };
+    return { ...known, view: null, problem: error instanceof RaftError ? error.message : textOf(error) };
   }
 }
 
 function asJson(findings: readonly Finding[], agreement: Agreement): object {
   const { leader, problems, health } = agreement;
   return {
-    ok: isWell(agreement),
     health: health?.text ?? null,
+    failuresTolerated: health?.failuresTolerated ?? null,
     leader: leader?.ip ?? null,
     term: leader?.term ?? null,
     problems,
     peers: findings.map((it) =>
       it.view === null
-        ? { url: it.url, reachable: false, problem: it.problem }
+        ? { url: it.url, reachable: it.status?.isHost === true, problem: it.problem }
         : { url: it.url, reachable: true, ...it.view },
     ),
   };
@@ -126,7 +165,8 @@ function roleOf({ state, rejoining, votes }: View): string {
   return votes === false ? 'OBSERVER' : state;
 }
 
-function rowOf({ url, view }: Finding): readonly string[] {
+function rowOf({ url, view, status }: Finding): readonly string[] {
+  if (status?.isHost) return [status.ip, 'HOST', '-', '-', '-', '-', 'yes'];
   if (view === null) return [url, '-', '-', '-', '-', '-', 'no'];
   const { ip, term, leader, leaseMs, revision } = view;
   return [
@@ -138,13 +178,4 @@ function rowOf({ url, view }: Finding): readonly string[] {
     revision === undefined ? '-' : `${revision.term}.${revision.seq}`,
     'yes',
   ];
-}
-
-/** Returns a table as lines. Each column is as wide as its widest cell. */
-function tableOf(rows: readonly (readonly string[])[]): string {
-  const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
-  return rows
-    .map((row) => row.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join('  '))
-    .map((line) => `${line.trimEnd()}\n`)
-    .join('');
 }

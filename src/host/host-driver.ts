@@ -12,6 +12,8 @@ import { Alarm } from '../runtime/deadline-timer.js';
 import { createDebug } from '../runtime/debug/debug.js';
 import { failureOf, notRunning } from '../runtime/errors.js';
 import type { Counts } from '../runtime/health/counters.js';
+import { redactJobErrors } from '../runtime/health/health.js';
+import type { HealthMonitor } from '../runtime/health/monitor.js';
 import type { Input } from '../runtime/mailbox.js';
 import { RpcClient } from '../runtime/rpc-client.js';
 import { decodeRequest } from '../wire/decode.js';
@@ -25,6 +27,7 @@ import { GroupPeers, GroupReplica, type RunningHost } from './group-replica.js';
 import { CoalescedHeartbeats } from './heartbeats/coalesced-heartbeats.js';
 import { IdleGroups } from './heartbeats/idle-groups.js';
 import type { ResolvedHostOptions } from './host-options.js';
+import { hostStateReplyOf } from './metrics.js';
 import { Outbox } from './outbox.js';
 import { SaveBatcher } from './save-batcher.js';
 
@@ -50,6 +53,9 @@ export class HostDriver implements RunningHost {
   readonly lease: SharedLease;
   readonly faultyGroups: FaultyGroups = new FaultyGroups();
   isRunning = true;
+  readonly monitor: HealthMonitor;
+  /** When this host last went from leading no group to leading one. */
+  leadingSince = 0;
   readonly #counts: Counts;
   readonly #metrics: () => HostMetrics;
   readonly #failed: (error: RaftError) => void;
@@ -73,17 +79,25 @@ export class HostDriver implements RunningHost {
   constructor(
     options: ResolvedHostOptions,
     counts: Counts,
+    monitor: HealthMonitor,
     metrics: () => HostMetrics,
     failed: (error: RaftError) => void,
   ) {
     this.options = options;
     this.#counts = counts;
+    this.monitor = monitor;
     this.#metrics = metrics;
     this.#failed = failed;
     const { clock, transport, store, timing, ip, members } = options;
     this.lease = new SharedLease(new RaftPeerSet({ local: ip, members }), timing);
     this.now = newHostTime(clock, (ms) => this.#onClockJump(ms));
-    this.requests = new RpcClient(transport, clock, Math.floor(leaseMs(timing)), counts.traffic);
+    this.requests = new RpcClient(
+      transport,
+      clock,
+      Math.floor(leaseMs(timing)),
+      counts.traffic,
+      () => members.ips,
+    );
     this.saveBatcher = new SaveBatcher({ save: (states) => counts.saving(() => store.save(states)) });
     const others = members.ips.filter((one) => one !== ip);
     this.#outboxes = new Map(others.map((other) => [other, new Outbox(other, this)]));
@@ -106,6 +120,7 @@ export class HostDriver implements RunningHost {
     // Leases of all groups go by the same time, which beats are stamped with.
     core.wallClockGained(this.lease.aheadMs);
     this.replicas.set(name, replica);
+    this.monitor.setLeaderless(true, name);
     this.#schedule(replica);
     this.#setAlarm();
     return replica;
@@ -160,6 +175,7 @@ export class HostDriver implements RunningHost {
       if (!this.isRunning) throw notRunning('host');
       const request = decodeRequest(raw);
       type = request.type;
+      this.monitor.checkSender(request, raw);
       const reply = await this.#answer(request);
       this.#counts.traffic.received(type, false);
       return reply;
@@ -173,6 +189,7 @@ export class HostDriver implements RunningHost {
     if (!this.isRunning) return;
     this.isRunning = false;
     this.#alarm.stop();
+    this.monitor.stop();
     for (const replica of [...this.replicas.values()]) this.#close(replica);
     this.saveBatcher.stop(notRunning('host'));
     this.requests.abortAll(notRunning('host'));
@@ -182,6 +199,7 @@ export class HostDriver implements RunningHost {
 
   #close(replica: GroupReplica): void {
     this.replicas.delete(replica.name);
+    this.monitor.setLeaderless(false, replica.name);
     this.heartbeats.drop(replica);
     replica.deadlines?.delete(replica);
     replica.stop();
@@ -204,9 +222,9 @@ export class HostDriver implements RunningHost {
       case 'groups':
         return this.#answerAll(request.requests);
       case 'state':
-        return { ip: this.options.ip, groups: this.replicas.size, leads: this.heartbeats.led.size };
+        return redactJobErrors(hostStateReplyOf(this));
       case 'metrics':
-        return this.#metrics();
+        return redactJobErrors(this.#metrics());
       default:
         throw new RaftError('UNSUPPORTED', `this peer is a host of groups, and takes no ${request.type}`);
     }
@@ -226,6 +244,7 @@ export class HostDriver implements RunningHost {
   }
 
   #answerOne(group: string, request: GroupRequest): GroupReply | Promise<GroupReply> {
+    if (request.type === 'peer' && request.id !== undefined) this.monitor.onPeerRequest(request.id);
     const replica = this.replicas.get(group);
     if (replica !== undefined) return replica.submit(inputOf(request)).catch(errorReply);
     return { code: 'UNKNOWN_GROUP', message: `this host does not take part in ${group}` };
@@ -276,6 +295,8 @@ export class HostDriver implements RunningHost {
         ?.put(replica, id === undefined ? { type: 'peer' } : { type: 'peer', id, sender: this.options.ip });
     } else if (output.type === 'send') {
       const { request, to } = output;
+      if (request.type === 'beat' && this.heartbeats.led.size === 0)
+        this.leadingSince = this.options.clock.now();
       if (request.type === 'beat') this.heartbeats.addLed(replica);
       else if (request.type === 'transfer') for (const ip of to) this.#sendTransfer(replica, ip, request);
       else for (const ip of to) this.#outboxes.get(ip)?.put(replica, request as GroupRequest);

@@ -9,8 +9,9 @@ import { detached } from '../runtime/async-context.js';
 import { notRunning } from '../runtime/errors.js';
 import { ExitSignals } from '../runtime/exit-signals.js';
 import { Counts } from '../runtime/health/counters.js';
+import { HealthMonitor } from '../runtime/health/monitor.js';
 import { Reporter } from '../runtime/health/reporter.js';
-import type { RaftWarning } from '../runtime/health/warnings.js';
+import { emptyStoreText, noMembersText, type RaftWarning } from '../runtime/health/warnings.js';
 import { ScheduleHost } from '../runtime/jobs/schedule-host.js';
 import { closeAll, Lifecycle } from '../runtime/lifecycle.js';
 import type { Receive } from '../runtime/transport.js';
@@ -20,6 +21,7 @@ import type { HostMetrics } from '../wire/metrics-reply.js';
 import { type GroupHost, RaftGroup } from './group.js';
 import { HostDriver } from './host-driver.js';
 import { type RaftHostOptions, type ResolvedHostOptions, resolveHostOptions } from './host-options.js';
+import { type HostState, hostHealthOf, hostMetricsOf } from './metrics.js';
 
 export type { RaftGroup } from './group.js';
 export type { RaftHostOptions } from './host-options.js';
@@ -154,19 +156,16 @@ export class RaftHost extends Emitter<RaftHostEvents> {
 
   /** Returns the state of this host, and its counters since it was created, for all groups together. The result can be written as JSON. */
   metrics(): HostMetrics {
-    const { ip, members, timing, clock } = this.#options;
-    const now = clock.now();
+    return { ...hostMetricsOf(this.#state), ...this.#groupHost.schedules.metrics() };
+  }
+
+  get #state(): HostState {
     return {
-      ip,
-      isRunning: this.#driver !== null,
-      leaderTimeoutMs: timing.leaderTimeoutMs,
+      options: this.#options,
+      counts: this.#counts,
+      driver: this.#driver,
       groups: this.#groups.size,
-      ...this.#groupHost.schedules.metrics(),
-      leads: this.#driver?.heartbeats.led.size ?? 0,
-      ...this.#counts.metrics(),
-      peers: members.ips
-        .filter((other) => other !== ip)
-        .map((other) => this.#counts.traffic.linkTo(other, now)),
+      jobFaults: this.#driver?.faultyGroups.faults() ?? [],
     };
   }
 
@@ -226,6 +225,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
 
   #told(group: RaftGroup, name: keyof RaftEvents, event: unknown): void {
     this.#counts.told(name, event);
+    if ((name === 'makeLeader' || name === 'leaderLost') && this.#driver?.replicas.has(group.name))
+      this.#driver.monitor.setLeaderless(name === 'leaderLost', group.name);
     const hasErrorListener = group.listenerCount('error') + this.listenerCount('error') > 0;
     this.#reporter.report(name, event, hasErrorListener, group.name);
     if (name === 'makeLeader') this.emit('makeLeader', group, event as MakeLeaderEvent);
@@ -238,8 +239,12 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     this.#failure = null;
     for (const group of this.#groups.values()) group.started();
     this.#stored = new Map(await store.open(ip, (error) => this.#failed(error)));
+    const isEmpty = this.#stored.size === 0;
+    const promisedMs = [...this.#stored.values()].reduce((max, state) => Math.max(max, state.promisedMs), 0);
     const metrics = (): HostMetrics => this.metrics();
-    const driver = new HostDriver(this.#options, this.#counts, metrics, (error) => this.#failed(error));
+    const driver = new HostDriver(this.#options, this.#counts, this.#newMonitor(), metrics, (error) =>
+      this.#failed(error),
+    );
     this.#driver = driver;
     try {
       for (const group of this.#groups.values()) this.#open(driver, group);
@@ -252,11 +257,26 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       );
       if (!driver.isRunning) throw new RaftError('NOT_RUNNING', 'this host is not running');
       driver.start();
+      driver.monitor.start(promisedMs);
     } catch (error) {
       this.#end(driver);
       await this.#close().catch(() => {});
       throw error;
     }
+    if (isEmpty && store.durable)
+      this.emit('warning', { code: 'EMPTY_STORE', message: emptyStoreText(ip, false) });
+    for (const warning of this.#options.warnings) this.emit('warning', warning);
+    if (this.#options.listsNobody) this.emit('warning', { code: 'NO_MEMBERS', message: noMembersText(ip) });
+  }
+
+  #newMonitor(): HealthMonitor {
+    return new HealthMonitor(this.#options, {
+      kind: 'host',
+      members: () => this.#options.members.members,
+      health: () => hostHealthOf(this.#state),
+      warn: (warning) => this.emit('warning', warning),
+      error: (error) => this.emit('error', error),
+    });
   }
 
   async #stop(started: Promise<void> | null): Promise<void> {

@@ -34,7 +34,9 @@ export interface Watch {
   readonly received: (type: RaftRequest['type'] | 'unknown', isRefused: boolean) => void;
   readonly metrics: () => RaftMetrics;
   /** Called with each request whose sender is not a member. */
-  readonly isUnknown?: (request: unknown) => void;
+  readonly isUnknown?: (raw: unknown, request: RaftRequest) => void;
+  /** The remaining startup wait. */
+  readonly startupWaitMs?: () => number;
   /** Called with the id of each request for the state of this peer. */
   readonly asked?: (id: number | undefined) => void;
 }
@@ -76,16 +78,16 @@ export class RaftController {
    * @param gone aborted if the sender disconnects before it gets its answer
    */
   async receive(raw: unknown, gone?: AbortSignal): Promise<RaftReply> {
-    let type: RaftRequest['type'] | 'unknown' = 'unknown';
+    let request: RaftRequest | undefined;
     try {
-      const request = decodeRequest(raw);
-      type = request.type;
+      request = decodeRequest(raw);
       const reply = await this.#answer(request, gone);
-      this.#watch?.received(type, false);
+      this.#watch?.received(request.type, false);
       return reply;
     } catch (error) {
-      this.#watch?.received(type, true);
-      if (error instanceof RaftError && error.code === 'UNKNOWN_PEER') this.#watch?.isUnknown?.(raw);
+      this.#watch?.received(request?.type ?? 'unknown', true);
+      if (request && error instanceof RaftError && error.code === 'UNKNOWN_PEER')
+        this.#watch?.isUnknown?.(raw, request);
       return errorReply(error);
     }
   }
@@ -133,8 +135,14 @@ export class RaftController {
       rejoining: core.rejoining,
       votes: core.votes,
       peers: core.peers.allPeers().map((peer) => peer.snapshot()),
+      members: core.peers.members,
     }));
-    return this.#watch === null ? reply : { ...reply, health: this.#watch.metrics().health };
+    if (this.#watch === null) return reply;
+    return {
+      ...reply,
+      startupWaitMs: this.#watch.startupWaitMs?.() ?? 0,
+      health: this.#watch.metrics().health,
+    };
   }
 
   get #originals(): NacosRegistry {

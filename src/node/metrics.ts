@@ -1,9 +1,12 @@
+import type { RaftCore } from '../core/core.js';
+import type { Member } from '../core/membership.js';
 import type { RaftPeerSet } from '../core/peer-set.js';
 import type { Datums } from '../core/registry/datums.js';
 import { NO_REVISION } from '../core/revision.js';
 import type { Counts } from '../runtime/health/counters.js';
-import { healthOf } from '../runtime/health/health.js';
-import type { PeerMetrics, RaftMetrics } from '../wire/metrics-reply.js';
+import { type ClusterView, stoppedHealth } from '../runtime/health/health.js';
+import type { HealthMonitor } from '../runtime/health/monitor.js';
+import type { JobFault, PeerMetrics, RaftMetrics } from '../wire/metrics-reply.js';
 import type { Driver } from './driver.js';
 import type { ResolvedOptions } from './options.js';
 
@@ -12,13 +15,15 @@ export interface NodeNow {
   readonly counts: Counts;
   readonly peers: RaftPeerSet;
   readonly driver: Driver | null;
+  readonly monitor: HealthMonitor | null;
+  readonly jobFaults: readonly JobFault[];
   readonly datums: Datums | null;
   readonly isLeader: boolean;
   readonly leader: string | null;
 }
 
 export function metricsOf(node: NodeNow): RaftMetrics {
-  const { options, counts, peers, driver, datums, isLeader, leader } = node;
+  const { options, counts, peers, driver, monitor, datums, isLeader, leader } = node;
   const { ip, clock, timing } = options;
   const { changes } = counts;
   const leaseLeftMs = driver?.look((core, now) => core.leaseLeftMs(now)) ?? 0;
@@ -33,13 +38,13 @@ export function metricsOf(node: NodeNow): RaftMetrics {
     rejoining: driver?.look((core) => core.rejoining) ?? false,
     peers: peers.others.map((other) => peerMetrics(other, node)),
   };
-  const votes = driver?.look((core) => core.votes) ?? false;
+  const view = driver && viewOf(node, driver.core, shown.peers, now - (leaderSinceMs ?? now));
   return {
     ...shown,
     state: peers.self.state,
     term: peers.self.term,
     leaderSinceMs,
-    health: healthOf({ ...shown, votes, sinceMs: now - (leaderSinceMs ?? now), now }),
+    health: view && monitor ? monitor.assess(view) : stoppedHealth(ip),
     leaseLeftMs: leaseLeftMs === Infinity ? null : leaseLeftMs,
     // An observer is no voter, and always only learns: nothing is wrong with it.
     learning: driver?.look((core) => core.isLearner && peers.isVoter(ip)) ?? false,
@@ -52,6 +57,34 @@ export function metricsOf(node: NodeNow): RaftMetrics {
     reads: counts.reads.tally(),
     ...counts.metrics(),
     changes,
+  };
+}
+
+function viewOf(
+  { options, peers, isLeader, leader, jobFaults }: NodeNow,
+  core: RaftCore,
+  others: readonly PeerMetrics[],
+  leadingMs: number,
+): ClusterView {
+  const member = (ip: string): Required<Member> => peers.member(ip) ?? { ip, priority: 0, observer: true };
+  return {
+    role: isLeader ? 'leader' : leader === null ? 'leaderless' : 'follower',
+    headline: leader === null ? 'There is no leader' : `${leader} is the leader`,
+    isHost: false,
+    self: {
+      ...member(options.ip),
+      silentMs: 0,
+      problem: null,
+      noVote: core.rejoining ? 'emptyStore' : core.isLearner ? 'lostData' : null,
+      revision: core.datums?.last ?? null,
+    },
+    peers: others.map((peer) => ({
+      ...member(peer.ip),
+      ...peer,
+      noVote: peer.isLearner ? 'lostData' : null,
+    })),
+    leadingMs,
+    jobFaults,
   };
 }
 

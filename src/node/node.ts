@@ -15,10 +15,9 @@ import { createDebug } from '../runtime/debug/debug.js';
 import { notRunning } from '../runtime/errors.js';
 import { ExitSignals } from '../runtime/exit-signals.js';
 import { Counts } from '../runtime/health/counters.js';
-import { Namesake } from '../runtime/health/duplicate-id.js';
-import { Leaderless } from '../runtime/health/no-leader.js';
+import { redactJobErrors } from '../runtime/health/health.js';
+import { HealthMonitor } from '../runtime/health/monitor.js';
 import { Reporter } from '../runtime/health/reporter.js';
-import { reportStrangers } from '../runtime/health/unknown-peer.js';
 import {
   emptyStoreText,
   largeRegistryText,
@@ -85,12 +84,11 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   readonly #counts: Counts;
   readonly #jobs: JobRunner;
   readonly #reporter: Reporter;
-  readonly #leaderless: Leaderless;
   #peers: RaftPeerSet;
   readonly #listeners = new Listeners((error) => this.emit('error', error));
   #driver: Driver | null = null;
   #registry: RegistryClient | null = null;
-  #namesake: Namesake | null = null;
+  #monitor: HealthMonitor | null = null;
   /** The data of this peer. It can be read while the node is stopped. */
   #datums: Datums | null = null;
   /** The size of the data at the last warning about it. */
@@ -105,10 +103,6 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     this.#options = resolveOptions(options);
     this.#counts = new Counts(this.#options.ip, this.#options.clock);
     this.#reporter = new Reporter(this.#options);
-    this.#leaderless = new Leaderless(this.#options, () => {
-      this.#warn('NO_LEADER', this.metrics().health.text);
-      void this.#namesake?.look();
-    });
     this.scheduling = {
       host: new ScheduleHost(this.#options, (warning) => this.emit('warning', warning)),
       hasRegistry: this.#options.registry !== undefined,
@@ -369,6 +363,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       counts: this.#counts,
       peers: this.#peers,
       driver: this.#driver,
+      monitor: this.#monitor,
+      jobFaults: this.#jobs.faults(),
       datums: this.#datums,
       isLeader: this.isLeader(),
       leader: this.leader?.ip ?? null,
@@ -414,13 +410,14 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       this.#datums = core.datums;
       this.#listeners.attach(core.datums, () => stored === null && !core.isLearner);
       const client = registry === undefined ? null : new RegistryClient(driver, registry);
-      const namesake = new Namesake(this.#options, (error) => this.emit('error', error));
+      const monitor = this.#newMonitor();
       const { traffic } = this.#counts;
       const watch: Watch = {
         received: traffic.received.bind(traffic),
-        metrics: () => this.metrics(),
-        isUnknown: reportStrangers(core.peers, (text) => this.#warn('STRANGER', text)),
-        asked: (id) => namesake.asked(id),
+        metrics: () => redactJobErrors(this.metrics()),
+        isUnknown: (raw, request) => monitor.checkSender(request, raw),
+        asked: (id) => monitor.onPeerRequest(id),
+        startupWaitMs: () => monitor.startupWaitMs,
       };
       const submit = driver.submit.bind(driver);
       const controller = new RaftController(submit, driver, driver.nacos, watch, client);
@@ -438,9 +435,9 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       this.#driver = driver;
       this.#registry = client;
       driver.start();
-      this.#leaderless.begin();
-      this.#namesake = namesake;
-      void namesake.look();
+      this.#monitor = monitor;
+      monitor.setLeaderless(this.#knownLeader === null);
+      monitor.start(stored?.promisedMs ?? 0);
     } catch (error) {
       giveUp();
       await this.#close().catch(() => {});
@@ -451,6 +448,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     if (stored?.learner !== undefined) this.#learns();
     if (rules === 'nacos') this.#warn('NACOS_RULES', NACOS_RULES);
     this.#checkSize();
+    for (const warning of this.#options.warnings) this.emit('warning', warning);
     const isAlone = this.#options.listsNobody && (this.#datums?.members ?? null) === null;
     if (isAlone) this.#warn('NO_MEMBERS', noMembersText(ip));
   }
@@ -480,8 +478,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     this.#driver = null;
     this.#registry = null;
     this.#knownLeader = null;
-    this.#leaderless.end();
-    this.#namesake?.stop();
+    this.#monitor?.stop();
+    this.#monitor = null;
     this.#jobs.onStopped(error);
     await this.#close();
   }
@@ -504,12 +502,12 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   #tell<Name extends keyof RaftEvents>(name: Name, event: Parameters<RaftEvents[Name]>[0]): void {
     if (name === 'leaderLost') {
       this.#knownLeader = null;
-      this.#leaderless.begin();
+      this.#monitor?.setLeaderless(true);
     }
     if (name === 'makeLeader') {
       const { leader } = event as MakeLeaderEvent;
       this.#knownLeader = leader;
-      this.#leaderless.end();
+      this.#monitor?.setLeaderless(false);
       this.#jobs.onLeader(leader);
     }
     (this.emit as (name: Name, event: unknown) => boolean).call(this, name, event);
@@ -523,6 +521,16 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
 
   #warn(code: RaftWarning['code'], message: string): void {
     this.emit('warning', { code, message });
+  }
+
+  #newMonitor(): HealthMonitor {
+    return new HealthMonitor(this.#options, {
+      kind: this.#options.rules === 'nacos' ? 'nacos' : 'node',
+      members: () => this.#peers.members,
+      health: () => this.metrics().health,
+      warn: (warning) => this.emit('warning', warning),
+      error: (error) => this.emit('error', error),
+    });
   }
 
   #newHooks(): DriverHooks {

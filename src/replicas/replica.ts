@@ -11,7 +11,7 @@ import {
 import type { PeerSnapshot, PeerState } from '../core/peer.js';
 import { RaftNode } from '../node/node.js';
 import { Counts } from '../runtime/health/counters.js';
-import { Leaderless } from '../runtime/health/no-leader.js';
+import { NoLeaderWatch } from '../runtime/health/no-leader.js';
 import { Reporter } from '../runtime/health/reporter.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import type { JobOptions, LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.js';
@@ -54,7 +54,7 @@ export class Replica extends Emitter<ReplicaEvents> {
   readonly #node: RaftNode;
   readonly #counters: Counts;
   readonly #reporter: Reporter;
-  readonly #noLeader: Leaderless;
+  readonly #noLeader: NoLeaderWatch;
   readonly #leaderWaiters = new Waiters<PeerSnapshot>();
   #arbiter: Arbiter | null = null;
   /** The leader in the last `makeLeader` event, until `leaderLost`. Labels may repeat, so they cannot tell whether it is this replica. */
@@ -70,9 +70,9 @@ export class Replica extends Emitter<ReplicaEvents> {
     this.label = label;
     this.#counters = new Counts(label, clock);
     this.#reporter = new Reporter({ ip: label, clock, logger });
-    this.#noLeader = new Leaderless({ clock, timing }, () =>
-      warn({ code: 'NO_LEADER', message: this.metrics().health.text }),
-    );
+    this.#noLeader = new NoLeaderWatch(clock, timing.leaderTimeoutMs, {
+      warn: () => warn({ code: 'NO_LEADER', message: this.metrics().health.text }),
+    });
     const transport = this.#createTransport({
       record,
       label,
@@ -198,7 +198,7 @@ export class Replica extends Emitter<ReplicaEvents> {
       start: async (_, receive) => {
         this.#arbiter = new Arbiter(options, receive);
         await this.#arbiter.start();
-        this.#noLeader.begin();
+        this.#noLeader.add();
       },
       request: async (to, request, { signal }) => {
         if (to === ARBITER_ID && this.#arbiter !== null) return this.#arbiter.request(request, signal);
@@ -208,7 +208,7 @@ export class Replica extends Emitter<ReplicaEvents> {
         const arbiter = this.#arbiter;
         this.#arbiter = null;
         this.#announced = null;
-        this.#noLeader.end();
+        this.#noLeader.clear();
         this.#leaderWaiters.rejectAll(new RaftError('NOT_RUNNING', 'this replica is not running'));
         await arbiter?.stop();
       },
@@ -250,7 +250,7 @@ export class Replica extends Emitter<ReplicaEvents> {
   #announce(leader: PeerSnapshot, isSelf: boolean): void {
     this.#loseLeader();
     this.#announced = { leader, isSelf };
-    this.#noLeader.end();
+    this.#noLeader.clear();
     this.#leaderWaiters.resolveAll(leader);
     this.emit('makeLeader', new MakeLeaderEvent(leader, this.#snapshot()));
   }
@@ -259,7 +259,7 @@ export class Replica extends Emitter<ReplicaEvents> {
     if (this.#announced === null) return;
     const { leader } = this.#announced;
     this.#announced = null;
-    this.#noLeader.begin();
+    this.#noLeader.add();
     this.emit('leaderLost', new LeaderLostEvent(leader, this.#snapshot()));
   }
 

@@ -43,12 +43,33 @@ export interface PeerProblem {
   readonly sinceMs: number;
 }
 
-/** The state of the cluster, as far as one peer knows. */
+/** The state of the cluster as one node or host sees it. The leader knows most, because only it talks to every member. */
 export interface Health {
-  /** True if there is a leader, and this peer knows of no missing member. */
+  /** True if there is a leader (on a host, in every group), and `missing` and `nonVoting` are empty. */
   readonly ok: boolean;
-  /** Who leads, who is missing and why, and what to do about it, in a sentence. */
+  /** A summary for operators: who the leader is, what is wrong, and what to do. The wording may change. */
   readonly text: string;
+  /**
+   * How many more voters can fail while the rest can still elect a leader. It is 0 without a leader, and null on a follower or a
+   * stopped node, which cannot know. On a host it is a lower bound for the groups that the host leads.
+   */
+  readonly failuresTolerated: number | null;
+  /** The members that do not respond or that reject this node's requests. */
+  readonly missing: readonly string[];
+  /** The voters that respond but cannot vote, for example after losing their store. */
+  readonly nonVoting: readonly string[];
+  /** Set for a minute after event loop delay in this process has threatened a lease. It does not affect `ok`. */
+  readonly eventLoopDelay: EventLoopDelay | null;
+  /** The jobs in this process that have failed, are waiting for a retry or are hung. They do not affect `ok`. */
+  readonly jobFaults: readonly JobFault[];
+}
+
+/** Event loop delay that is too long for the election timeout. */
+export interface EventLoopDelay {
+  /** The measured length of one block, or of a typical turn under sustained load. */
+  readonly delayMs: number;
+  /** A `leaderTimeoutMs` that would have kept the lease. */
+  readonly suggestedTimeoutMs: number;
 }
 
 /** Another member of the cluster of a node. */
@@ -150,6 +171,12 @@ export interface HostMetrics extends CommonMetrics {
   /** How many groups it takes part in, and how many of them it leads. */
   readonly groups: number;
   readonly leads: number;
+  /** How many of its groups have no leader. */
+  readonly leaderless: number;
+  /** The shortest remaining lease of the groups it leads: 0 if it leads none, null if it is the only voter. */
+  readonly leaseLeftMs: number | null;
+  /** The state of all its groups. */
+  readonly health: Health;
   /** The other hosts. */
   readonly peers: readonly LinkMetrics[];
 }

@@ -1,4 +1,5 @@
 import type { ErrorReply, RaftErrorCode } from '../core/errors.js';
+import type { Member } from '../core/membership.js';
 import type { BeatReply, PeerReply, VoteReply } from '../core/messages.js';
 import type { NacosDatumsReply, NacosDoneReply } from '../core/nacos/messages.js';
 import type { PeerSnapshot } from '../core/peer.js';
@@ -47,6 +48,14 @@ export interface HostStateReply {
   /** How many groups it takes part in, and how many of them it leads. */
   readonly groups: number;
   readonly leads: number;
+  /** How many of its groups have no leader. Older versions send neither this nor the following fields. */
+  readonly leaderless?: number;
+  /** Whether any group is recovering from an empty store. */
+  readonly rejoining?: boolean;
+  /** The remaining startup wait. */
+  readonly startupWaitMs?: number;
+  readonly members?: readonly Required<Member>[];
+  readonly health?: Health;
 }
 
 /** The answer to `leader`: the leader, as far as this peer knows. */
@@ -73,6 +82,10 @@ export interface StateReply {
   readonly votes: boolean;
   /** All members, as this peer last heard of them. */
   readonly peers: readonly PeerSnapshot[];
+  /** The members with their roles; absent in older versions. */
+  readonly members?: readonly Required<Member>[];
+  /** The remaining startup wait; absent in older versions. */
+  readonly startupWaitMs?: number;
   /** The state of the cluster, as far as this peer knows; absent if it has no metrics. */
   readonly health?: Health;
 }

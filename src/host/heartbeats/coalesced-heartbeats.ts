@@ -285,6 +285,7 @@ export class CoalescedHeartbeats {
   }
 
   #applyReply(follower: RemoteFollower, sent: Beats, reply: BeatsReply, now: number): void {
+    follower.rejections = reply.refused;
     const refused = new Set(reply.refused.map(({ group }) => group));
     for (const group of refused) {
       const replica = this.#host.replicas.get(group);

@@ -1,6 +1,6 @@
 import type { BeatReply, Beats, LedGroup } from '../../core/messages.js';
 import { MAX_FAULTY_GROUPS } from '../../wire/groups.js';
-import type { BeatsReply } from '../../wire/replies.js';
+import type { BeatsReply, RefusedBeat } from '../../wire/replies.js';
 import type { GroupReplica } from '../group-replica.js';
 
 /** How many UTF-16 code units of changes one beat carries: in any script, that stays below the 1 MiB of a message. */
@@ -26,6 +26,8 @@ export class RemoteFollower {
   upSince: number = Infinity;
   /** How many beats have failed since its last answer. */
   failures = 0;
+  /** The groups that rejected the latest acknowledged heartbeat. */
+  rejections: readonly RefusedBeat[] = [];
   /** The newest beat, until it is answered or has failed. */
   inFlight: Beats | null = null;
   /** Whether its beat was sent a second time, because it held another list than expected. */

@@ -1,56 +1,65 @@
 import { RaftError } from '../../core/errors.js';
-import type { ResolvedOptions } from '../../node/options.js';
+import type { RaftRequest } from '../../core/messages.js';
 import { notRunning } from '../errors.js';
+import type { ResolvedRuntimeOptions } from '../options.js';
 import { RpcClient } from '../rpc-client.js';
 
-type NamesakeOptions = Pick<ResolvedOptions, 'ip' | 'transport' | 'clock' | 'random'>;
+type DetectorOptions = Pick<ResolvedRuntimeOptions, 'ip' | 'transport' | 'clock' | 'random'>;
 
-/** How long to wait for an answer: a busy machine takes seconds, and as long as there is a leader nobody asks again. */
+/** A busy machine can take seconds to reply, and the check is not repeated while there is a leader. */
 const DEADLINE_MS = 10_000;
 
 /**
- * Finds out whether another process uses the ip of this peer: it asks that ip, and if there is an answer though the question
- * did not come here, another process gave it.
+ * Detects another process with this node's id. It sends a probe to its own id: if a reply arrives although the probe never did,
+ * another process sent it.
  */
-export class Namesake {
+export class DuplicateIdDetector {
   readonly #ip: string;
-  readonly #found: (error: RaftError) => void;
-  readonly #requests: RpcClient;
+  readonly #onFound: (error: RaftError) => void;
+  readonly #rpc: RpcClient;
   readonly #id: number;
-  #isAsking = false;
-  #isOver = false;
-  #cameHere = false;
+  readonly #probe: RaftRequest;
+  #isChecking = false;
+  #isDone = false;
+  #hasProbeArrived = false;
 
-  /** @param found called once, when another process is found */
-  constructor({ ip, transport, clock, random }: NamesakeOptions, found: (error: RaftError) => void) {
+  /** @param onFound called at most once */
+  constructor(
+    { ip, transport, clock, random }: DetectorOptions,
+    onFound: (error: RaftError) => void,
+    isHost = false,
+  ) {
     this.#ip = ip;
-    this.#found = found;
-    this.#requests = new RpcClient(transport, clock, DEADLINE_MS);
+    this.#onFound = onFound;
+    this.#rpc = new RpcClient(transport, clock, DEADLINE_MS);
     this.#id = Math.floor(random() * 2 ** 48);
+    const request = { type: 'peer', id: this.#id } as const;
+    // A host accepts `peer` requests only inside a batch, and replies to the batch even if it has no such group.
+    this.#probe = isHost ? { type: 'groups', requests: [{ group: 'raftbeat:probe', request }] } : request;
   }
 
-  /** Must be called with the id of each request for the state of this peer. */
-  asked(id: number = this.#id): void {
-    if (id === this.#id) this.#cameHere = true;
+  /** Must be called with the id of every inbound `peer` request. The Nacos wire format drops the id. */
+  onPeerRequest(id: number = this.#id): void {
+    if (id === this.#id) this.#hasProbeArrived = true;
   }
 
-  /** Asks, unless it is asking already or has found one before. */
-  async look(): Promise<void> {
-    if (this.#isAsking || this.#isOver) return;
+  /** Sends a probe, unless one is in flight or a duplicate was already reported. */
+  async check(): Promise<void> {
+    if (this.#isChecking || this.#isDone) return;
     const ip = this.#ip;
-    this.#isAsking = true;
-    this.#cameHere = false;
-    const reply = await this.#requests.ask(ip, { type: 'peer', id: this.#id }).catch(() => null);
-    this.#isAsking = false;
-    // A refusal proves nothing: it may come from a proxy in between.
-    const isOfPeer = typeof reply === 'object' && reply !== null && 'ip' in reply;
-    if (this.#cameHere || this.#isOver || !isOfPeer) return;
-    this.#isOver = true;
-    this.#found(new RaftError('DUPLICATE_PEER', `another process uses the ip of this peer: ${ip}`, { ip }));
+    this.#isChecking = true;
+    this.#hasProbeArrived = false;
+    const reply = await this.#rpc.ask(ip, this.#probe).catch(() => null);
+    this.#isChecking = false;
+    // An error reply proves nothing: it may come from a proxy.
+    const isFromPeer = typeof reply === 'object' && reply !== null && ('ip' in reply || 'replies' in reply);
+    if (this.#hasProbeArrived || this.#isDone || !isFromPeer) return;
+    this.#isDone = true;
+    this.#onFound(new RaftError('DUPLICATE_PEER', `another process uses the ip of this peer: ${ip}`, { ip }));
   }
 
   stop(): void {
-    this.#isOver = true;
-    this.#requests.abortAll(notRunning('node'));
+    this.#isDone = true;
+    this.#rpc.abortAll(notRunning('node'));
   }
 }

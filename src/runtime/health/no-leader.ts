@@ -1,38 +1,80 @@
-import type { ResolvedOptions } from '../../node/options.js';
 import type { Clock } from '../clock.js';
 
-/** The first warning comes after 5 L without a leader, each further one after four times the wait. */
-const PATIENCE = 5;
-const GROWTH = 4;
+// These are in election timeouts. Most elections succeed within one, and need neither a diagnosis nor a warning.
+const DIAGNOSE_AFTER = 2;
+const WARN_AFTER = 5;
 
-/** Warns that nobody leads. It waits first, because most elections succeed, and then warns less and less often. */
-export class Leaderless {
+const BACKOFF_FACTOR = 4;
+const MAX_BACKOFF_MS = 3_600_000;
+
+export interface NoLeaderHooks {
+  /** Called once per election timeout while an election is overdue. */
+  readonly diagnose?: () => void;
+  readonly warn: () => void;
+}
+
+/** Tracks how long groups have had no leader, with one timer and one warning for all of them. A node is a single group. */
+export class NoLeaderWatch {
   readonly #clock: Clock;
-  readonly #firstMs: number;
-  readonly #tell: () => void;
+  readonly #timeoutMs: number;
+  readonly #hooks: NoLeaderHooks;
+  /** The tick at which each group lost its leader, oldest first. */
+  readonly #lostAt = new Map<string, number>();
+  #tick = 0;
+  #backoff = WARN_AFTER;
+  #quietUntil = 0;
   #cancel: (() => void) | null = null;
 
-  constructor({ clock, timing }: Pick<ResolvedOptions, 'clock' | 'timing'>, tell: () => void) {
+  constructor(clock: Clock, timeoutMs: number, hooks: NoLeaderHooks) {
     this.#clock = clock;
-    this.#firstMs = PATIENCE * timing.leaderTimeoutMs;
-    this.#tell = tell;
+    this.#timeoutMs = timeoutMs;
+    this.#hooks = hooks;
   }
 
-  /** Nobody leads; safe to call again. */
-  begin(): void {
-    if (this.#cancel === null) this.#wait(this.#firstMs);
+  /** The groups without a leader, longest wait first. */
+  get groups(): readonly string[] {
+    return [...this.#lostAt.keys()];
   }
 
-  /** Somebody leads, or this peer stops. */
-  end(): void {
+  add(group = ''): void {
+    if (!this.#lostAt.has(group)) this.#lostAt.set(group, this.#tick);
+    if (this.#cancel === null) this.#schedule();
+  }
+
+  delete(group: string): void {
+    this.#lostAt.delete(group);
+    if (this.#lostAt.size === 0) this.clear();
+  }
+
+  clear(): void {
+    this.#lostAt.clear();
     this.#cancel?.();
     this.#cancel = null;
+    this.#backoff = WARN_AFTER;
+    this.#quietUntil = 0;
   }
 
-  #wait(ms: number): void {
-    this.#cancel = this.#clock.setTimer(() => {
-      this.#wait(Math.min(GROWTH * ms, 3_600_000));
-      this.#tell();
-    }, ms);
+  /** Whether a group has waited for longer than an election takes. */
+  get isOverdue(): boolean {
+    return this.#longestWait >= DIAGNOSE_AFTER;
+  }
+
+  get #longestWait(): number {
+    const [oldest = this.#tick] = this.#lostAt.values();
+    return this.#tick - oldest;
+  }
+
+  #schedule(): void {
+    this.#cancel = this.#clock.setTimer(() => this.#onTick(), this.#timeoutMs);
+  }
+
+  #onTick(): void {
+    this.#tick++;
+    this.#schedule();
+    if (this.isOverdue) this.#hooks.diagnose?.();
+    if (this.#longestWait < WARN_AFTER || this.#tick < this.#quietUntil) return;
+    this.#backoff = Math.min(BACKOFF_FACTOR * this.#backoff, MAX_BACKOFF_MS / this.#timeoutMs);
+    this.#quietUntil = this.#tick + this.#backoff;
+    this.#hooks.warn();
   }
 }

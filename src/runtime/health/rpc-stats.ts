@@ -40,15 +40,16 @@ export class Traffic {
   answered(from: string, type: RequestType, reply: unknown, sentAt: number, now: number): void {
     const sent = this.#sentOf(type);
     const link = this.#linkOf(from);
+    const isHeartbeat = type === 'beat' || type === 'beats';
     link.answeredAt = now;
     if (isRefusal(reply)) {
       sent.refused++;
-      if (PROBLEMS.has(reply.code)) fails(link, reply, now);
+      if (PROBLEMS.has(reply.code) || (isHeartbeat && reply.code !== 'OUT_OF_DATE')) fails(link, reply, now);
     } else {
       sent.answered++;
       link.problem = null;
     }
-    if (type !== 'beat' && type !== 'beats') return;
+    if (!isHeartbeat) return;
     const ms = now - sentAt;
     link.smoothedMs = link.smoothedMs === null ? ms : link.smoothedMs + (ms - link.smoothedMs) * WEIGHT;
     link.roundTripMs = ms;

@@ -1,44 +1,43 @@
 import { MAX_IP_LENGTH } from '../../core/membership.js';
-import type { RaftPeerSet } from '../../core/peer-set.js';
 import { Fields } from '../../wire/fields.js';
 
-/** The most strangers that are reported: without a secret anybody can send messages under any name. */
+/** Without a secret, a client can send requests under any number of names. */
 const MAX_REPORTED = 20;
 
-/** How many messages are refused before a warning: a member that was just added is unknown to some for a moment. */
-const PATIENCE = 3;
+/** A member that was just added is briefly unknown to some nodes, so the first rejections are not reported. */
+const WARN_AT_REJECTION = 3;
 
-/**
- * Reports peers that send messages although this peer does not list them: each once, with both lists of members.
- *
- * @returns a function to call with each request that was decoded, and refused because its sender is unknown
- */
-export function reportStrangers(
-  peers: RaftPeerSet,
-  warn: (message: string) => void,
-): (request: unknown) => void {
-  const refused = new Map<string, number>();
-  return (request) => {
-    const fields = new Fields(request, 'request', 'BAD_REQUEST');
-    const ip = fields.has('peer') ? fields.object('peer').ip('ip') : null;
-    if (ip === null || peers.isListed(ip) || !peers.isSelfListed) return;
-    const count = (refused.get(ip) ?? 0) + 1;
-    if (count === 1 && refused.size >= MAX_REPORTED) return;
-    refused.set(ip, count);
-    if (count === PATIENCE) warn(textFor(ip, peers.ips, membersIn(fields)));
-  };
-}
+/** Warns once about each sender that is not a member, with both member lists. */
+export class UnknownPeerDetector {
+  readonly #warn: (message: string) => void;
+  readonly #rejections = new Map<string, number>();
 
-/** The members that the sender lists. It sends them after its first refusal, unless it runs an older version. */
-function membersIn(fields: Fields): string {
-  try {
-    const members = fields.texts('members', 1_000, MAX_IP_LENGTH);
-    return `lists ${members.filter((ip) => /^[^\s\p{Cc}]+$/u.test(ip)).join(', ')}`;
-  } catch {
-    return 'does not say which members it lists';
+  constructor(warn: (message: string) => void) {
+    this.#warn = warn;
+  }
+
+  /**
+   * @param request the raw request, which has passed decoding
+   * @param members the local member list
+   */
+  onRejected(sender: string, request: unknown, members: readonly string[]): void {
+    const count = (this.#rejections.get(sender) ?? 0) + 1;
+    if (count === 1 && this.#rejections.size >= MAX_REPORTED) return;
+    this.#rejections.set(sender, count);
+    if (count !== WARN_AT_REJECTION) return;
+    this.#warn(
+      `${sender} is sending requests but is not a member: it ${describeMembers(request)}; this node lists ${members.join(', ')}. ` +
+        'Stop it, or give all members the same list',
+    );
   }
 }
 
-function textFor(ip: string, ours: readonly string[], theirs: string): string {
-  return `${ip} sends messages to this peer, which does not list it as a member: it ${theirs}; this peer lists ${ours.join(', ')}. Stop it, or give all members the same list`;
+/** A sender attaches its member list after its first rejection, unless it runs an older version. */
+function describeMembers(request: unknown): string {
+  try {
+    const members = new Fields(request, 'request', 'BAD_REQUEST').texts('members', 1_000, MAX_IP_LENGTH);
+    return `lists ${members.filter((ip) => /^[^\s\p{Cc}]+$/u.test(ip)).join(', ')}`;
+  } catch {
+    return 'did not send its member list';
+  }
 }

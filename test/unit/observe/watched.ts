@@ -1,5 +1,15 @@
 import type { HostMetrics, RaftMetrics } from 'raftbeat';
 
+const HEALTHY: RaftMetrics['health'] = {
+  ok: true,
+  text: 'a:1 is the leader',
+  failuresTolerated: 1,
+  missing: [],
+  nonVoting: [],
+  eventLoopDelay: null,
+  jobFaults: [],
+};
+
 const COMMON = {
   ip: 'a:1',
   isRunning: true,
@@ -23,7 +33,7 @@ export const LEADER: RaftMetrics = {
   leader: 'a:1',
   leaderSinceMs: 1_700_000_000_000,
   leaseLeftMs: 425,
-  health: { ok: false, text: 'a:1 leads; c:1 has not answered since 02:14: one more loss stops the cluster' },
+  health: { ...HEALTHY, ok: false, failuresTolerated: 0, missing: ['c:1'] },
   rejoining: false,
   learning: false,
   queueLength: 10,
@@ -69,7 +79,7 @@ export const FOLLOWER: RaftMetrics = {
   isLeader: false,
   state: 'FOLLOWER',
   leaseLeftMs: 0,
-  health: { ok: true, text: 'a:1 leads' },
+  health: { ...HEALTHY, failuresTolerated: null },
 };
 
 /** The metrics of a peer that leads alone. */
@@ -81,6 +91,9 @@ export const HOST: HostMetrics = {
   ip: 'h:1',
   groups: 20,
   leads: 7,
+  leaderless: 0,
+  leaseLeftMs: 300,
+  health: HEALTHY,
   schedules: [
     {
       name: 'eu/<b>report</b>',

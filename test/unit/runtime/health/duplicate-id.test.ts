@@ -1,6 +1,6 @@
 import type { RaftError, RaftRequest } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { Namesake } from '../../../../src/runtime/health/duplicate-id.js';
+import { DuplicateIdDetector } from '../../../../src/runtime/health/duplicate-id.js';
 import { settle, World } from '../../node/virtual.js';
 
 type Question = Extract<RaftRequest, { readonly type: 'peer' }>;
@@ -18,8 +18,8 @@ function looking(carry: (question: Question) => unknown) {
     },
   };
   const options = { ip: 'a', transport, clock: new World().host(), random: () => 0.5 };
-  const namesake = new Namesake(options, (error) => found.push(error));
-  return { namesake, found, asked };
+  const detector = new DuplicateIdDetector(options, (error) => found.push(error));
+  return { detector, found, asked };
 }
 
 const OTHER = { ip: 'a', state: 'FOLLOWER' };
@@ -35,33 +35,33 @@ test.each<
   ['the answer is nothing', () => [], null, false],
   ['the answer is a text', () => [], 'ip', false],
 ])('When %s, is there another process with the same ip?', async (_, arrives, reply, isFound) => {
-  const { namesake, found } = looking(({ id }) => {
-    for (const came of arrives(id ?? 0)) namesake.asked(came);
+  const { detector, found } = looking(({ id }) => {
+    for (const came of arrives(id ?? 0)) detector.onPeerRequest(came);
     return reply;
   });
-  await namesake.look();
+  await detector.check();
   expect(found).toMatchObject(isFound ? [{ code: 'DUPLICATE_PEER', ip: 'a' }] : []);
 });
 
 test('A process looks again until it has found another one, with one question at a time', async () => {
   let reply: Promise<unknown> = Promise.reject(new Error('nobody listens'));
-  const { namesake, found, asked } = looking(() => reply);
-  await Promise.all([namesake.look(), namesake.look()]);
+  const { detector, found, asked } = looking(() => reply);
+  await Promise.all([detector.check(), detector.check()]);
   expect(asked).toMatchObject([{ type: 'peer', id: 2 ** 47 }]);
   reply = Promise.resolve(OTHER);
-  namesake.asked(asked[0]?.id); // late
-  for (let time = 0; time < 3; time++) await namesake.look();
+  detector.onPeerRequest(asked[0]?.id); // late
+  for (let time = 0; time < 3; time++) await detector.check();
   expect([found.length, asked.length]).toEqual([1, 2]);
 });
 
 test('A process that stops finds nobody any more, and asks no more', async () => {
   let answer = (_: unknown): void => {};
-  const { namesake, found, asked } = looking(() => new Promise((resolve) => (answer = resolve)));
-  void namesake.look();
+  const { detector, found, asked } = looking(() => new Promise((resolve) => (answer = resolve)));
+  void detector.check();
   await settle();
-  namesake.stop();
+  detector.stop();
   answer(OTHER);
   await settle();
-  await namesake.look();
+  await detector.check();
   expect([found.length, asked.length]).toEqual([0, 1]);
 });

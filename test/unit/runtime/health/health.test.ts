@@ -1,222 +1,172 @@
-import { expect, test } from 'vitest';
-import { healthOf, type Seen } from '../../../../src/runtime/health/health.js';
-import type { PeerMetrics } from '../../../../src/wire/metrics-reply.js';
-import { A, B, C, forbidUnhandledRejections, H, L, Lab } from '../../node/virtual.js';
+import type { RaftErrorCode } from 'raftbeat';
+import { describe, expect, test } from 'vitest';
+import { type HealthInput, healthOf } from '../../../../src/runtime/health/health.js';
+import type { MemberStatus } from '../../../../src/runtime/health/member-status.js';
+import {
+  A,
+  B,
+  C,
+  forbidUnhandledRejections,
+  L,
+  Lab,
+  type LabOptions,
+  type Peer,
+  smallNumbers,
+} from '../../node/virtual.js';
 
 forbidUnhandledRejections();
 
-const health = (lab: Lab, ip: string) => lab.node(ip).metrics().health;
-
-/** A transport that finds nobody at `ip`. */
-const refuse = (lab: Lab, ip: string) =>
-  lab.network.treat((_from, to) =>
-    to === ip ? { does: 'reject', cause: new Error(`connect ECONNREFUSED ${ip}`) } : null,
-  );
-
 const [SECOND, MINUTE, HOUR] = [1_000, 60_000, 3_600_000] as const;
 
-/** A peer that answers, unless told otherwise. */
-const peer = (ip: string, differs: Partial<PeerMetrics> = {}): PeerMetrics => ({
+const up = (ip: string, overrides: Partial<MemberStatus> = {}): MemberStatus => ({
   ip,
-  roundTripMs: 1,
-  smoothedRoundTripMs: 1,
+  priority: 1,
+  observer: false,
   silentMs: 10,
   problem: null,
-  state: 'FOLLOWER',
-  term: 1,
-  isVoter: true,
-  matchSeq: null,
-  isLearner: false,
-  ...differs,
+  noVote: null,
+  ...overrides,
 });
+const down = (ip: string, code: RaftErrorCode = 'UNREACHABLE') =>
+  up(ip, { problem: { code, message: `reason of ${ip}`, sinceMs: MINUTE } });
+const wiped = (ip: string) => up(ip, { noVote: 'lostData' });
+const witness = (ip: string) => up(ip, { priority: 0 });
 
-/** A voter with a problem since a minute. */
-const failing = (
-  ip: string,
-  code: 'UNREACHABLE' | 'TIMEOUT' | 'BAD_REPLY' | 'UNSUPPORTED',
-  message: string,
-) => peer(ip, { problem: { code, message, sinceMs: MINUTE } });
-
-const refused = (ip: string) => failing(ip, 'UNREACHABLE', `refused by ${ip}`);
-const observer = (of: PeerMetrics) => ({ ...of, isVoter: false });
-
-/** What `a`, a voter with L = 1 s, says at 09:07 on 5 January. */
-const said = (differs: Partial<Seen>) =>
+/** The health of `a` at 09:07 on 5 January. */
+const assess = (overrides: Partial<HealthInput>) =>
   healthOf({
-    ip: 'a',
-    isRunning: true,
-    isLeader: false,
-    leader: null,
-    votes: true,
-    rejoining: false,
-    leaderTimeoutMs: SECOND,
-    sinceMs: HOUR,
+    role: 'leader',
+    headline: '',
+    isHost: false,
+    jobFaults: [],
+    self: up('a'),
     peers: [],
+    leadingMs: HOUR,
+    leaderTimeoutMs: SECOND,
     now: new Date(2026, 0, 5, 9, 7).getTime(),
-    ...differs,
+    ...overrides,
   });
 
-test.each<[text: string, Partial<Seen>]>([
-  ['a leads alone', { isLeader: true }],
-  ['a leads; all 3 answer', { isLeader: true, peers: [peer('b'), peer('c')] }],
-  ['a leads; all 2 answer', { isLeader: true, peers: [peer('b', { silentMs: SECOND })] }],
-  ['a leads; all 2 answer', { isLeader: true, peers: [peer('b', { silentMs: null })], sinceMs: SECOND }],
-  ['b leads', { leader: 'b', peers: [refused('c')] }],
-])('All is well: %s', (text, seen) => {
-  expect(said(seen)).toEqual({ ok: true, text });
+describe('a leader', () => {
+  test.each<[string, readonly MemberStatus[], ok: boolean, tolerated: number]>([
+    ['no peers', [], true, 0],
+    ['two voters', [up('b')], true, 0],
+    ['three voters', [up('b'), up('c', { silentMs: SECOND })], true, 1],
+    ['four voters', [up('b'), up('c'), up('d')], true, 1],
+    ['five voters', [up('b'), up('c'), up('d'), up('e')], true, 2],
+    ['one of five down', [down('b'), up('c'), up('d'), up('e')], false, 1],
+    ['one of five down and one wiped', [down('b'), wiped('c'), up('d'), up('e')], false, 0],
+    ['one of three wiped', [wiped('b'), up('c')], false, 0],
+    ['an observer down', [up('b'), up('c'), { ...down('d'), observer: true }], false, 1],
+    ['one witness', [up('b'), witness('c')], true, 1],
+    ['no other node that may lead', [witness('b'), witness('c')], true, 0],
+  ])('counts the failures tolerated with %s', (_, peers, ok, failuresTolerated) => {
+    expect(assess({ peers })).toMatchObject({ ok, failuresTolerated });
+  });
+
+  test('gives a peer one election timeout for its first reply', () => {
+    const peers = [up('b', { silentMs: null })];
+    expect(assess({ peers, leadingMs: SECOND }).missing).toEqual([]);
+    expect(assess({ peers, leadingMs: SECOND + 1 }).missing).toEqual(['b']);
+  });
+
+  test.each([
+    ['since 09:06', up('b', { silentMs: MINUTE })],
+    ['since 08:07', up('b', { silentMs: null })],
+    ['since 2026-01-04 21:07', up('b', { silentMs: 12 * HOUR })],
+    ['since 09:06 (reason of b)', down('b', 'TIMEOUT')],
+    ['rejects requests from this node (reason of b)', down('b', 'UNSUPPORTED')],
+  ])('explains a missing peer: %s', (fact, peer) => {
+    expect(assess({ peers: [peer, up('c')] }).text).toContain(fact);
+  });
 });
 
-test.each<[text: string, peers: readonly PeerMetrics[]]>([
-  [
-    'b has not answered since 09:06: one more loss stops the cluster',
-    [peer('b', { silentMs: MINUTE }), peer('c')],
-  ],
-  [
-    'b has not answered since 08:07: one more loss stops the cluster',
-    [peer('b', { silentMs: null }), peer('c')],
-  ],
-  [
-    'b has not answered since 2026-01-04 21:07: one more loss stops the cluster',
-    [peer('b', { silentMs: 12 * HOUR }), peer('c')],
-  ],
-  [
-    'b has not answered since 09:06 (refused by b): one more loss stops the cluster',
-    [refused('b'), peer('c')],
-  ],
-  [
-    'b has not answered since 09:06 (late); c refuses this peer: too old: 1 more may fail',
+describe('without a leader', () => {
+  const at = (seq: number) => ({ revision: { term: 1, seq } });
+  const eventLoopDelay = { delayMs: 300, suggestedTimeoutMs: 5_000 };
+
+  test.each<[RegExp, suggestsRecovery: boolean, Partial<HealthInput>]>([
+    [/addPeer\('a'\)/, false, { self: up('a', { observer: true }) }],
+    [/pending.*reason of b/, false, { peers: [down('b'), up('c')] }],
+    [/No quorum: 1 of 2 .*reconnect b\./, true, { peers: [down('b')] }],
     [
-      failing('b', 'TIMEOUT', 'late'),
-      failing('c', 'UNSUPPORTED', 'too old'),
-      ...['d', 'e', 'f', 'g'].map((ip) => peer(ip)),
+      /No quorum: 2 of 5 .*reconnect c, d\./,
+      true,
+      { peers: [down('b', 'BAD_REPLY'), down('c'), down('d'), up('e')] },
     ],
-  ],
-  [
-    'd has not answered since 09:06 (refused by d): 1 more may fail',
-    [peer('b'), peer('c'), observer(refused('d'))],
-  ],
-])('A leader says who takes no part, and how many more may fail: %s', (text, peers) => {
-  expect(said({ isLeader: true, peers })).toEqual({ ok: false, text: `a leads; ${text}` });
+    [/No quorum: 1 of 3 .*reconnect c\./, true, { peers: [wiped('b'), down('c')] }],
+    [/No election can succeed/, true, { peers: [wiped('b'), wiped('c')] }],
+    [/same secret/, false, { peers: [down('b', 'UNAUTHORIZED')] }],
+    [/priority 0/, false, { self: witness('a'), peers: [witness('b'), down('c')] }],
+    [
+      /lacks the newest data/,
+      false,
+      { self: up('a', at(1)), peers: [{ ...witness('b'), ...at(2) }, down('c')] },
+    ],
+    [/b reports c as the leader/, false, { self: wiped('a'), peers: [up('b', { leader: 'c' }), down('c')] }],
+    [/300 ms on a.*5000/, false, { self: up('a', { eventLoopDelay }), peers: [down('b', 'TIMEOUT')] }],
+    [/300 ms on b.*5000/, false, { peers: [up('b', { eventLoopDelay })] }],
+  ])('names the cause: %s', (cause, suggestsRecovery, input) => {
+    const health = assess({ ...input, role: 'leaderless' });
+    expect(health).toMatchObject({ ok: false, failuresTolerated: 0, text: expect.stringMatching(cause) });
+    expect(health.text.includes('raftbeat recover')).toBe(suggestsRecovery);
+  });
 });
 
-test.each<[text: string, Partial<Seen>]>([
-  ['a is stopped', { isRunning: false, peers: [refused('b')] }],
-  [
-    "a knows no members yet: call addPeer('a') on one of them",
-    { votes: false, peers: [observer(peer('b'))] },
-  ],
-  ['No leader yet: an election is due.', {}],
-  ['No leader yet: an election is due.', { votes: false, peers: [peer('b'), observer(refused('c'))] }],
-  ['No leader yet: an election is due. Start b (refused by b)', { peers: [refused('b'), peer('c')] }],
-  ['No majority: 1 of 2 answers. Start b (refused by b)', { peers: [refused('b')] }],
-  [
-    'No majority: 1 of 4 answers. Start b, c or d (refused by b)',
-    { peers: [refused('b'), refused('c'), refused('d')] },
-  ],
-  [
-    'No majority: 2 of 5 answer. b refuses this peer: odd; Start c or d (late)',
-    {
-      peers: [failing('b', 'BAD_REPLY', 'odd'), failing('c', 'TIMEOUT', 'late'), refused('d'), peer('e')],
-    },
-  ],
-  [
-    'The store of a is empty, and it waits for the other members. Start b and c (refused by b)',
-    { rejoining: true, votes: false, peers: [refused('b'), refused('c')] },
-  ],
-  [
-    'The store of a is empty, and it waits for the other members. In a new cluster start all of them, or give them bootstrap: true',
-    { rejoining: true, votes: false, peers: [peer('b'), peer('c')] },
-  ],
-])('Without a leader a peer says why, and what to do: %s', (text, seen) => {
-  expect(said(seen)).toEqual({ ok: false, text });
-});
+describe('with a registry', () => {
+  const health = ({ node }: Peer) => node.metrics().health;
 
-test('A leader says that all answer, and a follower who leads', async () => {
-  const lab = new Lab();
-  const { leader, followers } = await lab.elect();
-  await lab.advance(H);
-  expect(health(lab, leader.ip)).toEqual({ ok: true, text: `${leader.ip} leads; all 3 answer` });
-  expect(health(lab, followers[0].ip)).toEqual({ ok: true, text: `${leader.ip} leads` });
-});
+  async function wipe({ node, store }: Peer): Promise<void> {
+    await node.stop();
+    store.state = null;
+    store.kept = null;
+    await node.start();
+  }
 
-test('A leader says who does not answer, since when and why, and how many more may fail', async () => {
-  const lab = new Lab();
-  const { leader, followers } = await lab.elect();
-  const { ip } = followers[0];
-  refuse(lab, ip);
-  await lab.advance(2 * L);
-  const { ok, text } = health(lab, leader.ip);
-  expect(ok).toBe(false);
-  expect(text).toMatch(
-    new RegExp(
-      `^${leader.ip} leads; ${ip} has not answered since [\\d :-]+ \\(.*ECONNREFUSED.*\\): one more loss stops the cluster$`,
-    ),
-  );
-});
+  async function elected(options: LabOptions = {}) {
+    const lab = new Lab([A, B, C], { registry: true, random: smallNumbers(), ...options });
+    const roles = await lab.elect();
+    await lab.advance(L);
+    return { lab, ...roles };
+  }
 
-test('One beat that is lost worries no leader', async () => {
-  const lab = new Lab();
-  const { leader, followers } = await lab.elect();
-  const heal = lab.network.isolate(followers[0].ip);
-  await lab.advance(H);
-  heal();
-  await lab.advance(0.7 * L);
-  expect(health(lab, leader.ip).ok).toBe(true);
-});
+  test('a wiped voter does not count until it is readmitted', async () => {
+    const { lab, leader, followers } = await elected();
+    const [victim] = followers;
+    await wipe(victim);
+    await lab.until(() => victim.node.leader !== null);
+    expect(health(leader)).toMatchObject({
+      ok: false,
+      failuresTolerated: 0,
+      missing: [],
+      nonVoting: [victim.ip],
+    });
+    expect(health(victim)).toMatchObject({ ok: false, nonVoting: [victim.ip] });
+    await lab.until(() => health(leader).failuresTolerated === 1);
+    expect(victim.node.metrics().learning).toBe(false);
+    lab.network.isolate(leader.ip);
+    await lab.until(() => followers.some(({ node }) => node.isLeader()));
+  });
 
-test('Without a majority a peer says whom to start, in its health and by one rare warning', async () => {
-  const lab = new Lab();
-  const warnings: string[] = [];
-  lab.node(A).on('warning', ({ code, message }) => void (code === 'NO_LEADER' && warnings.push(message)));
-  refuse(lab, B);
-  refuse(lab, C);
-  await lab.node(A).start();
-  await lab.advance(100 * L);
-  expect(health(lab, A).text).toMatch(
-    /^No majority: 1 of 3 answers\. Start b:1 or c:1 \(.*ECONNREFUSED.*\)$/,
-  );
-  expect(warnings).toHaveLength(2);
-  expect(new Set(warnings)).toEqual(new Set([health(lab, A).text]));
-});
+  test('every node names the recovery command when a quorum has lost its data', async () => {
+    const { lab, followers } = await elected({ readmit: false });
+    for (const follower of followers) await wipe(follower);
+    await lab.advance(6 * L);
+    for (const peer of lab.peers) {
+      expect(health(peer).nonVoting.toSorted()).toEqual(followers.map(({ ip }) => ip));
+      expect(health(peer).text).toMatch(/No election can succeed.*raftbeat recover/);
+    }
+  });
 
-test('No warning comes while leaders change as they should', async () => {
-  const lab = new Lab();
-  const { leader } = await lab.elect();
-  void leader.node.stop();
-  await lab.advance(20 * L);
-  expect(lab.peers.flatMap(({ events }) => events).filter((event) => event.startsWith('warning'))).toEqual(
-    [],
-  );
-});
-
-test.each([
-  ['UNAUTHORIZED', 'not signed', 'give all members the same secret'],
-  ['UNKNOWN_PEER', 'can not find peer: a:1', 'give all members the same list'],
-  ['REJOINING', 'recovers', 'waits with an empty store'],
-])('A member that refuses as %s is named with what to do', async (code, message, advice) => {
-  const lab = new Lab();
-  await lab.node(A).start();
-  lab.network.treat(() => ({ does: 'answer', reply: { code, message } }));
-  await lab.advance(5 * L);
-  expect(health(lab, A).text).toMatch(/^No majority: 1 of 3 answers\. b:1 .*; c:1 /);
-  expect(health(lab, A).text).toContain(advice);
-});
-
-test('A peer with an empty store says that it waits for all others', async () => {
-  const lab = new Lab([A, B, C], { stored: null });
-  refuse(lab, B);
-  refuse(lab, C);
-  await lab.node(A).start();
-  await lab.advance(5 * L);
-  expect(health(lab, A).text).toMatch(
-    /^The store of a:1 is empty, and it waits for the other members\. Start b:1 and c:1 /,
-  );
-});
-
-test('An observer of a new cluster is no member that lost its data', async () => {
-  const lab = new Lab([A, { ip: B, observer: true }], { stored: null, registry: true });
-  await lab.start();
-  await lab.until(() => lab.node(B).leader !== null, 20 * L);
-  await lab.advance(L);
-  expect([lab.node(B).metrics().learning, lab.node(A).metrics().peers[0]?.isLearner]).toEqual([false, false]);
+  test('an observer in a new cluster has not lost its data', async () => {
+    const lab = new Lab([A, { ip: B, observer: true }], { stored: null, registry: true });
+    await lab.start();
+    await lab.until(() => lab.node(B).leader !== null, 20 * L);
+    await lab.advance(L);
+    expect([lab.node(B).metrics().learning, lab.node(A).metrics().peers[0]?.isLearner]).toEqual([
+      false,
+      false,
+    ]);
+    expect(lab.peers.map((peer) => health(peer).ok)).toEqual([true, true]);
+  });
 });

@@ -1,0 +1,47 @@
+import { isSameIp } from '../core/spelling.js';
+import type { VotingStatus } from '../wire/voting-status.js';
+
+/** The ids of all voters. If only older versions replied, which do not report roles, every member counts as one. */
+export function votersOf(statuses: readonly VotingStatus[]): readonly string[] {
+  const withRoles = statuses.flatMap(({ members }) => members ?? []);
+  const ids =
+    withRoles.length > 0
+      ? withRoles.filter(({ observer }) => !observer).map(({ ip }) => ip)
+      : statuses.flatMap(({ ip, memberIds }) => memberIds ?? ip);
+  return [...new Set(ids)].filter((id, at, all) => all.findIndex((other) => isSameIp(id, other)) === at);
+}
+
+/**
+ * The deploy gate: returns the reasons why a voter cannot vote yet.
+ *
+ * Every voter must confirm this itself, because the leader takes an election timeout to notice that one has stopped. The leader must
+ * agree, because a voter cannot tell whether its replies count.
+ */
+export function voterProblems(statuses: readonly VotingStatus[]): readonly string[] {
+  if (statuses.length === 0) return ['no member responded'];
+  return votersOf(statuses).flatMap((id) => {
+    const status = statuses.find(({ ip }) => isSameIp(ip, id));
+    if (status === undefined) return `${id} did not respond; if it is running, pass its URL`;
+    const problem = ownProblem(status) ?? reportedProblem(id, statuses);
+    return problem === null ? [] : `${id} ${problem}`;
+  });
+}
+
+function ownProblem({ rejoining, votes, members, startupWaitMs, leaderless }: VotingStatus): string | null {
+  if (rejoining) return 'cannot vote: its store is empty';
+  if (votes === false && members === null)
+    return 'cannot vote: it lost its data or is an observer (its version does not report which)';
+  if (votes === false) return 'cannot vote: it has not been readmitted or promoted yet';
+  if (startupWaitMs > 0) return `is in its startup wait for another ${startupWaitMs} ms`;
+  return leaderless > 0 ? `has no leader in ${leaderless} of its groups` : null;
+}
+
+function reportedProblem(id: string, statuses: readonly VotingStatus[]): string | null {
+  const isLeading = ({ ip, isHost, leader }: VotingStatus): boolean => isHost || isSameIp(ip, leader ?? '');
+  const reporter = statuses
+    .filter(isLeading)
+    .find(({ health }) =>
+      [...(health?.missing ?? []), ...(health?.nonVoting ?? [])].some((ip) => isSameIp(ip, id)),
+    );
+  return reporter === undefined ? null : `does not count toward the quorum of ${reporter.ip}`;
+}

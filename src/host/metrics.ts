@@ -1,0 +1,100 @@
+import type { Member } from '../core/membership.js';
+import type { Counts } from '../runtime/health/counters.js';
+import { type ClusterView, stoppedHealth } from '../runtime/health/health.js';
+import type { NoVoteReason } from '../runtime/health/member-status.js';
+import type { Health, HostMetrics, JobFault, LinkMetrics } from '../wire/metrics-reply.js';
+import type { HostStateReply } from '../wire/replies.js';
+import type { HostDriver } from './host-driver.js';
+import type { ResolvedHostOptions } from './host-options.js';
+
+const MAX_NAMED_GROUPS = 3;
+
+export interface HostState {
+  readonly options: ResolvedHostOptions;
+  readonly counts: Counts;
+  readonly driver: HostDriver | null;
+  readonly groups: number;
+  readonly jobFaults: readonly JobFault[];
+}
+
+export function hostMetricsOf(state: HostState): HostMetrics {
+  const { options, counts, driver, groups } = state;
+  const { ip, timing } = options;
+  return {
+    ip,
+    isRunning: driver !== null,
+    leaderTimeoutMs: timing.leaderTimeoutMs,
+    groups,
+    leads: driver?.heartbeats.led.size ?? 0,
+    leaseLeftMs: driver === null ? 0 : shortestLeaseMs(driver),
+    leaderless: driver?.monitor.leaderlessGroups.length ?? groups,
+    health: hostHealthOf(state),
+    ...counts.metrics(),
+    peers: linksOf(state),
+  };
+}
+
+export function hostHealthOf(state: HostState): Health {
+  const { options, driver } = state;
+  return driver === null ? stoppedHealth(options.ip) : driver.monitor.assess(viewOf(driver, state));
+}
+
+export function hostStateReplyOf({
+  options,
+  replicas,
+  heartbeats,
+  monitor,
+}: HostDriver): Required<HostStateReply> {
+  const leaderless = monitor.leaderlessGroups;
+  return {
+    ip: options.ip,
+    groups: replicas.size,
+    leads: heartbeats.led.size,
+    leaderless: leaderless.length,
+    rejoining: leaderless.some((name) => replicas.get(name)?.core.rejoining),
+    startupWaitMs: monitor.startupWaitMs,
+    members: options.members.members,
+    health: monitor.health(),
+  };
+}
+
+function linksOf({ options: { ip, members, clock }, counts }: HostState): readonly LinkMetrics[] {
+  return members.seenBy(ip).others.map((other) => counts.traffic.linkTo(other, clock.now()));
+}
+
+function shortestLeaseMs({ heartbeats }: HostDriver): number | null {
+  const leases = [...heartbeats.led].map((replica) => replica.leaseLeftMs()).filter((ms) => ms > 0);
+  const shortest = leases.reduce((a, b) => Math.min(a, b), leases[0] ?? 0);
+  return shortest === Infinity ? null : shortest;
+}
+
+function viewOf(driver: HostDriver, state: HostState): ClusterView {
+  const { options, heartbeats, replicas, monitor } = driver;
+  const { ip, members, clock } = options;
+  const member = (id: string): Required<Member> => members.member(id) as Required<Member>;
+  const leaderless = monitor.leaderlessGroups;
+  const leads = heartbeats.led.size;
+  const isRejoining = replicas.get(leaderless[0] ?? '')?.core.rejoining === true;
+  const named =
+    leaderless.slice(0, MAX_NAMED_GROUPS).join(', ') + (leaderless.length > MAX_NAMED_GROUPS ? ', ...' : '');
+  return {
+    role: leaderless.length > 0 ? 'leaderless' : leads > 0 ? 'leader' : 'follower',
+    headline:
+      leaderless.length > 0
+        ? `There is no leader in ${leaderless.length} of ${replicas.size} groups (${named})`
+        : `Every group has a leader, and ${ip} leads ${leads} of ${replicas.size}`,
+    isHost: true,
+    jobFaults: state.jobFaults,
+    self: { ...member(ip), silentMs: 0, problem: null, noVote: isRejoining ? 'emptyStore' : null },
+    peers: linksOf(state).map((link) => ({ ...member(link.ip), ...link, noVote: noVoteOf(link.ip, driver) })),
+    leadingMs: clock.now() - driver.leadingSince,
+  };
+}
+
+/** A host counts as unable to vote if that is true for any group led here. */
+function noVoteOf(ip: string, { heartbeats }: HostDriver): NoVoteReason | null {
+  if (heartbeats.led.size === 0) return null;
+  const rejections = heartbeats.followers.find((follower) => follower.ip === ip)?.rejections ?? [];
+  if (rejections.some(({ code }) => code === 'REJOINING')) return 'emptyStore';
+  return rejections.some(({ code }) => code === 'UNKNOWN_GROUP') ? 'groupNotOpen' : null;
+}

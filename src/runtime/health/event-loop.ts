@@ -1,0 +1,106 @@
+import { leaseMs, MAX_MS, type Timing } from '../../core/timing.js';
+import type { EventLoopDelay } from '../../wire/metrics-reply.js';
+import type { Clock } from '../clock.js';
+
+/** Between busy processes, sending a heartbeat and reading its reply takes up to this many event loop turns. */
+const TURNS_PER_RENEWAL = 8;
+
+/** Shorter delays are timer jitter: Windows timers have a resolution of 16 ms. */
+const JITTER_MS = 20;
+
+/** The minimum time between two similar warnings, and how long health remembers a delay. */
+const QUIET_MS = 60_000;
+
+/**
+ * Detects event loop delay that threatens a lease: one long block, or many slow turns.
+ *
+ * A timer samples the loop five times per election timeout. When it runs late, the following turns are timed as well, because the
+ * two kinds of delay need very different timeouts.
+ */
+export class EventLoopMonitor {
+  readonly #clock: Clock;
+  readonly #timing: Timing;
+  readonly #intervalMs: number;
+  readonly #warn: (message: string) => void;
+  #cancel: () => void = () => {};
+  #isStopped = false;
+  #worst: EventLoopDelay | null = null;
+  #seenAt = -Infinity;
+  #warned = { at: -Infinity, suggestedTimeoutMs: 0 };
+
+  constructor(clock: Clock, timing: Timing, warn: (message: string) => void) {
+    this.#clock = clock;
+    this.#timing = timing;
+    this.#intervalMs = Math.ceil(timing.leaderTimeoutMs / 5);
+    this.#warn = warn;
+    this.#schedule();
+  }
+
+  /** The worst delay of the current episode, which ends after a minute without one. */
+  get delay(): EventLoopDelay | null {
+    return this.#clock.now() - this.#seenAt < QUIET_MS ? this.#worst : null;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancel();
+  }
+
+  #schedule(): void {
+    const due = this.#clock.now() + this.#intervalMs;
+    this.#cancel = this.#clock.setTimer(() => this.#timeTurn(due, []), this.#intervalMs);
+  }
+
+  #timeTurn(startedAt: number, earlier: readonly number[]): void {
+    this.#clock.afterMail(() => {
+      if (this.#isStopped) return;
+      const now = this.#clock.now();
+      const turns = [...earlier, now - startedAt];
+      if (this.#needsMore(turns)) return this.#timeTurn(now, turns);
+      this.#schedule();
+      this.#evaluate(turns);
+    });
+  }
+
+  #needsMore(turns: readonly number[]): boolean {
+    const { leaderTimeoutMs } = this.#timing;
+    const isIdle = sum(turns) < leaderTimeoutMs / 50;
+    const isConclusive = sum(turns) - Math.max(...turns) > 2 * leaderTimeoutMs;
+    return !isIdle && !isConclusive && turns.length < TURNS_PER_RENEWAL;
+  }
+
+  #evaluate(turns: readonly number[]): void {
+    const { leaderTimeoutMs, heartbeatMs } = this.#timing;
+    const longestMs = Math.max(...turns);
+    const typicalMs = (sum(turns) - longestMs) / Math.max(1, turns.length - 1);
+    // A block can begin a whole interval before the timer is due, and just before a heartbeat would have renewed the lease.
+    const blockMs = longestMs + this.#intervalMs;
+    const isBlocked = longestMs > JITTER_MS && blockMs >= leaseMs(this.#timing) - heartbeatMs;
+    const renewalMs = TURNS_PER_RENEWAL * typicalMs;
+    const isSaturated = typicalMs > JITTER_MS && renewalMs >= 0.75 * leaderTimeoutMs;
+    if (!isBlocked && !isSaturated) return;
+    const delayMs = Math.round(isSaturated ? typicalMs : longestMs);
+    const neededMs = 2 * Math.max(blockMs, renewalMs, leaderTimeoutMs);
+    this.#record(
+      { delayMs, suggestedTimeoutMs: Math.min(MAX_MS, Math.ceil(neededMs / 500) * 500) },
+      isSaturated ? `is taking about ${delayMs} ms per turn` : `was blocked for at least ${delayMs} ms`,
+    );
+  }
+
+  #record(delay: EventLoopDelay, symptom: string): void {
+    const { suggestedTimeoutMs } = delay;
+    const now = this.#clock.now();
+    if (suggestedTimeoutMs >= (this.delay?.suggestedTimeoutMs ?? 0)) this.#worst = delay;
+    this.#seenAt = now;
+    if (now - this.#warned.at < QUIET_MS && suggestedTimeoutMs < 2 * this.#warned.suggestedTimeoutMs) return;
+    this.#warned = { at: now, suggestedTimeoutMs };
+    this.#warn(
+      `the event loop ${symptom}, which can end the leader's lease with an election timeout of ${this.#timing.leaderTimeoutMs} ms. ` +
+        `Set leaderTimeoutMs to at least ${suggestedTimeoutMs} on every node, or move blocking work to a worker thread`,
+    );
+  }
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}

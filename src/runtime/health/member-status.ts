@@ -1,0 +1,108 @@
+import type { Member } from '../../core/membership.js';
+import type { Revision } from '../../core/revision.js';
+import { isSameIp } from '../../core/spelling.js';
+import type { EventLoopDelay, PeerProblem } from '../../wire/metrics-reply.js';
+import type { VotingStatus } from '../../wire/voting-status.js';
+import type { PollResult } from './peer-poller.js';
+
+/** Why a member that responds cannot vote. */
+export type NoVoteReason = 'emptyStore' | 'lostData' | 'groupNotOpen';
+
+/** What this process knows about one member, which may be itself. */
+export interface MemberStatus extends Required<Member> {
+  /** The time since its last reply; null if it has never replied. */
+  readonly silentMs: number | null;
+  readonly problem: PeerProblem | null;
+  readonly noVote: NoVoteReason | null;
+  /** Its newest registry revision, the leader it follows and its event loop delay, where known. */
+  readonly revision?: Revision | null;
+  readonly leader?: string | null;
+  readonly eventLoopDelay?: EventLoopDelay | null;
+}
+
+/** Updates the status of `peer` from a poll, which is more recent and more specific than election traffic. */
+export function withPollResult(
+  peer: MemberStatus,
+  { status, problem }: PollResult,
+  self: MemberStatus,
+): MemberStatus {
+  const sinceMs = Math.max(peer.problem?.sinceMs ?? 0, problem?.sinceMs ?? 0);
+  if (status === null) return { ...peer, problem: { ...problem, sinceMs } };
+  const mismatch = findMismatch(status, peer, self);
+  return {
+    ...peer,
+    silentMs: 0,
+    problem: mismatch && { ...mismatch, sinceMs },
+    noVote: status.rejoining ? 'emptyStore' : status.votes === false ? 'lostData' : null,
+    revision: status.revision,
+    leader: status.leader,
+    eventLoopDelay: status.health?.eventLoopDelay ?? null,
+  };
+}
+
+/** Finds a difference in configuration that makes a responsive peer useless in an election. */
+function findMismatch(
+  { memberIds, members }: VotingStatus,
+  peer: MemberStatus,
+  self: MemberStatus,
+): Omit<PeerProblem, 'sinceMs'> | null {
+  if (memberIds?.some((ip) => isSameIp(ip, self.ip)) === false)
+    return { code: 'UNKNOWN_PEER', message: `it lists ${memberIds.join(', ')}` };
+  const voters = [self, peer].filter(({ observer }) => !observer);
+  const demoted = members?.find(
+    ({ ip, observer }) => observer && voters.some((voter) => isSameIp(voter.ip, ip)),
+  );
+  if (demoted !== undefined) return { code: 'NOT_A_VOTER', message: `it lists ${demoted.ip} as an observer` };
+  // A reply to a poll does not disprove these rejections.
+  return peer.problem?.code === 'UNSUPPORTED' || peer.problem?.code === 'DUPLICATE_PEER'
+    ? peer.problem
+    : null;
+}
+
+export function isUnreachable({ problem }: MemberStatus): boolean {
+  return problem?.code === 'UNREACHABLE' || problem?.code === 'TIMEOUT';
+}
+
+const NO_VOTE: Readonly<Record<NoVoteReason, string>> = {
+  emptyStore: 'has an empty store and cannot vote until it has heard from enough members',
+  lostData: 'lost its data and cannot vote until a leader readmits it',
+  groupNotOpen: 'cannot vote in groups that it has not opened',
+};
+
+export function describeNoVote(ip: string, reason: NoVoteReason): string {
+  return `${ip} ${NO_VOTE[reason]}`;
+}
+
+/**
+ * Explains why a member is missing, and what to do about it.
+ *
+ * @param now the wall clock time
+ */
+export function describeMissing({ ip, problem, silentMs }: MemberStatus, now: number): string {
+  const silence = `${ip} has not responded since ${formatTime(now - (problem?.sinceMs ?? silentMs ?? 0), now)}`;
+  if (problem === null) return silence;
+  switch (problem.code) {
+    case 'UNREACHABLE':
+    case 'TIMEOUT':
+      return `${silence} (${problem.message})`;
+    case 'UNAUTHORIZED':
+      return `Authentication with ${ip} failed: give all members the same secret and synchronize their clocks (${problem.message})`;
+    case 'UNKNOWN_PEER':
+      return `${ip} does not list this node as a member: give all members the same list (${problem.message})`;
+    case 'NOT_A_VOTER':
+      return `${ip} has different voters: give all members the same list (${problem.message})`;
+    case 'REJOINING':
+      return describeNoVote(ip, 'emptyStore');
+    default:
+      return `${ip} rejects requests from this node (${problem.message})`;
+  }
+}
+
+/** The local time of day, with the date if it is more than 12 hours ago. */
+function formatTime(ms: number, now: number): string {
+  const pad = (value: number): string => String(value).padStart(2, '0');
+  const at = new Date(ms);
+  const time = `${pad(at.getHours())}:${pad(at.getMinutes())}`;
+  if (now - ms < 12 * 3_600_000) return time;
+  return `${at.getFullYear()}-${pad(at.getMonth() + 1)}-${pad(at.getDate())} ${time}`;
+}

@@ -1,0 +1,155 @@
+import type { RaftError } from '../../core/errors.js';
+import type { Member } from '../../core/membership.js';
+import type { RaftRequest } from '../../core/messages.js';
+import { isSameIp } from '../../core/spelling.js';
+import type { Health } from '../../wire/metrics-reply.js';
+import { systemClock } from '../clock.js';
+import type { ResolvedRuntimeOptions } from '../options.js';
+import { DuplicateIdDetector } from './duplicate-id.js';
+import { EventLoopMonitor } from './event-loop.js';
+import { type ClusterView, healthOf } from './health.js';
+import { type MemberStatus, withPollResult } from './member-status.js';
+import { NoLeaderWatch } from './no-leader.js';
+import { PeerPoller } from './peer-poller.js';
+import { UnknownPeerDetector } from './unknown-peer.js';
+import type { RaftWarning } from './warnings.js';
+
+type MonitorOptions = Pick<ResolvedRuntimeOptions, 'ip' | 'transport' | 'clock' | 'random' | 'timing'>;
+
+/** The node or host that a `HealthMonitor` watches. */
+export interface Monitored {
+  /** Under the Nacos rules there are no leases and no startup wait, and peers cannot be polled. */
+  readonly kind: 'node' | 'nacos' | 'host';
+  readonly members: () => readonly Required<Member>[];
+  readonly health: () => Health;
+  readonly warn: (warning: RaftWarning) => void;
+  readonly error: (error: RaftError) => void;
+}
+
+/** Runs the health checks of a node or host, from one start to the next stop. */
+export class HealthMonitor {
+  readonly #options: MonitorOptions;
+  readonly #owner: Monitored;
+  readonly #noLeader: NoLeaderWatch;
+  readonly #poller: PeerPoller;
+  readonly #duplicateId: DuplicateIdDetector;
+  readonly #unknownPeers: UnknownPeerDetector;
+  #eventLoop: EventLoopMonitor | null = null;
+  #isRunning = false;
+  #startupWaitEnd: number | null = null;
+
+  constructor(options: MonitorOptions, owner: Monitored) {
+    this.#options = options;
+    this.#owner = owner;
+    this.#poller = new PeerPoller(options);
+    this.#duplicateId = new DuplicateIdDetector(options, owner.error, owner.kind === 'host');
+    this.#unknownPeers = new UnknownPeerDetector((message) => owner.warn({ code: 'STRANGER', message }));
+    this.#noLeader = new NoLeaderWatch(options.clock, options.timing.leaderTimeoutMs, {
+      diagnose: () => {
+        if (this.#isRunning && this.#usesLeases)
+          for (const { ip } of this.#otherVoters) void this.#poller.poll(ip);
+      },
+      warn: () => {
+        if (!this.#isRunning) return;
+        owner.warn({ code: 'NO_LEADER', message: owner.health().text });
+        void this.#duplicateId.check();
+      },
+    });
+  }
+
+  /**
+   * Call this once the transport is running.
+   *
+   * @param promisedMs the longest promise in the store, which extends the startup wait
+   */
+  start(promisedMs: number): void {
+    const { clock, timing } = this.#options;
+    this.#isRunning = true;
+    this.#startupWaitEnd =
+      clock.now() + (this.#usesLeases ? Math.max(timing.leaderTimeoutMs, promisedMs) : 0);
+    // A fake clock says nothing about the event loop: a test that skips ahead would look like a block.
+    if (clock === systemClock)
+      this.#eventLoop = new EventLoopMonitor(clock, timing, (message) => {
+        if (this.#usesLeases) this.#owner.warn({ code: 'EVENT_LOOP_DELAY', message });
+      });
+    void this.#duplicateId.check();
+  }
+
+  stop(): void {
+    this.#isRunning = false;
+    this.#noLeader.clear();
+    this.#poller.stop();
+    this.#duplicateId.stop();
+    this.#eventLoop?.stop();
+  }
+
+  /** The time until every promise that an earlier process may have made has expired. */
+  get startupWaitMs(): number {
+    const { clock, timing } = this.#options;
+    const leftMs =
+      this.#startupWaitEnd === null ? timing.leaderTimeoutMs : this.#startupWaitEnd - clock.now();
+    return Math.max(0, Math.ceil(leftMs));
+  }
+
+  /** The groups without a leader, longest wait first. */
+  get leaderlessGroups(): readonly string[] {
+    return this.#noLeader.groups;
+  }
+
+  /** Records whether the node, or one group of the host, is waiting for a leader. */
+  setLeaderless(isLeaderless: boolean, group = ''): void {
+    if (isLeaderless) this.#noLeader.add(group);
+    else this.#noLeader.delete(group);
+  }
+
+  onPeerRequest(id: number | undefined): void {
+    this.#duplicateId.onPeerRequest(id);
+  }
+
+  /** Warns if requests keep coming from a sender that is not a member; `raw` is the same request before decoding. */
+  checkSender(request: RaftRequest, raw: unknown): void {
+    const sender = senderOf(request);
+    const members = this.#owner.members().map(({ ip }) => ip);
+    const isListed = (id: string): boolean => members.some((ip) => isSameIp(ip, id));
+    // A node that was removed rejects every sender.
+    if (sender !== undefined && !isListed(sender) && isListed(this.#options.ip))
+      this.#unknownPeers.onRejected(sender, raw, members);
+  }
+
+  health(): Health {
+    return this.#owner.health();
+  }
+
+  /** Computes health from the owner's view and the results of the checks. */
+  assess(view: ClusterView): Health {
+    const { clock, timing } = this.#options;
+    return healthOf({
+      ...view,
+      self: { ...view.self, eventLoopDelay: this.#usesLeases ? (this.#eventLoop?.delay ?? null) : null },
+      peers: view.peers.map((peer) => this.#refine(peer, view.self)),
+      leaderTimeoutMs: timing.leaderTimeoutMs,
+      now: clock.wallNow(),
+    });
+  }
+
+  #refine(peer: MemberStatus, self: MemberStatus): MemberStatus {
+    const polled = this.#noLeader.isOverdue ? this.#poller.resultOf(peer.ip) : null;
+    const status = polled === null ? peer : withPollResult(peer, polled, self);
+    return status.problem?.code === 'REJOINING' ? { ...status, noVote: 'emptyStore' } : status;
+  }
+
+  get #otherVoters(): readonly Member[] {
+    return this.#owner.members().filter(({ ip, observer }) => !observer && !isSameIp(ip, this.#options.ip));
+  }
+
+  get #usesLeases(): boolean {
+    return this.#owner.kind !== 'nacos' && this.#otherVoters.length > 0;
+  }
+}
+
+function senderOf(request: RaftRequest): string | undefined {
+  if (request.type === 'groups')
+    return request.requests.map((inner) => senderOf(inner.request)).find(Boolean);
+  if (request.type === 'beats') return request.ip;
+  return 'peer' in request ? request.peer.ip : undefined;
+}

@@ -1,0 +1,58 @@
+import type { PeerProblem } from '../../wire/metrics-reply.js';
+import { decodeVotingStatus, type VotingStatus } from '../../wire/voting-status.js';
+import type { Clock } from '../clock.js';
+import { failureOf, notRunning } from '../errors.js';
+import type { ResolvedRuntimeOptions } from '../options.js';
+import { RpcClient } from '../rpc-client.js';
+
+/** A peer's reply to the last poll, or the reason why there was none. */
+export type PollResult =
+  | { readonly status: VotingStatus; readonly problem: null }
+  | { readonly status: null; readonly problem: PeerProblem };
+
+/**
+ * Asks peers for their state while an election is overdue. Election traffic alone cannot explain the delay: a denied vote carries no
+ * reason, and observers, witnesses and nodes that lost their store send no requests. The core never sees these replies.
+ */
+export class PeerPoller {
+  readonly #clock: Clock;
+  readonly #rpc: RpcClient;
+  readonly #maxAgeMs: number;
+  readonly #results = new Map<string, { readonly at: number; readonly result: PollResult }>();
+
+  constructor({ transport, clock, timing }: Pick<ResolvedRuntimeOptions, 'transport' | 'clock' | 'timing'>) {
+    this.#clock = clock;
+    this.#rpc = new RpcClient(transport, clock, timing.leaderTimeoutMs);
+    this.#maxAgeMs = 2.5 * timing.leaderTimeoutMs;
+  }
+
+  async poll(ip: string): Promise<void> {
+    let result: PollResult;
+    try {
+      result = { status: decodeVotingStatus(await this.#rpc.ask(ip, { type: 'state' })), problem: null };
+    } catch (cause) {
+      const { code, message } = failureOf(cause);
+      result = {
+        status: null,
+        problem: { code, message, sinceMs: this.resultOf(ip)?.problem?.sinceMs ?? 0 },
+      };
+    }
+    this.#results.set(ip, { at: this.#clock.now(), result });
+  }
+
+  /** Returns null unless `ip` was polled recently. */
+  resultOf(ip: string): PollResult | null {
+    const last = this.#results.get(ip);
+    if (last === undefined) return null;
+    const ageMs = this.#clock.now() - last.at;
+    if (ageMs > this.#maxAgeMs) return null;
+    const { problem } = last.result;
+    return problem === null
+      ? last.result
+      : { status: null, problem: { ...problem, sinceMs: problem.sinceMs + ageMs } };
+  }
+
+  stop(): void {
+    this.#rpc.abortAll(notRunning('node'));
+  }
+}

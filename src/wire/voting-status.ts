@@ -1,0 +1,69 @@
+import type { Member } from '../core/membership.js';
+import type { Revision } from '../core/revision.js';
+import { readRevision } from './data.js';
+import { replyFields } from './error-reply.js';
+import type { Fields } from './fields.js';
+import type { EventLoopDelay, Health } from './metrics-reply.js';
+
+const MAX_MEMBERS = 10_000;
+const MAX_TEXT = 100_000;
+
+/** The health that another process reports. Older versions send only `ok` and `text`. */
+export type ReportedHealth = Pick<Health, 'ok' | 'text'> & Partial<Health>;
+
+/** What the `state` reply of a node or host says about its ability to vote. Null stands for a field that it did not send. */
+export interface VotingStatus {
+  readonly ip: string;
+  readonly isHost: boolean;
+  /** The number of groups without a leader, on a host. */
+  readonly leaderless: number;
+  readonly leader: string | null;
+  readonly rejoining: boolean;
+  readonly votes: boolean | null;
+  readonly startupWaitMs: number;
+  readonly revision: Revision | null;
+  readonly memberIds: readonly string[] | null;
+  /** The members with their roles, which older versions do not send. */
+  readonly members: readonly Required<Member>[] | null;
+  readonly health: ReportedHealth | null;
+}
+
+/** @throws RaftError with the code of an error reply, or `BAD_REPLY` */
+export function decodeVotingStatus(raw: unknown): VotingStatus {
+  const fields = replyFields(raw);
+  const members = fields.has('members') ? fields.list('members', MAX_MEMBERS, readMember) : null;
+  const peerIds = fields.has('peers') ? fields.list('peers', MAX_MEMBERS, (peer) => peer.ip('ip')) : null;
+  return {
+    ip: fields.ip('ip'),
+    isHost: fields.has('groups'),
+    leaderless: fields.has('leaderless') ? fields.integer('leaderless') : 0,
+    leader: fields.has('leader') ? fields.ip('leader') : null,
+    rejoining: fields.has('rejoining') && fields.boolean('rejoining'),
+    votes: fields.has('votes') ? fields.boolean('votes') : null,
+    startupWaitMs: fields.has('startupWaitMs') ? fields.integer('startupWaitMs') : 0,
+    revision: fields.has('revision') ? readRevision(fields.object('revision')) : null,
+    memberIds: members?.map(({ ip }) => ip) ?? peerIds,
+    members,
+    health: fields.has('health') ? readHealth(fields.object('health')) : null,
+  };
+}
+
+export function readHealth(fields: Fields): ReportedHealth {
+  const summary = { ok: fields.boolean('ok'), text: fields.text('text', MAX_TEXT) };
+  if (!fields.has('missing')) return summary;
+  return {
+    ...summary,
+    failuresTolerated: fields.has('failuresTolerated') ? fields.integer('failuresTolerated') : null,
+    missing: fields.texts('missing', MAX_MEMBERS, MAX_TEXT),
+    nonVoting: fields.texts('nonVoting', MAX_MEMBERS, MAX_TEXT),
+    eventLoopDelay: fields.has('eventLoopDelay') ? readDelay(fields.object('eventLoopDelay')) : null,
+  };
+}
+
+function readMember(fields: Fields): Required<Member> {
+  return { ip: fields.ip('ip'), priority: fields.integer('priority'), observer: fields.boolean('observer') };
+}
+
+function readDelay(fields: Fields): EventLoopDelay {
+  return { delayMs: fields.integer('delayMs'), suggestedTimeoutMs: fields.integer('suggestedTimeoutMs') };
+}

@@ -1,0 +1,105 @@
+import { expect, test } from 'vitest';
+import { resolveTiming } from '../../../../src/core/timing.js';
+import { EventLoopMonitor } from '../../../../src/runtime/health/event-loop.js';
+
+/** An event loop whose turns take as long as the test says. */
+function setUp(leaderTimeoutMs: number) {
+  let now = 0;
+  let timer: { due: number; run: () => void } | null = null;
+  const immediates: (() => void)[] = [];
+  const warnings: string[] = [];
+  const clock = {
+    now: () => now,
+    wallNow: () => now,
+    afterMail: (run: () => void) => void immediates.push(run),
+    setTimer(run: () => void, ms: number) {
+      timer = { due: now + ms, run };
+      return () => {
+        timer = null;
+      };
+    },
+  };
+  const monitor = new EventLoopMonitor(clock, resolveTiming({ leaderTimeoutMs }), (text) =>
+    warnings.push(text),
+  );
+  const turns = (count: number, ms: number): void => {
+    for (let turn = 0; turn < count; turn++) {
+      if (timer !== null && timer.due <= now) {
+        timer.run();
+        timer = null;
+      }
+      now += ms;
+      for (const run of immediates.splice(0)) run();
+    }
+  };
+  const block = (ms: number): void => {
+    turns(1, ms);
+    turns(20, 1);
+  };
+  return { monitor, warnings, turns, block };
+}
+
+test.each([
+  [500, 1],
+  [50, 16],
+  [500, 30],
+  [5_000, 280],
+])('stays silent with a timeout of %i ms and turns of %i ms', (timeoutMs, turnMs) => {
+  const { monitor, warnings, turns } = setUp(timeoutMs);
+  turns(5_000, turnMs);
+  expect([warnings, monitor.delay]).toEqual([[], null]);
+});
+
+test.each([
+  [500, 80],
+  [500, 280],
+  [500, 850],
+  [5_000, 570],
+])(
+  'with a timeout of %i ms, measures turns of %i ms and suggests a timeout that holds',
+  (timeoutMs, turnMs) => {
+    const { monitor, warnings, turns } = setUp(timeoutMs);
+    turns(50, turnMs);
+    const { delayMs = 0, suggestedTimeoutMs = 0 } = monitor.delay ?? {};
+    expect(delayMs).toBe(turnMs);
+    expect(warnings).toEqual([expect.stringMatching(`${turnMs} ms per turn.*${suggestedTimeoutMs}`)]);
+    const fixed = setUp(suggestedTimeoutMs);
+    fixed.turns(500, turnMs);
+    expect(fixed.warnings).toEqual([]);
+  },
+);
+
+test.each([0, 50, 199, 200])(
+  'detects a block that can end a lease, starting %i ms into an interval',
+  (offset) => {
+    const { monitor, warnings, turns, block } = setUp(1_000);
+    turns(offset, 1);
+    block(710);
+    expect(warnings).toEqual([expect.stringContaining('blocked')]);
+    expect(monitor.delay?.suggestedTimeoutMs).toBe(2_000);
+  },
+);
+
+test('ignores a block that cannot end a lease', () => {
+  const { warnings, block } = setUp(1_000);
+  for (let time = 0; time < 20; time++) block(450);
+  expect(warnings).toEqual([]);
+});
+
+test('warns once a minute unless the delay doubles, and forgets after a quiet minute', () => {
+  const { monitor, warnings, turns, block } = setUp(1_000);
+  for (let time = 0; time < 60; time++) block(1_500);
+  expect(warnings).toHaveLength(2);
+  block(5_000);
+  expect(warnings).toHaveLength(3);
+  turns(6_000, 10);
+  expect(monitor.delay).toBeNull();
+});
+
+test('stops in the middle of a measurement', () => {
+  const { monitor, warnings, turns } = setUp(1_000);
+  turns(3, 300);
+  monitor.stop();
+  turns(50, 300);
+  expect(warnings).toEqual([]);
+});
