@@ -1,5 +1,7 @@
 import { type Bounds, SMALL } from './bounds.js';
 import { explore } from './explore.js';
+import { type MembershipBounds, SMALL_MEMBERSHIP } from './membership/bounds.js';
+import { exploreMembership } from './membership/space.js';
 import { type RegistryBounds, SMALL_REGISTRY } from './registry/bounds.js';
 import { exploreRegistry } from './registry/explore.js';
 import type { Outcome } from './search.js';
@@ -7,7 +9,7 @@ import type { Outcome } from './search.js';
 /** A named run. */
 export interface Case {
   readonly name: string;
-  readonly bounds: Bounds | RegistryBounds;
+  readonly bounds: Bounds | RegistryBounds | MembershipBounds;
   /** @param most how many states to look at, if those are fewer than its own bounds allow */
   readonly run: (most: number, progress?: (text: string) => void) => Outcome;
 }
@@ -77,4 +79,24 @@ const REGISTRY_CASES: readonly Case[] = [
   registryCase('registry-catch-up-write', { terms: 1, history: 0, states: 2_000_000 }),
 ];
 
-export const CASES: readonly Case[] = [...ELECTION_CASES, ...REGISTRY_CASES];
+function membershipCase(name: string, given: Partial<MembershipBounds>): Case {
+  const bounds = { ...SMALL_MEMBERSHIP, ...given };
+  return { name, bounds, run: (most, progress) => exploreMembership(atMost(most, bounds), progress) };
+}
+
+/** Lost stores and differing member lists. Every case includes leader changes and message loss. */
+const MEMBERSHIP_CASES: readonly Case[] = [
+  membershipCase('membership-growing', { registry: false, growing: true, wipes: ['b'], delays: 2, terms: 3 }),
+  membershipCase('membership-all-restarted', { registry: false, wipes: ['a', 'b', 'c'], terms: 3 }),
+  membershipCase('membership-write', { writes: 1 }),
+  membershipCase('membership-three-terms', { terms: 3 }),
+  membershipCase('membership-leader-wiped', { wipes: ['a'], writes: 1, delays: 1 }),
+  membershipCase('membership-second-wipe', { wipes: ['c', 'c'] }),
+  membershipCase('membership-two-nodes', { wipes: ['c', 'b'] }),
+  membershipCase('membership-delayed', { delays: 1 }),
+  membershipCase('membership-survivor', { survivor: true, batches: 5 }),
+  membershipCase('membership-torn-save', { tornSaves: 1 }),
+  membershipCase('membership-removal', { removals: 1 }),
+];
+
+export const CASES: readonly Case[] = [...ELECTION_CASES, ...REGISTRY_CASES, ...MEMBERSHIP_CASES];

@@ -1,0 +1,77 @@
+import { describe, expect, test } from 'vitest';
+import { MemberChanges } from '../../../../src/core/registry/member-changes.js';
+import { Readmission } from '../../../../src/core/registry/readmission.js';
+import { StoreBinding } from '../../../../src/core/registry/store-binding.js';
+import { Rejoin } from '../../../../src/core/rejoin.js';
+import { type Plant, planted, wrong } from '../../seeded-bugs/wrong.js';
+import { type MembershipBounds, SMALL_MEMBERSHIP } from './bounds.js';
+import { exploreMembership, type MembershipOutcome } from './space.js';
+
+type Bounds = Partial<MembershipBounds>;
+
+const GROWING: Bounds = { registry: false, growing: true, wipes: [], delays: 1 };
+const ALL_RESTARTED: Bounds = { registry: false, wipes: ['a', 'b', 'c'] };
+const SURVIVOR: Bounds = { survivor: true, batches: 4 };
+
+const explore = (bounds: Bounds): MembershipOutcome => exploreMembership({ ...SMALL_MEMBERSHIP, ...bounds });
+
+describe('every reachable state is safe', () => {
+  test.each<[string, Bounds, number]>([
+    ['when new nodes start before the running one lists them', GROWING, 0],
+    ['when every in-memory node restarts', ALL_RESTARTED, 3],
+    ['with a second wipe during readmission', { wipes: ['c', 'c'] }, 2],
+    ['with a delayed message', { delays: 1, batches: 4 }, 1],
+    ['when the old process survives', SURVIVOR, 1],
+    ['with a manual removal', { removals: 1 }, 1],
+  ])('%s', (_name, bounds, readmitted) => {
+    expect(explore(bounds)).toMatchObject({ violation: null, trace: [], isExhausted: true, readmitted });
+  });
+});
+
+describe('the checker finds a violation', () => {
+  test.each<[string, Plant, Bounds, RegExp]>([
+    [
+      'if an empty node forgets the terms it rejects',
+      wrong(Rejoin, 'noteTerm', () => {}),
+      ALL_RESTARTED,
+      /won twice/,
+    ],
+    [
+      'if a peer that does not list the node counts',
+      wrong(Rejoin, 'isListedIn', () => true),
+      GROWING,
+      /new node leads/,
+    ],
+    [
+      'if the vote is bound without suspending it first (R2)',
+      wrong(Readmission, 'suspend', (_right, member, learner) => ({ ...member, learner })),
+      {},
+      /deposed leader/,
+    ],
+    [
+      'if the vote is bound before the suspension commits (R3)',
+      wrong(MemberChanges, 'isIdle', () => true),
+      {},
+      /deposed leader/,
+    ],
+    ['if a learner counts (R4)', wrong(StoreBinding, 'counts', () => true), {}, /deposed leader/],
+    [
+      'if a reply from the old store counts (R4)',
+      wrong(StoreBinding, 'counts', (right, ip, { store: _, ...reply }) => right(ip, reply)),
+      SURVIVOR,
+      /deposed leader|won twice/,
+    ],
+    [
+      'if the old process does not fence itself (R5)',
+      wrong(StoreBinding, 'onMembersChanged', (right, learner) => {
+        const next = right(learner);
+        return learner === undefined ? undefined : next;
+      }),
+      SURVIVOR,
+      /deposed leader|won twice/,
+    ],
+  ])('%s', async (_name, bug, bounds, expected) => {
+    const { violation } = await planted([bug], () => explore(bounds));
+    expect(violation).toMatch(expected);
+  });
+});

@@ -1,0 +1,238 @@
+import { RaftCore } from '../../../../src/core/core.js';
+import type { RaftError } from '../../../../src/core/errors.js';
+import type { Beat, BeatReply, PeerReply, Vote, VoteReply } from '../../../../src/core/messages.js';
+import type { SaveOutput, StoredState } from '../../../../src/core/outputs.js';
+import { RaftPeerSet } from '../../../../src/core/peer-set.js';
+import { type Batch, NO_DATA } from '../../../../src/core/registry/datum.js';
+import { Registry } from '../../../../src/core/registry/registry.js';
+import type { MembershipBounds } from './bounds.js';
+
+const NOW = 1_000_000;
+const TIMING = { leaderTimeoutMs: 1_000, heartbeatMs: 1, requestTimeoutMs: 1, staggerMs: 0, randomMs: 0 };
+
+export type Message = { readonly from: string; readonly to: string } & (
+  | { readonly type: 'heartbeat'; readonly body: Beat }
+  | { readonly type: 'ack'; readonly body: BeatReply }
+  | { readonly type: 'vote request'; readonly body: Vote }
+  | { readonly type: 'vote reply'; readonly body: VoteReply }
+  | { readonly type: 'term request'; readonly body: number }
+  | { readonly type: 'term reply'; readonly body: PeerReply }
+);
+
+export type Input =
+  | Message
+  | { readonly type: 'campaign' | 'write' | 'remove c' | 'send' | 'send without batches' }
+  | { readonly type: 'torn save'; readonly message: Message };
+
+/** How a process starts. A `store` above 0 is an empty store with that id. */
+export interface Origin {
+  readonly ip: string;
+  readonly members: readonly string[];
+  readonly store: number;
+}
+
+/**
+ * A real core and its store, with the clock stopped. Before each input every timer is due, no promise binds and a leader still
+ * believes in its lease, so more can happen than in reality.
+ */
+export class Process {
+  core: RaftCore;
+  log: readonly Batch[] = [];
+  /** The highest term that it has entered, or rejected while its store was empty, tracked independently of the core. */
+  heardTerm = 0;
+  readonly #origin: Origin;
+  readonly #bounds: MembershipBounds;
+  #stored: StoredState | null;
+  #voteRequests: readonly Message[] = [];
+
+  constructor(origin: Origin, bounds: MembershipBounds) {
+    this.#origin = origin;
+    this.#bounds = bounds;
+    this.#stored = origin.store > 0 ? null : { term: 0, voteFor: null, promisedMs: TIMING.leaderTimeoutMs };
+    this.core = this.#start();
+  }
+
+  /** Whether the last input gave this leader a quorum for a heartbeat sent just now. */
+  get hasRenewedLease(): boolean {
+    return this.core.self.state === 'LEADER' && this.core.state.lease.majoritySentAt >= NOW;
+  }
+
+  /** Everything that affects later behavior. Processes with the same fingerprint are interchangeable. */
+  get fingerprint(): string {
+    const { self, state, registry, peers } = this.core;
+    const rejoin = state.rejoin?.state;
+    const leadership = self.state === 'LEADER' &&
+      registry !== null && [
+        [...registry.state.progress].map(([ip, each]) => [
+          ip,
+          each.match,
+          each.from,
+          each.isLearner,
+          each.store,
+        ]),
+        [...(registry.readmission?.applicants ?? [])].map(([ip, { store }]) => [ip, store]).sort(),
+        registry.memberChanges?.queued,
+        registry.memberChanges?.wouldQueue,
+      ];
+    return JSON.stringify([
+      [this.#origin, this.#stored, this.log, registry?.datums.base, self.state, leadership],
+      [peers.leader?.ip, peers.lastLeader?.term === self.term, [...(peers.state.votes ?? [])].sort()],
+      [state.founders.toSorted(), state.foundingTerm, registry === null && this.heardTerm],
+      [rejoin?.seenTerm, rejoin?.unlistedBy],
+      [...(rejoin?.answers ?? [])]
+        .map(([ip, { term, empty, rejoinId }]) => [ip, term, empty, rejoinId])
+        .sort(),
+    ]);
+  }
+
+  /** Applies an input, and returns the reply to a request or the requests of a `send`. */
+  apply(input: Input): readonly Message[] {
+    this.#expireTimers();
+    let messages: readonly Message[] = [];
+    try {
+      messages = this.#dispatch(input);
+    } catch (error) {
+      const { code } = error as Partial<RaftError>;
+      if (code === undefined || code === 'INTERNAL') throw error;
+    }
+    this.#drain();
+    this.#hear(this.core.self.term);
+    return messages;
+  }
+
+  #start(): RaftCore {
+    const { ip, members, store } = this.#origin;
+    const version = this.#bounds.versions[ip] ?? { RaftCore, RaftPeerSet, Registry };
+    const stored = { ...NO_DATA, tail: this.log };
+    const core = new version.RaftCore({
+      peers: new version.RaftPeerSet({ local: ip, members }),
+      random: () => store / 2 ** 48,
+      timing: TIMING,
+      stored: this.#stored,
+      registry: this.#bounds.registry ? (host) => new version.Registry(host, { stored }) : undefined,
+    });
+    core.tick(NOW);
+    return core;
+  }
+
+  #expireTimers(): void {
+    const { state, registry, self } = this.core;
+    state.promise.until = state.electionDue = state.heartbeatDue = state.noCampaignBefore = NOW;
+    if (state.rejoin !== null) state.rejoin.state.startedAt = 0;
+    if (self.state !== 'LEADER') return;
+    state.lease.state.sentAt.fill(NOW - 1);
+    Object.assign(state.lease.state, { isGained: true, end: NOW + 1, majoritySentAt: NOW - 1 });
+    for (const applicant of registry?.readmission?.applicants.values() ?? []) applicant.since = 0;
+  }
+
+  #dispatch(input: Input): readonly Message[] {
+    const { core } = this;
+    switch (input.type) {
+      case 'send':
+      case 'send without batches':
+        return this.#requests(input.type === 'send');
+      case 'campaign':
+        this.#campaign();
+        return [];
+      case 'write':
+        core.write([{ id: 0, key: 'x', value: '1' }], NOW);
+        return [];
+      case 'remove c':
+        core.changeMembers({ id: 0, term: core.self.term, change: { action: 'remove', ip: 'c' } }, NOW);
+        return [];
+      case 'torn save':
+        this.#receive(input.message);
+        this.#crashDuringSave();
+        return [];
+      default:
+        return this.#receive(input);
+    }
+  }
+
+  #receive({ type, body, from, to }: Message): readonly Message[] {
+    const { core } = this;
+    const back = { from: to, to: from };
+    switch (type) {
+      case 'heartbeat':
+        if (core.rejoining) this.#hear(body.peer.term);
+        return [{ ...back, type: 'ack', body: core.receivedBeat(body, NOW) }];
+      case 'vote request':
+        if (core.rejoining) this.#hear(body.peer.term);
+        return [{ ...back, type: 'vote reply', body: core.receivedVote(body, NOW) }];
+      case 'term request':
+        return [{ ...back, type: 'term reply', body: core.getPeer(NOW, body, from) }];
+      case 'ack':
+        core.receivedBeatReply(from, body, NOW);
+        return [];
+      case 'vote reply':
+        core.receivedVoteReply(from, body, NOW);
+        return [];
+      case 'term reply':
+        core.receivedPeer(from, body, NOW);
+        return [];
+    }
+  }
+
+  #hear(term: number): void {
+    this.heardTerm = Math.max(this.heardTerm, term);
+  }
+
+  #requests(withBatches: boolean): readonly Message[] {
+    const { state, self, peers, registry } = this.core;
+    const id = state.rejoin?.id;
+    if (id !== undefined)
+      return peers.others.map((to) => ({ from: self.ip, to, type: 'term request', body: id }));
+    if (self.state !== 'LEADER') return self.state === 'CANDIDATE' ? this.#voteRequests : [];
+    for (const progress of registry?.state.progress.values() ?? [])
+      progress.busyUntil = withBatches ? 0 : Infinity;
+    this.core.tick(NOW);
+    return this.#drain();
+  }
+
+  /** Every pre-vote is granted, because pre-votes only ever prevent an election. */
+  #campaign(): void {
+    const { core } = this;
+    if (core.self.state === 'LEADER') {
+      core.state.lease.state.end = 0;
+      core.tick(NOW);
+      this.#expireTimers();
+    }
+    core.tick(NOW);
+    for (const ip of core.peers.otherVoters) {
+      const round = core.state.round?.number;
+      if (round !== undefined)
+        core.receivedVoteReply(ip, { ...core.self.snapshot(), granted: true, round }, NOW);
+    }
+    this.#voteRequests = this.#drain();
+  }
+
+  #crashDuringSave(): void {
+    for (const output of this.core.takeOutputs()) {
+      if (output.type !== 'save') continue;
+      this.#stored = output.state;
+      if (output.data !== undefined) break;
+    }
+    this.core = this.#start();
+  }
+
+  /** Completes all saves, and returns the requests that the core wants to send. */
+  #drain(): readonly Message[] {
+    const from = this.#origin.ip;
+    return this.core.takeOutputs().flatMap((output): readonly Message[] => {
+      if (output.type === 'save') return this.#save(output);
+      if (output.type !== 'send') return [];
+      const body = output.request;
+      if (body.type === 'beat') return output.to.map((to) => ({ from, to, type: 'heartbeat', body }));
+      if (body.type !== 'vote' || body.preVote === true) return [];
+      return output.to.map((to) => ({ from, to, type: 'vote request', body }));
+    });
+  }
+
+  #save({ state, data }: SaveOutput): readonly Message[] {
+    const { cutFrom = Infinity, append = [] } = data ?? {};
+    this.#stored = state;
+    this.log = [...this.log.slice(0, cutFrom - 1), ...append];
+    this.core.saved(state, NOW, data);
+    return this.#drain();
+  }
+}
