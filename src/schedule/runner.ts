@@ -10,7 +10,7 @@ import { abortable } from '../replicas/abortable.js';
 import type { Clock } from '../runtime/clock.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import type { LeaderContext } from '../runtime/jobs/job-runner.js';
-import { anySignal } from '../runtime/jobs/lease-signal.js';
+import { LeaseAbortController } from '../runtime/jobs/lease-signal.js';
 import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';
 import { reasonOf } from '../runtime/reason.js';
 import { Backlog } from './backlog.js';
@@ -204,7 +204,15 @@ export class Runner {
   async #execute(run: Run, leader: LeaderContext): Promise<Run> {
     const { job, timeoutMs } = this.#options;
     const timeout = new AbortController();
-    const signal = anySignal(leader.signal, timeout.signal);
+    // AbortSignal.any() would retain every attempt for as long as the leadership lasts.
+    const sources = [timeout.signal, leader.signal];
+    const follow = (): void => {
+      const source = sources.find(({ aborted }) => aborted);
+      if (source !== undefined) controller.abort(source.reason);
+    };
+    const controller = new LeaseAbortController(follow);
+    const { signal } = controller;
+    for (const source of sources) source.addEventListener('abort', follow);
     const onTimeout = (): void => timeout.abort(new RaftError('TIMEOUT', `timed out after ${timeoutMs} ms`));
     const cancelTimeout = timeoutMs === Infinity ? () => {} : this.#clock.setTimer(onTimeout, timeoutMs);
     // The timer of a hung job must not keep the process alive after a shutdown.
@@ -224,6 +232,7 @@ export class Runner {
       return ended;
     } finally {
       cancelTimeout();
+      leader.signal.removeEventListener('abort', follow);
     }
   }
 

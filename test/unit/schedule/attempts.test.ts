@@ -138,3 +138,24 @@ test('keeps leadership and other schedules going beside failing and hanging sche
   expect(lab.ticks()).toEqual([2, 4, 6, 8, 10, 12, 14]);
   expect(lab.ticks('hangs')).toHaveLength(1);
 });
+
+test('sends the abort event only to the current attempt, and retries it if it throws', async () => {
+  const lab = new ScheduleLab();
+  const aborted: number[] = [];
+  void lab.add({}, ({ signal }) => {
+    const count = lab.attempts.length;
+    signal.addEventListener('abort', () => aborted.push(count));
+    return (
+      count === 2 && new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
+    );
+  });
+  await lab.runTo(21);
+  await lab.restart(0);
+  void lab.add();
+  await lab.runTo(25);
+  // A finished attempt that still received the event would be a memory leak.
+  expect(aborted).toEqual([2]);
+  expect(lab.ticks()).toEqual([10, 20, 20]);
+  expect(lab.warned('SCHEDULE_INTERRUPTED')).toHaveLength(1);
+  expect(lab.errorCodes).toEqual([]);
+});

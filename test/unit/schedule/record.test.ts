@@ -1,8 +1,9 @@
+import { Replica } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
 import { HostLab } from '../host/lab.js';
-import { A, B, C, forbidUnhandledRejections } from '../node/virtual.js';
+import { A, B, C, forbidUnhandledRejections, World } from '../node/virtual.js';
 import { delay, fail, hang, ScheduleLab, START } from './fixture.js';
 
 forbidUnhandledRejections();
@@ -118,4 +119,24 @@ test('lets groups with different leaders share a record and a schedule name', as
   await expect(schedule(lab.group(A), { name: 'other', cron: '@daily' }, fail)).rejects.toMatchObject({
     code: 'BAD_OPTION',
   });
+});
+
+test('runs on replicas, but not in the record that holds their lease', async () => {
+  const world = new World();
+  const lease = new MemoryRecord();
+  const options = { name: 'report', cron: '*/20 * * * * *', record: new MemoryRecord() };
+  const replicas = [A, B].map((label) => new Replica({ label, record: lease, clock: world.host() }));
+  const tokens: number[] = [];
+  for (const replica of replicas) {
+    for (const record of [lease, undefined])
+      await expect(schedule(replica, { ...options, record }, fail)).rejects.toMatchObject({
+        code: 'BAD_OPTION',
+      });
+    void schedule(replica, options, ({ fencingToken }) => tokens.push(fencingToken));
+    await replica.start();
+  }
+  await world.advance(26_000);
+  expect(tokens).toEqual(replicas.flatMap(({ fencingToken }) => fencingToken ?? []));
+  for (const replica of replicas)
+    expect(replica.metrics().schedules).toMatchObject([{ lastSuccessAtMs: START + 20_000 }]);
 });
