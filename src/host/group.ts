@@ -1,10 +1,11 @@
 import type { EventEmitter } from 'eventemitter3';
 import { Emitter } from '../core/emitter.js';
 import type { RaftError } from '../core/errors.js';
-import type { MakeLeaderEvent, RaftEvents } from '../core/events.js';
+import type { RaftEvents } from '../core/events.js';
 import type { PeerSnapshot, PeerState } from '../core/peer.js';
 import { detached } from '../runtime/async-context.js';
 import { notRunning } from '../runtime/errors.js';
+import { LeaderView } from '../runtime/health/leader-view.js';
 import {
   type JobOptions,
   type JobOwner,
@@ -45,7 +46,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
   readonly bootstrap: boolean;
   readonly #host: GroupHost;
   #replica: GroupReplica | null = null;
-  #knownLeader: PeerSnapshot | null = null;
+  readonly #view: LeaderView;
   /** Created when somebody waits. */
   #jobs: JobRunner | null = null;
 
@@ -55,6 +56,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
     this.name = name;
     this.bootstrap = bootstrap;
     this.#host = host;
+    this.#view = new LeaderView(host.ip, host.isStopping);
   }
 
   /** @internal */
@@ -74,7 +76,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
 
   /** The leader of the last `makeLeader` event, or null if it is lost. */
   get leader(): PeerSnapshot | null {
-    return this.#knownLeader?.ip === this.#host.ip && !this.isLeader() ? null : this.#knownLeader;
+    return this.#view.leader;
   }
 
   /**
@@ -87,10 +89,12 @@ export class RaftGroup extends Emitter<RaftEvents> {
 
   /** Whether this host leads the group, computed from its lease at the call, like `RaftNode.isLeader`. */
   isLeader(): boolean {
-    const isHandingOver = this.#host.isStopping() || this.#jobs?.isHandingOver === true;
-    if (!isHandingOver && this.#replica?.isLeader() === true) return true;
-    this.#jobs?.onLeadershipLost();
-    return false;
+    return this.#view.isLeader();
+  }
+
+  /** How long this host remains the leader if no more heartbeats are acknowledged: 0 on a follower, infinity for a single voter. */
+  get leaseLeftMs(): number {
+    return this.#view.leaseLeftMs;
   }
 
   /**
@@ -150,7 +154,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
   /** @internal Called by the host with the seat of this group, or null when it no longer takes part. */
   attach(replica: GroupReplica | null): void {
     this.#replica = replica;
-    if (replica === null) this.#knownLeader = null;
+    this.#view.attach(replica);
   }
 
   /** @internal Called when the host starts. */
@@ -201,20 +205,14 @@ export class RaftGroup extends Emitter<RaftEvents> {
 
   /** @internal Called with an event when everything that it depends on is saved and sent. */
   tell(name: keyof RaftEvents, event: unknown): void {
-    if (name === 'leaderLost') {
-      this.#knownLeader = null;
-      this.#jobs?.onLeadershipLost();
-    } else if (name === 'makeLeader') {
-      const { leader } = event as MakeLeaderEvent;
-      this.#knownLeader = leader;
-      this.#jobs?.onLeader(leader);
-    }
+    this.#view.onEvent(name, event);
     (this.emit as (name: string, event: unknown) => boolean).call(this, name, event);
   }
 
   get #runner(): JobRunner {
     if (this.#jobs !== null) return this.#jobs;
     this.#jobs = new JobRunner(this.#newJobOwner(), this.#host.options);
+    this.#view.jobs = this.#jobs;
     const failure = this.#host.failure();
     if (failure !== null) this.#jobs.onStopped(failure);
     // This leadership may have begun before anybody waited for it.
@@ -226,7 +224,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
   #newJobOwner(): JobOwner {
     return {
       isLeader: () => this.isLeader(),
-      leaseLeftMs: () => this.#replica?.leaseLeftMs() ?? 0,
+      leaseLeftMs: () => this.leaseLeftMs,
       mailbox: () => this.#replica,
       pendingStart: () => this.#host.pendingStart(this),
       peerHasFault: (ip) => this.#host.peerHasJobFault(this, ip),

@@ -106,6 +106,10 @@ export class Driver extends Mailbox {
     return this.isRunning && this.core.isLeader(this.now());
   }
 
+  leaseLeftMs(): number {
+    return this.core.leaseLeftMs(this.now());
+  }
+
   /** Returns what `see` reads from the core, at once and out of turn. It must not change anything. */
   look<T>(see: (core: RaftCore, now: number) => T): T {
     return see(this.core, this.now());

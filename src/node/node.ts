@@ -2,7 +2,7 @@ import type { EventEmitter } from 'eventemitter3';
 import { RaftCore } from '../core/core.js';
 import { Emitter } from '../core/emitter.js';
 import { RaftError } from '../core/errors.js';
-import type { MakeLeaderEvent, RaftEvents } from '../core/events.js';
+import type { RaftEvents } from '../core/events.js';
 import type { Dues } from '../core/heard.js';
 import { type Member, Membership } from '../core/membership.js';
 import { NacosDatums } from '../core/nacos/datums.js';
@@ -16,6 +16,7 @@ import { notRunning } from '../runtime/errors.js';
 import { ExitSignals } from '../runtime/exit-signals.js';
 import { Counts } from '../runtime/health/counters.js';
 import { redactJobErrors } from '../runtime/health/health.js';
+import { LeaderView } from '../runtime/health/leader-view.js';
 import { HealthMonitor } from '../runtime/health/monitor.js';
 import { Reporter } from '../runtime/health/reporter.js';
 import {
@@ -94,7 +95,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   /** The size of the data at the last warning about it. */
   #warnedSize = 0;
   #sendBeatOnly: boolean;
-  #knownLeader: PeerSnapshot | null = null;
+  readonly #view: LeaderView;
   readonly #lifecycle: Lifecycle;
 
   /** @throws RaftError `BAD_OPTION` naming the option, what was expected and what came */
@@ -110,6 +111,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     this.#sendBeatOnly = this.#options.sendBeatOnly;
     this.#peers = this.#newPeers();
     this.#jobs = new JobRunner(this.#newJobOwner(), this.#options);
+    this.#view = new LeaderView(this.#options.ip);
+    this.#view.jobs = this.#jobs;
     this.#lifecycle = new Lifecycle(new ExitSignals(this.#options.stopOnSignals, () => this.stop()));
   }
 
@@ -130,7 +133,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
 
   /** The leader that was announced last, or null if it is lost. */
   get leader(): PeerSnapshot | null {
-    return this.#knownLeader?.ip === this.ip && !this.isLeader() ? null : this.#knownLeader;
+    return this.#view.leader;
   }
 
   /** All members, as this peer last heard of them. */
@@ -157,11 +160,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * a leader may do.
    */
   isLeader(): boolean {
-    // A leader that is being removed begins no more work, because it hands over once its removal is committed.
-    const stays = !this.#jobs.isHandingOver && this.#driver?.look((core) => core.votes) === true;
-    if (stays && this.#driver?.isLeader() === true) return true;
-    this.#jobs.onLeadershipLost();
-    return false;
+    return this.#view.isLeader();
   }
 
   /**
@@ -169,8 +168,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * voter, and under the rules of Nacos. Each beat that a majority acknowledges extends it.
    */
   get leaseLeftMs(): number {
-    if (this.#jobs.isHandingOver) return 0;
-    return this.#driver?.look((core, now) => core.leaseLeftMs(now)) ?? 0;
+    return this.#view.leaseLeftMs;
   }
 
   /**
@@ -433,10 +431,11 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       );
       if (!driver.isRunning) throw notRunning('node');
       this.#driver = driver;
+      this.#view.attach(driver);
       this.#registry = client;
       driver.start();
       this.#monitor = monitor;
-      monitor.setLeaderless(this.#knownLeader === null);
+      monitor.setLeaderless(this.leader === null);
       monitor.start(stored?.promisedMs ?? 0);
     } catch (error) {
       giveUp();
@@ -477,7 +476,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     this.#driver?.stop();
     this.#driver = null;
     this.#registry = null;
-    this.#knownLeader = null;
+    this.#view.attach(null);
     this.#monitor?.stop();
     this.#monitor = null;
     this.#jobs.onStopped(error);
@@ -500,16 +499,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   }
 
   #tell<Name extends keyof RaftEvents>(name: Name, event: Parameters<RaftEvents[Name]>[0]): void {
-    if (name === 'leaderLost') {
-      this.#knownLeader = null;
-      this.#monitor?.setLeaderless(true);
-    }
-    if (name === 'makeLeader') {
-      const { leader } = event as MakeLeaderEvent;
-      this.#knownLeader = leader;
-      this.#monitor?.setLeaderless(false);
-      this.#jobs.onLeader(leader);
-    }
+    if (name === 'makeLeader' || name === 'leaderLost') this.#monitor?.setLeaderless(name === 'leaderLost');
+    this.#view.onEvent(name, event);
     (this.emit as (name: Name, event: unknown) => boolean).call(this, name, event);
   }
 

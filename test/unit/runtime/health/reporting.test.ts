@@ -102,6 +102,19 @@ describe.each([
     expect(b.raft.metrics().leaseLeftMs).toBe(0);
   });
 
+  test.each(['the lease expires during a pause', 'a shutdown begins'])(
+    'stops presenting itself as the leader when %s',
+    async (when) => {
+      const { world, a } = await elected();
+      const view = () => [a.elector.leaseLeftMs, a.elector.leader?.ip, a.elector.fencingToken];
+      expect(view()).toEqual([a.raft.metrics().leaseLeftMs, A, 1]);
+      a.clock.stall();
+      if (when === 'a shutdown begins') void a.raft.stop();
+      else await world.advance(L);
+      expect(view()).toEqual([0, undefined, null]);
+    },
+  );
+
   test('reports a stopped member with the cause, and leaves no timer behind', async () => {
     const { world, a, b } = await elected();
     await b.raft.stop();

@@ -1,0 +1,61 @@
+import type { RaftCore } from '../../core/core.js';
+import type { MakeLeaderEvent, RaftEvents } from '../../core/events.js';
+import type { PeerSnapshot } from '../../core/peer.js';
+import type { JobRunner } from '../jobs/job-runner.js';
+
+/** A running core, whose lease is read from the clock at each call. */
+export interface LeaseSource {
+  readonly core: RaftCore;
+  isLeader(): boolean;
+  leaseLeftMs(): number;
+}
+
+/** The leader as a node or group presents it to the application: the last one announced, checked against the local lease. */
+export class LeaderView {
+  /** Null for a group until it has a job or a waiter. */
+  jobs: JobRunner | null = null;
+  readonly #ip: string;
+  readonly #isStopping: () => boolean;
+  #source: LeaseSource | null = null;
+  #announced: PeerSnapshot | null = null;
+
+  /** @param isStopping whether the host is handing over all of its groups, including those without a job runner */
+  constructor(ip: string, isStopping: () => boolean = () => false) {
+    this.#ip = ip;
+    this.#isStopping = isStopping;
+  }
+
+  /** @param source null when the core stops */
+  attach(source: LeaseSource | null): void {
+    this.#source = source;
+    if (source === null) this.#announced = null;
+  }
+
+  get leader(): PeerSnapshot | null {
+    return this.#announced?.ip === this.#ip && !this.isLeader() ? null : this.#announced;
+  }
+
+  /** Aborts the jobs' signals when it returns false, so that the two never disagree after a pause. */
+  isLeader(): boolean {
+    const isHandingOver = this.#isStopping() || this.jobs?.isHandingOver === true;
+    // A leader that is being removed starts no more work, because it hands over once its removal is committed.
+    if (!isHandingOver && this.#source?.isLeader() === true && this.#source.core.votes) return true;
+    this.jobs?.onLeadershipLost();
+    return false;
+  }
+
+  get leaseLeftMs(): number {
+    return this.isLeader() ? (this.#source?.leaseLeftMs() ?? 0) : 0;
+  }
+
+  /** Must be called with each event of the core, before the listeners run. */
+  onEvent(name: keyof RaftEvents, event: unknown): void {
+    if (name === 'leaderLost') {
+      this.#announced = null;
+      this.jobs?.onLeadershipLost();
+    } else if (name === 'makeLeader') {
+      this.#announced = (event as MakeLeaderEvent).leader;
+      this.jobs?.onLeader(this.#announced);
+    }
+  }
+}
