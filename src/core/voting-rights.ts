@@ -2,7 +2,7 @@ import type { Vote } from './messages.js';
 import type { StoredMember } from './registry/members.js';
 import type { StoreIdentity } from './registry/messages.js';
 import { compareRevisions, NO_REVISION, type Revision } from './revision.js';
-import type { Core } from './state.js';
+import { type Core, save } from './state.js';
 
 // Who votes and who may lead, even while a change of the members is not committed.
 
@@ -79,7 +79,11 @@ export function applyMembers(core: Core): void {
   if (registry === null || value === undefined || value === core.state.membersValue) return;
   core.state.membersValue = value;
   core.peers.replaceMembers(registry.datums.memberList);
-  core.state.learner = registry.binding.onMembersChanged(core.state.learner);
+  const learner = registry.binding.onMembersChanged(core.state.learner);
+  // A store may write its state before its data. If the learner id went first, a crash would leave this node with an older
+  // list, and it would pass for the store that it replaces.
+  if (learner === undefined && core.state.learner !== undefined) save(core);
+  core.state.learner = learner;
   if (core.self.state === 'LEADER')
     core.state.lease.changeMembers(core.peers.others, core.peers.otherVoters, needed(core));
 }
