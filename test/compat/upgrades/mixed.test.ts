@@ -2,6 +2,8 @@ import { RaftNode } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { formatReport, type SimOptions, simulate } from 'raftbeat/testing';
 import { afterAll, describe, expect, test } from 'vitest';
+import { SMALL_MEMBERSHIP } from '../../verification/model/membership/bounds.js';
+import { exploreMembership } from '../../verification/model/membership/space.js';
 import { inTurn } from './in-turn.js';
 import { nextVersion, type Refusals } from './next.js';
 import { Previous } from './previous.js';
@@ -45,4 +47,12 @@ describe('A cluster of members of two versions keeps every promise through all f
     await unbroken(2, { nodes, registry: true, broadcasts: true });
     expect([...refusals.keys()]).toEqual(['UNSUPPORTED']);
   });
+});
+
+test.each([
+  ['the first leader', { a: old }],
+  ['the wiped node and the next leader', { b: old, c: old }],
+])('readmission is safe in every reachable state when the previous version runs on %s', (_name, versions) => {
+  const outcome = exploreMembership({ ...SMALL_MEMBERSHIP, delays: 1, batches: 4, versions });
+  expect(outcome).toMatchObject({ violation: null, trace: [], isExhausted: true, readmitted: 1 });
 });

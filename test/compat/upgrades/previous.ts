@@ -4,7 +4,9 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 /** The released versions, each as `npm pack` made it: a release adds its own. */
-export const RELEASED = ['0.1.0', '0.2.0'] as const;
+export const RELEASED = ['0.1.0', '0.2.0', '111a770'] as const;
+/** The two builds that were released as 0.2.0; the later one is named after its commit. */
+export const RECENT = ['0.2.0', '111a770'] as const;
 /** In the folder of the packages, so that unpacked versions find those that they need. */
 const CACHE = fileURLToPath(new URL('../../../node_modules/.cache/raftbeat/', import.meta.url));
 
@@ -16,7 +18,7 @@ export class Previous implements Disposable {
   readonly dist: string;
   readonly #directory: string;
 
-  constructor(version: (typeof RELEASED)[number] = '0.2.0') {
+  constructor(version: (typeof RELEASED)[number] = '111a770') {
     mkdirSync(CACHE, { recursive: true });
     this.#directory = mkdtempSync(join(CACHE, 'previous-'));
     this.root = join(this.#directory, 'package');

@@ -3,29 +3,32 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { afterAll, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Worker } from '../../bench/worker.js';
 import { check } from '../../stress/chaos/check.js';
 import { readLines } from '../../stress/chaos/records.js';
 import { Run, until } from '../../support/runs.js';
 import { freeAddresses } from '../../unit/transports/ports.js';
 import type { MemberCalls } from './member.js';
-import { Previous } from './previous.js';
+import { Previous, RECENT } from './previous.js';
 
 const CALM = { rounds: [], taken: [], refused: 0, undone: [], accidents: [] };
 
-const previous = new Previous();
-const OLD = previous.dist;
 const NEW = fileURLToPath(new URL('../../../dist', import.meta.url));
-const directory = await mkdtemp(join(tmpdir(), 'raftbeat-upgrade-'));
-const program = join(directory, 'member.mjs');
 const ips = await freeAddresses(3);
 const members = new Map<string, Worker<MemberCalls>>();
 
-afterAll(async () => {
+let directory: string;
+let program: string;
+
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'raftbeat-upgrade-'));
+  program = join(directory, 'member.mjs');
+});
+
+afterEach(async () => {
   for (const ip of ips) await kill(ip);
   await rm(directory, { recursive: true, force: true });
-  previous[Symbol.dispose]();
 });
 
 async function start(ip: string, dist: string): Promise<void> {
@@ -52,7 +55,9 @@ async function agreed(dist: string): Promise<void> {
   await until(asks, () => 'a leader whom all know');
 }
 
-test('Members that are upgraded one by one, and then set back, lose nothing, and never does one lead beside another', async () => {
+test.each(RECENT)('a rolling upgrade from %s and a rollback lose nothing', async (version) => {
+  using previous = new Previous(version);
+  const OLD = previous.dist;
   const member = fileURLToPath(new URL('member.ts', import.meta.url));
   await build({ entryPoints: [member], outfile: program, bundle: true, platform: 'node', format: 'esm' });
   await Promise.all(ips.map((ip) => start(ip, OLD)));

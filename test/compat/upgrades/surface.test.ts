@@ -2,17 +2,16 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, test } from 'vitest';
-import { Previous } from './previous.js';
+import { Previous, RECENT } from './previous.js';
 import { surfaceOf } from './surface.js';
-
-const previous = new Previous();
-afterAll(() => previous[Symbol.dispose]());
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const missing = (before: Iterable<string>, now: ReadonlySet<string>): readonly string[] =>
   [...before].filter((name) => !now.has(name));
 
-describe('A program that was written for the last release', () => {
+describe.each(RECENT)('A program that was written for %s', (version) => {
+  const previous = new Previous(version);
+  afterAll(() => previous[Symbol.dispose]());
   const before = surfaceOf(previous.root);
   const now = surfaceOf(ROOT);
 
