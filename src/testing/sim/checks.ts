@@ -13,7 +13,7 @@
  * revisions mean equal data, committed data never goes backwards, and a peer shows what it saved and committed. OUTCOME: an
  * acknowledged write is committed, one that certainly failed was never in a batch, and none is in two. LISTEN: listeners get
  * the present data, then each committed change once, in order. LINEAR: the history of each key is linearizable. L3: after the
- * faults writes succeed, and all peers get the same data.
+ * faults writes succeed, all peers get the same data, and voters that lost their disks vote again.
  */
 export type CheckName =
   | 'S1'

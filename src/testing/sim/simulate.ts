@@ -207,7 +207,16 @@ async function heal(world: World, clients: Clients | null, from: number, cluster
   const check = clients?.settle();
   await world.runUntil(Math.max(from + HEAL_L * leaderTimeoutMs, settled), look);
   if (!world.isOver) check?.();
+  if (!world.isOver) checkReadmitted(world);
   return Math.max(...views.map(({ since }) => since)) - from;
+}
+
+/** L3: every voter that lost its disk votes again, with no operator. Other node classes may predate readmission or turn it off. */
+function checkReadmitted(world: World): void {
+  if (world.options.nodes !== RaftNode) return;
+  for (const place of world.places)
+    if (world.ledger?.voters.has(place.ip) && !world.quorums.remembers(place))
+      world.report('L3', place.ip, 'lost its disk and was not readmitted');
 }
 
 /** The leader of one cluster whom all know, as it comes and changes after the faults. */

@@ -17,3 +17,21 @@ test.runIf(await isPossible()).each(['http', 'websocket'] as const)(
   },
   10 * MS,
 );
+
+test.runIf(await isPossible())(
+  'nodes that lose their disks vote again with no operator, and no acknowledged write is lost',
+  async () => {
+    const faults = ['lost disk', 'lost disk', 'resign', 'cut in two'];
+    const result = await runStorm({
+      seed: 1,
+      ms: MS / 3,
+      transport: 'http',
+      faults,
+      recoveryBoundMs: Infinity,
+    });
+    expect(result.violations, summary(result)).toEqual([]);
+    expect(result.report.rounds.flatMap((round) => round.faults)).toContain('lost disk');
+    expect(result.undecided).toBe(0);
+  },
+  10 * MS,
+);

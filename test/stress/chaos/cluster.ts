@@ -38,8 +38,15 @@ export class Cluster {
     });
   }
 
-  /** Has a host whose disk was emptied vote again, as an operator would. */
-  async replace(host: Host): Promise<void> {
+  /** Resolves when a wiped or removed host votes again. */
+  async restore(host: Host): Promise<void> {
+    if (host.hasOperator) await this.#followRunbook(host);
+    else await until(`${host.ip} is readmitted`, () => votes(host));
+    host.isReplaced = false;
+    host.hasOperator = false;
+  }
+
+  async #followRunbook(host: Host): Promise<void> {
     await until(`${host.ip} votes again`, async () => {
       const leader = await this.leader();
       const view = await leader?.ask('state');
@@ -48,10 +55,9 @@ export class Cluster {
       if (member === undefined) await leader.ask('add', host.ip);
       else if (member.observer) await leader.ask('promote', host.ip);
       else if (await votes(host)) return true;
-      else await leader.ask('remove', host.ip);
+      else if ((await host.ask('state')).learns) await leader.ask('remove', host.ip);
       return false;
     });
-    host.isReplaced = false;
   }
 
   /** Resolves when each has published. */
@@ -62,6 +68,6 @@ export class Cluster {
 }
 
 async function votes(host: Host): Promise<boolean> {
-  const { rejoining, learns } = await host.ask('state');
-  return !rejoining && !learns;
+  const { rejoining, learns, members } = await host.ask('state');
+  return !rejoining && !learns && members.some(({ ip, observer }) => ip === host.ip && !observer);
 }

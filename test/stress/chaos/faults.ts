@@ -103,11 +103,18 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   'power cut': async (storm) => powerCut(await victims(storm, storm.random.pick([1, 2]))),
   'power cut of all': ({ cluster }) => powerCut(cluster.hosts),
   'lost disk': async (storm) => (await replaceable(storm))?.lose(storm.random.chance(0.5)),
+  'lost disk, with the runbook': async (storm) => {
+    const host = await replaceable(storm);
+    if (host === null) return;
+    host.hasOperator = true;
+    await host.lose(storm.random.chance(0.5));
+  },
   'removed member': async (storm) => {
     const leader = await storm.cluster.leader();
     const host = await replaceable(storm);
     if (host === null || leader === null) return;
     host.isReplaced = true;
+    host.hasOperator = true;
     await leader.ask('remove', host.ip);
   },
   'clock step': async (storm, ms) => {

@@ -41,6 +41,8 @@ export class Host {
   readonly accidents: string[] = [];
   /** Whether its disk was emptied, or it was removed from the members, and it does not vote yet. */
   isReplaced = false;
+  /** Whether an operator restores its vote. Otherwise the cluster must readmit it automatically. */
+  hasOperator = false;
   readonly #site: Site;
   #members: readonly number[];
   #worker: Worker<MemberCalls> | null = null;

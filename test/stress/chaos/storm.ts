@@ -139,7 +139,7 @@ async function recover({ cluster }: Storm, faults: readonly string[]): Promise<v
   const since = performance.now();
   await cluster.agree();
   const recoveryMs = Math.round(performance.now() - since);
-  for (const host of cluster.hosts.filter(({ isReplaced }) => isReplaced)) await cluster.replace(host);
+  for (const host of cluster.hosts.filter(({ isReplaced }) => isReplaced)) await cluster.restore(host);
   await cluster.publish();
   rounds.push({ faults, recoveryMs });
   for (const host of cluster.hosts) accidents.push(...host.accidents.splice(0));

@@ -212,11 +212,13 @@ describe('empty store', () => {
   });
 
   test.each([
+    // An empty node's term is only one that it has overheard, so it does not order the answers.
+    ['that is empty, too', { term: 3, empty: true }, { term: 7, empty: true }, true],
     ['of a lower term', { term: 7, empty: false }, { term: 3, empty: true }, false],
-    ['of a lower term that holds something', { term: 7, empty: true }, { term: 3, empty: false }, true],
+    ['of a lower term that holds something', { term: 7, empty: true }, { term: 3, empty: false }, false],
     ['of the same term that holds nothing', { term: 7, empty: false }, { term: 7, empty: true }, false],
     ['of the same term that holds something', { term: 7, empty: true }, { term: 7, empty: false }, false],
-    ['of a higher term that holds nothing', { term: 3, empty: false }, { term: 7, empty: true }, true],
+    ['of a higher term that holds nothing', { term: 3, empty: false }, { term: 7, empty: true }, false],
   ])(
     'after an answer one %s tells what is newer: %j, %j, so it is asked again: %s',
     (_name, first, second, again) => {
@@ -229,6 +231,21 @@ describe('empty store', () => {
       expect(asked).toEqual(again ? [B, C, D, E] : [C, D, E]);
     },
   );
+
+  test('reports the highest term of the requests it rejects, except for pre-votes and unknown peers', () => {
+    const { core } = one({}, null);
+    const termAfter = (request: () => unknown): number => {
+      expect(request).toThrow();
+      return core.getPeer(1).term;
+    };
+    const from = (ip: string, term: number) => ({ peer: peer(ip, { term, state: 'LEADER' }), datums: [] });
+    expect(termAfter(() => core.receivedBeat(from(B, 3), 1))).toBe(3);
+    expect(termAfter(() => core.receivedVote(from(C, 4), 1))).toBe(4);
+    expect(termAfter(() => core.receivedTransfer(from(C, 5), 1))).toBe(5);
+    expect(termAfter(() => core.receivedBeat(from(B, 3), 1))).toBe(5);
+    expect(termAfter(() => core.receivedVote({ ...from(B, 9), preVote: true }, 1))).toBe(5);
+    expect(termAfter(() => core.receivedBeat(from(E, 9), 1))).toBe(5);
+  });
 
   test('an overtaken answer does not hide a higher term', () => {
     const host = one({}, null);

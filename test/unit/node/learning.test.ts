@@ -7,7 +7,7 @@ forbidUnhandledRejections();
 /** A new cluster with data, which two of its three members began. */
 async function begun(ms = 3 * L): Promise<Lab> {
   const random = smallNumbers();
-  const lab = new Lab([A, B, C], { stored: null, bootstrap: true, registry: true, random });
+  const lab = new Lab([A, B, C], { stored: null, bootstrap: true, registry: true, readmit: false, random });
   await Promise.all([A, B].map((ip) => lab.node(ip).start()));
   await lab.until(() => lab.leaders.length === 1);
   await lab.node(C).start();

@@ -185,7 +185,7 @@ describe('metrics', () => {
 
   test('show that a peer lost its data, on itself and on the leader', async () => {
     const random = smallNumbers();
-    const lab = new Lab([A, B, C], { stored: null, bootstrap: true, registry: true, random });
+    const lab = new Lab([A, B, C], { stored: null, bootstrap: true, registry: true, readmit: false, random });
     await Promise.all([A, B].map((ip) => lab.node(ip).start()));
     await lab.until(() => lab.leaders.length === 1);
     await lab.node(C).start();
