@@ -96,11 +96,6 @@ export class RaftCore implements Core {
     return this.state.rejoin !== null;
   }
 
-  /** The peers that keep this node from recovering from an empty store, because they do not list it in its configured role. */
-  get unlistedBy(): readonly string[] {
-    return this.state.rejoin?.state.unlistedBy ?? [];
-  }
-
   /** Whether this peer found its store empty in a cluster that holds data. It then copies the data, and does not vote. */
   get isLearner(): boolean {
     return this.state.learner !== undefined;

@@ -83,6 +83,7 @@ export class RaftController {
       request = decodeRequest(raw);
       const reply = await this.#answer(request, gone);
       this.#watch?.received(request.type, false);
+      if ('senderRole' in reply && reply.senderRole === 'unlisted') this.#watch?.isUnknown?.(raw, request);
       return reply;
     } catch (error) {
       this.#watch?.received(request?.type ?? 'unknown', true);

@@ -46,6 +46,7 @@ import { metricsOf } from './metrics.js';
 import { type NacosChange, NacosData } from './nacos/data.js';
 import { type RaftNodeOptions, type ResolvedOptions, resolveOptions } from './options.js';
 import { type AddPeerOptions, type Published, RegistryClient, type WriteOptions } from './registry/client.js';
+import { ignoredMembersWarning, volatileRegistryWarning } from './registry/warnings.js';
 import {
   type Datum,
   type DatumListener,
@@ -94,6 +95,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   #datums: Datums | null = null;
   /** The size of the data at the last warning about it. */
   #warnedSize = 0;
+  #hasComparedMembers = false;
   #sendBeatOnly: boolean;
   readonly #view: LeaderView;
   readonly #lifecycle: Lifecycle;
@@ -443,13 +445,26 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       throw error;
     }
     if (stored === null && store.durable)
-      this.#warn('EMPTY_STORE', emptyStoreText(ip, registry !== undefined));
+      this.#warn('EMPTY_STORE', emptyStoreText(ip, registry !== undefined && !this.#options.readmit));
     if (stored?.learner !== undefined) this.#learns();
     if (rules === 'nacos') this.#warn('NACOS_RULES', NACOS_RULES);
     this.#checkSize();
+    const volatile = volatileRegistryWarning(this.#options);
+    if (volatile !== null) this.emit('warning', volatile);
+    this.#hasComparedMembers = false;
+    this.#compareMembers();
     for (const warning of this.#options.warnings) this.emit('warning', warning);
     const isAlone = this.#options.listsNobody && (this.#datums?.members ?? null) === null;
     if (isAlone) this.#warn('NO_MEMBERS', noMembersText(ip));
+  }
+
+  /** Compares the `members` option with the stored list once per start. A learner waits, because it replays outdated lists. */
+  #compareMembers(): void {
+    const core = this.#driver?.core;
+    if (this.#hasComparedMembers || !core?.datums?.members || core.isLearner) return;
+    this.#hasComparedMembers = true;
+    const warning = ignoredMembersWarning(this.#options, core.datums.memberList);
+    if (warning !== null) this.emit('warning', warning);
   }
 
   /** Warns when the data is half as large as it may become, and again when it has doubled. */
@@ -506,8 +521,9 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
 
   /** No warning if this peer was configured to join or to observe: it is not expected to vote. */
   #learns(): void {
-    const { ip, members } = this.#options;
-    if (Membership.of(members).member(ip)?.observer === false) this.#warn('LEARNING', learningText(ip));
+    const { ip, members, readmit } = this.#options;
+    if (Membership.of(members).member(ip)?.observer === false)
+      this.#warn('LEARNING', learningText(ip, readmit));
   }
 
   #warn(code: RaftWarning['code'], message: string): void {
@@ -530,6 +546,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       changed: (changes) => {
         this.#listeners.changed(changes);
         this.#checkSize();
+        this.#compareMembers();
       },
       nacosChanged: (change) => this.emit('nacosDatum', change),
       nacosLacks: (message) => this.#warn('NACOS_LACKS', message),

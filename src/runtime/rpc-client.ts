@@ -1,5 +1,5 @@
 import { type ErrorReply, RaftError } from '../core/errors.js';
-import type { RaftRequest } from '../core/messages.js';
+import type { PeerReply, RaftRequest } from '../core/messages.js';
 import { MESSAGE_FORMAT } from '../wire/decode.js';
 import type { Clock } from './clock.js';
 import { Traffic } from './health/rpc-stats.js';
@@ -122,7 +122,7 @@ export class RpcClient {
 
   #answered(open: OpenRequest, from: string, reply: unknown): void {
     if (!this.#settles(open, from)) return;
-    if ((reply as Partial<ErrorReply> | null)?.code === 'UNKNOWN_PEER') this.#estranged.add(from);
+    if (saysUnlisted(reply)) this.#estranged.add(from);
     else if (this.#estranged.size > 0) this.#estranged.delete(from);
     this.#traffic.answered(from, open.type, reply, open.sentAt, this.#clock.now());
     open.answered(reply, from);
@@ -195,4 +195,11 @@ class OpenRequest {
   abort(reason: RaftError | undefined): void {
     this.#controller.abort(reason);
   }
+}
+
+/** Whether a reply, not yet decoded, says that the peer does not list this node. A host gives the same answer for all groups. */
+function saysUnlisted(reply: unknown): boolean {
+  const first = (reply as { readonly replies?: readonly unknown[] } | null)?.replies?.[0] ?? reply;
+  const { code, senderRole } = (first ?? {}) as Partial<ErrorReply & PeerReply>;
+  return code === 'UNKNOWN_PEER' || senderRole === 'unlisted';
 }

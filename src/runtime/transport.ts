@@ -34,6 +34,9 @@ export interface Transport {
   /** The longest request that it can carry, in bytes. `publish` refuses values that are longer. @default no limit */
   readonly maxRequestBytes?: number | undefined;
 
+  /** @internal Whether all nodes share one process, as in tests. */
+  readonly inProcess?: boolean;
+
   /** Throws if this transport can never reach a peer named `ip`. The message says what to write instead. */
   checkPeer?(ip: string): void;
 

@@ -41,6 +41,8 @@ interface Running {
 
 /** Carries requests within one process, as copies. Create it by `MemoryNetwork.transport`. */
 export class MemoryTransport implements Transport {
+  /** @internal */
+  readonly inProcess = true;
   readonly #network: MemoryNetwork;
   #running: Running | null = null;
 

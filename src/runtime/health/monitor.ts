@@ -151,5 +151,6 @@ function senderOf(request: RaftRequest): string | undefined {
   if (request.type === 'groups')
     return request.requests.map((inner) => senderOf(inner.request)).find(Boolean);
   if (request.type === 'beats') return request.ip;
+  if (request.type === 'peer') return request.sender;
   return 'peer' in request ? request.peer.ip : undefined;
 }

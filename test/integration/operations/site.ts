@@ -59,7 +59,7 @@ export class Site implements AsyncDisposable {
     await site.#equip();
     const names = ['billing-0', 'billing-1', 'billing-2'];
     const peers = names.map((ip, at) => ({ ip, address: `${site.#network}${at + 1}:7001` }));
-    // Readmission takes one timeout. With that of the service preset, the operator gets there first, as in production.
+    // Readmission takes one timeout. The 5 s of the service preset let a test see the node without its vote.
     const timeoutMs = hasRegistry ? 5_000 : 500;
     const environment = `RAFTBEAT_MEMBERS='${names.join(' ')}'\nRAFTBEAT_SECRET='${SECRET}'\nREGISTRY=${hasRegistry}\nRAFTBEAT_TIMEOUT_MS=${timeoutMs}\n`;
     for (const [at, name] of names.entries()) {

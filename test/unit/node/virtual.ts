@@ -394,6 +394,7 @@ function failing(fault: Fault): Promise<never> {
 
 /** A transport on a `Network` that can be made to fail. */
 export class TestTransport implements Transport {
+  readonly inProcess = true;
   startFault: Fault | null = null;
   stopFault: Fault | null = null;
   starts = 0;

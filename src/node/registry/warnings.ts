@@ -1,0 +1,44 @@
+import { type Member, Membership } from '../../core/membership.js';
+import type { RaftWarning } from '../../runtime/health/warnings.js';
+import type { ResolvedOptions } from '../options.js';
+
+/** Warns if a registry that spans several processes is kept only in memory. */
+export function volatileRegistryWarning({
+  registry,
+  store,
+  transport,
+  members,
+}: ResolvedOptions): RaftWarning | null {
+  const { ips, voters } = Membership.of(members);
+  const isAlone = ips.length === 1 && voters.length === 1;
+  if (registry === undefined || store.durable || transport.inProcess === true || isAlone) return null;
+  const message =
+    'the registry has no durable store, so this node loses its data and its vote at every restart. If half of the nodes or more ' +
+    'restart before they can vote again, the cluster loses its quorum permanently. Set the store option, for example to a FileStore';
+  return { code: 'VOLATILE_REGISTRY', message };
+}
+
+/** Warns if the `members` option differs from the stored list, which takes precedence. */
+export function ignoredMembersWarning(
+  { members, listsNobody }: ResolvedOptions,
+  stored: readonly Required<Member>[],
+): RaftWarning | null {
+  const configured = Membership.of(members);
+  const isJoining = configured.voters.length === 0;
+  const isConfigured = ({ ip, priority, observer }: Required<Member>): boolean => {
+    const member = configured.member(ip);
+    return member?.priority === priority && member.observer === observer;
+  };
+  if (listsNobody || isJoining || (stored.length === members.length && stored.every(isConfigured)))
+    return null;
+  const message =
+    `the members option [${formatMembers(configured.members)}] is ignored in favor of the registry's stored list ` +
+    `[${formatMembers(stored)}]. Change the membership with addPeer, promote and removePeer, or update the option to match`;
+  return { code: 'MEMBERS_IGNORED', message };
+}
+
+function formatMembers(members: readonly Required<Member>[]): string {
+  const format = ({ ip, priority, observer }: Required<Member>): string =>
+    `${ip}${observer ? ' (observer)' : ''}${priority === 1 ? '' : ` (priority ${priority})`}`;
+  return members.map(format).join(', ');
+}
