@@ -59,7 +59,8 @@ export function leaseMs(timing: Timing): number {
 
 function checkTogether(timing: Timing): void {
   const { heartbeatMs, requestTimeoutMs, leaderTimeoutMs } = timing;
-  const isShort = requestTimeoutMs * 10 <= leaderTimeoutMs;
+  // The two forms round differently, and the default must pass for a fractional timeout too.
+  const isShort = requestTimeoutMs <= leaderTimeoutMs / 10 || requestTimeoutMs * 10 <= leaderTimeoutMs;
   const tenth = `at most a tenth of leaderTimeoutMs (${leaderTimeoutMs})`;
   checkOption('requestTimeoutMs', isShort, tenth, requestTimeoutMs);
   // A lease must outlast two beats and a request.

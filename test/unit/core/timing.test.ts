@@ -3,6 +3,10 @@ import { leaseMs, MAX_MS, resolveTiming, type Timing } from '../../../src/core/t
 import { refusal } from './support.js';
 
 describe('times', () => {
+  test('accepts the defaults for a fractional election timeout', () => {
+    expect(resolveTiming({ leaderTimeoutMs: 2_500 / 3 }).requestTimeoutMs).toBeCloseTo(83.33);
+  });
+
   test('what was worked out is returned as it is when it is given again', () => {
     const timing = resolveTiming({ leaderTimeoutMs: 1_000 });
     expect(resolveTiming(timing)).toBe(timing);
