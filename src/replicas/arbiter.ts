@@ -10,7 +10,7 @@ import { type LeaseOptions, RecordLease } from './record-lease.js';
 export const ARBITER_ID = 'record';
 
 export interface ArbiterOptions extends LeaseOptions {
-  readonly nodeTerm: () => number;
+  readonly node: () => Pick<PeerSnapshot, 'state' | 'term'>;
   /** Called when `lease.otherHolder` may have changed. */
   readonly onChange: () => void;
 }
@@ -159,10 +159,11 @@ export class Arbiter {
   }
 
   #forwardChange(): void {
-    const { entry, ownTerm } = this.lease;
+    const { entry, ownTerm, otherHolder } = this.lease;
     if (entry === this.#forwarded) return;
     this.#forwarded = entry;
-    if (ownTerm === null) this.#sendHeartbeat();
+    const isDeposed = ownTerm === null && this.#options.node().state !== 'FOLLOWER';
+    if (otherHolder !== null || isDeposed) this.#sendHeartbeat();
     this.#watchExpiry();
   }
 
@@ -179,7 +180,7 @@ export class Arbiter {
 
   /** Makes the node a follower. It would reject a term below its own, or one in which it was the leader. */
   #sendHeartbeat(minTerm = 0): PeerSnapshot {
-    const nodeTerm = this.#options.nodeTerm();
+    const nodeTerm = this.#options.node().term;
     const acceptable = nodeTerm > this.#heartbeatTerm ? nodeTerm + 1 : this.#heartbeatTerm;
     this.#heartbeatTerm = Math.max(acceptable, this.lease.highestTerm, minTerm);
     const peer = snapshotOf(ARBITER_ID, 'LEADER', this.#heartbeatTerm);

@@ -10,6 +10,8 @@ import {
 } from '../core/events.js';
 import type { PeerSnapshot, PeerState } from '../core/peer.js';
 import { RaftNode } from '../node/node.js';
+import { detached } from '../runtime/async-context.js';
+import { notRunning } from '../runtime/errors.js';
 import { Counts } from '../runtime/health/counters.js';
 import { NoLeaderWatch } from '../runtime/health/no-leader.js';
 import { Reporter } from '../runtime/health/reporter.js';
@@ -79,7 +81,7 @@ export class Replica extends Emitter<ReplicaEvents> {
       clock,
       timing,
       warn,
-      nodeTerm: () => this.#node.term,
+      node: () => this.#node,
       onChange: () => this.#announceOtherHolder(),
     });
     this.#node = new RaftNode({ ...nodeOptions, members: [NODE_ID, ARBITER_ID], store: NO_STORE, transport });
@@ -148,8 +150,11 @@ export class Replica extends Emitter<ReplicaEvents> {
    *
    * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the replica stops first
    */
-  async waitForLeader({ signal }: WaitOptions = {}): Promise<PeerSnapshot> {
-    return this.leader ?? this.#leaderWaiters.next(signal);
+  async waitForLeader(options: WaitOptions = {}): Promise<PeerSnapshot> {
+    // The node carries the wait across a restart. It resolves early when the arbiter begins an election.
+    if (this.leader === null) await this.#node.waitForLeader(options);
+    if (this.#arbiter === null) throw notRunning('node');
+    return this.leader ?? this.#leaderWaiters.next(options.signal);
   }
 
   /** Starts the replica if necessary, and resolves when it is the leader. See `RaftNode.elect`. */
@@ -190,7 +195,7 @@ export class Replica extends Emitter<ReplicaEvents> {
   ): boolean {
     this.#counters.told(name, args[0]);
     this.#reporter.report(name, args[0], this.listenerCount(name) > 0);
-    return super.emit(name, ...args);
+    return detached(() => super.emit(name, ...args));
   }
 
   #createTransport(options: ArbiterOptions): Transport {
@@ -209,7 +214,7 @@ export class Replica extends Emitter<ReplicaEvents> {
         this.#arbiter = null;
         this.#announced = null;
         this.#noLeader.clear();
-        this.#leaderWaiters.rejectAll(new RaftError('NOT_RUNNING', 'this replica is not running'));
+        this.#leaderWaiters.rejectAll(notRunning('node'));
         await arbiter?.stop();
       },
     };
