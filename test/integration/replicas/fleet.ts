@@ -48,7 +48,10 @@ export class Fleet implements AsyncDisposable {
   start(count: number, settings: Partial<Settings> = {}): Promise<number[]> {
     const env = { ...process.env, SETTINGS: JSON.stringify({ ...this.settings, ...settings }) };
     const startOne = async (): Promise<number> => {
-      const child = spawn(process.execPath, [PROGRAM], { env, stdio: ['ignore', 'ignore', 'inherit'] });
+      const child = spawn(process.execPath, [PROGRAM], {
+        env,
+        stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+      });
       this.#children.set(child.pid as number, child);
       child.on('exit', () => this.#children.delete(child.pid as number));
       return (await this.find('started', ({ pid }) => pid === child.pid)).pid;

@@ -4,6 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import pg from 'pg';
 import { inPostgres, Replica } from 'raftbeat/replicas';
 import { nowMs } from '../../bench/failover/watch.js';
+import { endWithParent } from '../../support/parent.js';
 
 export interface Settings {
   readonly url: string;
@@ -33,6 +34,9 @@ const { leaderTimeoutMs, cleanupMs = 0, wallOffsetMs = 0 } = settings;
 function log(type: Entry['type'], fields: Partial<Entry> = {}): void {
   appendFileSync(settings.logFile, `${JSON.stringify({ type, pid: process.pid, at: nowMs(), ...fields })}\n`);
 }
+
+// pm2 disconnects a worker before it stops it, and cleans up by itself.
+if (process.env['pm_id'] === undefined) endWithParent();
 
 const wallNow = Date.now;
 Date.now = () => wallNow() + wallOffsetMs;

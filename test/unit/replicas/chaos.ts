@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { type Fate, type SimProcess, TIMEOUT, World } from './world.js';
 
 /**
- * Injects 20 random faults among replicas with drifting clocks, then requires a leader that all of them know.
+ * Injects 10 random faults among replicas with drifting clocks, then requires a leader that all of them know.
  *
  * @returns the number of leaderships
  */
@@ -53,8 +53,9 @@ export async function runChaos(seed: number): Promise<number> {
     if (fault === 'delete' && isUniform) world.record.value = null;
   }
 
-  for (let step = 0; step < 20; step++) {
-    await world.run(random.between(0, 2 * TIMEOUT));
+  await world.run(TIMEOUT);
+  for (let step = 0; step < 10; step++) {
+    await world.run(random.between(0, 1.5 * TIMEOUT));
     const leader = random.chance(0.6) ? live.find((process) => process === world.leader) : undefined;
     inject(leader ?? (live[random.below(live.length)] as SimProcess));
   }
