@@ -39,12 +39,6 @@ export class Leadership {
   }
 }
 
-/** Like `AbortSignal.any`, but reading the result also checks the lease behind each source. */
-export function anySignal(...sources: readonly AbortSignal[]): AbortSignal {
-  const combined = AbortSignal.any([...sources]);
-  return refreshOnRead(combined, () => sources.some(({ aborted }) => aborted));
-}
-
 function refreshOnRead(signal: AbortSignal, refresh: () => void): AbortSignal {
   const stored = (name: 'aborted' | 'reason'): unknown => Reflect.get(AbortSignal.prototype, name, signal);
   const read = (name: 'aborted' | 'reason'): unknown => {
