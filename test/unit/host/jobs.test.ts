@@ -1,0 +1,87 @@
+import { describe, expect, test } from 'vitest';
+import { A, B, C, gate, H, L, outcome, settle } from '../node/virtual.js';
+import { checkHosts, HostLab, leads } from './lab.js';
+
+checkHosts();
+
+test('balancing keeps a group away from the host on which its job failed, until the job is replaced', async () => {
+  const hosts = new HostLab([A, B, C], { groups: 3, heartbeatMs: L / 4 });
+  const { raft, events } = hosts.site(A);
+  for (const group of raft.groups) group.whileLeader(() => Promise.reject(new Error('down'))).catch(() => {});
+  await hosts.start();
+  await hosts.advance(12 * L);
+  events.length = 0;
+  await hosts.advance(8 * L);
+  expect([leads(raft), events]).toEqual([[], []]);
+  const { ok, jobFaults } = raft.metrics().health;
+  expect([ok, jobFaults[0]]).toMatchObject([
+    true,
+    { state: 'failed', group: expect.stringMatching(/^g\d$/) },
+  ]);
+  for (const group of raft.groups) void group.whileLeader(() => {});
+  await hosts.until(() => hosts.isEven());
+});
+
+test('resign(to) rejects if that host is stopped', async () => {
+  const hosts = new HostLab([A, B, C], { groups: 1 });
+  await hosts.elect();
+  const { leader, others } = hosts.rolesOf('g0');
+  await hosts.stop(others[0]);
+  const resigned = hosts
+    .group(leader.ip)
+    .resign(others[0].ip)
+    .catch(({ code }) => code);
+  await hosts.until(() => hosts.leadersOf('g0').length === 1);
+  expect(await resigned).toBe('UNREACHABLE');
+});
+
+test('stop() right after leave() lets the transfer finish', async () => {
+  const hosts = new HostLab([A, B, C], { groups: 1 });
+  await hosts.elect();
+  await hosts.advance(H);
+  const { leader } = hosts.rolesOf('g0');
+  await hosts.group(leader.ip).leave();
+  await hosts.stop(leader);
+  expect(hosts.sent(leader.ip, 'groups').at(-1)?.signal.aborted).toBe(false);
+});
+
+describe('a group that is opened again during leave()', () => {
+  async function reopened() {
+    const hosts = new HostLab([A], { groups: 1 });
+    await hosts.elect();
+    const step = gate();
+    const first = hosts.group(A).whileLeader(() => step.shut);
+    await settle();
+    const left = hosts.group(A).leave();
+    const tokens: number[] = [];
+    const second = hosts.group(A).whileLeader(({ fencingToken }) => tokens.push(fencingToken));
+    const finish = async (): Promise<void> => {
+      await hosts.advance(L);
+      expect(tokens).toEqual([]);
+      step.open();
+      await Promise.all([first, left]);
+      await hosts.advance(3 * L);
+    };
+    return { raft: hosts.site(A).raft, tokens, second, finish };
+  }
+
+  test('rejoins and runs the new job once the old one has ended', async () => {
+    const { raft, tokens, finish } = await reopened();
+    await finish();
+    expect([tokens, leads(raft)]).toEqual([[2], ['g0']]);
+  });
+
+  test('is left for good by another leave()', async () => {
+    const { raft, tokens, second, finish } = await reopened();
+    void raft.group('g0').leave();
+    await finish();
+    expect([tokens, raft.groups, await outcome(second)]).toEqual([[], [], 'resolved']);
+  });
+
+  test('ends the new whileLeader call if the host stops', async () => {
+    const { raft, tokens, second, finish } = await reopened();
+    void raft.stop();
+    await finish();
+    expect([tokens, await outcome(second)]).toEqual([[], 'resolved']);
+  });
+});

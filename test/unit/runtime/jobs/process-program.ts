@@ -1,0 +1,45 @@
+/** Prints what finished jobs leave behind in a real process, then exits as the argument says. */
+import { executionAsyncResource } from 'node:async_hooks';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { RaftHost } from '../../../../src/host/host.js';
+import { RaftNode } from '../../../../src/index.js';
+import { heapBytes } from '../../../support/heap.js';
+
+const CALLS = 2_000;
+const exitListeners = process.listenerCount('exit');
+const node = new RaftNode({ ip: 'node', leaderTimeoutMs: 50 });
+const host = new RaftHost({ ip: 'host', leaderTimeoutMs: 50 });
+const owners = [node, host.group('a'), host.group('b')];
+await host.start();
+await Promise.all(owners.map((owner) => owner.elect()));
+
+async function heapAfterCalls(): Promise<number> {
+  for (let call = 0; call < CALLS; call++) {
+    const task = new AbortController();
+    await node.whileLeader(() => task.abort(), { signal: task.signal });
+  }
+  // Signals are held by weak references, which are released only in a later turn.
+  await nextTurn().then(heapBytes);
+  return nextTurn().then(heapBytes);
+}
+
+let finishStep = (): void => {};
+const step = new Promise<void>((resolve) => (finishStep = resolve));
+for (const owner of owners) void owner.whileLeader(() => step);
+await nextTurn();
+const stop = (): Promise<unknown> => Promise.all([node.stop(), host.stop()]);
+
+if (process.argv[2] === 'during-handover') {
+  void stop();
+  process.exit(0);
+}
+
+const heapBefore = await heapAfterCalls();
+const bytesPerCall = ((await heapAfterCalls()) - heapBefore) / CALLS;
+const stopped = stop();
+finishStep();
+await stopped;
+const tracksPromises = await nextTurn().then(() => executionAsyncResource() instanceof Promise);
+console.log(
+  JSON.stringify({ bytesPerCall, tracksPromises, listeners: process.listenerCount('exit') - exitListeners }),
+);
