@@ -5,51 +5,51 @@ import type { Revision } from './revision.js';
 import { adoptTerm, type Core, promisedForMs, refusal, reported } from './state.js';
 import { isNews, mayEverCampaign, standings } from './voting-rights.js';
 
-// Decides whose messages count. `core.ts` checks each message here before a role sees it.
+// Admission checks, which `core.ts` applies to each message before a role handles it.
 
 /**
- * Refuses a sender that is not a member (D6), and every sender if this peer is not a member itself.
+ * Rejects a sender that is not a member (D6), and every sender if this node is not a member.
  *
- * While the members change, two peers may hold different lists. So a sender is heard all the same if it knows a newer change
- * than this peer, or if a list that is not yet committed here could make it a member. Example: c was just added and receives
- * the history. The lists in it are older and do not name c, yet c must go on listening.
+ * Member lists can differ during a membership change, so a sender is also admitted if its list is newer, or if an uncommitted
+ * change could make it a member. For example, a newly added node replays older lists that omit it, and must keep accepting the
+ * leader's messages.
  *
- * @returns whether the sender is heard although the current list does not name it
+ * @returns whether the sender was admitted without being in the current list
  */
 export function checkSender(core: Core, ip: string, membersRevision?: Revision): boolean {
-  const isStranger = !core.peers.isListed(ip);
-  const isHeard =
-    (isStranger || !core.peers.isSelfListed) &&
+  const isUnlisted = !core.peers.isListed(ip);
+  const isAdmitted =
+    (isUnlisted || !core.peers.isSelfListed) &&
     (isNews(core, membersRevision) || standings(core, ip).length > 0);
-  if (isHeard) core.peers.admit(ip);
-  if (isStranger && !core.peers.contains(ip)) throw refusalOfStranger(core, ip);
+  if (isAdmitted) core.peers.admit(ip);
+  if (isUnlisted && !core.peers.contains(ip)) throw unknownPeer(core, ip);
   core.peers.local();
   if (ip === core.self.ip && !core.peers.isNacos)
     throw reported(core, 'DUPLICATE_PEER', `another process uses the ip of this peer: ${ip}`);
-  return isStranger && isHeard;
+  return isUnlisted && isAdmitted;
 }
 
 /**
- * As `checkSender`, except that a stranger with a newer list may lead another cluster, whose list names this peer by mistake.
- * As long as a promise binds this peer to its own leader, it refuses such a stranger.
+ * Like `checkSender`, but rejects an unlisted sender while a promise to the current leader lasts. That sender could be the
+ * leader of another cluster that lists this node by mistake.
  */
 export function checkBeatSender(core: Core, ip: string, membersRevision?: Revision): void {
-  const isHeard = checkSender(core, ip, membersRevision);
-  const mayBeForeign = isHeard && core.peers.leader !== null && standings(core, ip).length === 0;
-  if (mayBeForeign && promisedForMs(core, ip, false) > 0) throw refusalOfStranger(core, ip);
+  const isAdmitted = checkSender(core, ip, membersRevision);
+  const mayBeForeign = isAdmitted && core.peers.leader !== null && standings(core, ip).length === 0;
+  if (mayBeForeign && promisedForMs(core, ip, false) > 0) throw unknownPeer(core, ip);
 }
 
-/** As `checkSender`; and a candidate must be a voter, by this peer's list or by a newer one of its own. */
+/** Like `checkSender`, but the candidate must also be a voter, or have a newer member list. */
 export function checkCandidate(core: Core, { peer, preVote, membersRevision }: Vote): void {
   const { ip } = peer;
-  const isHeard = checkSender(core, ip, membersRevision);
+  const isAdmitted = checkSender(core, ip, membersRevision);
   // The term of a pre-vote may never start.
   checkRejoined(core, preVote === true ? null : peer);
-  if (!isHeard && !core.peers.isVoter(ip) && !isNews(core, membersRevision))
+  if (!isAdmitted && !core.peers.isVoter(ip) && !isNews(core, membersRevision))
     throw refusal(core, 'NOT_A_VOTER', `${ip} does not vote`);
 }
 
-function refusalOfStranger(core: Core, ip: string): RaftError {
+function unknownPeer(core: Core, ip: string): RaftError {
   return refusal(core, 'UNKNOWN_PEER', `can not find peer: ${ip}`);
 }
 
@@ -79,7 +79,7 @@ export function checkTransfer(core: Core, peer: PeerSnapshot): void {
   throw refusal(core, 'REFUSED_TRANSFER', message);
 }
 
-/** Whether a reply of `from` counts. If its term is higher, this peer adopts it, and no longer leads or stands for election. */
+/** Whether a reply from `from` counts. If its term is higher, this node adopts that term and becomes a follower. */
 export function listensTo(core: Core, from: string, reply: { readonly term: number }): boolean {
   if (!core.peers.contains(from) || core.state.rejoin !== null) return false;
   if (reply.term > core.self.term && !core.peers.isNacos) adoptTerm(core, reply.term);

@@ -4,9 +4,8 @@ import { type PeerSnapshot, reportedBy } from './peer.js';
 import { type Core, newestOf, type PreVoteRound, save, send, snapshot } from './state.js';
 import { replyCounts } from './voting-rights.js';
 
-// How a follower becomes the leader. When its election timeout ends, it first asks whether it would win (pre-vote), and only
-// with a majority enters a new term and asks for votes. Otherwise a peer that comes back from a network failure would unseat a
-// healthy leader by its higher term.
+// When its election timer fires, a follower first holds a pre-vote. Only if a quorum agrees does it increment its term and
+// request votes. Otherwise a node returning from a network partition would depose a healthy leader with its higher term.
 
 export function openRound(core: Core): void {
   core.state.roundNumber++;
@@ -25,8 +24,8 @@ function askForVotes(core: Core, vote: { readonly type: 'vote' } & Vote): void {
   send(core, core.peers.otherVoters, membersRevision === undefined ? vote : { ...vote, membersRevision });
 }
 
-/** Counts a reply to a vote or a pre-vote. After a refusal by a promise, tries again when that ends, if it is earlier than planned. */
-export function answered(core: Core, from: string, reply: VoteReply): void {
+/** Counts a vote or pre-vote reply. If a promise blocked the vote, the retry happens no later than that promise's expiry. */
+export function onVoteReply(core: Core, from: string, reply: VoteReply): void {
   if (reply.granted && !replyCounts(core, from, reply)) return;
   if (reply.round !== undefined) countPreVote(core, from, reply);
   else if (reply.granted) decide(core, reportedBy(from, reply));
@@ -48,7 +47,7 @@ function closeRoundIfWon(core: Core, round: PreVoteRound): void {
   if (round.grants.size >= core.peers.majorityCount()) campaign(core, false);
 }
 
-/** Starts an election in the next term. With `transfer` the leader ordered it, and promises to that leader do not count. */
+/** Starts an election in the next term. With `transfer`, the leader requested it, so voters disregard their promises. */
 export function campaign(core: Core, transfer: boolean): void {
   core.state.round = null;
   core.peers.campaign();

@@ -39,14 +39,14 @@ import { resolveTiming, type Timing } from './timing.js';
 import { applyMembers, storeIdentity, votes } from './voting-rights.js';
 
 /**
- * The election protocol of one peer, as a state machine. A driver passes it messages and the time; it never reads a clock, sets
- * a timer or does any IO itself.
+ * One node's election protocol, as a pure state machine. A driver passes it messages and the time; it never reads a clock, sets
+ * a timer or performs I/O.
  *
- * Each input takes `now`, in ms of a monotonic clock, and runs to completion. It returns the reply, or throws a `RaftError`
- * that refuses the request. It also queues outputs: take them after each input and carry them out in order (see `Output`). Call
- * `tick` at `nextDeadline()` at the latest; an earlier call does no harm.
+ * Each input takes `now`, in milliseconds on a monotonic clock, and runs to completion. It returns the reply or throws a
+ * `RaftError` that rejects the request. It also queues outputs: take them after each input and execute them in order (see
+ * `Output`). Call `tick` no later than `nextDeadline()`; calling it early is harmless.
  *
- * This class names the inputs. The roles do the work, and `frame.ts` what each input needs before and after.
+ * Node ids are accepted in any spelling and normalized here, before they reach the role modules.
  */
 export class RaftCore implements Core {
   readonly peers: RaftPeerSet;
@@ -91,45 +91,42 @@ export class RaftCore implements Core {
       this.state.rejoin = new Rejoin({ ...options, timing: this.timing });
   }
 
-  /** Whether this peer is still recovering from an empty store. Until then it neither votes nor leads. */
+  /** Whether this node is still recovering from an empty store, during which it neither votes nor leads. */
   get rejoining(): boolean {
     return this.state.rejoin !== null;
   }
 
-  /** Whether this peer found its store empty in a cluster that holds data. It then copies the data, and does not vote. */
+  /** Whether this node lost its store in a cluster that holds data, and replicates without voting. */
   get isLearner(): boolean {
     return this.state.learner !== undefined;
   }
 
-  /** Whether this peer votes, by the newest list of members that it knows. */
+  /** Whether this node is a voter in its latest member list. */
   get votes(): boolean {
     return votes(this);
   }
 
-  /** The state that is known to be on disk; null while this peer recovers from an empty store. */
+  /** The state known to be on disk, or null during recovery from an empty store. */
   get stored(): StoredState | null {
     return this.state.rejoin === null ? this.state.durable : null;
   }
 
-  /** Whether this peer leads at `now`: whether its lease runs. Once the lease has ended, it stays so for the term. */
+  /** Whether this node holds a valid lease at `now`. An expired lease stays expired for the rest of the term. */
   isLeader(now: number): boolean {
     this.#checkQueryTime(now);
     return isLeader(this, now);
   }
 
   /**
-   * How many ms of this peer's lease are left at `now`; 0 while it does not lead. Infinity if it needs no lease: as the only
-   * voter, or under the rules of Nacos.
+   * Milliseconds left on the lease at `now`, or 0 if this node is not the leader. Infinity if no lease is needed: for a sole
+   * voter, and under the Nacos rules.
    */
   leaseLeftMs(now: number): number {
     this.#checkQueryTime(now);
     return leaseLeftMs(this, now);
   }
 
-  /**
-   * The newest seq that `ip` is known to hold, and whether it lost its data and only learns. Null while this peer does not
-   * lead, or without a registry.
-   */
+  /** The highest sequence number that `ip` is known to hold, and whether it is a learner. Null on a follower or without a registry. */
   progressOf(ip: string): { readonly seq: number; readonly isLearner: boolean } | null {
     return this.self.state === 'LEADER' ? (this.registry?.progressOf(this.peers.spelled(ip)) ?? null) : null;
   }
@@ -142,15 +139,15 @@ export class RaftCore implements Core {
   }
 
   /**
-   * Reports that the wall clock advanced by `ms` more than the monotonic clock, as it does when a machine was suspended. The
-   * lease gets shorter by that time, because the others may have elected a new leader meanwhile.
+   * Reports that the wall clock advanced `ms` more than the monotonic clock, as after a system suspend. This shortens the
+   * lease, because the other nodes may have elected a new leader in the meantime.
    */
   wallClockGained(ms: number): void {
     assert(ms >= 0, 'a wall clock gains at least nothing');
     ageLease(this, ms);
   }
 
-  /** Sends beats, starts an election or steps down, whichever is due at `now`. */
+  /** Sends heartbeats, starts an election or steps down, whichever is due at `now`. */
   tick(now: number): void {
     enter(this, now);
     if (this.state.rejoin !== null) tickRejoin(this, this.state.rejoin);
@@ -159,7 +156,7 @@ export class RaftCore implements Core {
   }
 
   /**
-   * Answers a candidate that asks for this peer's vote or, in a pre-vote, whether it would get it.
+   * Handles a vote or pre-vote request.
    *
    * @returns this peer's own state, and whether the vote was granted
    * @throws RaftError `UNKNOWN_PEER`, `DUPLICATE_PEER`, `NOT_A_VOTER`, `REJOINING`
@@ -213,7 +210,7 @@ export class RaftCore implements Core {
   }
 
   /**
-   * Starts an election at once, because the leader resigned in favour of this peer.
+   * Handles a leadership transfer by starting an election immediately.
    *
    * @returns this peer's own state: it is a candidate now
    * @throws RaftError `REFUSED_TRANSFER`, `UNKNOWN_PEER`, `DUPLICATE_PEER`, `REJOINING`
@@ -250,19 +247,19 @@ export class RaftCore implements Core {
     };
   }
 
-  /** Takes a reply to a vote or pre-vote request. It counts for the member that was asked, whatever ip it names (D6). */
+  /** Handles a vote or pre-vote reply. It counts for `from`, whichever id the reply names (D6). */
   receivedVoteReply(from: string, reply: VoteReply, now: number): void {
     const sender = this.peers.spelled(from);
     enter(this, now);
-    if (admission.listensTo(this, sender, reply)) candidate.answered(this, sender, reply);
+    if (admission.listensTo(this, sender, reply)) candidate.onVoteReply(this, sender, reply);
     exit(this);
   }
 
-  /** Takes the acknowledgement of a beat, which extends this leader's lease. */
+  /** Handles a heartbeat acknowledgement, which extends the lease. */
   receivedBeatReply(from: string, reply: BeatReply, now: number): void {
     const sender = this.peers.spelled(from);
     enter(this, now);
-    if (admission.listensTo(this, sender, reply)) leader.answered(this, sender, reply);
+    if (admission.listensTo(this, sender, reply)) leader.onHeartbeatReply(this, sender, reply);
     exit(this);
   }
 
@@ -277,8 +274,8 @@ export class RaftCore implements Core {
   }
 
   /**
-   * Takes the state that `from` reports of itself. This peer asks former leaders for it when the leader changes (D14), and all
-   * voters while it recovers from an empty store.
+   * Handles the reply to a `fetchPeer` output. These go to former leaders after a leader change (D14), and to all voters during
+   * recovery from an empty store.
    */
   receivedPeer(from: string, reply: PeerReply, now: number): void {
     const sender = this.peers.spelled(from);
@@ -288,35 +285,34 @@ export class RaftCore implements Core {
     exit(this);
   }
 
-  /** Reports that `to` refused `request`, or did not answer. A refusal with a higher term ends this leadership (D1). */
+  /** Reports that `to` rejected `request` or did not reply. A rejection with a higher term makes a leader step down (D1). */
   requestFailed(to: string, request: RaftRequest, error: RaftError, now: number): void {
     const target = this.peers.spelled(to);
     enter(this, now);
     if (error.code === 'CONFLICTING_LEADER') this.peers.report(error);
     if (request.type === 'peer') this.peers.fetchFailed(target);
     else (this.registry ?? this.nacosDatums)?.failed(target, request, error);
-    // A peer that does not know this one may belong to another cluster, whose terms mean nothing here.
+    // A peer that does not know this node may belong to another cluster, whose terms are unrelated.
     if (error.term !== undefined && error.code !== 'UNKNOWN_PEER')
       admission.listensTo(this, target, { term: error.term });
     exit(this);
   }
 
-  /** Reports that `state`, and `data` with it, is on disk. */
+  /** Reports that `state` and `data` are on disk. */
   saved(state: StoredState, now: number, data?: DataChanges): void {
     enter(this, now);
     this.state.durable = state;
     if (this.state.openSaves > 0) this.state.openSaves--;
     if (data !== undefined) this.registry?.saved(data);
     if (this.self.state === 'LEADER') leader.commit(this);
-    // A candidate's own vote counts from now on, since it is durable (D4). For any other peer this decides nothing.
+    // A candidate's own vote counts only once it is durable (D4). In any other role this has no effect.
     if (state.term === this.self.term) candidate.decide(this, this.self);
     exit(this);
   }
 
   /**
-   * Reports that the connection to `ip` is lost, whichever side opened it. Has an effect only with `releaseOnDisconnect` (D17):
-   * a follower drops its promise to that leader, and can vote at once; a leader no longer counts what that follower
-   * acknowledged.
+   * Reports a lost connection to or from `ip`. With `releaseOnDisconnect` (D17), a follower drops its promise to that leader
+   * and may vote immediately, and a leader discards that follower's acknowledgements. Otherwise it has no effect.
    */
   disconnected(ip: string, now: number): void {
     const peer = this.peers.spelled(ip);
@@ -329,10 +325,9 @@ export class RaftCore implements Core {
   }
 
   /**
-   * Writes to the registry at the leader, in one batch if possible. Each outcome arrives as an `answer` output with the id of
-   * the write: a `WriteReply` once it is committed, or a RaftError. After `NO_LEADER`, `NOT_LEADER` (it was forwarded to the
-   * leader of another term), `BUSY`, `TOO_LARGE` and `CONFLICT` nothing was written. After `OUTCOME_UNKNOWN` the write may
-   * still be committed.
+   * Writes to the registry on the leader, in one batch if possible. Each result is an `answer` output with the write's id: a
+   * `WriteReply` once committed, or a RaftError. `NO_LEADER`, `NOT_LEADER` (forwarded to the leader of another term), `BUSY`,
+   * `TOO_LARGE` and `CONFLICT` mean nothing was written. After `OUTCOME_UNKNOWN` the write may still commit.
    *
    * @throws RaftError `UNSUPPORTED` without a registry
    */
@@ -347,11 +342,11 @@ export class RaftCore implements Core {
   }
 
   /**
-   * Adds, promotes or removes a member at the leader of `asked.term`. Only one change can be open at a time. It is in effect at
-   * once, and an `answer` output follows when it is committed.
+   * Adds, promotes or removes a member on the leader of `asked.term`. Only one change can be pending. It takes effect
+   * immediately, and an `answer` output follows once it is committed.
    *
-   * Two kinds of refusals are not thrown but arrive as an `answer`: those of a change that another peer forwarded and, with
-   * `releaseOnDisconnect`, `BAD_TARGET`. In that case the leader first makes sure, by a round of beats, that it still leads.
+   * Two kinds of rejection arrive as an `answer` instead of being thrown: any rejection of a forwarded change, and `BAD_TARGET`
+   * with `releaseOnDisconnect`, where the leader first confirms its leadership with a heartbeat round.
    *
    * @throws RaftError `NOT_LEADER`, `BUSY`, `BAD_TARGET`, `UNSUPPORTED`; nothing was changed
    */
@@ -362,23 +357,23 @@ export class RaftCore implements Core {
       leader.checkLeads(this, asked.term);
       registry.changeMembers({ ...asked, change: this.#normalized(asked.change) }, asked.term);
       applyMembers(this);
-      // Too few of the remaining members may have acknowledged a beat lately.
+      // Recent acknowledgements may not form a quorum of the new membership.
       leader.checkLease(this);
       leader.sendData(this, false);
       leader.askForReads(this);
     });
   }
 
-  /** Whether this peer leads, and would accept `change` now. */
+  /** Whether this node is the leader and would accept `change` now. */
   mayChangeMembers(change: MemberChange): boolean {
     return this.self.state === 'LEADER' && this.registry?.mayChangeMembers(this.#normalized(change)) === true;
   }
 
   /**
-   * Reads `key` at the leader. The answer includes every write that was committed before the call (a linearizable read). It
-   * arrives as an `answer` output with `id`: a `ReadReply`, or a RaftError `NO_LEADER`.
+   * Performs a linearizable read on the leader: the result reflects every write committed before the call. It arrives as an
+   * `answer` output with `id`, holding a `ReadReply` or a RaftError `NO_LEADER`.
    *
-   * The lease ensures that nobody else leads. With `releaseOnDisconnect` it cannot, and a round of beats does it.
+   * The lease rules out another leader. With `releaseOnDisconnect` it cannot, so the read waits for a heartbeat round.
    *
    * @throws RaftError `NOT_LEADER`, `UNSUPPORTED`
    */
@@ -389,12 +384,12 @@ export class RaftCore implements Core {
     });
   }
 
-  /** The committed data, as far as this peer knows it; null without a registry. */
+  /** This node's view of the committed data, or null without a registry. */
   get datums(): Datums | null {
     return this.registry?.datums ?? null;
   }
 
-  /** Whether this leader's beats carry no data, as with the same switch in Nacos. Always true without data. */
+  /** Whether heartbeats omit data, like the Nacos switch of the same name. Always true for a core that stores no data. */
   get sendBeatOnly(): boolean {
     return (this.registry ?? this.nacosDatums)?.sendBeatOnly ?? true;
   }
@@ -422,7 +417,7 @@ export class RaftCore implements Core {
     return this.#asLeader(now, (registry) => registry.values(at, keys, this.state.now));
   }
 
-  /** Takes a page of the leader's keys, which begins at position `place` of the whole list. */
+  /** Handles a page of the leader's keys that starts at offset `place`. */
   receivedKeys(from: string, place: number, reply: KeysReply, now: number): void {
     enter(this, now);
     this.registry?.receivedKeys(this.peers.spelled(from), place, reply, this.self.term);
@@ -430,7 +425,7 @@ export class RaftCore implements Core {
     exit(this);
   }
 
-  /** Takes the leader's values of the keys `asked`. */
+  /** Handles the leader's values for the keys in `asked`. */
   receivedDatums(from: string, asked: readonly ListedKey[], reply: DatumsReply, now: number): void {
     enter(this, now);
     this.registry?.receivedDatums(this.peers.spelled(from), asked, reply, this.self.term);
@@ -439,7 +434,7 @@ export class RaftCore implements Core {
   }
 
   /**
-   * Gives up leadership, and orders another voter to take over: `to`, or the one with the newest data.
+   * Steps down and transfers leadership to `to`, by default the most up-to-date voter.
    *
    * @returns the ip of that voter
    * @throws RaftError as `successor`; nothing changes then
@@ -449,7 +444,7 @@ export class RaftCore implements Core {
   }
 
   /**
-   * The ip of the voter that would take over if this peer resigned now.
+   * The voter that would take over if this node resigned now.
    *
    * @throws RaftError `NOT_LEADER`; `BAD_TARGET` if `to` is this peer, unknown, an observer or of priority 0, or if there is no
    * other voter; `UNSUPPORTED` under the rules of Nacos
@@ -464,7 +459,7 @@ export class RaftCore implements Core {
     return leader.liveSuccessors(this);
   }
 
-  /** Gives up leadership, to another voter if there is one, and does not lead again for `ms`, not even by order. */
+  /** Steps down, transferring leadership if possible, and backs off: for `ms`, this node neither campaigns nor accepts a transfer. */
   standBack(ms: number, now: number): void {
     input(this, now, () => {
       if (this.self.state === 'LEADER') leader.retire(this);
@@ -473,7 +468,7 @@ export class RaftCore implements Core {
     });
   }
 
-  /** Returns the outputs since the last call. Carry them out in order. */
+  /** Returns the outputs queued since the last call. Execute them in order. */
   takeOutputs(): readonly Output[] {
     return this.peers.takeOutputs();
   }

@@ -6,8 +6,8 @@ import { adoptTerm, type Core, left, promisedForMs, save } from './state.js';
 import type { Timing } from './timing.js';
 import { applyMembers, mayEverCampaign, storeIdentity } from './voting-rights.js';
 
-// A follower accepts beats (AppendEntries in the paper), renews its promise to the leader with each, and stands for election
-// when they stop.
+// A follower accepts heartbeats (AppendEntries in the Raft paper), renews its promise with each one, and campaigns when they
+// stop.
 
 export function tickFollower(core: Core): void {
   if (core.state.now >= core.state.promise.until) core.peers.loseLeader();
@@ -18,7 +18,7 @@ export function tickFollower(core: Core): void {
   else openRound(core);
 }
 
-/** When to call `tickFollower` next: to give the leader up, or to stand for election if that may come earlier. */
+/** When `tickFollower` must next run, either to declare the leader lost or to campaign. */
 export function nextDue(core: Core): number {
   const { electionDue, promise } = core.state;
   const silenceDue = core.peers.leader === null ? Infinity : promise.until;
@@ -87,7 +87,7 @@ export function localPeerReply(core: Core, beat: Beat, progress: BeatDataReply |
   return core.registry === null ? reply : Object.assign(reply, storeIdentity(core));
 }
 
-/** Ends the promise, because the leader's process seems to be gone: this peer may vote, or stand in its turn. */
+/** Ends the promise early because the leader disconnected. This node may now vote, or campaign in rank order. */
 export function releasePromise(core: Core): void {
   core.state.promise.until = core.state.now;
   core.peers.loseLeader();

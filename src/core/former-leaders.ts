@@ -1,13 +1,13 @@
 import type { Heard } from './heard.js';
 import type { PeerState, RaftPeer } from './peer.js';
 
-// After a change of the leader, the last that this peer heard of the former one is that it leads. So it asks that peer for its
-// state, as Nacos does (D14). The answer takes a while, and may be older than what is heard meanwhile.
+// After a leader change, the previous leader is still recorded as LEADER, so this node fetches its state, as Nacos does (D14).
+// Other messages may overtake the reply and make it stale.
 
 export interface FormerLeaders {
-  /** How many other peers are recorded as LEADER. If there is only the leader, a beat need not search all members. */
+  /** How many peers are recorded as LEADER. This saves scanning all members on every heartbeat. */
   markedLeaders: number;
-  /** The former leaders that were asked for their state. False: newer news came, so ignore the answer. */
+  /** Fetches in flight, by node id. False means that newer state has arrived and the reply must be ignored. */
   fetching: Map<string, boolean> | null;
 }
 
@@ -17,8 +17,8 @@ export function record(former: FormerLeaders, peer: RaftPeer, state: PeerState):
   peer.state = state;
 }
 
-/** Returns whom to ask now: those that are still recorded as LEADER beside `leader`. */
-export function toAsk(former: FormerLeaders, heard: Heard, leader: string): readonly string[] {
+/** Starts a fetch for each peer other than `leader` that is recorded as LEADER, unless one is in flight. Returns their ids. */
+export function startFetches(former: FormerLeaders, heard: Heard, leader: string): readonly string[] {
   former.fetching ??= new Map();
   const ips: string[] = [];
   for (const { ip, state } of heard.others()) {
@@ -29,14 +29,14 @@ export function toAsk(former: FormerLeaders, heard: Heard, leader: string): read
   return ips;
 }
 
-/** Forgets those that are no longer heard, after a change of the members. */
+/** Drops removed peers after a membership change. */
 export function recount(former: FormerLeaders, heard: Heard): void {
   former.markedLeaders = heard.others().filter(({ state }) => state === 'LEADER').length;
   for (const ip of former.fetching?.keys() ?? []) if (!heard.contains(ip)) former.fetching?.delete(ip);
 }
 
-/** Ends the question to `ip`. Returns whether nothing newer was heard of it since it was asked. */
-export function endQuestion({ fetching }: FormerLeaders, ip: string): boolean {
+/** Completes the fetch from `ip`. Returns whether its result is still current. */
+export function endFetch({ fetching }: FormerLeaders, ip: string): boolean {
   const isNewest = fetching?.get(ip) === true;
   fetching?.delete(ip);
   return isNewest;

@@ -3,10 +3,10 @@ import { checkLease } from './leader.js';
 import type { Registry } from './registry/registry.js';
 import { assertOwnVoteSaved, type Core, isLeader, save, saveForReply } from './state.js';
 
-// Before and after the work of each input: time advances, a leader whose lease is over steps down, and changes are saved before
-// anybody hears of them.
+// The steps around every input: advance the clock, step down if the lease has expired, and save changes before they are
+// visible.
 
-/** Runs `act` as one input. For votes and beats these lines are repeated: a closure for each would cost too much. */
+/** Runs `act` as one input. */
 export function input<T>(core: Core, now: number, act: () => T): T {
   enter(core, now);
   try {
@@ -16,7 +16,7 @@ export function input<T>(core: Core, now: number, act: () => T): T {
   }
 }
 
-/** Begins an input. A leader whose lease is over steps down first, and so never answers as a leader. */
+/** Begins an input. A leader with an expired lease steps down first, so it never replies as the leader. */
 export function enter(core: Core, now: number): void {
   advance(core, now);
   core.peers.hold();
@@ -40,7 +40,7 @@ export function exit(core: Core): void {
   core.peers.release();
 }
 
-/** Ends an input that has a reply or a refusal, which waits for all saves that are still running. */
+/** Ends an input that produces a reply or rejection, which must wait for all pending saves. */
 export function exitWithReply(core: Core): void {
   exit(core);
   saveForReply(core);

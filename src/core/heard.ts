@@ -2,18 +2,18 @@ import { Membership } from './membership.js';
 import { type PeerSnapshot, RaftPeer } from './peer.js';
 import { keyOf } from './spelling.js';
 
-/** How many peers to listen to that are not members yet as far as this peer knows: more than ever join at a time. */
+/** The limit on admitted peers that are not in the local member list; far more than ever join at once. */
 const MAX_UNLISTED = 1_000;
 
-/** Ms until a peer's next election, and until its next beat. */
+/** Milliseconds until a peer's next election and next heartbeat. */
 export type Dues = Pick<PeerSnapshot, 'leaderDueMs' | 'heartbeatDueMs'>;
 
-/** What one peer has heard of each member, and of peers that it listens to although its own list does not name them. */
+/** The last reported state of each member, and of admitted peers that are not in the local member list. */
 export class Heard {
   membership: Membership = NO_MEMBERS;
   readonly #self: RaftPeer;
   readonly #freshDues: (() => Dues) | undefined;
-  /** In the order of the members; null for those of which nothing was heard. */
+  /** In member order; null until a member's state is first needed. */
   #members: (RaftPeer | null)[] = [];
   #unlisted: Map<string, RaftPeer> | null = null;
 
@@ -22,7 +22,7 @@ export class Heard {
     this.#freshDues = freshDues;
   }
 
-  /** The last known state of `ip`; undefined if this peer does not listen to it. */
+  /** The last known state of `ip`, or undefined for an unknown peer. */
   find(ip: string): RaftPeer | undefined {
     const place = this.membership.placeOf(ip);
     if (place === undefined) return this.#unlisted?.get(keyOf(ip));
@@ -39,7 +39,7 @@ export class Heard {
     return Object.assign(new RaftPeer(ip), this.#freshDues?.());
   }
 
-  /** All of which something was heard. */
+  /** All peers with a recorded state. */
   all(): readonly RaftPeer[] {
     const members = this.#members.filter((peer) => peer !== null);
     return this.#unlisted === null ? members : [...members, ...this.#unlisted.values()];
@@ -53,7 +53,7 @@ export class Heard {
     return this.membership.placeOf(ip) !== undefined || this.#unlisted?.has(keyOf(ip)) === true;
   }
 
-  /** Listens to `ip` until the next change of the members. */
+  /** Accepts messages from `ip` until the next membership change. */
   admit(ip: string): void {
     if (this.contains(ip)) return;
     this.#unlisted ??= new Map();

@@ -13,7 +13,7 @@ import {
 } from './state.js';
 import { applyMembers, isRemoved, needed, replyCounts } from './voting-rights.js';
 
-// A leader sends beats, extends its lease with their acknowledgements, commits data, and steps down.
+// A leader sends heartbeats, extends its lease as they are acknowledged, commits data, and steps down.
 
 export function elected(core: Core): void {
   core.state.round = null;
@@ -28,7 +28,7 @@ export function elected(core: Core): void {
 export function beat(core: Core): void {
   core.state.heartbeatDue = core.state.now + core.beatEveryMs;
   postponeElection(core);
-  // With `sendBeatOnly`, too, a beat carries data as long as followers have not been sent all writes and commits.
+  // Even with `sendBeatOnly`, heartbeats carry data until all writes and commits have been sent.
   const registry = core.registry;
   if (registry !== null && (!registry.sendBeatOnly || registry.hasNews)) sendData(core, true);
   else send(core, core.peers.others, newBeat(core));
@@ -43,8 +43,8 @@ function newBeat(core: Core): { readonly type: 'beat' } & Beat {
 }
 
 /**
- * Sends followers the data that they lack; with `isBeat` all of them get a message. It need not wait until this peer has saved
- * the data, because its own copy counts for the majority only from then on.
+ * Sends followers the data they are missing; with `isBeat`, every follower gets a message. This need not wait for the local
+ * save, because the leader counts towards the quorum only once that completes.
  */
 export function sendData(core: Core, isBeat: boolean): void {
   if (core.registry === null || core.self.state !== 'LEADER') return;
@@ -53,8 +53,8 @@ export function sendData(core: Core, isBeat: boolean): void {
   }
 }
 
-/** Extends the lease, commits what a majority now holds, and goes on sending data. */
-export function answered(core: Core, from: string, reply: BeatReply): void {
+/** Extends the lease, commits what a quorum now holds, and continues replication. */
+export function onHeartbeatReply(core: Core, from: string, reply: BeatReply): void {
   core.peers.update(reportedBy(from, reply));
   if (core.self.state !== 'LEADER' || reply.requestTerm !== core.self.term) return;
   const { sentAt, data, learner, store } = reply;
@@ -64,7 +64,7 @@ export function answered(core: Core, from: string, reply: BeatReply): void {
     core.registry?.answered(from, data, !counts, learner ?? store);
     commit(core);
   }
-  // That commit may have removed this very peer: then it no longer leads.
+  // The commit may have removed this node from the cluster.
   if (core.self.state !== 'LEADER') return;
   leadOnceLeased(core);
   advanceMembers(core, from, reply);
@@ -83,7 +83,7 @@ function advanceMembers(core: Core, from: string, { learner, sentAt = -Infinity 
   checkLease(core);
 }
 
-/** Starts a round of beats for waiting reads, one at a time: reads that arrive meanwhile share the next. */
+/** Starts a heartbeat round for pending reads. Reads that arrive during a round share the next one. */
 export function askForReads(core: Core): void {
   const { lease, now } = core.state;
   const needs = core.registry?.needsBeat(lease.majoritySentAt, lease.timeOf(now)) === true;
@@ -95,7 +95,7 @@ export function lostFollower(core: Core, ip: string): void {
   checkLease(core);
 }
 
-/** Commits what a majority holds, and sends the next beat early, because listeners at followers wait for the news. */
+/** Commits what a quorum holds, and brings the next heartbeat forward so that watchers on followers see the change promptly. */
 export function commit(core: Core): void {
   const voters = core.peers.voters.map(({ ip }) => ip);
   if (core.registry?.commit(voters, core.self.ip) !== true) return;
@@ -106,7 +106,7 @@ export function commit(core: Core): void {
   );
 }
 
-/** Announces this peer as leader with its first lease (D8): before that, nobody may have heard of its victory. */
+/** Announces leadership with the first lease (D8). Until then, no other node may know the election result. */
 function leadOnceLeased(core: Core): void {
   if (!core.state.lease.gains(core.state.now)) return;
   core.timeouts.succeeded();
@@ -117,7 +117,7 @@ export function checkLease(core: Core): void {
   if (core.self.state === 'LEADER' && core.state.now >= core.state.lease.stepDownDue) leaseEnded(core);
 }
 
-/** A leader whose first beats no majority acknowledged does not stand again for 2 L, so that another member can win. */
+/** A leader that never gained a lease backs off for two election timeouts, so that another node can win. */
 function leaseEnded(core: Core): void {
   if (!core.state.lease.isGained) makeWay(core);
   stepDown(core);
@@ -133,14 +133,14 @@ function stepDown(core: Core): void {
   standAfterPromise(core);
 }
 
-/** Steps down, and hands over if another voter can lead. Called when this peer was removed, or its job failed. */
+/** Steps down, transferring leadership if possible. Used when this node is removed or its job fails. */
 export function retire(core: Core): void {
   const target = core.peers.isNacos ? undefined : bestTarget(core);
   if (target === undefined) stepDown(core);
   else handOver(core, target);
 }
 
-/** Steps down, and orders `target` to take over. Returns `target`. */
+/** Steps down and sends `target` a leadership transfer. Returns `target`. */
 export function handOver(core: Core, target: string): string {
   const peer = snapshot(core);
   stepDown(core);
@@ -172,7 +172,7 @@ export function liveSuccessors(core: Core): readonly string[] {
     .filter((ip) => lease.sentAt(ip) > since);
 }
 
-/** The voter to hand over to: `to`, or by default the one with the newest data; undefined if it cannot lead. */
+/** The transfer target: `to`, or by default the most up-to-date voter. Undefined if there is no eligible one. */
 function bestTarget(core: Core, to?: string): string | undefined {
   const upToDate = rankSuccessors(core);
   return to === undefined ? upToDate[0]?.ip : upToDate.find(({ ip }) => ip === to)?.ip;
@@ -183,7 +183,7 @@ function rankSuccessors(core: Core): readonly { readonly ip: string }[] {
   return able.toSorted((a, b) => freshness(core, b.ip, a.ip));
 }
 
-/** More than 0 if `a` holds newer data than `b`, or the same and acknowledged a later beat. */
+/** Positive if `a` has newer data than `b`, or the same data and a more recent acknowledgement. */
 function freshness(core: Core, a: string, b: string): number {
   // A learner would reject the transfer, however much data it has.
   const match = (ip: string): number => (core.registry?.isLearner(ip) ? -1 : (core.registry?.match(ip) ?? 0));
@@ -191,7 +191,7 @@ function freshness(core: Core, a: string, b: string): number {
   return ahead || core.state.lease.sentAt(a) - core.state.lease.sentAt(b);
 }
 
-/** After a commit the next beat is sent within `heartbeatMs` divided by this. */
+/** After a commit, the next heartbeat is sent within `heartbeatMs` divided by this. */
 const COMMIT_BEAT_DIVISOR = 10;
 
 const NO_KEYS: readonly DatumKey[] = [];

@@ -1,8 +1,8 @@
 import { leaseMs, type Timing } from './timing.js';
 
 /**
- * A follower's promise to vote for nobody but `holder` before `until` (section 3, promise). After a start `holder` is null: the
- * peer waits in case it made a promise before. New terms, a lost leader and stepping down do not end a promise.
+ * A follower's promise to vote only for `holder` before `until` (section 3, promise). At start-up `holder` is null, and the
+ * node waits out any promise it made before. A promise survives a new term, the loss of the leader and stepping down.
  */
 export interface LeaderPromise {
   holder: string | null;
@@ -12,14 +12,14 @@ export interface LeaderPromise {
 
 /** The state of a `Lease`. All times are in lease time, which is ahead of the clock by `aheadMs`. */
 export interface LeaseState {
-  /** The other members, and the positions among them of those that vote. */
+  /** The other members, and the indexes of the voters among them. */
   others: readonly string[];
   voters: readonly number[];
-  /** How many of these voters make a majority with the leader. */
+  /** How many of these voters the leader needs for a quorum. */
   needed: number;
-  /** For each of `others`: when the newest beat was sent that it acknowledged. */
+  /** For each of `others`, the send time of the latest heartbeat it acknowledged. */
   sentAt: number[];
-  /** For each of `others`: when its connection was last lost. Beats that were sent before do not count. */
+  /** For each of `others`, when it last disconnected. Heartbeats sent before then do not count. */
   lostAt: number[];
   electedAt: number;
   majoritySentAt: number;
@@ -30,10 +30,10 @@ export interface LeaseState {
 }
 
 /**
- * The leader's lease. While it runs, a majority has promised to elect nobody else, so there is no second leader.
+ * The leader's lease. While it is valid, a quorum has promised not to elect another node, so there is no second leader.
  *
- * It is counted from the time at which a beat was *sent*. Each follower's promise starts later than that, and so outlasts the
- * lease. Once a lease has ended it stays so for the term, whatever arrives later and whatever clocks do.
+ * It is measured from when a heartbeat was *sent*. Each follower's promise starts later, and so outlasts it. An expired lease
+ * stays expired for the term, regardless of late replies or clock changes.
  */
 export class Lease {
   readonly #timing: Timing;
@@ -58,11 +58,11 @@ export class Lease {
   }
 
   /**
-   * Begins anew after an election: nobody has acknowledged anything yet.
+   * Resets the lease after an election, discarding all acknowledgements.
    *
    * @param others the other members
-   * @param voters those of them that vote
-   * @param needed how many of these voters make a majority with the leader
+   * @param voters the voters among them
+   * @param needed how many of these voters the leader needs for a quorum
    */
   begin(now: number, others: readonly string[], voters: readonly string[], needed: number): void {
     this.state.electedAt = now;
@@ -73,7 +73,7 @@ export class Lease {
     this.#setMembers(others, voters, needed);
   }
 
-  /** Changes the members. The acknowledgements of those that remain still count. */
+  /** Applies a membership change, keeping the acknowledgements of the remaining members. */
   changeMembers(others: readonly string[], voters: readonly string[], needed: number): void {
     const places = others.map((ip) => this.state.others.indexOf(ip));
     this.state.lostAt = places.map((at) => this.state.lostAt[at] ?? -Infinity);
@@ -88,9 +88,7 @@ export class Lease {
     this.#count();
   }
 
-  /**
-   * `now` in lease time, which follows the monotonic or the wall clock, whichever advanced further. Beats are stamped with it.
-   */
+  /** Converts `now` to lease time, which follows whichever of the monotonic and wall clocks advanced further. Heartbeats carry it. */
   timeOf(now: number): number {
     return now + this.state.aheadMs;
   }
@@ -100,7 +98,7 @@ export class Lease {
     this.state.aheadMs += ms;
   }
 
-  /** Counts the acknowledgement of the beat that was sent at `sentAt`. Ignores strangers, and beats that were never sent. */
+  /** Counts an acknowledgement of the heartbeat sent at `sentAt`. Ignores unknown peers and send times in the future. */
   acknowledged(ip: string, sentAt: number, now: number): void {
     const at = this.state.others.indexOf(ip);
     if (at < 0 || sentAt > this.timeOf(now)) return;
@@ -114,7 +112,7 @@ export class Lease {
     for (const ip of this.state.others) this.acknowledged(ip, other.sentAt(ip), Infinity);
   }
 
-  /** Ignores what a member has acknowledged: its connection is lost, so it may have dropped its promise (D17). */
+  /** Discards a disconnected member's acknowledgements, because it may have dropped its promise (D17). */
   disconnected(ip: string, now: number): void {
     const at = this.state.others.indexOf(ip);
     if (at < 0) return;
@@ -123,17 +121,17 @@ export class Lease {
     this.#count();
   }
 
-  /** When the newest beat was sent that a majority acknowledged; infinity if the leader is the only voter. */
+  /** The send time of the latest heartbeat acknowledged by a quorum; Infinity for a sole voter. */
   get majoritySentAt(): number {
     return this.state.majoritySentAt;
   }
 
-  /** When the newest beat was sent that `ip` acknowledged; minus infinity if there is none. */
+  /** The send time of the latest heartbeat acknowledged by `ip`, or -Infinity. */
   sentAt(ip: string): number {
     return this.state.sentAt[this.state.others.indexOf(ip)] ?? -Infinity;
   }
 
-  /** Returns true once a term: at the first call after a majority has acknowledged a beat in time. */
+  /** Returns true once per term: on the first call after a quorum has acknowledged a heartbeat in time. */
   gains(now: number): boolean {
     if (this.state.isGained || this.timeOf(now) >= this.state.end) return false;
     this.state.isGained = true;
@@ -145,14 +143,14 @@ export class Lease {
     return this.state.isGained;
   }
 
-  /** Whether the lease runs at `now`. Once it has ended it stays so. */
+  /** Whether the lease is valid at `now`. Observing it expired is final. */
   lasts(now: number): boolean {
     if (!this.state.isGained || this.state.isOver) return false;
     this.state.isOver = this.timeOf(now) >= this.state.end;
     return !this.state.isOver;
   }
 
-  /** How many ms are left at `now`. Call it only while the lease runs. */
+  /** Milliseconds left at `now`. Meaningful only while the lease is valid. */
   leftMs(now: number): number {
     return this.state.end - this.timeOf(now);
   }
@@ -162,13 +160,13 @@ export class Lease {
     return this.state.end - this.state.aheadMs;
   }
 
-  /** When the leader must step down: at the end of the lease, or L after the election if it never got one. */
+  /** When the leader must step down: at expiry, or one election timeout after winning if it never gained a lease. */
   get stepDownDue(): number {
     if (this.state.isOver) return -Infinity;
     return this.state.isGained ? this.expiresAt : this.state.electedAt + this.#timing.leaderTimeoutMs;
   }
 
-  /** Finds the newest beat that enough voters acknowledged. It runs for each answer, so it does not allocate. */
+  /** Recomputes the expiry from the latest heartbeat acknowledged by a quorum. */
   #count(): void {
     let newest = this.state.needed > 0 ? -Infinity : Infinity;
     for (const at of this.state.voters) {
@@ -179,7 +177,7 @@ export class Lease {
     this.state.end = newest + leaseMs(this.#timing);
   }
 
-  /** Whether enough voters acknowledged a beat that was sent at `since` or later. */
+  /** Whether a quorum acknowledged a heartbeat sent at or after `since`. */
   #hasEnough(since: number): boolean {
     let count = 0;
     for (const at of this.state.voters) if ((this.state.sentAt[at] as number) >= since) count++;

@@ -1,6 +1,6 @@
 import { checkOption, RaftError } from './errors.js';
 import { LeaderElectFinishedEvent, LeaderLostEvent, MakeLeaderEvent, StateChangeEvent } from './events.js';
-import { endQuestion, type FormerLeaders, record, recount, toAsk } from './former-leaders.js';
+import { endFetch, type FormerLeaders, record, recount, startFetches } from './former-leaders.js';
 import { type Dues, Heard } from './heard.js';
 import { checkIp, type Member, Membership, type Standpoint } from './membership.js';
 import { type PeerSnapshot, type PeerState, RaftPeer, reportedBy } from './peer.js';
@@ -10,46 +10,46 @@ import { isSameIp } from './spelling.js';
 
 /** Options of `RaftPeerSet`. */
 export interface RaftPeerSetOptions {
-  /** The ip of this peer. */
+  /** This node's id. */
   readonly local: string;
-  /** All members, including this peer. Pass one `Membership` to share it between many sets. */
+  /** All members, including this node. Pass a `Membership` to share it between many sets. */
   readonly members: Membership | readonly (string | Member)[];
-  /** Which rules are in force: `nacos` is for clusters with original Nacos peers. @default 'raftbeat' */
+  /** The protocol rules. Use `nacos` in a cluster that includes Nacos servers. @default 'raftbeat' */
   readonly rules?: RulesName;
-  /** Draws the times to show for a member that has not been heard of yet, as Nacos does. @default both are 0 */
+  /** Supplies the timer values shown for a member that has not reported yet, as Nacos does. @default both are 0 */
   readonly freshDues?: () => Dues;
 }
 
-/** The leader and the votes, as a `RaftPeerSet` knows them. None of it is stored. */
+/** The volatile leader and vote state of a `RaftPeerSet`. */
 export interface LeaderState extends FormerLeaders {
   leader: PeerSnapshot | null;
   /**
-   * Whether nothing was heard of the leader since it became leader. Until then Nacos has one object for the leader and the
-   * member, so a change of one is a change of both.
+   * Whether the leader's entry has not been updated since it became leader. Until then, Nacos uses one object for both the
+   * leader and its member entry, so changing one changes the other.
    */
   isLeaderFresh: boolean;
   /** The leader of the newest `makeLeader` event; null after `leaderLost`. */
   announced: PeerSnapshot | null;
   lastLeader: PeerSnapshot | null;
-  /** Who voted for this candidate in its term. It is a set, so that a repeated reply counts once (D2). */
+  /** The voters that granted this candidate their vote in its term. A set, so that a duplicate reply counts once (D2). */
   votes: Set<string> | null;
 }
 
 /**
- * The members of the cluster as one peer knows them: who they are, who leads, and who voted for this peer. `RaftCore` drives it
- * by the protocol. It also works on its own, and never sends or stores anything.
+ * One node's view of the cluster: the members, the leader and the votes received. `RaftCore` drives it, but it also works on
+ * its own. It never sends or stores anything.
  *
- * Emits the events of `RaftEvents`. A listener that throws causes an `error` event, and no other harm. A listener may call
- * back: it sees a complete state, and the events that it causes follow those that are queued.
+ * Emits `RaftEvents`. A listener that throws only causes an `error` event. Listeners may call back into the set: they see a
+ * consistent state, and any events they cause are emitted after those already queued.
  */
 export class RaftPeerSet extends Pending {
-  /** This peer, member or not. */
+  /** The local node, whether or not it is a member. */
   readonly self: RaftPeer;
   /** The rules in force. */
   readonly rules: Rules;
-  /** @internal Whether the rules of Nacos are in force, for a cluster with original Nacos peers. */
+  /** @internal Whether the Nacos rules apply. */
   readonly isNacos: boolean;
-  /** @internal The leader and the votes, as this peer knows them. */
+  /** @internal */
   readonly state: LeaderState = {
     leader: null,
     isLeaderFresh: false,
@@ -61,7 +61,7 @@ export class RaftPeerSet extends Pending {
   };
   readonly #heard: Heard;
   #standpoint: Standpoint;
-  /** Whether this peer is a member, or a peer with a newer list may consider it one. */
+  /** Whether this node is a member in its own list, or may be one in a peer's newer list. */
   #isMember = false;
   #isFixed = false;
 
@@ -78,7 +78,7 @@ export class RaftPeerSet extends Pending {
   }
 
   /**
-   * This peer.
+   * The local node.
    *
    * @throws RaftError `UNKNOWN_PEER` when it is not among the members
    */
@@ -88,25 +88,25 @@ export class RaftPeerSet extends Pending {
     throw new RaftError('UNKNOWN_PEER', message);
   }
 
-  /** The leader, as it was when it became so, or null. A winner is its own leader even before its first lease. */
+  /** The leader's state at the time it became leader, or null. An election winner appears here even before its first lease. */
   get leader(): PeerSnapshot | null {
     return this.state.leader;
   }
 
   /**
-   * The leader, if it is another peer of which nothing was heard since it became leader; otherwise null. Its term is the one
-   * that `noteLeaderTerm` wrote.
+   * The leader, if it is a remote node whose entry has not been updated since it became leader; otherwise null. Its term
+   * reflects `noteLeaderTerm`.
    */
   get freshLeader(): PeerSnapshot | null {
     return this.state.isLeaderFresh && this.state.leader !== this.self ? this.state.leader : null;
   }
 
-  /** The newest leader that this peer has known, even if it is lost. */
+  /** The most recent leader, even if it has since been lost. */
   get lastLeader(): PeerSnapshot | null {
     return this.state.lastLeader;
   }
 
-  /** Whether this peer is the only voter, and so waits for nobody (D15). */
+  /** Whether this node is the only voter, and so skips the start-up wait (D15). */
   get isAlone(): boolean {
     return this.#standpoint.otherVoters.length === 0 && this.isVoter(this.self.ip);
   }
@@ -116,7 +116,7 @@ export class RaftPeerSet extends Pending {
     return this.#heard.find(ip) ?? null;
   }
 
-  /** Whether this peer listens to `ip`: as a member, or because of `admit`. */
+  /** Whether messages from `ip` are accepted: it is a member, or was admitted ahead of a membership change. */
   contains(ip: string): boolean {
     return this.#heard.contains(ip);
   }
@@ -126,7 +126,7 @@ export class RaftPeerSet extends Pending {
     return this.#heard.membership.placeOf(ip) !== undefined;
   }
 
-  /** Whether this peer is in the current list of members. */
+  /** Whether this node is in the current member list. */
   get isSelfListed(): boolean {
     return this.#standpoint.self !== null;
   }
@@ -147,17 +147,17 @@ export class RaftPeerSet extends Pending {
     return this.#heard.membership.members;
   }
 
-  /** The ips of all members. */
+  /** The ids of all members. */
   get ips(): readonly string[] {
     return this.#heard.membership.ips;
   }
 
-  /** The ips of all members but this peer: beats go to them. */
+  /** The ids of all other members, which receive heartbeats. */
   get others(): readonly string[] {
     return this.#standpoint.others;
   }
 
-  /** The ips of all voters but this peer: vote requests go to them. */
+  /** The ids of all other voters, which receive vote requests. */
   get otherVoters(): readonly string[] {
     return this.#standpoint.otherVoters;
   }
@@ -177,14 +177,14 @@ export class RaftPeerSet extends Pending {
     return ip === this.self.ip ? this.#standpoint.self : this.#heard.membership.member(ip);
   }
 
-  /** How many voters are a majority: `floor(n / 2) + 1`. */
+  /** The quorum size for n voters: `floor(n / 2) + 1`. */
   majorityCount(): number {
     return Math.floor(this.voters.length / 2) + 1;
   }
 
   /**
-   * Replaces the list of members; those that remain keep their state. Works only before the core has started, because two peers
-   * with different lists can each elect a leader.
+   * Replaces the member list; remaining members keep their state. Allowed only before the core starts, because nodes with
+   * different lists could each elect a leader.
    *
    * @throws RaftError `BAD_OPTION`, or `UNSUPPORTED` after the start; the members stay as they were
    */
@@ -195,8 +195,8 @@ export class RaftPeerSet extends Pending {
   }
 
   /**
-   * Puts a list of members from the registry into force (section 4, members). A leader that is not in it still leads until its
-   * removal is committed.
+   * Applies a member list from the registry (section 4, members). A removed leader keeps leading until its removal is
+   * committed.
    *
    * @internal
    */
@@ -206,8 +206,7 @@ export class RaftPeerSet extends Pending {
   }
 
   /**
-   * Listens to `ip` from now on, because it knows a newer list of members than this peer. By the list here `ip` is not a
-   * member, or this peer itself is not, though it may have been added again.
+   * Accepts messages from `ip`, which has a newer member list, even though the local list omits `ip` or this node.
    *
    * @internal
    */
@@ -228,7 +227,7 @@ export class RaftPeerSet extends Pending {
     return ip === peer.ip ? message : { ...message, peer: { ...peer, ip } };
   }
 
-  /** A member keeps its spelling, even if the new list spells it in another way. */
+  /** A known node keeps its spelling, because the leader, the vote and the promise refer to it by that string. */
   #setMembers(given: Membership): void {
     const self = this.self;
     const isKnown = given.ips.every((ip) => this.spelled(ip) === ip);
@@ -248,14 +247,14 @@ export class RaftPeerSet extends Pending {
   }
 
   /**
-   * Stores the state of another member. Ignores a state of this peer itself, and one of an older term.
+   * Records another member's state. Ignores the local node, and state from an older term.
    *
    * @throws RaftError `UNKNOWN_PEER`: a message never adds a member (D6)
    */
   update(peer: PeerSnapshot): RaftPeer {
     const known = this.#known(peer.ip);
     if (known === this.self || (!this.isNacos && peer.term < known.term)) return known;
-    // An answer that is still on its way is older.
+    // This supersedes the reply to any fetch in flight.
     if (this.state.fetching?.has(known.ip) === true) this.state.fetching.set(known.ip, false);
     if (known.state !== peer.state) record(this.state, known, peer.state);
     if (this.state.isLeaderFresh && this.state.leader?.ip === known.ip) this.state.isLeaderFresh = false;
@@ -263,8 +262,8 @@ export class RaftPeerSet extends Pending {
   }
 
   /**
-   * Makes `candidate` the leader, and emits `makeLeader` if its ip or term is new (D8). Asks every other peer that is still
-   * recorded as LEADER for its state.
+   * Sets the leader and emits `makeLeader` if its id or term is new (D8), fetches the state of former leaders, and updates the
+   * leader's entry: the steps of `RaftPeerSet.makeLeader` in Nacos.
    *
    * @throws RaftError `UNKNOWN_PEER`; nothing changes
    */
@@ -289,13 +288,13 @@ export class RaftPeerSet extends Pending {
   #fetchFormerLeaders(leader: RaftPeer): void {
     const isMarked = leader !== this.self && leader.state === 'LEADER';
     if (this.state.markedLeaders <= (isMarked ? 1 : 0)) return;
-    for (const from of toAsk(this.state, this.#heard, leader.ip)) this.output({ type: 'fetchPeer', from });
+    for (const from of startFetches(this.state, this.#heard, leader.ip))
+      this.output({ type: 'fetchPeer', from });
   }
 
   /**
-   * Counts a reply to this peer's vote request. With a majority this peer becomes the leader, and emits `leaderElectFinished`.
-   * Only a candidate counts votes, only those for itself in its own term, and one for each voter. Its own vote is counted in
-   * the same way (D2).
+   * Counts a vote reply. On reaching a quorum, this node becomes the leader and emits `leaderElectFinished`. Only a candidate
+   * counts votes: those for itself in its current term, once per voter, including its own (D2).
    *
    * @returns the leader, or null
    * @throws RaftError `UNKNOWN_PEER`
@@ -343,7 +342,7 @@ export class RaftPeerSet extends Pending {
     this.release();
   }
 
-  /** Changes this peer's state. Emits `stateChange`, also when a candidate begins another election. */
+  /** Changes the local role. Emits `stateChange`, even when a candidate starts another election. */
   become(state: PeerState): void {
     const from = this.self.state;
     if (from === state && state !== 'CANDIDATE') return;
@@ -370,7 +369,7 @@ export class RaftPeerSet extends Pending {
     this.queue(() => this.emit('leaderLost', new LeaderLostEvent(leader, this.self.snapshot())));
   }
 
-  /** Records a new term of the leader: under the rules of Nacos each publication raises it. Returns false without a leader. */
+  /** Records the leader's new term, which every write raises under the Nacos rules. Returns false if there is no leader. */
   noteLeaderTerm(term: number): boolean {
     const leader = this.state.leader;
     if (leader === null) return false;
@@ -380,16 +379,15 @@ export class RaftPeerSet extends Pending {
     return true;
   }
 
-  /** Stores the answer of a former leader, unless something newer was heard of it since it was asked (D14). */
+  /** Records a former leader's reply, unless newer state has arrived since the request (D14). */
   receivedPeer(from: string, peer: PeerSnapshot): void {
-    if (endQuestion(this.state, this.spelled(from))) this.update(reportedBy(from, peer));
+    if (endFetch(this.state, this.spelled(from))) this.update(reportedBy(from, peer));
   }
 
-  /** Records a former leader that did not answer as a follower, so that not every beat asks it again (D14). */
+  /** Marks an unresponsive former leader as a follower, so that it is not fetched again on every heartbeat (D14). */
   fetchFailed(from: string): void {
     const peer = this.#heard.find(from);
-    if (endQuestion(this.state, this.spelled(from)) && peer !== undefined)
-      record(this.state, peer, 'FOLLOWER');
+    if (endFetch(this.state, this.spelled(from)) && peer !== undefined) record(this.state, peer, 'FOLLOWER');
   }
 
   #isNewLeader(ip: string, term: number): boolean {

@@ -3,7 +3,7 @@ import type { RaftError } from './errors.js';
 import type { RaftEvents } from './events.js';
 import type { Output } from './outputs.js';
 
-/** Collects outputs and events while an input runs, so that nobody sees a half-changed state. */
+/** Buffers outputs and events during an input, so that callers never see a partially updated state. */
 export class Pending extends Emitter<RaftEvents> {
   #outputs: Output[] | null = null;
   #events: (() => void)[] | null = null;
@@ -20,7 +20,7 @@ export class Pending extends Emitter<RaftEvents> {
     return this.#outputs?.some(({ type }) => type === 'save') === true;
   }
 
-  /** Returns the outputs since the last call. Carry them out in order; see `Output`. */
+  /** Returns the outputs queued since the last call. Execute them in order; see `Output`. */
   takeOutputs(): readonly Output[] {
     const outputs = this.#outputs ?? NO_OUTPUTS;
     this.#outputs = null;

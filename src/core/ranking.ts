@@ -8,9 +8,9 @@ export interface Ranked {
 }
 
 /**
- * The position, from 0, at which `ip` stands for election. All peers that know the same term and last leader compute the same
- * order, so that they do not split the votes (section 3, ranked timeouts). Higher priorities go first, equal ones in the order
- * of a hash of term and ip, and the last leader goes last. Priority 0 has no position.
+ * The zero-based position of `ip` in the campaign order. Nodes that agree on the term and the last leader compute the same
+ * order, which avoids split votes (section 3, ranked timeouts). Higher priorities go first, a hash of term and id breaks ties,
+ * and the last leader goes last. Nodes with priority 0 are not ranked.
  *
  * @param group the name of the group. It changes the hash, so that the leaders of many groups are spread over all peers
  * @returns a position below the number of voters; 0 for an `ip` that is not among them
@@ -28,10 +28,10 @@ export function rankOf(
   return voters.filter((other) => other.priority > 0 && comesBefore(other, own, lastLeader, election)).length;
 }
 
-/** How many pre-votes and elections are normal until there is a leader: two of each. */
+/** Attempts before backoff starts: two pre-votes and two elections. */
 const USUAL_TRIES = 4;
 
-/** Decides when this peer stands for election: in an agreed order (D16) or, with original Nacos peers, at random. */
+/** Decides when this node campaigns: in rank order (D16), or at random under the Nacos rules. */
 export class ElectionTimeouts {
   readonly #peers: RaftPeerSet;
   readonly #timing: Timing;
@@ -41,7 +41,7 @@ export class ElectionTimeouts {
   #lastLeader: string | null = null;
   #voters: readonly Ranked[] = [];
   #rank = 0;
-  /** How many elections this peer has begun since it last knew a leader. */
+  /** Pre-votes and elections started since a leader was last known. */
   #tries = 0;
 
   constructor(peers: RaftPeerSet, timing: Timing, random: () => number, group: string = '') {
@@ -58,20 +58,20 @@ export class ElectionTimeouts {
     return base + (this.#currentRank(leader) + this.random() / 4) * this.#timing.staggerMs;
   }
 
-  /** When this peer stands for election if all noticed at `now` that the leader is gone (D17): the first in order at once. */
+  /** When this node campaigns after the leader disconnected at `now` (D17). The first in rank does so immediately. */
   afterRelease(now: number): number {
     return now + this.#currentRank() * this.#timing.staggerMs;
   }
 
-  /** A leader is known: the next election begins with short waits again. */
+  /** Resets the backoff, because a leader is known. */
   succeeded(): void {
     this.#tries = 0;
   }
 
   /**
-   * When an election that begins at `now` counts as lost: after a round trip, plus a random time. After a few lost elections
-   * the wait doubles each time, up to L / 2. Otherwise all answers could be too late for ever on a slow machine, and more
-   * questions would make it slower still.
+   * When an election started at `now` is retried: after a round trip plus jitter. After a few attempts the wait doubles each
+   * time, up to half the election timeout. Otherwise replies on a slow machine could always arrive too late, and retries would
+   * add to its load.
    */
   retryAfter(now: number): number {
     const { requestTimeoutMs, leaderTimeoutMs, randomMs } = this.#timing;

@@ -11,36 +11,35 @@ import type { Rejoin } from './rejoin.js';
 import type { Revision } from './revision.js';
 import { MAX_MS, resolveTiming, type Timing } from './timing.js';
 
-// Everything that a peer remembers between two inputs, in the groups of Figure 2 of the Raft paper. These are plain objects, so
-// that a test can load a state and give it one input. Each is created with all its fields: adding one later costs an allocation
-// at each tick.
+// The state that a node keeps between inputs, grouped as in Figure 2 of the Raft paper. It consists of plain objects, so that
+// the model checker can load any state and apply one input.
 
 /** The state of a `RaftCore`, except its role, term and vote: these are in `peers.self`. */
 export interface CoreState {
-  // ---- Durable, or on its way to the disk
+  // ---- Durable, or being saved
 
   /** The newest state that was queued to be saved. */
   saving: StoredState;
   /** The state that is known to be on disk. */
   durable: StoredState;
   openSaves: number;
-  /** Set while this peer only learns: a random id, drawn when it found its store empty in a cluster that holds data. */
+  /** Set while this node is a learner: a random id, generated when it found its store empty in a cluster that holds data. */
   learner: number | undefined;
 
   // ---- Volatile
 
   now: number;
-  /** The leader that this peer promised not to replace, and until when. */
+  /** The leader that this node promised not to replace, and until when. */
   readonly promise: LeaderPromise;
   electionDue: number;
   heartbeatDue: number;
   noCampaignBefore: number;
-  /** Before this time this peer does not lead, not even by order. */
+  /** Until this time, this node neither campaigns nor accepts a transfer. */
   awayUntil: number;
-  /** The open round of pre-votes, and the number of the newest one. */
+  /** The pre-vote round in progress, and the number of the latest round. */
   round: PreVoteRound | null;
   roundNumber: number;
-  /** Set while this peer recovers from an empty store. */
+  /** Set during recovery from an empty store. */
   rejoin: Rejoin | null;
   /** The ids of the processes that began a new cluster together with this one. */
   founders: readonly number[];
@@ -49,17 +48,17 @@ export interface CoreState {
   /** The list of members in force, as the registry stores it. */
   membersValue: string | null;
 
-  // ---- Volatile, of a leader
+  // ---- Volatile, leader only
 
-  /** The lease of this peer's newest leadership; before the first one the shared `NO_LEASE`, which never changes. */
+  /** The lease of the latest term that this node won. Until then, the shared and immutable `NO_LEASE`. */
   lease: Lease;
   /** How many ms lease time is ahead of the clock, because the machine was suspended. */
   aheadMs: number;
-  /** When the newest beat was sent, in lease time. */
+  /** When the latest heartbeat was sent, in lease time. */
   lastSentAt: number;
 }
 
-/** An open round of pre-votes: this peer asks whether it would win, before it starts an election. */
+/** A pre-vote in progress. */
 export interface PreVoteRound {
   readonly number: number;
   readonly grants: Set<string>;
@@ -96,21 +95,21 @@ export function newCoreState(
 export const NO_LEASE: Lease = new Lease(resolveTiming());
 export const NOBODY: readonly number[] = [];
 
-/** The inside of a `RaftCore`, for the functions of its roles. */
+/** The internals of a `RaftCore`, as the role modules see them. */
 export interface Core {
   readonly state: CoreState;
-  /** The members as this peer knows them; listen to its events. */
+  /** This node's view of the cluster, which emits the events. */
   readonly peers: RaftPeerSet;
   readonly self: RaftPeer;
   readonly timing: Timing;
   readonly elections: Elections;
   readonly timeouts: ElectionTimeouts;
-  /** How fresh this peer's data is, if it has no registry. */
+  /** The revision of the caller's own data, used when there is no registry. */
   readonly revision: Revision;
   readonly registry: Registry | null;
-  /** The data as original Nacos peers keep it; null under raftbeat's own rules. */
+  /** The Nacos data store, or null under the default rules. */
   readonly nacosDatums: NacosData | null;
-  /** Ms between two beats; infinity if a host sends them for all its groups together. */
+  /** The heartbeat interval in milliseconds; Infinity for a group, whose host sends the heartbeats. */
   readonly beatEveryMs: number;
 }
 
@@ -153,13 +152,13 @@ export function leaseLeftMs(core: Core, now: number): number {
 }
 
 /**
- * For how many more ms promises and leases forbid a vote or a pre-vote for `ip`, or this peer's own candidacy; 0 if it is allowed.
- * All of them are checked here, even the first ones after a start.
+ * How many more milliseconds a promise or lease blocks a vote or pre-vote for `ip`, including this node's own candidacy; 0 if
+ * nothing does. This also covers the start-up wait.
  *
- * A leader within its lease grants nothing, not even by order. Otherwise it could form a majority with a peer that has a bad
- * connection, and unseat itself.
+ * A leader with a valid lease grants no vote, even for a transfer. Otherwise it could form a quorum with a flapping node and
+ * depose itself.
  *
- * @param transfer whether the leader ordered the election. It gave up its lease first, so promises to it do not count
+ * @param transfer whether the leader requested the election. It gave up its lease first, so promises to it no longer apply
  */
 export function promisedForMs(core: Core, ip: string, transfer: boolean): number {
   const { holder, until } = core.state.promise;
@@ -168,7 +167,7 @@ export function promisedForMs(core: Core, ip: string, transfer: boolean): number
   return Math.max(0, leaseMs, until - core.state.now);
 }
 
-/** This peer's own state, as it is sent to others. */
+/** The local peer, as sent in messages. */
 export function snapshot(core: Core, now: number = core.state.now): PeerSnapshot {
   core.self.leaderDueMs = left(core.state.electionDue - now);
   core.self.heartbeatDueMs = left(core.state.heartbeatDue - now);
@@ -179,7 +178,7 @@ export function refusal(core: Core, code: RaftErrorCode, message: string): RaftE
   return new RaftError(code, message, { term: core.self.term, ip: core.self.ip });
 }
 
-/** A refusal that is also reported as an `error` event, because an operator should see it. */
+/** A rejection that is also emitted as an `error` event, because it needs an operator's attention. */
 export function reported(core: Core, code: RaftErrorCode, message: string): RaftError {
   const error = refusal(core, code, message);
   core.peers.report(error);
@@ -190,26 +189,24 @@ export function send(core: Core, to: readonly string[], request: RaftRequest): v
   if (to.length > 0) core.peers.output({ type: 'send', to, request });
 }
 
-/** How fresh this peer's data is. Votes compare it, so that no peer with older data wins (D11). */
+/** This node's latest revision. Voters compare it so that a node with stale data cannot win (D11). */
 export function newestOf(core: Core): Revision {
   return core.registry?.datums.last ?? core.revision;
 }
 
-/**
- * Enters a higher term, in which this peer has not voted and knows no leader. A leader or candidate becomes a follower (D1).
- */
+/** Enters a higher term as a follower, with no vote cast and no known leader (D1). */
 export function adoptTerm(core: Core, term: number): void {
   core.state.round = null;
   core.peers.adopt(term);
   standAfterPromise(core);
 }
 
-/** Plans the next election of this peer for when its promise ends. */
+/** Schedules the next campaign for when the promise expires. */
 export function standAfterPromise(core: Core): void {
   core.state.electionDue = core.timeouts.after(Math.max(core.state.now, core.state.promise.until));
 }
 
-/** Plans the next election of this peer for L from now. */
+/** Schedules the next campaign one election timeout from now. */
 export function postponeElection(core: Core): void {
   core.state.electionDue = core.timeouts.after(core.state.now + core.timing.leaderTimeoutMs);
 }
@@ -248,8 +245,8 @@ export function queueSave(core: Core, data: DataChanges | null): void {
 }
 
 /**
- * Queues another save if one is still running, so that the reply waits for it. Otherwise: b votes for a, a repeats its request
- * while b still saves, and b answers at once. Now b crashes, has forgotten its vote, and votes for c: two leaders in one term.
+ * Queues another save if one is pending, so that the reply waits for it. Counterexample: b votes for a, a retries while b is
+ * saving, and b replies immediately. Then b crashes, forgets its vote and votes for c, so the term has two leaders.
  */
 export function saveForReply(core: Core): void {
   if (core.state.openSaves > 0 && !core.peers.hasSaveQueued()) queueSave(core, null);

@@ -4,14 +4,14 @@ import { compareRevisions, NO_REVISION } from './revision.js';
 import { adoptTerm, type Core, newestOf, postponeElection, promisedForMs, snapshot } from './state.js';
 import { mayVote, storeIdentity } from './voting-rights.js';
 
-// How a peer answers candidates. `frame.ts` saves a vote before its reply leaves.
+// Handles vote requests. `frame.ts` saves a vote before its reply is sent.
 
-/** Grants or refuses a vote: RequestVote in the paper (section 3, vote). The order of the checks matters. */
+/** RequestVote in the Raft paper (section 3, vote). The order of the checks matters. */
 export function answerVote(core: Core, vote: Vote): VoteReply {
   const { peer, transfer = false, revision = NO_REVISION } = vote;
   if (!mayVote(core, vote)) return voteReply(core, false);
-  // The promise comes before the term: a peer that is bound to a healthy leader must not even adopt a rival's higher term.
-  // Otherwise one peer with a bad connection could unseat that leader again and again.
+  // Check the promise before the term: a follower of a healthy leader must not even adopt a candidate's higher term. Otherwise
+  // one node with a flaky connection could depose the leader repeatedly.
   const promisedMs = promisedForMs(core, peer.ip, transfer);
   if (promisedMs > 0) return voteReply(core, false, promisedMs);
   if (peer.term < core.self.term) return voteReply(core, false);
@@ -23,7 +23,7 @@ export function answerVote(core: Core, vote: Vote): VoteReply {
   return voteReply(core, true);
 }
 
-/** Answers whether this peer would grant its vote. It saves nothing, resets no timer and adopts no term. */
+/** Reports whether the vote would be granted, without saving anything, resetting a timer or adopting the term. */
 export function answerPreVote(core: Core, vote: Vote): VoteReply {
   const { peer, round = 0, revision = NO_REVISION } = vote;
   const promisedMs = promisedForMs(core, peer.ip, false);

@@ -5,10 +5,10 @@ import { Datums } from '../../core/registry/datums.js';
 import { decodeMembers, encodeMembers, MEMBERS_KEY } from '../../core/registry/members.js';
 import { findMember } from '../../core/spelling.js';
 
-/** More changes than this peer can have missed if its clock is behind: ten thousand a second for three years. */
+/** An upper bound on missed changes, used if the clock is behind: ten thousand per second for three years. */
 const MISSED = 2 ** 40;
 
-/** The state and data with which a peer begins alone, after its cluster was given up. */
+/** The contents of a store after recovery. */
 export interface Recovery {
   readonly state: StoredState;
   /** Absent without a registry. */
@@ -16,11 +16,11 @@ export interface Recovery {
 }
 
 /**
- * Makes `ip` the only member of a new cluster, after the old one has lost its majority for good (section 4). All its data
- * counts as committed, because some of it may have been acknowledged.
+ * Makes `ip` the only member after a permanent loss of quorum (section 4). All its data is treated as committed, because any of
+ * it may have been acknowledged.
  *
- * Everything is rewritten with a term, a revision and timestamps that no lost peer, and no earlier recovery, can have used.
- * They are taken from the time of day, since no cluster has an election each ms, or a write each µs.
+ * The term, revision and timestamps are raised above any that a lost node or an earlier recovery could have used. They derive
+ * from the wall clock, since no cluster sustains an election per millisecond or a write per microsecond.
  */
 export function recover(
   ip: string,
@@ -48,7 +48,7 @@ function rewritten(ip: string, term: number, now: number, data: StoredData): Bas
   return { revision, stampFloor: beyond(stampFloor, now), datums: all };
 }
 
-/** The list of members with `ip` alone. It votes and may lead, even if it did not before. */
+/** A member list with only `ip`, as a voter that is eligible to lead. */
 function alone(ip: string, list?: StoredDatum): Omit<StoredDatum, 'revision'> {
   const { value = '[]', timestamp = 0 } = list ?? {};
   const priority = findMember(decodeMembers(value), ip)?.priority ?? 1;
