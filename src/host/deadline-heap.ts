@@ -9,7 +9,7 @@ export interface HeapItem {
 /** A binary heap of deadlines, the earliest first. Each item knows its index, so that it can be moved. */
 export class DeadlineHeap<Item extends HeapItem> {
   readonly #heap: Item[] = [];
-  /** Their deadlines once more, side by side in memory: thousands of items are too far apart to be compared quickly. */
+  /** A contiguous copy of the deadlines, which avoids a cache miss per comparison. */
   readonly #dues: number[] = [];
 
   /** When the first item is due; infinity when there is none. */

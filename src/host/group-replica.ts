@@ -12,7 +12,7 @@ import type { RemoteLeader } from './heartbeats/remote-leader.js';
 import type { ResolvedHostOptions } from './host-options.js';
 import type { SaveBatcher } from './save-batcher.js';
 
-/** The peers of a group. Their events go straight to its seat, which saves a listener for each of thousands of groups. */
+/** A group's peer set. It passes events directly to the replica, which saves registering listeners for thousands of groups. */
 export class GroupPeers extends RaftPeerSet {
   replica: GroupReplica | null = null;
 
@@ -21,7 +21,7 @@ export class GroupPeers extends RaftPeerSet {
     return true;
   }
 
-  /** A former leader that is known to be gone is not asked for its state: thousands of groups would do that after its crash. */
+  /** Skips fetching a former leader that is known to be down, which thousands of groups would otherwise do after a crash. */
   override output(output: Output): void {
     const isForFormerLeader = output.type === 'fetchPeer' && output.id === undefined;
     if (isForFormerLeader && this.replica?.isDown(output.from) === true) this.fetchFailed(output.from);
@@ -29,7 +29,7 @@ export class GroupPeers extends RaftPeerSet {
   }
 }
 
-/** A running host, as its seats and its messages to other hosts see it. */
+/** The running host, as its replicas, outboxes and heartbeats see it. */
 export interface RunningHost {
   readonly options: ResolvedHostOptions;
   readonly requests: RpcClient;
@@ -40,25 +40,25 @@ export interface RunningHost {
     isDown(ip: string): boolean;
     readonly isAnyDown: boolean;
   };
-  /** Whether it takes input: until its stop, or a failure. */
+  /** False once the host has stopped or failed. */
   readonly isRunning: boolean;
   readonly lease: SharedLease;
   now(): number;
-  /** Sends requests of a core. */
+  /** Sends a core's requests. */
   send(replica: GroupReplica, output: Output): void;
   /** Called after each input of a core, and after each save. */
   changed(replica: GroupReplica): void;
-  /** Gives a group that rests its news, and its own deadline again. */
+  /** Syncs an idle group and gives it its own deadline again. */
   wake(replica: GroupReplica): void;
-  /** Ends the leases that are over. */
+  /** Makes every group whose lease has expired step down. */
   expireLeases(now: number): void;
-  /** Called when requests were answered or refused, so that there may be room for others. */
+  /** Called when requests complete, which may free outbox capacity. */
   onReplies(): void;
   /** Stops the host, because a save or an assertion failed. */
   fail(cause: unknown): void;
 }
 
-/** The group that a seat belongs to. */
+/** The group that a replica belongs to. */
 export interface ReplicaOwner {
   readonly name: string;
   move(to: string): void;
@@ -66,21 +66,21 @@ export interface ReplicaOwner {
   tell(name: keyof RaftEvents, event: unknown): void;
 }
 
-/** The core of a group, from the start of the host, or from when it joins the group, until the end of that. */
+/** Runs one group's core on this host, until the host stops or leaves the group. */
 export class GroupReplica extends Mailbox implements HeapItem {
   readonly name: string;
   due: number = Infinity;
   heapIndex = -1;
   /** The heap that contains its deadline. */
   deadlines: DeadlineHeap<GroupReplica> | null = null;
-  /** Whether it is in no heap, because it shares the deadline of others; see `Resting`. */
+  /** Whether it shares a deadline instead of being in a heap; see `IdleGroups`. */
   isIdle = false;
-  /** The host whose beats stand for those of this group, while it follows it. */
+  /** The host whose coalesced heartbeats cover this group, if any. */
   follows: RemoteLeader | null = null;
-  /** The version of the list of led groups that added it; 0 while it is not led here. */
+  /** The list version that added it to the led groups; 0 unless this host leads it. */
   ledVersion = 0;
   pendingRequests = 0;
-  /** The number of the newest message of other hosts that the core got. */
+  /** The sequence number of the latest heartbeat or reply applied to the core. */
   syncedSequence = 0;
   /** The outcome of its latest transfer request; set by the host. */
   transfer: Promise<RaftError | null> | null = null;
@@ -94,7 +94,7 @@ export class GroupReplica extends Mailbox implements HeapItem {
     this.#group = group;
   }
 
-  /** Whether this peer leads the group, computed from the clock at the call. */
+  /** Whether this host holds the group's lease right now. */
   override isLeader(): boolean {
     if (!this.isRunning || this.core.peers.self.state !== 'LEADER') return false;
     const now = this.#host.now();
@@ -102,7 +102,7 @@ export class GroupReplica extends Mailbox implements HeapItem {
     return this.isRunning && this.core.isLeader(now);
   }
 
-  /** How many ms of this peer's lease are left; 0 if it does not lead. */
+  /** Milliseconds left on the lease, or 0 if this host is not the leader. */
   leaseLeftMs(): number {
     return this.isLeader() ? this.core.leaseLeftMs(this.#host.now()) : 0;
   }
@@ -111,7 +111,7 @@ export class GroupReplica extends Mailbox implements HeapItem {
     return this.#host.heartbeats.isDown(ip);
   }
 
-  /** Hands this leadership over to `to`, once its jobs have ended. */
+  /** Transfers leadership to `to` once the group's jobs have ended. */
   move(to: string): void {
     this.#group.move(to);
   }
@@ -122,7 +122,7 @@ export class GroupReplica extends Mailbox implements HeapItem {
     this.afterwards(() => this.#group.tell(name, event), name === 'leaderLost');
   }
 
-  /** Takes no more input, and rejects everything that waits. Of the waiting events only the loss of a leader is still emitted. */
+  /** Stops accepting input and rejects pending requests. Of the queued events, only `leaderLost` is still emitted. */
   stop(): void {
     this.close();
     this.emitOwed();

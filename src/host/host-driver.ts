@@ -33,15 +33,12 @@ import { SaveBatcher } from './save-batcher.js';
 
 const debug = createDebug('raftbeat:host');
 
-/** How many groups to handle before waiting messages are read. */
+/** How many groups to process before yielding to I/O. */
 const MAX_AT_ONCE = 250;
 
 type GroupReply = GroupReplies['replies'][number];
 
-/**
- * Runs a host from its start to its stop: all its groups, with one timer, one queue of messages and one store. `RaftHost` makes
- * a new one for each start.
- */
+/** Drives all groups of a host with one timer, one store and one outbox per peer. `RaftHost` creates a new driver on each start. */
 export class HostDriver implements RunningHost {
   readonly options: ResolvedHostOptions;
   readonly requests: RpcClient;
@@ -60,7 +57,7 @@ export class HostDriver implements RunningHost {
   readonly #metrics: () => HostMetrics;
   readonly #failed: (error: RaftError) => void;
   readonly #outboxes: ReadonlyMap<string, Outbox>;
-  /** The deadlines of leading groups, and of all others: expired leases must end before an answer is processed. */
+  /** Leaders have their own heap, because their leases must expire before any reply is processed. */
   readonly #leases = new DeadlineHeap<GroupReplica>();
   readonly #elections = new DeadlineHeap<GroupReplica>();
   readonly #idleGroups: IdleGroups;
@@ -117,7 +114,7 @@ export class HostDriver implements RunningHost {
     const core = new RaftCore({ peers, random, timing, stored, bootstrap, rejoin, group: name });
     const replica = new GroupReplica(core, this, group);
     peers.replica = replica;
-    // Leases of all groups go by the same time, which beats are stamped with.
+    // All groups must use the lease time that the host's heartbeats carry.
     core.wallClockGained(this.lease.aheadMs);
     this.replicas.set(name, replica);
     this.monitor.setLeaderless(true, name);
@@ -126,18 +123,18 @@ export class HostDriver implements RunningHost {
     return replica;
   }
 
-  /** Reads the clock for the first time. */
+  /** Starts the timer. */
   start(): void {
     this.#isStarted = true;
     this.#setAlarm();
   }
 
-  /** Leaves a group, after it has given up leadership. Returns its durable state, if there is any. */
+  /** Resigns if necessary and leaves a group. Returns its durable state, if any. */
   async leave(group: string): Promise<StoredState | null> {
     const replica = this.replicas.get(group);
     if (replica === undefined) return null;
     replica.deliver(resignTo());
-    // What waits for its save may depend on it; so may what the group begins with when it is opened again.
+    // Drain pending saves: queued inputs depend on them, and so does the group's state if it is reopened.
     do await replica.post(nothing).catch(nothing);
     while (replica.isSaving && replica.isRunning);
     this.#close(replica);
@@ -145,8 +142,8 @@ export class HostDriver implements RunningHost {
   }
 
   /**
-   * Hands over all groups that are led here, before a stop. Resolves when each was accepted or refused. From now on no group
-   * stands for election here, because requests that nobody answers could go on for ever.
+   * Transfers all led groups before a shutdown, and resolves once every transfer is accepted or rejected. Groups stop
+   * campaigning, because unanswered requests could otherwise delay the shutdown indefinitely.
    */
   async resignAll(): Promise<void> {
     this.#isStopping = true;
@@ -166,9 +163,7 @@ export class HostDriver implements RunningHost {
     await Promise.all(this.#transfers);
   }
 
-  /**
-   * Answers any request. Never rejects: a refusal is an `ErrorReply`.
-   */
+  /** Handles a request. Never rejects: errors are returned as an `ErrorReply`. */
   async receive(raw: unknown): Promise<RaftReply> {
     let type: RaftRequest['type'] | 'unknown' = 'unknown';
     try {
@@ -205,7 +200,7 @@ export class HostDriver implements RunningHost {
     replica.stop();
   }
 
-  /** The machine seems to have been suspended. Pass on the acknowledgements from before, and only then shorten the leases. */
+  /** The machine was probably suspended. Applies earlier acknowledgements first, then shortens the leases. */
   #onClockJump(ms: number): void {
     for (const replica of this.replicas.values()) {
       if (!replica.isSaving) this.heartbeats.sync(replica);
@@ -271,22 +266,19 @@ export class HostDriver implements RunningHost {
     this.#processDue(this.#leases, now);
   }
 
-  /**
-   * How many more groups may stand for election: enough other hosts for a majority must have room for their requests. None while
-   * this host is stopping.
-   */
+  /** How many more groups may campaign, given the outbox capacity towards a quorum of hosts. Zero during shutdown. */
   #electionCapacity(now: number): number {
     if (this.#isStopping) return 0;
     const { voters } = this.options.members;
     const needed = Math.floor(voters.length / 2);
     const all = voters.flatMap(({ ip }) => this.#outboxes.get(ip) ?? []);
     const answering = all.filter(({ isResponsive }) => isResponsive);
-    // A dead host always has room. Groups that asked only that one would lose their election, and try again up to L later.
+    // A dead host's outbox always has capacity. Counting it would start elections that fail and wait up to a timeout to retry.
     const capacities = (answering.length < needed ? all : answering).map((outbox) => outbox.capacityAt(now));
     return capacities.sort((a, b) => b - a)[needed - 1] ?? Infinity;
   }
 
-  /** Sends requests of a core. Its first beat makes it one of the groups that this host leads. */
+  /** Sends a core's requests. Its first heartbeat adds the group to the led list. */
   send(replica: GroupReplica, output: Output): void {
     if (output.type === 'fetchPeer') {
       const { from, id } = output;
@@ -318,7 +310,7 @@ export class HostDriver implements RunningHost {
     if (replica.heapIndex === 0 && replica.due < this.#alarm.at) this.#setAlarm();
   }
 
-  /** Notes when the core is due. While it waits for a save or for answers, that is when the wait is over. */
+  /** Schedules the core's next deadline. A group that is saving is rescheduled when the save completes. */
   #schedule(replica: GroupReplica): void {
     const deadlines = replica.core.peers.self.state === 'LEADER' ? this.#leases : this.#elections;
     if (replica.deadlines !== deadlines) replica.deadlines?.delete(replica);
@@ -329,13 +321,13 @@ export class HostDriver implements RunningHost {
     else deadlines.set(replica, due + this.#replyGraceMs(replica));
   }
 
-  /** How long a group that is due waits for answers. It may get none, if a host that it asks is gone. */
+  /** How long a due group waits for outstanding replies, which never arrive if the other host is down. */
   #replyGraceMs(replica: GroupReplica): number {
     const waits = replica.pendingRequests > 0 && replica.deadlines === this.#elections;
     return waits ? this.options.timing.leaderTimeoutMs : 0;
   }
 
-  // ---- The alarm
+  // ---- Timer
 
   #setAlarm(): void {
     if (!this.isRunning || !this.#isStarted) return;
@@ -343,7 +335,7 @@ export class HostDriver implements RunningHost {
     this.#alarm.set(Math.min(due, this.#idleGroups.due));
   }
 
-  /** Without room, groups wait for answers, or for the next beat. The clock is read only if that may matter. */
+  /** Without outbox capacity, elections wait for a reply or the next heartbeat. */
   #electionDue(): number {
     const due = this.#elections.first;
     return due < this.#alarm.at && this.#electionCapacity(this.now()) > 0 ? due : Infinity;
@@ -364,7 +356,7 @@ export class HostDriver implements RunningHost {
     this.#setAlarm();
   }
 
-  /** Checks the groups that are due. Returns whether some are left. */
+  /** Processes up to `max` due groups. Returns whether more are due. */
   #processDue(deadlines: DeadlineHeap<GroupReplica>, now: number, max: number = Infinity): boolean {
     for (let count = 0; count < max; count++) {
       const replica = deadlines.take(now);
@@ -374,7 +366,7 @@ export class HostDriver implements RunningHost {
     return deadlines.first <= now;
   }
 
-  /** If there is news that the core has not got yet, it is due later than it knows. */
+  /** Syncs first, because skipped heartbeats or replies may postpone the deadline. */
   #processReplica(replica: GroupReplica, now: number): void {
     this.heartbeats.sync(replica);
     if (!replica.isSaving && replica.core.nextDeadline() <= now) replica.deliver(tick);
@@ -413,7 +405,7 @@ export class HostDriver implements RunningHost {
     return counts;
   }
 
-  /** Whether no more groups have a leader than at the last check. While the number rises, elections are under way. */
+  /** Whether the number of groups with a leader is unchanged since the last check. While it changes, elections are in progress. */
   #isSettled(counts: ReadonlyMap<string, number>): boolean {
     const before = this.#ledBefore;
     this.#ledBefore = [...counts.values()].reduce((sum, count) => sum + count, 0);

@@ -13,45 +13,48 @@ interface QueuedRequest {
   readonly onSettled?: ((error: RaftError | null) => void) | undefined;
 }
 
-/** How many requests to send in one message. With more, the receiver would have to parse it in turns. */
+/** The maximum number of requests per message. A larger message would have to be parsed incrementally. */
 const MAX_BATCH_SIZE = 200;
 
-/** How many requests may wait for the answer of one host, at most and at least. */
+/** Bounds of the flow-control window: the number of requests in flight to one host. */
 const MAX_WINDOW = 1_000;
 const MIN_WINDOW = 50;
-/** The most while a host is gone. All groups that stand first must begin within L then, or the next in order stand, too, and split the votes. */
+/**
+ * The window during a failover. All first-ranked groups must campaign within one election timeout, or the next in rank split
+ * the vote.
+ */
 const FAILOVER_WINDOW = 2_500;
 
 /**
- * With so many messages under way, further requests wait for an answer or for the next beat, and then share a message. Over HTTP each
- * message needs a connection of its own, and a busy Node process accepts only one new connection in each turn of its event loop.
+ * With this many messages in flight, requests are held until a reply or the next heartbeat. Over HTTP each message needs its
+ * own connection, and a busy Node.js process accepts only one new connection per event-loop turn.
  */
 const MAX_MESSAGES = 2;
 
 const TOO_MANY = new RaftError('BUSY', 'too many requests of groups are waiting for their answers');
 
 /**
- * Collects the requests of all groups to one other host during a turn, and sends them together. Answers go to the cores.
+ * Batches the requests of all groups to one host, and routes the replies back to their cores.
  *
- * The host is sent no more than it can answer in time. Requests beyond that fail at once, and are repeated later. Otherwise
- * thousands of groups that stand for election together would make each other's answers late.
+ * A window limits the load to what that host can answer in time. Excess requests fail immediately and are retried later.
+ * Otherwise thousands of simultaneous elections would make each other time out.
  */
 export class Outbox {
   #hasFailed = false;
   readonly #to: string;
   readonly #host: RunningHost;
   #waiting: QueuedRequest[] = [];
-  /** When the oldest of them began to wait for other messages; null if none had to. */
+  /** When the oldest queued request was held back, or null if none was. */
   #heldSince: number | null = null;
-  /** Requests of groups that recover from an empty store. They are sent when there is room, because they are not urgent. */
+  /** Requests from groups recovering from an empty store. They are not urgent and use only spare capacity. */
   readonly #rejoinRequests = new Map<GroupReplica, GroupRequest>();
   #isFlushing = false;
-  /** Since the last beat: how many messages have no answer yet, and whether one could not reach the host. Older ones must hold nothing up. */
+  /** Messages in flight and reachability since the last heartbeat. Older messages must not block new ones. */
   #recent = { messages: 0, isUnreachable: false };
-  /** How many requests have no answer yet, and the most that may have none. */
+  /** Requests in flight, and their current limit. */
   #inFlight = 0;
   #window = MAX_WINDOW / 4;
-  /** Until this time the host gets no requests, because it did not answer. */
+  /** The end of the backoff after a failed message. */
   #pausedUntil = -Infinity;
 
   constructor(to: string, host: RunningHost) {
@@ -59,30 +62,30 @@ export class Outbox {
     this.#host = host;
   }
 
-  /** False from a message that failed until one is answered, and while the host answers no beats. */
+  /** False from a failed message until the next reply, and while the host's heartbeats are failing. */
   get isResponsive(): boolean {
     return !this.#hasFailed && !this.#host.heartbeats.isDown(this.#to);
   }
 
-  /** Whether no request waits for an answer. Requests that wait for room do not count, because they may do so for ever. */
+  /** Whether nothing is queued or in flight. Recovery requests waiting for capacity do not count, because they may wait forever. */
   get isEmpty(): boolean {
     return this.#inFlight === 0 && this.#waiting.length === 0;
   }
 
-  /** How many more requests may be sent at `now`, besides those that wait. */
+  /** How many more requests fit in the window at `now`. */
   capacityAt(now: number): number {
     const window =
       this.#window === MAX_WINDOW && this.#host.heartbeats.isAnyDown ? FAILOVER_WINDOW : this.#window;
     return now < this.#pausedUntil ? 0 : Math.max(0, window - this.#inFlight - this.#waiting.length);
   }
 
-  /** Sends `request` of the group of `seat` at the end of this turn, or with the next message that may leave. */
+  /** Queues a group's request for the end of this turn, or for the next message allowed. */
   put(replica: GroupReplica, request: GroupRequest, onSettled?: QueuedRequest['onSettled']): void {
-    // A candidate need not learn that its request is lost. After a crash that would be thousands of inputs.
+    // Drop it silently: the candidate times out anyway, and reporting failures would cost thousands of inputs after a crash.
     if (request.type === 'vote' && (this.#recent.isUnreachable || this.#host.heartbeats.isDown(this.#to)))
       return;
     if (request.type === 'peer' && request.id !== undefined) {
-      // A group that recovers repeats its request until it is answered.
+      // A recovering group retries until it gets a reply.
       if (this.#rejoinRequests.has(replica)) return;
       this.#rejoinRequests.set(replica, request);
     } else {
@@ -98,7 +101,7 @@ export class Outbox {
     for (const { onSettled } of this.#waiting.splice(0)) onSettled?.(error);
   }
 
-  /** Stops waiting for older messages, and sends waiting requests if there is room again. */
+  /** Stops waiting for older messages, and flushes queued requests. */
   onHeartbeat(): void {
     this.#recent = { messages: 0, isUnreachable: false };
     if (this.#rejoinRequests.size > 0 || this.#waiting.length > 0) this.#flushLater();
@@ -111,7 +114,7 @@ export class Outbox {
       this.#isFlushing = false;
       if (this.#host.isRunning) this.#flush();
     };
-    // Messages that have arrived meanwhile may make held requests needless.
+    // Read incoming messages first, since they may make held requests obsolete.
     if (this.#heldSince === null) queueMicrotask(flush);
     else this.#host.options.clock.afterMail(flush);
   }
@@ -122,7 +125,7 @@ export class Outbox {
     this.#waiting = [];
     const opening = entries.filter(isOpening);
     const now = this.#host.now();
-    // The wait here is part of the time limit. A peer that lost its store relies on it: no vote that was asked for L ago still counts.
+    // Queueing counts towards the deadline. Empty-store recovery relies on no vote request outliving one election timeout.
     const leftMs = Math.floor(leaseMs(this.#host.options.timing) - (now - (this.#heldSince ?? now)));
     this.#heldSince = null;
     const capacity = Math.floor(this.capacityAt(now));
@@ -196,12 +199,12 @@ export class Outbox {
   }
 }
 
-/** Whether this request begins an exchange, and can be sent later as well. Requests that follow an answer cannot. */
+/** Whether this request starts an exchange, and so can be postponed. A follow-up request cannot. */
 function isOpening({ request }: QueuedRequest): boolean {
   return request.type === 'peer' || (request.type === 'vote' && request.preVote === true);
 }
 
-/** Whether the round or the term that this request belongs to has ended while it waited. */
+/** Whether the request's round or term ended while it was queued. */
 function isOutdated({ replica, request }: QueuedRequest): boolean {
   if (request.type === 'peer') return false;
   const { self, state } = replica.core;

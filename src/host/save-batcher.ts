@@ -8,7 +8,7 @@ interface Write {
   readonly done: Promise<void>;
 }
 
-/** Saves the states of many groups. Only one write runs at a time; states that arrive meanwhile share the next one. */
+/** Batches the saves of many groups. One write runs at a time, and states that arrive during it share the next one. */
 export class SaveBatcher {
   readonly #store: Pick<GroupStore, 'save'>;
   #next: Write | null = null;
@@ -30,7 +30,7 @@ export class SaveBatcher {
     return this.#next.done;
   }
 
-  /** Begins no further write, because the store will be closed. What waits for one is rejected with `error`. */
+  /** Starts no more writes, because the store is closing. Queued saves reject with `error`. */
   stop(error: RaftError): void {
     this.#error = error;
   }

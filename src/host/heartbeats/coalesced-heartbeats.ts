@@ -6,26 +6,26 @@ import type { GroupReplica, RunningHost } from '../group-replica.js';
 import { RemoteFollower } from './remote-follower.js';
 import { RemoteLeader } from './remote-leader.js';
 
-/** How many groups may handle a beat before other waiting messages are read. With fewer, answers are too late. */
+/** How many groups handle a heartbeat before yielding to I/O. Smaller batches make the reply miss its deadline. */
 const MAX_AT_ONCE = 2_000;
 
-/** How many changes of the list to keep for a host that does not answer, besides one for each group that is led here. */
+/** How many list changes to retain for an unresponsive host, beyond one per led group. */
 const SPARE_CHANGES = 100_000;
 
-/** To repeat more changes than these in another beat costs more than to wait for a round trip. */
+/** Resending more changes than this costs more than waiting for a round trip. */
 const MANY_CHANGES = 50;
 
-/** After so many failed beats in a row a host counts as gone. Single ones also fail on the way to a host that an election needs. */
+/** A host counts as down after this many consecutive failed heartbeats. One is not enough: an election may still need that host. */
 const DOWN_AFTER_FAILURES = 3;
 
 /**
- * Sends and receives the beats of all groups between hosts. One message stands for the beats of all groups that its sender
- * leads, and one answer for all of theirs, so that quiet groups cost nothing. A core only gets the newest of them, when it has
- * another input or its deadline comes.
+ * Exchanges heartbeats between hosts (section 3, groups). One message covers all groups that its sender leads, and one reply
+ * acknowledges them all, so idle groups cost nothing. A core receives only the latest heartbeat or replies, just before its
+ * next input or deadline.
  *
- * Skipping the others changes nothing: a beat or an answer of the same term only moves deadlines, and the last one moves them
- * furthest. This holds as long as the core has accepted such a beat before, and had no other input since. After another input
- * the group gets each beat by itself, until its core has accepted one again.
+ * Skipping the others is safe because, within a term, they only move deadlines, and the latest moves them furthest. That
+ * requires the core to have accepted such a heartbeat and to still follow its sender. Otherwise the group is "unconfirmed", and
+ * receives each heartbeat individually until it accepts one.
  */
 export class CoalescedHeartbeats {
   /** The groups that this host leads, in the order of their `ledVersion`. */
@@ -35,7 +35,7 @@ export class CoalescedHeartbeats {
   readonly #host: RunningHost;
   /** Distinguishes this process from others with the same ip. */
   readonly #process: number;
-  /** The version of the list of led groups: it rises with each change. */
+  /** The version of the led list, incremented on each change. */
   #version = 0;
   #sequence = 0;
   #isFlushing = false;
@@ -47,7 +47,7 @@ export class CoalescedHeartbeats {
     this.#leaders = new Map(others.map((ip) => [ip, new RemoteLeader(ip)]));
   }
 
-  /** Passes the newest beats and answers to a core. An assertion fails if it refuses what it accepted before. */
+  /** Applies the latest heartbeat or replies to a core. If the core rejects them, that is a bug and stops the host. */
   sync(replica: GroupReplica): void {
     try {
       this.#sync(replica);
@@ -73,7 +73,7 @@ export class CoalescedHeartbeats {
     replica.syncedSequence = this.#sequence;
   }
 
-  /** Whether `ip` has failed to answer several beats. A host that leads nothing sends none, and does not know. */
+  /** Whether several heartbeats to `ip` have failed. Always false while this host leads no group, since it then sends none. */
   isDown(ip: string): boolean {
     return (
       this.led.size > 0 &&
@@ -96,12 +96,13 @@ export class CoalescedHeartbeats {
   }
 
   /**
-   * The core was elected: its first beat goes out at the end of this turn. Each beat repeats all changes that its receiver has not
-   * acknowledged, and after a crash those are thousands. So a silent host gets only the regular beats, and a busy one first has to answer.
+   * Adds a newly elected group, and sends its first heartbeat at the end of this turn. Every heartbeat repeats all
+   * unacknowledged changes, thousands after a crash, so this extra one skips hosts that are failing or still processing a large
+   * one.
    */
   addLed(replica: GroupReplica): void {
     if (replica.ledVersion > 0 || replica.core.peers.self.state !== 'LEADER') return;
-    // A host that leads nothing sends no beats, and so does not know who is silent.
+    // Failure counts are stale if no heartbeats were being sent.
     if (this.led.size === 0) for (const follower of this.followers) follower.failures = 0;
     this.led.add(replica);
     replica.ledVersion = this.#changeList(replica);
@@ -145,16 +146,16 @@ export class CoalescedHeartbeats {
   }
 
   /**
-   * Handles the beats of another host.
+   * Handles another host's heartbeat.
    *
    * @throws RaftError `UNKNOWN_PEER`, `DUPLICATE_PEER`
    */
   async receive(beats: Beats): Promise<BeatsReply> {
     const leader = this.#leaderOf(beats.ip);
-    // Read the clock before this beat gets its number: a clock that jumped passes all numbered beats on to the cores.
+    // Read the clock before numbering this heartbeat: a clock jump syncs every numbered heartbeat to the cores.
     const now = this.#host.now();
     const isCurrent = leader.applyChanges(beats, (group) => this.#detach(leader, group));
-    // While groups are saved, the list may get another version. This answer is about the version that these beats have.
+    // The list may change while groups save, but the reply must describe this heartbeat's version.
     const { version } = leader;
     let refused: readonly RefusedBeat[] = [];
     if (isCurrent) {
@@ -174,7 +175,7 @@ export class CoalescedHeartbeats {
     throw new RaftError('UNKNOWN_PEER', `can not find peer: ${ip}`, { ip });
   }
 
-  /** Beats no longer stand for `group`, except those that have already arrived. */
+  /** Applies the heartbeats received so far to `group`, and excludes it from later ones. */
   #detach(leader: RemoteLeader, group: string): void {
     const replica = this.#host.replicas.get(group);
     if (replica?.follows !== leader) return;
@@ -183,11 +184,11 @@ export class CoalescedHeartbeats {
     replica.follows = null;
   }
 
-  /** Passes a beat to each group that does not follow yet. Returns those that refuse it. */
+  /** Delivers the heartbeat to each unconfirmed group, and returns the rejections. */
   async #deliverToUnconfirmed(leader: RemoteLeader): Promise<readonly RefusedBeat[]> {
     const refused: RefusedBeat[] = [];
     const deliveries: (Promise<void> | null)[] = [];
-    // Changes of this set during the loop count, too, because the newest list is in force.
+    // Iterate over the live set, because the latest list applies.
     for (const group of leader.unconfirmed) {
       deliveries.push(this.#deliver(leader, group, refused));
       if (deliveries.length % MAX_AT_ONCE === 0)
@@ -197,10 +198,10 @@ export class CoalescedHeartbeats {
     return refused;
   }
 
-  /** Hands a beat to the core of a group that does not follow yet. */
+  /** Delivers the heartbeat to one unconfirmed group. */
   #deliver(leader: RemoteLeader, group: string, refused: RefusedBeat[]): Promise<void> | null {
     const replica = this.#host.replicas.get(group);
-    // A list can name many groups that are unknown here, and an error for each would cost more than everything else.
+    // Avoid creating errors here: a list can name thousands of unknown groups.
     if (replica === undefined || replica.isSaving) {
       refused.push({ group, code: replica === undefined ? 'UNKNOWN_GROUP' : 'BUSY' });
       return null;
@@ -215,7 +216,7 @@ export class CoalescedHeartbeats {
       );
   }
 
-  /** The core has accepted a beat, so the next ones stand for this group, too. */
+  /** The core has accepted a heartbeat, so later ones cover this group. */
   #attach(leader: RemoteLeader, replica: GroupReplica): void {
     // The host may have left it during the save.
     if (this.#host.replicas.get(replica.name) !== replica) return;
@@ -223,7 +224,7 @@ export class CoalescedHeartbeats {
     replica.follows = leader;
   }
 
-  /** @param now the time at which expired leases were ended; the clock is not read again before the beat is sent */
+  /** @param now when leases were last checked for expiry; the heartbeat must not carry a later time */
   #sendTo(follower: RemoteFollower, now: number): void {
     const { lease, requests, options } = this.#host;
     const { ip, timing } = options;
@@ -232,7 +233,7 @@ export class CoalescedHeartbeats {
     const { listResets } = follower;
     const newest = this.#version;
     const changes = follower.changes(newest, this.#termOf);
-    // The number of the process also says which copy of the list this is about: the other host forgets any former one.
+    // A new process number after each reset makes the receiver discard its copy of the list.
     const beats: Beats = { ip, process: this.#process + listResets, leaderTimeoutMs, sentAt, ...changes };
     follower.inFlight = beats;
     const onFailure = (): void => {
@@ -264,7 +265,7 @@ export class CoalescedHeartbeats {
     if (follower.version < version) this.#resendList(follower);
     else if (counts) {
       this.#applyReply(follower, sent, reply, now);
-      // Only the first answer to a part asks for the next one; the same part may be in later beats, too.
+      // A part may be sent several times. Only its first reply triggers the next part.
       const hasMore = isPart && follower.version > version;
       const heldUp = isLarge(sent) && follower.inFlight === null && follower.pendingChanges > 0;
       if (hasMore || heldUp) this.#sendTo(follower, now);
@@ -275,7 +276,7 @@ export class CoalescedHeartbeats {
     this.#sendTo(follower, now);
   }
 
-  /** Sends the whole list to a host again. Until a group is on its copy, its answers do not stand for this group. */
+  /** Resends the whole list. That host's replies do not cover a group until the group is in its new copy. */
   #resendList(follower: RemoteFollower): void {
     follower.resetList();
     for (const replica of this.led) {
@@ -297,19 +298,19 @@ export class CoalescedHeartbeats {
     for (const replica of [...follower.unconfirmed]) {
       if (!isListed(sent, replica) || refused.has(replica.name)) continue;
       follower.unconfirmed.delete(replica);
-      // The core must get this answer before any other input.
+      // The core must receive this reply before any other input.
       replica.deliver(nothing);
-      // The next answer may give it its first lease.
+      // Keep delivering replies individually until the group has its first lease.
       if (replica.ledVersion > 0 && !replica.core.isLeader(now)) follower.unconfirmed.add(replica);
     }
     for (const refusal of reply.refused) this.#onRejection(follower.ip, sent, refusal);
   }
 
-  /** From the next answer on, the beats do not stand for this group. */
+  /** Excludes a group from this host's future acknowledgements. */
   #markUnconfirmed({ unconfirmed }: RemoteFollower, replica: GroupReplica): void {
     if (unconfirmed.has(replica)) return;
     this.sync(replica);
-    // As long as it rests, each answer extends its lease, even one that refuses it.
+    // An idle group takes its lease from the shared one, which counts even a reply that rejects this group.
     this.#host.wake(replica);
     unconfirmed.add(replica);
   }
@@ -327,7 +328,7 @@ function isLarge(beats: Beats | null): boolean {
   return beats !== null && beats.led.length > MANY_CHANGES;
 }
 
-/** Whether the group is on the list of `beats`. */
+/** Whether the group was on the list when this heartbeat was sent. */
 function isListed({ version }: Beats, { ledVersion }: GroupReplica): boolean {
   return ledVersion > 0 && ledVersion <= version;
 }
@@ -339,7 +340,7 @@ function isFollowing({ name, core }: GroupReplica, host: RemoteLeader): boolean 
   return isLeader && self.state === 'FOLLOWER' && self.term === host.termOf(name);
 }
 
-/** Returns the answer to these beats, or null for anything else. */
+/** Decodes the reply to this heartbeat. Returns null if it is invalid or belongs to another one. */
 function matchingReply({ sentAt }: Beats, raw: unknown): BeatsReply | null {
   try {
     const reply = decodeBeatsReply(raw);

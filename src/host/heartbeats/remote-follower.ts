@@ -3,34 +3,34 @@ import { MAX_FAULTY_GROUPS } from '../../wire/groups.js';
 import type { BeatsReply, RefusedBeat } from '../../wire/replies.js';
 import type { GroupReplica } from '../group-replica.js';
 
-/** How many UTF-16 code units of changes one beat carries: in any script, that stays below the 1 MiB of a message. */
+/** The limit on list changes per heartbeat, in UTF-16 code units. For any text, this stays below the 1 MiB message limit. */
 const MAX_TEXT = 2 ** 18;
-/** How many code units an entry takes besides its name. */
+/** The size of an entry without its group name. */
 const ENTRY_TEXT = 32;
 
-/** Another host as a follower of groups that are led here: its copy of their list, and the beats that it has acknowledged. */
+/** A leader's view of another host: its copy of the led list, and its latest acknowledgement. */
 export class RemoteFollower {
   readonly ip: string;
-  /** The groups that this host leads, and whose newest beat the other one has not acknowledged. */
+  /** Groups led here that its acknowledgements do not cover yet. */
   readonly unconfirmed: Set<GroupReplica> = new Set();
-  /** The version of the list of led groups that it holds; 0: none. */
+  /** The list version it holds, or 0 for none. */
   version = 0;
-  /** How many times it had to begin its copy anew. */
+  /** How often its copy of the list was reset. */
   listResets = 0;
-  /** When the newest beat that it acknowledged was sent, in lease time, and when its answer arrived. */
+  /** When its latest acknowledged heartbeat was sent (in lease time), and when the reply arrived. */
   sentAt: number = -Infinity;
   repliedAt: number = -Infinity;
-  /** The number of that answer among all news of other hosts. */
+  /** That reply's position among all heartbeats and replies received. */
   sequence = 0;
-  /** Since when it has answered each beat; infinity when it did not answer the last one. */
+  /** The start of its current run of successful heartbeats; Infinity if the last one failed. */
   upSince: number = Infinity;
-  /** How many beats have failed since its last answer. */
+  /** Consecutive failed heartbeats. */
   failures = 0;
   /** The groups that rejected the latest acknowledged heartbeat. */
   rejections: readonly RefusedBeat[] = [];
-  /** The newest beat, until it is answered or has failed. */
+  /** The latest heartbeat, until it completes. */
   inFlight: Beats | null = null;
-  /** Whether its beat was sent a second time, because it held another list than expected. */
+  /** Whether the heartbeat was already resent because of a list version mismatch. */
   isRetried = false;
   #process = -1;
   #faultyGroups: readonly string[] = [];
@@ -52,8 +52,8 @@ export class RemoteFollower {
   }
 
   /**
-   * The changes that it lacks, or the oldest of them if one message cannot carry all. Those of a version that it holds make the
-   * next one, so a long list reaches it in pieces.
+   * The changes it is missing. If they exceed one message, returns the oldest ones as an intermediate version, so a long list
+   * arrives in parts.
    *
    * @param version the newest version of the list
    * @param termOf the term in which this host leads a group, or null
@@ -78,14 +78,14 @@ export class RemoteFollower {
     return { since, version, led, unled };
   }
 
-  /** Its copy of the list is lost or too old. It gets a new one, beginning with the first group. */
+  /** Starts the list over, because its copy is lost or too old. */
   resetList(): void {
     this.listResets++;
     this.version = 0;
     this.#changed.clear();
   }
 
-  /** Takes its answer. Returns whether it counts: for the list that the beats stood for, and no older than the last. */
+  /** Handles a reply. Returns whether it counts: it matches the list version sent and is not older than the previous reply. */
   onReply({ process, sentAt, version, faulty = [] }: BeatsReply, sentVersion: number, now: number): boolean {
     if (process === this.#process && sentAt < this.sentAt) return false;
     this.#process = process;
@@ -100,14 +100,14 @@ export class RemoteFollower {
     return version === sentVersion && sentAt >= this.sentAt;
   }
 
-  /** Its answer counts for all groups that are not apart. */
+  /** Records an acknowledgement for all confirmed groups. */
   record(sentAt: number, at: number, sequence: number): void {
     this.sentAt = sentAt;
     this.repliedAt = at;
     this.sequence = sequence;
   }
 
-  /** Whether it has answered each beat for 2 L. A host that got no beat for L may be gone. */
+  /** Whether every heartbeat has succeeded for two election timeouts, the latest within the last one. */
   isStable(now: number, leaderTimeoutMs: number): boolean {
     return this.upSince <= now - 2 * leaderTimeoutMs && this.repliedAt > now - leaderTimeoutMs;
   }
@@ -122,7 +122,7 @@ export class RemoteFollower {
     this.failures++;
   }
 
-  /** Returns its newest answer, as if it were that of a single group. */
+  /** Its latest acknowledgement, as a single group's reply. */
   replyFor(term: number): BeatReply {
     const { ip, sentAt } = this;
     const state = 'FOLLOWER';

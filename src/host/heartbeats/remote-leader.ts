@@ -1,18 +1,18 @@
 import type { Beat, Beats } from '../../core/messages.js';
 import { MAX_GROUPS } from '../../wire/groups.js';
 
-/** Another host as the leader of groups: the list of groups that it leads, and for which of them here its beats stand. */
+/** A follower's view of another host: the groups it leads, and its latest heartbeat. */
 export class RemoteLeader {
   readonly ip: string;
-  /** Groups on the list that do not follow it here yet. Each beat is passed to them one by one. */
+  /** Listed groups that have not accepted it as leader here. They receive each heartbeat individually. */
   readonly unconfirmed: Set<string> = new Set();
-  /** The version of the list that is held here; 0: none. */
+  /** The list version held here, or 0 for none. */
   version = 0;
-  /** When the newest beat came that stands for all groups that follow, in ms of this host's clock. */
+  /** When its latest heartbeat arrived, on the local clock. */
   receivedAt: number = -Infinity;
-  /** The number of that beat among all news of other hosts. */
+  /** That heartbeat's position among all heartbeats and replies received. */
   sequence = 0;
-  /** For how long a group promises when it accepts such a beat, at least, in ms. */
+  /** The election timeout that its heartbeats carry. */
   leaderTimeoutMs = 0;
   #process = -1;
   #terms = new Map<string, number>();
@@ -22,10 +22,10 @@ export class RemoteLeader {
   }
 
   /**
-   * Takes over what changed in the list.
+   * Applies the list changes in a heartbeat.
    *
-   * @param leave called for each group before the list changes for it
-   * @returns whether the list is the one that the beats stand for
+   * @param detach called for each group before its entry changes
+   * @returns whether the local list now has the heartbeat's version
    */
   applyChanges({ process, since, version, led, unled }: Beats, detach: (group: string) => void): boolean {
     if (process !== this.#process) {
@@ -41,19 +41,19 @@ export class RemoteLeader {
     return version === this.version;
   }
 
-  /** A beat came that stands for all groups that follow. */
+  /** Records a heartbeat for all confirmed groups. */
   record({ leaderTimeoutMs }: Beats, at: number, sequence: number): void {
     this.leaderTimeoutMs = leaderTimeoutMs;
     this.receivedAt = at;
     this.sequence = sequence;
   }
 
-  /** The term in which it leads `group` by its list, or null. */
+  /** The term listed for `group`, or null. */
   termOf(group: string): number | null {
     return this.#terms.get(group) ?? null;
   }
 
-  /** The newest beat, as that of `group`, which is on the list. */
+  /** The latest heartbeat, as that of one listed group. */
   heartbeatFor(group: string): Beat {
     const { ip, leaderTimeoutMs } = this;
     const term = this.#terms.get(group) ?? 0;

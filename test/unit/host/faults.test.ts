@@ -13,7 +13,7 @@ import { forbidUnhandledRejections, settle } from '../node/virtual.js';
 
 forbidUnhandledRejections();
 
-/** A seat of its own, whose host does nothing but what a test gives it. */
+/** A replica of its own, whose host does nothing but what a test gives it. */
 function replicaOf(core: object, driver: object = {}): GroupReplica {
   const group = { name: 'g' } as unknown as RaftGroup;
   return new GroupReplica(

@@ -6,7 +6,7 @@ import { beat, candidate, leaderOf } from '../core/support.js';
 import { SEED } from '../node/messages.js';
 
 /**
- * Proves the rule that the beats of hosts depend on (src/host/beats.ts). Of a series of beats, or of answers to its own beats, a core may get
+ * Proves the rule that the beats of hosts depend on (CoalescedHeartbeats). Of a series of beats, or of answers to its own beats, a core may get
  * only the newest, just before any other input or its deadline. Afterwards it behaves like a core that got each of them when it came.
  */
 
@@ -96,7 +96,7 @@ class Pair {
       this.both((host) => host.core.tick(this.now));
     }
     this.now = until;
-    // If the lease ends as far as the lazy core knows, check it before an answer can extend it (HostBeats).
+    // If the lease ends as far as the lazy core knows, check it before an answer can extend it (CoalescedHeartbeats).
     if (this.state === 'LEADER' && this.#lazy.core.nextDeadline() <= until) this.#catchUp();
     if (step.does === 'beat') this.#beat(step.from, this.#term + step.terms);
     else if (step.does === 'answer') this.#answer(step.from, step.agoMs);
@@ -120,7 +120,7 @@ class Pair {
     return this.#lazy.self.term;
   }
 
-  /** Returns when the eager core is due. That is never earlier than the assumed time of the lazy one (HostBeats.dueOf). */
+  /** Returns when the eager core is due. That is never earlier than the assumed time of the lazy one (IdleGroups). */
   #due(): number {
     return this.#eager.core.nextDeadline();
   }
@@ -145,7 +145,7 @@ class Pair {
     const term = this.#term;
     const sentAt = now + this.#aheadMs - agoMs;
     const heard = this.#heard.get(`${from} ${term}`);
-    // An answer that a later one has overtaken goes to neither core (FollowerHost.answered).
+    // An answer that a later one has overtaken goes to neither core (RemoteFollower.onReply).
     if (heard !== undefined && sentAt < heard) return;
     this.#heard.set(`${from} ${term}`, sentAt);
     const reply = { ...peer(from, { term }), requestTerm: term, sentAt };
