@@ -17,7 +17,7 @@ export class GroupPeers extends RaftPeerSet {
   replica: GroupReplica | null = null;
 
   override emit(name: keyof RaftEvents, ...[event]: readonly unknown[]): boolean {
-    this.replica?.note(name, event);
+    this.replica?.queueEvent(name, event);
     return true;
   }
 
@@ -61,9 +61,9 @@ export interface RunningHost {
 /** The group that a replica belongs to. */
 export interface ReplicaOwner {
   readonly name: string;
-  move(to: string): void;
-  lost(): void;
-  tell(name: keyof RaftEvents, event: unknown): void;
+  rebalanceTo(to: string): void;
+  onLeaderLost(): void;
+  dispatch(name: keyof RaftEvents, event: unknown): void;
 }
 
 /** Runs one group's core on this host, until the host stops or leaves the group. */
@@ -112,14 +112,14 @@ export class GroupReplica extends Mailbox implements HeapItem {
   }
 
   /** Transfers leadership to `to` once the group's jobs have ended. */
-  move(to: string): void {
-    this.#group.move(to);
+  rebalanceTo(to: string): void {
+    this.#group.rebalanceTo(to);
   }
 
   /** Passes an event of the core to the group, once everything that it depends on is saved and sent. */
-  note(name: keyof RaftEvents, event: unknown): void {
-    if (name === 'leaderLost') this.#group.lost();
-    this.afterwards(() => this.#group.tell(name, event), name === 'leaderLost');
+  queueEvent(name: keyof RaftEvents, event: unknown): void {
+    if (name === 'leaderLost') this.#group.onLeaderLost();
+    this.afterwards(() => this.#group.dispatch(name, event), name === 'leaderLost');
   }
 
   /** Stops accepting input and rejects pending requests. Of the queued events, only `leaderLost` is still emitted. */

@@ -32,7 +32,7 @@ export interface GroupHost {
   readonly peerHasJobFault: (group: RaftGroup, ip: string) => boolean;
   readonly leave: (group: RaftGroup) => Promise<void>;
   /** Called with each event, before the listeners of the group. */
-  readonly told: (group: RaftGroup, name: keyof RaftEvents, event: unknown) => void;
+  readonly onEvent: (group: RaftGroup, name: keyof RaftEvents, event: unknown) => void;
   readonly warn: JobOwner['warn'];
 }
 
@@ -151,7 +151,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
     return this.#runner.exemptCaller(detached(() => this.#host.leave(this)));
   }
 
-  /** @internal Called by the host with the seat of this group, or null when it no longer takes part. */
+  /** @internal Called by the host with the replica of this group, or null when it no longer takes part. */
   attach(replica: GroupReplica | null): void {
     this.#replica = replica;
     this.#view.attach(replica);
@@ -183,12 +183,12 @@ export class RaftGroup extends Emitter<RaftEvents> {
   }
 
   /** @internal Called when the core gives up leadership, perhaps before that is saved. */
-  lost(): void {
+  onLeaderLost(): void {
     this.#jobs?.onLeadershipLost();
   }
 
   /** @internal Hands this leadership over to another host, for balance. Does nothing while a handover is under way. */
-  move(to: string): void {
+  rebalanceTo(to: string): void {
     if (this.isLeader()) this.resign(to).catch(() => {});
   }
 
@@ -198,13 +198,13 @@ export class RaftGroup extends Emitter<RaftEvents> {
     ...args: Parameters<EventEmitter.EventListener<RaftEvents, Name>>
   ): boolean {
     return detached(() => {
-      this.#host.told(this, name, args[0]);
+      this.#host.onEvent(this, name, args[0]);
       return super.emit(name, ...args);
     });
   }
 
   /** @internal Called with an event when everything that it depends on is saved and sent. */
-  tell(name: keyof RaftEvents, event: unknown): void {
+  dispatch(name: keyof RaftEvents, event: unknown): void {
     this.#view.onEvent(name, event);
     (this.emit as (name: string, event: unknown) => boolean).call(this, name, event);
   }

@@ -387,7 +387,7 @@ export class HostDriver implements RunningHost {
     if (moves.length > 0) this.#balanceDue = now + timing.heartbeatMs;
     for (const { replica, to } of moves) {
       debug('%s goes to %s', replica.name, to);
-      replica.move(to);
+      replica.rebalanceTo(to);
     }
   }
 

@@ -90,7 +90,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
         this.#driver?.heartbeats.followers.some((host) => host.ip === peer && host.hasJobFault(name)) ===
         true,
       leave: (group) => this.#leave(group),
-      told: (group, name, event) => this.#told(group, name, event),
+      onEvent: (group, name, event) => this.#onGroupEvent(group, name, event),
       warn: (code, message) => this.emit('warning', { code, message }),
     };
   }
@@ -223,7 +223,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     left.resolveAll();
   }
 
-  #told(group: RaftGroup, name: keyof RaftEvents, event: unknown): void {
+  #onGroupEvent(group: RaftGroup, name: keyof RaftEvents, event: unknown): void {
     this.#counts.told(name, event);
     if ((name === 'makeLeader' || name === 'leaderLost') && this.#driver?.replicas.has(group.name))
       this.#driver.monitor.setLeaderless(name === 'leaderLost', group.name);
