@@ -26,6 +26,8 @@ export interface Instrument {
   readonly help: string;
   readonly labels: readonly Label[];
   readonly read: Read;
+  /** The value of a gauge that no longer applies, for exporters that cannot remove a series. @default 0 */
+  readonly absentValue?: number;
 }
 
 const ERRORS: readonly RaftErrorCode[] = [
@@ -44,9 +46,23 @@ const counter = instrument('counter');
 export const INSTRUMENTS: readonly Instrument[] = [
   gauge('running', '{peer}', 'Whether this node or host runs: 1 or 0', field('isRunning')),
   gauge('leader', '{leader}', 'Whether this peer leads, by its lease: 1 or 0', field('isLeader')),
-  gauge('leader_known', '{leader}', 'Whether this peer knows a leader: 1 or 0', (metrics) =>
-    isNode(metrics) ? [{ labels: {}, value: Number(metrics.leader !== null) }] : [],
+  gauge(
+    'leader_known',
+    '{leader}',
+    'Whether a leader is known (on a host, in every group): 1 or 0',
+    (metrics) => [
+      { labels: {}, value: Number(isNode(metrics) ? metrics.leader !== null : metrics.leaderless === 0) },
+    ],
   ),
+  {
+    ...gauge(
+      'failures_tolerated',
+      '{failure}',
+      'Further voter failures that the cluster tolerates; followers do not know',
+      ({ health }) => sampleOf(health, 'failuresTolerated'),
+    ),
+    absentValue: -1,
+  },
   gauge('term', '{term}', 'The term of this peer', field('term')),
   gauge('lease.left', 's', 'Time left of the lease of this leader; 0 without a lease', field('leaseLeftMs')),
   gauge('rejoining', '{peer}', 'Whether this peer recovers from an empty store: 1 or 0', field('rejoining')),
@@ -175,7 +191,7 @@ function field(name: Plain<RaftMetrics> | Plain<HostMetrics>): Read {
 /** A metric of each follower. Only a leader has it, because others do not ask their peers. */
 function ofFollowers(name: Plain<LinkMetrics>): Read {
   return (metrics) => {
-    if (isNode(metrics) && !metrics.isLeader) return [];
+    if (isNode(metrics) ? !metrics.isLeader : metrics.leads === 0) return [];
     return metrics.peers.flatMap((peer: LinkMetrics) => sampleOf(peer, name, { peer: peer.ip }));
   };
 }

@@ -18,6 +18,8 @@ const LOOK_MS = 1_000;
  * Exports the metrics of `watched` to OpenTelemetry as `raftbeat.leader` and so on, with UCUM units and the attribute `raftbeat.ip`. Needs the
  * package `@opentelemetry/api`. The metrics are read when the meter collects them, and cost nothing otherwise.
  *
+ * The SDK cannot remove a series, so a gauge that no longer applies reports 0; `raftbeat.failures_tolerated` reports -1.
+ *
  * @param watched one or more nodes and hosts
  * @param meter by default the meter `raftbeat` of the global provider, as soon as there is one
  * @returns a function that ends this
@@ -36,18 +38,40 @@ export function exportToOpenTelemetry(watched: Watched | readonly Watched[], met
   return () => end();
 }
 
+interface Point {
+  readonly observable: Observable;
+  readonly value: number;
+  readonly attributes: Record<string, string>;
+}
+
 function observed(watched: Watched | readonly Watched[], meter: Meter): () => void {
   const observables = new Map(INSTRUMENTS.map((instrument) => [instrument, create(instrument, meter)]));
+  // With cumulative temporality the SDK repeats the last value of a series forever, so a series that ends is reset once.
+  let resets = new Map<string, Point>();
+  let isEnded = false;
+  const remove = (): void => meter.removeBatchObservableCallback(observe, [...observables.values()]);
   const observe = (result: BatchObservableResult): void => {
-    for (const one of [watched].flat()) {
-      const snapshot = one.metrics();
-      for (const [{ read }, observable] of observables)
-        for (const { labels, value } of read(snapshot))
-          result.observe(observable, value, attributesOf({ ip: snapshot.ip, ...labels }));
-    }
+    const snapshots = isEnded ? [] : [watched].flat().map((one) => one.metrics());
+    const points = resets;
+    resets = new Map();
+    for (const snapshot of snapshots)
+      for (const [{ name, kind, read, absentValue = 0 }, observable] of observables)
+        for (const { labels, value } of read(snapshot)) {
+          const attributes = attributesOf({ ip: snapshot.ip, ...labels });
+          const series = JSON.stringify([name, attributes]);
+          points.set(series, { observable, value, attributes });
+          if (kind === 'gauge') resets.set(series, { observable, value: absentValue, attributes });
+        }
+    for (const { observable, value, attributes } of points.values())
+      result.observe(observable, value, attributes);
+    // The SDK is still iterating over its callbacks.
+    if (isEnded) queueMicrotask(remove);
   };
   meter.addBatchObservableCallback(observe, [...observables.values()]);
-  return () => meter.removeBatchObservableCallback(observe, [...observables.values()]);
+  return () => {
+    isEnded = true;
+    if (resets.size === 0) remove();
+  };
 }
 
 function create({ name, kind, unit, help }: Instrument, meter: Meter): Observable {

@@ -6,6 +6,9 @@ import { INSTRUMENTS, type Instrument, type Watched } from './instruments.js';
 
 export type { Watched } from './instruments.js';
 
+/** A `prom-client` registry, in either the Prometheus or the OpenMetrics format. */
+export type PrometheusRegistry = Pick<Registry, 'registerMetric' | 'removeSingleMetric'>;
+
 /**
  * Registers the metrics of `watched` with a registry of `prom-client`, which you have to install. Names follow the conventions of Prometheus:
  * `raftbeat_...`, in seconds, and `_total` for counters. Each metric has the label `ip`. They are read when somebody asks the registry for
@@ -15,7 +18,10 @@ export type { Watched } from './instruments.js';
  * @returns a function that removes the metrics from the registry
  * @throws Error of prom-client if the registry already has metrics of these names
  */
-export function exportToPrometheus(watched: Watched | readonly Watched[], registry: Registry): () => void {
+export function exportToPrometheus(
+  watched: Watched | readonly Watched[],
+  registry: PrometheusRegistry,
+): () => void {
   const all = oncePerTurn(() => [watched].flat().map((one) => one.metrics()));
   const names = INSTRUMENTS.map((instrument) => register(instrument, registry, all));
   return () => {
@@ -25,12 +31,17 @@ export function exportToPrometheus(watched: Watched | readonly Watched[], regist
 
 function register(
   instrument: Instrument,
-  registry: Registry,
+  registry: PrometheusRegistry,
   all: () => readonly (RaftMetrics | HostMetrics)[],
 ): string {
   const { kind, help, labels, read } = instrument;
   const name = nameOf(instrument);
-  const options = { name, help: `${help}.`, labelNames: ['ip', ...labels], registers: [registry] };
+  const options = {
+    name,
+    help: `${help}.`,
+    labelNames: ['ip', ...labels],
+    registers: [registry as Registry],
+  };
   const Metric: typeof Counter | typeof Gauge = kind === 'counter' ? Counter : Gauge;
   new Metric({
     ...options,

@@ -110,7 +110,9 @@ function policyOf(html: string): string {
 
 function hashOf(html: string, tag: string): string {
   const content = html.slice(html.indexOf(`<${tag}>`) + tag.length + 2, html.indexOf(`</${tag}>`));
-  return `sha256-${createHash('sha256').update(content).digest('base64')}`;
+  // Browsers normalize line endings before they hash, and a Windows checkout has CRLF.
+  const normalized = content.replaceAll(/\r\n?/g, '\n');
+  return `sha256-${createHash('sha256').update(normalized).digest('base64')}`;
 }
 
 function tokenOf({ headers, url = '' }: IncomingMessage): string {

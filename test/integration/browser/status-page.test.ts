@@ -76,7 +76,8 @@ describe('The status page', () => {
     expect(await texts(page, '#leader')).toEqual([leader.ip]);
     expect((await texts(page, '#since'))[0]).toMatch(/^Term \d+ since \d\d:\d\d:\d\d, for \d+ (s|min)/);
     expect((await texts(page, '#lease-left'))[0]).toMatch(/^(\d{1,3}|\d,\d{3}) of 3,000 ms$/);
-    expect(await texts(page, '#health')).toEqual([`${leader.ip} leads; all 3 answer`]);
+    expect(await texts(page, '#health')).toEqual([expect.stringContaining('3 of 3 voters')]);
+    expect(await texts(page, '#tiles .card:has-text("Failures tolerated") b')).toEqual(['1']);
     expect(await texts(page, '#peers .ip')).toEqual([
       `${leader.ip} this peer`,
       ...leader.peers.map(({ ip }) => ip).filter((ip) => ip !== leader.ip),
@@ -93,7 +94,7 @@ describe('The status page', () => {
       followers[0].peers
         .map(({ ip }) => ip)
         .toSorted((a, b) => Number(b === followers[0].ip) - Number(a === followers[0].ip))
-        .map((ip) => (ip === followers[0].ip ? 'follows' : ip === leader.ip ? 'leads' : 'not known here')),
+        .map((ip) => (ip === followers[0].ip ? 'follows' : ip === leader.ip ? 'leads' : 'voter')),
     );
     expect(await follower.page.locator('#leader a').getAttribute('href')).toBe(`http://${leader.ip}/raft/ui`);
     expect([...faults, ...follower.faults]).toEqual([]);
@@ -110,7 +111,7 @@ describe('The status page', () => {
     expect(first).toMatch(new RegExp(`^${ip} leads in term \\d+$`));
     const ofLeader = await look(ip);
     await until(ofLeader.page, '#peers', /no answer/);
-    expect((await texts(ofLeader.page, '#health'))[0]).toContain(`${leader.ip} has not answered since`);
+    expect((await texts(ofLeader.page, '#health'))[0]).toContain(`${leader.ip} has not responded since`);
     expect(await texts(ofLeader.page, '#peers tr:has(.bad) .ip')).toEqual([leader.ip]);
   });
 
@@ -165,7 +166,7 @@ describe('The status page', () => {
     expect(await texts(page, '#state, #peers .badge')).toEqual([
       'waits for a leader',
       'waits',
-      'answers',
+      'voter',
       'no answer',
     ]);
     expect(await texts(page, '#since')).toEqual(['Term 6']);
@@ -176,7 +177,7 @@ describe('The status page', () => {
     const { page, faults } = await look(ip);
     await until(page, '#tiles', /Groups20/);
     expect(await texts(page, '#peers .ip')).toEqual(['i:1']);
-    expect(await page.locator('#leading').isVisible()).toBe(false);
+    expect(await texts(page, '#leader, #health')).toEqual(['20 of 20 have a leader', HOST.health.text]);
     expect(faults).toEqual([]);
   });
 

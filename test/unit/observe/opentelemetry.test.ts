@@ -73,7 +73,7 @@ test('several peers are distinguished by their ips', async () => {
 
 test('names, units and kinds are as OpenTelemetry wants them', async () => {
   const all = await collected(LEADER, HOST);
-  expect(all).toHaveLength(30);
+  expect(all).toHaveLength(31);
   const names = all.map(({ descriptor }) => descriptor.name);
   for (const { descriptor } of all) {
     expect(descriptor.name).toMatch(/^raftbeat(\.[a-z]+(_[a-z]+)*){1,2}$/);
@@ -90,14 +90,14 @@ test('names, units and kinds are as OpenTelemetry wants them', async () => {
   });
 });
 
-test('without a meter the global one is used, and nothing is exported after the end', async () => {
+test('without a meter the global one is used, and gauges are reset after the end', async () => {
   const { provider, collect } = collecting();
   metrics.setGlobalMeterProvider(provider);
   let reads = 0;
   const end = exportToOpenTelemetry({ metrics: () => ({ ...LEADER, term: ++reads }) });
   expect(points(await collect(), 'term')).toEqual([{ 'raftbeat.ip': 'a:1', value: 1 }]);
   end();
-  await collect();
+  expect(points(await collect(), 'leader')).toEqual([{ 'raftbeat.ip': 'a:1', value: 0 }]);
   expect(reads).toBe(1);
 });
 
@@ -113,4 +113,26 @@ test('the global provider may come later', async () => {
     end();
     vi.useRealTimers();
   }
+});
+
+test.each([
+  ['node', LEADER, { ...FOLLOWER, ip: LEADER.ip }],
+  ['host', HOST, { ...HOST, leads: 0, health: FOLLOWER.health }],
+])('resets the gauges of a %s that is no longer a leader', async (_, before, after) => {
+  const { provider, collect } = collecting();
+  let current = before;
+  exportToOpenTelemetry({ metrics: () => current }, provider.getMeter('test'));
+  const values = async () => {
+    const all = await collect();
+    return ['peer.silence', 'round_trip', 'failures_tolerated'].map((name) => points(all, name)?.[0]?.value);
+  };
+  const leading = await values();
+  expect(leading[0]).toBeGreaterThan(0);
+  current = after;
+  expect([await values(), await values()]).toEqual([
+    [0, 0, -1],
+    [0, 0, -1],
+  ]);
+  current = before;
+  expect(await values()).toEqual(leading);
 });

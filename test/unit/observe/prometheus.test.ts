@@ -1,4 +1,4 @@
-import { Counter, Registry } from 'prom-client';
+import { Counter, type OpenMetricsContentType, Registry } from 'prom-client';
 import { exportToPrometheus } from 'raftbeat/prometheus';
 import { expect, test } from 'vitest';
 import { A, H, Lab } from '../node/virtual.js';
@@ -20,6 +20,7 @@ test('a leader has all its numbers, with times in seconds and escaped labels', a
     'raftbeat_running{ip="a:1"} 1',
     'raftbeat_leader{ip="a:1"} 1',
     'raftbeat_leader_known{ip="a:1"} 1',
+    'raftbeat_failures_tolerated{ip="a:1"} 0',
     'raftbeat_term{ip="a:1"} 6',
     'raftbeat_lease_left_seconds{ip="a:1"} 0.425',
     'raftbeat_rejoining{ip="a:1"} 0',
@@ -128,7 +129,7 @@ test('names and units are as Prometheus wants them', async () => {
   const registry = new Registry();
   exportToPrometheus([telling(LEADER), telling(HOST)], registry);
   const metrics = await registry.getMetricsAsJSON();
-  expect(metrics).toHaveLength(30);
+  expect(metrics).toHaveLength(31);
   for (const { name, type, help } of metrics) {
     expect(name).toMatch(/^raftbeat_[a-z]+(_[a-z]+)*$/);
     expect(name.endsWith('_total')).toBe(String(type) === 'counter');
@@ -162,4 +163,18 @@ test('exports the last success and the next run of each schedule', async () => {
     'raftbeat_schedule_next_run_timestamp_seconds{ip="h:1",schedule="eu/<b>report</b>"} 1700103600',
     'raftbeat_schedule_next_run_timestamp_seconds{ip="h:1",schedule="eu/new"} 1700092800',
   ]);
+});
+
+test('exports to an OpenMetrics registry', async () => {
+  const registry = new Registry<OpenMetricsContentType>();
+  registry.setContentType(Registry.OPENMETRICS_CONTENT_TYPE);
+  const end = exportToPrometheus(telling(LEADER), registry);
+  expect(lines(await registry.metrics())).toEqual(await scraped(LEADER));
+  end();
+  expect(lines(await registry.metrics())).toEqual([]);
+});
+
+test('a host reports whether every group has a leader', async () => {
+  expect(await scraped(HOST)).toContain('raftbeat_leader_known{ip="h:1"} 1');
+  expect(await scraped({ ...HOST, leaderless: 1 })).toContain('raftbeat_leader_known{ip="h:1"} 0');
 });
