@@ -546,7 +546,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       changed: (changes) => {
         this.#listeners.changed(changes);
         this.#checkSize();
-        this.#compareMembers();
+        // Until it votes, a node that started empty sees lists from before or during its own admission.
+        if (this.#driver?.core.votes) this.#compareMembers();
       },
       nacosChanged: (change) => this.emit('nacosDatum', change),
       nacosLacks: (message) => this.#warn('NACOS_LACKS', message),

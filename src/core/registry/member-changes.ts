@@ -55,7 +55,7 @@ export class MemberChanges {
       throw new RaftError('BUSY', 'another change of the members is under way');
     const { action, ip } = change;
     const isPromotion = action === 'promote';
-    if (isPromotion && this.#replication.isLearner(ip))
+    if (isPromotion && this.#hasOtherStore(ip))
       throw new RaftError(
         'BAD_TARGET',
         `${ip} lost its store since it was added: remove it, and add it again`,
@@ -90,6 +90,12 @@ export class MemberChanges {
     if (store === undefined || !this.#hasCaughtUp(ip, datums.membersRevision.seq)) return undefined;
     const member = findMember(datums.memberList, ip);
     return member && readmission.suspend(member, store);
+  }
+
+  /** A learner with the store that its entry names has merely not received that entry yet. */
+  #hasOtherStore(ip: string): boolean {
+    const bound = findMember(this.#registry.datums.memberList, ip)?.learner;
+    return this.#replication.isLearner(ip) && (bound === undefined || bound !== this.#replication.store(ip));
   }
 
   #hasCaughtUp(ip: string, minSeq: number): boolean {

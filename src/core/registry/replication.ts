@@ -96,6 +96,11 @@ export class Replication {
     return this.#progress.get(ip)?.match ?? 0;
   }
 
+  /** The id of the store from which `ip` last replied. */
+  store(ip: string): number | undefined {
+    return this.#progress.get(ip)?.store;
+  }
+
   isLearner(ip: string): boolean {
     return this.#progress.get(ip)?.isLearner === true;
   }

@@ -38,7 +38,7 @@ export interface Origin {
 export class Process {
   core: RaftCore;
   log: readonly Batch[] = [];
-  /** The highest term that it has entered, or rejected while its store was empty, tracked independently of the core. */
+  /** The highest term that it has won or received a heartbeat of, tracked independently of the core. */
   heardTerm = 0;
   readonly #origin: Origin;
   readonly #bounds: MembershipBounds;
@@ -96,7 +96,7 @@ export class Process {
       if (code === undefined || code === 'INTERNAL') throw error;
     }
     this.#drain();
-    this.#hear(this.core.self.term);
+    if (this.core.self.state === 'LEADER') this.#hear(this.core.self.term);
     return messages;
   }
 
@@ -154,10 +154,9 @@ export class Process {
     const back = { from: to, to: from };
     switch (type) {
       case 'heartbeat':
-        if (core.rejoining) this.#hear(body.peer.term);
+        this.#hear(body.peer.term);
         return [{ ...back, type: 'ack', body: core.receivedBeat(body, NOW) }];
       case 'vote request':
-        if (core.rejoining) this.#hear(body.peer.term);
         return [{ ...back, type: 'vote reply', body: core.receivedVote(body, NOW) }];
       case 'term request':
         return [{ ...back, type: 'term reply', body: core.getPeer(NOW, body, from) }];

@@ -88,7 +88,8 @@ class MembershipSpace implements Space {
         members: growing && at === 0 ? [ip] : NODES,
         store: growing ? at : 0,
       });
-    this.#step(0, this.#input({ type: 'campaign' }));
+    // A single node campaigns as soon as it starts.
+    if (!growing) this.#step(0, this.#input({ type: 'campaign' }));
     for (const to of [1, 1, 2, 1]) this.#exchange(0, to, this.#input({ type: 'send' }), 'answered');
     if (!this.#process(0).isLeader) throw new Error('a did not win the first election');
     return next.slice();
@@ -187,7 +188,7 @@ class MembershipSpace implements Space {
     const { wipes, survivor, registry } = this.#bounds;
     const count = this.#word(SPENT.wipes);
     const at = NODES.indexOf(wipes[count] ?? '');
-    // Without a registry any number of stores may be empty, provided that a running process has heard of the last term.
+    // Without a registry any number of stores may be empty, provided that a running process has heard from the last leader.
     const isTermKnown = NODES.some(
       (_, other) => other !== at && this.#process(other).heardTerm >= this.#lastWonTerm,
     );

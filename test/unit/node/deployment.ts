@@ -1,0 +1,87 @@
+import { RaftNode, type RaftNodeOptions, type RaftWarning } from 'raftbeat';
+import { type RaftGroup, RaftHost } from 'raftbeat/host';
+import { L, Network, smallNumbers, TestTransport, TIMING, World } from './virtual.js';
+
+type Options = Partial<RaftNodeOptions>;
+
+/** Nodes or hosts on virtual time. Each start is a new process, with an empty store unless one is passed. */
+export class Deployment {
+  readonly world = new World();
+  readonly network = new Network(this.world);
+  readonly warnings: (RaftWarning & { readonly ip: string })[] = [];
+  readonly #running = new Map<string, RaftNode | RaftHost>();
+  readonly #options: Options;
+  readonly #kind: 'node' | 'group';
+
+  constructor(options: Options, kind: 'node' | 'group' = 'node') {
+    this.#options = { ...TIMING, random: smallNumbers(), ...options };
+    this.#kind = kind;
+  }
+
+  /** Starts the given nodes, stopping their previous processes first. */
+  async start(ips: readonly string[], overrides: Options = {}): Promise<void> {
+    for (const ip of ips) {
+      await this.stop(ip);
+      const clock = this.world.host();
+      const options = {
+        ...this.#options,
+        ip,
+        clock,
+        transport: new TestTransport(this.network, clock),
+        ...overrides,
+      };
+      const onWarning = (warning: RaftWarning): void => void this.warnings.push({ ...warning, ip });
+      const raft =
+        this.#kind === 'node'
+          ? new RaftNode(options).on('warning', onWarning)
+          : new RaftHost(options as never).on('warning', onWarning);
+      if (raft instanceof RaftHost) raft.group('jobs');
+      this.#running.set(ip, raft);
+      await this.settle(raft.start());
+    }
+  }
+
+  async stop(ip: string): Promise<void> {
+    const raft = this.#running.get(ip);
+    this.#running.delete(ip);
+    if (raft !== undefined) await this.settle(raft.stop());
+  }
+
+  node(ip: string): RaftNode {
+    return this.#running.get(ip) as RaftNode;
+  }
+
+  peer(ip: string): RaftNode | RaftGroup {
+    const raft = this.#running.get(ip);
+    return raft instanceof RaftHost ? raft.group('jobs') : this.node(ip);
+  }
+
+  get leaders(): readonly string[] {
+    return [...this.#running.keys()].filter((ip) => this.peer(ip).isLeader());
+  }
+
+  /** Waits until every running node knows the leader, and returns its id. */
+  async leader(): Promise<string> {
+    const isKnown = (ip: string): boolean => this.peer(ip).leader?.ip === this.leaders[0];
+    await this.until(() => this.leaders.length === 1 && [...this.#running.keys()].every(isKnown));
+    return this.leaders[0] as string;
+  }
+
+  messages(ip: string, code: RaftWarning['code']): readonly string[] {
+    return this.warnings.filter((each) => each.ip === ip && each.code === code).map(({ message }) => message);
+  }
+
+  async until(condition: () => boolean, ms: number = 6 * L): Promise<void> {
+    if (!(await this.world.until(condition, ms))) throw new Error(`not within ${ms} ms: ${condition}`);
+  }
+
+  /** Advances time until `promise` settles. */
+  async settle<T>(promise: Promise<T>): Promise<T> {
+    let isSettled = false;
+    void Promise.allSettled([promise]).then(() => {
+      isSettled = true;
+    });
+    await this.until(() => isSettled);
+    return promise;
+  }
+}

@@ -1,0 +1,124 @@
+import { MemoryNetwork, MemoryStore, RaftNode, type RaftNodeOptions } from 'raftbeat';
+import { describe, expect, test } from 'vitest';
+import { Deployment } from './deployment.js';
+import { A, B, C, forbidUnhandledRejections, L, TestStore } from './virtual.js';
+
+forbidUnhandledRejections();
+
+const members = [A, B, C];
+
+describe.each(['node', 'group'] as const)('a %s with an empty store', (kind) => {
+  test('keeps fencing tokens rising when all nodes restart within one start-up wait', async () => {
+    const cluster = new Deployment({ members }, kind);
+    await cluster.start(members);
+    for (let deploy = 0; deploy < 3; deploy++) {
+      const token = cluster.peer(await cluster.leader()).term;
+      for (const ip of members) {
+        await cluster.start([ip]);
+        await cluster.world.advance(0.4 * L);
+      }
+      expect(cluster.peer(await cluster.leader()).fencingToken).toBeGreaterThan(token);
+    }
+  });
+
+  test('can still bootstrap without the leader whose term it remembers', async () => {
+    const cluster = new Deployment({ members, bootstrap: true }, kind);
+    await cluster.start(members);
+    const leader = await cluster.leader();
+    const token = cluster.peer(leader).term;
+    for (const ip of members.filter((ip) => ip !== leader)) {
+      await cluster.start([ip]);
+      await cluster.world.advance(0.3 * L);
+    }
+    await cluster.stop(leader);
+    expect(cluster.peer(await cluster.leader()).fencingToken).toBeGreaterThan(token);
+  });
+
+  test.each([
+    ['does not list it', [A], false],
+    ['does not list it, even with bootstrap', [A], true],
+    ['lists it as an observer', [A, { ip: B, observer: true }, { ip: C, observer: true }], false],
+  ])('waits while the running node %s', async (_name, running, bootstrap) => {
+    const cluster = new Deployment({ members, bootstrap }, kind);
+    await cluster.start([A], { members: running });
+    const token = cluster.peer(await cluster.leader()).term;
+    await cluster.start([B, C]);
+    expect(await cluster.world.until(() => cluster.leaders.join() !== A, 7 * L)).toBe(false);
+    expect(cluster.messages(B, 'NO_LEADER')[0]).toMatch(/a:1 (does not list|has different voters)/);
+    if (running.length === 1) expect(cluster.messages(A, 'STRANGER')[0]).toContain('a:1, b:1, c:1');
+
+    await cluster.start([A]);
+    expect(cluster.peer(await cluster.leader()).fencingToken).toBeGreaterThan(token);
+  });
+
+  test('counts answers from older versions, which report no role', async () => {
+    const cluster = new Deployment({ members }, kind);
+    const alter = (reply: unknown): unknown =>
+      JSON.parse(JSON.stringify(reply, (key, value) => (key === 'senderRole' ? undefined : value)));
+    cluster.network.treat(() => ({ does: 'carry', alter }));
+    await cluster.start(members);
+    expect(members).toContain(await cluster.leader());
+  });
+});
+
+describe('with a registry', () => {
+  test('unlisted nodes become learners, and vote once they are added and promoted', async () => {
+    const cluster = new Deployment({ members, registry: true, bootstrap: true });
+    await cluster.start([A], { members: [A] });
+    await cluster.start([B, C]);
+    await cluster.world.advance(3 * L);
+    expect(cluster.leaders).toEqual([A]);
+    for (const ip of [B, C]) {
+      expect(cluster.node(ip).metrics()).toMatchObject({ rejoining: false, learning: true });
+      await cluster.settle(cluster.node(A).addPeer(ip));
+      await cluster.world.advance(L / 2);
+      await cluster.settle(cluster.node(A).promote(ip));
+    }
+    await cluster.stop(A);
+    expect([B, C]).toContain(await cluster.leader());
+  });
+
+  test.each([
+    ['other nodes', members, 1],
+    ['another priority', [{ ip: A, priority: 2 }], 1],
+    ['the same nodes', [A], 0],
+    ['no nodes', [], 0],
+  ])('MEMBERS_IGNORED after a restart with %s', async (_name, configured, count) => {
+    const cluster = new Deployment({ registry: true, store: new MemoryStore() });
+    await cluster.start([A], { members: [A] });
+    await cluster.leader();
+    await cluster.start([A], { members: configured });
+    await cluster.leader();
+    expect(cluster.messages(A, 'MEMBERS_IGNORED')).toHaveLength(count);
+  });
+
+  test('MEMBERS_IGNORED names both lists when the stored one comes from the leader', async () => {
+    const cluster = new Deployment({ members, registry: true });
+    await cluster.start(members);
+    await cluster.leader();
+    await cluster.start([C], { members: [...members, 'd:1'] });
+    await cluster.world.advance(3 * L);
+    expect(cluster.messages(C, 'MEMBERS_IGNORED')).toEqual([
+      expect.stringMatching(/\[a:1, b:1, c:1, d:1\].*\[a:1, b:1, c:1\]/),
+    ]);
+  });
+
+  test.each<[string, Partial<RaftNodeOptions>, boolean]>([
+    ['three nodes in memory', {}, true],
+    ['a joining node in memory', { members: [] }, true],
+    ['a single node', { members: [A] }, false],
+    ['a durable store', { store: new TestStore(null, true) }, false],
+    ['a MemoryNetwork', { transport: new MemoryNetwork().transport() }, false],
+    ['no registry', { registry: false }, false],
+  ])('VOLATILE_REGISTRY with %s', async (_name, options, warns) => {
+    const transport = {
+      start: async () => {},
+      stop: async () => {},
+      request: () => Promise.reject(new Error('down')),
+    };
+    const codes: string[] = [];
+    await using node = new RaftNode({ ip: A, members, registry: true, transport, ...options });
+    await node.on('warning', ({ code }) => codes.push(code)).start();
+    expect(codes.includes('VOLATILE_REGISTRY')).toBe(warns);
+  });
+});

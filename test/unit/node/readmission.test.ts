@@ -1,0 +1,171 @@
+import { MemoryStore, type RaftNodeOptions } from 'raftbeat';
+import { expect, test, vi } from 'vitest';
+import { Deployment } from './deployment.js';
+import { A, B, C, forbidUnhandledRejections, H, HOLD, L } from './virtual.js';
+
+forbidUnhandledRejections();
+
+const [D, E] = ['d:1', 'e:1'];
+const FIRST = { ip: A, priority: 9 };
+
+/** A cluster that holds data and is led by a. */
+async function running(options: Partial<RaftNodeOptions> = {}): Promise<Deployment> {
+  const { members = [FIRST, B, { ip: C, priority: 3 }] } = options;
+  const cluster = new Deployment({ registry: true, members, ...options });
+  await cluster.start(members.map((member) => (typeof member === 'string' ? member : member.ip)));
+  expect(await cluster.leader()).toBe(A);
+  await cluster.settle(cluster.node(A).publish('key', 'kept'));
+  return cluster;
+}
+
+function votes(cluster: Deployment, ip: string): boolean {
+  const node = cluster.node(ip);
+  const { rejoining, learning } = node.metrics();
+  return !rejoining && !learning && node.members.some((member) => member.ip === ip && !member.observer);
+}
+
+const suspended = (cluster: Deployment, ip: string = A): readonly string[] =>
+  cluster
+    .node(ip)
+    .members.filter((member) => 'readmit' in member)
+    .map((member) => member.ip);
+
+/** Wipes c, and stops time when the leader has appended the first step of its readmission. */
+async function midway(options: Partial<RaftNodeOptions> = {}): Promise<Deployment> {
+  const cluster = await running(options);
+  await cluster.start([C]);
+  await cluster.until(() => suspended(cluster).length > 0);
+  return cluster;
+}
+
+test.each<[string, Partial<RaftNodeOptions>]>([
+  ['from the log', {}],
+  ['from a snapshot', { registry: { maxHistorySize: 1 } }],
+  ['with sendBeatOnly', { sendBeatOnly: true }],
+])('restores the vote and priority within 1.5 timeouts of catching up %s', async (_name, options) => {
+  const cluster = await running(options);
+  await cluster.start([C], { members: [A, B, C] });
+  await cluster.until(() => cluster.node(C).getDatum('key') !== null);
+  expect(votes(cluster, C)).toBe(false);
+  await cluster.until(() => votes(cluster, C), 1.5 * L);
+  expect(cluster.node(A).members[2]).toMatchObject({ ip: C, priority: 3, observer: false });
+  await cluster.stop(A);
+  await cluster.leader();
+  expect(await cluster.settle(cluster.node(C).readDatum('key'))).toMatchObject({ value: 'kept' });
+});
+
+test('ten gated rolling restarts that wipe every store lose no acknowledged write', async () => {
+  const cluster = await running();
+  const keys = ['key'];
+  for (let deploy = 0; deploy < 10; deploy++) {
+    for (const ip of [A, B, C]) {
+      await cluster.start([ip]);
+      const leader = cluster.node(await cluster.leader());
+      keys.push((await cluster.settle(leader.publish(`${deploy} ${ip}`, 1))).key);
+      await cluster.until(() => leader.metrics().health.ok && votes(cluster, ip), 3 * L);
+    }
+  }
+  for (const ip of [A, B, C]) expect(cluster.node(ip).keys()).toEqual(keys.toSorted());
+});
+
+test('readmits two nodes one at a time', async () => {
+  const cluster = await running({ members: [FIRST, B, C, D, E] });
+  await cluster.start([D, E]);
+  const seen = new Set<string>();
+  await cluster.until(() => {
+    seen.add(suspended(cluster).join());
+    return votes(cluster, D) && votes(cluster, E);
+  });
+  expect([...seen].sort()).toEqual(['', D, E]);
+});
+
+test('readmits a node that is wiped again midway', async () => {
+  const cluster = await midway();
+  await cluster.start([C]);
+  await cluster.until(() => votes(cluster, C));
+  expect(cluster.node(C).keys()).toEqual(['key']);
+});
+
+test('a new leader finishes a readmission, and a transfer avoids the learner', async () => {
+  const cluster = await midway({ members: [FIRST, C, B] });
+  expect(await cluster.settle(cluster.node(A).resign())).toBe(B);
+  await cluster.until(() => votes(cluster, C), L / 2);
+});
+
+test.each([A, B])(
+  'a removal at %s cancels a readmission, and the re-added node awaits promotion',
+  async (ip) => {
+    const cluster = await midway();
+    await cluster.settle(cluster.node(ip).removePeer(C));
+    expect(cluster.node(A).members.map((member) => member.ip)).toEqual([A, B]);
+    await cluster.settle(cluster.node(ip).addPeer(C));
+    await cluster.world.advance(3 * L);
+    expect(votes(cluster, C)).toBe(false);
+    await cluster.settle(cluster.node(ip).promote(C));
+    await cluster.until(() => votes(cluster, C), H);
+  },
+);
+
+test('the manual procedure still works after the node was readmitted', async () => {
+  const cluster = await midway();
+  await cluster.until(() => votes(cluster, C));
+  for (const action of ['removePeer', 'addPeer', 'promote'] as const)
+    await cluster.settle(cluster.node(A)[action](C));
+  await cluster.stop(A);
+  expect([B, C]).toContain(await cluster.leader());
+});
+
+test('a manual change that waits for a readmission step fails if leadership is lost', async () => {
+  const cluster = await running();
+  await cluster.start([C]);
+  cluster.network.treat(() => (suspended(cluster).length > 0 ? HOLD : null));
+  await cluster.until(() => suspended(cluster).length > 0);
+  await expect(cluster.settle(cluster.node(A).removePeer(C))).rejects.toMatchObject({ code: 'NO_LEADER' });
+});
+
+test.each<[string, Partial<RaftNodeOptions>, readonly string[]]>([
+  ['with readmit: false', { readmit: false }, [C]],
+  ['for an observer', { members: [FIRST, B, { ip: C, observer: true }] }, [C]],
+  ['when two of three stores are lost', {}, [B, C]],
+  ['when one of two stores is lost', { members: [FIRST, C] }, [C]],
+])('leaves the member list unchanged %s', async (_name, options, wiped) => {
+  const cluster = await running(options);
+  const before = cluster.node(A).members;
+  await cluster.start(wiped);
+  await cluster.world.advance(4 * L);
+  expect(cluster.node(A).members).toEqual(before);
+  expect(votes(cluster, C)).toBe(false);
+});
+
+test('a learner does not sustain the lease with sendBeatOnly', async () => {
+  const cluster = await running({ sendBeatOnly: true, readmit: false });
+  await cluster.start([C]);
+  await cluster.leader();
+  await cluster.stop(B);
+  await cluster.world.advance(L);
+  expect(cluster.leaders).toEqual([]);
+});
+
+test('a store that comes back after it was replaced must be readmitted again', async () => {
+  const cluster = await running();
+  const store = new MemoryStore();
+  for (const options of [{ store }, {}]) {
+    await cluster.start([C], options);
+    await cluster.until(() => votes(cluster, C));
+  }
+  await cluster.start([C], { store });
+  await cluster.world.advance(L / 2);
+  expect(votes(cluster, C)).toBe(false);
+  await cluster.until(() => votes(cluster, C));
+});
+
+test('saves the member list before it drops the learner id, so a crash between the two is harmless', async () => {
+  const cluster = await running();
+  const store = new MemoryStore();
+  const save = vi.spyOn(store, 'save');
+  await cluster.start([C], { store });
+  await cluster.until(() => votes(cluster, C));
+  const [state, data] = save.mock.calls.find(([{ learner }]) => learner === undefined) ?? [];
+  expect(state).toBeDefined();
+  expect(data).toBeUndefined();
+});
