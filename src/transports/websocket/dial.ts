@@ -40,7 +40,7 @@ export async function dial<T>(
   const createConnection = (() => connection) as typeof createSocket;
   const options = { createConnection, headers: { ...headers, host }, ...wsLimits(maxPayload) };
   return new Promise((resolve, reject) => {
-    const socket = withUnpatchedRequest(() => new WebSocket(`ws://peer${path}`, options));
+    const socket = overConnection(createConnection, () => new WebSocket(`ws://peer${path}`, options));
     const fail = (error: RaftError): void => {
       reject(error);
       socket.terminate();
@@ -71,16 +71,21 @@ export async function dial<T>(
 }
 
 /**
- * Packages such as global-agent patch `http.request` to force their own agent, which would ignore our connection and send the handshake in
- * clear text. `ws` has no option to avoid that function, so it is replaced for the duration of the synchronous constructor call.
+ * Makes `ws` send its handshake over our connection, which may be encrypted. Its `createConnection` option is not enough: older versions
+ * ignore it, and packages such as global-agent patch `node:http` to force their own agent. So the functions that `ws` calls are replaced
+ * for the duration of its synchronous constructor.
  */
-function withUnpatchedRequest(create: () => WebSocket): WebSocket {
-  const { request } = http;
-  Reflect.set(http, 'request', (options: http.RequestOptions) => new http.ClientRequest(options));
+function overConnection(createConnection: typeof createSocket, create: () => WebSocket): WebSocket {
+  const { request, get } = http;
+  const open = (options: http.RequestOptions): http.ClientRequest =>
+    new http.ClientRequest({ ...options, createConnection });
+  Reflect.set(http, 'request', open);
+  Reflect.set(http, 'get', (options: http.RequestOptions) => open(options).end());
   try {
     return create();
   } finally {
     Reflect.set(http, 'request', request);
+    Reflect.set(http, 'get', get);
   }
 }
 

@@ -10,6 +10,8 @@ import { exportToPrometheus } from 'raftbeat/prometheus';
 import { schedule } from 'raftbeat/schedule';
 import { WebSocketTransport } from 'raftbeat/websocket';
 
+setTimeout(() => assert.fail('timed out'), 60_000).unref();
+
 const members = process.argv.slice(2);
 const nodes = members.map(
   (ip) =>
