@@ -1,6 +1,7 @@
 /** The demo's signals. Windows has no SIGSTOP and cannot catch SIGTERM, so both are emulated there. */
 import type { ChildProcess } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
+import { detached } from '../../runtime/async-context.js';
 import type { Strike } from './ledger.js';
 
 export const EMULATES_SIGNALS: boolean = process.platform === 'win32';
@@ -9,7 +10,8 @@ const POLL_MS = 10;
 /** Sends `signal` to this process. For SIGSTOP, returns once the parent has called {@link resume} with the same store path. */
 export function raise(signal: Strike['signal'], storePath: string): void {
   if (!EMULATES_SIGNALS || signal === 'SIGKILL') process.kill(process.pid, signal);
-  else if (signal === 'SIGTERM') process.emit(signal, signal);
+  // A real signal arrives outside the job's async context, so that the shutdown waits for the job.
+  else if (signal === 'SIGTERM') setImmediate(() => detached(() => process.emit(signal, signal)));
   else {
     const neverNotified = new Int32Array(new SharedArrayBuffer(4));
     while (!existsSync(`${storePath}.resume`)) Atomics.wait(neverNotified, 0, 0, POLL_MS);
