@@ -16,7 +16,7 @@ import { ScheduleHost } from '../runtime/jobs/schedule-host.js';
 import { closeAll, Lifecycle } from '../runtime/lifecycle.js';
 import type { Receive } from '../runtime/transport.js';
 import { Waiters } from '../runtime/waiters.js';
-import { GROUP_NAME, isGroupName } from '../wire/group-name.js';
+import { GROUP_NAME, isGroupName } from '../wire/limits.js';
 import type { HostMetrics } from '../wire/metrics-reply.js';
 import { type GroupHost, RaftGroup } from './group.js';
 import { HostDriver } from './host-driver.js';

@@ -1,5 +1,5 @@
 import type { RaftCore } from '../core/core.js';
-import { type ErrorReply, RaftError, textOf } from '../core/errors.js';
+import { type ErrorReply, RaftError } from '../core/errors.js';
 import type {
   BeatReply,
   HoldRequest,
@@ -15,6 +15,7 @@ import type { MembersWrite, Write } from '../core/registry/writes.js';
 import type { Submit } from '../runtime/mailbox.js';
 import type { Receive } from '../runtime/transport.js';
 import { decodeBeat, decodeRequest, decodeType, decodeVote } from '../wire/decode.js';
+import { errorReply } from '../wire/error-reply.js';
 import { MAX_FORWARDED } from '../wire/limits.js';
 import type { RaftMetrics } from '../wire/metrics-reply.js';
 import type { HoldReply, LeaderReply, MembersReply, RaftReply, StateReply } from '../wire/replies.js';
@@ -253,12 +254,6 @@ function knownLeader(core: RaftCore, now: number): PeerSnapshot | null {
 function lease(core: RaftCore, now: number): Pick<StateReply, 'leaseMs'> {
   const leaseMs = core.leaseLeftMs(now);
   return leaseMs > 0 && Number.isFinite(leaseMs) ? { leaseMs } : {};
-}
-
-export function errorReply(error: unknown): ErrorReply {
-  if (!(error instanceof RaftError)) return { code: 'INTERNAL', message: textOf(error) };
-  const { code, message, term } = error;
-  return term === undefined ? { code, message } : { code, message, term };
 }
 
 /** Returns `part` of a peer, if it has that. @throws RaftError `UNSUPPORTED` with `refusal` */

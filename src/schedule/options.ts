@@ -1,7 +1,7 @@
 import { checkOption } from '../core/errors.js';
 import type { SharedRecord } from '../replicas/record.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
-import { GROUP_NAME, isGroupName } from '../wire/group-name.js';
+import { GROUP_NAME, isGroupName } from '../wire/limits.js';
 import { Calendar } from './calendar.js';
 
 /** Options of {@link schedule}. */

@@ -1,4 +1,4 @@
-import { RaftError, type RaftErrorCode, shortText } from '../core/errors.js';
+import { type ErrorReply, RaftError, type RaftErrorCode, shortText, textOf } from '../core/errors.js';
 import { Fields } from './fields.js';
 
 /** The longest message that is accepted from another peer, in characters. */
@@ -35,6 +35,13 @@ export function readRefusal(fields: Fields, refusals: ReadonlySet<string> = REFU
 export function readRefusalCode(fields: Fields): RaftErrorCode {
   const code = fields.text('code', MAX_CODE_LENGTH) as RaftErrorCode;
   return REFUSALS.has(code) ? code : 'BAD_REPLY';
+}
+
+/** Converts anything thrown into the reply that rejects a request. */
+export function errorReply(error: unknown): ErrorReply {
+  if (!(error instanceof RaftError)) return { code: 'INTERNAL', message: textOf(error) };
+  const { code, message, term } = error;
+  return term === undefined ? { code, message } : { code, message, term };
 }
 
 export const REFUSALS: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([

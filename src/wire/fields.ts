@@ -3,7 +3,7 @@ import { MAX_IP_LENGTH } from '../core/membership.js';
 import type { NacosValue } from '../core/nacos/messages.js';
 import type { PeerSnapshot, PeerState } from '../core/peer.js';
 import { MAX_MS } from '../core/timing.js';
-import { GROUP_NAME, isGroupName } from './group-name.js';
+import { GROUP_NAME, isGroupName } from './limits.js';
 
 const STATES: readonly PeerState[] = ['FOLLOWER', 'CANDIDATE', 'LEADER'];
 

@@ -3,7 +3,7 @@ import type { Beats, LedGroup } from '../core/messages.js';
 import { MAX_MS } from '../core/timing.js';
 import { readRefusalCode, replyFields } from './error-reply.js';
 import type { Fields } from './fields.js';
-import { MAX_GROUP_LENGTH } from './group-name.js';
+import { MAX_GROUP_LENGTH } from './limits.js';
 import type { BeatsReply, RefusedBeat } from './replies.js';
 
 export const MAX_GROUPS = 100_000;

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { assert, checkOption, type RaftError } from '../../core/errors.js';
 import type { StoredState } from '../../core/outputs.js';
 import type { GroupStore } from '../../host/group-store.js';
-import { isGroupName } from '../../wire/group-name.js';
+import { isGroupName } from '../../wire/limits.js';
 import { isPath, LockedPlace } from '../locked-place.js';
 import { isStoredState } from '../stored-state.js';
 import { AppendedFile } from './appended-file.js';

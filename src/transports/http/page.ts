@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { RaftError } from '../../core/errors.js';
-import { errorReply } from '../../node/controller.js';
 import { statusPage } from '../../observe/status-page.js';
 import type { Receive } from '../../runtime/transport.js';
+import { errorReply } from '../../wire/error-reply.js';
 import type { HttpReply } from './answers.js';
 import { isSame } from './auth.js';
 
