@@ -18,6 +18,7 @@ export interface ClusterView {
 
 export interface HealthInput extends ClusterView {
   readonly leaderTimeoutMs: number;
+  readonly startupWaitMs: number;
   /** The wall clock time. */
   readonly now: number;
 }
@@ -135,7 +136,7 @@ const RECOVER = 'stop every node, then run `raftbeat recover IP PATH` on the one
 
 /** Finds the reason why there is no leader. Recovery can lose writes, so it is never suggested while a peer has a leader. */
 function diagnose(
-  view: ClusterView,
+  view: HealthInput,
   votes: Votes,
 ): { readonly cause: string; readonly advice: readonly string[] } {
   const { self, peers, isHost } = view;
@@ -145,6 +146,8 @@ function diagnose(
       cause: `${self.ip} has not joined a cluster yet`,
       advice: [`Call addPeer('${self.ip}') on a member`],
     };
+  if (view.startupWaitMs > 0)
+    return { cause: `${self.ip} is in its startup wait for another ${view.startupWaitMs} ms`, advice: [] };
   const follower = peers.find(({ leader }) => typeof leader === 'string');
   if (follower !== undefined)
     return {

@@ -46,7 +46,7 @@ export class HealthMonitor {
     this.#unknownPeers = new UnknownPeerDetector((message) => owner.warn({ code: 'STRANGER', message }));
     this.#noLeader = new NoLeaderWatch(options.clock, options.timing.leaderTimeoutMs, {
       diagnose: () => {
-        if (this.#isRunning && this.#usesLeases)
+        if (this.#usesLeases && this.startupWaitMs === 0)
           for (const { ip } of this.#otherVoters) void this.#poller.poll(ip);
       },
       warn: () => {
@@ -128,6 +128,7 @@ export class HealthMonitor {
       self: { ...view.self, eventLoopDelay: this.#usesLeases ? (this.#eventLoop?.delay ?? null) : null },
       peers: view.peers.map((peer) => this.#refine(peer, view.self)),
       leaderTimeoutMs: timing.leaderTimeoutMs,
+      startupWaitMs: this.startupWaitMs,
       now: clock.wallNow(),
     });
   }

@@ -53,7 +53,7 @@ test('state asks all members that the first one names, and exits with 0 when all
       '-',
       'yes',
     ]);
-  expect(rows[3]).toBe(`${leader.ip} leads; all 3 answer`);
+  expect(rows[3]).toMatch(new RegExp(`^${leader.ip} is the leader.*3 of 3 .*tolerates 1 more`));
 });
 
 test('state exits with 1 when a peer is not reached, and says which and why', async () => {
@@ -63,7 +63,10 @@ test('state exits with 1 when a peer is not reached, and says which and why', as
   const { code, stdout, stderr } = await raftbeat(['state', followers[1].ip]);
   expect(code).toBe(1);
   expect(stdout).toMatch(
-    new RegExp(`^${leader.ip} leads; ${followers[0].ip} has not answered since .*: one more loss`, 'm'),
+    new RegExp(
+      `^${leader.ip} is the leader. ${followers[0].ip} has not responded since .*tolerates no more`,
+      'm',
+    ),
   );
   expect(stdout).toMatch(new RegExp(`^${followers[0].ip}( +-){5} +no$`, 'm'));
   expect(stdout).toMatch(new RegExp(`^${leader.ip} +LEADER `, 'm'));
@@ -79,7 +82,7 @@ test('state exits with 1 when nobody leads', async () => {
   expect(code).toBe(1);
   expect(stderr).toContain(`${leader.ip} knows no leader\n`);
   expect(stdout).toMatch(/ yes\n/);
-  expect(stdout).toContain('No majority: 1 of 3 answers. Start ');
+  expect(stdout).toMatch(/No quorum: 1 of 3 .*raftbeat recover/);
 });
 
 test('state exits with 1 when peers know different leaders', async () => {
@@ -96,7 +99,8 @@ test('state --json prints the same for machines', async () => {
   expect(code).toBe(1);
   expect(JSON.parse(stdout)).toEqual({
     ok: false,
-    health: `${ip} leads alone`,
+    health: expect.stringContaining('only voter'),
+    failuresTolerated: 0,
     leader: ip,
     term: 1,
     problems: [expect.stringContaining(gone)],
@@ -104,7 +108,14 @@ test('state --json prints the same for machines', async () => {
       {
         ...{ url: `http://${ip}`, reachable: true, ip, state: 'LEADER', term: 1, leader: ip, isLeader: true },
         ...{ rejoining: false, votes: true, revision: { term: 1, seq: 1 }, members: [ip] },
-        health: { ok: true, text: `${ip} leads alone` },
+        health: {
+          ok: true,
+          text: expect.stringContaining('only voter'),
+          failuresTolerated: 0,
+          missing: [],
+          nonVoting: [],
+          eventLoopDelay: null,
+        },
       },
       { url: gone, reachable: false, problem: expect.stringContaining('ECONNREFUSED') },
     ],

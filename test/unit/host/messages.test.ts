@@ -88,7 +88,16 @@ test('a node refuses what only hosts take', async () => {
 test('a host reports how many groups it takes part in, and how many of them it leads', async () => {
   const hosts = new HostLab([A, B, C], { groups: 30 });
   await hosts.spread();
-  expect(await hosts.network.receive(A, { type: 'state' })).toEqual({ ip: A, groups: 30, leads: 10 });
+  expect(await hosts.network.receive(A, { type: 'state' })).toEqual({
+    ip: A,
+    groups: 30,
+    leads: 10,
+    leaderless: 0,
+    rejoining: false,
+    startupWaitMs: 0,
+    members: [A, B, C].map((ip) => ({ ip, priority: 1, observer: false })),
+    health: hosts.site(A).raft.metrics().health,
+  });
 });
 
 describe('beats', () => {

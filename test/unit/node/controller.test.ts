@@ -433,7 +433,7 @@ function expectValid(request: unknown, reply: RaftReply): void {
   else if (type === 'leader') expect(Object.keys(sent)).toEqual(['leader']);
   else if (type === 'metrics') expect(sent).toMatchObject({ isRunning: true, received: expect.any(Object) });
   else
-    expect(Object.keys(sent).filter((key) => key !== 'leaseMs' && key !== 'health')).toEqual([
+    expect(Object.keys(sent).filter((key) => !['leaseMs', 'health', 'startupWaitMs'].includes(key))).toEqual([
       ...['ip', 'state', 'term', 'leader', 'isLeader', 'rejoining', 'votes', 'peers'],
     ]);
 }

@@ -71,7 +71,7 @@ test('A stranger that lists this cluster is named with both lists, and its leade
   const { term } = await clock.during(node.waitForLeader());
   const named = () => run.warnings.find(({ code }) => code === 'STRANGER')?.message;
   await clock.until(() => named() !== undefined);
-  expect(named()).toMatch(/^c:1 .* it lists c:1, a:1, b:1; this peer lists a:1, b:1\./);
+  expect(named()).toMatch(/^c:1 .* it lists c:1, a:1, b:1; this node lists a:1, b:1\./);
   expect(node.leader?.term).toBe(term);
 });
 

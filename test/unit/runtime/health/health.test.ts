@@ -38,6 +38,7 @@ const assess = (overrides: Partial<HealthInput>) =>
     role: 'leader',
     headline: '',
     isHost: false,
+    startupWaitMs: 0,
     jobFaults: [],
     self: up('a'),
     peers: [],
@@ -96,6 +97,7 @@ describe('without a leader', () => {
     ],
     [/No quorum: 1 of 3 .*reconnect c\./, true, { peers: [wiped('b'), down('c')] }],
     [/No election can succeed/, true, { peers: [wiped('b'), wiped('c')] }],
+    [/startup wait for another 400 ms/, false, { startupWaitMs: 400, peers: [up('b')] }],
     [/same secret/, false, { peers: [down('b', 'UNAUTHORIZED')] }],
     [/priority 0/, false, { self: witness('a'), peers: [witness('b'), down('c')] }],
     [
