@@ -1,43 +1,54 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { posix, sep } from 'node:path';
 import { expect, test } from 'vitest';
 
-const source = fileURLToPath(new URL('../../src/', import.meta.url));
+const source = new URL('../../src/', import.meta.url);
 
-/** Each file of `src`, and which others it imports, types too. */
+/** The files that each source file imports, including for types only. */
 const imports = new Map(
   readdirSync(source, { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.ts'))
+    .map((file) => file.replaceAll(sep, '/'))
     .map((file) => {
-      const found = readFileSync(join(source, file), 'utf8').matchAll(/(?:from|import\() ?'(\.[^']+)\.js'/g);
-      return [file, [...found].map(([, to]) => `${join(dirname(file), to as string)}.ts`)];
+      const found = readFileSync(new URL(file, source), 'utf8').matchAll(
+        /(?:from|import\(?) ?'(\.[^']+)\.js'/g,
+      );
+      return [file, [...found].map(([, to]) => `${posix.join(posix.dirname(file), to as string)}.ts`)];
     }),
 );
 
-/** From the innermost outwards; those of one row know each other as little as they can. */
-const ROOMS = [
-  'core',
-  'wire',
-  'runtime node',
-  'host',
-  'transports stores discovery observe',
-  'testing',
-  'cli',
+/** From the bottom up, as in src/README.md. */
+const LAYERS = [
+  ['core'],
+  ['wire'],
+  ['runtime'],
+  ['node', 'host'],
+  ['stores', 'discovery', 'observe'],
+  ['transports'],
+  ['env', 'replicas'],
+  ['schedule'],
+  ['testing', 'cli', 'index.ts'],
 ];
-const roomOf = (file: string): number =>
-  ROOMS.findIndex((room) => room.split(' ').includes(file.split('/')[0] as string));
+const folderOf = (file: string) => file.split('/')[0] as string;
+const layerOf = (file: string) => LAYERS.findIndex((layer) => layer.includes(folderOf(file)));
 
-test('Nothing imports what stands further outside', () => {
-  for (const [file, others] of imports)
-    for (const other of roomOf(file) < 0 ? [] : others)
-      expect(roomOf(other), `${file} imports ${other}`).toBeLessThanOrEqual(roomOf(file));
+test('every source file belongs to a layer', () => {
+  expect([...imports.keys()].filter((file) => layerOf(file) < 0)).toEqual([]);
 });
 
-test('No imports go in a circle', () => {
+test('a file imports only from its own folder and from lower layers', () => {
+  const violations = [...imports].flatMap(([file, targets]) =>
+    targets
+      .filter((target) => folderOf(target) !== folderOf(file) && layerOf(target) >= layerOf(file))
+      .map((target) => `${file} imports ${target}`),
+  );
+  expect(violations).toEqual([]);
+});
+
+test('there are no import cycles', () => {
   const done = new Set<string>();
   const visit = (file: string, path: readonly string[]): void => {
-    expect(path, 'a circle').not.toContain(file);
+    expect(path, 'an import cycle').not.toContain(file);
     if (done.has(file)) return;
     for (const other of imports.get(file) ?? []) visit(other, [...path, file]);
     done.add(file);

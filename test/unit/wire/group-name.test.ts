@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { GROUP_NAME, isGroupName } from '../../../src/wire/group-name.js';
+import { GROUP_NAME, isGroupName } from '../../../src/wire/limits.js';
 
 test('the name of a group is a text of 1 to 256 characters without control characters', () => {
   expect(GROUP_NAME).toBe('a text of 1 to 256 characters without control characters');
