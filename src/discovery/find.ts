@@ -7,55 +7,55 @@ import { checkOption, RaftError } from '../core/errors.js';
 import { checkIp, checkMember } from '../core/membership.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
 
-/** A peer that was found. */
+/** A peer returned by a lookup. */
 export interface FoundPeer {
-  /** Its name, which stays the same wherever it runs. */
+  /** The node id, which stays the same when the node moves. */
   readonly ip: string;
-  /** Where it can be reached now: `host:port` or `[v6]:port`. */
+  /** The current address: `host:port` or `[v6]:port`. */
   readonly address: string;
-  /** Whether it only observes. `follow` then gives it no vote. @default false */
+  /** If true, `follow` adds the peer without promoting it to a voter. @default false */
   readonly observer?: boolean;
 }
 
-/** Finds all present peers. A text is both the name and the address of a peer. */
+/** Looks up all current peers. A plain string serves as both node id and address. */
 export interface Find {
   (): Promise<readonly (string | FoundPeer)[]>;
-  /** Calls `changed` if it is worth looking before the next look is due. Returns a function that ends this. @default none */
+  /** Subscribes to changes; calling `changed` triggers an early lookup. Returns an unsubscribe function. @default none */
   readonly watch?: (changed: () => void) => () => void;
 }
 
-/** The part of a `Resolver` of `node:dns/promises` that is used here. */
+/** The methods that discovery needs from a `node:dns/promises` `Resolver`. */
 export interface DnsResolver {
   resolve4(name: string): Promise<readonly string[]>;
   resolve6(name: string): Promise<readonly string[]>;
   resolveSrv(name: string): Promise<readonly SrvRecord[]>;
 }
 
-/** Options of functions that ask the DNS. */
+/** Options for {@link byAddress} and {@link bySrv}. */
 export interface DnsOptions {
   /**
-   * The resolver to ask.
+   * A custom resolver.
    *
-   * @default the DNS servers of the system, as configured at each look
+   * @default the system's DNS servers, reread for each lookup
    */
   readonly resolver?: DnsResolver;
 }
 
-/** Creates a resolver for one look: a resolver reads the configuration of the system only once, when it is created. */
+/** Each lookup gets a new resolver, because a resolver reads the system configuration only when it is created. */
 function newResolver(): DnsResolver {
   return new Resolver({ timeout: 1_000, tries: 3 });
 }
 
 /**
- * Finds a peer at each address of `name` (`A` and `AAAA` records), at `port`. The address is also its name. Use it for machines that keep
- * their addresses. Where they change, as those of pods do, use {@link bySrv}.
+ * Finds one peer per `A` or `AAAA` record of `name`. The address and `port` also form the node id, so use this only where
+ * addresses are stable. For Kubernetes pods, use {@link bySrv}.
  *
  * @throws RaftError `BAD_OPTION` unless `port` is an integer from 1 to 65535
  */
 export function byAddress(name: string, port: number, { resolver }: DnsOptions = {}): Find {
   const isPort = Number.isInteger(port) && port > 0 && port < 65_536;
   checkOption('port', isPort, 'an integer from 1 to 65535', port);
-  /** Whether queries for `A`, and for `AAAA`, were ever answered. Some DNS servers never answer one of them. */
+  /** Whether an `A` and an `AAAA` query have ever been answered. Some DNS servers always ignore one of the two types. */
   const areAnswered = [false, false];
   return () =>
     search(name, async (full) => {
@@ -77,9 +77,9 @@ export function byAddress(name: string, port: number, { resolver }: DnsOptions =
 }
 
 /**
- * Finds a peer for each `SRV` record of `name`. The peer's name is the first label of the target, and its address is the target, which is
- * looked up at each connection. It finds the pods of a Kubernetes StatefulSet by their headless service:
- * `_raft._tcp.billing.default.svc.cluster.local` gives `billing-0`, `billing-1`, ...
+ * Finds one peer per `SRV` record of `name`. The node id is the first label of the target, and the target is resolved for each
+ * new connection. With the headless service of a Kubernetes StatefulSet, `_raft._tcp.billing.default.svc.cluster.local` yields
+ * `billing-0`, `billing-1` and so on.
  */
 export function bySrv(name: string, { resolver }: DnsOptions = {}): Find {
   return () =>
@@ -93,15 +93,15 @@ export function bySrv(name: string, { resolver }: DnsOptions = {}): Find {
 }
 
 /**
- * Finds the peers in a JSON file: `["a:7001", { "ip": "b", "address": "10.0.0.2:7001" }]`. The file is watched, so that changes are found at
- * once.
+ * Reads peers from a JSON file, and watches it for changes.
+ * Example: `["a:7001", { "ip": "b", "address": "10.0.0.2:7001" }]`
  */
 export function byFile(path: string): Find {
   const find = async (): Promise<readonly FoundPeer[]> => {
-    // Editors of Windows begin a file with a byte-order mark.
+    // Some Windows editors add a byte order mark.
     const text = (await readFile(path, 'utf8')).replace(/^\uFEFF/, '');
     const list = parse(path, text);
-    if (!Array.isArray(list)) throw new RaftError('BAD_OPTION', `${path}:1: expected a list of peers`);
+    if (!Array.isArray(list)) throw new RaftError('BAD_OPTION', `${path}:1: expected a JSON array of peers`);
     return list.map((found) => {
       try {
         return checkFound(found);
@@ -124,7 +124,7 @@ export function checkFound(found: string | FoundPeer): FoundPeer {
   return { ip, address: checkIp('address', address), observer };
 }
 
-/** @throws RaftError `BAD_OPTION` naming the line */
+/** @throws RaftError `BAD_OPTION` with the line number */
 function parse(path: string, text: string): unknown {
   try {
     return JSON.parse(text);
@@ -139,7 +139,7 @@ function lineAfter(before: string): number {
   return before.split('\n').length;
 }
 
-/** The error codes for a name without records. Any other error leaves open what the name has. */
+/** These codes mean that the name has no records. Any other error is inconclusive. */
 const NONE: readonly unknown[] = ['ENOTFOUND', 'ENODATA'];
 
 function isNone(error: unknown): boolean {
@@ -147,8 +147,8 @@ function isNone(error: unknown): boolean {
 }
 
 /**
- * Calls `ask` with each full name that `name` may have in the search domains of the system, until one has records. In a pod, for example,
- * `billing` is the service of that name in the same namespace.
+ * Queries `name` in each of the system's search domains until one has records. In a pod, for example, `billing` resolves to the
+ * service in the same namespace.
  */
 async function search<T>(name: string, ask: (full: string) => Promise<readonly T[]>): Promise<readonly T[]> {
   let none: unknown;
@@ -165,7 +165,7 @@ async function search<T>(name: string, ask: (full: string) => Promise<readonly T
   return [];
 }
 
-/** As resolv.conf(5) says, a name with fewer dots than `ndots` is looked up in the search domains first. */
+/** Per resolv.conf(5), a name with fewer than `ndots` dots is tried in the search domains first. */
 async function candidatesOf(name: string): Promise<readonly string[]> {
   if (name.endsWith('.')) return [name];
   const text = await readFile('/etc/resolv.conf', 'utf8').catch(() => '');
@@ -175,12 +175,12 @@ async function candidatesOf(name: string): Promise<readonly string[]> {
   return name.split('.').length > Number(ndots) ? [name, ...full] : [...full, name];
 }
 
-/** The link that a Kubernetes volume replaces when any of its files changes. */
+/** The symbolic link that Kubernetes swaps when it updates a mounted ConfigMap or Secret. */
 const VOLUME_DATA = '..data';
 
 /**
- * Calls `changed` whenever the file at `path` may have changed or been replaced. Returns a function that ends this. Some systems do not report
- * changes, so also look at the file now and then.
+ * Calls `changed` when the file may have been modified or replaced, and returns an unsubscribe function. Watching is best
+ * effort: periodic lookups cover file systems that do not support it.
  */
 function watchFile(path: string, changed: () => void): () => void {
   const names: readonly (string | null)[] = [basename(path), VOLUME_DATA, null];

@@ -10,11 +10,11 @@ import { type Discovery, STALLED_AFTER_MS } from './discovery.js';
 
 const debug = createDebug('raftbeat:discovery');
 
-/** The options of {@link follow}. */
+/** Options for {@link follow}. */
 export interface FollowOptions extends WaitOptions {
   /**
-   * After how many ms a member is removed that is no longer found. More than 0. That nobody finds a peer does not prove that it is gone, so
-   * choose a longer time than any restart takes.
+   * Removes a member once lookups have not returned it for this many ms; must be positive. A restarting node may disappear from
+   * lookups too, so choose a value well above your longest restart.
    *
    * @default members are never removed
    */
@@ -22,11 +22,13 @@ export interface FollowOptions extends WaitOptions {
 }
 
 /**
- * Changes the members of a cluster with a registry to match the peers that are found, until the node stops or `signal` is aborted. The leader
- * adds new peers, gives them a vote when they have caught up, and removes those that are away for too long, one change at a time. Start new
- * peers with `members: []`. A change that fails is tried again after the next look.
+ * Keeps the membership in sync with `discovery` until the node stops or `signal` is aborted. Requires the registry. One change
+ * at a time, the leader adds new peers, promotes them once they have caught up, and removes members according to
+ * `removeAfterMs`. Start new nodes with `members: []`.
  *
- * @throws RaftError `BAD_OPTION`; `NOT_RUNNING` if the discovery is closed while this peer leads
+ * A failed change is retried after each lookup. If it still fails after 30 s, the node emits a `DISCOVERY_STALLED` warning.
+ *
+ * @throws RaftError `BAD_OPTION`; `NOT_RUNNING` if the discovery is closed while this node is the leader
  */
 export async function follow(
   raft: RaftNode,
@@ -35,7 +37,7 @@ export async function follow(
 ): Promise<void> {
   checkUnknownOptions('follow', unknown);
   const isWait = typeof removeAfterMs === 'number' && removeAfterMs > 0;
-  checkOption('removeAfterMs', isWait, 'a number above 0', removeAfterMs);
+  checkOption('removeAfterMs', isWait, 'a positive number', removeAfterMs);
   const lead = async ({ signal: over }: LeaderContext): Promise<void> => {
     const lastFound = new Map<string, number>();
     const warnAt = new Map<string, number>();
@@ -50,10 +52,10 @@ export async function follow(
   await raft.whileLeader(lead, signal === undefined ? {} : { signal });
 }
 
-/** A change of the members, named after the method of the node that makes it. */
+/** A membership change; `action` is the `RaftNode` method to call. */
 type Change = Pick<MembersRequest, 'action' | 'ip'>;
 
-/** Returns the remaining changes, the most urgent first. All members count as found when this leadership begins. */
+/** Returns the pending changes, most urgent first. A new leader starts every member's removal timer from zero. */
 function wanted(
   { ip: self, members }: RaftNode,
   discovery: Discovery,

@@ -27,7 +27,7 @@ import { checkOwner, isStoredState, stateOf } from './stored-state.js';
 
 const FORMAT = 1;
 const HEAD = 'store';
-/** How many datums to read before other work of the process has its turn. */
+/** Loading yields to the event loop after this many datums. */
 const READ_AT_ONCE = 1_000;
 /** How long to wait for the reason of a failed commit. For some error numbers, lmdb never reports one. */
 const COMMIT_ERROR_WAIT_MS = 1_000;
@@ -35,15 +35,15 @@ const COMMIT_ERROR_WAIT_MS = 1_000;
 const INITIAL_BYTES = 256 * 1024;
 const MAGIC = { at: 24, bytes: Buffer.from([0xde, 0xc0, 0xef, 0xbe]) };
 
-/** The entry that describes all others. */
+/** The store's metadata record. */
 interface Head extends StoredState {
   readonly format: number;
   readonly ip: string;
-  /** The base without its datums; null until data is saved. */
+  /** The snapshot's metadata; null until data is first saved. */
   readonly base: Omit<Base, 'datums'> | null;
 }
 
-/** An open database: its head, the datums of the base by the hash of their key, and the batches of the tail by their seq. */
+/** An open database. `datums` is the snapshot, indexed by key hash; `tail` is the log, indexed by sequence number. */
 interface Opened {
   readonly ip: string;
   readonly root: RootDatabase<string, string>;
@@ -56,22 +56,20 @@ interface Opened {
 }
 
 /**
- * Keeps a peer's state and data in its own LMDB database, one file. Needs the package `lmdb`. Each save is one transaction, and durable when
- * it resolves. It also moves the batches that were committed before from the tail into the base.
+ * Stores a node's term, vote and registry data in a dedicated LMDB file. Requires the `lmdb` package. Each save is one durable
+ * transaction. Locking works as in `FileStore`.
  *
- * The danger: LMDB protects its file against crashes, not against damage. It has no checksums, and a damaged file can end the process. Where
- * that matters, use `FileStore`.
- *
- * While open, it holds the lock file `<path>.lock`, with the rules and limits of `FileStore`.
+ * LMDB survives crashes but has no checksums, and a corrupt file can crash the process. It also reads through a memory map, so
+ * a stalled volume can block the event loop. Use it on local disks only, or use `FileStore`.
  */
 export class LmdbStore implements RaftStore {
   readonly durable = true;
   readonly #place: LockedPlace<Opened>;
 
   /**
-   * @param path the database file; `open` creates its directory if it is missing. The store also uses `<path>-lock`, and names that begin
-   *   with `<path>.lock`
-   * @throws RaftError `BAD_OPTION` unless the path is a string that is not empty
+   * @param path the database file. `open` creates missing parent directories. The store also uses `<path>-lock` and names
+   *   starting with `<path>.lock`.
+   * @throws RaftError `BAD_OPTION` for an empty path
    */
   constructor(path: string) {
     this.#place = new LockedPlace(path);
@@ -83,10 +81,10 @@ export class LmdbStore implements RaftStore {
   }
 
   /**
-   * Locks the database and reads it. Everything that it returns is durable.
+   * Locks and loads the database. The result is durable.
    *
-   * @returns what was saved last, or null if nothing was
-   * @throws RaftError `STORE_IN_USE` naming the process that holds it (even if this very store is open), `STORE_CORRUPT`,
+   * @returns the last saved state, or null for a new store
+   * @throws RaftError `STORE_IN_USE` with the owner's pid (even if this instance is the owner), `STORE_CORRUPT`,
    *   `STORE_MISMATCH`, `STORE_TOO_NEW`, `STORE_FAILED`
    */
   open(ip: string, lost?: (error: RaftError) => void): Promise<Stored | null> {
@@ -94,17 +92,17 @@ export class LmdbStore implements RaftStore {
   }
 
   /**
-   * Writes state and data in one transaction; resolves when that is durable.
+   * Writes the state and data in one transaction, and resolves once it is durable.
    *
-   * @throws RaftError `STORE_FAILED`, also if the store is not open or has lost its lock, and always after a save has failed;
-   *   `INTERNAL` if saves overlap, if `state` is out of bounds, or if `data` would remove committed batches or leave a gap
+   * @throws RaftError `STORE_FAILED` on an I/O error, if the store is closed or has lost its lock, or after a failed save;
+   *   `INTERNAL` if saves overlap, `state` is invalid, or `data` would drop committed batches or leave a gap
    */
   save(state: StoredState, data?: DataChanges): Promise<void> {
     return this.#place.save(state, data, async (opened, kept, changes) => {
       if (opened.failure !== null) throw unsound(this.path, opened.failure);
       if (changes !== null) checkChanges(changes, opened.committedSeq, opened.lastSeq);
       try {
-        // Only a child transaction is undone if something throws in it.
+        // lmdb rolls back on an exception only in a child transaction.
         await committed(opened.root.childTransaction(() => write(opened, kept, changes)));
       } catch (cause) {
         opened.failure = cause;
@@ -113,16 +111,16 @@ export class LmdbStore implements RaftStore {
     });
   }
 
-  /** Notes which batches are committed. The next save moves them into the base. */
+  /** Marks batches up to `seq` as committed. The next save applies them to the snapshot. */
   fold(seq: number): void {
     const { opened } = this.#place;
     if (opened !== null) opened.committedSeq = Math.max(opened.committedSeq, Math.min(seq, opened.lastSeq));
   }
 
   /**
-   * Closes the database and removes the lock, after all earlier calls are done.
+   * Waits for pending calls, closes the database and releases the lock.
    *
-   * @throws RaftError `STORE_FAILED`, after the store is closed
+   * @throws RaftError `STORE_FAILED`; the store is still closed
    */
   close(): Promise<void> {
     return this.#place.close(({ root }) => root.close());
@@ -131,7 +129,7 @@ export class LmdbStore implements RaftStore {
   async #load(ip: string): Promise<readonly [Opened, Stored | null]> {
     await refuseOtherFiles(this.path);
     await checkSpaceToCreate(this.path);
-    // Without `overlappingSync` a commit is durable before anybody can read it.
+    // With `overlappingSync`, a commit would resolve before it is durable.
     const root = openDatabase<string, string>(this.path, {
       noSubdir: true,
       encoding: 'string',
@@ -140,7 +138,7 @@ export class LmdbStore implements RaftStore {
       eventTurnBatching: false,
     });
     try {
-      // Read this first, before anything is created in the database.
+      // Check the format and owner before modifying the database.
       const head = readHead(root, this.path, ip);
       const datums = root.openDB<string, string>('datums', { encoding: 'string' });
       const tail = root.openDB<string, number>('tail', { encoding: 'string' });
@@ -154,7 +152,7 @@ export class LmdbStore implements RaftStore {
   }
 
   async #read(opened: Opened, head: Head): Promise<Stored> {
-    // The last commit of a process that was killed may be readable, but not durable yet. Another commit makes it durable.
+    // A killed process's last commit may be readable but not durable. Another commit syncs it.
     await committed(opened.root.put(HEAD, JSON.stringify(head)));
     if (head.base === null) return stateOf(head);
     const data = await readData(opened, head.base, this.path);
@@ -185,11 +183,11 @@ async function committed(commit: Promise<unknown>): Promise<void> {
   }
 }
 
-/** LMDB would end the process if it opened another kind of file, or an incomplete one. */
+/** LMDB crashes the process when it opens an unrelated or truncated file. */
 async function refuseOtherFiles(path: string): Promise<void> {
   const beginning = await readFileOrNull(path, MAGIC.at + MAGIC.bytes.length);
   if (beginning === null || beginning.subarray(MAGIC.at).equals(MAGIC.bytes)) return;
-  throw corrupt(path, 'it is not an LMDB database, or not a complete one');
+  throw corrupt(path, 'it is truncated or not an LMDB database');
 }
 
 /** LMDB crashes the process if the disk fills up while it creates its files, so try an ordinary write first. */
@@ -209,12 +207,13 @@ function readHead(root: RootDatabase<string, string>, path: string, ip: string):
   if (text === undefined) return null;
   const head = JSON.parse(text) as Head;
   checkFormat(path, head.format, FORMAT);
-  if (typeof head.ip !== 'string' || !isStoredState(head)) throw corrupt(path, 'a field is out of bounds');
+  if (typeof head.ip !== 'string' || !isStoredState(head))
+    throw corrupt(path, 'a field has an invalid value');
   checkOwner(path, head.ip, ip);
   return head;
 }
 
-/** Reads the data, between other work. */
+/** Loads the data, yielding to the event loop regularly. */
 async function readData(
   { datums, tail }: Opened,
   base: NonNullable<Head['base']>,
@@ -230,11 +229,11 @@ async function readData(
   const batches = [...tail.getRange()].map(({ value }) => JSON.parse(value) as Batch);
   const { seq } = base.revision;
   const isGapless = batches.every(({ revision }, at) => revision.seq === seq + 1 + at);
-  if (!isGapless) throw corrupt(path, 'its tail has a gap');
+  if (!isGapless) throw corrupt(path, 'its log has a gap');
   return { base: { ...base, datums: map }, tail: batches };
 }
 
-/** Writes state and data, within a transaction. If that fails, `opened` must not be used any more. */
+/** Must run inside a transaction. If the transaction fails, `opened` is no longer valid. */
 function write(opened: Opened, state: StoredState, changes: OwnChanges | null): void {
   const { ip, root, tail } = opened;
   const { base, cutFrom = Infinity, append = [] } = changes ?? {};
@@ -248,7 +247,7 @@ function write(opened: Opened, state: StoredState, changes: OwnChanges | null): 
   root.putSync(HEAD, JSON.stringify({ format: FORMAT, ip, ...state, base: opened.base } satisfies Head));
 }
 
-/** Moves the committed batches of the tail into the base. */
+/** Applies the log's committed batches to the snapshot. */
 function fold(opened: Opened): void {
   const { tail, datums, committedSeq } = opened;
   for (let seq = (opened.base?.revision.seq ?? 0) + 1; seq <= committedSeq; seq += 1) {
@@ -274,7 +273,7 @@ function replace(opened: Opened, { revision, stampFloor, datums }: Base): void {
   opened.lastSeq = revision.seq;
 }
 
-/** Keys of LMDB are short and in UTF-8. The keys of datums may be neither. */
+/** LMDB keys must be short and valid UTF-8, which registry keys need not be. */
 function hashOf(key: string): string {
   return createHash('sha256').update(JSON.stringify(key)).digest('base64url');
 }

@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path';
 import { assert, checkOption, RaftError } from '../core/errors.js';
 import type { StoredState } from '../core/outputs.js';
 import type { DataChanges } from '../core/registry/datum.js';
+import { reasonOf } from '../runtime/reason.js';
 import { copyChanges, type OwnChanges } from '../runtime/store/registry-state.js';
 import { makeDirectory, patiently } from './file/files.js';
 import { FileLock } from './lock.js';
@@ -10,28 +11,28 @@ import { resolveStorePath } from './paths.js';
 import { isStoredState, stateOf } from './stored-state.js';
 
 /**
- * A place on disk that only one store of one process uses at a time, thanks to the lock file `<path>.lock`. Its calls run one after the
- * other, because the lock must not be released while a save still runs.
+ * Gives one store exclusive use of a path through the lock file `<path>.lock`. Calls are serialized, so that the lock is never
+ * released during a save.
  */
 export class LockedPlace<Opened> {
   readonly path: string;
-  /** The contents while it is open. */
+  /** The store's open resources; null while it is closed. */
   opened: Opened | null = null;
   #lock: FileLock | null = null;
   #saving = false;
   #last: Promise<unknown> = Promise.resolve();
 
-  /** @throws RaftError `BAD_OPTION` unless `path` is a string that is not empty */
+  /** @throws RaftError `BAD_OPTION` unless `path` is a non-empty string */
   constructor(path: string) {
-    checkOption('path', isPath(path), 'the path of a file', path);
+    checkOption('path', isPath(path), 'a file path', path);
     this.path = resolveStorePath(path);
   }
 
   /**
-   * Locks the place and loads it. Creates its directory if that is missing.
+   * Creates the parent directory, acquires the lock and calls `load`.
    *
-   * @param lost called if another process takes the place over
-   * @throws RaftError `STORE_IN_USE` naming the process that holds it, `STORE_FAILED`, or an error of `load`
+   * @param lost called if the lock is removed or taken over
+   * @throws RaftError `STORE_IN_USE` with the owner's pid, `STORE_FAILED`, or an error from `load`
    */
   open<T>(
     load: (checkLock: () => Promise<void>) => Promise<readonly [Opened, T]>,
@@ -55,9 +56,9 @@ export class LockedPlace<Opened> {
   }
 
   /**
-   * Saves a state and data by `write`, which gets copies of both, so that the caller may change its own.
+   * Calls `write` with copies of the state and data, so that the caller may reuse its objects.
    *
-   * @throws RaftError `STORE_FAILED`, `INTERNAL` if saves overlap or `state` is out of bounds, or an error of `write`
+   * @throws RaftError `STORE_FAILED`, `INTERNAL` if saves overlap or `state` is invalid, or an error from `write`
    */
   async save(
     state: StoredState,
@@ -65,7 +66,7 @@ export class LockedPlace<Opened> {
     write: (opened: Opened, state: StoredState, changes: OwnChanges | null) => Promise<void>,
   ): Promise<void> {
     assert(!this.#saving, 'saves do not overlap');
-    assert(isStoredState(state), 'a state to be saved is within its bounds');
+    assert(isStoredState(state), 'the state to save is valid');
     const kept = stateOf(state);
     const changes = data === undefined ? null : copyChanges(data);
     this.#saving = true;
@@ -77,9 +78,9 @@ export class LockedPlace<Opened> {
   }
 
   /**
-   * Does `work` after all earlier calls, if the place is open and the lock still held.
+   * Runs `work` after all pending calls, provided that the store is open and still holds the lock.
    *
-   * @throws RaftError `STORE_FAILED`, or an error of `work`
+   * @throws RaftError `STORE_FAILED`, or an error from `work`
    */
   write(work: (opened: Opened) => Promise<void>): Promise<void> {
     return this.#take('save', async () => {
@@ -91,9 +92,9 @@ export class LockedPlace<Opened> {
   }
 
   /**
-   * Calls `letGo` and removes the lock, after all earlier calls are done.
+   * Waits for pending calls, calls `dispose` and releases the lock.
    *
-   * @throws RaftError `STORE_FAILED`, after the place is closed
+   * @throws RaftError `STORE_FAILED`; the store is still closed
    */
   close(letGo: (opened: Opened) => Promise<void>): Promise<void> {
     return this.#take('close', async () => {
@@ -122,7 +123,7 @@ export class LockedPlace<Opened> {
       const isDirectory = what === 'open' && (await stat(this.path).catch(() => null))?.isDirectory();
       const reason = isDirectory
         ? `it is a directory, but the store needs a file path, such as ${join(this.path, 'raft')}`
-        : String(cause);
+        : reasonOf(cause);
       throw new RaftError('STORE_FAILED', `cannot ${what} ${this.path}: ${reason}`, { cause });
     });
     this.#last = result.catch(() => {});

@@ -12,19 +12,19 @@ const FORMAT = 1;
 const SUFFIX = '.datum.json';
 
 /**
- * Keeps each datum of original Nacos peers in a file, as the original does. The name of the file is a hash of the key. A crash leaves the
- * former datum or the new one. The danger: nothing locks the directory, so give each peer its own one, beside its `FileStore`.
+ * Stores each Nacos datum in its own file, named by a hash of the key and replaced atomically. The directory is not locked, so
+ * give each node its own, on the same volume as its `FileStore`.
  */
 export class NacosDatumFiles implements NacosDatumStore {
   /** The absolute path of the directory. */
   readonly path: string;
 
   /**
-   * @param path a directory for nothing else; `open` creates it if it is missing
-   * @throws RaftError `BAD_OPTION` unless the path is a string that is not empty
+   * @param path a dedicated directory, created by `open` if necessary
+   * @throws RaftError `BAD_OPTION` for an empty path
    */
   constructor(path: string) {
-    checkOption('path', isPath(path), 'the path of a directory', path);
+    checkOption('path', isPath(path), 'a directory path', path);
     this.path = resolveStorePath(path);
   }
 
@@ -55,13 +55,13 @@ export class NacosDatumFiles implements NacosDatumStore {
   async #read(file: string): Promise<NacosDatum> {
     const path = join(this.path, file);
     const raw = parse(await readFile(path, 'utf8'));
-    // Files of version 0.1.0 have no format.
+    // Version 0.1.0 wrote no format number.
     checkFormat(path, raw?.format ?? FORMAT, FORMAT);
     const datum = datumIn(raw);
     if (datum !== null && this.#placeOf(datum.key) === path) return datum;
     throw new RaftError(
       'STORE_CORRUPT',
-      `${path} cannot be trusted: it is not a datum, or not the one of its name`,
+      `${path} is corrupt: the datum is malformed or does not match the file name`,
     );
   }
 

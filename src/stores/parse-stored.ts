@@ -1,10 +1,10 @@
-/** Where a key or a value begins that has at most ten characters, or that could be taken for a padded one. */
+/** Matches the start of a key or value that has at most ten characters, or whose leading space would look like padding. */
 const TO_PAD = /"(?:key|value)":"(?= |(?:[^"\\]|\\.){0,10}")/g;
 const PADDING = ' '.repeat(11);
 
 /**
- * Parses JSON that a store has written. `JSON.parse` enters each text of up to ten characters in one table for the whole process, and
- * with a million of them that table takes 90 ms to grow. So short keys and values are padded while they are parsed.
+ * Parses JSON written by a store. V8's `JSON.parse` interns every string of up to ten characters, and growing the string table
+ * blocks for 90 ms at a million entries. Short keys and values are therefore padded during parsing.
  */
 export function parseStored(json: string): unknown {
   const padded = json.replace(TO_PAD, `$&${PADDING}`);

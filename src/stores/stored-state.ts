@@ -5,7 +5,7 @@ import { isSameIp } from '../core/spelling.js';
 /** @throws RaftError `STORE_MISMATCH` unless the store at `path` belongs to `ip` */
 export function checkOwner(path: string, owner: string, ip: string): void {
   if (isSameIp(owner, ip)) return;
-  const remedy = 'correct the path of the store, or the ip';
+  const remedy = 'check the store path and the `ip` option';
   throw new RaftError('STORE_MISMATCH', `${path} belongs to ${owner}, not to ${ip}: ${remedy}`, {
     ip: owner,
   });

@@ -11,11 +11,11 @@ import { MAX_KEY_LENGTH } from './data.js';
 import { REFUSALS, replyFields } from './error-reply.js';
 import { Fields, readPeer } from './fields.js';
 
-/** The most keys in one beat. Original peers name all their keys, two for each service. */
+/** The maximum number of keys in a heartbeat. Nacos lists all keys, two per service. */
 export const MAX_DATUMS = 100_000;
 
 /**
- * Reads a request to publish, whether it came from another peer or from a caller.
+ * Validates a publish from a peer or a local caller.
  *
  * @throws RaftError `BAD_REQUEST` naming the field
  */
@@ -24,22 +24,22 @@ export function decodePublish(raw: unknown): NacosPublish {
   return { ...readKey(fields), value: fields.json('value') };
 }
 
-/** Reads the answer to `nacosGet`. As in the original, a datum that is wrong is ignored, and its key is asked for again. */
+/** Decodes a `nacosGet` reply. As in Nacos, a malformed datum is skipped and fetched again later. */
 export function decodeNacosDatumsReply(raw: unknown): NacosDatumsReply {
   return { datums: replyFields(raw).maybe('datums', MAX_DATUMS, readDatum) };
 }
 
-/** Reads an answer that says nothing but that the request was done. */
+/** Decodes a plain acknowledgement. */
 export function decodeDoneReply(raw: unknown): NacosDoneReply {
   const fields = replyFields(raw, FORWARD_REFUSALS);
   if (!fields.boolean('done')) throw new RaftError('BAD_REPLY', 'reply.done: expected true');
   return { done: true };
 }
 
-/** Further reasons why a forwarded request can fail at the leader. */
+/** The errors that the leader may return for a forwarded request. */
 const FORWARD_REFUSALS: ReadonlySet<string> = new Set<RaftErrorCode>([...REFUSALS, 'TIMEOUT', 'UNREACHABLE']);
 
-/** Reads a request that exists only under the rules of Nacos. */
+/** Decodes a request type that exists only with `rules: 'nacos'`. */
 export function readNacosRequest(type: NacosRequest['type'], fields: Fields): NacosRequest {
   switch (type) {
     case 'nacosGet':

@@ -24,15 +24,15 @@ import type {
 } from './messages.js';
 import { checkPublish } from './values.js';
 
-/** By how much each publication raises the term. */
+/** Each publish adds this much to the term. */
 const TERM_STEP = 100;
-/** How many ms a publication waits for a majority. */
+/** How long a publish waits for a quorum. */
 const PUBLISH_TIMEOUT_MS = 5_000;
-/** After how many beats in a row with missing data to warn the operator. Most data arrives before the next beat. */
+/** Warn if data is still missing after this many heartbeats. It normally arrives before the next one. */
 const PATIENT_BEATS = 3;
-/** How many failed requests to split in half and repeat between two beats. */
+/** The maximum number of failed fetches to split and retry per heartbeat. */
 const MAX_HALVED = 100;
-/** Errors of a peer that did not answer at all: another request would fail as well. */
+/** Errors that mean the peer did not respond at all, so a different request would fail too. */
 export const NO_RESPONSE: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
   'ABORTED',
   'NOT_RUNNING',
@@ -43,17 +43,17 @@ export const NO_RESPONSE: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
 /** The part of the core that `NacosDatums` uses. */
 export interface NacosHost {
   readonly peers: RaftPeerSet;
-  /** Runs `act` as one input, at a time that does not go backwards. */
+  /** Runs `act` as one input of the core, with a monotonic time. */
   input<T>(now: number, act: (at: number) => T): T;
-  /** Postpones the next election, as a beat does. */
+  /** Resets the election timer, as a heartbeat does. */
   renewElectionDue(now: number): void;
   /** Queues a save of the term. */
   save(): void;
-  /** The local peer as it travels. */
+  /** Returns this node's state as it appears in messages. */
   snapshot(now: number): PeerSnapshot;
 }
 
-/** Who handles a publication: this peer, which reports the outcome of `write` in an output, or the leader at another ip. */
+/** The result of `publish`: the id of a local write, which a `nacosWritten` output completes, or the leader to forward to. */
 export type NacosWrite = { readonly write: number } | { readonly forwardTo: string };
 
 interface OpenWrite {
@@ -65,17 +65,17 @@ interface OpenWrite {
 }
 
 /**
- * The data as Nacos keeps it (sections 1 and 5). A write takes effect before a majority has it, each beat names all keys, and
- * followers fetch or delete data to match that list. `RaftCore` calls it under `rules: 'nacos'`.
+ * Nacos's data replication, used by `RaftCore` with `rules: 'nacos'` (specification, sections 1 and 5). A write is applied
+ * before a quorum has it. Every heartbeat lists all keys, and followers fetch or delete datums to match the list.
  */
 export class NacosDatums {
-  /** The original's switch: beats name no keys, and the keys that they name are not looked at. */
+  /** The Nacos switch of the same name: send no keys in heartbeats, and ignore the keys in received ones. */
   sendBeatOnly = false;
   /** @internal */
   readonly elections: Elections = NACOS_ELECTIONS;
   readonly #host: NacosHost;
   readonly #datums: Map<string, NacosDatum>;
-  /** By the term after the addition, which no two writes share. */
+  /** Pending writes by the term that they raised this node to, which is unique. */
   readonly #writes = new Map<number, OpenWrite>();
   /**
    * For each rolled-back key, its timestamp before the failed writes. Those inflate the local timestamp, which would otherwise
@@ -83,40 +83,42 @@ export class NacosDatums {
    */
   readonly #rolledBack = new Map<string, number>();
   readonly #lacking = new NacosLacking();
-  /** The highest timestamp of a write that failed. A member may hold that write still, and new keys count on from here. */
+  /** The highest timestamp of a failed write. New keys start above it, because a peer may still hold that write. */
   #failedStamp = 0;
-  /** For how many beats in a row the same data has been missing. */
+  /** The number of consecutive heartbeats at which data was still missing. */
   #patience = 0;
   #halved = 0;
-  /** The last error of a request for data. */
-  #failure = 'it does not answer what it names';
+  /** Why the last fetch failed. */
+  #failure = 'the leader did not return it';
 
-  /** @param stored what the store held */
+  /** @param stored the datums loaded from the store */
   constructor(host: NacosHost, stored: readonly NacosDatum[] = []) {
     this.#host = host;
     this.#datums = new Map(stored.map((datum) => [datum.key, datum]));
   }
 
-  /** The datum of `key`, or null. */
+  /** Returns the local datum for `key`, or null. */
   get(key: string): NacosDatum | null {
     return this.#datums.get(key) ?? null;
   }
 
-  /** All keys. */
+  /** Returns all local keys. */
   keys(): readonly string[] {
     return [...this.#datums.keys()];
   }
 
-  /** The answer to `nacosGet`. */
+  /** Answers a `nacosGet` request. */
   received({ keys }: NacosGet): NacosDatumsReply {
     return { datums: keys.map((key) => this.get(key)) };
   }
 
   /**
-   * Publishes `value` under `key` if this peer leads: it applies the value, raises its term and sends the value to all others.
-   * A `nacosWritten` output follows when a majority has confirmed it, or 5 s later. In that case the value stays all the same.
+   * On the leader, applies the value, raises the term by 100 and sends the value to all peers. A `nacosWritten` output reports
+   * success once a quorum has acknowledged it, or failure after 5 s. A failed value stays until `rollBack` is called.
    *
-   * @throws RaftError `BAD_REQUEST`, `NO_LEADER`, `UNKNOWN_PEER` (this peer is not a member), `BUSY` (no higher term is left)
+   * Wait for that output before the next publish. Otherwise a partitioned leader's term can overtake its successor's.
+   *
+   * @throws RaftError `BAD_REQUEST`, `NO_LEADER`, `UNKNOWN_PEER` (this node is not a member), `BUSY` (the term would overflow)
    */
   publish(key: string, value: NacosValue, now: number): NacosWrite {
     checkPublish(key, value);
@@ -126,7 +128,7 @@ export class NacosDatums {
       if (leader !== self.ip) return { forwardTo: leader };
       this.#host.peers.local();
       if (self.term > Number.MAX_SAFE_INTEGER - TERM_STEP) {
-        throw new RaftError('BUSY', `no term is left after ${self.term}`, { term: self.term });
+        throw new RaftError('BUSY', `cannot publish: term ${self.term} would overflow`, { term: self.term });
       }
       const datum = { key, value, timestamp: (this.get(key)?.timestamp ?? this.#failedStamp) + 1 };
       this.#commit(datum, self.term, at);
@@ -163,10 +165,10 @@ export class NacosDatums {
   }
 
   /**
-   * Removes `key` if this peer leads, and informs all others without waiting for them.
+   * On the leader, removes `key` and notifies all peers without waiting for them.
    *
-   * @returns null when it is done, or the ip of the leader that must do it
-   * @throws RaftError `BAD_REQUEST`, `NO_LEADER`, `UNKNOWN_PEER` (this peer is not a member)
+   * @returns null on the leader; elsewhere, the id of the leader to forward to
+   * @throws RaftError `BAD_REQUEST`, `NO_LEADER`, `UNKNOWN_PEER` (this node is not a member)
    */
   remove(key: string, now: number): string | null {
     return this.#host.input(now, (at) => {
@@ -181,9 +183,9 @@ export class NacosDatums {
   }
 
   /**
-   * Takes a value that the leader published (`onPublish` in Nacos).
+   * Applies a value from the leader (`onPublish` in Nacos).
    *
-   * @throws RaftError `BAD_REQUEST`, `NOT_LEADER` (the source does not lead), `OUT_OF_DATE`, `UNKNOWN_PEER`
+   * @throws RaftError `BAD_REQUEST`, `NOT_LEADER` (the sender is not the leader), `OUT_OF_DATE`, `UNKNOWN_PEER`
    */
   receivedCommit({ datum, source }: NacosCommit, now: number): void {
     this.#host.input(now, (at) => {
@@ -198,9 +200,9 @@ export class NacosDatums {
   }
 
   /**
-   * Removes a key that the leader removed (`onDelete` in Nacos).
+   * Applies a removal from the leader (`onDelete` in Nacos).
    *
-   * @throws RaftError `BAD_REQUEST`, `NOT_LEADER` (the source does not lead), `OUT_OF_DATE`, `UNKNOWN_PEER`
+   * @throws RaftError `BAD_REQUEST`, `NOT_LEADER` (the sender is not the leader), `OUT_OF_DATE`, `UNKNOWN_PEER`
    */
   receivedDelete({ key, source }: NacosDelete, now: number): void {
     this.#host.input(now, (at) => {
@@ -209,7 +211,7 @@ export class NacosDatums {
     });
   }
 
-  /** Takes data that this peer asked the leader of `leaderTerm` for. Ignores data that is not newer than its own. */
+  /** Applies datums fetched from the leader of `leaderTerm`, if they are newer than the local ones. */
   receivedDatums(leaderTerm: number, { datums }: NacosDatumsReply, now: number): void {
     this.#host.input(now, (at) => {
       const wasBehind = this.#lacking.size > 0;
@@ -218,13 +220,13 @@ export class NacosDatums {
         this.#host.renewElectionDue(at);
         if (!wasBehind) this.#followTerm(leaderTerm);
       }
-      // Adopt the term only now. With the leader's term and only a part of its data, this peer could win an election after a
-      // restart.
+      // Adopt the term only after catching up. With the leader's term but only part of its data, this node could win an
+      // election after a restart.
       if (wasBehind && this.#lacking.size === 0) this.#raiseTerm(leaderTerm);
     });
   }
 
-  /** Takes data that this peer asked all others for before it stands for election. */
+  /** Applies datums that this node fetched from a peer before starting an election. */
   receivedSought(from: string, { keys }: NacosGet, { datums }: NacosDatumsReply, now: number): void {
     this.#host.input(now, () => {
       const { peers } = this.#host;
@@ -234,7 +236,7 @@ export class NacosDatums {
     });
   }
 
-  /** The member `from` has what this peer published in the `term` of the source. */
+  /** Counts an acknowledgement of the write that `source.term` identifies. */
   receivedAck(from: string, { source }: NacosCommit, now: number): void {
     this.#host.input(now, () => {
       this.#writes.get(source.term)?.acks.add(from);
@@ -242,22 +244,22 @@ export class NacosDatums {
     });
   }
 
-  /** A member removed what this peer removed: as in the original, that puts the next election off. */
+  /** Handles the acknowledgement of a removal. As in Nacos, it resets the election timer. */
   receivedDeleteAck(now: number): void {
     this.#host.input(now, (at) => {
       if (this.#host.peers.contains(this.#host.peers.self.ip)) this.#host.renewElectionDue(at);
     });
   }
 
-  // ---- For the core, within its inputs
+  // ---- Called by the core while it handles an input
 
-  /** The keys that a beat names: all, unless `sendBeatOnly` is set. */
+  /** Returns the key list for a heartbeat, which is empty if `sendBeatOnly` is set. */
   beatKeys(): readonly DatumKey[] {
     if (this.sendBeatOnly) return [];
     return [...this.#datums.values()].map(({ key, timestamp }) => ({ key: briefKey(key), timestamp }));
   }
 
-  /** Asks the leader for what is missing or newer there, and deletes what its beat does not name (step 6). */
+  /** Fetches missing and outdated datums from the leader, and deletes keys that its heartbeat does not list (step 6). */
   reconcile({ peer, datums }: Beat): void {
     if (this.sendBeatOnly) return;
     const leader = this.#host.peers.freshLeader ?? peer;
@@ -274,14 +276,14 @@ export class NacosDatums {
     const last = datums.at(-1);
     const batches = batchesOf(wanted, last === undefined || fullKey(last.key) !== null);
     for (const keys of batches) this.#ask([peer.ip], { keys, leader });
-    // As in the original, a key that cannot be decoded stays.
+    // As in Nacos, a key that cannot be URL-decoded is never deleted.
     for (const key of [...unnamed].map(keyToRemove)) if (key !== null) this.#drop(key);
     this.#halved = 0;
     this.#patience = wasBehind && this.#lacking.size > 0 ? this.#patience + 1 : 0;
     if (this.#patience === PATIENT_BEATS) this.#warn(peer.ip);
   }
 
-  /** Notes the data of a leader whose beat is refused. It was elected while this peer was away, and its data is newer. */
+  /** Records the keys of a heartbeat rejected for its low term. Its sender may be this node's successor, with newer data. */
   refusedBeat({ datums }: Beat): void {
     for (const { key: brief, timestamp } of datums) {
       const key = fullKey(brief);
@@ -289,7 +291,7 @@ export class NacosDatums {
     }
   }
 
-  /** Asks all others for missing data. Returns whether any is missing: then this peer must not stand for election. */
+  /** Requests missing datums from all peers. Returns true if there are any, in which case this node must not campaign. */
   seeksLacking(): boolean {
     const { others } = this.#host.peers;
     if (this.#lacking.size === 0 || others.length === 0) return false;
@@ -297,25 +299,25 @@ export class NacosDatums {
     return true;
   }
 
-  /** The member `from` refused `request`, or did not answer. */
+  /** Handles a request that `from` rejected or did not answer. */
   failed(from: string, request: RaftRequest, error: RaftError): void {
     if (request.type === 'nacosCommit') this.#refused(from, request, error);
     if (request.type !== 'nacosGet') return;
     this.#failure = error.message;
     const { keys } = request;
     if (keys.length < 2 || NO_RESPONSE.has(error.code) || this.#halved >= MAX_HALVED) return;
-    // One of these keys may be the cause: its answer is too large, or the URL too long for a proxy.
+    // A smaller fetch may succeed: the reply may have been too large, or the URL too long for a proxy.
     this.#halved++;
     const half = Math.ceil(keys.length / 2);
     for (const part of [keys.slice(0, half), keys.slice(half)]) this.#ask([from], { ...request, keys: part });
   }
 
-  /** When the next publication times out; infinity if none waits. */
+  /** When the next pending publish times out; infinity if there is none. */
   get due(): number {
     return Math.min(Infinity, ...[...this.#writes.values()].map(({ due }) => due));
   }
 
-  /** Ends what waited too long. */
+  /** Fails the publishes that have timed out. */
   expire(now: number): void {
     for (const [term, { due, key, cause }] of this.#writes) {
       if (now >= due) this.#end(term, noMajority(key, cause));
@@ -336,7 +338,7 @@ export class NacosDatums {
     this.#host.renewElectionDue(now);
     const removed = keyToRemove(key);
     if (removed === null)
-      throw new RaftError('BAD_REQUEST', `key: not encoded as a part of a URL: ${key.slice(0, 100)}`);
+      throw new RaftError('BAD_REQUEST', `key is not valid URL encoding: ${key.slice(0, 100)}`);
     this.#drop(removed);
     if (isServiceMetaKey(key)) this.#followTerm(sourceTerm);
   }
@@ -354,7 +356,7 @@ export class NacosDatums {
     this.#host.peers.output({ type: 'nacosDatum', key, datum: null, isStored });
   }
 
-  /** Takes what was asked for; whether it was new. */
+  /** Stores a fetched datum if it is newer, and returns whether it was. */
   #take(datum: NacosDatum | null): boolean {
     if (datum === null || !isKnownKey(datum.key) || !this.#isNewer(datum)) return false;
     this.#rolledBack.delete(datum.key);
@@ -362,7 +364,7 @@ export class NacosDatums {
     return true;
   }
 
-  /** A leader holds this. Whether it is newer there, and so lacking here. */
+  /** Marks a leader's datum as missing if it is newer than the local one, and returns whether it is. */
   #heardOf(datum: DatumKey): boolean {
     const isLacking = this.#isNewer(datum);
     if (isLacking) this.#lacking.note(datum);
@@ -373,9 +375,9 @@ export class NacosDatums {
     return timestamp > (this.#rolledBack.get(key) ?? this.get(key)?.timestamp ?? -Infinity);
   }
 
-  // ---- The term, which stands for the freshness of data here (D11)
+  // ---- The term, which Nacos also uses as the version of the data (D11)
 
-  /** A peer takes the leader's term if that is less than one publish ahead, else it goes one step after it. */
+  /** Advances the term by one publish, but not beyond the leader's. */
   #followTerm(leaderTerm: number): void {
     const { peers } = this.#host;
     const nextTerm = peers.self.term + TERM_STEP;
@@ -383,7 +385,7 @@ export class NacosDatums {
     else if (peers.noteLeaderTerm(leaderTerm)) this.#raiseTerm(leaderTerm);
   }
 
-  /** A saved term never decreases (D4). In Nacos it does when an answer is late. */
+  /** The term never decreases (D4). In Nacos, a late reply can lower it. */
   #raiseTerm(term: number): void {
     const { self } = this.#host.peers;
     self.term = Math.max(self.term, term);
@@ -410,7 +412,7 @@ export class NacosDatums {
     }
   }
 
-  /** This peer's own state. Queues a save of its term, which must be on disk before this state is sent (D4). */
+  /** Returns this node's state for a message, and queues the save that must complete before it is sent (D4). */
   #saved(now: number): PeerSnapshot {
     this.#host.save();
     return this.#host.snapshot(now);
@@ -427,7 +429,7 @@ export class NacosDatums {
 
   #warn(leader: string): void {
     const [first = ''] = this.#lacking.keys();
-    const message = `lacks ${this.#lacking.size} datums that ${leader} leads with, and cannot lead without them; one is ${first}: ${this.#failure}`;
+    const message = `cannot fetch ${this.#lacking.size} datum(s) from the leader ${leader}, so this node cannot become the leader. First missing key: ${first}: ${this.#failure}`;
     this.#host.peers.output({ type: 'nacosLacks', message });
   }
 
@@ -457,7 +459,7 @@ export class NacosDatums {
 
 type NacosSend = ({ type: 'nacosCommit' } & NacosCommit) | ({ type: 'nacosDelete' } & NacosDelete);
 
-/** @param cause why the last of those that are needed did not take it; left out when they did not answer in time */
+/** @param cause the latest error from a voter, if any */
 function noMajority(key: string, cause?: RaftError): RaftError {
   const message = `data publish failed, caused failed to notify majority, key=${key}`;
   return new RaftError('TIMEOUT', cause === undefined ? message : `${message}: ${cause.message}`, { cause });

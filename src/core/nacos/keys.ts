@@ -1,8 +1,8 @@
 const BATCH_KEYS = 50;
-/** How long the keys in one URL may be: Tomcat accepts 8 KB with all headers. */
+/** The budget for keys in one URL. By default, Tomcat accepts 8 KB including all headers. */
 const MAX_URL_LENGTH = 7_000;
 
-/** The two kinds of keys that the original knows, in full and as they stand in a beat. */
+/** The two key prefixes of Nacos, in full and as abbreviated in heartbeats. */
 const KINDS = [
   { full: 'com.alibaba.nacos.naming.domains.meta.', brief: 'meta.' },
   { full: 'com.alibaba.nacos.naming.iplist.', brief: 'iplist.' },
@@ -10,12 +10,12 @@ const KINDS = [
 
 const [SERVICE_META, INSTANCE_LIST] = KINDS;
 
-/** Whether `key` is of a kind that the original knows, in full or brief. */
+/** Whether `key` has a Nacos prefix, full or abbreviated. */
 export function isKnownKey(key: string): boolean {
   return kindOf(key) !== undefined;
 }
 
-/** Whether `key` is that of a service's metadata. Only for such keys does a removal change the term. */
+/** Whether `key` holds service metadata. Only the removal of such a key affects the term. */
 export function isServiceMetaKey(key: string): boolean {
   return kindOf(key) === SERVICE_META;
 }
@@ -24,7 +24,7 @@ export function isInstanceListKey(key: string): boolean {
   return kindOf(key) === INSTANCE_LIST;
 }
 
-/** Whether to store a commit of `key`: not for ephemeral lists of instances. */
+/** Whether a commit of `key` is written to disk. Ephemeral instance lists are not. */
 export function isPersistentKey(key: string): boolean {
   return !key.startsWith(`${INSTANCE_LIST.full}ephemeral.`);
 }
@@ -34,15 +34,13 @@ export function briefKey(key: string): string {
   return kind === undefined || !key.startsWith(kind.full) ? key : kind.brief + key.slice(kind.full.length);
 }
 
-/** The full key for an entry of a beat, or null. As in Nacos, a key that is already full is treated as a brief one. */
+/** Expands a key from a heartbeat; null for an unknown prefix. Like Nacos, it expands a full key a second time. */
 export function fullKey(key: string): string | null {
   const kind = kindOf(key);
   return kind === undefined ? null : kind.full.slice(0, -kind.brief.length) + key;
 }
 
-/**
- * The key that a removal of `key` really removes, because Nacos decodes it as a part of a URL; null if it cannot be decoded.
- */
+/** Returns the key that a removal actually deletes, because Nacos URL-decodes it first; null if decoding fails. */
 export function keyToRemove(key: string): string | null {
   try {
     return decodeURIComponent(key.replaceAll('+', ' '));
@@ -52,10 +50,9 @@ export function keyToRemove(key: string): string | null {
 }
 
 /**
- * Splits `keys` into questions.
+ * Splits `keys` into fetch requests.
  *
- * @param hasRest whether what is left over at the end is asked for; the original leaves it to the next beat if its beat ends
- * with an unknown key
+ * @param includesPartial whether to include an incomplete last batch. Nacos skips it if the heartbeat ends with an unknown key.
  */
 export function batchesOf(keys: readonly string[], hasRest: boolean = true): readonly (readonly string[])[] {
   const batches: string[][] = [];
@@ -75,12 +72,12 @@ export function batchesOf(keys: readonly string[], hasRest: boolean = true): rea
   return batches;
 }
 
-/** Whether original peers can be asked for `key`, and to remove it, which takes it encoded twice. */
+/** Whether `key` fits into the URL of a fetch and of a removal, which encodes it twice. */
 export function fitsUrl(key: string): boolean {
   return 2 * lengthInUrl(key) <= MAX_URL_LENGTH;
 }
 
-/** The most characters that `text` takes in a URL. */
+/** An upper bound for the URL-encoded length of `text`. */
 function lengthInUrl(text: string): number {
   return text.replaceAll(/[^\w.-]/g, (char) => (char < '\u0080' ? '%23' : '%E4%B8%AD')).length;
 }

@@ -1,15 +1,14 @@
 import type { DatumKey } from '../messages.js';
 
-/** A datum that a leader named, and this peer does not hold. */
 interface Missing {
-  /** Its newest known timestamp. */
+  /** The newest timestamp that a leader has announced. */
   readonly timestamp: number;
   readonly absentAt: Set<string>;
 }
 
 /**
- * The data that leaders named and this peer does not hold. While there is any, this peer must not lead, because its first beat
- * would delete that data from all others.
+ * Tracks datums that a leader has announced but this node does not have. While any are missing, this node must not become the
+ * leader, because its first heartbeat would delete them everywhere.
  */
 export class NacosLacking {
   readonly #missing = new Map<string, Missing>();
@@ -22,13 +21,13 @@ export class NacosLacking {
     return [...this.#missing.keys()];
   }
 
-  /** A leader holds `key` as new as `timestamp`. */
+  /** Records that a leader has this version of `key`. */
   note({ key, timestamp }: DatumKey): void {
     if ((this.#missing.get(key)?.timestamp ?? -1) < timestamp)
       this.#missing.set(key, { timestamp, absentAt: new Set() });
   }
 
-  /** This peer holds `key` as new as `timestamp`. */
+  /** Records that this node now has this version of `key`. */
   came({ key, timestamp }: DatumKey): void {
     if ((this.#missing.get(key)?.timestamp ?? -1) <= timestamp) this.#missing.delete(key);
   }
@@ -42,13 +41,13 @@ export class NacosLacking {
   }
 
   /**
-   * The voter `from` does not hold `key` either. Data that a majority does not hold was never acknowledged to its publisher,
-   * and need not be waited for. Without this rule, a leader that dies during a publication could leave no peer that may lead.
+   * Records that the voter `from` does not have `key` either. A datum that a quorum lacks was never acknowledged, so it is
+   * dropped. Otherwise a leader that crashed during a publish could leave no node eligible for election.
    */
   absentAt(from: string, key: string, majority: number): void {
     const missing = this.#missing.get(key);
     missing?.absentAt.add(from);
-    // This peer is one of those that lack it.
+    // Count this node too.
     if (missing !== undefined && missing.absentAt.size + 1 >= majority) this.#missing.delete(key);
   }
 }

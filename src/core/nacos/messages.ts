@@ -1,51 +1,51 @@
 import type { PeerSnapshot } from '../peer.js';
 
-/** A value of Nacos as a JSON object: a service's metadata, or a list of instances. */
+/** A Nacos value: a JSON object with service metadata or an instance list. */
 export type NacosValue = Readonly<Record<string, unknown>>;
 
-/** A datum of the original (section 1, datums). */
+/** A versioned key-value pair in a Nacos cluster. */
 export interface NacosDatum {
   readonly key: string;
   readonly value: NacosValue;
-  /** Counts the changes of this key, from 1. */
+  /** The key's version, starting at 1. Despite its name, it is not a time. */
   readonly timestamp: number;
 }
 
-/** Asks a leader for data that its beat named. */
+/** Fetches datums that a heartbeat listed. */
 export interface NacosGet {
   readonly keys: readonly string[];
-  /** The leader of that beat, as the asker knows it; of use to the asker alone. Its term may be written meanwhile. */
+  /** The requester's live record of the leader, whose term may change before the reply arrives. Only used locally. */
   readonly leader?: { readonly term: number };
 }
 
-/** A leader sends what it published. */
+/** Replicates a published value from the leader to a follower. */
 export interface NacosCommit {
   readonly datum: NacosDatum;
-  /** The leader, after the addition to its term (section 5). */
+  /** The leader's state, with the term already raised for this publish (section 5). */
   readonly source: PeerSnapshot;
 }
 
-/** A leader reports what it removed. */
+/** Replicates a removal from the leader to a follower. */
 export interface NacosDelete {
   readonly key: string;
   readonly source: PeerSnapshot;
 }
 
-/** Publishes a value; peers pass it on to the leader. */
+/** Publishes a value. A follower forwards it to the leader. */
 export interface NacosPublish {
   readonly key: string;
   readonly value: NacosValue;
-  /** Whether a peer has passed it on already. Then it is not passed on again. */
+  /** Set by the forwarding node, so that a request is forwarded at most once. */
   readonly forwarded?: boolean;
 }
 
-/** Removes a key; peers pass this on to the leader. */
+/** Removes a key. A follower forwards it to the leader. */
 export interface NacosRemove {
   readonly key: string;
   readonly forwarded?: boolean;
 }
 
-/** The requests between peers about data, under `rules: 'nacos'` only. */
+/** The data requests that exist only with `rules: 'nacos'`. */
 export type NacosRequest =
   | ({ readonly type: 'nacosGet' } & NacosGet)
   | ({ readonly type: 'nacosCommit' } & NacosCommit)
@@ -53,12 +53,12 @@ export type NacosRequest =
   | ({ readonly type: 'nacosPublish' } & NacosPublish)
   | ({ readonly type: 'nacosRemove' } & NacosRemove);
 
-/** The reply to `nacosGet`: in the order of the keys, null for what is not there or cannot be used. */
+/** The reply to `nacosGet`, in key order, with null for a missing or malformed datum. */
 export interface NacosDatumsReply {
   readonly datums: readonly (NacosDatum | null)[];
 }
 
-/** The reply to every other request of these: it was done. */
+/** The success reply to every other Nacos data request. */
 export interface NacosDoneReply {
   readonly done: true;
 }

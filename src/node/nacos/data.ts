@@ -1,47 +1,47 @@
 import type { NacosDatum, NacosValue } from '../../core/nacos/messages.js';
 import type { NacosRegistry } from './registry.js';
 
-/** A datum of original Nacos peers that was set on this peer; `datum` is null if it was removed. */
+/** A local change to a Nacos datum; `datum` is null for a removal. */
 export interface NacosChange {
   readonly key: string;
   readonly datum: NacosDatum | null;
 }
 
 /**
- * The data that a node shares with original Nacos peers, for `rules: 'nacos'`. It has only the original's guarantees: a value takes effect
- * before a majority has it, and a leader that lacks it may take it back (D11).
+ * The data that a node with `rules: 'nacos'` shares with Nacos servers. The guarantees are those of Nacos: a value is visible
+ * before a quorum has it, and a failover can lose acknowledged writes.
  */
 export class NacosData {
   readonly #registry: () => NacosRegistry;
 
-  /** @param registry returns that of the running node; throws if it does not run */
+  /** @param registry returns the running node's registry, or throws if the node is stopped */
   constructor(registry: () => NacosRegistry) {
     this.#registry = registry;
   }
 
   /**
-   * Sets `key`; resolves when a majority has confirmed it. A follower forwards it to the leader.
+   * Sets `key`, and resolves once a quorum has acknowledged it. A follower forwards the call to the leader.
    *
-   * @param key one of the original's two kinds: service metadata, or a list of instances
-   * @param value a JSON object
-   * @throws RaftError `BAD_REQUEST`, `NO_LEADER`, `NOT_LEADER`, `BUSY`, `UNKNOWN_PEER`, `NOT_RUNNING`, `UNSUPPORTED`:
-   * nothing was written; `TIMEOUT` (no majority in time), `UNREACHABLE`: it may have been written, or not
+   * @param key a Nacos key for service metadata or an instance list
+   * @param value a JSON object in the shape that Nacos expects for the key
+   * @throws RaftError `BAD_REQUEST`, `NO_LEADER`, `NOT_LEADER`, `BUSY`, `UNKNOWN_PEER`, `NOT_RUNNING` or `UNSUPPORTED` if the
+   *   write was not accepted; `TIMEOUT` (no quorum within 5 s) or `UNREACHABLE` if the outcome is unknown
    */
   async publish(key: string, value: NacosValue): Promise<void> {
     await this.#registry().publish({ key, value });
   }
 
   /**
-   * Removes `key`; resolves when the leader has done so, before the others hear of it.
+   * Removes `key`. Resolves once the leader has removed it, without waiting for the followers.
    *
-   * @throws RaftError as `publish`
+   * @throws RaftError with the same codes as `publish`
    */
   async remove(key: string): Promise<void> {
     await this.#registry().remove({ key });
   }
 
   /**
-   * Returns the datum of this peer under `key`, or null when there is none.
+   * Returns the local datum for `key`, or null.
    *
    * @throws RaftError `NOT_RUNNING`, `UNSUPPORTED`
    */
@@ -50,7 +50,7 @@ export class NacosData {
   }
 
   /**
-   * Returns all keys that this peer keeps, in order.
+   * Returns all local keys, sorted.
    *
    * @throws RaftError `NOT_RUNNING`, `UNSUPPORTED`
    */

@@ -9,7 +9,7 @@ import { decodeDoneReply, decodePublish } from '../../wire/nacos.js';
 
 const MAX_WAITING = 1_000;
 
-/** Asks a peer, with a deadline; see `RpcClient`. */
+/** Sends a request with a deadline; see `RpcClient`. */
 type Ask = (to: string, request: RaftRequest) => Promise<unknown>;
 
 interface Waiter {
@@ -17,22 +17,22 @@ interface Waiter {
   readonly reject: (error: RaftError) => void;
 }
 
-/** Returns the datums of `core`. @throws RaftError `UNSUPPORTED` except under the rules of Nacos */
+/** @throws RaftError `UNSUPPORTED` without `rules: 'nacos'` */
 export function nacosDatums(core: RaftCore): NacosDatums {
   if (core.nacosDatums !== null) return core.nacosDatums;
-  throw new RaftError('UNSUPPORTED', `this is for clusters with rules: 'nacos' only`);
+  throw new RaftError('UNSUPPORTED', `Nacos data requires rules: 'nacos'`);
 }
 
-/** Publishes and removes under the rules of Nacos: on this peer if it leads, else through the leader. */
+/** Queues Nacos writes, and either runs them locally or forwards them to the leader. */
 export class NacosRegistry {
   readonly #core: RaftCore;
   readonly #submit: Submit;
   readonly #ask: Ask;
   readonly #open = new Map<number, Waiter>();
-  /** Resolves when the last change on this peer has ended. */
+  /** Resolves when the last queued write has finished. */
   #turn: Promise<unknown> = Promise.resolve();
   #waiting = 0;
-  /** The last publish for which no majority answered in time. */
+  /** The error of the last publish that timed out because peers did not respond. */
   #unanswered: RaftError | null = null;
 
   constructor(core: RaftCore, submit: Submit, ask: Ask) {
@@ -41,16 +41,16 @@ export class NacosRegistry {
     this.#ask = ask;
   }
 
-  /** The datums of this peer. @throws RaftError `UNSUPPORTED` except under the rules of Nacos */
+  /** @throws RaftError `UNSUPPORTED` without `rules: 'nacos'` */
   get datums(): NacosDatums {
     return nacosDatums(this.#core);
   }
 
   /**
-   * Resolves when a majority has the value.
+   * Resolves once a quorum has the value.
    *
-   * @throws RaftError `BAD_REQUEST`, `BUSY`, `NO_LEADER`, `NOT_LEADER` (it was forwarded to a peer that does not lead either),
-   * `TIMEOUT` (no majority took it, and it is taken back), or the reason why the leader could not be asked
+   * @throws RaftError `BAD_REQUEST`, `BUSY`, `NO_LEADER`, `NOT_LEADER` (forwarded to a node that is not the leader), `TIMEOUT`
+   *   (no quorum; the value is rolled back), or a transport error
    */
   async publish(given: NacosPublish): Promise<void> {
     const { key, value, forwarded = false } = decodePublish(given);
@@ -59,10 +59,10 @@ export class NacosRegistry {
   }
 
   /**
-   * Resolves when the leader has removed `key`, before the others have.
+   * Resolves once the leader has removed `key`, without waiting for the followers.
    *
-   * @throws RaftError `BAD_REQUEST`, `NO_LEADER`, `NOT_LEADER` (it was forwarded to a peer that does not lead either), or the reason why
-   * the leader could not be asked
+   * @throws RaftError `BAD_REQUEST`, `NO_LEADER`, `NOT_LEADER` (forwarded to a node that is not the leader), or a transport
+   *   error
    */
   async remove({ key, forwarded = false }: NacosRemove): Promise<void> {
     const remove = (): Promise<string | null> =>
@@ -70,7 +70,7 @@ export class NacosRegistry {
     await this.#change(remove, { type: 'nacosRemove', key, forwarded: true }, forwarded);
   }
 
-  /** A publish of this peer has ended. */
+  /** Settles a local publish. */
   ended({ write, error }: Pick<NacosWrittenOutput, 'write' | 'error'>): void {
     const waiter = this.#open.get(write);
     this.#open.delete(write);
@@ -78,12 +78,12 @@ export class NacosRegistry {
     else waiter?.reject(error);
   }
 
-  /** Ends all waiting publishes with `error`. */
+  /** Rejects all pending publishes with `error`. */
   abortAll(error: RaftError): void {
     for (const write of [...this.#open.keys()]) this.ended({ write, error });
   }
 
-  /** Makes a change in its turn. If `change` returns a leader, sends it `request` instead, unless that came from another peer. */
+  /** Queues `change`. If it returns the leader's id, forwards `request` there, unless it has been forwarded already. */
   async #change(
     change: () => Promise<string | null>,
     request: RaftRequest,
@@ -92,35 +92,34 @@ export class NacosRegistry {
     const leader = await this.#inTurn(change);
     if (leader === null) return;
     if (wasForwarded)
-      throw new RaftError('NOT_LEADER', `this peer does not lead; as far as it knows, ${leader} does`);
+      throw new RaftError('NOT_LEADER', `this node is not the leader; the last known leader is ${leader}`);
     decodeDoneReply(await this.#ask(leader, request));
   }
 
   /**
-   * Makes changes one at a time, as an original leader does. Each publish adds to the term. A leader that went on without a majority would
-   * later return with a higher term than its successor, and delete what that one accepted.
+   * Runs writes one at a time, as Nacos does. Every publish raises the term, so a partitioned leader that published
+   * concurrently would return with a higher term than its successor, and delete the successor's writes.
    */
   #inTurn(change: () => Promise<string | null>): Promise<string | null> {
-    if (this.#waiting >= MAX_WAITING)
-      return Promise.reject(new RaftError('BUSY', 'too many changes are waiting for their turn'));
+    if (this.#waiting >= MAX_WAITING) return Promise.reject(new RaftError('BUSY', 'write queue is full'));
     this.#waiting++;
     const known = this.#unanswered;
     const changed = this.#turn.then(() => {
       this.#waiting--;
       if (this.#unanswered === known) return change();
-      throw new RaftError('TIMEOUT', 'failed to notify majority while this change waited for its turn');
+      throw new RaftError('TIMEOUT', 'write not attempted: an earlier publish failed to notify majority');
     });
     this.#turn = changed.catch(() => {});
     return changed;
   }
 
-  /** @returns the leader to forward to, or null once a majority has the value */
+  /** @returns the leader to forward to, or null once a quorum has the value */
   async #publish(key: string, value: NacosValue): Promise<string | null> {
     const outcome = await this.#submit((core, now) => {
       const datums = nacosDatums(core);
       const former = datums.get(key);
       const write = datums.publish(key, value, now);
-      // In an object, because a promise by itself would be awaited before the output that resolves it is carried out.
+      // The promise is wrapped in an object. Otherwise it would be awaited before the output that resolves it is processed.
       return 'write' in write
         ? { former, datum: datums.get(key) as NacosDatum, written: this.#written(write.write) }
         : write;
@@ -141,7 +140,7 @@ export class NacosRegistry {
 
   #written(write: number): Promise<void> {
     const written = new Promise<void>((resolve, reject) => this.#open.set(write, { resolve, reject }));
-    // If the save before it fails, the caller gets that error, and nobody awaits this promise.
+    // If the preceding save fails, the caller gets that error and never awaits this promise.
     written.catch(() => {});
     return written;
   }

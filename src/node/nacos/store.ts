@@ -1,33 +1,33 @@
 import type { NacosDatum } from '../../core/nacos/messages.js';
 
 /**
- * Keeps the data of original Nacos peers, for `rules: 'nacos'`. One store belongs to one peer.
+ * Persists one node's datums with `rules: 'nacos'`.
  *
- * Keep it as durable as the `RaftStore` of that peer. Under these rules the term says how new the data is: a peer that kept its term but
- * lost its data can win an election, and its beats then delete the data of all others.
+ * It must be as durable as the node's `RaftStore`. Nacos treats the term as the version of the data, so a node that keeps its
+ * term but loses its datums can win an election and then delete the data on every node.
  */
 export interface NacosDatumStore {
   /**
-   * Opens the store and reads it.
+   * Opens the store and returns all datums.
    *
-   * @throws RaftError `STORE_CORRUPT`, `STORE_TOO_NEW` (a newer version of raftbeat wrote it), `STORE_FAILED`
+   * @throws RaftError `STORE_CORRUPT`, `STORE_TOO_NEW` (written by a newer raftbeat), `STORE_FAILED`
    */
   open(): Promise<readonly NacosDatum[]>;
 
   /**
-   * Stores `datum`, and replaces what was stored under its key. Calls do not overlap.
+   * Inserts or replaces `datum`. Calls never overlap.
    *
    * @throws RaftError `STORE_FAILED`
    */
   write(datum: NacosDatum): Promise<void>;
 
   /**
-   * Removes what is stored under `key`.
+   * Deletes the datum for `key`, if any.
    *
    * @throws RaftError `STORE_FAILED`
    */
   remove(key: string): Promise<void>;
 
-  /** Closes the store; it can be opened again. Safe to call more than once, even if it was never opened. */
+  /** Closes the store, which can then be reopened. Idempotent, and safe to call before `open`. */
   close(): Promise<void>;
 }

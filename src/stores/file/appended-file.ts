@@ -3,17 +3,16 @@ import type { FileHandle } from 'node:fs/promises';
 import { open, replaceFile } from './files.js';
 
 /**
- * How many zeros to write behind a line when none are left. The next lines replace them. So the size of the file does not change, which
- * would take a second write.
+ * The file grows in zero-filled steps of this size. Most appends then leave its length unchanged, which saves a metadata write.
  */
 const ROOM_BYTES = 256 * 1024;
 
-/** A file to which lines are appended. Each is durable when `append` resolves. */
+/** An append-only file with durable writes. */
 export class AppendedFile {
-  /** Its length in bytes when it was created. */
+  /** The size in bytes at creation. */
   readonly begin: number;
   readonly #file: FileHandle;
-  /** Where the next line begins, and where the zeros behind it end. */
+  /** The offset of the next line. */
   #end: number;
   #roomUntil: number;
 
@@ -24,7 +23,7 @@ export class AppendedFile {
     this.#roomUntil = begin;
   }
 
-  /** Creates the file with its first lines, as {@link replaceFile} does. */
+  /** Atomically creates the file with its initial lines; see {@link replaceFile}. */
   static async create(
     path: string,
     lines: Iterable<Buffer>,
@@ -35,12 +34,12 @@ export class AppendedFile {
     return new AppendedFile(await open(path, flags), begin);
   }
 
-  /** How many bytes were appended since. */
+  /** The number of bytes appended since creation. */
   get grown(): number {
     return this.#end - this.begin;
   }
 
-  /** Resolves when `lines` are durable. If it rejects, it is unknown where the file ends. */
+  /** Resolves once `lines` are durable. After a rejection, the end of the file is undefined. */
   async append(lines: Buffer): Promise<void> {
     const end = this.#end + lines.length;
     const hasRoom = end <= this.#roomUntil;
@@ -62,10 +61,7 @@ export class AppendedFile {
   }
 }
 
-/**
- * Whether a file can be opened so that each write is durable when it returns. That takes one call instead of two. Other platforms lack that
- * flag, or it promises less than a sync.
- */
+/** `O_DSYNC` writes and syncs in one call. Outside Linux, the flag is missing or weaker than an explicit sync. */
 function writesAreDurable(): boolean {
   return process.platform === 'linux';
 }

@@ -6,17 +6,18 @@ import { replaceFile, unsound } from './files.js';
 import { baseOf, linesOfBase, readData, removeFormer, type TailRecord, tailOf } from './generations.js';
 import { encodeHeader, encodeLine } from './lines.js';
 
-/** Where the data files are, and the peer that they belong to. */
+/** The location and owner of the data files. */
 export interface DataPlace {
   readonly path: string;
   readonly ip: string;
-  /** A new generation begins when the changes take more room than this, and than the base file. */
+  /** Compaction starts when the log is larger than both this and the snapshot. */
   readonly compactAfterBytes: number;
 }
 
 /**
- * The data files of a file store. Each save appends one line to the tail file. When that has grown, a new generation begins: new changes go
- * to its tail file, while its base file is written. Once that is durable, the files of all earlier generations are removed.
+ * A `FileStore`'s registry data: a snapshot (the base file) and a log (the tail file), to which each save appends one line.
+ * Compaction starts a new generation, whose log receives the saves while its snapshot is written in the background. Older
+ * generations are deleted once that snapshot is durable.
  */
 export class DataFiles {
   readonly #place: DataPlace;
@@ -25,9 +26,9 @@ export class DataFiles {
   #nextSequence: number;
   #tail: AppendedFile;
   #baseBytes = 0;
-  /** The length of the tail files that were found at the start, until a new generation begins. */
+  /** The size of the logs found at startup; reset by the next generation. */
   #loadedBytes = 0;
-  /** The base file that is being written while saves go on. */
+  /** The background write of a snapshot, if one is running. */
   #writing: Promise<void> | null = null;
   #stop = new AbortController();
   #failure: unknown = null;
@@ -51,16 +52,16 @@ export class DataFiles {
   }
 
   /**
-   * Reads the data, and writes the tail files anew, because the process may have been killed before they were durable. So another process
-   * that has lost the lock, but still has the former tail file open, cannot write to the new one.
+   * Loads the data and rewrites the logs, which a killed process may have left unsynced. Rewriting also fences off a process
+   * that lost the lock: its open descriptor refers to the old file.
    *
-   * @throws RaftError `STORE_CORRUPT`, `STORE_MISMATCH`, `STORE_TOO_NEW`; then the files have not changed
+   * @throws RaftError `STORE_CORRUPT`, `STORE_MISMATCH` or `STORE_TOO_NEW`, leaving the files unchanged
    */
   static async load(place: DataPlace, checkLock: () => Promise<void>): Promise<DataFiles> {
     const { path, ip } = place;
     const { data, nextSequence, baseBytes, first, tails } = await readData(path, ip);
     await checkLock();
-    // This comes first, because an unfinished base file may have filled the disk.
+    // Delete first, because an unfinished snapshot may have filled the disk.
     await removeFormer(path, first);
     for (const [at, lines] of tails.slice(0, -1).entries())
       await replaceFile(tailOf(path, first + at), [lines], checkLock);
@@ -76,17 +77,17 @@ export class DataFiles {
     return this.#data.copyInTurns(turn);
   }
 
-  /** @throws RaftError `INTERNAL` if `changes` do not fit */
+  /** @throws RaftError `INTERNAL` if `changes` are inconsistent with the log */
   check(changes: OwnChanges): void {
     this.#data.check(changes);
   }
 
-  /** @throws RaftError `STORE_FAILED` if an earlier change failed, because it is unknown since where the files end */
+  /** @throws RaftError `STORE_FAILED` after a failed write, which leaves the end of the files undefined */
   checkSound(): void {
     if (this.#failure !== null) throw unsound(this.#place.path, this.#failure);
   }
 
-  /** Resolves when `changes`, which have passed `check`, are durable. A crash leaves all of them or none. */
+  /** Writes `changes` atomically and durably. They must have passed `check`. */
   async save(changes: OwnChanges): Promise<void> {
     try {
       await (changes.base === undefined ? this.#append(changes) : this.#replace(changes));
@@ -127,7 +128,7 @@ export class DataFiles {
     await this.#writeBase();
   }
 
-  /** Creates the next tail file, before the base file, so that no base file ever lacks one. */
+  /** Creates the next log. It precedes its snapshot, so that a snapshot never exists without a log. */
   async #beginGeneration(): Promise<void> {
     const former = this.#tail;
     this.#tail = await newTail(this.#place, this.#generation + 1);
@@ -136,7 +137,7 @@ export class DataFiles {
     await former.close();
   }
 
-  /** Writes the base file of this generation, and removes the files of all earlier ones. Saves may go on meanwhile. */
+  /** Writes this generation's snapshot and deletes older generations. Saves may run concurrently. */
   async #writeBase(): Promise<void> {
     const { path, ip } = this.#place;
     const [data, generation] = [this.#data, this.#generation];

@@ -24,7 +24,7 @@ import {
 } from './files.js';
 import { removeUnused } from './generations.js';
 
-/** The formats of a state file. The second one says that there are data files, which older versions do not know. */
+/** State file formats. Format 2 means that data files exist, so versions that would ignore them reject the store. */
 const FORMATS = { withoutData: 1, withData: 2 };
 const LAYOUT = /^\{"checksum":"([0-9a-f]{64})","content":(\{.*\})\}\n$/s;
 
@@ -34,23 +34,21 @@ export { FileGroupStore, type FileGroupStoreOptions } from './groups.js';
 interface Opened {
   readonly place: DataPlace;
   data: DataFiles | null;
-  /** The state in its file, as JSON; null if that is unknown. */
+  /** The state on disk as JSON; null if unknown. */
   saved: string | null;
 }
 
 /**
- * Keeps a peer's state in one file, and its data in files beside it. A crash at any moment leaves the former state or the new one (D4). Any
- * other content of a file is an error, and never passes for an empty store.
+ * Stores a node's term and vote in one checksummed file, and its registry data in files next to it. A crash leaves either the
+ * old state or the new one. A damaged file is reported, and never mistaken for an empty store.
  *
- * Each save of the state writes the whole file: a temporary file is synced, renamed over the former one, and the directory is synced. The
- * data of the registry is in `<path>.tail.<n>`, to which each save appends a line by one sync, and in `<path>.base.<n>`, which holds what
- * was committed when that tail began. Zeros may follow the last line, as room for the next one. The danger: all these files belong together.
- * Never remove one of them, or replace one by a copy.
+ * The state file is replaced atomically. Registry data consists of a snapshot, `<path>.base.<n>`, and a log, `<path>.tail.<n>`,
+ * to which each save appends one line with one sync. These files form a unit: never delete one or restore one from a backup.
  *
- * While open, the store holds the lock file `<path>.lock`, and touches it once a second. The lock of a dead process is taken over: at once
- * if it is known to be dead, else after 5 s without a touch, for example after a reboot, or if it ran in another container or on another
- * host. A store whose lock was taken over, perhaps after a long pause, saves no more, and its node stops. If a worker thread is terminated
- * while its store is open, the store can stay locked until the process ends.
+ * An open store holds the lock file `<path>.lock` and touches it once a second. A dead process's lock is taken over
+ * immediately, or after 5 s without a touch if the process cannot be checked (another container or host, or after a reboot). A
+ * store that loses its lock, for example during a long pause, rejects further saves, and its node stops. Terminating a worker
+ * thread that has the store open can leave it locked until the process exits.
  *
  * The file system must support hard links.
  */
@@ -60,9 +58,10 @@ export class FileStore implements RaftStore {
   readonly #place: LockedPlace<Opened>;
 
   /**
-   * @param path the state file, which must not be a symbolic link; `open` creates its directory if it is missing. The store also uses
-   *   `<path>.tmp`, and names that begin with `<path>.lock`, `<path>.tail.` or `<path>.base.`
-   * @throws RaftError `BAD_OPTION` unless the path is a string that is not empty, and the options are in range
+   * @param path the state file, not a directory or a symbolic link. `open` creates missing parent directories. The store also
+   *   uses `<path>.tmp` and names starting with `<path>.lock`, `<path>.tail.` or `<path>.base.`. On Windows, a colon in a name
+   *   becomes `%3A`.
+   * @throws RaftError `BAD_OPTION` for an empty path or an invalid option
    */
   constructor(path: string, options: FileStoreOptions = {}) {
     this.#compactAfterBytes = limitOf(options);
@@ -75,10 +74,10 @@ export class FileStore implements RaftStore {
   }
 
   /**
-   * Locks the file and reads it. Everything that it returns is durable, even if the process that saved it was killed half-way.
+   * Locks and loads the store. The result is durable, even if the previous process was killed during a save.
    *
-   * @returns what was saved last, or null if there is no file
-   * @throws RaftError `STORE_IN_USE` naming the process that holds it (even if this very store is open), `STORE_CORRUPT`,
+   * @returns the last saved state, or null for a new store
+   * @throws RaftError `STORE_IN_USE` with the owner's pid (even if this instance is the owner), `STORE_CORRUPT`,
    *   `STORE_MISMATCH`, `STORE_TOO_NEW`, `STORE_FAILED`
    */
   open(ip: string, lost?: (error: RaftError) => void): Promise<Stored | null> {
@@ -95,19 +94,19 @@ export class FileStore implements RaftStore {
   }
 
   /**
-   * Writes the state, unless only data changes, and then the changes of the data; resolves when all of it is durable.
+   * Writes the state and then the data changes, and resolves once both are durable.
    *
-   * @throws RaftError `STORE_FAILED`, also if the store is not open or has lost its lock, and always after a change of the data has failed;
-   *   `INTERNAL` if saves overlap, if `state` is out of bounds, or if `data` would remove committed batches or leave a gap
+   * @throws RaftError `STORE_FAILED` on an I/O error, if the store is closed or has lost its lock, or after a failed data
+   *   write; `INTERNAL` if saves overlap, `state` is invalid, or `data` would drop committed batches or leave a gap
    */
   save(state: StoredState, data?: DataChanges): Promise<void> {
     return this.#place.save(state, data, async (opened, kept, changes) => {
       opened.data?.checkSound();
       if (changes === null) return this.#saveState(opened, kept);
-      // Check this before anything is written, because changes that do not fit must not change the state either.
+      // Validate first, so that invalid changes leave the state untouched too.
       (opened.data ?? new KeptData()).check(changes);
       if (opened.data === null) {
-        // The first data file must exist before the state file says so.
+        // The first data file must exist before the state file refers to it.
         opened.data = await DataFiles.create(opened.place);
         opened.saved = null;
       }
@@ -116,15 +115,15 @@ export class FileStore implements RaftStore {
     });
   }
 
-  /** Notes which batches are committed. Now and then the files are written anew without them, while other saves go on. */
+  /** Marks batches up to `seq` as committed, so that the next background compaction applies them to the snapshot. */
   fold(seq: number): void {
     this.#place.opened?.data?.fold(seq);
   }
 
   /**
-   * Closes the files and removes the lock, after all earlier calls are done.
+   * Waits for pending calls, closes the files and releases the lock.
    *
-   * @throws RaftError `STORE_FAILED` if the lock file could not be removed; the store is closed all the same
+   * @throws RaftError `STORE_FAILED` if the lock file cannot be removed; the store is still closed
    */
   close(): Promise<void> {
     return this.#place.close(async ({ data }) => data?.close());
@@ -144,8 +143,7 @@ async function load(path: string, ip: string): Promise<Content | null> {
   const bytes = await readFileOrNull(path);
   const content = bytes === null ? null : decode(bytes.toString(), path);
   if (content !== null) checkOwner(path, content.ip, ip);
-  // A process that was killed between rename and sync has left a state that can be read, but may still be lost. Sync it, because after this
-  // call other peers may rely on it.
+  // A process killed between rename and sync leaves a state that is readable but not durable. Peers are about to rely on it.
   await syncDirectory(dirname(path));
   return content;
 }
@@ -162,15 +160,15 @@ function encode(content: Content): string {
 
 function decode(text: string, path: string): Content {
   const [, checksum, sealed] = LAYOUT.exec(text) ?? [];
-  // After a crash a damaged store may begin with zeros.
+  // Leading zeros indicate crash damage rather than an unrelated file.
   if (/^(?!\{"checksum":)[^\0]/.test(text))
-    throw new RaftError('STORE_CORRUPT', `${path} is no store of raftbeat, but another file`);
-  if (sealed === undefined) throw corrupt(path, text === '' ? 'it is empty' : 'it is torn or no state file');
-  if (sha256(sealed) !== checksum) throw corrupt(path, 'its checksum is wrong');
+    throw new RaftError('STORE_CORRUPT', `${path} is not a raftbeat store`);
+  if (sealed === undefined) throw corrupt(path, text === '' ? 'it is empty' : 'it is truncated or malformed');
+  if (sha256(sealed) !== checksum) throw corrupt(path, 'checksum mismatch');
   const content = (parsed(sealed) ?? {}) as Partial<Content>;
   checkFormat(path, content.format, FORMATS.withData);
   if (typeof content.ip !== 'string' || !isStoredState(content))
-    throw corrupt(path, 'a field is out of bounds');
+    throw corrupt(path, 'a field has an invalid value');
   return content as Content;
 }
 

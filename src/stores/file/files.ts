@@ -4,32 +4,37 @@ import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { checkOption, RaftError, textOf } from '../../core/errors.js';
 
-/** Error codes of Windows for a file that another program has open, as virus scanners and backups do for a moment. */
+/** Windows reports these while another program, such as a virus scanner, has the file open. */
 const IN_USE: readonly unknown[] = ['EACCES', 'EBUSY', 'EPERM'];
 const PATIENCE_MS = 5_000;
 const RETRY_MS = 20;
 
-/** Options of a `FileStore` or a `FileGroupStore`. */
+/** Options for `FileStore` and `FileGroupStore`. */
 export interface FileStoreOptions {
   /**
-   * How many bytes of changes, to the registry or to groups, are kept before the files are written anew without them; never less than the
-   * data itself takes. 0 or more. A higher value costs disk space and a slower start, and saves writes.
+   * The log size in bytes, 0 or more, that triggers compaction. The log must also be larger than the compacted data. A higher
+   * value means fewer writes, but more disk space and a slower start.
    *
    * @default 4 MiB
    */
   readonly compactAfterBytes?: number;
 }
 
-/** Returns how many bytes of changes to keep before the files are written anew without them. @throws RaftError `BAD_OPTION` */
+/** @throws RaftError `BAD_OPTION` */
 export function limitOf({ compactAfterBytes = 4 * 1024 * 1024 }: FileStoreOptions): number {
-  checkOption('compactAfterBytes', compactAfterBytes >= 0, 'a number of bytes from 0', compactAfterBytes);
+  checkOption(
+    'compactAfterBytes',
+    compactAfterBytes >= 0,
+    'a non-negative number of bytes',
+    compactAfterBytes,
+  );
   return compactAfterBytes;
 }
 
 export const open: typeof fs.open = (...all) => patiently(() => fs.open(...all));
 export const rm: typeof fs.rm = (...all) => patiently(() => fs.rm(...all));
 
-/** Runs `action`. On Windows, tries again for 5 s if another program has the file open. */
+/** Runs `action`. On Windows, retries for up to 5 s while another program has the file open. */
 export async function patiently<T>(action: () => T | Promise<T>): Promise<T> {
   for (const end = performance.now() + PATIENCE_MS; ; await delay(RETRY_MS)) {
     try {
@@ -41,10 +46,10 @@ export async function patiently<T>(action: () => T | Promise<T>): Promise<T> {
   }
 }
 
-/** Returns the content of a file, or of its beginning, or null if there is none. */
+/** Reads a file, or its first `length` bytes. Returns null if it does not exist. */
 export async function readFileOrNull(path: string, length?: number): Promise<Buffer | null> {
   try {
-    // Refuse a symbolic link: the first save would replace it, and one that leads nowhere would pass for an empty store.
+    // Reject symbolic links: the first save would replace the link, and a dangling one would look like an empty store.
     const file = await open(path, constants.O_RDONLY | (constants.O_NOFOLLOW ?? 0));
     try {
       if (length === undefined) return await file.readFile();
@@ -64,10 +69,10 @@ export function temporaryOf(path: string): string {
 }
 
 /**
- * Writes a whole file durably, in parts. Readers see all of it or nothing, and a crash leaves the former file or the new one.
+ * Replaces a file atomically and durably.
  *
- * @param check called before the new file takes the place of the former one, which stays if this throws
- * @returns the size of the file in bytes
+ * @param check called just before the rename; if it throws, the old file stays
+ * @returns the file size in bytes
  */
 export async function replaceFile(
   path: string,
@@ -97,7 +102,7 @@ export async function removeFiles(paths: readonly string[]): Promise<void> {
 }
 
 export async function syncDirectory(path: string): Promise<void> {
-  // Windows cannot open a directory like a file, and needs no sync.
+  // Node cannot sync a directory on Windows.
   if (process.platform === 'win32') return;
   const directory = await open(path, constants.O_RDONLY);
   try {
@@ -110,37 +115,41 @@ export async function syncDirectory(path: string): Promise<void> {
 export async function makeDirectory(path: string): Promise<void> {
   const first = await fs.mkdir(path, { recursive: true });
   if (first === undefined) return;
-  // The entry of each new directory must be durable in its parent. Otherwise a power failure could remove all of it.
+  // Sync the parent of each new directory, or a power failure could lose the whole store.
   for (let made = path; made.length >= first.length; made = dirname(made)) await syncDirectory(dirname(made));
 }
 
-/** The error of each save after a failed write: nobody knows where the files end any more. */
+/** The error for every save after a failed write, which leaves the end of the files undefined. */
 export function unsound(path: string, cause: unknown): RaftError {
-  const reason = `an earlier write failed (${textOf(cause)}); open the store again to find out what it holds`;
-  return new RaftError('STORE_FAILED', `${path} was not saved: ${reason}`, { cause });
+  const reason = `an earlier write failed (${textOf(cause)}); fix the cause and reopen the store`;
+  return new RaftError('STORE_FAILED', `cannot save ${path}: ${reason}`, { cause });
 }
 
 export function corrupt(path: string, reason: string, cause?: unknown): RaftError {
   return new RaftError(
     'STORE_CORRUPT',
-    `${path} cannot be trusted: ${reason}. Do not put an older copy in its place, which would forget votes. ` +
-      'Move all files of this store away, and the peer joins again like a new one, once enough of the others have answered it',
+    `${path} is corrupt: ${reason}. Move all of this store's files aside and restart the node, which will rejoin with an empty store. ` +
+      'Do not restore a backup: the node could vote twice in one term',
     { cause },
   );
 }
 
 /**
- * Checks the format of a file. A file has the lowest format that can hold its content, so that an older version can use it until something
- * newer is in it. A field that an older version can ignore, and lose, needs no new format.
+ * Checks a file's format number. Files use the lowest format that can hold their contents, so a downgrade works until a newer
+ * feature is used. A field that older versions may ignore and drop needs no new format.
  *
- * The frame of a file is the same in all formats, so that a newer file can be distinguished from a damaged one.
+ * All formats share the same framing, which distinguishes a newer file from a corrupt one.
  *
- * @param newest the newest format that this version knows
- * @throws RaftError `STORE_TOO_NEW`; `STORE_CORRUPT` if the file has no format
+ * @param newest the newest format that this version supports
+ * @throws RaftError `STORE_TOO_NEW`; `STORE_CORRUPT` if the number is missing or invalid
  */
 export function checkFormat(path: string, format: unknown, newest: number): void {
-  if (!Number.isSafeInteger(format) || Number(format) < 1) throw corrupt(path, 'it names no format');
+  if (!Number.isSafeInteger(format) || Number(format) < 1)
+    throw corrupt(path, 'its format number is missing or invalid');
   if (Number(format) <= newest) return;
-  const reason = `a newer version of raftbeat wrote it, in format ${format}, and this one reads formats up to ${newest}`;
-  throw new RaftError('STORE_TOO_NEW', `${path} was left as it is: ${reason}. Start that version again`);
+  const reason = `it uses format ${format}, but this version of raftbeat supports only formats up to ${newest}`;
+  throw new RaftError(
+    'STORE_TOO_NEW',
+    `cannot open ${path}: ${reason}. The file is unchanged; upgrade raftbeat`,
+  );
 }

@@ -7,8 +7,8 @@ import { corrupt, removeFiles } from './files.js';
 import { encodeHeader, encodeList, LineReader } from './lines.js';
 
 /**
- * The data files of a generation. The base file holds the data when it began, and each line of the tail file the changes of a save since. The
- * first generation begins with no data, and has no base file.
+ * Each generation has a snapshot of the data at its start (the base file) and a log with one line per save (the tail file).
+ * Generation 1 starts empty and has no snapshot.
  */
 const NAME = /^(?<kind>base|tail)\.(?<generation>[1-9]\d*)(?<isUnfinished>\.tmp)?$/;
 
@@ -20,22 +20,22 @@ export function tailOf(path: string, generation: number): string {
   return `${path}.tail.${generation}`;
 }
 
-/** Further fields of the first line of a base file. */
+/** The header fields specific to a snapshot. */
 interface BaseHeader {
   readonly revision: Revision;
   readonly stampFloor: number;
   readonly datums: number;
   readonly batches: number;
-  /** The number of the first record in the tail file of this generation. */
+  /** The sequence number of the first record in this generation's log. */
   readonly nextSequence: number;
 }
 
-/** One line of a tail file: the changes of one save, and up to where batches were known to be committed then. */
+/** One log line: the changes of a save, and the commit index at the time. */
 export interface TailRecord extends Omit<DataChanges, 'base'> {
   readonly committedSeq: number;
 }
 
-/** The data up to a moment, and the number that the next record of a tail file gets. */
+/** The data at some point, and the sequence number of the log record that follows. */
 export interface Beginning {
   readonly data: KeptData;
   readonly nextSequence: number;
@@ -44,18 +44,18 @@ export interface Beginning {
 
 /** The contents of all data files. */
 export interface ReadData extends Beginning {
-  /** The generation of the newest base file. */
+  /** The generation of the newest snapshot. */
   readonly first: number;
-  /** The complete lines of each tail file, from that generation on. */
+  /** The complete lines of each log, starting with that generation. */
   readonly tails: readonly Buffer[];
-  /** Whether a part of a record is at the end, which was never acknowledged. */
+  /** Whether the log ends with a torn, and therefore unacknowledged, record. */
   readonly isTorn: boolean;
 }
 
 /**
- * Yields the lines of a base file. It also holds the tail that is not committed yet, so that all earlier generations can be removed.
+ * Yields the lines of a snapshot. It includes uncommitted batches, so that all older generations can be deleted.
  *
- * @throws the reason of `signal` if that is aborted
+ * @throws the abort reason of `signal`
  */
 export function* linesOfBase(
   generation: number,
@@ -79,7 +79,7 @@ export function* linesOfBase(
 }
 
 /**
- * Reads the newest base and all changes since, with other work in between. Ignores a line at the end that was not written completely.
+ * Loads the newest snapshot and replays the logs, yielding to the event loop regularly. A torn last line is ignored.
  *
  * @throws RaftError `STORE_CORRUPT`, `STORE_MISMATCH`, `STORE_TOO_NEW`
  */
@@ -100,7 +100,7 @@ export async function readData(path: string, ip: string): Promise<ReadData> {
     const reader = await LineReader.open(tailOf(path, each));
     reader.header('tail', each, ip);
     for (; reader.hasMore(); nextSequence += 1) {
-      if (isTorn) throw corrupt(tailOf(path, each - 1), 'it is cut short, and changes follow it');
+      if (isTorn) throw corrupt(tailOf(path, each - 1), 'it is truncated, but a later log contains changes');
       replay(data, reader, reader.next({ generation: each, sequence: nextSequence }) as TailRecord);
       await reader.rest();
     }
@@ -122,7 +122,7 @@ async function readBase(path: string, generation: number, ip: string): Promise<B
     }
     await reader.rest();
   }
-  if (!reader.isAtEnd) throw reader.corrupt('something follows its last line');
+  if (!reader.isAtEnd) throw reader.corrupt('unexpected data after the last line');
   const { revision, stampFloor, nextSequence } = header;
   const data = new KeptData({ revision, stampFloor, datums }).change({ append });
   return { data, nextSequence, baseBytes: reader.position };
@@ -134,27 +134,27 @@ function replay(data: KeptData, reader: LineReader, record: TailRecord): void {
     data.check(record);
     data.change(record);
   } catch (cause) {
-    throw reader.corrupt('its changes do not fit what they follow', cause);
+    throw reader.corrupt('a record is inconsistent with the preceding data', cause);
   }
 }
 
-/** Removes the data files of all generations before `generation`, and those that were never finished. */
+/** Deletes unfinished data files and those older than `generation`. */
 export async function removeFormer(path: string, generation: number): Promise<void> {
   const former = (await findFiles(path)).filter((file) => file.isUnfinished || file.generation < generation);
   await removeFiles(former.map((file) => file.path));
 }
 
 /**
- * Removes the data files of a first save that did not get as far as writing the state file.
+ * Deletes the empty log left by a first save that crashed before it updated the state file.
  *
- * @throws RaftError `STORE_CORRUPT` if there is more, `STORE_MISMATCH`
+ * @throws RaftError `STORE_CORRUPT` if the files contain data, `STORE_MISMATCH`
  */
 export async function removeUnused(path: string, ip: string): Promise<void> {
   const files = await findFiles(path);
   if (files.some(({ isUnfinished }) => !isUnfinished)) {
     const { first, tails, nextSequence, isTorn } = await readData(path, ip);
     if (first > 1 || tails.length > 1 || nextSequence > 1 || isTorn)
-      throw corrupt(path, 'there are data files beside it that it does not mention');
+      throw corrupt(path, 'it is missing or older than its data files');
   }
   await removeFiles(files.map((file) => file.path));
 }

@@ -9,18 +9,15 @@ import { AppendedFile } from './appended-file.js';
 import { type FileStoreOptions, limitOf, readFileOrNull, unsound } from './files.js';
 import { encodeHeader, encodeLine, encodeList, type LinePlace, LineReader } from './lines.js';
 
-/** Options of a `FileGroupStore`. */
+/** Options for `FileGroupStore`. */
 export type FileGroupStoreOptions = FileStoreOptions;
 
 /**
- * Keeps the states of many groups in one log, the file `groups` in its directory. Each save appends one line with all its states, which is
- * durable when it resolves (D4). A crash at any moment loses nothing that was acknowledged, and leaves all states of the present save or
- * none. Any other content of the log is an error, and never passes for an empty store.
+ * Stores the terms and votes of many groups in one log, `<directory>/groups`. Each save appends one line, atomically and
+ * durably. A damaged log is reported, and never mistaken for an empty store. After a failed write, saves are rejected until the
+ * store is reopened.
  *
- * After a write has failed, it saves no more until it is opened again.
- *
- * While open, it holds the lock file `groups.lock`, by the rules of `FileStore`. It also uses `groups.tmp`, and names that begin with
- * `groups.lock`.
+ * Locking works as in `FileStore`. The store also uses `groups.tmp` and names starting with `groups.lock`.
  */
 export class FileGroupStore implements GroupStore {
   readonly durable = true;
@@ -28,11 +25,11 @@ export class FileGroupStore implements GroupStore {
   readonly #place: LockedPlace<GroupLog>;
 
   /**
-   * @param directory `open` creates it if it is missing; it may hold other files
-   * @throws RaftError `BAD_OPTION` unless it is a string that is not empty, and the options are in range
+   * @param directory created by `open` if necessary; it may contain other files
+   * @throws RaftError `BAD_OPTION` for an empty path or an invalid option
    */
   constructor(directory: string, options: FileGroupStoreOptions = {}) {
-    checkOption('directory', isPath(directory), 'the path of a directory', directory);
+    checkOption('directory', isPath(directory), 'a directory path', directory);
     this.#compactAfterBytes = limitOf(options);
     this.#place = new LockedPlace(join(directory, 'groups'));
   }
@@ -43,10 +40,10 @@ export class FileGroupStore implements GroupStore {
   }
 
   /**
-   * Locks the log, reads it, and writes it anew. Everything that it returns is durable, even if the process that saved it was killed
-   * half-way. From then on the log belongs to `ip`.
+   * Locks, loads and compacts the log, and records `ip` as its owner. The result is durable, even if the previous process was
+   * killed during a save.
    *
-   * @throws RaftError `STORE_IN_USE` naming the process that holds it (even if this very store is open), `STORE_CORRUPT`,
+   * @throws RaftError `STORE_IN_USE` with the owner's pid (even if this instance is the owner), `STORE_CORRUPT`,
    *   `STORE_MISMATCH`, `STORE_TOO_NEW`, `STORE_FAILED`
    */
   open(ip: string, lost?: (error: RaftError) => void): Promise<ReadonlyMap<string, StoredState>> {
@@ -62,25 +59,24 @@ export class FileGroupStore implements GroupStore {
   }
 
   /**
-   * @throws RaftError `STORE_FAILED`, also if the store is not open or has lost its lock, and always after a write has failed;
-   *   `INTERNAL` if a name or a state is out of bounds. Then nothing was saved
+   * Saves all of `states` atomically.
+   *
+   * @throws RaftError `STORE_FAILED` on an I/O error, if the store is closed or has lost its lock, or after a failed write;
+   *   `INTERNAL`, without saving anything, if a name or state is invalid
    */
   async save(states: ReadonlyMap<string, StoredState>): Promise<void> {
     for (const [name, state] of states) {
-      assert(
-        isGroupName(name),
-        'the name of a group is a text of 1 to 256 characters, none of which controls',
-      );
-      assert(isStoredState(state), 'a state to be saved is within its bounds');
+      assert(isGroupName(name), 'a group name has 1 to 256 characters and no control characters');
+      assert(isStoredState(state), 'the state to save is valid');
     }
     const entries = [...states].map(entryOf);
     await this.#place.write((log) => log.append(entries));
   }
 
   /**
-   * Closes the log and removes the lock, after all earlier calls are done.
+   * Waits for pending calls, closes the log and releases the lock.
    *
-   * @throws RaftError `STORE_FAILED` if the lock file could not be removed; the store is closed all the same
+   * @throws RaftError `STORE_FAILED` if the lock file cannot be removed; the store is still closed
    */
   close(): Promise<void> {
     return this.#place.close((log) => log.close());
@@ -94,10 +90,10 @@ interface LogPlace {
   readonly checkLock: () => Promise<void>;
 }
 
-/** The log of an open store. When the saves take more room than the states, it is written anew. */
+/** The open log. It is compacted when the appended saves outgrow the current states. */
 class GroupLog {
   readonly #place: LogPlace;
-  /** The last entry of each group. Votes wait while the log is written anew, and reading it for that would take too long. */
+  /** Each group's latest entry. Votes wait during compaction, so there is no time to reread the log. */
   readonly #newest = new Map<string, Entry>();
   #file: AppendedFile | null = null;
   #nextSequence = 1;
@@ -108,10 +104,10 @@ class GroupLog {
   }
 
   /**
-   * Reads the log, and writes it anew. So all that is returned is durable, even if the process that saved it was killed half-way. That
-   * process may still have the former file open, but not this one.
+   * Loads and rewrites the log. Rewriting makes an unsynced last save durable, and fences off a process that lost the lock but
+   * still has the old file open.
    *
-   * @throws RaftError `STORE_CORRUPT`, `STORE_MISMATCH`, `STORE_TOO_NEW`; then the log has not changed
+   * @throws RaftError `STORE_CORRUPT`, `STORE_MISMATCH` or `STORE_TOO_NEW`, leaving the log unchanged
    */
   async load(): Promise<Map<string, StoredState>> {
     const { states, nextSequence } = await readLog(this.#place.path, this.#place.ip);
@@ -123,12 +119,12 @@ class GroupLog {
 
   async #writeAnew(): Promise<void> {
     const { path, ip, checkLock } = this.#place;
-    // Windows does not replace a file that is open.
+    // Windows cannot replace an open file.
     await this.close();
     this.#file = await AppendedFile.create(path, linesOf(ip, this.#newest, this.#nextSequence), checkLock);
   }
 
-  /** After a failure it refuses: it is unknown what is on the disk, and a sync that is repeated may succeed although data was lost. */
+  /** Always rejects after a failure, because a retried sync can succeed even though the data was lost. */
   async append(entries: readonly Entry[]): Promise<void> {
     if (this.#failure !== null) throw unsound(this.#place.path, this.#failure);
     try {
@@ -148,18 +144,18 @@ class GroupLog {
   }
 }
 
-/** Two kinds of lines: first the states when the log was written anew, then one line for each save since. */
+/** The two sections of the log: the states at the last compaction, then one line per save. */
 const LIVE = 0;
 const SAVES = 1;
 
-/** Further fields of the first line. */
+/** The header fields specific to a group log. */
 interface Header {
-  /** How many groups had a state when the log was written anew. */
+  /** The number of groups at the last compaction. */
   readonly groups: number;
   readonly nextSequence: number;
 }
 
-/** The state of a group as it is written in a line. */
+/** The on-disk form of a group's state. */
 type Entry = readonly [
   name: string,
   term: number,
@@ -179,7 +175,7 @@ function* linesOf(ip: string, entries: ReadonlyMap<string, Entry>, nextSequence:
   yield* encodeList(LIVE, entries.values());
 }
 
-/** Reads a log, with other work in between. Ignores a save at the end that was not written completely. */
+/** Reads a log, yielding to the event loop regularly. A torn last line is ignored. */
 async function readLog(
   path: string,
   ip: string,
@@ -192,7 +188,7 @@ async function readLog(
     for (const [name, term, voteFor, promisedMs, learner] of reader.next(place) as readonly Entry[]) {
       const state =
         learner === undefined ? { term, voteFor, promisedMs } : { term, voteFor, promisedMs, learner };
-      if (!isGroupName(name) || !isStoredState(state)) throw reader.corrupt('a field is out of bounds');
+      if (!isGroupName(name) || !isStoredState(state)) throw reader.corrupt('a field has an invalid value');
       states.set(name, state);
     }
     await reader.rest();

@@ -5,9 +5,9 @@ import { checkOwner } from '../stored-state.js';
 import { checkFormat, corrupt, readFileOrNull } from './files.js';
 
 const FORMAT = 1;
-/** About how many characters go into one line: few, so that the process can do other work in between. */
+/** The target line length. Short lines bound the time for which encoding or parsing blocks the event loop. */
 const LINE_CHARACTERS = 32_768;
-/** After how many bytes other work of the process has its turn, in reading. */
+/** A reader yields to the event loop after this many bytes. */
 const REST_BYTES = 65_536;
 const NEWLINE = 10;
 const CHECKSUM_LENGTH = 9;
@@ -16,18 +16,18 @@ const HEAD = /^[0-9a-f]{8} (\d+) (\d+) (\d+) /;
 const HEAD_BEGUN = /^[0-9a-f]{0,8}( \d*){0,3}$/;
 const HEAD_LENGTH_MAX = CHECKSUM_LENGTH + 3 * 17;
 
-/** The content of a file: committed data, changes that follow it, or the states of many groups. */
+/** A registry snapshot, a registry log, or a group log. */
 export type FileKind = 'base' | 'tail' | 'groups';
 
-/** The position of a line: the generation of its file, and its number there. */
+/** Identifies a line by its file's generation and its sequence number. */
 export interface LinePlace {
   readonly generation: number;
   readonly sequence: number;
 }
 
 /**
- * Returns a line that cannot be confused with any other: `<CRC-32> <generation> <sequence> <length of the JSON> <JSON>`. It never contains a
- * line break or a zero byte. So a line ends at the first line break, and zeros show a part that was never written.
+ * Encodes a line as `<CRC-32> <generation> <sequence> <JSON length> <JSON>`. The content never includes a newline or a zero
+ * byte, so a newline always ends the line and zeros always mean unwritten space.
  */
 export function encodeLine(place: LinePlace, content: unknown): Buffer {
   return encodeJson(place, JSON.stringify(content));
@@ -38,12 +38,12 @@ function encodeJson({ generation, sequence }: LinePlace, json: string): Buffer {
   return Buffer.from(`${crc32(sealed).toString(16).padStart(8, '0')} ${sealed}\n`);
 }
 
-/** Returns the first line of a file. */
+/** Encodes the first line of a file. */
 export function encodeHeader(kind: FileKind, generation: number, ip: string, more: object = {}): Buffer {
   return encodeLine({ generation, sequence: 0 }, { format: FORMAT, kind, ip, ...more });
 }
 
-/** Yields lines that list `items`, from number 1 on. Each is short. */
+/** Splits `items` into short lines, numbered from 1. */
 export function* encodeList(generation: number, items: Iterable<unknown>): Generator<Buffer> {
   let sequence = 0;
   let line: string[] = [];
@@ -61,13 +61,13 @@ export function* encodeList(generation: number, items: Iterable<unknown>): Gener
 }
 
 export class LineReader {
-  /** The end of the last line that was read. */
+  /** The offset after the last line read. */
   position = 0;
   readonly path: string;
   readonly #bytes: Buffer;
   #restAt = REST_BYTES;
 
-  /** @param bytes the content of the file. Zeros at its end were never written to: no line ends with one */
+  /** @param bytes the file's contents; trailing zeros are preallocated space */
   constructor(path: string, bytes: Buffer) {
     let end = bytes.length;
     while (end > 0 && bytes[end - 1] === 0) end -= 1;
@@ -75,7 +75,7 @@ export class LineReader {
     this.#bytes = bytes.subarray(0, end);
   }
 
-  /** @throws RaftError `STORE_CORRUPT` if there is no such file */
+  /** @throws RaftError `STORE_CORRUPT` if the file does not exist */
   static async open(path: string): Promise<LineReader> {
     const bytes = await readFileOrNull(path);
     if (bytes === null) throw corrupt(path, 'it is missing');
@@ -94,15 +94,15 @@ export class LineReader {
   header(kind: FileKind, generation: number, ip: string): unknown {
     const header = this.next({ generation, sequence: 0 }) as Record<'format' | 'kind' | 'ip', unknown>;
     checkFormat(this.path, header.format, FORMAT);
-    if (header.kind !== kind) throw this.corrupt(`it is no ${kind} file`);
+    if (header.kind !== kind) throw this.corrupt(`it is not a ${kind} file`);
     checkOwner(this.path, String(header.ip), ip);
     return header;
   }
 
   /**
-   * Returns the content of the next line.
+   * Parses the next line.
    *
-   * @throws RaftError `STORE_CORRUPT` unless it is complete and has the position `place`
+   * @throws RaftError `STORE_CORRUPT` unless it is intact and has the expected id
    */
   next(place: LinePlace): unknown {
     const end = this.#bytes.indexOf(NEWLINE, this.position);
@@ -113,14 +113,14 @@ export class LineReader {
     return parseStored(json.toString());
   }
 
-  /** Call it after each line: it lets other work of the process have its turn now and then. */
+  /** Call after each line, so that reading a large file does not block the event loop. */
   async rest(): Promise<void> {
     if (this.position < this.#restAt) return;
     this.#restAt = this.position + REST_BYTES;
     await turn();
   }
 
-  /** Whether another line follows. One at the end that was being written when the power failed does not count. */
+  /** Whether another line follows, not counting a torn last line. */
   hasMore(): boolean {
     return !this.isAtEnd && !this.#isTorn();
   }
@@ -130,8 +130,8 @@ export class LineReader {
   }
 
   /**
-   * Whether the rest is a line that was not written completely, and not a complete line that was damaged later. Such a line is cut short, or
-   * at least one of its sectors was never written.
+   * Distinguishes an interrupted write from later corruption: a torn line is the last one, and is either truncated or has an
+   * unwritten sector.
    */
   #isTorn(): boolean {
     const rest = this.#bytes.subarray(this.position);

@@ -7,13 +7,13 @@ import { mediaType } from '../http/wire.js';
 import { writeRefusal, writeReply } from './replies.js';
 import { FORWARDED_HEADER, methodsOf, readRequest } from './requests.js';
 
-/** The largest body for each path, packed or not. Only a beat names all keys, and a datum is a single value. */
+/** Body limits by route, before and after decompression. A heartbeat lists every key; a datum is one value. */
 const LIMITS_BYTES: Readonly<Partial<Record<string, number>>> = {
   beat: Infinity,
   datum: 4_194_304,
   'datum/commit': 4_194_304,
 };
-/** The largest body for all other paths, which name one peer at most. */
+/** The limit for the other routes, whose bodies describe at most one node. */
 const SMALL_BYTES = 65_536;
 
 export interface NacosInboundOptions {
@@ -38,7 +38,7 @@ export class NacosInbound extends BaseHandler {
     const methods = methodsOf(path);
     if (!methods.includes(method)) {
       res.setHeader('allow', methods.join(', '));
-      const message = `there is no ${method} ${path}`;
+      const message = `unknown route: ${method} ${path}`;
       const status = methods.length > 0 ? 405 : 404;
       return { ...writeRefusal({ code: 'BAD_REQUEST', message }), status };
     }

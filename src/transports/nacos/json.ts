@@ -1,8 +1,8 @@
 import type { PeerSnapshot } from '../../core/peer.js';
 
 /**
- * Returns `value` as JSON that does not change if it is URL-decoded. Original peers decode most bodies once or twice before they parse
- * them. In texts, `%` and `+` become escapes; in numbers, `+` is left out.
+ * Serializes `value` so that URL decoding leaves it unchanged, because Nacos decodes most bodies once or twice before parsing
+ * them. `%` and `+` are escaped in strings, and `+` is dropped from exponents.
  */
 export function urlProofJson(value: unknown): string {
   return JSON.stringify(value).replaceAll(/"(?:[^"\\]|\\.)*"|\+/g, (part) =>
@@ -10,7 +10,7 @@ export function urlProofJson(value: unknown): string {
   );
 }
 
-/** Returns a peer as version 1.3.2 writes it: in this order, with its times as integers, and without `voteFor` if it did not vote. */
+/** Formats a node's state like Nacos 1.3.2: the same field order, integer times, and no `voteFor` before a vote. */
 export function wirePeer(peer: PeerSnapshot): object {
   const { ip, voteFor, term, leaderDueMs, heartbeatDueMs, state } = peer;
   return {
@@ -23,7 +23,7 @@ export function wirePeer(peer: PeerSnapshot): object {
   };
 }
 
-/** Returns the fields of a peer, unchecked. */
+/** Extracts a node's state without validating it. */
 export function peerFields(raw: unknown): Readonly<Record<string, unknown>> {
   const {
     ip,
@@ -33,6 +33,6 @@ export function peerFields(raw: unknown): Readonly<Record<string, unknown>> {
     heartbeatDueMs,
     state,
   } = (raw ?? {}) as Readonly<Record<string, unknown>>;
-  // After a restart an original peer writes an empty text until it votes.
+  // A restarted Nacos server sends an empty string until it votes.
   return { ip, voteFor: voteFor === '' ? null : voteFor, term, leaderDueMs, heartbeatDueMs, state };
 }

@@ -14,18 +14,19 @@ export { NacosDatumFiles } from '../../stores/nacos-files.js';
 /** The limit that Nacos's startup script sets. A server fetches 50 keys in one URL, however long they are. */
 const MAX_HEADER_BYTES = 512 * 1024;
 
-/** The options of a {@link NacosTransport}: those of `HttpTransport` that original peers support. */
+/** Options for {@link NacosTransport}: the `HttpTransport` options that work with Nacos servers. */
 export interface NacosTransportOptions
   extends Pick<HttpTransportOptions, 'server' | 'listen' | 'bind' | 'address' | 'tls'> {
   /**
-   * The beginning of the paths of all requests, as clients see it.
+   * The URL path prefix, as clients see it.
    *
    * @default '/nacos/v1/ns/raft'
    */
   readonly path?: string;
 
   /**
-   * The largest body to send or to accept, packed or not, in bytes: an integer from 1. A beat names every key, in about 85 bytes each.
+   * The maximum body size in bytes, before and after decompression; a positive integer. A heartbeat needs about 85 bytes per
+   * key.
    *
    * @default 8_388_608
    */
@@ -33,10 +34,11 @@ export interface NacosTransportOptions
 }
 
 /**
- * Speaks like the peers of Nacos 1.x, so that a node with `rules: 'nacos'` can share a cluster with them (protocol, section 5). The danger:
- * as in the original nothing is signed, so anybody who reaches the port can act as a member.
+ * Implements the Nacos 1.x peer protocol, so that a node with `rules: 'nacos'` can join a Nacos cluster. The protocol has no
+ * authentication: anyone who can reach the port can act as a member.
  *
- * Numbers in values are those of JavaScript: an integer above 2^53 loses digits when it passes through a raftbeat peer.
+ * If you mount it on your own server, create that server with `maxHeaderSize: 512 * 1024`, because Nacos sends long URLs.
+ * Integers above 2^53 lose precision when they pass through a raftbeat node.
  */
 export class NacosTransport extends BaseHttpTransport {
   /** @internal */
@@ -46,7 +48,10 @@ export class NacosTransport extends BaseHttpTransport {
   /** @throws RaftError `BAD_OPTION` naming the option */
   constructor(options: NacosTransportOptions = {}) {
     if ('secret' in options)
-      throw new RaftError('BAD_OPTION', 'secret: expected none, as original peers know none');
+      throw new RaftError(
+        'BAD_OPTION',
+        'secret: not supported, because the Nacos protocol has no authentication',
+      );
     super({ ...options, path: options.path ?? '/nacos/v1/ns/raft' });
     this.#bodyLimitBytes = options.bodyLimitBytes ?? 8_388_608;
   }

@@ -16,7 +16,7 @@ export interface NacosAnswer {
   readonly body: string;
 }
 
-/** Writes the reply to a request of `type` as the original does. */
+/** Encodes a reply in the Nacos format. */
 export function writeReply(type: RaftRequest['type'], reply: RaftReply): HttpReply {
   if ('code' in reply) return writeRefusal(reply);
   switch (type) {
@@ -25,7 +25,7 @@ export function writeReply(type: RaftRequest['type'], reply: RaftReply): HttpRep
       return written({ leader: leader === null ? 'null' : JSON.stringify(wirePeer(leader)) });
     }
     case 'state':
-      // raftbeat has keys, but no services.
+      // raftbeat stores datums but does not run a naming service.
       return written({ services: 0, peers: (reply as StateReply).peers.map(wirePeer) });
     case 'nacosGet':
       return written((reply as NacosDatumsReply).datums);
@@ -39,8 +39,8 @@ export function writeReply(type: RaftRequest['type'], reply: RaftReply): HttpRep
 }
 
 /**
- * Writes a refusal as the original does. If something in the request was wrong, the status is 400, and the body is the message. In all
- * other cases, also if the request could not be read, it is 500, and the message is the cause.
+ * Encodes an error like Nacos: 400 with the plain message for an invalid argument, and 500 with `caused: <message>;` for an
+ * unparsable request or an error without a status of its own.
  */
 export function writeRefusal({
   code,
@@ -64,7 +64,7 @@ const STATUSES: Readonly<Partial<Record<RaftErrorCode, number>>> = {
 };
 
 /**
- * Reads the answer to `request`. The caller has to check its fields. A refusal becomes an `ErrorReply`.
+ * Decodes the response to `request` without validating its fields. An error status becomes an `ErrorReply`.
  *
  * @throws RaftError `BAD_REPLY`
  */
@@ -74,7 +74,7 @@ export function readReply(request: RaftRequest, answer: NacosAnswer): unknown {
   switch (request.type) {
     case 'vote': {
       const peer = peerFields(parse(body));
-      // The original refuses by a reply that shows another vote.
+      // Nacos has no `granted` field. The reply only shows whom the server voted for.
       const granted = peer['voteFor'] === request.peer.ip && peer['term'] === request.peer.term;
       return { ...peer, granted };
     }
@@ -86,12 +86,13 @@ export function readReply(request: RaftRequest, answer: NacosAnswer): unknown {
       return { datums: parse(body) };
     case 'nacosPublish':
     case 'nacosRemove':
-      // As in the original: an answer without a charset comes from something else.
-      if (!/charset=/i.test(type)) throw new RaftError('BAD_REPLY', `not an answer of Nacos: '${type}'`);
+      // Nacos always sends a charset, and also rejects a response without one.
+      if (!/charset=/i.test(type))
+        throw new RaftError('BAD_REPLY', `not a Nacos response: content type '${type}'`);
       return { done: true };
     case 'leader': {
       const { leader } = fields(parse(body));
-      if (typeof leader !== 'string') throw new RaftError('BAD_REPLY', 'leader: expected a text');
+      if (typeof leader !== 'string') throw new RaftError('BAD_REPLY', 'leader: expected a string');
       const peer = parse(leader);
       return { leader: peer === null ? null : peerFields(peer) };
     }
@@ -102,7 +103,7 @@ export function readReply(request: RaftRequest, answer: NacosAnswer): unknown {
   }
 }
 
-/** The codes of refusals by their texts, because original peers send no codes. */
+/** Nacos sends no error codes, so they are derived from the message. */
 const TEXTS: readonly (readonly [RegExp, RaftErrorCode])[] = [
   [/can not find peer/, 'UNKNOWN_PEER'],
   [/invalid state from master/, 'INVALID_STATE'],
@@ -112,10 +113,10 @@ const TEXTS: readonly (readonly [RegExp, RaftErrorCode])[] = [
   [/no leader is known/, 'NO_LEADER'],
 ];
 
-/** The longest text of a refusal to keep, in characters. */
+/** Error messages are truncated to this many characters. */
 const MAX_TEXT_LENGTH = 1_000;
 
-/** Original peers write `caused: <text>;`, or the name of a class before the text. */
+/** Nacos wraps the message as `caused: <message>;` or prefixes it with the exception class. */
 function refusalOf({ status, body }: NacosAnswer): ErrorReply {
   const text = body.slice(0, MAX_TEXT_LENGTH);
   const message =
@@ -138,11 +139,11 @@ function parse(body: string): unknown {
   try {
     return parseJson(body);
   } catch (cause) {
-    throw new RaftError('BAD_REPLY', 'the answer is not JSON', { cause });
+    throw new RaftError('BAD_REPLY', 'the response is not JSON', { cause });
   }
 }
 
 function fields(value: unknown): Readonly<Record<string, unknown>> {
   if (typeof value === 'object' && value !== null) return value as Readonly<Record<string, unknown>>;
-  throw new RaftError('BAD_REPLY', 'the answer is not an object');
+  throw new RaftError('BAD_REPLY', 'the response is not an object');
 }

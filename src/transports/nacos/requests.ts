@@ -8,10 +8,10 @@ import { peerFields, urlProofJson, wirePeer } from './json.js';
 const gzip = promisify(zlib.gzip);
 const gunzip: (body: Buffer, options: zlib.ZlibOptions) => Promise<Buffer> = promisify(zlib.gunzip);
 
-/** Marks a request that was forwarded before, for raftbeat peers; original peers ignore it. */
+/** Prevents forwarding loops between raftbeat nodes. Nacos ignores it. */
 export const FORWARDED_HEADER = 'raftbeat-forwarded';
 
-/** While they start, original peers answer 503 to everybody but each other. They recognise each other by the beginning of this text. */
+/** A starting Nacos server answers 503 to everyone except its peers, which it recognizes by this prefix. */
 const USER_AGENT = 'Nacos-Server:1.2.1';
 const JSON_TYPE = 'application/json; charset=UTF-8';
 const NO_BODY = Buffer.alloc(0);
@@ -22,14 +22,14 @@ export interface NacosIncoming {
   readonly isForm: boolean;
   readonly isForwarded: boolean;
   readonly bodyLimitBytes: number;
-  /** @throws SyntaxError if it is not JSON */
+  /** @throws SyntaxError for invalid JSON */
   readonly parse: (text: string) => Promise<unknown>;
 }
 
-/** Converts a received request to one of raftbeat, without checking its fields. */
+/** Converts a Nacos request to a raftbeat request without validating its fields. */
 type Read = (incoming: NacosIncoming) => Promise<unknown>;
 
-/** The readers of requests, by method and the end of the path. */
+/** Decoders by method and route. */
 const READERS: Readonly<Record<string, Read>> = {
   'POST vote': async (incoming) => ({
     type: 'vote',
@@ -62,27 +62,27 @@ const READERS: Readonly<Record<string, Read>> = {
   }),
 };
 
-/** Returns the methods that `path`, the end of a path, accepts. */
+/** Returns the HTTP methods that a route accepts. */
 export function methodsOf(path: string): readonly string[] {
   const ends = Object.keys(READERS).map((known) => known.split(' ') as [string, string]);
   return ends.filter(([, end]) => end === path).map(([method]) => method);
 }
 
 /**
- * Reads a request of an original peer. The receiver has to check its fields.
+ * Decodes a Nacos request. The receiver must validate its fields.
  *
  * @throws RaftError `BAD_REQUEST`, `TOO_LARGE`
  */
 export async function readRequest(method: string, path: string, incoming: NacosIncoming): Promise<unknown> {
   const read = Object.hasOwn(READERS, `${method} ${path}`) ? READERS[`${method} ${path}`] : undefined;
-  if (read === undefined) throw new RaftError('BAD_REQUEST', `there is no ${method} ${path}`);
+  if (read === undefined) throw new RaftError('BAD_REQUEST', `unknown route: ${method} ${path}`);
   return read(incoming);
 }
 
 /**
- * Writes `request` as the original does, for the path `base`.
+ * Encodes `request` in the Nacos format, under the path prefix `base`.
  *
- * @throws RaftError `UNSUPPORTED` for requests that original peers do not know
+ * @throws RaftError `UNSUPPORTED` for request types that Nacos does not have
  */
 export async function writeRequest(base: string, request: RaftRequest): Promise<HttpOutgoing> {
   switch (request.type) {
@@ -125,11 +125,11 @@ export async function writeRequest(base: string, request: RaftRequest): Promise<
       return write('DELETE', path, NO_BODY, forwarded ? { [FORWARDED_HEADER]: '1' } : {});
     }
     default:
-      throw new RaftError('UNSUPPORTED', `original peers know no ${request.type}`);
+      throw new RaftError('UNSUPPORTED', `Nacos does not support ${request.type} requests`);
   }
 }
 
-/** Encodes a text as Java does: half of a surrogate pair becomes a question mark. */
+/** URL-encodes a string. As in Java, a lone surrogate becomes a question mark. */
 function encoded(text: string): string {
   return encodeURIComponent(text.replaceAll(/\p{Surrogate}/gu, '?'));
 }
@@ -153,22 +153,22 @@ function write(
 async function readBeat(incoming: NacosIncoming): Promise<unknown> {
   if (!isGzip(incoming.body)) throw unreadable('the body must be gzip');
   const { beat } = fieldsOf('body', await json(incoming));
-  if (typeof beat !== 'string') throw unreadable('beat must be a text');
+  if (typeof beat !== 'string') throw unreadable('beat must be a string');
   const { peer, datums } = fieldsOf('beat', await parse('beat', beat, incoming));
   return { type: 'beat', peer: peerFields(peer), datums };
 }
 
-/** Returns a parameter, from the query or a form. */
+/** Reads a parameter from the query string or form body. */
 function required(name: string, { query, body, isForm }: NacosIncoming): string {
   const value = query.get(name) ?? (isForm ? new URLSearchParams(body.toString()).get(name) : null);
   if (value !== null && value !== '') return value;
   throw new RaftError('BAD_REQUEST', `Param '${name}' is required.`);
 }
 
-/** How many times a parameter is encoded, at most. */
+/** The maximum number of times that a parameter may be URL-encoded. */
 const MAX_ENCODED = 3;
 
-/** Some peers encode a parameter once, some twice. So decode until nothing changes, as 1.3.2 does. */
+/** Peers encode parameters once or twice, so decode repeatedly, as Nacos 1.3.2 does. */
 function fullyDecoded(text: string): string {
   let decoded = text;
   try {
@@ -179,7 +179,7 @@ function fullyDecoded(text: string): string {
   return decoded;
 }
 
-/** Parses the body. Original peers sometimes say that it is gzip though it is not, so look at the body, not at the header. */
+/** Parses the body. Nacos labels some uncompressed bodies as gzip, so the header is ignored. */
 async function json(incoming: NacosIncoming): Promise<unknown> {
   const { body, bodyLimitBytes } = incoming;
   const plain = isGzip(body) ? await inflate(body, bodyLimitBytes) : body;
@@ -190,7 +190,7 @@ function isGzip(body: Buffer): boolean {
   return body[0] === 0x1f && body[1] === 0x8b;
 }
 
-/** Resolves when the last body is unpacked. One at a time, because a small body can become the largest that is allowed. */
+/** Bodies are decompressed one at a time, because each small one can expand to the full limit. */
 let unpacked: Promise<unknown> = Promise.resolve();
 
 function inflate(body: Buffer, maxOutputLength: number): Promise<Buffer> {
@@ -206,7 +206,7 @@ async function unpack(body: Buffer, maxOutputLength: number): Promise<Buffer> {
     if (cause instanceof Error && 'code' in cause && cause.code === 'ERR_BUFFER_TOO_LARGE') {
       throw new RaftError('TOO_LARGE', `the body is larger than ${maxOutputLength} bytes`, { cause });
     }
-    throw unreadable('the body is not whole gzip', cause);
+    throw unreadable('the body is not valid gzip', cause);
   }
 }
 
@@ -224,7 +224,7 @@ function fieldsOf(name: string, value: unknown): Readonly<Record<string, unknown
   throw unreadable(`${name} must be an object`);
 }
 
-/** The error for a request that cannot be read. It has a cause, so that the answer has the status 500, as in the original. */
+/** The error for an unparsable request. Its cause makes the status 500, as in Nacos. */
 function unreadable(message: string, cause: unknown = message): RaftError {
   return new RaftError('BAD_REQUEST', message, { cause });
 }

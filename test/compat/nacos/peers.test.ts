@@ -10,7 +10,7 @@ const longNames = (count: number): readonly string[] =>
   Array.from({ length: count }, (_, at) => META + `${at}-`.padEnd(120, 'long.name.'));
 
 test.each<Kind>(['raftbeat', 'original'])(
-  'a leader of the kind %s that is killed under ten publishers, and returns, costs nothing that was acknowledged',
+  'loses no acknowledged write when the %s leader is killed under load and returns',
   async (kind) => {
     await using cluster = await MixedCluster.of('raftbeat', 'original', 'original');
     await cluster.start(...cluster.ips);
@@ -28,7 +28,7 @@ test.each<Kind>(['raftbeat', 'original'])(
   },
 );
 
-test('of 60 writes to one key at once, all peers hold the last, and none stays behind in term', async () => {
+test('all nodes agree on the last value and the term after 60 concurrent writes to one key', async () => {
   await using cluster = await MixedCluster.of('raftbeat', 'original', 'original');
   await cluster.start(...cluster.ips);
   const leader = await cluster.leaderOf('raftbeat');
@@ -40,7 +40,7 @@ test('of 60 writes to one key at once, all peers hold the last, and none stays b
   await expect.poll(() => cluster.termGap(), { timeout: 10_000 }).toBeLessThan(TERM_STEP);
 });
 
-test('a raftbeat peer that joins with nothing gets 1,000 datums with long names, and can lead', async () => {
+test('an empty raftbeat node fetches 1,000 datums with long keys and can become the leader', async () => {
   await using cluster = await MixedCluster.of('raftbeat', 'original', 'original');
   const [joiner = '', ...others] = cluster.ips;
   await cluster.start(...others);
@@ -54,7 +54,7 @@ test('a raftbeat peer that joins with nothing gets 1,000 datums with long names,
   expect(await cluster.settled(keys)).toEqual(all);
 });
 
-test('values that an original cannot read are refused, and keep nobody from the others', async () => {
+test('rejects values that Nacos cannot parse, so that they do not block catch-up', async () => {
   await using cluster = await MixedCluster.of('raftbeat', 'original', 'original');
   const [leader = '', joiner = ''] = cluster.ips;
   await cluster.start(...cluster.ips);

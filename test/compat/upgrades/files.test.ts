@@ -152,9 +152,7 @@ describe('A file of a version that is not known yet is refused, and left as it i
     const before = all();
     await expect(use(NEW, 4)).rejects.toMatchObject({
       code: 'STORE_TOO_NEW',
-      message: expect.stringContaining(
-        'a newer version of raftbeat wrote it, in format 99, and this one reads',
-      ),
+      message: expect.stringContaining('format 99'),
     });
     expect(all()).toEqual(before);
     for (const old of OLD) await expect(use(old, 4)).rejects.toMatchObject({ name: 'RaftError' });

@@ -85,5 +85,5 @@ test('recover says so when a file is no store', async () => {
   const path = await used();
   writeFileSync(path, 'a letter');
   const { code, stderr } = await raftbeat(['recover', 'a', path]);
-  expect([code, stderr]).toEqual([1, `raftbeat: ${path} is no store of raftbeat, but another file\n`]);
+  expect([code, stderr]).toEqual([1, `raftbeat: ${path} is not a raftbeat store\n`]);
 });

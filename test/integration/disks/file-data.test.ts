@@ -92,7 +92,7 @@ describe('the data files', () => {
     expect(JSON.parse(await readFile(path, 'utf8')).content.format).toBe(1);
   });
 
-  it('are a tail of lines with a checksum, and a state file that mentions it', async () => {
+  it('are a checksummed log and a state file that refers to it', async () => {
     await saved({ append: [batch(1)] }, { cutFrom: 1, append: [batch(1), batch(2)] });
     expect(await files()).toEqual(['state', 'state.tail.1']);
     expect(JSON.parse(await readFile(path, 'utf8')).content.format).toBe(2);
@@ -115,7 +115,7 @@ describe('the data files', () => {
     expect(await tailOf()).toEqual([1, 2, 3]);
   });
 
-  it('have room behind the lines while the store is open, so that a save leaves their size as it is', async () => {
+  it('are preallocated, so that a save does not change their size', async () => {
     const store = new FileStore(path);
     await store.open(IP);
     const sizes = new Set<number>();
@@ -130,7 +130,7 @@ describe('the data files', () => {
     await store.close();
   });
 
-  it('are others after each open: a process that has lost the lock writes to the former ones', async () => {
+  it('are replaced on open, which fences off a process that lost the lock', async () => {
     const store = await saved({ append: [batch(1)] });
     const former = await open(`${path}.tail.1`, 'r+');
     await store.open(IP);
@@ -141,7 +141,7 @@ describe('the data files', () => {
     expect(await tailOf()).toEqual([1, 2]);
   });
 
-  it('get more room when it is used up', async () => {
+  it('grow when the preallocated space runs out', async () => {
     const store = await saved();
     await store.open(IP);
     const long = `"${'v'.repeat(100_000)}"`;
@@ -158,7 +158,7 @@ describe('the data files', () => {
     }
   });
 
-  it('of a new base make the former void', async () => {
+  it('are superseded by a new snapshot', async () => {
     await saved({ append: [batch(1)] }, { base: base(9, 3), append: [batch(10)] });
     expect(await files()).toEqual(['state', 'state.base.2', 'state.tail.2']);
     expect((await read())?.data).toEqual({ base: base(9, 3), tail: [batch(10)] });
@@ -194,7 +194,7 @@ describe('a save of data', () => {
     expect(await tailOf()).toEqual([2, 3]);
   });
 
-  it('as the first one, when it has a gap, makes no file', async () => {
+  it('creates no file if the first save has a gap', async () => {
     const store = new FileStore(path);
     await store.open(IP);
     expect(await codeOf(store.save(STATE, { append: [batch(2)] }))).toBe('INTERNAL');
@@ -210,7 +210,7 @@ describe('a compaction', () => {
     while (!isCompacted(generation)) await turn();
   }
 
-  it('replaces tail files that have grown beyond the limit by a base, and keeps what is not committed', async () => {
+  it('replaces oversized logs with a snapshot, and keeps uncommitted batches', async () => {
     const store = new FileStore(path, { compactAfterBytes: 300 });
     await store.open(IP);
     await store.save(STATE, { append: [batch(1)] });
@@ -230,7 +230,7 @@ describe('a compaction', () => {
     });
   });
 
-  it('waits until the tail has grown as far as the base', async () => {
+  it('waits until the log is as large as the snapshot', async () => {
     await saved({ base: base(9, 100, 100) });
     const store = new FileStore(path, { compactAfterBytes: 0 });
     await store.open(IP);
@@ -254,7 +254,7 @@ describe('a compaction', () => {
     return store;
   }
 
-  it('takes in no fold that comes while it writes, and stops no save', async () => {
+  it('ignores concurrent commits and does not block saves', async () => {
     const store = await grown();
     let during = 0;
     for (let seq = 11; seq === 11 || !isCompacted(3); seq += 1) {
@@ -269,7 +269,7 @@ describe('a compaction', () => {
     expect(data?.base.revision.seq).toBeGreaterThan(10);
   });
 
-  it.each(['a close', 'a new base'])('is given up for %s', async (what) => {
+  it.each(['a close', 'a new base'])('is aborted by %s', async (what) => {
     const store = await grown();
     await store.save(STATE, { append: [batch(11)] });
     while (!existsSync(`${path}.base.3.tmp`)) await turn();
@@ -289,7 +289,7 @@ describe('a compaction', () => {
     await store.close();
   });
 
-  it('is not needed to open a store, so that a disk without room for a second copy still serves', async () => {
+  it('is not needed to open a store, so a nearly full disk still works', async () => {
     await saved({ base: base(9, 100, 100) }, { append: [batch(10)] });
     const { ino } = await stat(`${path}.base.2`);
     await writeFile(`${path}.base.3.tmp`, 'what filled the disk');
@@ -307,13 +307,13 @@ describe('a compaction', () => {
   });
 });
 
-describe('a torn end', () => {
+describe('a torn last line', () => {
   async function tornAt(length: number, zeros = 0): Promise<void> {
     const bytes = await readFile(`${path}.tail.1`);
     await writeFile(`${path}.tail.1`, Buffer.concat([bytes.subarray(0, length), Buffer.alloc(zeros)]));
   }
 
-  it('is cut, and the store goes on from there', async () => {
+  it('is truncated, and later saves succeed', async () => {
     const store = await saved({ append: [batch(1)] }, { append: [batch(2)] });
     const { length } = await readFile(`${path}.tail.1`);
     await tornAt(length - 5);
@@ -336,7 +336,7 @@ describe('a torn end', () => {
   });
 });
 
-describe('a data file that cannot be trusted is STORE_CORRUPT', () => {
+describe('reports a data file as STORE_CORRUPT', () => {
   const saves = [{ base: base(1, 1), append: [batch(2)] }, { append: [batch(3)] }, { append: [batch(4)] }];
 
   async function eachByte(name: string, spoil: (byte: number) => number, room = 0): Promise<void> {
@@ -356,7 +356,7 @@ describe('a data file that cannot be trusted is STORE_CORRUPT', () => {
     await eachByte(name, (byte) => byte ^ (1 << (byte % 8)));
   });
 
-  it('when a bit of any byte of a tail is flipped, and room follows its lines', async () => {
+  it('when a bit is flipped in a log with preallocated space', async () => {
     await eachByte('state.tail.2', (byte) => byte ^ (1 << (byte % 8)), 3_000);
   });
 
@@ -375,7 +375,7 @@ describe('a data file that cannot be trusted is STORE_CORRUPT', () => {
     expect(await codeOf(read())).toBe('STORE_CORRUPT');
   });
 
-  it('when a line in the midst of a tail is missing, comes again, or is empty', async () => {
+  it('when a log line is missing, duplicated or empty', async () => {
     await saved(...saves);
     const [header = '', first = '', second = ''] = (await readFile(`${path}.tail.2`, 'utf8')).split(
       /(?<=\n)/,
@@ -392,14 +392,14 @@ describe('a data file that cannot be trusted is STORE_CORRUPT', () => {
     }
   });
 
-  it('when sectors in the midst of a tail are zeros', async () => {
+  it('when sectors in the middle of a log are zeroed', async () => {
     await saved({ append: [batch(1, 'k', `"${'v'.repeat(4_000)}"`)] }, { append: [batch(2)] });
     const bytes = await readFile(`${path}.tail.1`);
     await writeFile(`${path}.tail.1`, bytes.fill(0, 1_024, 1_536));
     expect(await codeOf(read())).toBe('STORE_CORRUPT');
   });
 
-  it('when a tail is of another generation, or takes the place of a base', async () => {
+  it('when a log is from another generation or replaces a snapshot', async () => {
     await saved(...saves);
     const tail = await readFile(`${path}.tail.2`);
     await writeFile(`${path}.tail.3`, tail);
@@ -417,7 +417,7 @@ describe('a data file that cannot be trusted is STORE_CORRUPT', () => {
     expect(await files()).toEqual(left);
   });
 
-  it('when an older state file, of a time before there was data, lies there', async () => {
+  it('when the state file predates the data', async () => {
     const store = await saved();
     await store.open(IP);
     await store.save(STATE);
@@ -428,7 +428,7 @@ describe('a data file that cannot be trusted is STORE_CORRUPT', () => {
     expect(await codeOf(read())).toBe('STORE_CORRUPT');
   });
 
-  it('when its tail is cut short, and changes follow in the next', async () => {
+  it('when a truncated log is followed by another with changes', async () => {
     await saved({ append: [batch(1), batch(2)] });
     const tail = await readFile(`${path}.tail.1`);
     const header = (generation: number): string =>

@@ -188,7 +188,7 @@ function expectPoint(read: Stored | null, { points }: Recorder, noted: Noted, wh
 }
 
 describe('a file store that holds data, after a crash', () => {
-  it('at any moment shows the former or the new state and data, and goes on', async () => {
+  it('recovers the old or the new contents at every crash point', async () => {
     const recorder = await record();
     let count = 0;
     for (const [image, noted, what] of crashes(recorder.steps)) {
@@ -207,7 +207,7 @@ describe('a file store that holds data, after a crash', () => {
     expect(count).toBeGreaterThan(50);
   });
 
-  it('in the midst of any append, after any byte, shows all that was acknowledged, or the whole of the new', async () => {
+  it('keeps acknowledged saves when an append is torn at any byte', async () => {
     const recorder = await record();
     let count = 0;
     for (const { model, noted, write } of appends(recorder.steps)) {
@@ -222,7 +222,7 @@ describe('a file store that holds data, after a crash', () => {
     expect(count).toBeGreaterThan(300);
   });
 
-  it('in the midst of any append, with any of its sectors written, shows the same', async () => {
+  it("keeps acknowledged saves when any subset of an append's sectors was written", async () => {
     const recorder = await record('v'.repeat(2 * SECTOR));
     let count = 0;
     for (const { model, noted, write } of appends(recorder.steps)) {
@@ -238,7 +238,7 @@ describe('a file store that holds data, after a crash', () => {
     expect(count).toBeGreaterThan(50);
   });
 
-  it('in the midst of mending what a crash had left shows the same again', async () => {
+  it('survives a second crash during recovery', async () => {
     const recorder = await record();
     const model = new DiskModel();
     const append = recorder.steps.findLast(({ step }) => step.type === 'write') as Noted & {

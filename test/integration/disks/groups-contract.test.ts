@@ -23,15 +23,15 @@ const file = (compactAfterBytes: number): StoreHarness<GroupStore> => ({
   },
 });
 
-describe('the memory store of groups keeps the contract', () => {
+describe('MemoryGroupStore contract', () => {
   for (const { name, run } of groupStoreContract(memory)) it(name, run);
 });
 
-describe('the file store of groups keeps the contract', () => {
+describe('FileGroupStore contract', () => {
   for (const { name, run } of groupStoreContract(file(Number.POSITIVE_INFINITY))) it(name, run);
 });
 
-describe('the file store of groups that is written anew all the time keeps the contract', () => {
+describe('FileGroupStore contract with constant compaction', () => {
   for (const { name, run } of groupStoreContract(file(0))) it(name, run);
 });
 
@@ -246,7 +246,7 @@ function harnessOf(fault: Fault | null): StoreHarness<GroupStore> {
   };
 }
 
-describe('the contract of stores of groups', () => {
+describe('the group store contract', () => {
   it('accepts a correct store, so that each store below is rejected for its fault', async () => {
     expect(await rejectedBy(groupStoreContract(harnessOf(null)))).toEqual([]);
   });
@@ -259,7 +259,7 @@ describe('the contract of stores of groups', () => {
     });
   }
 
-  it('has no case that rejects none of these stores, and skips none', async () => {
+  it('runs every case, and each catches at least one faulty store', async () => {
     const skip = vi.fn();
     const cases = groupStoreContract(harnessOf(null));
     for (const { run } of cases) await run({ skip });
@@ -271,7 +271,7 @@ describe('the contract of stores of groups', () => {
     expect(rejecting).toEqual(new Set(cases.map(({ name }) => name)));
   });
 
-  it('reports what was expected and what came', async () => {
+  it('reports the expected and actual values', async () => {
     const failed = groupStoreContract(harnessOf('forgets voteFor')).find(({ name }) => name === EACH);
     await expect(failed?.run()).rejects.toThrow(
       'expected {"term":7,"voteFor":"b:1","promisedMs":500} after 1 saves and a close, of the group "one", read {"term":7,"voteFor":null,"promisedMs":500}',

@@ -112,8 +112,8 @@ async function withStore(
   }
 }
 
-describe('a file store of groups, after a crash', () => {
-  it('at any moment shows all that was acknowledged, of each save all or nothing, and goes on', async () => {
+describe('FileGroupStore after a crash', () => {
+  it('keeps saves atomic and durable at every crash point', async () => {
     const recorder = await record();
     let count = 0;
     for (const [image, noted, what] of crashes(recorder.steps)) {
@@ -131,7 +131,7 @@ describe('a file store of groups, after a crash', () => {
     expect(count).toBeGreaterThan(30);
   });
 
-  it('in the midst of each of the last appends, after any byte, shows the same', async () => {
+  it('keeps acknowledged saves when an append is torn at any byte', async () => {
     const recorder = await record();
     let count = 0;
     for (const { model, noted, write } of appends(recorder.steps)) {
@@ -147,7 +147,7 @@ describe('a file store of groups, after a crash', () => {
     expect(count).toBeGreaterThan(300);
   });
 
-  it('in the midst of any append, with any of its sectors written, shows the same', async () => {
+  it("keeps acknowledged saves when any subset of an append's sectors was written", async () => {
     const recorder = await record('n'.repeat(200));
     let count = 0;
     for (const { model, noted, write } of appends(recorder.steps)) {
@@ -201,8 +201,8 @@ async function expectRefused(log: Buffer, what: string): Promise<void> {
   expect(readdirSync(place), what).toEqual(['groups']);
 }
 
-describe('a log of groups', () => {
-  it('that is cut in the midst of a save shows the saves before; cut before those, it is refused', async () => {
+describe('a group log', () => {
+  it('tolerates a truncated save but not a truncated snapshot', async () => {
     const { log, live, points } = await written();
     for (let length = 0; length <= log.length; length += 1) {
       const cut = log.subarray(0, length);
@@ -217,7 +217,7 @@ describe('a log of groups', () => {
     }
   });
 
-  it('with any byte changed is refused', async () => {
+  it('is rejected if any byte changes', async () => {
     const { log } = await written();
     for (let at = 0; at < log.length; at += 1) {
       for (const mask of [1, 0x80, 0xff]) {
@@ -228,7 +228,7 @@ describe('a log of groups', () => {
     }
   });
 
-  it('with a line missing, twice there, or out of its place, is refused', async () => {
+  it('is rejected if a line is missing, duplicated or out of order', async () => {
     const { log } = await written();
     const lines = log.toString().split(/(?<=\n)/);
     for (const [at, line] of lines.entries()) {
@@ -239,7 +239,7 @@ describe('a log of groups', () => {
     await expectRefused(Buffer.from(lines.toReversed().join('')), 'reversed');
   });
 
-  it('of no format, or of another kind, is refused', async () => {
+  it('is rejected without a format number or with the wrong kind', async () => {
     const place = join(directory, 'state');
     mkdirSync(place);
     const { encodeLine } = await import('../../../src/stores/file/lines.js');
@@ -282,7 +282,7 @@ async function failsAt(failing: number): Promise<DiskStep['type'] | null> {
 }
 
 describe('a save', () => {
-  it('after any step that failed rejects, until the store is opened again with all that was acknowledged', async () => {
+  it('is rejected after any I/O failure until the store is reopened, with no acknowledged save lost', async () => {
     disk.bytesAtOnce = 100_000;
     const failed = new Set<unknown>();
     // The order of steps depends on what is written anew meanwhile. So repeat this until each kind of step has failed.
@@ -292,7 +292,7 @@ describe('a save', () => {
     }
   });
 
-  it('that was written in part rejects, and is not there', async () => {
+  it('is rejected and discarded after a partial write', async () => {
     const store = new FileGroupStore(directory);
     await store.open(IP);
     await store.save(statesOf(1));
@@ -308,7 +308,7 @@ describe('a save', () => {
     await store.close();
   });
 
-  it('whose sync failed is the last one, where writes are synced by themselves', async () => {
+  it('is not retried after an explicit sync fails', async () => {
     vi.spyOn(process, 'platform', 'get').mockReturnValue('darwin');
     const store = new FileGroupStore(directory);
     await store.open(IP);
@@ -324,7 +324,7 @@ describe('a save', () => {
     await store.close();
   });
 
-  it('writes the log anew without reading it, and so restores saves that it lost under the open store', async () => {
+  it('compacts from memory, which restores saves that disappeared from the file', async () => {
     const store = new FileGroupStore(directory, { compactAfterBytes: 0 });
     await store.open(IP);
     const { length } = readFileSync(store.path);
@@ -338,8 +338,8 @@ describe('a save', () => {
   });
 });
 
-describe('a log that is being written anew', () => {
-  it('takes the place of no other when the lock is lost', async () => {
+describe('log compaction', () => {
+  it("does not replace the new owner's log after losing the lock", async () => {
     const store = new FileGroupStore(directory, { compactAfterBytes: 0 });
     await store.open(IP);
     const steps: string[] = [];
@@ -359,7 +359,7 @@ describe('a log that is being written anew', () => {
     expect(steps).not.toContain('rename');
   });
 
-  it.each(['open', 'sync', 'rename'])('at its %s is waited for, or given up, by close', async (step) => {
+  it.each(['open', 'sync', 'rename'])('is awaited or aborted by close at its %s', async (step) => {
     const store = new FileGroupStore(directory, { compactAfterBytes: 0 });
     await store.open(IP);
     let closing: Promise<void> | null = null;

@@ -29,7 +29,7 @@ function leader(members: readonly string[] = [A, B, C]): Host {
 const types = (outputs: readonly Output[]): readonly string[] =>
   outputs.map((output) => (output.type === 'send' ? output.request.type : output.type));
 
-test('every beat of the leader that is followed names its keys: what came since the last one is fetched', () => {
+test('a follower fetches a key that first appears in a later heartbeat', () => {
   const host = one({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: 5, voteFor: B });
   const beatAt = (now: number, datums: readonly { key: string; timestamp: number }[]): readonly string[] => {
     host.core.receivedBeat({ peer: leaderOf(B, 5), datums }, now);
@@ -41,7 +41,7 @@ test('every beat of the leader that is followed names its keys: what came since 
 });
 
 describe('publish', () => {
-  test('applies, stores, adds 100 to the term, saves it, and only then tells the others', () => {
+  test('stores the value and saves the term plus 100 before replicating', () => {
     const host = leader();
     expect(datumsOf(host).publish(KEY, value, ELECTED)).toEqual({ write: 106 });
     const outputs = host.core.takeOutputs();
@@ -51,7 +51,7 @@ describe('publish', () => {
     expect(datumsOf(host).get(KEY)).toEqual(datum);
   });
 
-  test('ends when a majority has confirmed, each member counted once, members alone', () => {
+  test('succeeds with a quorum, ignoring duplicate and non-member acknowledgements', () => {
     const host = leader([A, B, C, 'd:1', 'e:1']);
     datumsOf(host).publish(KEY, value, ELECTED);
     const commit = { datum: { key: KEY, value, timestamp: 1 }, source: leaderOf(A, 106) };
@@ -65,7 +65,7 @@ describe('publish', () => {
     expect(host.core.takeOutputs()).toEqual([]);
   });
 
-  test('fails after 5 s without a majority, and stays', () => {
+  test('fails after 5 s without a quorum, leaving the value applied', () => {
     const host = leader();
     datumsOf(host).publish(KEY, value, ELECTED);
     host.core.takeOutputs();
@@ -79,7 +79,7 @@ describe('publish', () => {
     expect(datumsOf(host).get(KEY)).toMatchObject({ timestamp: 1 });
   });
 
-  test('after one that failed counts on: a member that took that, and missed its removal, sees that this one is newer', () => {
+  test('does not reuse the timestamp of a failed write', () => {
     const host = leader();
     datumsOf(host).publish(KEY, value, ELECTED);
     host.core.tick(ELECTED + 5_000);
@@ -88,7 +88,7 @@ describe('publish', () => {
     expect(datumsOf(host).get(KEY)?.timestamp).toBe(2);
   });
 
-  test('after one that succeeded and was removed begins again', () => {
+  test('restarts at timestamp 1 after a removal', () => {
     const host = leader([A]);
     datumsOf(host).publish(KEY, value, ELECTED);
     datumsOf(host).remove(KEY, ELECTED);
@@ -112,13 +112,13 @@ describe('publish', () => {
     ]);
   });
 
-  test('of a cluster of one ends behind its own save', () => {
+  test('completes after the local save in a single-node cluster', () => {
     const host = leader([A]);
     datumsOf(host).publish(KEY, value, ELECTED);
     expect(types(host.core.takeOutputs())).toEqual(['nacosDatum', 'save', 'nacosWritten']);
   });
 
-  test('elsewhere than at the leader names the leader, and fails with NO_LEADER when there is none', () => {
+  test('returns the leader on a follower, or fails with NO_LEADER', () => {
     const host = one({ rules: 'nacos', random: () => 0.5 });
     expect(refusal(() => datumsOf(host).publish(KEY, value, 1)).code).toBe('NO_LEADER');
     expect(refusal(() => datumsOf(host).remove(KEY, 1)).code).toBe('NO_LEADER');
@@ -130,12 +130,12 @@ describe('publish', () => {
 
   test.each([
     ['a key of no known kind', 'k'.repeat(1_000), value, 'kkk'],
-    ['a key that original peers would split', `${KEY},`.padEnd(3_000, 'a'), value, KEY],
-    ['a key that original peers would decode', `${KEY}%41`, value, KEY],
-    ['a key that original peers could not remove', `${KEY}+`, value, KEY],
-    ['a key that no URL can bear', KEY.padEnd(4_000, 'a'), value, KEY],
+    ['a key that Nacos would split', `${KEY},`.padEnd(3_000, 'a'), value, KEY],
+    ['a key that Nacos would decode', `${KEY}%41`, value, KEY],
+    ['a key that Nacos could not remove', `${KEY}+`, value, KEY],
+    ['an oversized key', KEY.padEnd(4_000, 'a'), value, KEY],
     ['no value', KEY, null, 'value: '],
-    ['a value that is no object', KEY, 'text', 'value: '],
+    ['a string as the value', KEY, 'text', 'value: '],
     ['a field @type, however deep', KEY, { ...value, metadata: { a: [{ '@type': 'x' }] } }, '@type'],
     ['a $ref field', KEY, { ...value, metadata: { a: 'b', $ref: '$' } }, '$ref'],
     ['a string as a cluster', KEY, { ...value, clusterMap: { c: 'text' } }, 'value.clusterMap.c: '],
@@ -160,20 +160,20 @@ describe('publish', () => {
     ['a service without a name', KEY, { name: '' }, 'value.name: '],
     ['a service as a list of instances', LIST, value, 'got nothing'],
     ['metadata that are a list', KEY, { ...value, metadata: ['a'.repeat(500)] }, 'value.metadata: '],
-    ['a number that is none', KEY, { ...value, protectThreshold: 'much' }, 'got "much"'],
+    ['a word as a number', KEY, { ...value, protectThreshold: 'much' }, 'got "much"'],
     ['a number that is empty', KEY, { ...value, protectThreshold: '' }, 'value.protectThreshold: '],
     ['a number that is a list', KEY, { ...value, protectThreshold: [] }, 'value.protectThreshold: '],
     ['neither true nor false', KEY, { ...value, enabled: 'untrue' }, 'value.enabled: '],
     ['more than true or false', KEY, { ...value, enabled: 'falsely' }, 'value.enabled: '],
-    ['an instance that is none', LIST, { instanceList: ['1.2.3.4:80'] }, 'value.instanceList[0]: '],
+    ['a string as an instance', LIST, { instanceList: ['1.2.3.4:80'] }, 'value.instanceList[0]: '],
     ['an instance without an address', LIST, { instanceList: [{ ip: '' }] }, 'value.instanceList[0].ip: '],
     [
-      'an instance with a state that is none',
+      'a word as a health flag',
       LIST,
       { instanceList: [{ ip: '1.2.3.4', healthy: 'well' }] },
       'value.instanceList[0].healthy: ',
     ],
-  ])('refuses %s, briefly says where it is, and changes nothing', (_, key, given, where) => {
+  ])('rejects %s with a short message that names the field', (_, key, given, where) => {
     const host = leader();
     const { code, message } = refusal(() => datumsOf(host).publish(key, given as never, ELECTED));
     expect(code).toBe('BAD_REQUEST');
@@ -205,13 +205,13 @@ describe('publish', () => {
       LIST,
       { instanceList: [{ ip: '1.2.3.4', port: '80', healthy: 'true', metadata: {}, more: [] }] },
     ],
-  ])('takes %s with all that original peers read', (_, key, given) => {
+  ])('accepts %s in any form that Nacos can parse', (_, key, given) => {
     const host = leader();
     datumsOf(host).publish(key, given, ELECTED);
     expect(datumsOf(host).get(key)?.value).toEqual(given);
   });
 
-  test('or a removal ends in time: what is due first is due, and a removal is told to the others at once', () => {
+  test('reports the earliest timeout, and does not delay a removal', () => {
     const host = leader();
     const datums = datumsOf(host);
     datums.publish(KEY, value, ELECTED);
@@ -226,7 +226,7 @@ describe('publish', () => {
     ]);
   });
 
-  test('or a removal puts the next election off, and again when a member confirms the removal', () => {
+  test('resets the election timer, as do a removal and its acknowledgement', () => {
     const host = leader();
     const dueAfter = (act: () => unknown, now: number) => {
       act();
@@ -242,7 +242,7 @@ describe('publish', () => {
     expect(confirmed(ELECTED + 4)).toBe(full - 1);
   });
 
-  test('goes to the highest term there is, and is refused when none is left to go to', () => {
+  test('fails with BUSY if the term would overflow', () => {
     const term = Number.MAX_SAFE_INTEGER - 99;
     const host = leader();
     host.self.term = term;
@@ -253,7 +253,7 @@ describe('publish', () => {
   });
 });
 
-describe('what a leader tells', () => {
+describe('a follower', () => {
   const commit = (term: number, key = KEY) => ({
     datum: { key, value, timestamp: 3 },
     source: leaderOf(B, term),
@@ -265,7 +265,7 @@ describe('what a leader tells', () => {
     return host;
   };
 
-  test('is applied, and its term taken over if it is less than one publish ahead, else a step towards it', () => {
+  test("advances its term by 100 per commit, up to the leader's term", () => {
     const host = follower();
     const terms = (term: number) => {
       datumsOf(host).receivedCommit(commit(term), 2);
@@ -279,11 +279,11 @@ describe('what a leader tells', () => {
   });
 
   test.each([
-    ['one who does not lead', { ...commit(5), source: leaderOf(C, 5) }, 'NOT_LEADER'],
+    ['a non-leader', { ...commit(5), source: leaderOf(C, 5) }, 'NOT_LEADER'],
     ['a lower term', commit(4), 'OUT_OF_DATE'],
     ['no value', { ...commit(5), datum: { key: KEY, timestamp: 1, value: null as never } }, 'BAD_REQUEST'],
     ['a text', { ...commit(5), datum: { key: KEY, timestamp: 1, value: 'a' as never } }, 'BAD_REQUEST'],
-  ])('is refused from %s, and nothing changes', (_, given, code) => {
+  ])('rejects a commit without side effects: %s', (_, given, code) => {
     const host = follower();
     const due = host.core.nextDeadline();
     expect(refusal(() => datumsOf(host).receivedCommit(given, 2)).code).toBe(code);
@@ -291,7 +291,7 @@ describe('what a leader tells', () => {
     expect(host.core.nextDeadline()).toBe(due);
   });
 
-  test('of a removal is done; the term follows for the key of a service alone', () => {
+  test('applies a removal, and advances its term only for service metadata', () => {
     const host = follower();
     for (const key of [KEY, LIST]) datumsOf(host).receivedCommit(commit(5, key), 2);
     datumsOf(host).receivedDelete({ key: LIST, source: leaderOf(B, 50) }, 3);
@@ -301,7 +301,7 @@ describe('what a leader tells', () => {
     expect(datumsOf(host).keys()).toEqual([]);
   });
 
-  test('in a beat is asked for in batches of 50, and what it does not name is deleted', () => {
+  test('fetches listed keys in batches of 50 and deletes unlisted ones', () => {
     const host = follower();
     datumsOf(host).receivedCommit(commit(5), 2);
     host.core.takeOutputs();
@@ -317,7 +317,7 @@ describe('what a leader tells', () => {
     expect(datumsOf(host).keys()).toEqual([]);
   });
 
-  test('is asked for if it is newer there, of the peer that beats, and left if it is not', () => {
+  test("fetches a key only if the leader's version is newer", () => {
     const host = follower();
     datumsOf(host).receivedCommit(commit(5), 2);
     host.core.takeOutputs();
@@ -329,7 +329,7 @@ describe('what a leader tells', () => {
     expect(asked(4)).toMatchObject([{ type: 'send', to: [B], request: { type: 'nacosGet', keys: [KEY] } }]);
   });
 
-  test('is taken when it comes, stored, and left if it is as new here already, or is of no known kind', () => {
+  test('stores a fetched datum unless it is outdated or has an unknown prefix', () => {
     const host = follower();
     const came = (key: string, timestamp: number, at: number) => {
       datumsOf(host).receivedDatums(5, { datums: [null, { key, value, timestamp }] }, at);
@@ -342,7 +342,7 @@ describe('what a leader tells', () => {
     expect(types(came(KEY, 3, 7))).toEqual(['nacosDatum']);
   });
 
-  test('is asked for up to a whole batch if the beat ends with an unknown key, as the original does', () => {
+  test('skips a partial batch if the heartbeat ends with an unknown key, like Nacos', () => {
     const asked = (count: number, ...last: readonly string[]): number => {
       const host = follower();
       const keys = [...Array.from({ length: count }, (_, at) => `meta.${at}`), ...last];
@@ -353,7 +353,7 @@ describe('what a leader tells', () => {
     expect(asked(1, '?', 'meta.a')).toBe(2);
   });
 
-  test('puts the next election off as it comes, and moves the term a step, but only if it is news', () => {
+  test('resets its election timer and advances its term only for a newer datum', () => {
     const host = follower();
     const taken = (timestamp: number, now: number): readonly number[] => {
       datumsOf(host).receivedDatums(5_000, { datums: [{ key: KEY, value, timestamp }] }, now);
@@ -365,7 +365,7 @@ describe('what a leader tells', () => {
     expect(taken(2, 12)).toEqual([205, full]);
   });
 
-  test('is not looked at, and nothing deleted, by one that beats without keys itself', () => {
+  test('ignores the key list with sendBeatOnly', () => {
     const host = follower();
     datumsOf(host).receivedCommit(commit(5), 2);
     host.core.takeOutputs();
@@ -374,25 +374,25 @@ describe('what a leader tells', () => {
     expect([host.core.takeOutputs(), datumsOf(host).keys()]).toEqual([[], [KEY]]);
   });
 
-  test('does not name is deleted, but for what cannot be decoded', () => {
+  test('keeps an unlisted key that cannot be URL-decoded', () => {
     const host = follower();
     for (const key of [`${KEY}%`, KEY]) datumsOf(host).receivedCommit(commit(5, key), 2);
     host.core.receivedBeat(beat(B, 5), 3);
     expect(datumsOf(host).keys()).toEqual([`${KEY}%`]);
   });
 
-  test('of a removal is refused when the key cannot be decoded', () => {
+  test('rejects the removal of a key that cannot be URL-decoded', () => {
     const given = { key: `${KEY}%`, source: leaderOf(B, 5) };
     expect(refusal(() => datumsOf(follower()).receivedDelete(given, 2)).code).toBe('BAD_REQUEST');
   });
 
-  test('is refused with the term of the one who refuses', () => {
+  test('includes its own term in a rejection', () => {
     const host = follower();
     for (const given of [{ ...commit(5), source: leaderOf(C, 5) }, commit(4)])
       expect(refusal(() => datumsOf(host).receivedCommit(given, 2)).term).toBe(5);
   });
 
-  test('late can not take back a term that was saved (D4)', () => {
+  test('never lowers its term for a late reply (D4)', () => {
     const host = follower();
     host.core.receivedVote({ peer: { ...peer(C, { term: 50 }), state: 'CANDIDATE' } }, 2);
     datumsOf(host).receivedDatums(5, { datums: [{ key: KEY, value, timestamp: 1 }] }, 3);
@@ -400,7 +400,7 @@ describe('what a leader tells', () => {
     expect(datumsOf(host).get(KEY)).toMatchObject({ value });
   });
 
-  test('late raises no term once there is no leader any more', () => {
+  test('does not raise its term for a late reply once there is no leader', () => {
     const host = follower();
     host.core.tick(10 * ELECTED);
     expect([host.self.term, host.core.peers.leader]).toEqual([6, null]);
@@ -409,7 +409,7 @@ describe('what a leader tells', () => {
   });
 });
 
-describe('a peer that lacks what a leader named', () => {
+describe('a node with missing datums', () => {
   const NAMED = [{ key: 'meta.public##G@@a', timestamp: 2 }];
   const DATUM = { key: KEY, value, timestamp: 2 };
   const TERM = 105;
@@ -427,20 +427,17 @@ describe('a peer that lacks what a leader named', () => {
     return host.core.takeOutputs().filter(({ type }) => type === 'send');
   };
 
-  test.each(['beat', 'refused beat'] as const)(
-    'by a %s asks all others for it before it stands for election',
-    (by) => {
-      const [host, at] = behind(by);
-      const asked = { type: 'nacosGet', keys: [KEY] } as const;
-      expect(due(host, at)).toEqual([{ type: 'send', to: [B, C], request: asked }]);
-      datumsOf(host).receivedSought(C, asked, { datums: [DATUM] }, at);
-      expect(datumsOf(host).get(KEY)).toEqual(DATUM);
-      host.core.takeOutputs();
-      expect(due(host, host.core.nextDeadline())).toMatchObject([{ request: { type: 'vote' } }]);
-    },
-  );
+  test.each(['beat', 'refused beat'] as const)('fetches a datum listed in a %s before campaigning', (by) => {
+    const [host, at] = behind(by);
+    const asked = { type: 'nacosGet', keys: [KEY] } as const;
+    expect(due(host, at)).toEqual([{ type: 'send', to: [B, C], request: asked }]);
+    datumsOf(host).receivedSought(C, asked, { datums: [DATUM] }, at);
+    expect(datumsOf(host).get(KEY)).toEqual(DATUM);
+    host.core.takeOutputs();
+    expect(due(host, host.core.nextDeadline())).toMatchObject([{ request: { type: 'vote' } }]);
+  });
 
-  test('stands for election when a majority lacks it, too: nobody was told that it was taken', () => {
+  test('campaigns if a quorum also lacks the datum', () => {
     const [host, at] = behind('beat');
     due(host, at);
     const isAsking = () =>
@@ -458,7 +455,7 @@ describe('a peer that lacks what a leader named', () => {
     return host.self.state === 'CANDIDATE';
   };
 
-  test('counts who lacks it, too, however often a refused beat names it', () => {
+  test('remembers which peers lack a datum across rejected heartbeats', () => {
     const [host, at] = behind('refused beat', [A, B, C, 'd:1', 'e:1']);
     const absentAt = (ip: string): void =>
       datumsOf(host).receivedSought(ip, { keys: [KEY] }, { datums: [null] }, at);
@@ -491,18 +488,18 @@ describe('a peer that lacks what a leader named', () => {
 
   test.each<[string, boolean, (host: Host) => unknown]>([
     [
-      'names in time what it holds',
+      'lists only known datums',
       true,
       (host) => host.core.receivedBeat({ ...beat(B, TERM), datums: NAMED }, 1),
     ],
     [
-      'publishes, a member that does not lead,',
+      'commits as a non-leader member',
       false,
       (host) =>
         datumsOf(host).receivedCommit({ datum: { ...DATUM, timestamp: 3 }, source: leaderOf(C, TERM) }, 1),
     ],
     [
-      'publishes, a stranger,',
+      'commits as a non-member',
       true,
       (host) =>
         datumsOf(host).receivedCommit(
@@ -519,7 +516,7 @@ describe('a peer that lacks what a leader named', () => {
           1,
         ),
     ],
-  ])('is none because another %s: it may stand for election: %s', (_, may, happens) => {
+  ])('when a peer %s, may campaign: %s', (_, may, happens) => {
     const host = one({ rules: 'nacos', random: () => 0.5, nacosDatums: [DATUM] }, { ...IN_USE, term: TERM });
     try {
       happens(host);
@@ -527,17 +524,17 @@ describe('a peer that lacks what a leader named', () => {
     expect(stands(host)).toBe(may);
   });
 
-  test('says so once, after three further beats that name what does not come', () => {
+  test('warns once after three more heartbeats', () => {
     const host = one({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: TERM });
     const warned = (at: number): readonly Output[] => {
       host.core.receivedBeat({ ...beat(B, TERM), datums: NAMED }, at);
       return host.core.takeOutputs().filter(({ type }) => type === 'nacosLacks');
     };
-    const message = expect.stringMatching(/lacks 1 datums that b:1 leads with.*G@@a: it does not answer/);
+    const message = expect.stringMatching(/ 1 datum.* b:1.*G@@a: .*did not return/);
     expect([1, 2, 3, 4, 5].map(warned)).toEqual([[], [], [], [{ type: 'nacosLacks', message }], []]);
   });
 
-  test('takes the term of the leader once it has all, and not before', () => {
+  test("adopts the leader's term only after catching up", () => {
     const host = one({ rules: 'nacos', random: () => 0.5 });
     const datums = ['a', 'b'].map((name) => ({ key: `meta.${name}`, timestamp: 1 }));
     host.core.receivedBeat({ ...beat(B, 5_000), datums }, 1);
@@ -549,7 +546,7 @@ describe('a peer that lacks what a leader named', () => {
     expect(terms).toEqual([5, 5_000]);
   });
 
-  test('asks for half as much at once when that fails, but not of a peer that is silent', () => {
+  test('splits a rejected fetch in half, but not an unanswered one', () => {
     const [host] = behind('beat');
     const failed = (code: 'TOO_LARGE' | 'TIMEOUT', keys: readonly string[]) => {
       host.core.requestFailed(B, { type: 'nacosGet', keys }, new RaftError(code, ''), 2);
@@ -561,7 +558,7 @@ describe('a peer that lacks what a leader named', () => {
     expect(failed('TIMEOUT', ['1', '2'])).toEqual([]);
   });
 
-  test('asks again at most 100 times between two beats, of the peer that failed', () => {
+  test('splits at most 100 fetches per heartbeat', () => {
     const [host] = behind('beat');
     const again = (): readonly Output[] => {
       host.core.requestFailed(B, { type: 'nacosGet', keys: ['1', '2'] }, new RaftError('TOO_LARGE', ''), 2);
@@ -575,12 +572,12 @@ describe('a peer that lacks what a leader named', () => {
   });
 });
 
-describe('the registry of the original', () => {
-  test('is there under its rules alone', () => {
+describe('NacosDatums', () => {
+  test('exists only with the Nacos rules', () => {
     expect(one().core.nacosDatums).toBeNull();
   });
 
-  test('begins with what the store held, and names it in brief', () => {
+  test('starts with the stored datums and abbreviates their keys in heartbeats', () => {
     const nacosDatums = [
       { key: KEY, value, timestamp: 7 },
       { key: LIST, value, timestamp: 8 },

@@ -14,7 +14,7 @@ import {
 const META = 'com.alibaba.nacos.naming.domains.meta.';
 const LIST = 'com.alibaba.nacos.naming.iplist.';
 
-describe('a key of the original', () => {
+describe('a Nacos key', () => {
   test.each([
     { key: `${META}a`, kind: 'meta', brief: 'meta.a' },
     { key: 'meta.a', kind: 'meta', brief: 'meta.a' },
@@ -22,19 +22,19 @@ describe('a key of the original', () => {
     { key: 'iplist.a', kind: 'list', brief: 'iplist.a' },
     { key: 'other.a', kind: 'none', brief: 'other.a' },
     { key: `x${META}a`, kind: 'none', brief: `x${META}a` },
-  ])('$key is of the kind $kind, and stands in a beat as $brief', ({ key, kind, brief }) => {
+  ])('$key has the kind $kind and is abbreviated as $brief', ({ key, kind, brief }) => {
     expect(isKnownKey(key)).toBe(kind !== 'none');
     expect(isServiceMetaKey(key)).toBe(kind === 'meta');
     expect(isInstanceListKey(key)).toBe(kind === 'list');
     expect(briefKey(key)).toBe(brief);
   });
 
-  test('that a beat names is completed; one of no known kind means nothing', () => {
+  test('is expanded from a heartbeat unless its prefix is unknown', () => {
     expect(['meta.a', 'iplist.a'].map(fullKey)).toEqual([`${META}a`, `${LIST}a`]);
     expect([fullKey('other.a'), fullKey('')]).toEqual([null, null]);
   });
 
-  test('is stored, but for ephemeral lists of instances', () => {
+  test('is persistent unless it names an ephemeral instance list', () => {
     const keys = [
       `${LIST}ephemeral.a`,
       `${LIST}a`,
@@ -45,12 +45,12 @@ describe('a key of the original', () => {
     expect(keys.map(isPersistentKey)).toEqual([false, true, true, true, true]);
   });
 
-  test('of a removal is decoded as a part of a URL', () => {
+  test('is URL-decoded for a removal', () => {
     expect(['a+b', 'a%2Bb%40%40c', 'a', '%'].map(keyToRemove)).toEqual(['a b', 'a+b@@c', 'a', null]);
   });
 });
 
-describe('the keys of one question', () => {
+describe('the keys in one fetch', () => {
   const keys = (count: number, name: string) => Array.from({ length: count }, (_, at) => META + name + at);
 
   test('are 50 at most', () => {
@@ -60,7 +60,7 @@ describe('the keys of one question', () => {
   });
 
   test.each([['a'.repeat(130)], ['名'.repeat(40)], ['#'.repeat(130)], ['😀'.repeat(40)]])(
-    'fit a URL of 8 KB, whatever they are made of: %s',
+    'fit into an 8 KB URL: %s',
     (name) => {
       const batches = batchesOf(keys(200, name));
       expect(batches.flat()).toEqual(keys(200, name));
@@ -69,7 +69,7 @@ describe('the keys of one question', () => {
     },
   );
 
-  test('may each be so long that they can be removed, encoded twice', () => {
+  test('must each fit into a URL when encoded twice', () => {
     expect(fitsUrl(META + 'a'.repeat(3_400))).toBe(true);
     expect(fitsUrl(META + '名'.repeat(400))).toBe(false);
   });

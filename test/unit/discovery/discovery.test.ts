@@ -31,7 +31,7 @@ class Place {
   }
 }
 
-test('What is found has an identity and an address, which for a text are the same', async () => {
+test('uses a plain string as both node id and address', async () => {
   const place = new Place(['b:1', { ip: 'a', address: '10.0.0.1:7001' }]);
   expect(await place.looks()).toEqual(['a', 'b:1']);
   expect(place.discovery.address('a')).toBe('10.0.0.1:7001');
@@ -39,7 +39,7 @@ test('What is found has an identity and an address, which for a text are the sam
   expect(place.discovery.address('c')).toBe('');
 });
 
-test('A change is reported once; a look that finds the same reports nothing', async () => {
+test('emits found only when the result changes', async () => {
   const place = new Place(['a:1']);
   await place.looks();
   place.peers = [{ ip: 'a:1', address: 'a:2' }];
@@ -49,11 +49,11 @@ test('A change is reported once; a look that finds the same reports nothing', as
 
 test.each([
   ['fails', new Error('no answer'), ['UNREACHABLE']],
-  ['finds nobody', [], []],
-  ['finds two of one identity', ['a:1', 'a:1'], ['UNREACHABLE']],
-  ['finds what is no identity', ['a 1'], ['UNREACHABLE']],
-  ['finds what is no address', [{ ip: 'a', address: '' }], ['UNREACHABLE']],
-])('A look that %s changes nothing', async (_, then, errors) => {
+  ['is empty', [], []],
+  ['returns a duplicate id', ['a:1', 'a:1'], ['UNREACHABLE']],
+  ['returns an invalid id', ['a 1'], ['UNREACHABLE']],
+  ['returns an invalid address', [{ ip: 'a', address: '' }], ['UNREACHABLE']],
+])('keeps the previous result after a lookup that %s', async (_, then, errors) => {
   const place = new Place(['a:1', 'b:1']);
   await place.looks();
   place.peers = then;
@@ -61,7 +61,7 @@ test.each([
   expect([...new Set(place.errors)]).toEqual(errors);
 });
 
-test('The members of a new cluster are those that are found when there are exactly as many as it has', async () => {
+test('members() waits for exactly the expected number of peers', async () => {
   const place = new Place(['a:1', 'b:1', 'c:1', 'd:1']);
   const members = place.discovery.members(3);
   await place.looks();
@@ -72,7 +72,7 @@ test('The members of a new cluster are those that are found when there are exact
   expect(await place.discovery.members(3)).toEqual(['a:1', 'b:1', 'c:1']);
 });
 
-test('A wait ends when the discovery is closed, or by the signal', async () => {
+test('close() and an aborted signal reject pending calls', async () => {
   const place = new Place(['a:1']);
   const aborter = new AbortController();
   const aborted = rejection(place.discovery.members(3, { signal: aborter.signal }));
@@ -85,7 +85,7 @@ test('A wait ends when the discovery is closed, or by the signal', async () => {
   expect((await rejection(place.discovery.nextLook())).code).toBe('NOT_RUNNING');
 });
 
-test('What is found after the close is nothing', async () => {
+test('ignores a result that arrives after close()', async () => {
   let found = (_: readonly string[]): void => {};
   const discovery = new Discovery({
     find: () =>
@@ -103,7 +103,7 @@ test.each([
   [{ find: 7 }],
   [{ find: async () => [], refreshMs: 9 }],
   [{ find: async () => [], refreshMs: 10.5 }],
-])('Options that cannot be are refused: %j', (options) => {
+])('rejects invalid options: %j', (options) => {
   expect(() => new Discovery(options as never)).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }));
 });
 
@@ -125,7 +125,7 @@ function patient(find: Find): Discovery {
   return discovery;
 }
 
-test('A file that is written anew, or replaced, is read at once', async () => {
+test('rereads a file as soon as it is modified or replaced', async () => {
   const path = join(newDirectory(), 'peers.json');
   writeFileSync(path, '["a:1"]');
   const discovery = patient(byFile(path));
@@ -137,7 +137,7 @@ test('A file that is written anew, or replaced, is read at once', async () => {
   expect(await discovery.members(3)).toEqual(['a:1', 'b:1', 'c:1']);
 });
 
-test('A file of a volume of Kubernetes is read at once when the volume changes', async () => {
+test('rereads a file as soon as Kubernetes updates its volume', async () => {
   const directory = newDirectory();
   const put = (version: string, text: string): void => {
     mkdirSync(join(directory, version));
@@ -153,7 +153,7 @@ test('A file of a volume of Kubernetes is read at once when the volume changes',
   expect(await discovery.members(2)).toEqual(['a:1', 'b:1']);
 });
 
-test('What changes during a look is looked at after it, and nothing after the close', async () => {
+test('repeats a lookup if the source changed during it, and stops watching on close()', async () => {
   let looks = 0;
   let changed = (): void => {};
   let isWatched = true;
@@ -173,7 +173,7 @@ test('What changes during a look is looked at after it, and nothing after the cl
   expect(isWatched).toBe(false);
 });
 
-test('A file is read anew at each look', async () => {
+test('rereads the file on every lookup', async () => {
   const path = join(newDirectory(), 'peers.json');
   writeFileSync(path, '["a:1"]');
   const discovery = new Discovery({ find: byFile(path), refreshMs: 10 });
@@ -188,7 +188,7 @@ test('A file is read anew at each look', async () => {
   expect(discovery.address('b')).toBe('c:1');
 });
 
-test('A change of observer alone is seen', async () => {
+test('detects a change to the observer flag', async () => {
   const place = new Place([{ ip: 'a', address: 'a:1' }]);
   await place.looks();
   place.peers = [{ ip: 'a', address: 'a:1', observer: true }];
@@ -196,7 +196,7 @@ test('A change of observer alone is seen', async () => {
   expect(place.discovery.peers).toEqual([{ ip: 'a', address: 'a:1', observer: true }]);
 });
 
-test('A byte-order mark at the beginning of the file is read over', async () => {
+test('ignores a byte order mark', async () => {
   const path = join(newDirectory(), 'peers.json');
   writeFileSync(path, '\uFEFF["a:1"]');
   expect(await byFile(path)()).toMatchObject([{ ip: 'a:1' }]);
@@ -205,9 +205,9 @@ test('A byte-order mark at the beginning of the file is read over', async () => 
 test.each([
   ['["a:1",\n "b:1",\n]', 3, ''],
   ['["a:1",\n', 1, ''],
-  ['{}', 1, 'expected a list of peers'],
+  ['{}', 1, 'array of peers'],
   ['["a:1",\n {"ip": "b", "address": "b:1", "observer": "true"}]', 2, 'expected true or false, got "true"'],
-])('An error in the file names the file and the line: %j', async (text, line, what) => {
+])('reports the file and line of an error: %j', async (text, line, what) => {
   const path = join(newDirectory(), 'peers.json');
   writeFileSync(path, text);
   const { message } = await rejection(byFile(path)());
@@ -215,6 +215,6 @@ test.each([
   expect(message).toContain(what);
 });
 
-test.each([0, 99_999, Number.NaN, '7001' as never])('Nobody is looked for at port %j', (port) => {
+test.each([0, 99_999, Number.NaN, '7001' as never])('rejects the port %j', (port) => {
   expect(() => byAddress('billing.local', port)).toThrow('port: expected an integer from 1 to 65535');
 });

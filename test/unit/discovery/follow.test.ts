@@ -33,7 +33,7 @@ async function cluster(seeds: readonly string[], removeAfterMs?: number) {
   return { nodes, place, start, voters };
 }
 
-test('A peer that is found becomes a member and votes; an observer does not vote', async () => {
+test('adds discovered peers and promotes them unless they are observers', async () => {
   const { nodes, place, start, voters } = await cluster(['a', 'b', 'c']);
   await start('d', []);
   await start('e', []);
@@ -42,7 +42,7 @@ test('A peer that is found becomes a member and votes; an observer does not vote
   expect(nodes.get('a')?.members.map(({ ip }) => ip)).not.toContain('nobody');
 });
 
-test('A member that is not found stays one, unless it is away for as long as it is said', async () => {
+test('removes a missing member after removeAfterMs, but never the leader', async () => {
   const { nodes, place, voters } = await cluster(['a', 'b', 'c', 'd'], 300);
   const leader = await vi.waitUntil(() => [...nodes.values()].find((node) => node.isLeader()), PATIENCE_MS);
   const away = [...nodes.keys()].find((ip) => ip !== leader.ip) as string;
@@ -51,7 +51,7 @@ test('A member that is not found stays one, unless it is away for as long as it 
   expect(voters(leader.ip).split(',')).toContain(leader.ip);
 });
 
-test('Nobody is removed where that was not asked for', async () => {
+test('removes no members by default', async () => {
   const { nodes, place, start, voters } = await cluster(['a', 'b', 'c']);
   await start('d', []);
   place.peers = ['d'];
@@ -59,7 +59,7 @@ test('Nobody is removed where that was not asked for', async () => {
   expect(nodes.get('a')?.members).toHaveLength(4);
 });
 
-test('A discovery that is closed while this peer leads ends it with an error', async () => {
+test('rejects on the leader if the discovery is closed', async () => {
   const node = new RaftNode({ ip: 'a', registry: true });
   const discovery = new Discovery({ find: async () => ['a'], refreshMs: 20 });
   cleanups.push(() => node.stop());
@@ -70,7 +70,7 @@ test('A discovery that is closed while this peer leads ends it with an error', a
   expect((await followed).code).toBe('NOT_RUNNING');
 });
 
-test('A time that cannot be is refused', async () => {
+test('rejects a removeAfterMs of 0', async () => {
   const discovery = new Discovery({ find: async () => ['a'] });
   cleanups.push(() => discovery.close());
   const error = await rejection(follow(new RaftNode({ ip: 'a' }), discovery, { removeAfterMs: 0 }));

@@ -70,8 +70,8 @@ const publish = { type: 'nacosPublish', key: KEY, value: VALUE } as const;
 const remove = { type: 'nacosRemove', key: KEY } as const;
 const held = (timestamp: number) => ({ datums: [{ key: KEY, value: VALUE, timestamp }] });
 
-describe('under the rules of Nacos', () => {
-  test('the option sendBeatOnly holds from the start', async () => {
+describe('with the Nacos rules', () => {
+  test('the sendBeatOnly option applies from startup', async () => {
     const { lab, leader } = await cluster({ sendBeatOnly: true });
     await ask(lab, leader.ip, publish);
     await lab.advance(2 * H);
@@ -80,7 +80,7 @@ describe('under the rules of Nacos', () => {
     expect(beats.length).toBeGreaterThan(2);
   });
 
-  test('beats name no keys while sendBeatOnly is on, and all of them again when it is off', async () => {
+  test('heartbeats list keys only while sendBeatOnly is off', async () => {
     const { lab, leader } = await cluster();
     await ask(lab, leader.ip, publish);
     const named = async (): Promise<unknown> => {
@@ -98,7 +98,7 @@ describe('under the rules of Nacos', () => {
     expect(await named()).toContain(1);
   });
 
-  test.each(['leader', 'follower'])('what is published at a %s, all keep', async (role) => {
+  test.each(['leader', 'follower'])('a publish on a %s reaches every node', async (role) => {
     const { lab, leader, followers, nacosDatums } = await cluster();
     const at = role === 'leader' ? leader.ip : (followers[0]?.ip as string);
     expect(await ask(lab, at, publish)).toEqual({ done: true });
@@ -107,7 +107,7 @@ describe('under the rules of Nacos', () => {
     expect(nacosDatums.calls).toEqual(Array(3).fill(`write ${KEY} 1`));
   });
 
-  test.each(['leader', 'follower'])('what is removed at a %s, none keeps', async (role) => {
+  test.each(['leader', 'follower'])('a removal on a %s reaches every node', async (role) => {
     const { lab, leader, followers, nacosDatums } = await cluster();
     const at = role === 'leader' ? leader.ip : (followers[0]?.ip as string);
     await ask(lab, leader.ip, publish);
@@ -119,7 +119,7 @@ describe('under the rules of Nacos', () => {
     expect(new Set(nacosDatums.calls)).toEqual(new Set([`remove ${KEY}`]));
   });
 
-  test('a removal reaches all without the help of a beat', async () => {
+  test('a removal is replicated without heartbeats', async () => {
     const { lab, leader } = await cluster({ sendBeatOnly: true });
     await ask(lab, leader.ip, publish);
     await ask(lab, leader.ip, remove);
@@ -128,8 +128,8 @@ describe('under the rules of Nacos', () => {
   });
 
   test.each([
-    ['is acknowledged puts the next election off, as in the original', { done: true }, LATENCY],
-    ['is answered by what is no acknowledgement does not', { done: false }, 0],
+    ['is acknowledged resets the election timer, as in Nacos', { done: true }, LATENCY],
+    ['gets a malformed reply does not reset the election timer', { done: false }, 0],
   ])('a removal that %s', async (_what, reply, laterMs) => {
     let draws = 0;
     let isElecting = true;
@@ -146,7 +146,7 @@ describe('under the rules of Nacos', () => {
     expect((await electionDue()) - due).toBe(laterMs);
   });
 
-  test('a peer that missed a datum fetches it when a beat names it', async () => {
+  test('a node fetches a missed datum after the next heartbeat', async () => {
     const { lab, leader, followers } = await cluster();
     const missed = followers[0]?.ip as string;
     const release = lab.network.treat((_from, to, request) =>
@@ -159,7 +159,7 @@ describe('under the rules of Nacos', () => {
     expect(await ask(lab, missed, get)).toEqual(held(1));
   });
 
-  test('what is published at once reaches each peer in order, one at a time: all hold the last', async () => {
+  test('concurrent publishes reach each peer one at a time, in order', async () => {
     const { lab, leader, followers } = await cluster({ sendBeatOnly: true });
     const slow = followers[0]?.ip as string;
     const release = lab.network.treat((_from, to, { type }) =>
@@ -183,7 +183,7 @@ describe('under the rules of Nacos', () => {
     expect(new Set(await Promise.all(terms)).size).toBe(1);
   });
 
-  test('what waits for a peer that is silent is given up: it hears of it by the next beat', async () => {
+  test('commits queued for an unresponsive peer are dropped, and it catches up later', async () => {
     const { lab, leader, followers } = await cluster();
     const silent = followers[0]?.ip as string;
     const release = lab.network.isolate(silent);
@@ -195,7 +195,7 @@ describe('under the rules of Nacos', () => {
     expect(await ask(lab, silent, get)).toEqual(held(3));
   });
 
-  test('a peer that cannot get what a beat names warns of it, once', async () => {
+  test('a node warns once if it cannot fetch a datum', async () => {
     const { lab, leader, followers } = await cluster();
     const behind = followers[0] as (typeof followers)[number];
     lab.network.treat((_from, to, { type }) =>
@@ -209,10 +209,10 @@ describe('under the rules of Nacos', () => {
     behind.node.on('warning', ({ code, message }) => warnings.push(`${code} ${message}`));
     await ask(lab, leader.ip, publish);
     await lab.advance(20 * H);
-    expect(warnings).toEqual([expect.stringMatching(/^NACOS_LACKS lacks 1 .*public##a: too much$/)]);
+    expect(warnings).toEqual([expect.stringMatching(/^NACOS_LACKS .* 1 .*public##a: too much$/)]);
   });
 
-  test('a publication that no majority takes fails', async () => {
+  test('a publish fails without a quorum', async () => {
     const { lab, leader } = await cluster();
     lab.network.treat((_from, _to, request) => (request.type === 'nacosCommit' ? { does: 'lose' } : null));
     expect(await ask(lab, leader.ip, publish)).toMatchObject({ code: 'TIMEOUT' });
@@ -247,7 +247,7 @@ describe('under the rules of Nacos', () => {
     },
   );
 
-  test('acknowledgements that are none do not count', async () => {
+  test('malformed acknowledgements do not count', async () => {
     const { lab, leader } = await cluster();
     lab.network.treat((_from, _to, request) =>
       request.type === 'nacosCommit' ? { does: 'answer', reply: { done: false } } : null,
@@ -255,7 +255,7 @@ describe('under the rules of Nacos', () => {
     expect(await ask(lab, leader.ip, publish)).toMatchObject({ code: 'TIMEOUT' });
   });
 
-  test('a store that can not keep a datum ends the node', async () => {
+  test('a failed datum store stops the node', async () => {
     const { lab, leader, nacosDatums } = await cluster();
     nacosDatums.fault = new Error('full');
     void lab.network.receive(leader.ip, publish);
@@ -264,7 +264,7 @@ describe('under the rules of Nacos', () => {
     expect(leader.errors.map(({ code }) => code)).toEqual(['STORE_FAILED']);
   });
 
-  test('an open publication ends with the node', async () => {
+  test('stopping the node rejects a pending publish', async () => {
     const { lab, leader } = await cluster();
     lab.network.treat((_from, _to, request) => (request.type === 'nacosCommit' ? { does: 'lose' } : null));
     const reply = lab.network.receive(leader.ip, publish);
@@ -274,7 +274,7 @@ describe('under the rules of Nacos', () => {
   });
 });
 
-test.each([publish, remove, get])('a cluster under other rules refuses $type', async (request) => {
+test.each([publish, remove, get])('a cluster without the Nacos rules rejects $type', async (request) => {
   const lab = new Lab();
   const { leader } = await lab.elect();
   const reply = await ask(lab, leader.ip, request);

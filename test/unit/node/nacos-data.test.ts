@@ -37,27 +37,24 @@ async function done<T>(lab: Lab, call: Promise<T>): Promise<T> {
   return call;
 }
 
-describe('the datums of original peers at a node', () => {
-  test.each(['leader', 'follower'] as const)(
-    'are set, told in order, and removed by its %s',
-    async (role) => {
-      const { lab, ...peers } = await cluster();
-      const { node } = peers[role];
-      await done(lab, node.nacos.publish(LIST, VALUE));
-      await done(lab, node.nacos.publish(KEY, VALUE));
-      await lab.advance(2 * H);
-      for (const { node: each } of lab.peers) {
-        expect(each.nacos.get(KEY)).toEqual({ key: KEY, value: VALUE, timestamp: 1 });
-        expect(each.nacos.keys()).toEqual([KEY, LIST]);
-      }
-      await done(lab, node.nacos.remove(KEY));
-      await lab.advance(2 * H);
-      for (const { node: each } of lab.peers) expect(each.nacos.keys()).toEqual([LIST]);
-      expect(node.nacos.get(KEY)).toBeNull();
-    },
-  );
+describe('node.nacos', () => {
+  test.each(['leader', 'follower'] as const)('publishes, lists and removes datums on a %s', async (role) => {
+    const { lab, ...peers } = await cluster();
+    const { node } = peers[role];
+    await done(lab, node.nacos.publish(LIST, VALUE));
+    await done(lab, node.nacos.publish(KEY, VALUE));
+    await lab.advance(2 * H);
+    for (const { node: each } of lab.peers) {
+      expect(each.nacos.get(KEY)).toEqual({ key: KEY, value: VALUE, timestamp: 1 });
+      expect(each.nacos.keys()).toEqual([KEY, LIST]);
+    }
+    await done(lab, node.nacos.remove(KEY));
+    await lab.advance(2 * H);
+    for (const { node: each } of lab.peers) expect(each.nacos.keys()).toEqual([LIST]);
+    expect(node.nacos.get(KEY)).toBeNull();
+  });
 
-  test('are reported when they change, but not when there was nothing to remove', async () => {
+  test('emits each change, but not the removal of a missing key', async () => {
     const { lab, leader, follower } = await cluster();
     const told = [leader, follower].map(changesOf);
     const datum = { key: KEY, value: VALUE, timestamp: 1 };
@@ -72,7 +69,7 @@ describe('the datums of original peers at a node', () => {
     expect(told).toEqual([expected, expected]);
   });
 
-  test('are reported even if they are of the kind that no peer stores', async () => {
+  test('emits changes to ephemeral keys', async () => {
     const { lab, leader, follower } = await cluster();
     const told = [leader, follower].map(changesOf);
     const key = 'com.alibaba.nacos.naming.iplist.ephemeral.public##a';
@@ -82,7 +79,7 @@ describe('the datums of original peers at a node', () => {
     expect(told).toEqual([expected, expected]);
   });
 
-  test('that its store held are there from the start, and the store is closed with the node', async () => {
+  test('loads the store on start and closes it on stop', async () => {
     const datum = { key: KEY, value: VALUE, timestamp: 7 };
     let isOpen = false;
     const nacosDatums: NacosDatumStore = {
@@ -107,14 +104,14 @@ describe('the datums of original peers at a node', () => {
     ['a key of no kind', 'a', VALUE],
     ['a value that is no object', KEY, 'text'],
     ['a value without JSON', KEY, { at: new Date() }],
-  ])('are refused with %s', async (_what, key, value) => {
+  ])('rejects %s', async (_what, key, value) => {
     const { lab, leader } = await cluster();
     const publish = leader.node.nacos.publish(key, value as never);
     await expect(done(lab, publish)).rejects.toMatchObject({ code: 'BAD_REQUEST' });
     expect(leader.node.nacos.keys()).toEqual([]);
   });
 
-  test('stay out of reach while it does not run', async () => {
+  test('throws NOT_RUNNING on a stopped node', async () => {
     const { lab, leader } = await cluster();
     await done(lab, leader.node.stop());
     const { nacos } = leader.node;
@@ -124,7 +121,7 @@ describe('the datums of original peers at a node', () => {
     await expect(nacos.remove(KEY)).rejects.toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('are not to be had under other rules, and the registry not under theirs', async () => {
+  test('requires the Nacos rules, which exclude the registry', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     const { nacos } = leader.node;

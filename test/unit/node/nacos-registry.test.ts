@@ -45,7 +45,7 @@ function registry(leader: string | null, rules: RulesName = 'nacos') {
 }
 
 describe('a publish', () => {
-  test('of a follower is forwarded to the leader, and says so; a forwarded one is not', async () => {
+  test('is forwarded to the leader at most once', async () => {
     const { nacos, asked } = registry(B);
     await nacos.publish({ key, value });
     expect(asked).toEqual([[B, { type: 'nacosPublish', key, value, forwarded: true }]]);
@@ -68,7 +68,7 @@ describe('a publish', () => {
   });
 
   test.each([[10n], [undefined], [new Map()], [Number.NaN], [() => {}], [new Date()]])(
-    'of what JSON cannot bear is refused: %s',
+    'rejects a value that is not JSON: %s',
     async (inner) => {
       const { nacos, asked } = registry(B);
       await expect(nacos.publish({ key, value: { inner } })).rejects.toMatchObject({ code: 'BAD_REQUEST' });
@@ -76,7 +76,7 @@ describe('a publish', () => {
     },
   );
 
-  test('ends when its output says so, and the next one begins then', async () => {
+  test('starts only after the previous one has finished', async () => {
     const { nacos, terms } = registry(A);
     const first = nacos.publish({ key, value });
     const second = nacos.publish({ key, value });
@@ -90,7 +90,7 @@ describe('a publish', () => {
     await expect(second).rejects.toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('that fails leaves nothing behind, or what was there before', async () => {
+  test('is rolled back if it fails', async () => {
     const { nacos } = registry(A);
     const kept: unknown[] = [];
     for (const [write, name, error] of [
@@ -115,7 +115,7 @@ describe('a publish', () => {
       'rejected',
     ],
     ['the next one has its turn if it was refused', refused, 'pending'],
-  ])('that no majority takes fails, and %s', async (_what, error, next) => {
+  ])('fails without a quorum, and %s', async (_what, error, next) => {
     const { nacos } = registry(A);
     const first = nacos.publish({ key, value });
     const second = nacos.publish({ key, value });
@@ -125,7 +125,7 @@ describe('a publish', () => {
     expect(await outcome(second)).toBe(next);
   });
 
-  test('is refused when a thousand wait for their turn', async () => {
+  test('fails with BUSY when 1,000 are queued', async () => {
     const { nacos } = registry(A);
     for (let count = 0; count < 1_000; count++) void nacos.publish({ key, value });
     await expect(nacos.publish({ key, value })).rejects.toMatchObject({ code: 'BUSY' });
@@ -138,7 +138,7 @@ describe('a publish', () => {
   });
 });
 
-test('a removal is done here or at the leader, and fails without one', async () => {
+test('a removal runs on the leader, or fails with NO_LEADER', async () => {
   const { nacos, asked } = registry(C);
   await nacos.remove({ key });
   expect(asked).toEqual([[C, { type: 'nacosRemove', key, forwarded: true }]]);

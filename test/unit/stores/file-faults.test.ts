@@ -161,7 +161,7 @@ describe('a save', () => {
   });
 
   it.each(SAVE.map((step, index) => ({ step, index })))(
-    'that fails at $step rejects, and keeps one state, whole',
+    'that fails at $step rejects and leaves an intact state',
     async ({ step, index }) => {
       const store = await openedWithOld();
       failAt(index);
@@ -179,7 +179,7 @@ describe('a save', () => {
   );
 
   it.each(SAVE.map((step, index) => ({ step, index })))(
-    'after one that failed at $step is done as any other',
+    'succeeds after a failure at $step',
     async ({ index }) => {
       const store = await openedWithOld();
       failAt(index);
@@ -286,7 +286,7 @@ describe('a save of data', () => {
     await store.close();
   });
 
-  it('is synced where a file cannot be opened so that its writes are durable', async () => {
+  it('syncs explicitly on platforms without a reliable O_DSYNC', async () => {
     const platform = vi.spyOn(process, 'platform', 'get').mockReturnValue('darwin');
     const store = await openedWithData();
     await store.save(OLD, { append: [batch(2)] });
@@ -295,7 +295,7 @@ describe('a save of data', () => {
     platform.mockRestore();
   });
 
-  it('goes on when a write takes less than it was given', async () => {
+  it('continues after a partial write', async () => {
     const store = await openedWithData();
     disk.asked.bytesAtOnce = 50;
     await store.save(OLD, { append: [batch(2)] });
@@ -305,7 +305,7 @@ describe('a save of data', () => {
     await store.close();
   });
 
-  it('as the first one, when its file cannot be made, leaves the state, and can be repeated', async () => {
+  it('leaves the state unchanged if the first log cannot be created', async () => {
     const steps = [
       ...SAVE.slice(0, 1),
       'open state.tail.1.tmp',
@@ -329,7 +329,7 @@ describe('a save of data', () => {
     }
   });
 
-  it('reports that a base file could not be written while saves went on', async () => {
+  it('reports a failed background compaction', async () => {
     const store = new FileStore(path, { compactAfterBytes: 0 });
     await store.open(IP);
     await store.save(OLD, { append: former });
@@ -409,7 +409,7 @@ describe('a close', () => {
   });
 });
 
-it('On Windows a file that another program has open for a moment is waited for', async () => {
+it('retries on Windows while another program has a file open', async () => {
   const platform = Object.getOwnPropertyDescriptor(process, 'platform') as PropertyDescriptor;
   Object.defineProperty(process, 'platform', { value: 'win32' });
   const session = async (failing: number | null): Promise<readonly string[]> => {

@@ -72,7 +72,7 @@ describe('the file', () => {
     expect(JSON.parse(text).content).toEqual({ format: 1, ip: IP, term: 7, voteFor: 'b:1', promisedMs: 0.5 });
   });
 
-  it('is made at the first save, in a directory that is made at open', async () => {
+  it('is created by the first save, in a directory created by open', async () => {
     path = join(directory, 'deep', 'er', 'state');
     const store = new FileStore(path);
     expect(await store.open(IP)).toBe(null);
@@ -83,7 +83,7 @@ describe('the file', () => {
     expect(await readdir(join(directory, 'deep', 'er'))).toEqual(['state']);
   });
 
-  it('stays where the path pointed when the store was made, also when the process changes its directory', () => {
+  it('has its path resolved at construction', () => {
     expect(new FileStore('state').path).toBe(join(process.cwd(), 'state'));
   });
 
@@ -102,14 +102,12 @@ describe('the file', () => {
     await saved();
     const error = await failure(read('b:1'));
     expect(error).toMatchObject({ code: 'STORE_MISMATCH', ip: IP });
-    expect(error.message).toBe(
-      `${path} belongs to a:1, not to b:1: correct the path of the store, or the ip`,
-    );
+    for (const fact of [path, 'a:1', 'b:1']) expect(error.message).toContain(fact);
   });
 });
 
-describe('a file that cannot be trusted is STORE_CORRUPT, never an empty store', () => {
-  it('when a bit of it is flipped, wherever', async () => {
+describe('reports STORE_CORRUPT instead of an empty store', () => {
+  it('when any bit is flipped', async () => {
     await saved();
     const intact = await readFile(path);
     // Each byte, and each place in a byte: all 8 of each would take as many times as long.
@@ -133,7 +131,7 @@ describe('a file that cannot be trusted is STORE_CORRUPT, never an empty store',
     }
   });
 
-  it('when it is cut at any length, empty included', async () => {
+  it('when the file is truncated to any length', async () => {
     await saved();
     const intact = await readFile(path);
     for (let length = 0; length < intact.length; length += 1) {
@@ -171,7 +169,7 @@ describe('a file that cannot be trusted is STORE_CORRUPT, never an empty store',
     await writeFile(path, content(changes));
     expect(await failure(read())).toMatchObject({
       code: 'STORE_CORRUPT',
-      message: expect.stringContaining('a field is out of bounds'),
+      message: expect.stringContaining('invalid value'),
     });
   });
 
@@ -179,7 +177,7 @@ describe('a file that cannot be trusted is STORE_CORRUPT, never an empty store',
     await writeFile(path, content({ format }));
     expect(await failure(read())).toMatchObject({
       code: 'STORE_CORRUPT',
-      message: expect.stringContaining('it names no format'),
+      message: expect.stringContaining('format number'),
     });
   });
 
@@ -193,24 +191,22 @@ describe('a file that cannot be trusted is STORE_CORRUPT, never an empty store',
 
   it('and the message names the file, says why, and what to do', async () => {
     await writeFile(path, '');
-    expect((await failure(read())).message).toBe(
-      `${path} cannot be trusted: it is empty. Do not put an older copy in its place, which would forget votes. ` +
-        'Move all files of this store away, and the peer joins again like a new one, once enough of the others have answered it',
-    );
+    const { message } = await failure(read());
+    for (const fact of [path, 'is empty', 'Move all', 'Do not restore']) expect(message).toContain(fact);
     await writeFile(path, 'something else');
-    expect((await failure(read())).message).toContain('is no store of raftbeat, but another file');
+    expect((await failure(read())).message).toContain('not a raftbeat store');
     await writeFile(path, content({}).replace('"term":7', '"term":3'));
-    expect((await failure(read())).message).toContain('its checksum is wrong');
+    expect((await failure(read())).message).toContain('checksum');
   });
 
-  it('and is left as it is, so that somebody can look at it', async () => {
+  it('and leaves the file unchanged for inspection', async () => {
     await writeFile(path, 'torn');
     await codeOf(read());
     expect(await readFile(path, 'utf8')).toBe('torn');
   });
 });
 
-describe('what the file system refuses is STORE_FAILED with its cause', () => {
+describe('reports STORE_FAILED with the file system error', () => {
   it('when the path is a directory', async () => {
     await mkdir(path);
     const error = await failure(read());
@@ -225,7 +221,7 @@ describe('what the file system refuses is STORE_FAILED with its cause', () => {
     expect(await failure(read())).toMatchObject({ code: 'STORE_FAILED', cause: expect.any(Error) });
   });
 
-  linuxOnly('when the path is a symbolic link, also one that leads nowhere', async () => {
+  linuxOnly('when the path is a symbolic link, even a dangling one', async () => {
     await symlink(join(directory, 'nowhere'), path);
     expect(await failure(read())).toMatchObject({ code: 'STORE_FAILED', cause: { code: 'ELOOP' } });
   });
@@ -264,19 +260,19 @@ describe('what the file system refuses is STORE_FAILED with its cause', () => {
 });
 
 describe('open, save and close', () => {
-  it('a leftover of a save that crashed is ignored and removed', async () => {
+  it('removes the temporary file of a crashed save', async () => {
     await saved();
     await writeFile(`${path}.tmp`, content({ term: 99 }));
     expect(await read()).toEqual(STATE);
     expect(await readdir(directory)).toEqual(['state']);
   });
 
-  it('a leftover without a file is not a state', async () => {
+  it('never loads a temporary file as the state', async () => {
     await writeFile(`${path}.tmp`, content({ term: 99 }));
     expect(await read()).toBe(null);
   });
 
-  it('saves that overlap are refused, and the first is done', async () => {
+  it('rejects an overlapping save and completes the first', async () => {
     const store = new FileStore(path);
     await store.open(IP);
     const first = store.save(STATE);
@@ -287,7 +283,7 @@ describe('open, save and close', () => {
     expect(await read()).toEqual({ ...STATE, term: 9 });
   });
 
-  it('a state out of bounds is refused before anything is written', async () => {
+  it('rejects an invalid state before writing', async () => {
     await saved();
     const store = new FileStore(path);
     await store.open(IP);
@@ -360,7 +356,7 @@ describe('the lock', () => {
     expect(await readdir(directory)).toEqual([]);
   });
 
-  linuxOnly('tells the start of the process, the boot and the pid namespace', async () => {
+  linuxOnly('records the process start time, boot id and pid namespace', async () => {
     expect(await ownLock()).toMatchObject({
       start: expect.stringMatching(/^\d+$/),
       boot: expect.stringMatching(/./),
@@ -377,7 +373,7 @@ describe('the lock', () => {
     await store.close();
   });
 
-  it('of this process with a token that nobody here gave up is held: a worker thread may have it', async () => {
+  it("is respected if it has our pid but an unknown token, as a worker thread's does", async () => {
     await leaveLock({ ...(await ownLock()), token: 'of another thread' });
     expect(await codeOf(read())).toBe('STORE_IN_USE');
   });
@@ -400,7 +396,7 @@ describe('the lock', () => {
       beatMs,
     });
 
-    it('is taken over when its holder touches it no more', async () => {
+    it('is taken over when its owner stops touching it', async () => {
       await leaveLock(await lockOf(10));
       expect(await read()).toBe(null);
     });
@@ -422,22 +418,16 @@ describe('the lock', () => {
     });
   });
 
-  it.each([0, -1, 1.5, 2 ** 40, '1', null])(
-    'with %j for a pid makes no sense, and is taken over',
-    async (pid) => {
-      await leaveLock({ ...(await ownLock()), pid });
-      expect(await read()).toBe(null);
-    },
-  );
+  it.each([0, -1, 1.5, 2 ** 40, '1', null])('is taken over if its pid is invalid: %j', async (pid) => {
+    await leaveLock({ ...(await ownLock()), pid });
+    expect(await read()).toBe(null);
+  });
 
-  it.each(['', '{', 'null', '[]', '{"pid":1}'])(
-    'that makes no sense (%j) is what a power failure left, and is taken over',
-    async (text) => {
-      await writeFile(`${path}.lock`, text);
-      expect(await read()).toBe(null);
-      expect(await readdir(directory)).toEqual([]);
-    },
-  );
+  it.each(['', '{', 'null', '[]', '{"pid":1}'])('is taken over if it is malformed: %j', async (text) => {
+    await writeFile(`${path}.lock`, text);
+    expect(await read()).toBe(null);
+    expect(await readdir(directory)).toEqual([]);
+  });
 
   it('that a closed store could not remove is taken over', async () => {
     const store = new FileStore(path);
@@ -451,7 +441,7 @@ describe('the lock', () => {
     expect(await read()).toBe(null);
   });
 
-  it('that was lost to another is left alone by close, and the store saves no more', async () => {
+  it("blocks saves after a takeover, and close leaves the new owner's file", async () => {
     await saved();
     const robbed = new FileStore(path);
     await robbed.open(IP);
@@ -467,7 +457,7 @@ describe('the lock', () => {
     expect(await read()).toEqual(STATE);
   });
 
-  it('that is lost while nothing is saved is noticed, too', async () => {
+  it('is reported as lost even while the store is idle', async () => {
     const store = new FileStore(path);
     const lost = new Promise<RaftError>((resolve) => void store.open(IP, resolve));
     while (!existsSync(`${path}.lock`)) await tick();
@@ -476,7 +466,7 @@ describe('the lock', () => {
     await store.close();
   });
 
-  it('that was removed stops the saves as well', async () => {
+  it('blocks saves after it is removed', async () => {
     const store = new FileStore(path);
     await store.open(IP);
     await rm(`${path}.lock`);
@@ -484,7 +474,7 @@ describe('the lock', () => {
     await store.close();
   });
 
-  it('of a dead process waits for another that is taking it over', async () => {
+  it('waits for a takeover in progress', async () => {
     await writeFile(`${path}.lock`, '');
     await mkdir(`${path}.lock.takeover`);
     const store = new FileStore(path);
@@ -501,17 +491,14 @@ describe('the lock', () => {
     expect(await readdir(directory)).toEqual([]);
   });
 
-  it.each([-11, 3600])(
-    'is taken over past a takeover that was abandoned (mtime %i s from now)',
-    async (seconds) => {
-      await writeFile(`${path}.lock`, '');
-      await mkdir(`${path}.lock.takeover`);
-      const at = Date.now() / 1000 + seconds;
-      await utimes(`${path}.lock.takeover`, at, at);
-      expect(await read()).toBe(null);
-      expect(await readdir(directory)).toEqual([]);
-    },
-  );
+  it.each([-11, 3600])('is taken over despite an abandoned guard (mtime %i s from now)', async (seconds) => {
+    await writeFile(`${path}.lock`, '');
+    await mkdir(`${path}.lock.takeover`);
+    const at = Date.now() / 1000 + seconds;
+    await utimes(`${path}.lock.takeover`, at, at);
+    expect(await read()).toBe(null);
+    expect(await readdir(directory)).toEqual([]);
+  });
 });
 
 /** A process that has ended and that its parent never asks about; `parent` must be killed afterwards. */
@@ -547,7 +534,7 @@ describe('between processes', () => {
     });
   });
 
-  it('a holder that is killed in the midst of saving leaves a whole state and no lock', async () => {
+  it('an owner killed during a save leaves an intact state and a stale lock', async () => {
     await withOpeners(5, async (openers) => {
       let least = 0;
       for (const opener of openers) {
@@ -566,7 +553,7 @@ describe('between processes', () => {
     });
   });
 
-  it('of six that start at once over the lock of a dead process, and over a takeover that died too, exactly one wins', async () => {
+  it('exactly one of six contenders takes over a stale lock, with or without an abandoned guard', async () => {
     await withOpeners(7, async ([dying, ...racers]) => {
       await dying!.bid({ type: 'open', path, ip: IP });
       await dying!.kill();
@@ -592,7 +579,7 @@ describe('between processes', () => {
     });
   });
 
-  linuxOnly('the lock of a process that has ended, but is not reaped, is taken over', async () => {
+  linuxOnly('the lock of a zombie process is taken over', async () => {
     const { pid, parent } = await zombie();
     try {
       await leaveLock({ ...(await ownLock()), pid, start: statOf(pid)[19] });

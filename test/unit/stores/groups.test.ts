@@ -19,7 +19,7 @@ afterEach(() => removeDirectory());
 /** How much of the log was written, without the room for more. */
 const lengthOf = ({ path }: FileGroupStore): number => readFileSync(path).lastIndexOf('\n') + 1;
 
-describe('a file store of groups', () => {
+describe('FileGroupStore', () => {
   it.each([
     ['directory', ''],
     ['directory', undefined],
@@ -31,7 +31,7 @@ describe('a file store of groups', () => {
     expect(make).toThrow(option);
   });
 
-  it('makes its directory, and keeps its files apart from others there', async () => {
+  it('creates its directory and leaves other files alone', async () => {
     const store = new FileGroupStore(join(directory, 'a', 'b'));
     expect(store.path).toBe(join(directory, 'a', 'b', 'groups'));
     await store.open(IP);
@@ -47,7 +47,7 @@ describe('a file store of groups', () => {
     ['a name with the control character of another set', 'a\u0085b', STATE],
     ['a term below 0', 'a', { ...STATE, term: -1 }],
     ['a promise without end', 'a', { ...STATE, promisedMs: Number.POSITIVE_INFINITY }],
-  ])('refuses %s, and saves nothing of that call', async (_, name, state) => {
+  ])('rejects %s without saving anything', async (_, name, state) => {
     const store = new FileGroupStore(directory);
     await store.open(IP);
     const states = new Map([
@@ -73,7 +73,7 @@ describe('a file store of groups', () => {
   it.each([
     ['beyond the option', 1, 20_000],
     ['beyond what is live', 200, 100],
-  ])('writes its log anew when saves have grown %s, and not before', async (_, groups, compactAfterBytes) => {
+  ])('compacts only once the log has grown %s', async (_, groups, compactAfterBytes) => {
     const store = new FileGroupStore(directory, { compactAfterBytes });
     await store.open(IP);
     await store.save(new Map(Array.from({ length: groups }, (_, at) => [`g${at}`, STATE])));

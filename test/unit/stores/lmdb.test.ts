@@ -58,26 +58,23 @@ describe('a save in LMDB', () => {
     ['appends', { append: [batch(4)] }],
     ['cuts and appends', { cutFrom: 3, append: [batch(3), batch(4)] }],
     ['replaces the base', anew],
-  ])(
-    'that fails when it %s leaves state and data as they were, and later ones are refused',
-    async (_, changes) => {
-      const store = await saved(three);
-      store.fold(1);
-      const put = vi.spyOn(opened.root as RootDatabase, 'putSync').mockImplementation(() => {
-        throw new Error('no room');
-      });
-      await expect(store.save(LATER, changes)).rejects.toMatchObject({
-        code: 'STORE_FAILED',
-        cause: { message: 'no room' },
-      });
-      put.mockRestore();
-      await expect(store.save(LATER)).rejects.toMatchObject({ code: 'STORE_FAILED' });
-      await store.close();
-      expect(await store.open(IP)).toMatchObject({ ...STATE, data: { tail: three.append } });
-      await store.save(LATER, { append: [batch(4)] });
-      await store.close();
-    },
-  );
+  ])('that fails when it %s is rolled back, and later saves are rejected', async (_, changes) => {
+    const store = await saved(three);
+    store.fold(1);
+    const put = vi.spyOn(opened.root as RootDatabase, 'putSync').mockImplementation(() => {
+      throw new Error('no room');
+    });
+    await expect(store.save(LATER, changes)).rejects.toMatchObject({
+      code: 'STORE_FAILED',
+      cause: { message: 'no room' },
+    });
+    put.mockRestore();
+    await expect(store.save(LATER)).rejects.toMatchObject({ code: 'STORE_FAILED' });
+    await store.close();
+    expect(await store.open(IP)).toMatchObject({ ...STATE, data: { tail: three.append } });
+    await store.save(LATER, { append: [batch(4)] });
+    await store.close();
+  });
 
   it.each([
     ['leaves a gap', { append: [batch(5)] }],
@@ -91,7 +88,7 @@ describe('a save in LMDB', () => {
     await store.close();
   });
 
-  it('moves what was folded before it into the base', async () => {
+  it('applies committed batches to the snapshot', async () => {
     const store = await saved(three);
     store.fold(2);
     await store.save(STATE);
@@ -114,8 +111,8 @@ describe('a save in LMDB', () => {
   });
 });
 
-describe('an LMDB database that cannot be trusted is STORE_CORRUPT', () => {
-  it.each(['', 'something else', 'x'.repeat(10_000)])('when it is no database', async (text) => {
+describe('LmdbStore reports STORE_CORRUPT', () => {
+  it.each(['', 'something else', 'x'.repeat(10_000)])('when the file is not a database', async (text) => {
     await writeFile(path, text);
     await expect(new LmdbStore(path).open(IP)).rejects.toMatchObject({ code: 'STORE_CORRUPT' });
   });
@@ -126,7 +123,7 @@ describe('an LMDB database that cannot be trusted is STORE_CORRUPT', () => {
     await expect(new LmdbStore(path).open(IP)).rejects.toMatchObject({ code: 'STORE_CORRUPT' });
   });
 
-  it.each([{ format: 0 }, { ip: 7 }, { term: -1 }])('when its head says %j', async (wrong) => {
+  it.each([{ format: 0 }, { ip: 7 }, { term: -1 }])('when the metadata contains %j', async (wrong) => {
     await (await saved({})).close();
     const head = (text = '{}'): string => JSON.stringify({ ...JSON.parse(text), ...wrong });
     await tamper((root) => root.put('store', head(root.get('store'))));

@@ -18,7 +18,7 @@ beforeEach(() => {
 afterEach(() => rmSync(folder, { recursive: true }));
 
 describe('NacosDatumFiles', () => {
-  test('reads what was written last under each key, and not what was removed', async () => {
+  test('loads the latest version of each key that was not removed', async () => {
     const files = new NacosDatumFiles(join(folder, 'a', 'b'));
     expect(await files.open()).toEqual([]);
     for (const written of [datum, { ...datum, timestamp: 4 }, { ...datum, key: `${KEY}/../x` }])
@@ -33,7 +33,7 @@ describe('NacosDatumFiles', () => {
     ]);
   });
 
-  test('passes over what a crash left beside its place', async () => {
+  test('ignores temporary files left by a crash', async () => {
     const files = new NacosDatumFiles(folder);
     await files.write(datum);
     writeFileSync(join(folder, `${readdirSync(folder)[0]}.tmp`), '{"key":');
@@ -61,7 +61,7 @@ describe('NacosDatumFiles', () => {
 });
 
 describe('a node under the rules of Nacos', () => {
-  test('holds its datums again after a restart, and stores what it publishes before it says so', async () => {
+  test('stores a datum before acknowledging it, and reloads it after a restart', async () => {
     const ip = await freeAddress();
     const store = new MemoryStore();
     const clock = new PatientClock();
@@ -115,7 +115,7 @@ describe('a node under the rules of Nacos', () => {
     await node.stop();
   });
 
-  test('alone takes nacosDatums', () => {
+  test('is the only kind that accepts the nacosDatums option', () => {
     const nacosDatums = new NacosDatumFiles(folder);
     expect(() => new RaftNode({ ip: 'a', nacosDatums })).toThrow('nacosDatums: expected');
     expect(() => new RaftNode({ ip: 'a', rules: 'nacos', nacosDatums: {} as never })).toThrow(

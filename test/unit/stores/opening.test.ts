@@ -32,7 +32,7 @@ async function mostInOneTurn(action: () => Promise<unknown>): Promise<number> {
 test.each<readonly [string, (directory: string) => RaftStore]>([
   ['FileStore', (directory) => new FileStore(join(directory, 'store'))],
   ['LmdbStore', (directory) => new LmdbStore(join(directory, 'store'))],
-])('a node opens a large %s little by little, and other work has its turn', async (_, newStore) => {
+])('opening a large %s yields to the event loop', async (_, newStore) => {
   const [directory, remove] = await makeDirectory();
   const datums = new Map<string, StoredDatum>();
   for (let seq = 1; seq <= DATUMS; seq++)

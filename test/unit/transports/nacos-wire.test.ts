@@ -26,7 +26,7 @@ const UNKNOWN = ['get-nothing-err404-0', 'get-listeners-ok-0'];
 const recordings = isAtHand ? recordingsIn(recordingsOf('wire')) : SAMPLE;
 const readable = recordings.filter(({ name }) => ![...UNREADABLE, ...UNKNOWN].includes(name));
 
-test('all recordings are read, where they are at hand', (context) => {
+test('loads all available recordings', (context) => {
   needsRecordings(context);
   expect(recordings.length).toBe(39);
 });
@@ -75,7 +75,7 @@ describe('a recorded request', () => {
     recordings
       .filter(({ name }) => UNKNOWN.includes(name))
       .map((recording) => [recording.name, recording] as const),
-  )('%s asks for what is not served', (_, recording) => {
+  )('%s uses an unsupported route', (_, recording) => {
     expect(methodsOf(endOf(recording))).toEqual([]);
   });
 });
@@ -153,7 +153,7 @@ describe('a recorded answer', () => {
     expect(thrown?.message.startsWith(message)).toBe(true);
   });
 
-  test('of 1.2.1 names the class of what it threw, which is left out', () => {
+  test('has the exception class of Nacos 1.2.1 stripped', () => {
     const body = 'java.lang.IllegalStateException: can not find peer: b:1';
     const answer = { status: 500, type: 'text/plain', body };
     expect(readReply({ type: 'peer' }, answer)).toEqual({
@@ -167,12 +167,12 @@ describe('a recorded answer', () => {
     ['what is not JSON', { type: 'peer' }, 'text/html', '<html>'],
     ['a leader that is no text', { type: 'leader' }, 'application/json', '{"leader":{}}'],
     ['a leader that is not even an object', { type: 'leader' }, 'application/json', '7'],
-  ] as const)('that is none is BAD_REPLY: %s', (_, request, type, body) => {
+  ] as const)('is BAD_REPLY if it is malformed: %s', (_, request, type, body) => {
     const thrown = attempt(() => readReply(request, { status: 200, type, body }));
     expect(thrown).toMatchObject({ code: 'BAD_REPLY' });
   });
 
-  test('that bears the vote of another term grants nothing', () => {
+  test('does not grant a vote for another term', () => {
     const peer = {
       ip: 'a:1',
       voteFor: 'a:1',
@@ -190,18 +190,15 @@ describe('a recorded answer', () => {
     expect(readReply({ type: 'vote', peer }, answer(8))).toMatchObject({ granted: false });
   });
 
-  test.each(['vote', 'beat', 'peer'] as const)(
-    'to %s of a peer that was restarted, which writes an empty text for no vote, is read as no vote',
-    (type) => {
-      const peer = { ip: 'a:1', voteFor: 'a:1', term: 1, leaderDueMs: 1, heartbeatDueMs: 1, state: 'LEADER' };
-      const request = { type, peer, datums: [] } as unknown as RaftRequest;
-      const body = JSON.stringify({ ...peer, ip: 'b:1', voteFor: '', state: 'FOLLOWER' });
-      const reply = decodeReply(type, readReply(request, { status: 200, type: '', body }));
-      expect(reply).toMatchObject({ ip: 'b:1', voteFor: null });
-    },
-  );
+  test.each(['vote', 'beat', 'peer'] as const)('to %s treats an empty voteFor as no vote', (type) => {
+    const peer = { ip: 'a:1', voteFor: 'a:1', term: 1, leaderDueMs: 1, heartbeatDueMs: 1, state: 'LEADER' };
+    const request = { type, peer, datums: [] } as unknown as RaftRequest;
+    const body = JSON.stringify({ ...peer, ip: 'b:1', voteFor: '', state: 'FOLLOWER' });
+    const reply = decodeReply(type, readReply(request, { status: 200, type: '', body }));
+    expect(reply).toMatchObject({ ip: 'b:1', voteFor: null });
+  });
 
-  test('that there is no leader is null', () => {
+  test('yields null if there is no leader', () => {
     expect(readReply({ type: 'leader' }, { status: 200, type: '', body: '{"leader":"null"}' })).toEqual({
       leader: null,
     });
@@ -241,9 +238,9 @@ function asOriginal({ method, path, body }: HttpOutgoing): unknown {
   }
 }
 
-describe('what raftbeat asks', () => {
+describe('an outgoing request', () => {
   test.each(readable.map((recording) => [recording.name, recording] as const))(
-    'as in %s means to an original peer what the recorded request meant',
+    'is equivalent to the recording %s',
     async (_, recording) => {
       const outgoing = await writeRequest(BASE, await requestOf(recording));
       expect(asOriginal(outgoing)).toEqual(saidIn(recording));
@@ -253,7 +250,7 @@ describe('what raftbeat asks', () => {
   );
 
   test.each(['post-beat-ok-datums-1', 'post-datum-commit-ok-1', 'delete-datum-commit-ok-0'])(
-    'as in %s has the same header fields of its own and the same order of names',
+    'has the headers and field order of %s',
     async (name) => {
       const recording = recordings.find((known) => known.name === name) as Recording;
       const { headers, body } = await writeRequest(BASE, await requestOf(recording));
@@ -270,7 +267,7 @@ describe('what raftbeat asks', () => {
   );
 
   test.each(['post-vote-ok-1', 'get-datum-ok-2', 'delete-datum-ok-1'])(
-    'as in %s has the recorded path, to the letter',
+    'has the exact path of %s',
     async (name) => {
       const recording = recordings.find((known) => known.name === name) as Recording;
       const { path } = await writeRequest(BASE, await requestOf(recording));
@@ -278,7 +275,7 @@ describe('what raftbeat asks', () => {
     },
   );
 
-  test('survives that original peers URL-decode what nobody encoded', async () => {
+  test('survives the extra URL decoding in Nacos', async () => {
     const key = 'com.alibaba.nacos.naming.domains.meta.public##G@@100%+a';
     const value = { text: '100% sure, a+b, %41 "quoted\\" + \\\\', huge: 1e21, tiny: 1e-7, '%+': ['+'] };
     const source = {
@@ -306,18 +303,18 @@ describe('what raftbeat asks', () => {
     expect(await ask({ type: 'beat', peer: source, datums })).toEqual({ type: 'beat', peer: whole, datums });
   });
 
-  test('about a key that no URL can bear is asked all the same, as Java does', async () => {
+  test('encodes a lone surrogate as Java does', async () => {
     const { path } = await writeRequest(BASE, { type: 'nacosGet', keys: ['a\ud800', 'b'] });
     expect(path).toBe(`${BASE}/datum?keys=a%3F%2Cb`);
   });
 
-  test('may be forwarded, which a raftbeat peer sees in a header', async () => {
+  test('is marked with a header when forwarded', async () => {
     const publish = await writeRequest(BASE, { type: 'nacosPublish', key: 'k', value: {}, forwarded: true });
     const remove = await writeRequest(BASE, { type: 'nacosRemove', key: 'k', forwarded: true });
     for (const { headers } of [publish, remove]) expect(headers['raftbeat-forwarded']).toBe('1');
   });
 
-  test('that original peers do not know is UNSUPPORTED', async () => {
+  test('is UNSUPPORTED if Nacos has no such type', async () => {
     const peer = {
       ip: 'a:1',
       voteFor: null,
@@ -332,12 +329,12 @@ describe('what raftbeat asks', () => {
   });
 });
 
-describe('what raftbeat answers', () => {
+describe('an outgoing reply', () => {
   test.each(
     readable
       .filter(({ path, status }) => status === 200 && /\/(vote|beat|peer|leader|state)$/.test(path))
       .map((recording) => [recording.name, recording] as const),
-  )('as in %s is, to the letter, what the original answered', async (_, recording) => {
+  )('matches the recording %s exactly', async (_, recording) => {
     const request = await requestOf(recording);
     const reply = decodeReply(request.type, readReply(request, answerOf(recording))) as RaftReply;
     const { status, type, body } = writeReply(request.type, withVotes(reply));
@@ -346,14 +343,14 @@ describe('what raftbeat answers', () => {
     expect(type.replace(/\s/g, '')).toBe(recording.responseHeaders['Content-Type']?.replace(/\s/g, ''));
   });
 
-  test('about datums is a list, or ok', () => {
+  test('to a data request is an array or ok', () => {
     const datums = [{ key: 'k', value: { a: 1 }, timestamp: 2 }, null];
     expect(JSON.parse(writeReply('nacosGet', { datums }).body.toString())).toEqual(datums);
     const { body, type } = writeReply('nacosPublish', { done: true });
     expect([body.toString(), type]).toEqual(['ok', 'application/json;charset=UTF-8']);
   });
 
-  test('that no leader is known is "null"', () => {
+  test('contains the string null if there is no leader', () => {
     expect(writeReply('leader', { leader: null }).body.toString()).toBe('{"leader":"null"}');
   });
 
@@ -364,19 +361,16 @@ describe('what raftbeat answers', () => {
     ['UNKNOWN_PEER', 'can not find peer: b:1', 500, 'caused: can not find peer: b:1;'],
     ['NOT_RUNNING', 'this peer stops', 503, 'this peer stops'],
     ['TOO_LARGE', 'the body', 413, 'the body'],
-  ] as const)(
-    'when it refuses with %s has the status and the text of the original',
-    (code, message, status, text) => {
-      const reply = writeRefusal({ code, message });
-      expect([reply.status, reply.body.toString()]).toEqual([status, text]);
-    },
-  );
+  ] as const)('for %s has the status and message of Nacos', (code, message, status, text) => {
+    const reply = writeRefusal({ code, message });
+    expect([reply.status, reply.body.toString()]).toEqual([status, text]);
+  });
 });
 
-describe('a request that comes in', () => {
+describe('an incoming request', () => {
   const gzipBomb = incomingOf({ ...(SAMPLE[0] as Recording), bodyBase64: bomb() });
 
-  test('packed is as large as what it unpacks to', async () => {
+  test('is limited by its decompressed size', async () => {
     await expect(readRequest('POST', 'beat', gzipBomb)).rejects.toMatchObject({ code: 'TOO_LARGE' });
   });
 
@@ -399,19 +393,19 @@ describe('a request that comes in', () => {
     ['beat', Buffer.from('{}')],
     ['beat', Buffer.from([0x1f, 0x8b, 1, 2])],
     ['beat', gzipSync('{"beat":"{"}')],
-  ])('for %s that cannot be read is answered with 500, as the original does', async (path, body) => {
+  ])('for %s gets status 500 if it is unparsable, as in Nacos', async (path, body) => {
     const error = await readRequest('POST', path, { ...gzipBomb, body }).catch((thrown: RaftError) => thrown);
     expect(writeRefusal(error as RaftError).status).toBe(500);
   });
 
-  test('may bring a key encoded once, twice or three times', async () => {
+  test('may have a key encoded up to three times', async () => {
     for (const key of ['a#b', 'a%23b', 'a%2523b', 'a%252523b']) {
       const incoming = { ...gzipBomb, query: new URLSearchParams({ keys: key }) };
       expect(await readRequest('GET', 'datum', incoming)).toEqual({ type: 'nacosGet', keys: ['a#b'] });
     }
   });
 
-  test('may bring the vote in a form', async () => {
+  test('may carry the vote in a form body', async () => {
     const vote = { ip: 'b:1', term: 1 };
     const body = Buffer.from(`vote=${encodeURIComponent(JSON.stringify(vote))}`);
     const incoming = { ...gzipBomb, query: new URLSearchParams(), isForm: true, body };

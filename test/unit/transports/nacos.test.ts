@@ -39,7 +39,7 @@ async function start(options: RaftNodeOptions): Promise<RaftNode> {
   return node;
 }
 
-describe('a cluster over the wire of Nacos', () => {
+describe('a cluster over NacosTransport', () => {
   const clock = new PatientClock();
   const TIMES = { leaderTimeoutMs: 600, heartbeatMs: 60, randomMs: 600, requestTimeoutMs: 60 };
   const datum = (ip: string, keys: string) =>
@@ -81,7 +81,7 @@ describe('a cluster over the wire of Nacos', () => {
     for (const ip of members) await clock.until(async () => (await datum(ip, META)).text === '[null]');
   });
 
-  test('brings a peer that comes later what it lacks, by the beats', async () => {
+  test('catches up a late node through heartbeats', async () => {
     const { members, start } = await cluster();
     const [late = '', ...early] = members;
     const nodes = await Promise.all(early.map(start));
@@ -107,7 +107,7 @@ describe('a cluster over the wire of Nacos', () => {
     expect(JSON.parse(text)).toEqual(Array(180).fill({ key, value: { name: 'a' }, timestamp: 3 }));
   });
 
-  test('says who leads, and describes itself, as the original does', async () => {
+  test('serves /leader and /state like Nacos', async () => {
     const ip = await freeAddress();
     const node = await start({ ...TIMES, clock, ip, rules: 'nacos', transport: new NacosTransport() });
     expect(await send(ip, 'GET', `${BASE}/leader`)).toMatchObject({ status: 200, text: '{"leader":"null"}' });
@@ -124,7 +124,7 @@ describe('a cluster over the wire of Nacos', () => {
   });
 });
 
-describe('what original peers were recorded to ask', () => {
+describe('recorded Nacos requests', () => {
   /** A live peer in the place of the one that was recorded, so slow that nothing happens by itself. */
   async function place(): Promise<{ readonly ip: string; readonly node: RaftNode }> {
     const ip = await freeAddress();
@@ -141,7 +141,7 @@ describe('what original peers were recorded to ask', () => {
     return { ip, node };
   }
 
-  test('of an election is answered with the names of the original in their order, and an older beat is refused', async () => {
+  test("get election replies in Nacos's field order, and a stale heartbeat is rejected", async () => {
     const { ip, node } = await place();
     const vote = await sendAgain(ip, recorded('post-vote-ok-1'));
     const beat = await sendAgain(ip, recorded('post-beat-ok-0'));
@@ -156,7 +156,7 @@ describe('what original peers were recorded to ask', () => {
     expect(beat.text).toBe('out of date beat, beat-from-term: 1, beat-to-term: 502');
   });
 
-  test('in the order of its terms leaves the peer as the original was left', async () => {
+  test('leave the node in the recorded state when replayed in term order', async () => {
     const { ip, node } = await place();
     const told: string[] = [];
     node.on('makeLeader', ({ leader }) => told.push(leader.ip));
@@ -188,20 +188,20 @@ describe('what original peers were recorded to ask', () => {
       500,
       `caused: peer(10.9.9.9:1) tried to publish data but wasn't leader;`,
     ],
-    ['get-nothing-err404-0', 404, 'there is no GET nothing'],
-  ])('is refused where the original refuses it: %s', async (name, status, text) => {
+    ['get-nothing-err404-0', 404, 'unknown route: GET nothing'],
+  ])('are rejected as Nacos rejects them: %s', async (name, status, text) => {
     const { ip, node } = await place();
     const before = JSON.stringify(node.peers);
     expect(await sendAgain(ip, recorded(name))).toMatchObject({ status, text });
     expect(JSON.parse(before)).toMatchObject(node.peers.map(({ ip, term, state }) => ({ ip, term, state })));
   });
 
-  test('is asked of the wrong method: 405', async () => {
+  test('get 405 with the wrong method', async () => {
     const { ip } = await place();
     expect((await send(ip, 'GET', `${BASE}/vote`)).status).toBe(405);
   });
 
-  test('comes from a page in a browser: 403, for such a page needs nobody to allow it', async () => {
+  test('get 403 when sent by a web page', async () => {
     const { ip } = await place();
     const path = `${BASE}/vote?vote=${encodeURIComponent(JSON.stringify({ ip: 'b:1', term: 99 }))}`;
     const answer = await send(ip, 'POST', path, { headers: { origin: 'http://elsewhere' } });
@@ -224,7 +224,7 @@ describe('what original peers were recorded to ask', () => {
     expect(text).toMatch(/^HTTP\/1.1 413 /);
   });
 
-  test('too large is 413, packed or not', async () => {
+  test('get 413 when too large, compressed or not', async () => {
     const ip = await freeAddress();
     const options: NacosTransportOptions = { bodyLimitBytes: 10_000 };
     await start({ ip, rules: 'nacos', transport: new NacosTransport(options) });
@@ -235,7 +235,7 @@ describe('what original peers were recorded to ask', () => {
 });
 
 describe('a forwarded request', () => {
-  test('is not passed on again: two peers that take each other for the leader stop there', async () => {
+  test('is not forwarded again between two nodes that consider each other the leader', async () => {
     const ip = await freeAddress();
     const members = [ip, 'b:1'];
     await start({ ip, members, preset: 'nacos', random: () => 0.99, transport: new NacosTransport() });
@@ -255,12 +255,12 @@ describe('a forwarded request', () => {
 });
 
 describe('the transport', () => {
-  test('refuses a secret, which original peers do not know', () => {
+  test('rejects the secret option', () => {
     const options = { secret: 'a secret of some length' } as NacosTransportOptions;
     expect(() => new NacosTransport(options)).toThrow('secret: expected none');
   });
 
-  test('opens no connection any more once what sends is closed: a beat may still be being packed then', async () => {
+  test('opens no connection for a heartbeat that was being compressed during close', async () => {
     const exchange = new RawHttpClient({ address: (ip) => ip, bodyLimitBytes: 1, tls: null });
     exchange.close();
     const request = { method: 'GET', path: '/', headers: {}, body: Buffer.alloc(0) };
@@ -268,7 +268,7 @@ describe('the transport', () => {
     await expect(sent).rejects.toMatchObject({ code: 'ABORTED' });
   });
 
-  test('does not ask before its start, nor after its stop', async () => {
+  test('rejects requests before start and after stop', async () => {
     const transport = new NacosTransport({ listen: false });
     const ask = () =>
       transport.request('127.0.0.1:1', { type: 'peer' }, { signal: AbortSignal.timeout(PATIENCE_MS) });
