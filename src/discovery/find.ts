@@ -63,7 +63,7 @@ export function byAddress(name: string, port: number, { resolver }: DnsOptions =
       const answers = await Promise.allSettled([dns.resolve4(full), dns.resolve6(full)]);
       const errors: unknown[] = [];
       const [four = [], six = []] = answers.map((answer, kind) => {
-        const isAnswer = answer.status === 'fulfilled' || isNone(answer.reason);
+        const isAnswer = answer.status === 'fulfilled' || isNoRecords(answer.reason);
         if (!isAnswer && areAnswered[kind]) throw answer.reason;
         areAnswered[kind] ||= isAnswer;
         if (answer.status === 'fulfilled') return answer.value;
@@ -71,7 +71,7 @@ export function byAddress(name: string, port: number, { resolver }: DnsOptions =
         return [];
       });
       const found = [...four.map((at) => `${at}:${port}`), ...six.map((at) => `[${at}]:${port}`)];
-      if (found.length === 0 && errors.length > 0) throw errors.find(isNone) ?? errors[0];
+      if (found.length === 0 && errors.length > 0) throw errors.find(isNoRecords) ?? errors[0];
       return found;
     });
 }
@@ -140,28 +140,31 @@ function lineAfter(before: string): number {
 }
 
 /** These codes mean that the name has no records. Any other error is inconclusive. */
-const NONE: readonly unknown[] = ['ENOTFOUND', 'ENODATA'];
+const NO_RECORDS: readonly unknown[] = ['ENOTFOUND', 'ENODATA'];
 
-function isNone(error: unknown): boolean {
-  return NONE.includes((error as NodeJS.ErrnoException).code);
+function isNoRecords(error: unknown): boolean {
+  return NO_RECORDS.includes((error as NodeJS.ErrnoException).code);
 }
 
 /**
  * Queries `name` in each of the system's search domains until one has records. In a pod, for example, `billing` resolves to the
  * service in the same namespace.
  */
-async function search<T>(name: string, ask: (full: string) => Promise<readonly T[]>): Promise<readonly T[]> {
-  let none: unknown;
+async function search<T>(
+  name: string,
+  query: (full: string) => Promise<readonly T[]>,
+): Promise<readonly T[]> {
+  let notFound: unknown;
   for (const full of await candidatesOf(name)) {
     try {
-      const found = await ask(full);
+      const found = await query(full);
       if (found.length > 0) return found;
     } catch (error) {
-      if (!isNone(error)) throw error;
-      none = error;
+      if (!isNoRecords(error)) throw error;
+      notFound = error;
     }
   }
-  if (none !== undefined) throw none;
+  if (notFound !== undefined) throw notFound;
   return [];
 }
 

@@ -36,16 +36,16 @@ export async function follow(
   { signal, removeAfterMs = Infinity, ...unknown }: FollowOptions = {},
 ): Promise<void> {
   checkUnknownOptions('follow', unknown);
-  const isWait = typeof removeAfterMs === 'number' && removeAfterMs > 0;
-  checkOption('removeAfterMs', isWait, 'a positive number', removeAfterMs);
-  const lead = async ({ signal: over }: LeaderContext): Promise<void> => {
+  const isDuration = typeof removeAfterMs === 'number' && removeAfterMs > 0;
+  checkOption('removeAfterMs', isDuration, 'a positive number', removeAfterMs);
+  const lead = async ({ signal: leadership }: LeaderContext): Promise<void> => {
     const lastFound = new Map<string, number>();
     const warnAt = new Map<string, number>();
-    while (!over.aborted) {
-      const changes = wanted(raft, discovery, lastFound, removeAfterMs);
-      if (await changeOne(raft, changes, warnAt)) continue;
-      await discovery.nextLook({ signal: over }).catch((error: unknown) => {
-        if (!over.aborted) throw error;
+    while (!leadership.aborted) {
+      const changes = pendingChanges(raft, discovery, lastFound, removeAfterMs);
+      if (await applyFirst(raft, changes, warnAt)) continue;
+      await discovery.nextLook({ signal: leadership }).catch((error: unknown) => {
+        if (!leadership.aborted) throw error;
       });
     }
   };
@@ -56,7 +56,7 @@ export async function follow(
 type Change = Pick<MembersRequest, 'action' | 'ip'>;
 
 /** Returns the pending changes, most urgent first. A new leader starts every member's removal timer from zero. */
-function wanted(
+function pendingChanges(
   { ip: self, members }: RaftNode,
   discovery: Discovery,
   lastFound: Map<string, number>,
@@ -67,10 +67,10 @@ function wanted(
   const voters = new Set(peers.flatMap(({ ip, observer }) => (observer === true ? [] : [ip])));
   const found = new Set(peers.map(({ ip }) => ip));
   for (const { ip } of members) if (found.has(ip) || !lastFound.has(ip)) lastFound.set(ip, now);
-  const isAway = (ip: string): boolean => ip !== self && now - (lastFound.get(ip) ?? now) >= removeAfterMs;
+  const isExpired = (ip: string): boolean => ip !== self && now - (lastFound.get(ip) ?? now) >= removeAfterMs;
   const ready = members.filter(({ ip, observer }) => observer && voters.has(ip));
   const fresh = peers.filter(({ ip }) => !members.some((member) => member.ip === ip));
-  const gone = members.filter(({ ip }) => isAway(ip));
+  const gone = members.filter(({ ip }) => isExpired(ip));
   return [
     ...ready.map(({ ip }) => ({ action: 'promote', ip }) as const),
     ...fresh.map(({ ip }) => ({ action: 'addPeer', ip }) as const),
@@ -83,7 +83,7 @@ function wanted(
  *
  * @param warnAt when to warn about each change that keeps failing
  */
-async function changeOne(
+async function applyFirst(
   raft: RaftNode,
   changes: readonly Change[],
   warnAt: Map<string, number>,

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { access, writeFile } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { dirname } from 'node:path';
-import { setTimeout as delay, setImmediate as turn } from 'node:timers/promises';
+import { setTimeout as delay, setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { type Database, open as openDatabase, type RootDatabase } from 'lmdb';
 import type { RaftError } from '../core/errors.js';
 import type { StoredState } from '../core/outputs.js';
@@ -20,15 +20,15 @@ import {
 } from '../core/registry/datum.js';
 import { checkChanges, type OwnChanges } from '../runtime/store/registry-state.js';
 import type { RaftStore, Stored } from '../runtime/store/store.js';
-import { checkFormat, corrupt, readFileOrNull, rm, syncDirectory, unsound } from './file/files.js';
-import { LockedPlace } from './locked-place.js';
+import { checkFormat, corrupt, earlierWriteFailed, readFileOrNull, rm, syncDirectory } from './file/files.js';
+import { LockedPath } from './locked-path.js';
 import { parseStored } from './parse-stored.js';
 import { checkOwner, isStoredState, stateOf } from './stored-state.js';
 
 const FORMAT = 1;
 const HEAD = 'store';
 /** Loading yields to the event loop after this many datums. */
-const READ_AT_ONCE = 1_000;
+const YIELD_EVERY_DATUMS = 1_000;
 /** How long to wait for the reason of a failed commit. For some error numbers, lmdb never reports one. */
 const COMMIT_ERROR_WAIT_MS = 1_000;
 /** Enough space for an empty database and LMDB's own lock file. */
@@ -64,7 +64,7 @@ interface Opened {
  */
 export class LmdbStore implements RaftStore {
   readonly durable = true;
-  readonly #place: LockedPlace<Opened>;
+  readonly #locked: LockedPath<Opened>;
 
   /**
    * @param path the database file. `open` creates missing parent directories. The store also uses `<path>-lock` and names
@@ -72,12 +72,12 @@ export class LmdbStore implements RaftStore {
    * @throws RaftError `BAD_OPTION` for an empty path
    */
   constructor(path: string) {
-    this.#place = new LockedPlace(path);
+    this.#locked = new LockedPath(path);
   }
 
   /** The absolute path of the database file. */
   get path(): string {
-    return this.#place.path;
+    return this.#locked.path;
   }
 
   /**
@@ -88,7 +88,7 @@ export class LmdbStore implements RaftStore {
    *   `STORE_MISMATCH`, `STORE_TOO_NEW`, `STORE_FAILED`
    */
   open(ip: string, lost?: (error: RaftError) => void): Promise<Stored | null> {
-    return this.#place.open(() => this.#load(ip), lost);
+    return this.#locked.open(() => this.#load(ip), lost);
   }
 
   /**
@@ -98,8 +98,8 @@ export class LmdbStore implements RaftStore {
    *   `INTERNAL` if saves overlap, `state` is invalid, or `data` would drop committed batches or leave a gap
    */
   save(state: StoredState, data?: DataChanges): Promise<void> {
-    return this.#place.save(state, data, async (opened, kept, changes) => {
-      if (opened.failure !== null) throw unsound(this.path, opened.failure);
+    return this.#locked.save(state, data, async (opened, kept, changes) => {
+      if (opened.failure !== null) throw earlierWriteFailed(this.path, opened.failure);
       if (changes !== null) checkChanges(changes, opened.committedSeq, opened.lastSeq);
       try {
         // lmdb rolls back on an exception only in a child transaction.
@@ -113,7 +113,7 @@ export class LmdbStore implements RaftStore {
 
   /** Marks batches up to `seq` as committed. The next save applies them to the snapshot. */
   fold(seq: number): void {
-    const { opened } = this.#place;
+    const { opened } = this.#locked;
     if (opened !== null) opened.committedSeq = Math.max(opened.committedSeq, Math.min(seq, opened.lastSeq));
   }
 
@@ -123,11 +123,11 @@ export class LmdbStore implements RaftStore {
    * @throws RaftError `STORE_FAILED`; the store is still closed
    */
   close(): Promise<void> {
-    return this.#place.close(({ root }) => root.close());
+    return this.#locked.close(({ root }) => root.close());
   }
 
   async #load(ip: string): Promise<readonly [Opened, Stored | null]> {
-    await refuseOtherFiles(this.path);
+    await checkMagicNumber(this.path);
     await checkSpaceToCreate(this.path);
     // With `overlappingSync`, a commit would resolve before it is durable.
     const root = openDatabase<string, string>(this.path, {
@@ -184,7 +184,7 @@ async function committed(commit: Promise<unknown>): Promise<void> {
 }
 
 /** LMDB crashes the process when it opens an unrelated or truncated file. */
-async function refuseOtherFiles(path: string): Promise<void> {
+async function checkMagicNumber(path: string): Promise<void> {
   const beginning = await readFileOrNull(path, MAGIC.at + MAGIC.bytes.length);
   if (beginning === null || beginning.subarray(MAGIC.at).equals(MAGIC.bytes)) return;
   throw corrupt(path, 'it is truncated or not an LMDB database');
@@ -224,7 +224,7 @@ async function readData(
   for (const { value } of datums.getRange()) {
     const datum = parseStored(value) as StoredDatum;
     map.set(datum.key, datum);
-    if (++count % READ_AT_ONCE === 0) await turn();
+    if (++count % YIELD_EVERY_DATUMS === 0) await yieldToEventLoop();
   }
   const batches = [...tail.getRange()].map(({ value }) => JSON.parse(value) as Batch);
   const { seq } = base.revision;
@@ -237,7 +237,7 @@ async function readData(
 function write(opened: Opened, state: StoredState, changes: OwnChanges | null): void {
   const { ip, root, tail } = opened;
   const { base, cutFrom = Infinity, append = [] } = changes ?? {};
-  if (base === undefined) fold(opened);
+  if (base === undefined) applyCommitted(opened);
   else replace(opened, base);
   const end = Math.min(opened.lastSeq, cutFrom - 1);
   for (let seq = end + 1; seq <= opened.lastSeq; seq += 1) tail.removeSync(seq);
@@ -248,7 +248,7 @@ function write(opened: Opened, state: StoredState, changes: OwnChanges | null): 
 }
 
 /** Applies the log's committed batches to the snapshot. */
-function fold(opened: Opened): void {
+function applyCommitted(opened: Opened): void {
   const { tail, datums, committedSeq } = opened;
   for (let seq = (opened.base?.revision.seq ?? 0) + 1; seq <= committedSeq; seq += 1) {
     const { revision, ops } = JSON.parse(tail.get(seq) ?? 'null') as Batch;

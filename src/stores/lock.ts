@@ -1,7 +1,7 @@
 import { link, mkdir, readFile, rmdir, stat, utimes, writeFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { RaftError } from '../core/errors.js';
-import { patiently, rm } from './file/files.js';
+import { retryWhileBusy, rm } from './file/files.js';
 import { isRunning, type LockOwner, newOwner, parseOwner, TOUCH_INTERVAL_MS } from './lock-owner.js';
 
 /** A lock whose process is not visible from here is stale after this many missed touches. */
@@ -59,7 +59,7 @@ export class FileLock {
     try {
       await writeFile(draft, `${JSON.stringify(self)}\n`, { flag: 'wx' });
       const fileId = await fileIdOf(draft);
-      while (!(await patiently(attempt))) {
+      while (!(await retryWhileBusy(attempt))) {
         if (performance.now() > deadline)
           throw new RaftError('STORE_FAILED', `could not acquire ${path} within ${ACQUIRE_TIMEOUT_MS} ms`);
         await delay(RETRY_MS);
@@ -86,7 +86,7 @@ export class FileLock {
     this.#isReleased = true;
     clearInterval(this.#timer);
     releasedTokens.add(this.#token);
-    if (await patiently(() => this.#verifyToken())) await rm(this.#path, { force: true });
+    if (await retryWhileBusy(() => this.#verifyToken())) await rm(this.#path, { force: true });
     releasedTokens.delete(this.#token);
   }
 

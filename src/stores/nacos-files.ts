@@ -5,7 +5,7 @@ import { checkOption, RaftError, textOf } from '../core/errors.js';
 import type { NacosDatum } from '../core/nacos/messages.js';
 import type { NacosDatumStore } from '../node/nacos/store.js';
 import { checkFormat, replaceFile } from './file/files.js';
-import { isPath } from './locked-place.js';
+import { isPath } from './locked-path.js';
 import { resolveStorePath } from './paths.js';
 
 const FORMAT = 1;
@@ -38,17 +38,17 @@ export class NacosDatumFiles implements NacosDatumStore {
 
   write(datum: NacosDatum): Promise<void> {
     return this.#attempt('write', async () => {
-      await replaceFile(this.#placeOf(datum.key), [JSON.stringify({ format: FORMAT, ...datum })]);
+      await replaceFile(this.#pathOf(datum.key), [JSON.stringify({ format: FORMAT, ...datum })]);
     });
   }
 
   remove(key: string): Promise<void> {
-    return this.#attempt('remove', () => rm(this.#placeOf(key), { force: true }));
+    return this.#attempt('remove', () => rm(this.#pathOf(key), { force: true }));
   }
 
   async close(): Promise<void> {}
 
-  #placeOf(key: string): string {
+  #pathOf(key: string): string {
     return join(this.path, createHash('sha256').update(key).digest('hex') + SUFFIX);
   }
 
@@ -57,20 +57,20 @@ export class NacosDatumFiles implements NacosDatumStore {
     const raw = parse(await readFile(path, 'utf8'));
     // Version 0.1.0 wrote no format number.
     checkFormat(path, raw?.format ?? FORMAT, FORMAT);
-    const datum = datumIn(raw);
-    if (datum !== null && this.#placeOf(datum.key) === path) return datum;
+    const datum = toDatum(raw);
+    if (datum !== null && this.#pathOf(datum.key) === path) return datum;
     throw new RaftError(
       'STORE_CORRUPT',
       `${path} is corrupt: the datum is malformed or does not match the file name`,
     );
   }
 
-  async #attempt<T>(what: string, work: () => Promise<T>): Promise<T> {
+  async #attempt<T>(operation: string, work: () => Promise<T>): Promise<T> {
     try {
       return await work();
     } catch (cause) {
       if (cause instanceof RaftError) throw cause;
-      throw new RaftError('STORE_FAILED', `${what} in ${this.path} failed: ${textOf(cause)}`, { cause });
+      throw new RaftError('STORE_FAILED', `${operation} in ${this.path} failed: ${textOf(cause)}`, { cause });
     }
   }
 }
@@ -85,7 +85,7 @@ function parse(text: string): Raw {
   }
 }
 
-function datumIn(raw: Raw): NacosDatum | null {
+function toDatum(raw: Raw): NacosDatum | null {
   const { key, value, timestamp } = raw ?? {};
   if (typeof key !== 'string' || typeof value !== 'object' || value === null) return null;
   if (!Number.isSafeInteger(timestamp)) return null;

@@ -13,7 +13,6 @@ import {
   isServiceMetaKey,
   keyToRemove,
 } from './keys.js';
-import { NacosLacking } from './lacking.js';
 import type {
   NacosCommit,
   NacosDatum,
@@ -22,6 +21,7 @@ import type {
   NacosGet,
   NacosValue,
 } from './messages.js';
+import { MissingDatums } from './missing-datums.js';
 import { checkPublish } from './values.js';
 
 /** Each publish adds this much to the term. */
@@ -29,9 +29,9 @@ const TERM_STEP = 100;
 /** How long a publish waits for a quorum. */
 const PUBLISH_TIMEOUT_MS = 5_000;
 /** Warn if data is still missing after this many heartbeats. It normally arrives before the next one. */
-const PATIENT_BEATS = 3;
+const WARN_AFTER_HEARTBEATS = 3;
 /** The maximum number of failed fetches to split and retry per heartbeat. */
-const MAX_HALVED = 100;
+const MAX_SPLITS = 100;
 /** Errors that mean the peer did not respond at all, so a different request would fail too. */
 export const NO_RESPONSE: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
   'ABORTED',
@@ -56,7 +56,7 @@ export interface NacosHost {
 /** The result of `publish`: the id of a local write, which a `nacosWritten` output completes, or the leader to forward to. */
 export type NacosWrite = { readonly write: number } | { readonly forwardTo: string };
 
-interface OpenWrite {
+interface PendingWrite {
   readonly key: string;
   readonly due: number;
   readonly acks: Set<string>;
@@ -76,20 +76,20 @@ export class NacosDatums {
   readonly #host: NacosHost;
   readonly #datums: Map<string, NacosDatum>;
   /** Pending writes by the term that they raised this node to, which is unique. */
-  readonly #writes = new Map<number, OpenWrite>();
+  readonly #writes = new Map<number, PendingWrite>();
   /**
    * For each rolled-back key, its timestamp before the failed writes. Those inflate the local timestamp, which would otherwise
    * make a successor's write look older, so that this node would never fetch it.
    */
   readonly #rolledBack = new Map<string, number>();
-  readonly #lacking = new NacosLacking();
+  readonly #missing = new MissingDatums();
   /** The highest timestamp of a failed write. New keys start above it, because a peer may still hold that write. */
-  #failedStamp = 0;
+  #failedTimestamp = 0;
   /** The number of consecutive heartbeats at which data was still missing. */
-  #patience = 0;
-  #halved = 0;
+  #heartbeatsBehind = 0;
+  #splits = 0;
   /** Why the last fetch failed. */
-  #failure = 'the leader did not return it';
+  #fetchError = 'the leader did not return it';
 
   /** @param stored the datums loaded from the store */
   constructor(host: NacosHost, stored: readonly NacosDatum[] = []) {
@@ -130,12 +130,12 @@ export class NacosDatums {
       if (self.term > Number.MAX_SAFE_INTEGER - TERM_STEP) {
         throw new RaftError('BUSY', `cannot publish: term ${self.term} would overflow`, { term: self.term });
       }
-      const datum = { key, value, timestamp: (this.get(key)?.timestamp ?? this.#failedStamp) + 1 };
+      const datum = { key, value, timestamp: (this.get(key)?.timestamp ?? this.#failedTimestamp) + 1 };
       this.#commit(datum, self.term, at);
-      this.#send({ type: 'nacosCommit', datum, source: this.#saved(at) });
+      this.#send({ type: 'nacosCommit', datum, source: this.#saveAndSnapshot(at) });
       const due = at + PUBLISH_TIMEOUT_MS;
       this.#writes.set(self.term, { key, due, acks: new Set([self.ip]) });
-      this.#settle(self.term);
+      this.#completeIfQuorum(self.term);
       return { write: self.term };
     });
   }
@@ -153,14 +153,14 @@ export class NacosDatums {
       const isLeader = peers.isLeader(peers.self.ip);
       if (previous === null) {
         this.#drop(key);
-        if (isLeader) this.#send({ type: 'nacosDelete', key, source: this.#saved(at) });
+        if (isLeader) this.#send({ type: 'nacosDelete', key, source: this.#saveAndSnapshot(at) });
         return;
       }
       if (!this.#rolledBack.has(key)) this.#rolledBack.set(key, previous.timestamp);
       // A follower that holds the failed value only fetches a datum with a higher timestamp.
       const datum = isLeader ? { ...previous, timestamp: failed.timestamp + 1 } : previous;
       this.#put(datum, isPersistentKey(key));
-      if (isLeader) this.#send({ type: 'nacosCommit', datum, source: this.#saved(at) });
+      if (isLeader) this.#send({ type: 'nacosCommit', datum, source: this.#saveAndSnapshot(at) });
     });
   }
 
@@ -177,7 +177,7 @@ export class NacosDatums {
       if (leader !== self.ip) return leader;
       this.#host.peers.local();
       this.#delete(key, self.term, at);
-      this.#send({ type: 'nacosDelete', key, source: this.#saved(at) });
+      this.#send({ type: 'nacosDelete', key, source: this.#saveAndSnapshot(at) });
       return null;
     });
   }
@@ -192,7 +192,7 @@ export class NacosDatums {
       this.#host.peers.local();
       if (typeof datum.value !== 'object' || datum.value === null)
         throw new RaftError('BAD_REQUEST', 'received empty datum');
-      if (this.#host.peers.contains(source.ip)) this.#heardOf(datum);
+      if (this.#host.peers.contains(source.ip)) this.#noteIfMissing(datum);
       this.#checkSource(source);
       this.#rolledBack.delete(datum.key);
       this.#commit(datum, source.term, at);
@@ -214,15 +214,15 @@ export class NacosDatums {
   /** Applies datums fetched from the leader of `leaderTerm`, if they are newer than the local ones. */
   receivedDatums(leaderTerm: number, { datums }: NacosDatumsReply, now: number): void {
     this.#host.input(now, (at) => {
-      const wasBehind = this.#lacking.size > 0;
+      const wasBehind = this.#missing.size > 0;
       for (const datum of datums) {
-        if (!this.#take(datum)) continue;
+        if (!this.#applyFetched(datum)) continue;
         this.#host.renewElectionDue(at);
         if (!wasBehind) this.#followTerm(leaderTerm);
       }
       // Adopt the term only after catching up. With the leader's term but only part of its data, this node could win an
       // election after a restart.
-      if (wasBehind && this.#lacking.size === 0) this.#raiseTerm(leaderTerm);
+      if (wasBehind && this.#missing.size === 0) this.#raiseTerm(leaderTerm);
     });
   }
 
@@ -230,9 +230,9 @@ export class NacosDatums {
   receivedSought(from: string, { keys }: NacosGet, { datums }: NacosDatumsReply, now: number): void {
     this.#host.input(now, () => {
       const { peers } = this.#host;
-      for (const datum of datums) this.#take(datum);
+      for (const datum of datums) this.#applyFetched(datum);
       if (peers.isVoter(from))
-        for (const key of keys) this.#lacking.absentAt(from, key, peers.majorityCount());
+        for (const key of keys) this.#missing.absentAt(from, key, peers.majorityCount());
     });
   }
 
@@ -240,7 +240,7 @@ export class NacosDatums {
   receivedAck(from: string, { source }: NacosCommit, now: number): void {
     this.#host.input(now, () => {
       this.#writes.get(source.term)?.acks.add(from);
-      this.#settle(source.term);
+      this.#completeIfQuorum(source.term);
     });
   }
 
@@ -263,53 +263,54 @@ export class NacosDatums {
   reconcile({ peer, datums }: Beat): void {
     if (this.sendBeatOnly) return;
     const leader = this.#host.peers.freshLeader ?? peer;
-    const wasBehind = this.#lacking.size > 0;
-    this.#lacking.clear();
-    const unnamed = new Set(this.#datums.keys());
+    const wasBehind = this.#missing.size > 0;
+    this.#missing.clear();
+    const unlisted = new Set(this.#datums.keys());
     const wanted: string[] = [];
     for (const { key: brief, timestamp } of datums) {
       const key = fullKey(brief);
       if (key === null) continue;
-      unnamed.delete(key);
-      if (this.#heardOf({ key, timestamp })) wanted.push(key);
+      unlisted.delete(key);
+      if (this.#noteIfMissing({ key, timestamp })) wanted.push(key);
     }
     const last = datums.at(-1);
     const batches = batchesOf(wanted, last === undefined || fullKey(last.key) !== null);
-    for (const keys of batches) this.#ask([peer.ip], { keys, leader });
+    for (const keys of batches) this.#fetch([peer.ip], { keys, leader });
     // As in Nacos, a key that cannot be URL-decoded is never deleted.
-    for (const key of [...unnamed].map(keyToRemove)) if (key !== null) this.#drop(key);
-    this.#halved = 0;
-    this.#patience = wasBehind && this.#lacking.size > 0 ? this.#patience + 1 : 0;
-    if (this.#patience === PATIENT_BEATS) this.#warn(peer.ip);
+    for (const key of [...unlisted].map(keyToRemove)) if (key !== null) this.#drop(key);
+    this.#splits = 0;
+    this.#heartbeatsBehind = wasBehind && this.#missing.size > 0 ? this.#heartbeatsBehind + 1 : 0;
+    if (this.#heartbeatsBehind === WARN_AFTER_HEARTBEATS) this.#warn(peer.ip);
   }
 
   /** Records the keys of a heartbeat rejected for its low term. Its sender may be this node's successor, with newer data. */
   refusedBeat({ datums }: Beat): void {
     for (const { key: brief, timestamp } of datums) {
       const key = fullKey(brief);
-      if (key !== null) this.#heardOf({ key, timestamp });
+      if (key !== null) this.#noteIfMissing({ key, timestamp });
     }
   }
 
   /** Requests missing datums from all peers. Returns true if there are any, in which case this node must not campaign. */
   seeksLacking(): boolean {
     const { others } = this.#host.peers;
-    if (this.#lacking.size === 0 || others.length === 0) return false;
-    for (const keys of batchesOf(this.#lacking.keys())) this.#ask(others, { keys });
+    if (this.#missing.size === 0 || others.length === 0) return false;
+    for (const keys of batchesOf(this.#missing.keys())) this.#fetch(others, { keys });
     return true;
   }
 
   /** Handles a request that `from` rejected or did not answer. */
   failed(from: string, request: RaftRequest, error: RaftError): void {
-    if (request.type === 'nacosCommit') this.#refused(from, request, error);
+    if (request.type === 'nacosCommit') this.#onCommitFailed(from, request, error);
     if (request.type !== 'nacosGet') return;
-    this.#failure = error.message;
+    this.#fetchError = error.message;
     const { keys } = request;
-    if (keys.length < 2 || NO_RESPONSE.has(error.code) || this.#halved >= MAX_HALVED) return;
+    if (keys.length < 2 || NO_RESPONSE.has(error.code) || this.#splits >= MAX_SPLITS) return;
     // A smaller fetch may succeed: the reply may have been too large, or the URL too long for a proxy.
-    this.#halved++;
+    this.#splits++;
     const half = Math.ceil(keys.length / 2);
-    for (const part of [keys.slice(0, half), keys.slice(half)]) this.#ask([from], { ...request, keys: part });
+    for (const part of [keys.slice(0, half), keys.slice(half)])
+      this.#fetch([from], { ...request, keys: part });
   }
 
   /** When the next pending publish times out; infinity if there is none. */
@@ -320,7 +321,7 @@ export class NacosDatums {
   /** Fails the publishes that have timed out. */
   expire(now: number): void {
     for (const [term, { due, key, cause }] of this.#writes) {
-      if (now >= due) this.#end(term, noMajority(key, cause));
+      if (now >= due) this.#complete(term, noQuorum(key, cause));
     }
   }
 
@@ -345,19 +346,19 @@ export class NacosDatums {
 
   #put(datum: NacosDatum, isStored: boolean): void {
     this.#datums.set(datum.key, datum);
-    this.#lacking.came(datum);
+    this.#missing.received(datum);
     this.#host.peers.output({ type: 'nacosDatum', key: datum.key, datum, isStored });
   }
 
   #drop(key: string): void {
     const isStored = this.#datums.delete(key);
     this.#rolledBack.delete(key);
-    this.#lacking.forget(key);
+    this.#missing.forget(key);
     this.#host.peers.output({ type: 'nacosDatum', key, datum: null, isStored });
   }
 
   /** Stores a fetched datum if it is newer, and returns whether it was. */
-  #take(datum: NacosDatum | null): boolean {
+  #applyFetched(datum: NacosDatum | null): boolean {
     if (datum === null || !isKnownKey(datum.key) || !this.#isNewer(datum)) return false;
     this.#rolledBack.delete(datum.key);
     this.#put(datum, true);
@@ -365,9 +366,9 @@ export class NacosDatums {
   }
 
   /** Marks a leader's datum as missing if it is newer than the local one, and returns whether it is. */
-  #heardOf(datum: DatumKey): boolean {
+  #noteIfMissing(datum: DatumKey): boolean {
     const isLacking = this.#isNewer(datum);
-    if (isLacking) this.#lacking.note(datum);
+    if (isLacking) this.#missing.note(datum);
     return isLacking;
   }
 
@@ -413,7 +414,7 @@ export class NacosDatums {
   }
 
   /** Returns this node's state for a message, and queues the save that must complete before it is sent (D4). */
-  #saved(now: number): PeerSnapshot {
+  #saveAndSnapshot(now: number): PeerSnapshot {
     this.#host.save();
     return this.#host.snapshot(now);
   }
@@ -423,13 +424,13 @@ export class NacosDatums {
     if (peers.others.length > 0) peers.output({ type: 'send', to: peers.others, request });
   }
 
-  #ask(to: readonly string[], question: NacosGet): void {
-    this.#host.peers.output({ type: 'send', to, request: { type: 'nacosGet', ...question } });
+  #fetch(to: readonly string[], request: NacosGet): void {
+    this.#host.peers.output({ type: 'send', to, request: { type: 'nacosGet', ...request } });
   }
 
   #warn(leader: string): void {
-    const [first = ''] = this.#lacking.keys();
-    const message = `cannot fetch ${this.#lacking.size} datum(s) from the leader ${leader}, so this node cannot become the leader. First missing key: ${first}: ${this.#failure}`;
+    const [first = ''] = this.#missing.keys();
+    const message = `cannot fetch ${this.#missing.size} datum(s) from the leader ${leader}, so this node cannot become the leader. First missing key: ${first}: ${this.#fetchError}`;
     this.#host.peers.output({ type: 'nacosLacks', message });
   }
 
@@ -437,21 +438,21 @@ export class NacosDatums {
    * Records why a commit failed. The publish still waits for its timeout, as in Nacos. If it failed early, a retrying client
    * could raise a deposed leader's term above its successor's, and that leader would then delete the successor's writes.
    */
-  #refused(from: string, { source }: NacosCommit, error: RaftError): void {
+  #onCommitFailed(from: string, { source }: NacosCommit, error: RaftError): void {
     const write = this.#writes.get(source.term);
     if (write !== undefined && this.#host.peers.isVoter(from)) write.cause = error;
   }
 
-  #settle(term: number): void {
+  #completeIfQuorum(term: number): void {
     const { peers } = this.#host;
     const voters = peers.voters.filter(({ ip }) => this.#writes.get(term)?.acks.has(ip));
-    if (voters.length >= peers.majorityCount()) this.#end(term, null);
+    if (voters.length >= peers.majorityCount()) this.#complete(term, null);
   }
 
-  #end(term: number, error: RaftError | null): void {
+  #complete(term: number, error: RaftError | null): void {
     const key = this.#writes.get(term)?.key ?? '';
     if (error === null) this.#rolledBack.delete(key);
-    else this.#failedStamp = Math.max(this.#failedStamp, this.get(key)?.timestamp ?? 0);
+    else this.#failedTimestamp = Math.max(this.#failedTimestamp, this.get(key)?.timestamp ?? 0);
     this.#writes.delete(term);
     this.#host.peers.output({ type: 'nacosWritten', write: term, error });
   }
@@ -460,7 +461,7 @@ export class NacosDatums {
 type NacosSend = ({ type: 'nacosCommit' } & NacosCommit) | ({ type: 'nacosDelete' } & NacosDelete);
 
 /** @param cause the latest error from a voter, if any */
-function noMajority(key: string, cause?: RaftError): RaftError {
+function noQuorum(key: string, cause?: RaftError): RaftError {
   const message = `data publish failed, caused failed to notify majority, key=${key}`;
   return new RaftError('TIMEOUT', cause === undefined ? message : `${message}: ${cause.message}`, { cause });
 }

@@ -54,7 +54,10 @@ export function keyToRemove(key: string): string | null {
  *
  * @param includesPartial whether to include an incomplete last batch. Nacos skips it if the heartbeat ends with an unknown key.
  */
-export function batchesOf(keys: readonly string[], hasRest: boolean = true): readonly (readonly string[])[] {
+export function batchesOf(
+  keys: readonly string[],
+  includesPartial: boolean = true,
+): readonly (readonly string[])[] {
   const batches: string[][] = [];
   let batch: string[] = [];
   let length = 0;
@@ -68,7 +71,7 @@ export function batchesOf(keys: readonly string[], hasRest: boolean = true): rea
     batch.push(key);
     length += added;
   }
-  if (batch.length === BATCH_KEYS || (hasRest && batch.length > 0)) batches.push(batch);
+  if (batch.length === BATCH_KEYS || (includesPartial && batch.length > 0)) batches.push(batch);
   return batches;
 }
 

@@ -7,7 +7,7 @@ import type { NacosWrittenOutput } from '../../core/outputs.js';
 import type { Submit } from '../../runtime/mailbox.js';
 import { decodeDoneReply, decodePublish } from '../../wire/nacos.js';
 
-const MAX_WAITING = 1_000;
+const MAX_QUEUED = 1_000;
 
 /** Sends a request with a deadline; see `RpcClient`. */
 type Ask = (to: string, request: RaftRequest) => Promise<unknown>;
@@ -28,10 +28,10 @@ export class NacosRegistry {
   readonly #core: RaftCore;
   readonly #submit: Submit;
   readonly #ask: Ask;
-  readonly #open = new Map<number, Waiter>();
+  readonly #pending = new Map<number, Waiter>();
   /** Resolves when the last queued write has finished. */
-  #turn: Promise<unknown> = Promise.resolve();
-  #waiting = 0;
+  #queue: Promise<unknown> = Promise.resolve();
+  #queued = 0;
   /** The error of the last publish that timed out because peers did not respond. */
   #unanswered: RaftError | null = null;
 
@@ -55,7 +55,7 @@ export class NacosRegistry {
   async publish(given: NacosPublish): Promise<void> {
     const { key, value, forwarded = false } = decodePublish(given);
     const request = { type: 'nacosPublish', key, value, forwarded: true } as const;
-    await this.#change(() => this.#publish(key, value), request, forwarded);
+    await this.#writeOrForward(() => this.#publish(key, value), request, forwarded);
   }
 
   /**
@@ -67,29 +67,29 @@ export class NacosRegistry {
   async remove({ key, forwarded = false }: NacosRemove): Promise<void> {
     const remove = (): Promise<string | null> =>
       this.#submit((core, now) => nacosDatums(core).remove(key, now));
-    await this.#change(remove, { type: 'nacosRemove', key, forwarded: true }, forwarded);
+    await this.#writeOrForward(remove, { type: 'nacosRemove', key, forwarded: true }, forwarded);
   }
 
   /** Settles a local publish. */
   ended({ write, error }: Pick<NacosWrittenOutput, 'write' | 'error'>): void {
-    const waiter = this.#open.get(write);
-    this.#open.delete(write);
+    const waiter = this.#pending.get(write);
+    this.#pending.delete(write);
     if (error === null) waiter?.resolve();
     else waiter?.reject(error);
   }
 
   /** Rejects all pending publishes with `error`. */
   abortAll(error: RaftError): void {
-    for (const write of [...this.#open.keys()]) this.ended({ write, error });
+    for (const write of [...this.#pending.keys()]) this.ended({ write, error });
   }
 
   /** Queues `change`. If it returns the leader's id, forwards `request` there, unless it has been forwarded already. */
-  async #change(
+  async #writeOrForward(
     change: () => Promise<string | null>,
     request: RaftRequest,
     wasForwarded: boolean,
   ): Promise<void> {
-    const leader = await this.#inTurn(change);
+    const leader = await this.#enqueue(change);
     if (leader === null) return;
     if (wasForwarded)
       throw new RaftError('NOT_LEADER', `this node is not the leader; the last known leader is ${leader}`);
@@ -100,16 +100,16 @@ export class NacosRegistry {
    * Runs writes one at a time, as Nacos does. Every publish raises the term, so a partitioned leader that published
    * concurrently would return with a higher term than its successor, and delete the successor's writes.
    */
-  #inTurn(change: () => Promise<string | null>): Promise<string | null> {
-    if (this.#waiting >= MAX_WAITING) return Promise.reject(new RaftError('BUSY', 'write queue is full'));
-    this.#waiting++;
+  #enqueue(change: () => Promise<string | null>): Promise<string | null> {
+    if (this.#queued >= MAX_QUEUED) return Promise.reject(new RaftError('BUSY', 'write queue is full'));
+    this.#queued++;
     const known = this.#unanswered;
-    const changed = this.#turn.then(() => {
-      this.#waiting--;
+    const changed = this.#queue.then(() => {
+      this.#queued--;
       if (this.#unanswered === known) return change();
       throw new RaftError('TIMEOUT', 'write not attempted: an earlier publish failed to notify majority');
     });
-    this.#turn = changed.catch(() => {});
+    this.#queue = changed.catch(() => {});
     return changed;
   }
 
@@ -117,11 +117,11 @@ export class NacosRegistry {
   async #publish(key: string, value: NacosValue): Promise<string | null> {
     const outcome = await this.#submit((core, now) => {
       const datums = nacosDatums(core);
-      const former = datums.get(key);
+      const previous = datums.get(key);
       const write = datums.publish(key, value, now);
       // The promise is wrapped in an object. Otherwise it would be awaited before the output that resolves it is processed.
       return 'write' in write
-        ? { former, datum: datums.get(key) as NacosDatum, written: this.#written(write.write) }
+        ? { previous, datum: datums.get(key) as NacosDatum, written: this.#written(write.write) }
         : write;
     });
     if ('forwardTo' in outcome) return outcome.forwardTo;
@@ -131,15 +131,15 @@ export class NacosRegistry {
     } catch (error) {
       if (isUnanswered(error)) this.#unanswered = error;
       // Otherwise a value that the peers reject would stay in every heartbeat. This fails only if the node has stopped.
-      await this.#submit((core, now) => nacosDatums(core).rollBack(outcome.datum, outcome.former, now)).catch(
-        () => {},
-      );
+      await this.#submit((core, now) =>
+        nacosDatums(core).rollBack(outcome.datum, outcome.previous, now),
+      ).catch(() => {});
       throw error;
     }
   }
 
   #written(write: number): Promise<void> {
-    const written = new Promise<void>((resolve, reject) => this.#open.set(write, { resolve, reject }));
+    const written = new Promise<void>((resolve, reject) => this.#pending.set(write, { resolve, reject }));
     // If the preceding save fails, the caller gets that error and never awaits this promise.
     written.catch(() => {});
     return written;

@@ -1,13 +1,20 @@
-import { setImmediate as turn } from 'node:timers/promises';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import type { StoredData } from '../../core/registry/datum.js';
 import { KeptData, type OwnChanges } from '../../runtime/store/registry-state.js';
-import { AppendedFile } from './appended-file.js';
-import { replaceFile, unsound } from './files.js';
-import { baseOf, linesOfBase, readData, removeFormer, type TailRecord, tailOf } from './generations.js';
+import { AppendOnlyFile } from './append-only-file.js';
+import { earlierWriteFailed, replaceFile } from './files.js';
+import {
+  logPath,
+  readData,
+  removeObsolete,
+  snapshotLines,
+  snapshotPath,
+  type TailRecord,
+} from './generations.js';
 import { encodeHeader, encodeLine } from './lines.js';
 
 /** The location and owner of the data files. */
-export interface DataPlace {
+export interface DataOptions {
   readonly path: string;
   readonly ip: string;
   /** Compaction starts when the log is larger than both this and the snapshot. */
@@ -20,35 +27,35 @@ export interface DataPlace {
  * generations are deleted once that snapshot is durable.
  */
 export class DataFiles {
-  readonly #place: DataPlace;
+  readonly #options: DataOptions;
   #data: KeptData;
   #generation: number;
   #nextSequence: number;
-  #tail: AppendedFile;
-  #baseBytes = 0;
+  #log: AppendOnlyFile;
+  #snapshotBytes = 0;
   /** The size of the logs found at startup; reset by the next generation. */
   #loadedBytes = 0;
   /** The background write of a snapshot, if one is running. */
-  #writing: Promise<void> | null = null;
+  #compaction: Promise<void> | null = null;
   #stop = new AbortController();
   #failure: unknown = null;
 
   private constructor(
-    place: DataPlace,
+    options: DataOptions,
     data: KeptData,
     generation: number,
     nextSequence: number,
-    tail: AppendedFile,
+    tail: AppendOnlyFile,
   ) {
-    this.#place = place;
+    this.#options = options;
     this.#data = data;
     this.#generation = generation;
     this.#nextSequence = nextSequence;
-    this.#tail = tail;
+    this.#log = tail;
   }
 
-  static async create(place: DataPlace): Promise<DataFiles> {
-    return new DataFiles(place, new KeptData(), 1, 1, await newTail(place, 1));
+  static async create(options: DataOptions): Promise<DataFiles> {
+    return new DataFiles(options, new KeptData(), 1, 1, await createLog(options, 1));
   }
 
   /**
@@ -57,24 +64,24 @@ export class DataFiles {
    *
    * @throws RaftError `STORE_CORRUPT`, `STORE_MISMATCH` or `STORE_TOO_NEW`, leaving the files unchanged
    */
-  static async load(place: DataPlace, checkLock: () => Promise<void>): Promise<DataFiles> {
-    const { path, ip } = place;
-    const { data, nextSequence, baseBytes, first, tails } = await readData(path, ip);
+  static async load(options: DataOptions, checkLock: () => Promise<void>): Promise<DataFiles> {
+    const { path, ip } = options;
+    const { data, nextSequence, snapshotBytes, first, tails } = await readData(path, ip);
     await checkLock();
     // Delete first, because an unfinished snapshot may have filled the disk.
-    await removeFormer(path, first);
+    await removeObsolete(path, first);
     for (const [at, lines] of tails.slice(0, -1).entries())
-      await replaceFile(tailOf(path, first + at), [lines], checkLock);
+      await replaceFile(logPath(path, first + at), [lines], checkLock);
     const last = first + tails.length - 1;
-    const tail = await AppendedFile.create(tailOf(path, last), tails.slice(-1), checkLock);
-    const files = new DataFiles(place, data, last, nextSequence, tail);
-    files.#baseBytes = baseBytes;
+    const tail = await AppendOnlyFile.create(logPath(path, last), tails.slice(-1), checkLock);
+    const files = new DataFiles(options, data, last, nextSequence, tail);
+    files.#snapshotBytes = snapshotBytes;
     files.#loadedBytes = tails.reduce((sum, { length }) => sum + length, 0);
     return files;
   }
 
   copy(): Promise<StoredData> {
-    return this.#data.copyInTurns(turn);
+    return this.#data.copyInTurns(yieldToEventLoop);
   }
 
   /** @throws RaftError `INTERNAL` if `changes` are inconsistent with the log */
@@ -83,8 +90,8 @@ export class DataFiles {
   }
 
   /** @throws RaftError `STORE_FAILED` after a failed write, which leaves the end of the files undefined */
-  checkSound(): void {
-    if (this.#failure !== null) throw unsound(this.#place.path, this.#failure);
+  checkWritable(): void {
+    if (this.#failure !== null) throw earlierWriteFailed(this.#options.path, this.#failure);
   }
 
   /** Writes `changes` atomically and durably. They must have passed `check`. */
@@ -102,71 +109,72 @@ export class DataFiles {
   }
 
   async close(): Promise<void> {
-    await this.#stopWriting();
-    await this.#tail.close();
+    await this.#abortCompaction();
+    await this.#log.close();
   }
 
   async #append(changes: OwnChanges): Promise<void> {
     const isFull =
-      this.#loadedBytes + this.#tail.grown > Math.max(this.#place.compactAfterBytes, this.#baseBytes);
-    if (isFull && this.#writing === null) {
+      this.#loadedBytes + this.#log.appendedBytes >
+      Math.max(this.#options.compactAfterBytes, this.#snapshotBytes);
+    if (isFull && this.#compaction === null) {
       await this.#beginGeneration();
-      this.#writing = this.#writeMeanwhile();
+      this.#compaction = this.#compactInBackground();
     }
     const record: TailRecord = { committedSeq: this.#data.committedSeq, ...changes };
-    const place = { generation: this.#generation, sequence: this.#nextSequence };
-    await this.#tail.append(encodeLine(place, record));
+    const id = { generation: this.#generation, sequence: this.#nextSequence };
+    await this.#log.append(encodeLine(id, record));
     this.#nextSequence += 1;
     this.#data.change(changes);
   }
 
   async #replace(changes: OwnChanges): Promise<void> {
-    await this.#stopWriting();
-    this.checkSound();
+    await this.#abortCompaction();
+    this.checkWritable();
     this.#data = this.#data.change(changes);
     await this.#beginGeneration();
-    await this.#writeBase();
+    await this.#writeSnapshot();
   }
 
   /** Creates the next log. It precedes its snapshot, so that a snapshot never exists without a log. */
   async #beginGeneration(): Promise<void> {
-    const former = this.#tail;
-    this.#tail = await newTail(this.#place, this.#generation + 1);
+    const former = this.#log;
+    this.#log = await createLog(this.#options, this.#generation + 1);
     this.#generation += 1;
     this.#loadedBytes = 0;
     await former.close();
   }
 
   /** Writes this generation's snapshot and deletes older generations. Saves may run concurrently. */
-  async #writeBase(): Promise<void> {
-    const { path, ip } = this.#place;
+  async #writeSnapshot(): Promise<void> {
+    const { path, ip } = this.#options;
     const [data, generation] = [this.#data, this.#generation];
-    const lines = linesOfBase(generation, ip, data.freeze(), this.#nextSequence, this.#stop.signal);
+    const lines = snapshotLines(generation, ip, data.freeze(), this.#nextSequence, this.#stop.signal);
     try {
-      this.#baseBytes = await replaceFile(baseOf(path, generation), lines);
-      await removeFormer(path, generation);
+      this.#snapshotBytes = await replaceFile(snapshotPath(path, generation), lines);
+      await removeObsolete(path, generation);
     } finally {
       data.thaw();
     }
   }
 
-  async #writeMeanwhile(): Promise<void> {
+  async #compactInBackground(): Promise<void> {
     const { signal } = this.#stop;
     try {
-      await this.#writeBase();
+      await this.#writeSnapshot();
     } catch (cause) {
       if (!signal.aborted) this.#failure = cause;
     }
-    this.#writing = null;
+    this.#compaction = null;
   }
 
-  async #stopWriting(): Promise<void> {
+  async #abortCompaction(): Promise<void> {
     this.#stop.abort();
-    await this.#writing;
+    await this.#compaction;
     this.#stop = new AbortController();
   }
 }
 
-function newTail({ path, ip }: DataPlace, generation: number): Promise<AppendedFile> {
-  return AppendedFile.create(tailOf(path, generation), [encodeHeader('tail', generation, ip)]);
+function createLog({ path, ip }: DataOptions, generation: number): Promise<AppendOnlyFile> {
+  return AppendOnlyFile.create(logPath(path, generation), [encodeHeader('tail', generation, ip)]);
 }

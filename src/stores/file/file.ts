@@ -8,19 +8,19 @@ import type { DataChanges } from '../../core/registry/datum.js';
 import { KeptData } from '../../runtime/store/registry-state.js';
 import type { RaftStore, Stored } from '../../runtime/store/store.js';
 import { parsed } from '../../wire/parse-json.js';
-import { LockedPlace } from '../locked-place.js';
+import { LockedPath } from '../locked-path.js';
 import { checkOwner, isStoredState, stateOf } from '../stored-state.js';
-import { DataFiles, type DataPlace } from './data.js';
+import { DataFiles, type DataOptions } from './data.js';
 import {
   checkFormat,
+  compactionThreshold,
   corrupt,
   type FileStoreOptions,
-  limitOf,
   readFileOrNull,
   replaceFile,
   rm,
   syncDirectory,
-  temporaryOf,
+  tempPath,
 } from './files.js';
 import { removeUnused } from './generations.js';
 
@@ -32,7 +32,7 @@ export type { FileStoreOptions } from './files.js';
 export { FileGroupStore, type FileGroupStoreOptions } from './groups.js';
 
 interface Opened {
-  readonly place: DataPlace;
+  readonly options: DataOptions;
   data: DataFiles | null;
   /** The state on disk as JSON; null if unknown. */
   saved: string | null;
@@ -55,7 +55,7 @@ interface Opened {
 export class FileStore implements RaftStore {
   readonly durable = true;
   readonly #compactAfterBytes: number;
-  readonly #place: LockedPlace<Opened>;
+  readonly #locked: LockedPath<Opened>;
 
   /**
    * @param path the state file, not a directory or a symbolic link. `open` creates missing parent directories. The store also
@@ -64,13 +64,13 @@ export class FileStore implements RaftStore {
    * @throws RaftError `BAD_OPTION` for an empty path or an invalid option
    */
   constructor(path: string, options: FileStoreOptions = {}) {
-    this.#compactAfterBytes = limitOf(options);
-    this.#place = new LockedPlace(path);
+    this.#compactAfterBytes = compactionThreshold(options);
+    this.#locked = new LockedPath(path);
   }
 
   /** The absolute path of the state file. */
   get path(): string {
-    return this.#place.path;
+    return this.#locked.path;
   }
 
   /**
@@ -81,13 +81,13 @@ export class FileStore implements RaftStore {
    *   `STORE_MISMATCH`, `STORE_TOO_NEW`, `STORE_FAILED`
    */
   open(ip: string, lost?: (error: RaftError) => void): Promise<Stored | null> {
-    return this.#place.open(async (checkLock) => {
+    return this.#locked.open(async (checkLock) => {
       const { path } = this;
       const content = await load(path, ip);
       const state = content === null ? null : stateOf(content);
-      const place = { path, ip, compactAfterBytes: this.#compactAfterBytes };
-      const opened: Opened = { place, data: null, saved: JSON.stringify(state) };
-      if (content?.format === FORMATS.withData) opened.data = await DataFiles.load(place, checkLock);
+      const options = { path, ip, compactAfterBytes: this.#compactAfterBytes };
+      const opened: Opened = { options, data: null, saved: JSON.stringify(state) };
+      if (content?.format === FORMATS.withData) opened.data = await DataFiles.load(options, checkLock);
       else await removeUnused(path, ip);
       return [opened, state && opened.data ? { ...state, data: await opened.data.copy() } : state];
     }, lost);
@@ -100,14 +100,14 @@ export class FileStore implements RaftStore {
    *   write; `INTERNAL` if saves overlap, `state` is invalid, or `data` would drop committed batches or leave a gap
    */
   save(state: StoredState, data?: DataChanges): Promise<void> {
-    return this.#place.save(state, data, async (opened, kept, changes) => {
-      opened.data?.checkSound();
+    return this.#locked.save(state, data, async (opened, kept, changes) => {
+      opened.data?.checkWritable();
       if (changes === null) return this.#saveState(opened, kept);
       // Validate first, so that invalid changes leave the state untouched too.
       (opened.data ?? new KeptData()).check(changes);
       if (opened.data === null) {
         // The first data file must exist before the state file refers to it.
-        opened.data = await DataFiles.create(opened.place);
+        opened.data = await DataFiles.create(opened.options);
         opened.saved = null;
       }
       if (opened.saved !== JSON.stringify(kept)) await this.#saveState(opened, kept);
@@ -117,7 +117,7 @@ export class FileStore implements RaftStore {
 
   /** Marks batches up to `seq` as committed, so that the next background compaction applies them to the snapshot. */
   fold(seq: number): void {
-    this.#place.opened?.data?.fold(seq);
+    this.#locked.opened?.data?.fold(seq);
   }
 
   /**
@@ -126,12 +126,12 @@ export class FileStore implements RaftStore {
    * @throws RaftError `STORE_FAILED` if the lock file cannot be removed; the store is still closed
    */
   close(): Promise<void> {
-    return this.#place.close(async ({ data }) => data?.close());
+    return this.#locked.close(async ({ data }) => data?.close());
   }
 
   async #saveState(opened: Opened, state: StoredState): Promise<void> {
     const format = opened.data === null ? FORMATS.withoutData : FORMATS.withData;
-    const text = encode({ format, ip: opened.place.ip, ...state });
+    const text = encode({ format, ip: opened.options.ip, ...state });
     opened.saved = null;
     await replaceFile(this.path, [text]);
     opened.saved = JSON.stringify(state);
@@ -139,7 +139,7 @@ export class FileStore implements RaftStore {
 }
 
 async function load(path: string, ip: string): Promise<Content | null> {
-  await rm(temporaryOf(path), { force: true });
+  await rm(tempPath(path), { force: true });
   const bytes = await readFileOrNull(path);
   const content = bytes === null ? null : decode(bytes.toString(), path);
   if (content !== null) checkOwner(path, content.ip, ip);
@@ -159,13 +159,14 @@ function encode(content: Content): string {
 }
 
 function decode(text: string, path: string): Content {
-  const [, checksum, sealed] = LAYOUT.exec(text) ?? [];
+  const [, checksum, payload] = LAYOUT.exec(text) ?? [];
   // Leading zeros indicate crash damage rather than an unrelated file.
   if (/^(?!\{"checksum":)[^\0]/.test(text))
     throw new RaftError('STORE_CORRUPT', `${path} is not a raftbeat store`);
-  if (sealed === undefined) throw corrupt(path, text === '' ? 'it is empty' : 'it is truncated or malformed');
-  if (sha256(sealed) !== checksum) throw corrupt(path, 'checksum mismatch');
-  const content = (parsed(sealed) ?? {}) as Partial<Content>;
+  if (payload === undefined)
+    throw corrupt(path, text === '' ? 'it is empty' : 'it is truncated or malformed');
+  if (sha256(payload) !== checksum) throw corrupt(path, 'checksum mismatch');
+  const content = (parsed(payload) ?? {}) as Partial<Content>;
   checkFormat(path, content.format, FORMATS.withData);
   if (typeof content.ip !== 'string' || !isStoredState(content))
     throw corrupt(path, 'a field has an invalid value');

@@ -6,7 +6,7 @@ import { checkOption, RaftError, textOf } from '../../core/errors.js';
 
 /** Windows reports these while another program, such as a virus scanner, has the file open. */
 const IN_USE: readonly unknown[] = ['EACCES', 'EBUSY', 'EPERM'];
-const PATIENCE_MS = 5_000;
+const BUSY_TIMEOUT_MS = 5_000;
 const RETRY_MS = 20;
 
 /** Options for `FileStore` and `FileGroupStore`. */
@@ -21,7 +21,7 @@ export interface FileStoreOptions {
 }
 
 /** @throws RaftError `BAD_OPTION` */
-export function limitOf({ compactAfterBytes = 4 * 1024 * 1024 }: FileStoreOptions): number {
+export function compactionThreshold({ compactAfterBytes = 4 * 1024 * 1024 }: FileStoreOptions): number {
   checkOption(
     'compactAfterBytes',
     compactAfterBytes >= 0,
@@ -31,12 +31,12 @@ export function limitOf({ compactAfterBytes = 4 * 1024 * 1024 }: FileStoreOption
   return compactAfterBytes;
 }
 
-export const open: typeof fs.open = (...all) => patiently(() => fs.open(...all));
-export const rm: typeof fs.rm = (...all) => patiently(() => fs.rm(...all));
+export const open: typeof fs.open = (...all) => retryWhileBusy(() => fs.open(...all));
+export const rm: typeof fs.rm = (...all) => retryWhileBusy(() => fs.rm(...all));
 
 /** Runs `action`. On Windows, retries for up to 5 s while another program has the file open. */
-export async function patiently<T>(action: () => T | Promise<T>): Promise<T> {
-  for (const end = performance.now() + PATIENCE_MS; ; await delay(RETRY_MS)) {
+export async function retryWhileBusy<T>(action: () => T | Promise<T>): Promise<T> {
+  for (const end = performance.now() + BUSY_TIMEOUT_MS; ; await delay(RETRY_MS)) {
     try {
       return await action();
     } catch (error) {
@@ -64,7 +64,7 @@ export async function readFileOrNull(path: string, length?: number): Promise<Buf
   }
 }
 
-export function temporaryOf(path: string): string {
+export function tempPath(path: string): string {
   return `${path}.tmp`;
 }
 
@@ -79,7 +79,7 @@ export async function replaceFile(
   parts: Iterable<string | Buffer>,
   check?: () => Promise<void>,
 ): Promise<number> {
-  const file = await open(temporaryOf(path), 'w');
+  const file = await open(tempPath(path), 'w');
   let size = 0;
   try {
     for (const part of parts) {
@@ -91,7 +91,7 @@ export async function replaceFile(
     await file.close();
   }
   await check?.();
-  await patiently(() => fs.rename(temporaryOf(path), path));
+  await retryWhileBusy(() => fs.rename(tempPath(path), path));
   await syncDirectory(dirname(path));
   return size;
 }
@@ -120,7 +120,7 @@ export async function makeDirectory(path: string): Promise<void> {
 }
 
 /** The error for every save after a failed write, which leaves the end of the files undefined. */
-export function unsound(path: string, cause: unknown): RaftError {
+export function earlierWriteFailed(path: string, cause: unknown): RaftError {
   const reason = `an earlier write failed (${textOf(cause)}); fix the cause and reopen the store`;
   return new RaftError('STORE_FAILED', `cannot save ${path}: ${reason}`, { cause });
 }

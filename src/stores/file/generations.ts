@@ -12,16 +12,16 @@ import { encodeHeader, encodeList, LineReader } from './lines.js';
  */
 const NAME = /^(?<kind>base|tail)\.(?<generation>[1-9]\d*)(?<isUnfinished>\.tmp)?$/;
 
-export function baseOf(path: string, generation: number): string {
+export function snapshotPath(path: string, generation: number): string {
   return `${path}.base.${generation}`;
 }
 
-export function tailOf(path: string, generation: number): string {
+export function logPath(path: string, generation: number): string {
   return `${path}.tail.${generation}`;
 }
 
 /** The header fields specific to a snapshot. */
-interface BaseHeader {
+interface SnapshotHeader {
   readonly revision: Revision;
   readonly stampFloor: number;
   readonly datums: number;
@@ -36,14 +36,14 @@ export interface TailRecord extends Omit<DataChanges, 'base'> {
 }
 
 /** The data at some point, and the sequence number of the log record that follows. */
-export interface Beginning {
+export interface Checkpoint {
   readonly data: KeptData;
   readonly nextSequence: number;
-  readonly baseBytes: number;
+  readonly snapshotBytes: number;
 }
 
 /** The contents of all data files. */
-export interface ReadData extends Beginning {
+export interface ReadData extends Checkpoint {
   /** The generation of the newest snapshot. */
   readonly first: number;
   /** The complete lines of each log, starting with that generation. */
@@ -57,7 +57,7 @@ export interface ReadData extends Beginning {
  *
  * @throws the abort reason of `signal`
  */
-export function* linesOfBase(
+export function* snapshotLines(
   generation: number,
   ip: string,
   { base, tail }: StoredData,
@@ -66,7 +66,7 @@ export function* linesOfBase(
 ): Generator<Buffer> {
   const { revision, stampFloor, datums } = base;
   const counts = { datums: datums.size, batches: tail.length };
-  const header: BaseHeader = { revision, stampFloor, ...counts, nextSequence };
+  const header: SnapshotHeader = { revision, stampFloor, ...counts, nextSequence };
   yield encodeHeader('base', generation, ip, header);
   const items = function* (): Generator<StoredDatum | Batch> {
     yield* datums.values();
@@ -88,31 +88,31 @@ export async function readData(path: string, ip: string): Promise<ReadData> {
   const generation = Math.max(1, ...files.map((file) => file.generation));
   const bases = files.filter(({ kind }) => kind === 'base');
   const first = Math.max(1, ...bases.map((file) => file.generation));
-  const beginning = bases.length === 0 ? null : await readBase(baseOf(path, first), first, ip);
-  let { data, nextSequence, baseBytes } = beginning ?? {
+  const beginning = bases.length === 0 ? null : await readSnapshot(snapshotPath(path, first), first, ip);
+  let { data, nextSequence, snapshotBytes } = beginning ?? {
     data: new KeptData(),
     nextSequence: 1,
-    baseBytes: 0,
+    snapshotBytes: 0,
   };
   const tails: Buffer[] = [];
   let isTorn = false;
   for (let each = first; each <= generation; each += 1) {
-    const reader = await LineReader.open(tailOf(path, each));
+    const reader = await LineReader.open(logPath(path, each));
     reader.header('tail', each, ip);
     for (; reader.hasMore(); nextSequence += 1) {
-      if (isTorn) throw corrupt(tailOf(path, each - 1), 'it is truncated, but a later log contains changes');
+      if (isTorn) throw corrupt(logPath(path, each - 1), 'it is truncated, but a later log contains changes');
       replay(data, reader, reader.next({ generation: each, sequence: nextSequence }) as TailRecord);
-      await reader.rest();
+      await reader.yieldIfDue();
     }
     isTorn ||= !reader.isAtEnd;
     tails.push(reader.linesRead);
   }
-  return { data, nextSequence, baseBytes, first, tails, isTorn };
+  return { data, nextSequence, snapshotBytes, first, tails, isTorn };
 }
 
-async function readBase(path: string, generation: number, ip: string): Promise<Beginning> {
+async function readSnapshot(path: string, generation: number, ip: string): Promise<Checkpoint> {
   const reader = await LineReader.open(path);
-  const header = reader.header('base', generation, ip) as BaseHeader;
+  const header = reader.header('base', generation, ip) as SnapshotHeader;
   const datums = new Map<string, StoredDatum>();
   const append: Batch[] = [];
   for (let sequence = 1; datums.size + append.length < header.datums + header.batches; sequence += 1) {
@@ -120,12 +120,12 @@ async function readBase(path: string, generation: number, ip: string): Promise<B
       if ('key' in item) datums.set(item.key, item);
       else append.push(item);
     }
-    await reader.rest();
+    await reader.yieldIfDue();
   }
   if (!reader.isAtEnd) throw reader.corrupt('unexpected data after the last line');
   const { revision, stampFloor, nextSequence } = header;
   const data = new KeptData({ revision, stampFloor, datums }).change({ append });
-  return { data, nextSequence, baseBytes: reader.position };
+  return { data, nextSequence, snapshotBytes: reader.position };
 }
 
 function replay(data: KeptData, reader: LineReader, record: TailRecord): void {
@@ -139,7 +139,7 @@ function replay(data: KeptData, reader: LineReader, record: TailRecord): void {
 }
 
 /** Deletes unfinished data files and those older than `generation`. */
-export async function removeFormer(path: string, generation: number): Promise<void> {
+export async function removeObsolete(path: string, generation: number): Promise<void> {
   const former = (await findFiles(path)).filter((file) => file.isUnfinished || file.generation < generation);
   await removeFiles(former.map((file) => file.path));
 }

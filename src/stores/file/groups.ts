@@ -3,11 +3,11 @@ import { assert, checkOption, type RaftError } from '../../core/errors.js';
 import type { StoredState } from '../../core/outputs.js';
 import type { GroupStore } from '../../host/group-store.js';
 import { isGroupName } from '../../wire/limits.js';
-import { isPath, LockedPlace } from '../locked-place.js';
+import { isPath, LockedPath } from '../locked-path.js';
 import { isStoredState } from '../stored-state.js';
-import { AppendedFile } from './appended-file.js';
-import { type FileStoreOptions, limitOf, readFileOrNull, unsound } from './files.js';
-import { encodeHeader, encodeLine, encodeList, type LinePlace, LineReader } from './lines.js';
+import { AppendOnlyFile } from './append-only-file.js';
+import { compactionThreshold, earlierWriteFailed, type FileStoreOptions, readFileOrNull } from './files.js';
+import { encodeHeader, encodeLine, encodeList, type LineId, LineReader } from './lines.js';
 
 /** Options for `FileGroupStore`. */
 export type FileGroupStoreOptions = FileStoreOptions;
@@ -22,7 +22,7 @@ export type FileGroupStoreOptions = FileStoreOptions;
 export class FileGroupStore implements GroupStore {
   readonly durable = true;
   readonly #compactAfterBytes: number;
-  readonly #place: LockedPlace<GroupLog>;
+  readonly #locked: LockedPath<GroupLog>;
 
   /**
    * @param directory created by `open` if necessary; it may contain other files
@@ -30,13 +30,13 @@ export class FileGroupStore implements GroupStore {
    */
   constructor(directory: string, options: FileGroupStoreOptions = {}) {
     checkOption('directory', isPath(directory), 'a directory path', directory);
-    this.#compactAfterBytes = limitOf(options);
-    this.#place = new LockedPlace(join(directory, 'groups'));
+    this.#compactAfterBytes = compactionThreshold(options);
+    this.#locked = new LockedPath(join(directory, 'groups'));
   }
 
   /** The absolute path of the log. */
   get path(): string {
-    return this.#place.path;
+    return this.#locked.path;
   }
 
   /**
@@ -47,7 +47,7 @@ export class FileGroupStore implements GroupStore {
    *   `STORE_MISMATCH`, `STORE_TOO_NEW`, `STORE_FAILED`
    */
   open(ip: string, lost?: (error: RaftError) => void): Promise<ReadonlyMap<string, StoredState>> {
-    return this.#place.open(async (checkLock) => {
+    return this.#locked.open(async (checkLock) => {
       const log = new GroupLog({
         path: this.path,
         ip,
@@ -70,7 +70,7 @@ export class FileGroupStore implements GroupStore {
       assert(isStoredState(state), 'the state to save is valid');
     }
     const entries = [...states].map(entryOf);
-    await this.#place.write((log) => log.append(entries));
+    await this.#locked.write((log) => log.append(entries));
   }
 
   /**
@@ -79,11 +79,11 @@ export class FileGroupStore implements GroupStore {
    * @throws RaftError `STORE_FAILED` if the lock file cannot be removed; the store is still closed
    */
   close(): Promise<void> {
-    return this.#place.close((log) => log.close());
+    return this.#locked.close((log) => log.close());
   }
 }
 
-interface LogPlace {
+interface LogOptions {
   readonly path: string;
   readonly ip: string;
   readonly compactAfterBytes: number;
@@ -92,15 +92,15 @@ interface LogPlace {
 
 /** The open log. It is compacted when the appended saves outgrow the current states. */
 class GroupLog {
-  readonly #place: LogPlace;
+  readonly #options: LogOptions;
   /** Each group's latest entry. Votes wait during compaction, so there is no time to reread the log. */
   readonly #newest = new Map<string, Entry>();
-  #file: AppendedFile | null = null;
+  #file: AppendOnlyFile | null = null;
   #nextSequence = 1;
   #failure: unknown = null;
 
-  constructor(place: LogPlace) {
-    this.#place = place;
+  constructor(options: LogOptions) {
+    this.#options = options;
   }
 
   /**
@@ -110,26 +110,26 @@ class GroupLog {
    * @throws RaftError `STORE_CORRUPT`, `STORE_MISMATCH` or `STORE_TOO_NEW`, leaving the log unchanged
    */
   async load(): Promise<Map<string, StoredState>> {
-    const { states, nextSequence } = await readLog(this.#place.path, this.#place.ip);
+    const { states, nextSequence } = await readLog(this.#options.path, this.#options.ip);
     this.#nextSequence = nextSequence;
     for (const named of states) this.#newest.set(named[0], entryOf(named));
-    await this.#writeAnew();
+    await this.#compact();
     return states;
   }
 
-  async #writeAnew(): Promise<void> {
-    const { path, ip, checkLock } = this.#place;
+  async #compact(): Promise<void> {
+    const { path, ip, checkLock } = this.#options;
     // Windows cannot replace an open file.
     await this.close();
-    this.#file = await AppendedFile.create(path, linesOf(ip, this.#newest, this.#nextSequence), checkLock);
+    this.#file = await AppendOnlyFile.create(path, linesOf(ip, this.#newest, this.#nextSequence), checkLock);
   }
 
   /** Always rejects after a failure, because a retried sync can succeed even though the data was lost. */
   async append(entries: readonly Entry[]): Promise<void> {
-    if (this.#failure !== null) throw unsound(this.#place.path, this.#failure);
+    if (this.#failure !== null) throw earlierWriteFailed(this.#options.path, this.#failure);
     try {
-      const { grown = 0, begin = 0 } = this.#file ?? {};
-      if (grown > Math.max(this.#place.compactAfterBytes, begin)) await this.#writeAnew();
+      const { appendedBytes = 0, initialBytes = 0 } = this.#file ?? {};
+      if (appendedBytes > Math.max(this.#options.compactAfterBytes, initialBytes)) await this.#compact();
       await this.#file?.append(encodeLine({ generation: SAVES, sequence: this.#nextSequence }, entries));
       this.#nextSequence += 1;
       for (const entry of entries) this.#newest.set(entry[0], entry);
@@ -184,14 +184,14 @@ async function readLog(
   const bytes = await readFileOrNull(path);
   if (bytes === null) return { states, nextSequence: 1 };
   const reader = new LineReader(path, bytes);
-  const read = async (place: LinePlace): Promise<void> => {
-    for (const [name, term, voteFor, promisedMs, learner] of reader.next(place) as readonly Entry[]) {
+  const read = async (id: LineId): Promise<void> => {
+    for (const [name, term, voteFor, promisedMs, learner] of reader.next(id) as readonly Entry[]) {
       const state =
         learner === undefined ? { term, voteFor, promisedMs } : { term, voteFor, promisedMs, learner };
       if (!isGroupName(name) || !isStoredState(state)) throw reader.corrupt('a field has an invalid value');
       states.set(name, state);
     }
-    await reader.rest();
+    await reader.yieldIfDue();
   };
   const header = reader.header('groups', LIVE, ip) as Header;
   for (let sequence = 1; states.size < header.groups; sequence += 1)

@@ -1,4 +1,4 @@
-import { setImmediate as turn } from 'node:timers/promises';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import { parseStored } from '../parse-stored.js';
 import { checkOwner } from '../stored-state.js';
@@ -8,19 +8,19 @@ const FORMAT = 1;
 /** The target line length. Short lines bound the time for which encoding or parsing blocks the event loop. */
 const LINE_CHARACTERS = 32_768;
 /** A reader yields to the event loop after this many bytes. */
-const REST_BYTES = 65_536;
+const YIELD_EVERY_BYTES = 65_536;
 const NEWLINE = 10;
 const CHECKSUM_LENGTH = 9;
 const SECTOR = 512;
 const HEAD = /^[0-9a-f]{8} (\d+) (\d+) (\d+) /;
-const HEAD_BEGUN = /^[0-9a-f]{0,8}( \d*){0,3}$/;
+const PARTIAL_HEAD = /^[0-9a-f]{0,8}( \d*){0,3}$/;
 const HEAD_LENGTH_MAX = CHECKSUM_LENGTH + 3 * 17;
 
 /** A registry snapshot, a registry log, or a group log. */
 export type FileKind = 'base' | 'tail' | 'groups';
 
 /** Identifies a line by its file's generation and its sequence number. */
-export interface LinePlace {
+export interface LineId {
   readonly generation: number;
   readonly sequence: number;
 }
@@ -29,13 +29,13 @@ export interface LinePlace {
  * Encodes a line as `<CRC-32> <generation> <sequence> <JSON length> <JSON>`. The content never includes a newline or a zero
  * byte, so a newline always ends the line and zeros always mean unwritten space.
  */
-export function encodeLine(place: LinePlace, content: unknown): Buffer {
-  return encodeJson(place, JSON.stringify(content));
+export function encodeLine(id: LineId, content: unknown): Buffer {
+  return encodeJson(id, JSON.stringify(content));
 }
 
-function encodeJson({ generation, sequence }: LinePlace, json: string): Buffer {
-  const sealed = `${generation} ${sequence} ${Buffer.byteLength(json)} ${json}`;
-  return Buffer.from(`${crc32(sealed).toString(16).padStart(8, '0')} ${sealed}\n`);
+function encodeJson({ generation, sequence }: LineId, json: string): Buffer {
+  const payload = `${generation} ${sequence} ${Buffer.byteLength(json)} ${json}`;
+  return Buffer.from(`${crc32(payload).toString(16).padStart(8, '0')} ${payload}\n`);
 }
 
 /** Encodes the first line of a file. */
@@ -65,7 +65,7 @@ export class LineReader {
   position = 0;
   readonly path: string;
   readonly #bytes: Buffer;
-  #restAt = REST_BYTES;
+  #yieldAt = YIELD_EVERY_BYTES;
 
   /** @param bytes the file's contents; trailing zeros are preallocated space */
   constructor(path: string, bytes: Buffer) {
@@ -104,20 +104,20 @@ export class LineReader {
    *
    * @throws RaftError `STORE_CORRUPT` unless it is intact and has the expected id
    */
-  next(place: LinePlace): unknown {
+  next(id: LineId): unknown {
     const end = this.#bytes.indexOf(NEWLINE, this.position);
     const line = this.#bytes.subarray(this.position, Math.max(end, this.position));
-    const json = jsonOf(line, place);
-    if (json === null) throw this.corrupt(`line ${place.sequence} is damaged or missing`);
+    const json = jsonOf(line, id);
+    if (json === null) throw this.corrupt(`line ${id.sequence} is damaged or missing`);
     this.position = end + 1;
     return parseStored(json.toString());
   }
 
   /** Call after each line, so that reading a large file does not block the event loop. */
-  async rest(): Promise<void> {
-    if (this.position < this.#restAt) return;
-    this.#restAt = this.position + REST_BYTES;
-    await turn();
+  async yieldIfDue(): Promise<void> {
+    if (this.position < this.#yieldAt) return;
+    this.#yieldAt = this.position + YIELD_EVERY_BYTES;
+    await yieldToEventLoop();
   }
 
   /** Whether another line follows, not counting a torn last line. */
@@ -137,10 +137,10 @@ export class LineReader {
     const rest = this.#bytes.subarray(this.position);
     const end = rest.indexOf(NEWLINE);
     if (end !== -1 && end !== rest.length - 1) return false;
-    return (end === -1 && isShort(rest)) || this.#lacksSector();
+    return (end === -1 && isTruncated(rest)) || this.#hasUnwrittenSector();
   }
 
-  #lacksSector(): boolean {
+  #hasUnwrittenSector(): boolean {
     for (let from = this.position; from < this.#bytes.length; ) {
       const to = Math.min(from - (from % SECTOR) + SECTOR, this.#bytes.length);
       if (this.#bytes.subarray(from, to).every((byte) => byte === 0)) return true;
@@ -150,7 +150,7 @@ export class LineReader {
   }
 }
 
-function jsonOf(line: Buffer, { generation, sequence }: LinePlace): Buffer | null {
+function jsonOf(line: Buffer, { generation, sequence }: LineId): Buffer | null {
   const head = HEAD.exec(line.toString('latin1', 0, HEAD_LENGTH_MAX));
   if (head === null || Number(head[1]) !== generation || Number(head[2]) !== sequence) return null;
   const json = line.subarray(head[0].length);
@@ -159,8 +159,8 @@ function jsonOf(line: Buffer, { generation, sequence }: LinePlace): Buffer | nul
   return crc32(line.subarray(CHECKSUM_LENGTH)) === checksum ? json : null;
 }
 
-function isShort(rest: Buffer): boolean {
-  const begin = rest.toString('latin1', 0, HEAD_LENGTH_MAX);
-  const head = HEAD.exec(begin);
-  return head === null ? HEAD_BEGUN.test(begin) : rest.length <= head[0].length + Number(head[3]);
+function isTruncated(rest: Buffer): boolean {
+  const prefix = rest.toString('latin1', 0, HEAD_LENGTH_MAX);
+  const head = HEAD.exec(prefix);
+  return head === null ? PARTIAL_HEAD.test(prefix) : rest.length <= head[0].length + Number(head[3]);
 }

@@ -5,7 +5,7 @@ import type { Receive } from '../../runtime/transport.js';
 import { RawHttpClient } from '../http/client.js';
 import type { HttpSettings, HttpTransportOptions } from '../http/options.js';
 import { BaseHttpTransport, type HttpParts } from '../http/served.js';
-import { NacosInbound } from './inbound.js';
+import { NacosHandler } from './handler.js';
 import { readReply } from './replies.js';
 import { writeRequest } from './requests.js';
 
@@ -58,19 +58,19 @@ export class NacosTransport extends BaseHttpTransport {
 
   protected override assemble(_local: string, receive: Receive, settings: HttpSettings): HttpParts {
     const bodyLimitBytes = this.#bodyLimitBytes;
-    const exchange = new RawHttpClient({ ...settings, bodyLimitBytes });
+    const http = new RawHttpClient({ ...settings, bodyLimitBytes });
     return {
       maxHeaderSize: MAX_HEADER_BYTES,
       client: {
         request: async (to, request, signal) => {
-          const asked = await writeRequest(settings.path, request);
-          const { message, status, body } = await exchange.send(to, asked, signal);
+          const outgoing = await writeRequest(settings.path, request);
+          const { message, status, body } = await http.send(to, outgoing, signal);
           const type = message.headers['content-type'] ?? '';
           return readReply(request, { status, type, body: body.toString() });
         },
-        close: () => exchange.close(),
+        close: () => http.close(),
       },
-      inbound: new NacosInbound({ bodyLimitBytes, receive }),
+      inbound: new NacosHandler({ bodyLimitBytes, receive }),
     };
   }
 }

@@ -10,7 +10,7 @@ import { peerFields, wirePeer } from './json.js';
 const JSON_TYPE = 'application/json;charset=UTF-8';
 const TEXT_TYPE = 'text/plain;charset=UTF-8';
 
-export interface NacosAnswer {
+export interface NacosResponse {
   readonly status: number;
   readonly type: string;
   readonly body: string;
@@ -22,17 +22,17 @@ export function writeReply(type: RaftRequest['type'], reply: RaftReply): HttpRep
   switch (type) {
     case 'leader': {
       const { leader } = reply as LeaderReply;
-      return written({ leader: leader === null ? 'null' : JSON.stringify(wirePeer(leader)) });
+      return jsonReply({ leader: leader === null ? 'null' : JSON.stringify(wirePeer(leader)) });
     }
     case 'state':
       // raftbeat stores datums but does not run a naming service.
-      return written({ services: 0, peers: (reply as StateReply).peers.map(wirePeer) });
+      return jsonReply({ services: 0, peers: (reply as StateReply).peers.map(wirePeer) });
     case 'nacosGet':
-      return written((reply as NacosDatumsReply).datums);
+      return jsonReply((reply as NacosDatumsReply).datums);
     case 'vote':
     case 'beat':
     case 'peer':
-      return written(wirePeer(reply as PeerSnapshot));
+      return jsonReply(wirePeer(reply as PeerSnapshot));
     default:
       return { status: 200, type: JSON_TYPE, body: Buffer.from('ok') };
   }
@@ -68,9 +68,9 @@ const STATUSES: Readonly<Partial<Record<RaftErrorCode, number>>> = {
  *
  * @throws RaftError `BAD_REPLY`
  */
-export function readReply(request: RaftRequest, answer: NacosAnswer): unknown {
+export function readReply(request: RaftRequest, answer: NacosResponse): unknown {
   const { status, body, type } = answer;
-  if (status !== 200) return refusalOf(answer);
+  if (status !== 200) return readError(answer);
   switch (request.type) {
     case 'vote': {
       const peer = peerFields(parse(body));
@@ -104,7 +104,7 @@ export function readReply(request: RaftRequest, answer: NacosAnswer): unknown {
 }
 
 /** Nacos sends no error codes, so they are derived from the message. */
-const TEXTS: readonly (readonly [RegExp, RaftErrorCode])[] = [
+const CODES_BY_MESSAGE: readonly (readonly [RegExp, RaftErrorCode])[] = [
   [/can not find peer/, 'UNKNOWN_PEER'],
   [/invalid state from master/, 'INVALID_STATE'],
   [/out of date (beat|publish)/, 'OUT_OF_DATE'],
@@ -117,11 +117,11 @@ const TEXTS: readonly (readonly [RegExp, RaftErrorCode])[] = [
 const MAX_TEXT_LENGTH = 1_000;
 
 /** Nacos wraps the message as `caused: <message>;` or prefixes it with the exception class. */
-function refusalOf({ status, body }: NacosAnswer): ErrorReply {
+function readError({ status, body }: NacosResponse): ErrorReply {
   const text = body.slice(0, MAX_TEXT_LENGTH);
   const message =
     /^caused: (.*);$/s.exec(text)?.[1] ?? text.replace(/^[\w.]+\.[A-Z]\w*(Exception|Error): /, '');
-  const byText = TEXTS.find(([pattern]) => pattern.test(message))?.[1];
+  const byText = CODES_BY_MESSAGE.find(([pattern]) => pattern.test(message))?.[1];
   return { code: byText ?? BY_STATUS[status] ?? 'INTERNAL', message: message || `status ${status}` };
 }
 
@@ -131,7 +131,7 @@ const BY_STATUS: Readonly<Partial<Record<number, RaftErrorCode>>> = {
   503: 'NOT_RUNNING',
 };
 
-function written(value: unknown): HttpReply {
+function jsonReply(value: unknown): HttpReply {
   return { status: 200, type: JSON_TYPE, body: Buffer.from(JSON.stringify(value)) };
 }
 

@@ -87,7 +87,7 @@ export async function readRequest(method: string, path: string, incoming: NacosI
 export async function writeRequest(base: string, request: RaftRequest): Promise<HttpOutgoing> {
   switch (request.type) {
     case 'vote': {
-      const vote = encoded(JSON.stringify(wirePeer(request.peer)));
+      const vote = urlEncode(JSON.stringify(wirePeer(request.peer)));
       return write('POST', `${base}/vote?encoding=UTF-8&vote=${vote}&nofix=1&`);
     }
     case 'beat': {
@@ -100,7 +100,7 @@ export async function writeRequest(base: string, request: RaftRequest): Promise<
     case 'state':
       return write('GET', `${base}/${request.type}`);
     case 'nacosGet':
-      return write('GET', `${base}/datum?keys=${encoded(request.keys.join(','))}`);
+      return write('GET', `${base}/datum?keys=${urlEncode(request.keys.join(','))}`);
     case 'nacosCommit': {
       const { datum, source } = request;
       const body = urlProofJson({ datum, source: wirePeer(source) });
@@ -120,7 +120,7 @@ export async function writeRequest(base: string, request: RaftRequest): Promise<
     }
     case 'nacosRemove': {
       const { key, forwarded = false } = request;
-      const twice = encoded(encoded(key));
+      const twice = urlEncode(urlEncode(key));
       const path = `${base}/datum?encoding=UTF-8&key=${twice}&nofix=1&`;
       return write('DELETE', path, NO_BODY, forwarded ? { [FORWARDED_HEADER]: '1' } : {});
     }
@@ -130,13 +130,13 @@ export async function writeRequest(base: string, request: RaftRequest): Promise<
 }
 
 /** URL-encodes a string. As in Java, a lone surrogate becomes a question mark. */
-function encoded(text: string): string {
+function urlEncode(text: string): string {
   return encodeURIComponent(text.replaceAll(/\p{Surrogate}/gu, '?'));
 }
 
 /** Nacos repeats the key in a header but reads it from the body, so characters that headers cannot carry are safe to escape. */
 function keyHeader(key: string): string {
-  return key.replaceAll(/[^ -~]+/g, encoded);
+  return key.replaceAll(/[^ -~]+/g, urlEncode);
 }
 
 function write(
@@ -191,15 +191,15 @@ function isGzip(body: Buffer): boolean {
 }
 
 /** Bodies are decompressed one at a time, because each small one can expand to the full limit. */
-let unpacked: Promise<unknown> = Promise.resolve();
+let inflateQueue: Promise<unknown> = Promise.resolve();
 
 function inflate(body: Buffer, maxOutputLength: number): Promise<Buffer> {
-  const result = unpacked.then(() => unpack(body, maxOutputLength));
-  unpacked = result.catch(() => {});
+  const result = inflateQueue.then(() => decompress(body, maxOutputLength));
+  inflateQueue = result.catch(() => {});
   return result;
 }
 
-async function unpack(body: Buffer, maxOutputLength: number): Promise<Buffer> {
+async function decompress(body: Buffer, maxOutputLength: number): Promise<Buffer> {
   try {
     return await gunzip(body, { maxOutputLength });
   } catch (cause) {

@@ -19,7 +19,7 @@ export const DEFECTS: readonly PlantedDefect[] = [
     patches: [
       patch(FILES, 'await file.sync();', ''),
       patch(FILES, 'await directory.sync();', ''),
-      patch('stores/file/appended-file.ts', 'constants.O_DSYNC : 0', '0 : 0'),
+      patch('stores/file/append-only-file.ts', 'constants.O_DSYNC : 0', '0 : 0'),
     ],
   },
   {

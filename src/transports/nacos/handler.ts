@@ -16,15 +16,15 @@ const LIMITS_BYTES: Readonly<Partial<Record<string, number>>> = {
 /** The limit for the other routes, whose bodies describe at most one node. */
 const SMALL_BYTES = 65_536;
 
-export interface NacosInboundOptions {
+export interface NacosHandlerOptions {
   readonly bodyLimitBytes: number;
   readonly receive: Receive;
 }
 
-export class NacosInbound extends BaseHandler {
-  readonly #options: NacosInboundOptions;
+export class NacosHandler extends BaseHandler {
+  readonly #options: NacosHandlerOptions;
 
-  constructor(options: NacosInboundOptions) {
+  constructor(options: NacosHandlerOptions) {
     super(options.bodyLimitBytes, writeRefusal);
     this.#options = options;
   }

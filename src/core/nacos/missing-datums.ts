@@ -10,7 +10,7 @@ interface Missing {
  * Tracks datums that a leader has announced but this node does not have. While any are missing, this node must not become the
  * leader, because its first heartbeat would delete them everywhere.
  */
-export class NacosLacking {
+export class MissingDatums {
   readonly #missing = new Map<string, Missing>();
 
   get size(): number {
@@ -28,7 +28,7 @@ export class NacosLacking {
   }
 
   /** Records that this node now has this version of `key`. */
-  came({ key, timestamp }: DatumKey): void {
+  received({ key, timestamp }: DatumKey): void {
     if ((this.#missing.get(key)?.timestamp ?? -1) <= timestamp) this.#missing.delete(key);
   }
 

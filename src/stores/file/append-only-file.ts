@@ -5,22 +5,22 @@ import { open, replaceFile } from './files.js';
 /**
  * The file grows in zero-filled steps of this size. Most appends then leave its length unchanged, which saves a metadata write.
  */
-const ROOM_BYTES = 256 * 1024;
+const PREALLOCATE_BYTES = 256 * 1024;
 
 /** An append-only file with durable writes. */
-export class AppendedFile {
+export class AppendOnlyFile {
   /** The size in bytes at creation. */
-  readonly begin: number;
+  readonly initialBytes: number;
   readonly #file: FileHandle;
   /** The offset of the next line. */
   #end: number;
-  #roomUntil: number;
+  #allocatedEnd: number;
 
-  private constructor(file: FileHandle, begin: number) {
+  private constructor(file: FileHandle, initialBytes: number) {
     this.#file = file;
-    this.begin = begin;
-    this.#end = begin;
-    this.#roomUntil = begin;
+    this.initialBytes = initialBytes;
+    this.#end = initialBytes;
+    this.#allocatedEnd = initialBytes;
   }
 
   /** Atomically creates the file with its initial lines; see {@link replaceFile}. */
@@ -28,24 +28,24 @@ export class AppendedFile {
     path: string,
     lines: Iterable<Buffer>,
     check?: () => Promise<void>,
-  ): Promise<AppendedFile> {
-    const begin = await replaceFile(path, lines, check);
-    const flags = constants.O_WRONLY | (writesAreDurable() ? constants.O_DSYNC : 0);
-    return new AppendedFile(await open(path, flags), begin);
+  ): Promise<AppendOnlyFile> {
+    const initialBytes = await replaceFile(path, lines, check);
+    const flags = constants.O_WRONLY | (supportsDsync() ? constants.O_DSYNC : 0);
+    return new AppendOnlyFile(await open(path, flags), initialBytes);
   }
 
   /** The number of bytes appended since creation. */
-  get grown(): number {
-    return this.#end - this.begin;
+  get appendedBytes(): number {
+    return this.#end - this.initialBytes;
   }
 
   /** Resolves once `lines` are durable. After a rejection, the end of the file is undefined. */
   async append(lines: Buffer): Promise<void> {
     const end = this.#end + lines.length;
-    const hasRoom = end <= this.#roomUntil;
-    await this.#write(hasRoom ? lines : Buffer.concat([lines], lines.length + ROOM_BYTES));
-    if (!writesAreDurable()) await this.#file.datasync();
-    if (!hasRoom) this.#roomUntil = end + ROOM_BYTES;
+    const hasRoom = end <= this.#allocatedEnd;
+    await this.#write(hasRoom ? lines : Buffer.concat([lines], lines.length + PREALLOCATE_BYTES));
+    if (!supportsDsync()) await this.#file.datasync();
+    if (!hasRoom) this.#allocatedEnd = end + PREALLOCATE_BYTES;
     this.#end = end;
   }
 
@@ -62,6 +62,6 @@ export class AppendedFile {
 }
 
 /** `O_DSYNC` writes and syncs in one call. Outside Linux, the flag is missing or weaker than an explicit sync. */
-function writesAreDurable(): boolean {
+function supportsDsync(): boolean {
   return process.platform === 'linux';
 }

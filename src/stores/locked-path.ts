@@ -5,7 +5,7 @@ import type { StoredState } from '../core/outputs.js';
 import type { DataChanges } from '../core/registry/datum.js';
 import { reasonOf } from '../runtime/reason.js';
 import { copyChanges, type OwnChanges } from '../runtime/store/registry-state.js';
-import { makeDirectory, patiently } from './file/files.js';
+import { makeDirectory, retryWhileBusy } from './file/files.js';
 import { FileLock } from './lock.js';
 import { resolveStorePath } from './paths.js';
 import { isStoredState, stateOf } from './stored-state.js';
@@ -14,7 +14,7 @@ import { isStoredState, stateOf } from './stored-state.js';
  * Gives one store exclusive use of a path through the lock file `<path>.lock`. Calls are serialized, so that the lock is never
  * released during a save.
  */
-export class LockedPlace<Opened> {
+export class LockedPath<Opened> {
   readonly path: string;
   /** The store's open resources; null while it is closed. */
   opened: Opened | null = null;
@@ -38,7 +38,7 @@ export class LockedPlace<Opened> {
     load: (checkLock: () => Promise<void>) => Promise<readonly [Opened, T]>,
     lost: (error: RaftError) => void = () => {},
   ): Promise<T> {
-    return this.#take('open', async () => {
+    return this.#enqueue('open', async () => {
       await makeDirectory(dirname(this.path));
       const lock = await FileLock.acquire(`${this.path}.lock`, () =>
         lost(this.#lockLost('can no longer be used')),
@@ -83,7 +83,7 @@ export class LockedPlace<Opened> {
    * @throws RaftError `STORE_FAILED`, or an error from `work`
    */
   write(work: (opened: Opened) => Promise<void>): Promise<void> {
-    return this.#take('save', async () => {
+    return this.#enqueue('save', async () => {
       const { opened } = this;
       if (opened === null) throw new RaftError('STORE_FAILED', `${this.path} is not open`);
       await this.#check(this.#lock);
@@ -96,13 +96,13 @@ export class LockedPlace<Opened> {
    *
    * @throws RaftError `STORE_FAILED`; the store is still closed
    */
-  close(letGo: (opened: Opened) => Promise<void>): Promise<void> {
-    return this.#take('close', async () => {
+  close(dispose: (opened: Opened) => Promise<void>): Promise<void> {
+    return this.#enqueue('close', async () => {
       const { opened } = this;
       this.opened = null;
       if (opened === null) return;
       try {
-        await letGo(opened);
+        await dispose(opened);
       } finally {
         await this.#lock?.release();
       }
@@ -110,21 +110,21 @@ export class LockedPlace<Opened> {
   }
 
   async #check(lock: FileLock | null): Promise<void> {
-    if (!(await patiently(() => lock?.isHeld()))) throw this.#lockLost('was not saved');
+    if (!(await retryWhileBusy(() => lock?.isHeld()))) throw this.#lockLost('was not saved');
   }
 
   #lockLost(effect: string): RaftError {
     return new RaftError('STORE_FAILED', `${this.path} ${effect}: its lock was removed or taken over`);
   }
 
-  #take<T>(what: string, work: () => Promise<T>): Promise<T> {
+  #enqueue<T>(operation: string, work: () => Promise<T>): Promise<T> {
     const result = this.#last.then(work).catch(async (cause: unknown) => {
       if (cause instanceof RaftError) throw cause;
-      const isDirectory = what === 'open' && (await stat(this.path).catch(() => null))?.isDirectory();
+      const isDirectory = operation === 'open' && (await stat(this.path).catch(() => null))?.isDirectory();
       const reason = isDirectory
         ? `it is a directory, but the store needs a file path, such as ${join(this.path, 'raft')}`
         : reasonOf(cause);
-      throw new RaftError('STORE_FAILED', `cannot ${what} ${this.path}: ${reason}`, { cause });
+      throw new RaftError('STORE_FAILED', `cannot ${operation} ${this.path}: ${reason}`, { cause });
     });
     this.#last = result.catch(() => {});
     return result;
