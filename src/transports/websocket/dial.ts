@@ -40,7 +40,7 @@ export async function dial<T>(
   const createConnection = (() => connection) as typeof createSocket;
   const options = { createConnection, headers: { ...headers, host }, ...wsLimits(maxPayload) };
   return new Promise((resolve, reject) => {
-    const socket = overConnection(createConnection, () => new WebSocket(`ws://peer${path}`, options));
+    const socket = overConnection(connection, () => new WebSocket(`ws://peer${path}`, options));
     const fail = (error: RaftError): void => {
       reject(error);
       socket.terminate();
@@ -75,10 +75,10 @@ export async function dial<T>(
  * ignore it, and packages such as global-agent patch `node:http` to force their own agent. So the functions that `ws` calls are replaced
  * for the duration of its synchronous constructor.
  */
-function overConnection(createConnection: typeof createSocket, create: () => WebSocket): WebSocket {
+function overConnection(connection: Duplex, create: () => WebSocket): WebSocket {
   const { request, get } = http;
   const open = (options: http.RequestOptions): http.ClientRequest =>
-    new http.ClientRequest({ ...options, createConnection });
+    new http.ClientRequest({ ...options, createConnection: () => connection });
   Reflect.set(http, 'request', open);
   Reflect.set(http, 'get', (options: http.RequestOptions) => open(options).end());
   try {
