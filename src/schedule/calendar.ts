@@ -62,7 +62,7 @@ function checkCronerVersion(): void {
   if (new Cron('* * * * *').options.fixedTimeRule === undefined)
     throw new RaftError(
       'UNSUPPORTED',
-      'raftbeat/schedule requires croner 11 or later; run `npm install croner@latest`',
+      'raftbeat/schedule requires croner 11.0.1 or later; run `npm install croner@latest`',
     );
 }
 

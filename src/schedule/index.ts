@@ -32,7 +32,7 @@ interface Shared {
 const sharedByHost = new WeakMap<ScheduleHost, Shared>();
 
 /**
- * Runs `job` on the leader at each time that matches a cron expression. Call it on every node; it requires `croner` 11 or later.
+ * Runs `job` on the leader at each time that matches a cron expression. Call it on every node; it requires `croner` 11.0.1 or later.
  * Resolves when the node stops or `signal` aborts. A failing job is reported by an `error` event and does not affect leadership.
  *
  * A run can repeat if its process dies before the result is recorded. Exactly-once needs a job that is idempotent per `scheduledAt`.
