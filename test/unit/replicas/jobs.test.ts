@@ -1,0 +1,12 @@
+import { Replica } from 'raftbeat/replicas';
+import { MemoryRecord } from 'raftbeat/testing';
+import { L, World } from '../node/virtual.js';
+import { HANDOVER_MS } from '../runtime/jobs/clusters.js';
+import { jobSuite } from '../runtime/jobs/suite.js';
+
+jobSuite('Replica', (size) => {
+  const world = new World();
+  const options = { record: new MemoryRecord(), leaderTimeoutMs: L, handoverMs: HANDOVER_MS };
+  const replicas = Array.from({ length: size }, () => new Replica({ ...options, clock: world.host() }));
+  return { world, members: replicas.map((replica) => ({ raft: replica, service: replica })) };
+});
