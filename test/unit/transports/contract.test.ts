@@ -410,10 +410,9 @@ describe('The strict contract rejects a transport that', () => {
   });
 });
 
-/** The entries of `BROKEN` that a node works with. */
+/** Entries of `BROKEN` that a node works with. */
 const TOLERATED: ReadonlySet<string> = new Set([
   'sends what is aborted',
-  'sends while it does not run',
   'takes a second start for a change',
   'runs twice after a second start',
   'says nothing when the receiver rejects',
@@ -429,12 +428,14 @@ describe('The default contract', () => {
     },
   );
 
-  test.each(BROKEN.filter(([what]) => !TOLERATED.has(what)))(
-    'rejects a transport that %s',
-    async (_, make) => {
-      expect(await brokenRules(make, false)).not.toEqual([]);
-    },
+  const required = transportContract(overMemory((network) => network.transport())).map(({ name }) => name);
+  const harmful = BROKEN.filter(
+    ([what, , rules]) => !TOLERATED.has(what) && rules.some((rule) => required.includes(rule)),
   );
+
+  test.each(harmful)('rejects a transport that %s', async (_, make) => {
+    expect(await brokenRules(make, false)).not.toEqual([]);
+  });
 });
 
 describe('The contract', () => {

@@ -1,0 +1,26 @@
+import { expect, test } from 'vitest';
+import { systemClock } from '../../../src/runtime/clock.js';
+import { reasonOf } from '../../../src/runtime/reason.js';
+import { RpcClient } from '../../../src/runtime/rpc-client.js';
+
+const circular = new Error('loop');
+circular.cause = circular;
+
+test.each([
+  ['text', 'text'],
+  ['outer: inner', new Error('outer', { cause: new Error('inner') })],
+  ['failed: reset', new Error('failed: reset', { cause: new Error('reset') })],
+  ['a; b', new AggregateError([new Error('a'), new Error('b'), new Error('a')])],
+  ['EPIPE', Object.assign(new Error(), { code: 'EPIPE' })],
+  ['loop', circular],
+])('reasonOf returns %j', (reason, error) => {
+  expect(reasonOf(error)).toBe(reason);
+});
+
+test("a custom transport's wrapped error keeps its reason", async () => {
+  const error = new TypeError('fetch failed', { cause: new AggregateError([new Error('ECONNREFUSED')]) });
+  const transport = { start: async () => {}, stop: async () => {}, request: () => Promise.reject(error) };
+  await expect(new RpcClient(transport, systemClock, 1_000).ask('b', { type: 'peer' })).rejects.toThrow(
+    'ECONNREFUSED',
+  );
+});

@@ -1,0 +1,142 @@
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { setImmediate as turn } from 'node:timers/promises';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
+import {
+  MAX_OVERDUE,
+  OVERDUE_MS,
+  type Permit,
+  PROBE_MS,
+  RequestLimiter,
+  THROTTLE_AT,
+} from '../../../src/transports/http/request-limiter.js';
+import { type BusListener, type BusMessage, BusTransport } from '../../../src/transports/shared/bus.js';
+import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
+import { answerPeer, ask, cleanups, client, listening, PEER, rejection, SNAPSHOT, TYPE } from './http-kit.js';
+import { peer } from './websocket-kit.js';
+
+beforeEach(() => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval'] });
+  cleanups.push(() => vi.useRealTimers());
+});
+
+describe('HttpTransport with overdue requests', () => {
+  /** Lets enough requests time out to throttle the peer. The server replies to later ones at once. */
+  async function throttled() {
+    const server = createServer();
+    const sockets: Socket[] = [];
+    server.on('connection', (socket) => sockets.push(socket));
+    const ip = await listening(server);
+    const transport = await client();
+    const overdue: ServerResponse[] = [];
+    while (overdue.length < THROTTLE_AT) {
+      const deadline = new AbortController();
+      const failure = rejection(transport.request(ip, PEER, { signal: deadline.signal }));
+      overdue.push((await once(server, 'request'))[1]);
+      deadline.abort();
+      expect((await failure).code).toBe('ABORTED');
+    }
+    server.on('request', (_, res) => res.setHeader('content-type', TYPE).end(JSON.stringify(SNAPSHOT)));
+    const allClosed = Promise.all(
+      sockets.map((socket) => new Promise((resolve) => socket.once('close', resolve))),
+    );
+    return { ip, transport, sockets, overdue, allClosed };
+  }
+
+  test('discards a late reply and reuses its connection', async () => {
+    const { ip, transport, sockets, overdue } = await throttled();
+    const reply = ask(transport, ip);
+    overdue[0]?.setHeader('content-type', TYPE).end('"late"');
+    expect(await reply).toEqual(SNAPSHOT);
+    expect(sockets.map(({ destroyed }) => destroyed)).toEqual(Array(THROTTLE_AT).fill(false));
+  });
+
+  test('replaces dead connections, and closes them later', async () => {
+    const { ip, transport, sockets, allClosed } = await throttled();
+    const replies = Promise.all([ask(transport, ip), ask(transport, ip)]);
+    vi.advanceTimersByTime(PROBE_MS);
+    expect(await replies).toEqual([SNAPSHOT, SNAPSHOT]);
+    expect(sockets).toHaveLength(THROTTLE_AT + 1);
+    vi.advanceTimersByTime(OVERDUE_MS);
+    await allClosed;
+  });
+
+  test('leaves no request, connection or timer behind when it stops', async () => {
+    const { ip, transport, allClosed } = await throttled();
+    const waiting = rejection(ask(transport, ip));
+    await transport.stop();
+    expect((await waiting).code).toBe('ABORTED');
+    await allClosed;
+    expect(vi.getTimerCount()).toBe(0);
+  });
+});
+
+describe('RequestLimiter', () => {
+  /** Returns a silent peer whose requests time out after 450 ms. */
+  function silentPeer() {
+    const limiter = new RequestLimiter('b', () => {});
+    const counts = { opened: 0, open: 0 };
+    const send = (): void => {
+      const deadline = new AbortController();
+      setTimeout(() => deadline.abort(), 450);
+      const open = (permit: Permit): void => {
+        counts.opened++;
+        counts.open++;
+        const close = (): void => {
+          counts.open--;
+          permit.release(false);
+        };
+        deadline.signal.addEventListener('abort', () => permit.markOverdue(close));
+      };
+      limiter.acquire(deadline.signal).then(open, () => {});
+    };
+    return { counts, send };
+  }
+
+  test('opens about one connection per second to a silent peer', async () => {
+    const { counts, send } = silentPeer();
+    setInterval(send, 100);
+    await vi.advanceTimersByTimeAsync(30_000);
+    expect(counts.opened).toBeGreaterThan(30);
+    expect(counts.opened).toBeLessThan(40);
+    expect(counts.open).toBeLessThan(MAX_OVERDUE);
+  });
+
+  test('does not delay a burst, but keeps only part of it open past the deadline', async () => {
+    const { counts, send } = silentPeer();
+    for (let sent = 0; sent < 100; sent++) send();
+    await vi.advanceTimersByTimeAsync(500);
+    expect(counts).toEqual({ opened: 100, open: MAX_OVERDUE });
+  });
+});
+
+test('WebSocketTransport connects to a peer whose handshake takes three seconds', async () => {
+  const server = createServer();
+  const ip = await listening(server);
+  const busy = new WebSocketTransport({ listen: false });
+  cleanups.push(() => busy.stop());
+  await busy.start(ip, answerPeer);
+  const reply = (await peer()).ask(ip);
+  const upgrade = (await once(server, 'upgrade')) as [IncomingMessage, Socket, Buffer];
+  vi.advanceTimersByTime(3_000);
+  await turn();
+  busy.upgrade(...upgrade);
+  expect(await reply).toEqual(SNAPSHOT);
+});
+
+test('a bus transport waits for a busy peer, but not forever', async () => {
+  const open = vi.fn(async (_local: string, _listener: BusListener) => {});
+  const transport = new BusTransport({ open, send: () => {}, close: async () => {} });
+  cleanups.push(() => transport.stop());
+  await transport.start('a', answerPeer);
+  const deliver = (frame: BusMessage['frame']) =>
+    open.mock.calls[0]?.[1].heard({ from: 'b', process: '1', to: null, frame });
+  const [reply, failure] = [ask(transport, 'b'), rejection(ask(transport, 'b'))];
+  deliver({ h: 1 });
+  vi.advanceTimersByTime(4_000);
+  deliver({ a: 0, m: SNAPSHOT });
+  expect(await reply).toEqual(SNAPSHOT);
+  vi.advanceTimersByTime(11_000);
+  expect((await failure).code).toBe('UNREACHABLE');
+});

@@ -1,0 +1,46 @@
+import { once } from 'node:events';
+import { expect, test, vi } from 'vitest';
+import { MessageBudget } from '../../../src/transports/websocket/message-budget.js';
+import { SNAPSHOT } from './http-kit.js';
+import { dialed, introduction, peer } from './websocket-kit.js';
+
+const MIB = 1_048_576;
+const OPTIONS = { bodyLimitBytes: 70_000, pingMs: 600_000 };
+const LONG = 'x'.repeat(69_000);
+
+test('the budget terminates only the largest holder, and ignores its later refunds', () => {
+  const budget = new MessageBudget(MIB);
+  const [small, large] = [{ cut: vi.fn() }, { cut: vi.fn() }];
+  budget.add(small);
+  budget.add(large);
+  budget.charge(large, 64 * MIB);
+  expect(large.cut).not.toHaveBeenCalled();
+  budget.charge(small, MIB);
+  expect(large.cut).toHaveBeenCalledOnce();
+  expect(small.cut).not.toHaveBeenCalled();
+  budget.charge(large, -64 * MIB);
+  budget.charge(small, 64 * MIB);
+  expect(small.cut).toHaveBeenCalledOnce();
+});
+
+test.each([
+  ['incomplete', false],
+  ['unparsed', true],
+])('%s messages share one limit, and a peer is still served', async (_, fin) => {
+  const [a, b] = [await peer(OPTIONS), await peer(OPTIONS)];
+  await a.ask(b.ip);
+  vi.spyOn(MessageBudget.prototype, 'enqueueParse').mockImplementation(() => {});
+  const clients = await Promise.all(
+    Array.from({ length: 66 }, (_, at) => dialed(b.ip, introduction(b.ip, `client-${at}`))),
+  );
+  for (const { socket } of clients) socket.send(JSON.stringify({ m: LONG }), { fin });
+  const [code] = await Promise.any(clients.map(({ socket }) => once(socket, 'close')));
+  expect(code).toBe(1006);
+  expect(await a.ask(b.ip)).toEqual(SNAPSHOT);
+});
+
+test('handled messages free their share of the budget', async () => {
+  const reply = { ...SNAPSHOT, voteFor: LONG };
+  const [a, b] = [await peer(OPTIONS), await peer(OPTIONS, async () => reply)];
+  for (let sent = 0; sent < 70; sent++) expect(await a.ask(b.ip, { type: 'read', key: LONG })).toEqual(reply);
+});
