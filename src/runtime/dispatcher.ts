@@ -12,22 +12,22 @@ import type { RpcClient } from './rpc-client.js';
 const debug = createDebug('raftbeat:node');
 
 /** Called when the core has the outcome of a request, with null or with the reason why there is no answer. */
-type Over = (error: RaftError | null) => void;
+type OnSettled = (error: RaftError | null) => void;
 
 /** Sends the requests of a core to other peers, and hands each answer, or its absence, back to the core. */
 export class Dispatcher {
   readonly #mailbox: Mailbox;
-  readonly #requests: RpcClient;
+  readonly #rpc: RpcClient;
   /** The peers whose answers this one waits for while its store is empty. */
-  readonly #questioned = new Set<string>();
+  readonly #pendingStateRequests = new Set<string>();
   /** The changes of Nacos data that wait until a peer has answered the one before them. */
-  readonly #changes = new Map<string, RaftRequest[]>();
+  readonly #nacosQueues = new Map<string, RaftRequest[]>();
   /** The outcome of the last order to take over: null, or the reason why the other peer did not accept it. */
   transfer: Promise<RaftError | null> = Promise.resolve(null);
 
   constructor(mailbox: Mailbox, requests: RpcClient) {
     this.#mailbox = mailbox;
-    this.#requests = requests;
+    this.#rpc = requests;
   }
 
   /** Sends a request, and hands over each answer. */
@@ -38,10 +38,10 @@ export class Dispatcher {
         for (const ip of to) this.#sendInOrder(ip, request);
         break;
       case 'transfer':
-        this.transfer = new Promise((resolve) => this.#ask(to, request, resolve));
+        this.transfer = new Promise((resolve) => this.#dispatch(to, request, resolve));
         break;
       default:
-        this.#ask(to, request);
+        this.#dispatch(to, request);
     }
   }
 
@@ -51,18 +51,18 @@ export class Dispatcher {
    */
   fetchPeer({ from, id }: FetchPeerOutput): void {
     if (id === undefined) {
-      this.#ask([from], { type: 'peer' });
+      this.#dispatch([from], { type: 'peer' });
       return;
     }
-    if (this.#questioned.has(from)) return;
-    this.#questioned.add(from);
-    const over = (): void => {
-      this.#questioned.delete(from);
+    if (this.#pendingStateRequests.has(from)) return;
+    this.#pendingStateRequests.add(from);
+    const onSettled = (): void => {
+      this.#pendingStateRequests.delete(from);
     };
-    this.#ask(
+    this.#dispatch(
       [from],
       { type: 'peer', id, sender: this.#mailbox.core.peers.self.ip },
-      over,
+      onSettled,
       4 * this.#mailbox.core.timing.leaderTimeoutMs,
     );
   }
@@ -72,31 +72,36 @@ export class Dispatcher {
    * overtaken. Its term then stays behind for good, and an outdated leader can win and delete what others have accepted.
    */
   #sendInOrder(to: string, change: RaftRequest): void {
-    const waiting = this.#changes.get(to);
+    const waiting = this.#nacosQueues.get(to);
     if (waiting !== undefined) {
       waiting.push(change);
       return;
     }
-    this.#changes.set(to, []);
+    this.#nacosQueues.set(to, []);
     this.#sendChange(to, change);
   }
 
   #sendChange(to: string, change: RaftRequest): void {
-    this.#ask([to], change, (error) => {
+    this.#dispatch([to], change, (error) => {
       // A silent peer would hold up each of them for a whole timeout. The next beat brings what it missed.
       const isSilent = error?.code === 'TIMEOUT' || error?.code === 'NOT_RUNNING';
-      const next = isSilent ? undefined : this.#changes.get(to)?.shift();
-      if (next === undefined) this.#changes.delete(to);
+      const next = isSilent ? undefined : this.#nacosQueues.get(to)?.shift();
+      if (next === undefined) this.#nacosQueues.delete(to);
       else this.#sendChange(to, next);
     });
   }
 
   /** If the request is a beat for all others without data, publishes it. */
-  #ask(to: readonly string[], request: RaftRequest, over: Over = () => {}, deadlineMs?: number): void {
+  #dispatch(
+    to: readonly string[],
+    request: RaftRequest,
+    onSettled: OnSettled = () => {},
+    deadlineMs?: number,
+  ): void {
     const failed = (cause: unknown, ip: string): void => {
       const error = failureOf(cause);
       debug('%s to %s failed: %s %s', request.type, ip, error.code, error.message);
-      const reported = (): void => over(error);
+      const reported = (): void => onSettled(error);
       this.#mailbox.deliver((core, now) => core.requestFailed(ip, request, error, now), reported, reported);
     };
     const answered = (reply: unknown, from: string): void => {
@@ -109,14 +114,14 @@ export class Dispatcher {
       }
       this.#mailbox.deliver(
         input,
-        () => over(null),
+        () => onSettled(null),
         (cause) => failed(cause, from),
       );
     };
     const isSteady = request.type === 'beat' && (request.data?.batches ?? []).length === 0;
     const isForAll = to.length > 1 && to.length === this.#mailbox.core.peers.others.length;
-    if (isSteady && isForAll) this.#requests.publish(to, request, answered, failed);
-    else this.#requests.begin(to, request, answered, failed, deadlineMs);
+    if (isSteady && isForAll) this.#rpc.publish(to, request, answered, failed);
+    else this.#rpc.begin(to, request, answered, failed, deadlineMs);
   }
 }
 

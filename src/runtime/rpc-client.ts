@@ -7,7 +7,7 @@ import { reasonOf } from './reason.js';
 import type { Transport } from './transport.js';
 
 /** How many peers share a signal. Node warns when it has more than ten listeners, and a transport may add two for each request. */
-const MAX_SHARING = 5;
+const MAX_PEERS_PER_SIGNAL = 5;
 
 /** Sends requests to other peers, each with a deadline. Whatever the transport does, each request ends exactly once. */
 export class RpcClient {
@@ -17,7 +17,7 @@ export class RpcClient {
   readonly #traffic: Traffic;
   readonly #members: () => readonly string[];
   /** Peers that do not know this one. Requests to them carry its list of members, so that they can report the difference. */
-  readonly #estranged = new Set<string>();
+  readonly #unlistedBy = new Set<string>();
   readonly #open = new Set<OpenRequest>();
 
   /**
@@ -53,39 +53,44 @@ export class RpcClient {
   begin(
     to: readonly string[],
     request: RaftRequest,
-    answered: Answered,
-    failed: Failed,
+    answered: ReplyCallback,
+    failed: FailureCallback,
     deadlineMs: number = this.#deadlineMs,
   ): void {
     const sent = withFormat(request);
-    for (let at = 0; at < to.length; at += MAX_SHARING) {
-      const some = to.slice(at, at + MAX_SHARING);
+    for (let at = 0; at < to.length; at += MAX_PEERS_PER_SIGNAL) {
+      const some = to.slice(at, at + MAX_PEERS_PER_SIGNAL);
       const open = new OpenRequest(some, request.type, this.#clock.now(), answered, failed);
-      this.#wait(open, deadlineMs);
+      this.#startDeadline(open, deadlineMs);
       for (const ip of some) {
-        const whole = this.#estranged.has(ip) ? { ...sent, members: this.#members() } : sent;
-        void this.#ask(ip, whole, open);
+        const whole = this.#unlistedBy.has(ip) ? { ...sent, members: this.#members() } : sent;
+        void this.#send(ip, whole, open);
       }
     }
   }
 
   /** Does the same as `begin`, but publishes the request once for all, if the transport can do that. */
-  publish(to: readonly string[], request: RaftRequest, answered: Answered, failed: Failed): void {
+  publish(
+    to: readonly string[],
+    request: RaftRequest,
+    answered: ReplyCallback,
+    failed: FailureCallback,
+  ): void {
     if (this.#transport.broadcast === undefined) {
       this.begin(to, request, answered, failed);
       return;
     }
     const open = new OpenRequest(to, request.type, this.#clock.now(), answered, failed);
-    this.#wait(open, this.#deadlineMs);
-    const heard = (from: string, reply: unknown): void => {
-      this.#answered(open, from, reply);
+    this.#startDeadline(open, this.#deadlineMs);
+    const onReply = (from: string, reply: unknown): void => {
+      this.#onReply(open, from, reply);
       // The transport waits for answers until then.
-      if (open.silent.size === 0) open.abort(ANSWERED);
+      if (open.pending.size === 0) open.abort(ANSWERED);
     };
     try {
-      this.#transport.broadcast(to, withFormat(request), { signal: open.signal, answered: heard });
+      this.#transport.broadcast(to, withFormat(request), { signal: open.signal, answered: onReply });
     } catch (cause) {
-      for (const ip of to) this.#failed(open, ip, cause);
+      for (const ip of to) this.#onFailure(open, ip, cause);
     }
   }
 
@@ -93,7 +98,7 @@ export class RpcClient {
     for (const open of [...this.#open]) this.#abort(open, () => error);
   }
 
-  #wait(open: OpenRequest, deadlineMs: number): void {
+  #startDeadline(open: OpenRequest, deadlineMs: number): void {
     const late = (ip: string): RaftError =>
       new RaftError('TIMEOUT', `no answer from ${ip} within ${deadlineMs} ms`, { ip });
     // A timer of more than MAX_MS would fire at once.
@@ -103,33 +108,33 @@ export class RpcClient {
   }
 
   #abort(open: OpenRequest, errorFor: (ip: string) => RaftError): void {
-    const silent = [...open.silent];
-    const errors = silent.map(errorFor);
+    const pending = [...open.pending];
+    const errors = pending.map(errorFor);
     open.abort(errors[0]);
-    for (const [at, ip] of silent.entries()) this.#failed(open, ip, errors[at]);
+    for (const [at, ip] of pending.entries()) this.#onFailure(open, ip, errors[at]);
   }
 
-  async #ask(to: string, request: RaftRequest, open: OpenRequest): Promise<void> {
+  async #send(to: string, request: RaftRequest, open: OpenRequest): Promise<void> {
     let reply: unknown;
     try {
       reply = await this.#transport.request(to, request, { signal: open.signal });
     } catch (cause) {
-      this.#failed(open, to, cause);
+      this.#onFailure(open, to, cause);
       return;
     }
-    this.#answered(open, to, reply);
+    this.#onReply(open, to, reply);
   }
 
-  #answered(open: OpenRequest, from: string, reply: unknown): void {
-    if (!this.#settles(open, from)) return;
-    if (saysUnlisted(reply)) this.#estranged.add(from);
-    else if (this.#estranged.size > 0) this.#estranged.delete(from);
+  #onReply(open: OpenRequest, from: string, reply: unknown): void {
+    if (!this.#settle(open, from)) return;
+    if (saysUnlisted(reply)) this.#unlistedBy.add(from);
+    else if (this.#unlistedBy.size > 0) this.#unlistedBy.delete(from);
     this.#traffic.answered(from, open.type, reply, open.sentAt, this.#clock.now());
     open.answered(reply, from);
   }
 
-  #failed(open: OpenRequest, to: string, cause: unknown): void {
-    if (!this.#settles(open, to)) return;
+  #onFailure(open: OpenRequest, to: string, cause: unknown): void {
+    if (!this.#settle(open, to)) return;
     const error =
       cause instanceof RaftError
         ? cause
@@ -139,9 +144,9 @@ export class RpcClient {
   }
 
   /** Notes the outcome for `ip`. Returns false if it had one before: then this one comes too late. */
-  #settles(open: OpenRequest, ip: string): boolean {
-    if (!open.silent.delete(ip)) return false;
-    if (open.silent.size === 0) {
+  #settle(open: OpenRequest, ip: string): boolean {
+    if (!open.pending.delete(ip)) return false;
+    if (open.pending.size === 0) {
       open.cancelTimer();
       this.#open.delete(open);
     }
@@ -155,10 +160,10 @@ function withFormat(request: RaftRequest): RaftRequest & { readonly v: number } 
 }
 
 /** Called with the answer of the peer `from`, unchecked. */
-type Answered = (reply: unknown, from: string) => void;
+type ReplyCallback = (reply: unknown, from: string) => void;
 
 /** Called with the reason why there is no answer from the peer `to`. */
-type Failed = (error: RaftError, to: string) => void;
+type FailureCallback = (error: RaftError, to: string) => void;
 
 /** The reason of the signal when all answers to a publication are there. */
 const ANSWERED = new RaftError('ABORTED', 'all have answered');
@@ -167,21 +172,21 @@ const ANSWERED = new RaftError('ABORTED', 'all have answered');
 class OpenRequest {
   readonly type: RaftRequest['type'];
   readonly sentAt: number;
-  readonly answered: Answered;
-  readonly failed: Failed;
+  readonly answered: ReplyCallback;
+  readonly failed: FailureCallback;
   cancelTimer: () => void = () => {};
   /** The peers that have neither answered nor failed yet. */
-  readonly silent: Set<string>;
+  readonly pending: Set<string>;
   readonly #controller = new AbortController();
 
   constructor(
     to: readonly string[],
     type: RaftRequest['type'],
     sentAt: number,
-    answered: Answered,
-    failed: Failed,
+    answered: ReplyCallback,
+    failed: FailureCallback,
   ) {
-    this.silent = new Set(to);
+    this.pending = new Set(to);
     this.type = type;
     this.sentAt = sentAt;
     this.answered = answered;

@@ -3,7 +3,7 @@
 import { checkOption, RaftError } from '../core/errors.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import { parsed } from '../wire/parse-json.js';
-import { soleOf, subscribed, wellFormed } from './shared/broker.js';
+import { soleRecipient, subscribed, wellFormed } from './shared/broker.js';
 import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
 
 /** The options of a {@link NatsTransport}. */
@@ -98,7 +98,7 @@ class NatsBus implements Bus {
 
   send(message: BusMessage): void {
     const text = JSON.stringify(message);
-    const sole = soleOf(message);
+    const sole = soleRecipient(message);
     if (Buffer.byteLength(text) > (this.#connection.info?.max_payload ?? Infinity))
       throw new RaftError('TOO_LARGE', 'the message is larger than what the broker accepts');
     try {

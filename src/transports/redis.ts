@@ -6,7 +6,7 @@ import { checkOption, RaftError } from '../core/errors.js';
 import { reasonOf } from '../runtime/reason.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import { parsed } from '../wire/parse-json.js';
-import { soleOf, subscribed, wellFormed } from './shared/broker.js';
+import { soleRecipient, subscribed, wellFormed } from './shared/broker.js';
 import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
 
 /** How often a peer publishes a message to itself, in ms, and how many of them in a row may be lost before it reconnects. */
@@ -137,7 +137,7 @@ class RedisBus implements Bus {
 
   send(message: BusMessage): void {
     const text = JSON.stringify(message);
-    const sole = soleOf(message);
+    const sole = soleRecipient(message);
     const published = this.#publish(sole === null ? `${this.#channel}:all` : this.#channelOf(sole), text);
     if (sole !== null) void published.then((isHeard) => isHeard || this.#unheard(sole));
   }

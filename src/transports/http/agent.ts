@@ -9,15 +9,15 @@ import type { Endpoint } from './wire.js';
 /** How long to keep a connection that had no request yet, in ms. A Node server closes it after five seconds. */
 const UNUSED_MS = 4_000;
 
-export interface Asking extends Omit<RequestOptions, keyof Endpoint>, Endpoint {
+export interface PeerRequestOptions extends Omit<RequestOptions, keyof Endpoint>, Endpoint {
   /** Aborted when the request is given up, so that its connection is free for another one. */
-  readonly asker: AbortSignal;
+  readonly requestSignal: AbortSignal;
 }
 
 interface Attempt {
   readonly place: string;
   socket: Socket | null;
-  asker: AbortSignal;
+  requestSignal: AbortSignal;
   connected: (error: Error | null, socket: Duplex) => void;
 }
 
@@ -38,12 +38,17 @@ export class PeerAgent extends Agent {
     setMaxListeners(0, this.#destroyed.signal);
   }
 
-  override createConnection(asking: Asking, connected: Attempt['connected'] = () => {}): undefined {
-    const { host, port, asker } = asking;
+  override createConnection(
+    options: PeerRequestOptions,
+    connected: Attempt['connected'] = () => {},
+  ): undefined {
+    const { host, port, requestSignal } = options;
     const place = this.getName({ host, port });
-    const left = [...this.#attempts].find((attempt) => attempt.place === place && attempt.asker.aborted);
-    const attempt = left ?? { place, socket: null, asker, connected };
-    Object.assign(attempt, { asker, connected });
+    const left = [...this.#attempts].find(
+      (attempt) => attempt.place === place && attempt.requestSignal.aborted,
+    );
+    const attempt = left ?? { place, socket: null, requestSignal, connected };
+    Object.assign(attempt, { requestSignal, connected });
     if (left === undefined) void this.#connect(attempt, { host, port });
     else if (left.socket !== null) this.#handOver(left, left.socket);
   }
@@ -60,7 +65,7 @@ export class PeerAgent extends Agent {
       const socket = await connect(endpoint, this.#tls, this.#destroyed.signal);
       attempt.socket = socket;
       socket.once('close', () => this.#attempts.delete(attempt));
-      if (!attempt.asker.aborted) this.#handOver(attempt, socket);
+      if (!attempt.requestSignal.aborted) this.#handOver(attempt, socket);
       else setTimeout(() => this.#attempts.has(attempt) && socket.destroy(), UNUSED_MS).unref();
     } catch (error) {
       this.#attempts.delete(attempt);

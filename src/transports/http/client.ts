@@ -3,7 +3,7 @@ import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { parseJson } from '../../wire/parse-json.js';
 import { aborted, stopped } from '../shared/rpc-channel.js';
-import { type Asking, PeerAgent } from './agent.js';
+import { PeerAgent, type PeerRequestOptions } from './agent.js';
 import { AUTH_HEADER, type Signature } from './auth.js';
 import { Bodies } from './bodies.js';
 import { foreignReply, unreachable, unreadableReply, unsignedReply } from './client-errors.js';
@@ -135,9 +135,17 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
     if (endpoint === null) throw new RaftError('UNREACHABLE', `${to} has no address host:port`, { ip: to });
     const { host, port } = endpoint;
     const all = { ...headers, 'content-length': Buffer.byteLength(body) };
-    const asking: Asking = { host, port, method, path, headers: all, agent: this.#agent, asker: signal };
+    const options: PeerRequestOptions = {
+      host,
+      port,
+      method,
+      path,
+      headers: all,
+      agent: this.#agent,
+      requestSignal: signal,
+    };
     // Packages such as global-agent patch `http.request` to force their own agent. Ours provides the TLS, so that would send clear text.
-    const request = this.options.tls === null ? http.request(asking) : new http.ClientRequest(asking);
+    const request = this.options.tls === null ? http.request(options) : new http.ClientRequest(options);
     return request.end(body);
   }
 }

@@ -35,7 +35,7 @@ export interface HttpParts {
 }
 
 interface Running extends HttpParts {
-  readonly host: HttpListener | null;
+  readonly listener: HttpListener | null;
   readonly warn: (warning: RaftWarning) => void;
 }
 
@@ -121,9 +121,13 @@ export abstract class BaseHttpTransport implements Transport {
     const onListening = (server: Server): void => this.#warnIfExposed(exposedAddressOfServer(server));
     const { maxHeaderSize } = parts;
     const mounted = { path: this.path, handler: this.handler, upgrade, onListening, maxHeaderSize };
-    const running = { ...parts, warn, host: listenerFor(this.#options, settings.address(local), mounted) };
+    const running = {
+      ...parts,
+      warn,
+      listener: listenerFor(this.#options, settings.address(local), mounted),
+    };
     this.#running = running;
-    const opened = this.#turn.then(() => running.host?.open());
+    const opened = this.#turn.then(() => running.listener?.open());
     this.#turn = opened.catch(() => {});
     try {
       await opened;
@@ -156,7 +160,7 @@ export abstract class BaseHttpTransport implements Transport {
   ): HttpParts;
 
   #checkConnection({ socket }: IncomingMessage): void {
-    if (this.#running?.host === null) this.#warnIfExposed(exposedAddressOfSocket(socket));
+    if (this.#running?.listener === null) this.#warnIfExposed(exposedAddressOfSocket(socket));
   }
 
   #warnIfExposed(address: string | null): void {
@@ -180,10 +184,10 @@ export abstract class BaseHttpTransport implements Transport {
   }
 }
 
-async function shutDown({ host, client, inbound }: Running): Promise<void> {
+async function shutDown({ listener, client, inbound }: Running): Promise<void> {
   client.close();
   const answered = inbound.close();
-  await (host?.close(answered) ?? answered);
+  await (listener?.close(answered) ?? answered);
 }
 
 const NOT_RUNNING: ErrorReply = { code: 'NOT_RUNNING', message: 'this peer does not run' };

@@ -3,10 +3,10 @@ import { reasonOf } from '../../runtime/reason.js';
 import type { BusMessage } from './bus.js';
 
 /** How long to wait for the broker at the start, in ms. */
-const PATIENCE_MS = 5_000;
+const SUBSCRIBE_TIMEOUT_MS = 5_000;
 
 /** Returns the peer that a message is for, or null if it is for several. Those messages go to the channel that all peers listen to. */
-export function soleOf({ to }: BusMessage): string | null {
+export function soleRecipient({ to }: BusMessage): string | null {
   return to?.length === 1 ? (to[0] ?? null) : null;
 }
 
@@ -26,7 +26,10 @@ export async function subscribed(
 ): Promise<void> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`silent for ${PATIENCE_MS} ms`)), PATIENCE_MS);
+    timer = setTimeout(
+      () => reject(new Error(`silent for ${SUBSCRIBE_TIMEOUT_MS} ms`)),
+      SUBSCRIBE_TIMEOUT_MS,
+    );
   });
   try {
     await Promise.race([subscribe(), late]);

@@ -5,7 +5,7 @@ import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../..
 import { type Frame, RpcChannel, stopped } from './rpc-channel.js';
 
 /** How often to check that the peers that were asked are still there, in ms. */
-const LOOK_MS = 250;
+const LIVENESS_CHECK_MS = 250;
 /** After how many silent checks the requests to a peer fail. A peer known to be running may just be busy, so it gets ten seconds. */
 const MAX_SILENT_CHECKS = 2;
 const MAX_SILENT_CHECKS_IF_ALIVE = 40;
@@ -50,7 +50,7 @@ interface Running {
   readonly receive: Receive;
   readonly failed: (error: RaftError) => void;
   /** Whether it was reported that another process has the name of this peer. */
-  isDoubled: boolean;
+  hasReportedDuplicate: boolean;
   readonly peers: Map<string, BusPeer>;
   /** How other peers spell their own names: over a broker only that spelling reaches them. */
   readonly names: Map<string, string>;
@@ -58,13 +58,13 @@ interface Running {
   readonly alive: Set<string>;
   /** The listeners for answers to what was published. */
   readonly published: Map<number, (from: string, reply: unknown) => void>;
-  readonly looker: ReturnType<typeof setInterval>;
+  readonly livenessTimer: ReturnType<typeof setInterval>;
 }
 
 /** Carries requests over a medium that can only send messages. */
 export class BusTransport implements Transport {
   readonly #bus: Bus;
-  readonly #tellsGone: boolean;
+  readonly #detectsDisconnect: boolean;
   #running: Running | null = null;
   /** Resolves when the last start or stop has ended, so that they do not overlap. */
   #turn: Promise<void> = Promise.resolve();
@@ -73,10 +73,10 @@ export class BusTransport implements Transport {
   /** The process numbers of all starts: messages of an earlier start may still arrive. */
   readonly #processes = new Set<string>();
 
-  /** @param tellsGone whether the bus sends `end` for a peer whose process has ended */
-  constructor(bus: Bus, tellsGone = false) {
+  /** @param detectsDisconnect whether the bus sends `end` for a peer whose process has ended */
+  constructor(bus: Bus, detectsDisconnect = false) {
     this.#bus = bus;
-    this.#tellsGone = tellsGone;
+    this.#detectsDisconnect = detectsDisconnect;
   }
 
   get maxRequestBytes(): number | undefined {
@@ -91,18 +91,18 @@ export class BusTransport implements Transport {
     if (this.#running !== null)
       throw new RaftError('INVALID_STATE', 'this transport is in use: give each node its own');
     const process = String(crypto.getRandomValues(new Uint32Array(2)));
-    const looker = setInterval(() => this.#look(), LOOK_MS);
+    const livenessTimer = setInterval(() => this.#checkLiveness(), LIVENESS_CHECK_MS);
     const running: Running = {
       local,
       process,
       receive,
       failed,
-      isDoubled: false,
+      hasReportedDuplicate: false,
       peers: new Map(),
       names: new Map(),
       alive: new Set(),
       published: new Map(),
-      looker,
+      livenessTimer,
     };
     this.#running = running;
     this.#processes.add(process);
@@ -117,7 +117,7 @@ export class BusTransport implements Transport {
       await opened;
     } catch (error) {
       if (this.#running === running) this.#running = null;
-      forsake(running);
+      rejectPending(running);
       throw error;
     }
     if (this.#running !== running)
@@ -150,7 +150,7 @@ export class BusTransport implements Transport {
     this.#running = null;
     if (running === null) return this.#turn;
     this.#turn = this.#turn.then(() => {
-      forsake(running);
+      rejectPending(running);
       this.#send(running, null, { end: 1 });
       return this.#bus.close();
     });
@@ -168,7 +168,7 @@ export class BusTransport implements Transport {
     const peer = new BusPeer({
       ip,
       receive: running.receive,
-      tellsGone: this.#tellsGone,
+      detectsDisconnect: this.#detectsDisconnect,
       // Do not answer after the stop.
       send: (frame) =>
         this.#running === running && this.#send(running, [running.names.get(key) ?? ip], frame),
@@ -182,7 +182,7 @@ export class BusTransport implements Transport {
     if (running === null || !isBusMessage(message)) return;
     const { from, process, to, frame } = message;
     const isOwn = isSameIp(from, running.local);
-    if (isOwn && !this.#processes.has(process)) this.#doubled(running);
+    if (isOwn && !this.#processes.has(process)) this.#reportDuplicate(running);
     if (isOwn || !(to === null || to.some((ip) => isSameIp(ip, running.local)))) return;
     trackSender(running, message);
     const peer = this.#peer(running, from);
@@ -199,9 +199,9 @@ export class BusTransport implements Transport {
   }
 
   /** Reports once that another process has the same name. Also answers that process, so that it reports it, too. */
-  #doubled(running: Running): void {
-    if (running.isDoubled) return;
-    running.isDoubled = true;
+  #reportDuplicate(running: Running): void {
+    if (running.hasReportedDuplicate) return;
+    running.hasReportedDuplicate = true;
     const { local: ip, failed } = running;
     this.#send(running, [ip], { h: 1 });
     const remedy = 'give each member a name of its own, and each cluster its own channel or subject';
@@ -209,12 +209,13 @@ export class BusTransport implements Transport {
   }
 
   /** Forgets peers with whom nothing is under way, because anybody on the bus can use any name. */
-  #look(): void {
+  #checkLiveness(): void {
     if (this.#running === null) return;
     const { peers, names, alive } = this.#running;
     for (const [key, peer] of peers) {
       if (peer.isIdle) peers.delete(key);
-      else if (peer.look(alive.has(key))) this.#send(this.#running, [names.get(key) ?? peer.ip], { p: 1 });
+      else if (peer.checkLiveness(alive.has(key)))
+        this.#send(this.#running, [names.get(key) ?? peer.ip], { p: 1 });
     }
   }
 }
@@ -228,8 +229,8 @@ function trackSender({ names, alive }: Running, { from, frame }: BusMessage): vo
   else alive.delete(key);
 }
 
-function forsake({ looker, peers }: Running): void {
-  clearInterval(looker);
+function rejectPending({ livenessTimer, peers }: Running): void {
+  clearInterval(livenessTimer);
   for (const peer of peers.values()) peer.end(stopped());
 }
 
@@ -237,11 +238,11 @@ function forsake({ looker, peers }: Running): void {
 class BusPeer extends RpcChannel {
   #process: string | null = null;
   /** How many checks have passed since it sent something. */
-  #silentLooks = 0;
+  #silentChecks = 0;
 
   /** It sent something. If that comes from a new process, requests to the former one will not be answered. */
   heard(process: string): void {
-    this.#silentLooks = 0;
+    this.#silentChecks = 0;
     if (this.#process !== null && this.#process !== process) this.ended(this.#process);
     this.#process = process;
   }
@@ -252,14 +253,14 @@ class BusPeer extends RpcChannel {
   }
 
   unheard(): void {
-    this.forsake(unreachable(this.ip));
+    this.rejectPending(unreachable(this.ip));
   }
 
   /** Fails the pending requests of a peer that has been silent for too long. Returns whether to ping it. */
-  look(isAlive: boolean): boolean {
-    this.#silentLooks = this.isWaiting ? this.#silentLooks + 1 : 0;
-    if (this.#silentLooks > (isAlive ? MAX_SILENT_CHECKS_IF_ALIVE : MAX_SILENT_CHECKS)) this.unheard();
-    return this.isWaiting && this.#silentLooks % 2 === 0;
+  checkLiveness(isAlive: boolean): boolean {
+    this.#silentChecks = this.isWaiting ? this.#silentChecks + 1 : 0;
+    if (this.#silentChecks > (isAlive ? MAX_SILENT_CHECKS_IF_ALIVE : MAX_SILENT_CHECKS)) this.unheard();
+    return this.isWaiting && this.#silentChecks % 2 === 0;
   }
 }
 

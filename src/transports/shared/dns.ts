@@ -3,9 +3,9 @@ import { lookup, Resolver } from 'node:dns/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 
 /** How long to wait for a lookup of the system before asking the DNS directly, in ms. */
-const PATIENCE_MS = 1_000;
+const SLOW_LOOKUP_MS = 1_000;
 
-const underWay = new Map<string, Promise<readonly LookupAddress[]>>();
+const pendingLookups = new Map<string, Promise<readonly LookupAddress[]>>();
 
 /**
  * Looks up the addresses of a host. The system runs only two lookups of a process at a time, and a lookup that no DNS server
@@ -15,22 +15,22 @@ const underWay = new Map<string, Promise<readonly LookupAddress[]>>();
  * @throws Error of the system
  */
 export function addressesOf(host: string): Promise<readonly LookupAddress[]> {
-  const known = underWay.get(host);
+  const known = pendingLookups.get(host);
   if (known !== undefined) return known;
   const asked = lookup(host, { all: true });
-  const found = Promise.any([asked, askedDirectly(host, asked)]).catch(() => asked);
-  underWay.set(host, found);
-  asked.catch(() => {}).finally(() => underWay.delete(host));
+  const found = Promise.any([asked, queryDnsIfSlow(host, asked)]).catch(() => asked);
+  pendingLookups.set(host, found);
+  asked.catch(() => {}).finally(() => pendingLookups.delete(host));
   return found;
 }
 
-async function askedDirectly(
+async function queryDnsIfSlow(
   host: string,
   asked: Promise<readonly LookupAddress[]>,
 ): Promise<readonly LookupAddress[]> {
-  const found = await Promise.race([asked, delay(PATIENCE_MS, null, { ref: false })]);
+  const found = await Promise.race([asked, delay(SLOW_LOOKUP_MS, null, { ref: false })]);
   if (found !== null) return found;
-  const resolver = new Resolver({ timeout: PATIENCE_MS, tries: 2 });
+  const resolver = new Resolver({ timeout: SLOW_LOOKUP_MS, tries: 2 });
   const four = resolver.resolve4(host).then((all) => all.map((address) => ({ address, family: 4 })));
   const six = resolver.resolve6(host).then((all) => all.map((address) => ({ address, family: 6 })));
   return Promise.any([four, six]);

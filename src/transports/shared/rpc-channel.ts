@@ -4,7 +4,7 @@ import type { Receive } from '../../runtime/transport.js';
 import type { RaftReply } from '../../wire/replies.js';
 
 /** The most requests of the other side that are handled at a time. A peer has only a few under way. */
-const MAX_SERVED = 1_000;
+const MAX_INBOUND = 1_000;
 
 /** One of three: `q` is the number of a request, `a` that of its reply, and `x` that of a request whose sender no longer waits. */
 export interface Frame {
@@ -20,10 +20,10 @@ export interface RpcChannelOptions {
   /** Sends a frame, if it can. Throws if the frame is too large; refusals that are made here must always fit. */
   readonly send: (frame: Frame) => void;
   /** Whether `end` is called when the other side is gone. */
-  readonly tellsGone: boolean;
+  readonly detectsDisconnect: boolean;
 }
 
-interface Question {
+interface PendingRequest {
   readonly resolve: (reply: unknown) => void;
   readonly reject: (error: RaftError) => void;
   readonly signal: AbortSignal;
@@ -35,9 +35,9 @@ export class RpcChannel {
   /** Called when no request is under way any more, in either direction. */
   onIdle: (() => void) | null = null;
   readonly #options: RpcChannelOptions;
-  readonly #asked = new Map<number, Question>();
+  readonly #pending = new Map<number, PendingRequest>();
   /** The requests that are handled here. Their controllers are aborted when the other side is gone. */
-  readonly #served = new Map<number, AbortController | null>();
+  readonly #inbound = new Map<number, AbortController | null>();
   #nextId = 0;
 
   constructor(options: RpcChannelOptions) {
@@ -49,17 +49,17 @@ export class RpcChannel {
   }
 
   get isWaiting(): boolean {
-    return this.#asked.size > 0;
+    return this.#pending.size > 0;
   }
 
   get isIdle(): boolean {
-    return this.#asked.size === 0 && this.#served.size === 0;
+    return this.#pending.size === 0 && this.#inbound.size === 0;
   }
 
   /**
    * Asks the other side, once.
    *
-   * @throws RaftError `ABORTED` if `signal` is aborted, the error of `send`, or that of `forsake` or `end`
+   * @throws RaftError `ABORTED` if `signal` is aborted, the error of `send`, or that of `rejectPending` or `end`
    */
   ask(request: RaftRequest, signal: AbortSignal): Promise<unknown> {
     return new Promise((resolve, reject) => {
@@ -67,13 +67,13 @@ export class RpcChannel {
       if (signal.aborted) throw aborted(ip, signal.reason);
       const id = this.#nextId++;
       const abort = (): void => {
-        this.#over(id)?.reject(aborted(ip, signal.reason));
+        this.#takePending(id)?.reject(aborted(ip, signal.reason));
         send({ x: id });
-        this.#tellIfIdle();
+        this.#notifyIfIdle();
       };
       send({ q: id, m: request });
       signal.addEventListener('abort', abort);
-      this.#asked.set(id, { resolve, reject, signal, abort });
+      this.#pending.set(id, { resolve, reject, signal, abort });
     });
   }
 
@@ -81,40 +81,40 @@ export class RpcChannel {
   received({ q, a, x, m }: { readonly [K in keyof Frame]: unknown }): void {
     if (isId(q)) this.#serve(q, m);
     else if (isId(a)) {
-      this.#over(a)?.resolve(m);
-      this.#tellIfIdle();
-    } else if (isId(x)) this.#served.get(x)?.abort();
+      this.#takePending(a)?.resolve(m);
+      this.#notifyIfIdle();
+    } else if (isId(x)) this.#inbound.get(x)?.abort();
   }
 
-  forsake(error: RaftError): void {
-    for (const id of this.#asked.keys()) this.#over(id)?.reject(error);
+  rejectPending(error: RaftError): void {
+    for (const id of this.#pending.keys()) this.#takePending(id)?.reject(error);
   }
 
   /** The other side is gone, and receives no more replies. */
   end(error: RaftError): void {
-    for (const gone of this.#served.values()) gone?.abort();
-    this.#served.clear();
-    this.forsake(error);
+    for (const gone of this.#inbound.values()) gone?.abort();
+    this.#inbound.clear();
+    this.rejectPending(error);
   }
 
   /** Nobody waits for the answer to this request any more. */
-  #over(id: number): Question | undefined {
-    const question = this.#asked.get(id);
-    this.#asked.delete(id);
-    question?.signal.removeEventListener('abort', question.abort);
-    return question;
+  #takePending(id: number): PendingRequest | undefined {
+    const pending = this.#pending.get(id);
+    this.#pending.delete(id);
+    pending?.signal.removeEventListener('abort', pending.abort);
+    return pending;
   }
 
   #serve(id: number, request: unknown): void {
-    const { ip, receive, send, tellsGone } = this.#options;
-    if (this.#served.size >= MAX_SERVED || this.#served.has(id)) {
-      const message = `this request, or ${MAX_SERVED} others, are under way already`;
+    const { ip, receive, send, detectsDisconnect } = this.#options;
+    if (this.#inbound.size >= MAX_INBOUND || this.#inbound.has(id)) {
+      const message = `this request, or ${MAX_INBOUND} others, are under way already`;
       send({ a: id, m: { code: 'BUSY', message } });
       return;
     }
     // Signals are expensive, and only this kind of request needs one.
-    const gone = tellsGone && Object(request).type === 'hold' ? new AbortController() : null;
-    this.#served.set(id, gone);
+    const gone = detectsDisconnect && Object(request).type === 'hold' ? new AbortController() : null;
+    this.#inbound.set(id, gone);
     receive(request, ip, gone?.signal).then(
       (reply) => this.#answer(id, reply),
       (cause) => this.#answer(id, { code: 'INTERNAL', message: textOf(cause) }),
@@ -122,16 +122,16 @@ export class RpcChannel {
   }
 
   #answer(id: number, reply: RaftReply): void {
-    if (!this.#served.delete(id)) return;
+    if (!this.#inbound.delete(id)) return;
     try {
       this.#options.send({ a: id, m: reply });
     } catch {
       this.#options.send({ a: id, m: { code: 'TOO_LARGE', message: 'the answer is too large' } });
     }
-    this.#tellIfIdle();
+    this.#notifyIfIdle();
   }
 
-  #tellIfIdle(): void {
+  #notifyIfIdle(): void {
     if (this.onIdle !== null && this.isIdle) this.onIdle();
   }
 }

@@ -53,7 +53,7 @@ export class Link extends RpcChannel {
   readonly #socket: WebSocket;
   readonly #options: LinkOptions;
   /** How many checks have passed since anything came. */
-  #silentLooks = 0;
+  #silentChecks = 0;
   #heardAtOnce = 0;
   /** Handles messages that were read, but came after those. */
   readonly #waiting: (() => void)[] = [];
@@ -63,7 +63,7 @@ export class Link extends RpcChannel {
 
   constructor(socket: WebSocket, options: LinkOptions) {
     const { peer, receive } = options;
-    super({ ip: peer.ip, receive, send: (frame) => this.#send(frame), tellsGone: true });
+    super({ ip: peer.ip, receive, send: (frame) => this.#send(frame), detectsDisconnect: true });
     this.#socket = socket;
     this.#options = options;
     this.peer = peer;
@@ -73,7 +73,7 @@ export class Link extends RpcChannel {
     this.#meterIncoming();
     socket.on('message', (data, isBinary) => this.#inTurn(() => this.#hear(data, isBinary)));
     socket.on('pong', () => {
-      this.#silentLooks = 0;
+      this.#silentChecks = 0;
     });
     let cause: Error | undefined;
     // Every error is followed by 'close'.
@@ -191,7 +191,7 @@ export class Link extends RpcChannel {
   #hear(data: RawData, isBinary: boolean): void {
     // While the connection closes, nothing can be answered. After an error, a message may be missing.
     if (!this.isOpen) return;
-    this.#silentLooks = 0;
+    this.#silentChecks = 0;
     const { seal } = this.#options;
     const text = seal === null ? data.toString() : seal.open(data.toString());
     if (text === null || isBinary) this.#socket.close(PROTOCOL_ERROR);
@@ -253,12 +253,12 @@ export class Link extends RpcChannel {
   }
 
   /** Pings the other end if it was silent for two checks, and ends the connection if it stays silent until the next one. */
-  look(): void {
+  checkLiveness(): void {
     // A paused connection cannot receive a pong.
     if (this.#unparsed.length > 0) return;
-    this.#silentLooks++;
-    if (this.#silentLooks > 2) this.cut();
-    else if (this.#silentLooks === 2 && this.isOpen) this.#socket.ping();
+    this.#silentChecks++;
+    if (this.#silentChecks > 2) this.cut();
+    else if (this.#silentChecks === 2 && this.isOpen) this.#socket.ping();
   }
 
   #endWhenIdle(): void {

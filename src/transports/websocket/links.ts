@@ -31,7 +31,7 @@ export class Links {
   readonly #all = new Set<Link>();
   readonly #stopped = new AbortController();
   readonly #pingMs: number;
-  #looker: NodeJS.Timeout | undefined;
+  #livenessTimer: NodeJS.Timeout | undefined;
 
   /** @param pingMs how often to check that the other ends are still there, in ms */
   constructor(local: string, dial: Dial, pingMs: number) {
@@ -58,10 +58,10 @@ export class Links {
   /** Adds a new connection. It is used as soon as the other end has proven who it is. */
   add(link: Link): void {
     const look = (): void => {
-      for (const each of this.#all) each.look();
+      for (const each of this.#all) each.checkLiveness();
     };
     // After a pause of this process, first read what came meanwhile. Otherwise the other ends would be given up.
-    this.#looker ??= setInterval(() => setImmediate(look), this.#pingMs).unref();
+    this.#livenessTimer ??= setInterval(() => setImmediate(look), this.#pingMs).unref();
     this.#all.add(link);
     link.onEnd = () => {
       this.#all.delete(link);
@@ -88,13 +88,13 @@ export class Links {
   /** Rejects all requests, those under way and those to come. */
   close(): void {
     this.#stopped.abort();
-    for (const link of this.#all) link.forsake(stopped());
+    for (const link of this.#all) link.rejectPending(stopped());
     for (const { waiting } of this.#absent.values()) for (const { reject } of waiting) reject(stopped());
   }
 
   /** Waits a little for open replies; resolves when every connection has ended. */
   async end(): Promise<void> {
-    clearInterval(this.#looker);
+    clearInterval(this.#livenessTimer);
     await Promise.all([...this.#all].map((link) => link.close()));
   }
 

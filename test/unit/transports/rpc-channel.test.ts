@@ -6,18 +6,18 @@ function conversation() {
   const sent: Frame[] = [];
   const idle = vi.fn();
   const send = (frame: Frame) => void sent.push(frame);
-  const talk = new RpcChannel({ ip: 'b', receive: answerPeer, send, tellsGone: true });
+  const talk = new RpcChannel({ ip: 'b', receive: answerPeer, send, detectsDisconnect: true });
   talk.onIdle = idle;
   return { sent, idle, talk };
 }
 
-test('A question that nobody waits for any more is not asked', async () => {
+test('A pending that nobody waits for any more is not asked', async () => {
   const { sent, talk } = conversation();
   expect((await rejection(talk.ask(PEER, AbortSignal.abort()))).code).toBe('ABORTED');
   expect(sent).toEqual([]);
 });
 
-test('When the last question is given up nothing is under way', async () => {
+test('When the last pending is given up nothing is under way', async () => {
   const { sent, idle, talk } = conversation();
   const abort = new AbortController();
   const asked = rejection(talk.ask(PEER, abort.signal));
