@@ -1,5 +1,5 @@
 rule_files:
-  - ../../examples/deployment/alerts.yaml
+  - ../../../examples/deployment/alerts.yaml
 evaluation_interval: 15s
 tests:
   - name: One of two leads until both are down
