@@ -4,7 +4,7 @@ import { FaultyRun } from '../../unit/schedule/property.js';
 
 forbidUnhandledRejections();
 
-test.each(Array.from({ length: 120 }, (_, at) => 5 + at))(
+test.each(Array.from({ length: 120 }, (_, at) => 3 + at))(
   'loses no tick and repeats no recorded success under the faults of seed %d',
   (seed) => new FaultyRun(seed).check(),
 );

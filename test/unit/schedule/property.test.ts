@@ -4,6 +4,6 @@ import { FaultyRun } from './property.js';
 
 forbidUnhandledRejections();
 
-test.each([1, 2, 3, 4])('loses no tick and repeats no recorded success under the faults of seed %d', (seed) =>
+test.each([1, 2])('loses no tick and repeats no recorded success under the faults of seed %d', (seed) =>
   new FaultyRun(seed).check(),
 );
