@@ -14,7 +14,8 @@ import type { Command, Setup } from './schedules/member.js';
 
 const { values } = parseArgs({
   options: {
-    'warm-up': { type: 'string', default: '25' },
+    // V8 compacts the heap once, up to two minutes after a process goes idle. That is a startup cost, not an idle cost.
+    'warm-up': { type: 'string', default: '130' },
     seconds: { type: 'string', default: '60' },
     ticks: { type: 'string', default: '10' },
     json: { type: 'string', default: join(tmpdir(), 'raftbeat-bench-schedules.json') },
