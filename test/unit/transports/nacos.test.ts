@@ -247,7 +247,7 @@ describe('a forwarded request', () => {
     expect((await send(ip, 'POST', `${BASE}/beat`, { body })).status).toBe(200);
     const headers = { 'raftbeat-forwarded': '1' };
     const publish = { body: Buffer.from(JSON.stringify({ key: META, value: { name: 'a' } })), headers };
-    const stopped = 'caused: this peer does not lead; as far as it knows, b:1 does;';
+    const stopped = expect.stringMatching(/^caused: .*not the leader.*b:1;$/);
     expect(await send(ip, 'POST', `${BASE}/datum`, publish)).toMatchObject({ status: 500, text: stopped });
     const removal = `${BASE}/datum?key=${encodeURIComponent(META)}`;
     expect(await send(ip, 'DELETE', removal, { headers })).toMatchObject({ status: 500, text: stopped });
@@ -257,7 +257,7 @@ describe('a forwarded request', () => {
 describe('the transport', () => {
   test('rejects the secret option', () => {
     const options = { secret: 'a secret of some length' } as NacosTransportOptions;
-    expect(() => new NacosTransport(options)).toThrow('secret: expected none');
+    expect(() => new NacosTransport(options)).toThrow('secret: not supported');
   });
 
   test('opens no connection for a heartbeat that was being compressed during close', async () => {
