@@ -94,8 +94,10 @@ export class Watch {
     const { ip, name } = from;
     const { told } = arrival;
     const before = told?.has(this.group) ? told.get(this.group) : this.records.toldBy(name);
-    this.records.told(name, reply, from.stored, before);
-    this.ballots.isIn(name, reply.term);
+    // A node recovering from an empty store relays the highest term it has seen, without having entered it.
+    const term = 'rejoinId' in reply ? 0 : reply.term;
+    this.records.told(name, { term, voteFor: reply.voteFor }, from.stored, before);
+    this.ballots.isIn(name, term);
     if (request.type === 'beat') {
       const { peer, leaderTimeoutMs } = request;
       if (!('learner' in reply)) this.#acknowledges(ip, peer.ip, leaderTimeoutMs, arrival);
