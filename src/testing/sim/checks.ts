@@ -7,6 +7,7 @@
  * peers know one leader in time. L2: a peer raises its term only with a transfer order or a majority of pre-votes, and no vote
  * request unseats a leader. JOB: a job that runs while its peer leads begins no step without the lease, and the next leader is
  * not ordered before the running step ends. ERROR: an assertion failed, or a rejection was not handled.
+ * HEALTH: once the faults have settled, every member's health agrees with the real state.
  *
  * With a registry also (protocol, section 4): COMMIT: a revision names one batch after one other; all peers commit the same
  * batches in one order, none before a majority has saved it; each later leader has them, and nobody removes them. BASE: equal
@@ -29,6 +30,7 @@ export type CheckName =
   | 'LISTEN'
   | 'LINEAR'
   | 'JOB'
+  | 'HEALTH'
   | 'ERROR';
 
 /** A broken rule. */

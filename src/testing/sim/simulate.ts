@@ -4,6 +4,7 @@ import type { CheckName, Violation } from './checks.js';
 import { Clients, type DataReport } from './clients.js';
 import { type DataPlan, disks, drawData } from './data.js';
 import { drawFaults, FAULT_KINDS, type Fault, type FaultKind, rounded } from './faults.js';
+import { checkHealth } from './health.js';
 import type { ClockRates } from './host.js';
 import { inject } from './inject.js';
 import { Operator } from './operator.js';
@@ -207,6 +208,7 @@ async function heal(world: World, clients: Clients | null, from: number, cluster
   const check = clients?.settle();
   await world.runUntil(Math.max(from + HEAL_L * leaderTimeoutMs, settled), look);
   if (!world.isOver) check?.();
+  if (!world.isOver && world.violations.length === 0) checkHealth(world);
   if (!world.isOver) checkReadmitted(world);
   return Math.max(...views.map(({ since }) => since)) - from;
 }

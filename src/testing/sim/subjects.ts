@@ -4,6 +4,7 @@ import type { RaftNodeOptions } from '../../node/options.js';
 import type { Published, WriteOptions } from '../../node/registry/client.js';
 import type { Datum, DatumListener, KeyPattern } from '../../node/registry/watchers.js';
 import type { LeaderContext } from '../../runtime/jobs/job-runner.js';
+import type { Health } from '../../wire/metrics-reply.js';
 
 /** The part of a peer that the simulator uses: of a node, or of one group of a host. */
 export interface SimPeer {
@@ -21,6 +22,7 @@ export interface SimPeer {
 export interface SimRunner {
   start(): Promise<void>;
   stop(): Promise<void>;
+  metrics?(): { readonly ip: string; readonly health?: Partial<Health> };
   // biome-ignore lint/suspicious/noExplicitAny: the events of RaftNode, whichever build it comes from
   on(name: any, listener: (event: any) => void): unknown;
 }

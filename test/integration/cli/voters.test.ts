@@ -1,0 +1,128 @@
+import { MemoryStore, RaftNode, type RaftNodeOptions } from 'raftbeat';
+import { RaftHost } from 'raftbeat/host';
+import { HttpTransport } from 'raftbeat/http';
+import { expect, test } from 'vitest';
+import { voterProblems } from '../../../src/cli/voters.js';
+import { decodeVotingStatus } from '../../../src/wire/voting-status.js';
+import { Previous } from '../../compat/upgrades/previous.js';
+import { freeAddresses } from '../../unit/transports/ports.js';
+import { cleanups, raftbeat } from './kit.js';
+
+const leaderTimeoutMs = 2_000;
+const exitCode = async (...args: string[]) => (await raftbeat(['state', ...args])).code;
+const eventually = <T>(read: () => T) => expect.poll(read, { timeout: 50_000, interval: 500 });
+
+async function start(
+  options: RaftNodeOptions,
+  Node = RaftNode,
+  Transport = HttpTransport,
+): Promise<RaftNode> {
+  const node = new Node({ leaderTimeoutMs, transport: new Transport(), ...options });
+  cleanups.push(() => node.stop());
+  await node.start();
+  return node;
+}
+
+test.each([
+  ['current', 'current'],
+  ['released', 'current'],
+  ['current', 'released'],
+])('with a %s leader, a wiped %s voter fails --voters but not plain state', async (ofLeader, ofWiped) => {
+  using previous = new Previous();
+  const { RaftNode: OldNode } = await previous.import<typeof import('raftbeat')>('.');
+  const { HttpTransport: OldTransport } = await previous.import<typeof import('raftbeat/http')>('./http');
+  const [a = '', b = '', c = ''] = await freeAddresses(3);
+  const shared = { members: [a, b, { ip: c, priority: 0 }], registry: true };
+  const run = (ip: string, version: string) =>
+    version === 'current'
+      ? start({ ...shared, ip, readmit: false })
+      : start({ ...shared, ip }, OldNode, OldTransport);
+  const [node, , victim] = await Promise.all([run(a, ofLeader), run(b, ofLeader), run(c, ofWiped)]);
+  await victim.waitForLeader();
+  await eventually(() => exitCode('--voters', a)).toBe(0);
+  await node.publish('key', 1);
+
+  await victim.stop();
+  await (await run(c, ofWiped)).waitForLeader();
+  await eventually(() => exitCode(`${a}, ${b},${c},`)).toBe(0);
+  expect(await raftbeat(['state', '--voters', a])).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining(`${c} cannot vote`),
+  });
+
+  await node.removePeer(c);
+  await node.addPeer(c);
+  await eventually(() => node.promote(c)).toBeUndefined();
+  await eventually(() => exitCode('--voters', a)).toBe(0);
+});
+
+test('--voters ignores a stopped observer, but waits for a stopped voter and its startup wait', async () => {
+  const [a = '', b = '', c = '', d = ''] = await freeAddresses(4);
+  const members = [a, b, { ip: c, priority: 0 }, { ip: d, observer: true }];
+  const store = new MemoryStore();
+  const [, , voter] = await Promise.all([
+    start({ ip: a, members }),
+    start({ ip: b, members }),
+    start({ ip: c, members, store }),
+  ]);
+  await voter.waitForLeader();
+  await eventually(() => exitCode('--voters', a)).toBe(0);
+  await voter.stop();
+  expect([await exitCode('--voters', a), await exitCode(a), await exitCode('--local', c)]).toEqual([1, 1, 1]);
+  await eventually(() => exitCode('--local', a)).toBe(0);
+  await (await start({ ip: c, members, store, leaderTimeoutMs: 600_000 })).waitForLeader();
+  expect(await raftbeat(['state', '--voters', a])).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining(`${c} is in its startup wait`),
+  });
+});
+
+test('--voters gates hosts of groups', async () => {
+  const members = await freeAddresses(3);
+  const hosts = members.map(
+    (ip) => new RaftHost({ ip, members, leaderTimeoutMs, transport: new HttpTransport() }),
+  );
+  cleanups.push(() => Promise.all(hosts.map((host) => host.stop())));
+  await Promise.all(hosts.map((host) => host.start()));
+  await Promise.all(hosts.map((host) => host.group('jobs').waitForLeader()));
+  await eventually(() => exitCode('--voters', `${members[0]}`)).toBe(0);
+  await hosts[2]?.stop();
+  expect(await exitCode('--voters', `${members[0]}`)).toBe(1);
+});
+
+test('members --list needs no leader, registry or secret', async () => {
+  const [a = '', b = '', c = ''] = await freeAddresses(3);
+  const node = await start({ ip: a, members: [a, { ip: b, priority: 0 }, { ip: c, observer: true }] });
+  const { stdout } = await raftbeat(['members', a, '--list']);
+  expect(
+    stdout
+      .trim()
+      .split('\n')
+      .slice(1)
+      .map((row) => row.split(/ +/)),
+  ).toEqual([
+    [a, 'voter', '1'],
+    [b, 'voter', '0'],
+    [c, 'observer', '1'],
+  ]);
+  expect(JSON.parse((await raftbeat(['members', a, '--list', '--json'])).stdout)).toEqual({
+    members: node.members,
+  });
+  expect(await raftbeat(['members', a, '--list', '--remove', b])).toMatchObject({ code: 2 });
+});
+
+test.each<[string, readonly object[]]>([
+  ['no member responded', []],
+  ['b did not respond', [{ ip: 'a', peers: [{ ip: 'a' }, { ip: 'b' }] }]],
+  ['its store is empty', [{ ip: 'a', rejoining: true }]],
+  ['no leader in 2 of its groups', [{ ip: 'a', groups: 3, leaderless: 2 }]],
+  [
+    'b does not count',
+    [
+      { ip: 'a', leader: 'a', health: { ok: false, text: 'x', missing: [], nonVoting: ['B'] } },
+      { ip: 'b', votes: true },
+    ],
+  ],
+])('the gate stays closed: %s', (problem, replies) => {
+  expect(voterProblems(replies.map(decodeVotingStatus))).toEqual([expect.stringContaining(problem)]);
+});
