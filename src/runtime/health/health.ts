@@ -183,7 +183,9 @@ function adviseRestart({ self, isHost }: ClusterView, { voters }: Votes): readon
   const down = idsOf(voters.filter(isUnreachable));
   const start = down.length === 0 ? [] : [`Start or reconnect ${down.join(', ')}`];
   const recover = down.length === 0 ? [] : [`If a quorum is permanently lost, ${RECOVER}`];
-  if (self.noVote !== 'emptyStore') return [...start, ...recover];
+  // Suggesting bootstrap beside a cluster that already exists would invite a second one.
+  const mayBeNew = voters.every((voter) => voter.noVote === 'emptyStore' || isUnreachable(voter));
+  if (!mayBeNew) return [...start, ...recover];
   const firstStart = isHost
     ? 'A new group must be opened on every host'
     : 'A new cluster needs every member running';

@@ -113,14 +113,18 @@ test('members --list needs no leader, registry or secret', async () => {
 
 test.each<[string, readonly object[]]>([
   ['no member responded', []],
+  ['does not report its members', [{ ip: 'a', groups: 3, leads: 1 }]],
   ['b did not respond', [{ ip: 'a', peers: [{ ip: 'a' }, { ip: 'b' }] }]],
-  ['its store is empty', [{ ip: 'a', rejoining: true }]],
-  ['no leader in 2 of its groups', [{ ip: 'a', groups: 3, leaderless: 2 }]],
+  ['its store is empty', [{ ip: 'a', peers: [{ ip: 'a' }], rejoining: true }]],
+  [
+    'no leader in 2 of its groups',
+    [{ ip: 'a', members: [{ ip: 'a', priority: 1, observer: false }], groups: 3, leaderless: 2 }],
+  ],
   [
     'b does not count',
     [
       { ip: 'a', leader: 'a', health: { ok: false, text: 'x', missing: [], nonVoting: ['B'] } },
-      { ip: 'b', votes: true },
+      { ip: 'b', votes: true, peers: [{ ip: 'a' }, { ip: 'b' }] },
     ],
   ],
 ])('the gate stays closed: %s', (problem, replies) => {

@@ -434,6 +434,6 @@ function expectValid(request: unknown, reply: RaftReply): void {
   else if (type === 'metrics') expect(sent).toMatchObject({ isRunning: true, received: expect.any(Object) });
   else
     expect(Object.keys(sent).filter((key) => !['leaseMs', 'health', 'startupWaitMs'].includes(key))).toEqual([
-      ...['ip', 'state', 'term', 'leader', 'isLeader', 'rejoining', 'votes', 'peers'],
+      ...['ip', 'state', 'term', 'leader', 'isLeader', 'rejoining', 'votes', 'peers', 'members'],
     ]);
 }

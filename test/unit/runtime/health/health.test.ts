@@ -115,6 +115,20 @@ describe('without a leader', () => {
   });
 });
 
+test.each([
+  [down('b'), true],
+  [down('b', 'UNAUTHORIZED'), false],
+  [down('b', 'UNKNOWN_PEER'), false],
+  [up('b'), false],
+])('suggests bootstrap only if the cluster may be new (%#)', (peer, isSuggested) => {
+  const { text } = assess({
+    role: 'leaderless',
+    self: up('a', { noVote: 'emptyStore' }),
+    peers: [peer, down('c')],
+  });
+  expect(text.includes('bootstrap')).toBe(isSuggested);
+});
+
 describe('with a registry', () => {
   const health = ({ node }: Peer) => node.metrics().health;
 
