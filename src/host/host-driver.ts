@@ -10,7 +10,7 @@ import { newHostTime } from '../runtime/clock.js';
 import { Alarm } from '../runtime/deadline-timer.js';
 import { createDebug } from '../runtime/debug/debug.js';
 import { failureOf, notRunning } from '../runtime/errors.js';
-import type { Counts } from '../runtime/health/counters.js';
+import type { Counters } from '../runtime/health/counters.js';
 import { redactJobErrors } from '../runtime/health/health.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
 import type { Input } from '../runtime/mailbox.js';
@@ -53,7 +53,7 @@ export class HostDriver implements RunningHost {
   readonly monitor: HealthMonitor;
   /** When this host last went from leading no group to leading one. */
   leadingSince = 0;
-  readonly #counts: Counts;
+  readonly #counts: Counters;
   readonly #metrics: () => HostMetrics;
   readonly #failed: (error: RaftError) => void;
   readonly #outboxes: ReadonlyMap<string, Outbox>;
@@ -75,7 +75,7 @@ export class HostDriver implements RunningHost {
   /** @param failed called when a save or an assertion failed; the driver has stopped */
   constructor(
     options: ResolvedHostOptions,
-    counts: Counts,
+    counts: Counters,
     monitor: HealthMonitor,
     metrics: () => HostMetrics,
     failed: (error: RaftError) => void,
@@ -95,7 +95,7 @@ export class HostDriver implements RunningHost {
       counts.traffic,
       () => members.ips,
     );
-    this.saveBatcher = new SaveBatcher({ save: (states) => counts.saving(() => store.save(states)) });
+    this.saveBatcher = new SaveBatcher({ save: (states) => counts.timeSave(() => store.save(states)) });
     const others = members.ips.filter((one) => one !== ip);
     this.#outboxes = new Map(others.map((other) => [other, new Outbox(other, this)]));
     this.heartbeats = new CoalescedHeartbeats(this, others);

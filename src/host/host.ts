@@ -8,7 +8,7 @@ import type { StoredState } from '../core/outputs.js';
 import { detached } from '../runtime/async-context.js';
 import { notRunning } from '../runtime/errors.js';
 import { ExitSignals } from '../runtime/exit-signals.js';
-import { Counts } from '../runtime/health/counters.js';
+import { Counters } from '../runtime/health/counters.js';
 import { HealthMonitor } from '../runtime/health/monitor.js';
 import { Reporter } from '../runtime/health/reporter.js';
 import { emptyStoreText, noMembersText, type RaftWarning } from '../runtime/health/warnings.js';
@@ -58,7 +58,7 @@ export interface GroupOptions {
  */
 export class RaftHost extends Emitter<RaftHostEvents> {
   readonly #options: ResolvedHostOptions;
-  readonly #counts: Counts;
+  readonly #counts: Counters;
   readonly #groupHost: GroupHost;
   readonly #groups = new Map<string, RaftGroup>();
   readonly #departures = new Map<RaftGroup, Departure>();
@@ -76,7 +76,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     this.#options = resolveHostOptions(options);
     this.#lifecycle = new Lifecycle(new ExitSignals(this.#options.stopOnSignals, () => this.stop()));
     const { ip, clock } = this.#options;
-    this.#counts = new Counts(ip, clock);
+    this.#counts = new Counters(ip, clock);
     this.#reporter = new Reporter(this.#options);
     this.#groupHost = {
       ip,
@@ -174,7 +174,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     name: Name,
     ...args: Parameters<EventEmitter.EventListener<RaftHostEvents, Name>>
   ): boolean {
-    if (name === 'error') this.#counts.told('error', args[0]);
+    if (name === 'error') this.#counts.onEvent('error', args[0]);
     if (name === 'error' || name === 'warning')
       this.#reporter.report(name, args[0], this.listenerCount(name) > 0);
     return detached(() => super.emit(name, ...args));
@@ -224,7 +224,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   #onGroupEvent(group: RaftGroup, name: keyof RaftEvents, event: unknown): void {
-    this.#counts.told(name, event);
+    this.#counts.onEvent(name, event);
     if ((name === 'makeLeader' || name === 'leaderLost') && this.#driver?.replicas.has(group.name))
       this.#driver.monitor.setLeaderless(name === 'leaderLost', group.name);
     const hasErrorListener = group.listenerCount('error') + this.listenerCount('error') > 0;

@@ -1,5 +1,5 @@
 import type { Member } from '../core/membership.js';
-import type { Counts } from '../runtime/health/counters.js';
+import type { Counters } from '../runtime/health/counters.js';
 import { type ClusterView, stoppedHealth } from '../runtime/health/health.js';
 import type { NoVoteReason } from '../runtime/health/member-status.js';
 import type { Health, HostMetrics, JobFault, LinkMetrics } from '../wire/metrics-reply.js';
@@ -11,7 +11,7 @@ const MAX_NAMED_GROUPS = 3;
 
 export interface HostState {
   readonly options: ResolvedHostOptions;
-  readonly counts: Counts;
+  readonly counts: Counters;
   readonly driver: HostDriver | null;
   readonly groups: number;
   readonly jobFaults: readonly JobFault[];

@@ -13,7 +13,7 @@ import { Alarm } from '../runtime/deadline-timer.js';
 import { createDebug } from '../runtime/debug/debug.js';
 import { Dispatcher } from '../runtime/dispatcher.js';
 import { failureOf, notRunning, stored } from '../runtime/errors.js';
-import type { Counts } from '../runtime/health/counters.js';
+import type { Counters } from '../runtime/health/counters.js';
 import type { JobRunner } from '../runtime/jobs/job-runner.js';
 import { type DurableOutput, Mailbox } from '../runtime/mailbox.js';
 import { RpcClient } from '../runtime/rpc-client.js';
@@ -56,14 +56,14 @@ export class Driver extends Mailbox {
   protected override readonly now: () => number;
   readonly options: ResolvedOptions;
   readonly #hooks: DriverHooks;
-  readonly #counts: Counts;
+  readonly #counts: Counters;
   readonly #requests: RpcClient;
   readonly #dispatcher: Dispatcher;
   readonly calls: Calls = new Calls((input) => this.post(input));
   readonly #holds: Holds;
   readonly #alarm: Alarm;
 
-  constructor(core: RaftCore, options: ResolvedOptions, hooks: DriverHooks, counts: Counts) {
+  constructor(core: RaftCore, options: ResolvedOptions, hooks: DriverHooks, counts: Counters) {
     super(core);
     this.options = options;
     this.#hooks = hooks;
@@ -273,14 +273,14 @@ export class Driver extends Mailbox {
 
   async #save({ state, data }: SaveOutput): Promise<void> {
     const hasLearned = this.core.stored?.learner !== undefined;
-    await this.#counts.saving(() => stored(() => this.options.store.save(state, data)));
+    await this.#counts.timeSave(() => stored(() => this.options.store.save(state, data)));
     if (state.learner !== undefined && !hasLearned) this.afterwards(() => this.#hooks.learns(), true);
   }
 
   async #keepDatum({ key, datum, isStored }: NacosDatumOutput): Promise<void> {
     const { nacosDatums } = this.options;
     if (nacosDatums !== null && isStored)
-      await this.#counts.saving(() =>
+      await this.#counts.timeSave(() =>
         stored(() => (datum === null ? nacosDatums.remove(key) : nacosDatums.write(datum))),
       );
     if (datum !== null || isStored) this.afterwards(() => this.#hooks.nacosChanged({ key, datum }), true);

@@ -3,7 +3,7 @@ import type { Member } from '../core/membership.js';
 import type { RaftPeerSet } from '../core/peer-set.js';
 import type { Datums } from '../core/registry/datums.js';
 import { NO_REVISION } from '../core/revision.js';
-import type { Counts } from '../runtime/health/counters.js';
+import type { Counters } from '../runtime/health/counters.js';
 import { type ClusterView, stoppedHealth } from '../runtime/health/health.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
 import type { JobFault, PeerMetrics, RaftMetrics } from '../wire/metrics-reply.js';
@@ -12,7 +12,7 @@ import type { ResolvedOptions } from './options.js';
 
 export interface NodeNow {
   readonly options: ResolvedOptions;
-  readonly counts: Counts;
+  readonly counts: Counters;
   readonly peers: RaftPeerSet;
   readonly driver: Driver | null;
   readonly monitor: HealthMonitor | null;

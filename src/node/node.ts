@@ -14,7 +14,7 @@ import { detached } from '../runtime/async-context.js';
 import { createDebug } from '../runtime/debug/debug.js';
 import { notRunning } from '../runtime/errors.js';
 import { ExitSignals } from '../runtime/exit-signals.js';
-import { Counts } from '../runtime/health/counters.js';
+import { Counters } from '../runtime/health/counters.js';
 import { redactJobErrors } from '../runtime/health/health.js';
 import { LeaderView } from '../runtime/health/leader-view.js';
 import { HealthMonitor } from '../runtime/health/monitor.js';
@@ -83,7 +83,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   /** @internal */
   readonly scheduling: Scheduling;
   readonly #options: ResolvedOptions;
-  readonly #counts: Counts;
+  readonly #counts: Counters;
   readonly #jobs: JobRunner;
   readonly #reporter: Reporter;
   #peers: RaftPeerSet;
@@ -104,7 +104,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   constructor(options: RaftNodeOptions) {
     super();
     this.#options = resolveOptions(options);
-    this.#counts = new Counts(this.#options.ip, this.#options.clock);
+    this.#counts = new Counters(this.#options.ip, this.#options.clock);
     this.#reporter = new Reporter(this.#options);
     this.scheduling = {
       host: new ScheduleHost(this.#options, (warning) => this.emit('warning', warning)),
@@ -242,7 +242,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * `NOT_RUNNING`, `UNSUPPORTED` (no registry): nothing was written. `OUTCOME_UNKNOWN`: it may still be written, completely
    */
   async publish(key: string, value: unknown, options: WriteOptions = {}): Promise<Published> {
-    return this.#counts.writes.watched(this.#data().publish(key, value, options));
+    return this.#counts.writes.track(this.#data().publish(key, value, options));
   }
 
   /**
@@ -251,7 +251,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * @throws RaftError as `publish`
    */
   async remove(key: string, options: WriteOptions = {}): Promise<boolean> {
-    return this.#counts.writes.watched(this.#data().remove(key, options));
+    return this.#counts.writes.track(this.#data().remove(key, options));
   }
 
   /**
@@ -261,7 +261,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * @throws RaftError `NO_LEADER`, `NOT_LEADER`, `NOT_RUNNING`, `UNSUPPORTED`, `TIMEOUT`, `UNREACHABLE`
    */
   async readDatum(key: string): Promise<Datum | null> {
-    return this.#counts.reads.watched(this.#data().read(key));
+    return this.#counts.reads.track(this.#data().read(key));
   }
 
   /** Returns the committed datum under `key` from this peer's own data, which may be out of date; null if there is none. */
@@ -377,7 +377,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     name: Name,
     ...args: Parameters<EventEmitter.EventListener<RaftNodeEvents, Name>>
   ): boolean {
-    this.#counts.told(name, args[0]);
+    this.#counts.onEvent(name, args[0]);
     this.#reporter.report(name, args[0], this.listenerCount(name) > 0);
     return detached(() => super.emit(name, ...args));
   }

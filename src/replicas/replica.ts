@@ -12,7 +12,7 @@ import type { PeerSnapshot, PeerState } from '../core/peer.js';
 import { RaftNode } from '../node/node.js';
 import { detached } from '../runtime/async-context.js';
 import { notRunning } from '../runtime/errors.js';
-import { Counts } from '../runtime/health/counters.js';
+import { Counters } from '../runtime/health/counters.js';
 import { NoLeaderWatch } from '../runtime/health/no-leader.js';
 import { Reporter } from '../runtime/health/reporter.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
@@ -54,7 +54,7 @@ export class Replica extends Emitter<ReplicaEvents> {
   /** @internal */
   readonly scheduling: Scheduling;
   readonly #node: RaftNode;
-  readonly #counters: Counts;
+  readonly #counters: Counters;
   readonly #reporter: Reporter;
   readonly #noLeader: NoLeaderWatch;
   readonly #leaderWaiters = new Waiters<PeerSnapshot>();
@@ -70,7 +70,7 @@ export class Replica extends Emitter<ReplicaEvents> {
     const { clock, timing } = resolveRuntimeOptions({ ...nodeOptions, logger });
     const warn = (warning: RaftWarning): void => void this.emit('warning', warning);
     this.label = label;
-    this.#counters = new Counts(label, clock);
+    this.#counters = new Counters(label, clock);
     this.#reporter = new Reporter({ ip: label, clock, logger });
     this.#noLeader = new NoLeaderWatch(clock, timing.leaderTimeoutMs, {
       warn: () => warn({ code: 'NO_LEADER', message: this.metrics().health.text }),
@@ -193,7 +193,7 @@ export class Replica extends Emitter<ReplicaEvents> {
     name: Name,
     ...args: Parameters<EventEmitter.EventListener<ReplicaEvents, Name>>
   ): boolean {
-    this.#counters.told(name, args[0]);
+    this.#counters.onEvent(name, args[0]);
     this.#reporter.report(name, args[0], this.listenerCount(name) > 0);
     return detached(() => super.emit(name, ...args));
   }

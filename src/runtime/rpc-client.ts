@@ -2,7 +2,7 @@ import { type ErrorReply, RaftError } from '../core/errors.js';
 import type { PeerReply, RaftRequest } from '../core/messages.js';
 import { MESSAGE_FORMAT } from '../wire/decode.js';
 import type { Clock } from './clock.js';
-import { Traffic } from './health/rpc-stats.js';
+import { RpcStats } from './health/rpc-stats.js';
 import { reasonOf } from './reason.js';
 import type { Transport } from './transport.js';
 
@@ -14,7 +14,7 @@ export class RpcClient {
   readonly #transport: Transport;
   readonly #clock: Clock;
   readonly #deadlineMs: number;
-  readonly #traffic: Traffic;
+  readonly #traffic: RpcStats;
   readonly #members: () => readonly string[];
   /** Peers that do not know this one. Requests to them carry its list of members, so that they can report the difference. */
   readonly #unlistedBy = new Set<string>();
@@ -29,7 +29,7 @@ export class RpcClient {
     transport: Transport,
     clock: Clock,
     deadlineMs: number,
-    traffic: Traffic = new Traffic(),
+    traffic: RpcStats = new RpcStats(),
     members: () => readonly string[] = () => [],
   ) {
     this.#transport = transport;

@@ -2,14 +2,14 @@ import { RaftError, type RaftErrorCode } from '../../core/errors.js';
 import type { LeaderLostEvent, MakeLeaderEvent, StateChangeEvent } from '../../core/events.js';
 import type { CommonMetrics, LeaderChange, Tally } from '../../wire/metrics-reply.js';
 import type { Clock } from '../clock.js';
-import { Traffic } from './rpc-stats.js';
+import { RpcStats } from './rpc-stats.js';
 
 const MAX_CHANGES = 20;
 
-export class Outcomes {
+export class OutcomeCounter {
   readonly #tally: Partial<Record<RaftErrorCode | 'ok', number>> = {};
 
-  watched<T>(call: Promise<T>): Promise<T> {
+  track<T>(call: Promise<T>): Promise<T> {
     call.then(
       () => count(this.#tally, 'ok'),
       (cause: unknown) => count(this.#tally, cause instanceof RaftError ? cause.code : 'INTERNAL'),
@@ -23,10 +23,10 @@ export class Outcomes {
 }
 
 /** The counters of a node or a host. They begin when it is created, and go on through all its starts and stops. */
-export class Counts {
-  readonly traffic: Traffic = new Traffic();
-  readonly writes: Outcomes = new Outcomes();
-  readonly reads: Outcomes = new Outcomes();
+export class Counters {
+  readonly traffic: RpcStats = new RpcStats();
+  readonly writes: OutcomeCounter = new OutcomeCounter();
+  readonly reads: OutcomeCounter = new OutcomeCounter();
   readonly #ip: string;
   readonly #clock: Clock;
   readonly #errors: Partial<Record<RaftErrorCode, number>> = {};
@@ -39,7 +39,7 @@ export class Counts {
     this.#clock = clock;
   }
 
-  told(name: string, event: unknown): void {
+  onEvent(name: string, event: unknown): void {
     if (name === 'error') count(this.#errors, (event as RaftError).code);
     if (name === 'stateChange' && (event as StateChangeEvent).to === 'CANDIDATE')
       this.#totals.electionsBegun++;
@@ -53,7 +53,7 @@ export class Counts {
     if (this.#changes.length > MAX_CHANGES) this.#changes.shift();
   }
 
-  async saving(save: () => Promise<void>): Promise<void> {
+  async timeSave(save: () => Promise<void>): Promise<void> {
     const begunAt = this.#clock.now();
     await save();
     const ms = this.#clock.now() - begunAt;

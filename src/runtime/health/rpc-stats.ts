@@ -31,7 +31,7 @@ const WEIGHT = 1 / 8;
 const MAX_TEXT = 300;
 
 /** Counts the requests that are sent and received. That takes a few additions for each, and allocates nothing. */
-export class Traffic {
+export class RpcStats {
   readonly #sent: Partial<Record<RequestType, Draft<SentMetrics>>> = {};
   readonly #received: Partial<Record<RequestType | 'unknown', Draft<ReceivedMetrics>>> = {};
   readonly #links = new Map<string, Link>();

@@ -2,7 +2,7 @@ import type { RequestOptions, Transport } from 'raftbeat';
 import { RaftError } from 'raftbeat';
 import { expect, test } from 'vitest';
 import { systemClock } from '../../../src/runtime/clock.js';
-import { Traffic } from '../../../src/runtime/health/rpc-stats.js';
+import { RpcStats } from '../../../src/runtime/health/rpc-stats.js';
 import { RpcClient } from '../../../src/runtime/rpc-client.js';
 
 /** A transport that answers nothing, and keeps the options of its requests. */
@@ -95,7 +95,7 @@ test('of a publication each peer answers once, or fails once, and is counted so'
     },
   };
   const outcomes: string[] = [];
-  const traffic = new Traffic();
+  const traffic = new RpcStats();
   new RpcClient(transport, clock, 1_000, traffic).publish(
     ['b:1', 'c:1'],
     { type: 'peer' },

@@ -1,11 +1,11 @@
 import { RaftError, type Transport } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { Traffic } from '../../../../src/runtime/health/rpc-stats.js';
+import { RpcStats } from '../../../../src/runtime/health/rpc-stats.js';
 import { RpcClient } from '../../../../src/runtime/rpc-client.js';
 import { Host } from '../../node/virtual.js';
 
 test('the time of a vote, which waits for a save, is no round trip', () => {
-  const traffic = new Traffic();
+  const traffic = new RpcStats();
   traffic.answered('b:1', 'vote', { granted: true }, 10, 40);
   expect(traffic.linkTo('b:1', 45)).toEqual({
     ip: 'b:1',
@@ -27,7 +27,7 @@ test('of a publication each answer is counted, and each peer that is silent', ()
       heard = options.answered;
     },
   };
-  const traffic = new Traffic();
+  const traffic = new RpcStats();
   const requests = new RpcClient(transport, new Host(() => now), 1_000, traffic);
   const beats = { type: 'beats', ip: 'a:1' } as unknown as Parameters<RpcClient['publish']>[1];
   requests.publish(
