@@ -281,12 +281,17 @@ export class RaftHost extends Emitter<RaftHostEvents> {
 
   async #stop(started: Promise<void> | null): Promise<void> {
     // In this same turn, so that nothing new begins.
-    this.#isStopping = true;
-    const jobsEnded = Promise.all([...this.#groups.values()].map((group) => group.beginStop()));
+    void this.#stopJobs();
     await started?.catch(() => {});
-    await jobsEnded;
+    // Again, because that start may have begun a new run.
+    await this.#stopJobs();
     await this.#driver?.resignAll();
     await this.#shutDown();
+  }
+
+  async #stopJobs(): Promise<void> {
+    this.#isStopping = true;
+    await Promise.all(this.groups.map((group) => group.beginStop()));
   }
 
   /** Ends everything at once, without handing over; `error` is why, if nobody asked for it. */

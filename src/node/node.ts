@@ -436,6 +436,9 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       this.#view.attach(driver);
       this.#registry = client;
       driver.start();
+      // A transport may carry a whole election before its `start` resolves.
+      const { leader } = this;
+      if (leader?.ip === ip) this.#jobs.onLeader(leader);
       this.#monitor = monitor;
       monitor.setLeaderless(this.leader === null);
       monitor.start(stored?.promisedMs ?? 0);
@@ -479,9 +482,10 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
 
   async #stop(started: Promise<void> | null): Promise<void> {
     // Before the first `await`: from here on this peer begins nothing that only a leader may do.
-    const jobsEnded = this.#jobs.beginStop();
+    void this.#jobs.beginStop();
     await started?.catch(() => {});
-    await jobsEnded;
+    // Again, because that start may have begun a new run.
+    await this.#jobs.beginStop();
     if (this.#driver?.isLeader() === true) await this.#driver.transferLeadership().catch(() => {});
     await this.#shutDown();
   }

@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, forbidUnhandledRejections, H, L, Lab, outcome, settle } from '../../node/virtual.js';
+import { A, B, C, forbidUnhandledRejections, gate, H, L, Lab, outcome, settle } from '../../node/virtual.js';
 import { delayTransferReplies, nodeCluster, PEER_CLUSTERS, untilAborted } from './clusters.js';
 import { jobSuite, startCluster } from './suite.js';
 
@@ -84,6 +84,25 @@ test('waitForLeader() together with start() does not get the error of the previo
   const restarted = Promise.all([node.start(), node.waitForLeader()]);
   await lab.until(() => node.isLeader());
   expect(await outcome(restarted)).toBe('resolved');
+});
+
+test('a node that is elected while its transport is still starting runs its job', async () => {
+  const lab = new Lab();
+  const { leader, followers } = await lab.elect();
+  const [{ ip, node, transport }] = followers;
+  await node.stop();
+  const listening = gate();
+  transport.startGate = listening.shut;
+  const tokens: number[] = [];
+  void node.start();
+  void node.whileLeader(({ fencingToken }) => tokens.push(fencingToken));
+  await lab.advance(2 * H);
+  void leader.node.resign(ip);
+  await lab.until(() => leader.node.leader?.ip === ip);
+  await lab.advance(H);
+  listening.open();
+  await settle();
+  expect(tokens).toEqual([2]);
 });
 
 test('a failing job moves to another node under the Nacos rules, which have no transfer', async () => {
