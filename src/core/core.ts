@@ -179,31 +179,31 @@ export class RaftCore implements Core {
    * @returns the local peer, and which heartbeat it acknowledges
    * @throws RaftError `INVALID_STATE`, `OUT_OF_DATE`, `CONFLICTING_LEADER`, `UNKNOWN_PEER`, `DUPLICATE_PEER`, `REJOINING`
    */
-  receivedBeat(received: Beat, now: number): BeatReply {
+  receivedBeat(beat: Beat, now: number): BeatReply {
     // Shortcut for a repeated heartbeat that only moves the timers. The result is the same as below.
-    if (isSteady(this, received)) return acceptSteady(this, received, now);
+    if (isSteady(this, beat)) return acceptSteady(this, beat, now);
 
-    const beat = this.peers.normalized(received);
-    const remote = beat.peer;
+    const heartbeat = this.peers.normalized(beat);
+    const remote = heartbeat.peer;
     const local = this.self;
     enter(this, now);
     try {
-      admission.checkBeatSender(this, remote.ip, beat.data?.membersRevision);
-      if (beat.data !== undefined) askAsEmpty(this, remote.ip);
+      admission.checkBeatSender(this, remote.ip, heartbeat.data?.membersRevision);
+      if (heartbeat.data !== undefined) askAsEmpty(this, remote.ip);
       admission.checkRejoined(this, remote);
 
       if (remote.state !== 'LEADER')
         throw refusal(this, 'INVALID_STATE', `invalid state from master, state: ${remote.state}`);
       if (local.term > remote.term) {
-        this.nacosDatums?.refusedBeat(beat);
+        this.nacosDatums?.refusedBeat(heartbeat);
         const message = `out of date beat, beat-from-term: ${remote.term}, beat-to-term: ${local.term}`;
         throw refusal(this, 'OUT_OF_DATE', message);
       }
-      this.elections.becomeFollower(this, beat); // By default, `follower.becomeFollower`.
-      follower.resetTimers(this, beat);
+      this.elections.becomeFollower(this, heartbeat); // By default, `follower.becomeFollower`.
+      follower.resetTimers(this, heartbeat);
       this.peers.makeLeader(remote);
-      const progress = follower.syncData(this, beat); // Does nothing with `sendBeatOnly`.
-      return follower.localPeerReply(this, beat, progress);
+      const progress = follower.syncData(this, heartbeat); // Does nothing with `sendBeatOnly`.
+      return follower.localPeerReply(this, heartbeat, progress);
     } finally {
       exitWithReply(this);
     }
