@@ -1,0 +1,74 @@
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
+import { describe, expect, test } from 'vitest';
+import { JobRunner } from '../../../src/runtime/jobs/job-runner.js';
+import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.js';
+import { forbidUnhandledRejections } from '../../unit/node/virtual.js';
+import { PEER_CLUSTERS } from '../../unit/runtime/jobs/clusters.js';
+import { type Plant, planted, wrong } from '../seeded-bugs/wrong.js';
+import { JobSimulation } from './job-simulation.js';
+
+forbidUnhandledRejections();
+
+/** Set JOB_SEEDS for a longer run. */
+const SEEDS = Array.from({ length: Number(process.env['JOB_SEEDS'] ?? 25) }, (_, index) => index + 1);
+
+const insideJob = new AsyncLocalStorage<true>();
+const onJobEnd = new WeakMap<RunningJobs, (isDrained: boolean) => void>();
+
+const BUGS: readonly (readonly [bug: string, violation: RegExp, plants: readonly Plant[]])[] = [
+  [
+    'a handover waits only for the first of several jobs',
+    /^overlap/,
+    [
+      wrong(RunningJobs, 'run', function (right, work) {
+        return right(work).finally(() => onJobEnd.get(this)?.(true));
+      }),
+      wrong(RunningJobs, 'drain', function (right, timeoutMs) {
+        return Promise.race([
+          right(timeoutMs),
+          new Promise<boolean>((resolve) => onJobEnd.set(this, resolve)),
+        ]);
+      }),
+    ],
+  ],
+  [
+    "a listener inherits the job's context",
+    /^overlap/,
+    [
+      wrong(RunningJobs, 'run', (right, work) => right(() => insideJob.run(true, work))),
+      // Only inside jobs, because Node's own queueMicrotask depends on this method.
+      wrong(AsyncResource, 'runInAsyncScope', (right, work, self, ...args) =>
+        insideJob.getStore() ? work.apply(self, args) : right(work, self, ...args),
+      ),
+    ],
+  ],
+  [
+    'a leadership that begins during a handover starts no job',
+    /^idle/,
+    [
+      wrong(JobRunner, 'onLeader', function (right, leader) {
+        if (!this.isHandingOver) right(leader);
+      }),
+    ],
+  ],
+];
+
+describe.each(PEER_CLUSTERS)('random jobs on a %s', (_, create) => {
+  const violationsOf = async (seed: number) => (await new JobSimulation(create(3), seed).run()).violations;
+
+  test.each(SEEDS)('never overlap, idle in silence or take the cluster down (seed %i)', async (seed) => {
+    expect(await violationsOf(seed)).toEqual([]);
+  });
+
+  test.each(BUGS)('expose the bug that %s', async (_, violation, plants) => {
+    const firstViolation = async (): Promise<string> => {
+      for (const seed of SEEDS) {
+        const [found] = await violationsOf(seed);
+        if (found !== undefined) return found;
+      }
+      return 'none';
+    };
+    expect(await planted(plants, firstViolation)).toMatch(violation);
+    insideJob.disable();
+  });
+});
