@@ -2,17 +2,26 @@ import type { Member } from '../core/membership.js';
 import type { Counters } from '../runtime/health/counters.js';
 import { type ClusterView, stoppedHealth } from '../runtime/health/health.js';
 import type { NoVoteReason } from '../runtime/health/member-status.js';
+import type { HealthMonitor } from '../runtime/health/monitor.js';
 import type { Health, HostMetrics, JobFault, LinkMetrics } from '../wire/metrics-reply.js';
 import type { HostStateReply } from '../wire/replies.js';
-import type { HostDriver } from './host-driver.js';
+import type { RunningHost } from './group-replica.js';
+import type { CoalescedHeartbeats } from './heartbeats/coalesced-heartbeats.js';
 import type { ResolvedHostOptions } from './host-options.js';
 
 const MAX_NAMED_GROUPS = 3;
 
+/** The part of `HostDriver` that metrics read. */
+export interface DriverState extends Pick<RunningHost, 'options' | 'replicas'> {
+  readonly heartbeats: CoalescedHeartbeats;
+  readonly monitor: HealthMonitor;
+  readonly leadingSince: number;
+}
+
 export interface HostState {
   readonly options: ResolvedHostOptions;
   readonly counts: Counters;
-  readonly driver: HostDriver | null;
+  readonly driver: DriverState | null;
   readonly groups: number;
   readonly jobFaults: readonly JobFault[];
 }
@@ -44,7 +53,7 @@ export function hostStateReplyOf({
   replicas,
   heartbeats,
   monitor,
-}: HostDriver): Required<HostStateReply> {
+}: DriverState): Required<HostStateReply> {
   const leaderless = monitor.leaderlessGroups;
   return {
     ip: options.ip,
@@ -62,13 +71,13 @@ function linksOf({ options: { ip, members, clock }, counts }: HostState): readon
   return members.seenBy(ip).others.map((other) => counts.traffic.linkTo(other, clock.now()));
 }
 
-function shortestLeaseMs({ heartbeats }: HostDriver): number | null {
+function shortestLeaseMs({ heartbeats }: DriverState): number | null {
   const leases = [...heartbeats.led].map((replica) => replica.leaseLeftMs()).filter((ms) => ms > 0);
   const shortest = leases.reduce((a, b) => Math.min(a, b), leases[0] ?? 0);
   return shortest === Infinity ? null : shortest;
 }
 
-function viewOf(driver: HostDriver, state: HostState): ClusterView {
+function viewOf(driver: DriverState, state: HostState): ClusterView {
   const { options, heartbeats, replicas, monitor } = driver;
   const { ip, members, clock } = options;
   const member = (id: string): Required<Member> => members.member(id) as Required<Member>;
@@ -92,7 +101,7 @@ function viewOf(driver: HostDriver, state: HostState): ClusterView {
 }
 
 /** A host counts as unable to vote if that is true for any group led here. */
-function noVoteOf(ip: string, { heartbeats }: HostDriver): NoVoteReason | null {
+function noVoteOf(ip: string, { heartbeats }: DriverState): NoVoteReason | null {
   if (heartbeats.led.size === 0) return null;
   const rejections = heartbeats.followers.find((follower) => follower.ip === ip)?.rejections ?? [];
   if (rejections.some(({ code }) => code === 'REJOINING')) return 'emptyStore';
