@@ -97,7 +97,7 @@ export class Watch {
     // A node recovering from an empty store relays the highest term it has seen, without having entered it.
     const term = 'rejoinId' in reply ? 0 : reply.term;
     this.records.told(name, { term, voteFor: reply.voteFor }, from.stored, before);
-    this.ballots.isIn(name, term);
+    this.ballots.isIn(name, reply.term);
     if (request.type === 'beat') {
       const { peer, leaderTimeoutMs } = request;
       if (!('learner' in reply)) this.#acknowledges(ip, peer.ip, leaderTimeoutMs, arrival);
