@@ -206,9 +206,11 @@ async function heal(world: World, clients: Clients | null, from: number, cluster
   await world.runUntil(bound, look);
   if (!world.isOver) for (const view of views) view.check();
   const check = clients?.settle();
-  await world.runUntil(Math.max(from + HEAL_L * leaderTimeoutMs, settled), look);
+  const nextFaultsAt = from + HEAL_L * leaderTimeoutMs;
+  await world.runUntil(Math.max(nextFaultsAt, settled), look);
   if (!world.isOver) check?.();
-  if (!world.isOver && world.violations.length === 0) checkHealth(world);
+  // Hosts with a longer timeout may still be balancing when the next faults begin, so they never settle.
+  if (!world.isOver && world.violations.length === 0 && settled <= nextFaultsAt) checkHealth(world);
   if (!world.isOver) checkReadmitted(world);
   return Math.max(...views.map(({ since }) => since)) - from;
 }
