@@ -179,7 +179,7 @@ export class Discovery extends Emitter<DiscoveryEvents> {
     if (!this.#isClosed) this.emit(event, problem as never);
   }
 
-  /** @internal Prints problems that have no listener, including the failure of a `found` listener. */
+  /** Emits an event, and prints problems that have no listener, including the failure of a `found` listener. */
   override emit<Name extends keyof DiscoveryEvents>(
     name: Name,
     ...args: Parameters<EventEmitter.EventListener<DiscoveryEvents, Name>>

@@ -26,9 +26,11 @@ describe.each(RECENT)('A program that was written for %s', (version) => {
     expect(missing(before.names, now.names)).toEqual([]);
   });
 
-  test('has nothing more to give', () => {
+  test('needs no new field in a type that it already uses', () => {
     expect(before.required).toContain('. RaftNodeOptions.ip');
-    expect(missing(now.required, before.required)).toEqual([]);
+    const ofKnownTypes = [...now.required].filter((name) => before.names.has(name.replace(/\.\w+$/, '')));
+    expect(ofKnownTypes).toContain('. RaftNodeOptions.ip');
+    expect(missing(ofKnownTypes, before.required)).toEqual([]);
   });
 
   test('finds each command and flag of the command line', () => {
