@@ -139,13 +139,13 @@ describe('a warning', () => {
     }
   });
 
-  test('EMPTY_STORE says to add the peer anew where there are data, and only there', async () => {
-    for (const registry of [true, false]) {
-      const lab = new Lab([A, B, C], { durable: true, stored: null, registry });
+  test('EMPTY_STORE advises addPeer only for a registry without automatic readmission', async () => {
+    for (const options of [{}, { registry: true }, { registry: true, readmit: false }]) {
+      const lab = new Lab([A, B, C], { durable: true, stored: null, ...options });
       const said: string[] = [];
       lab.node(A).on('warning', ({ message }) => said.push(message));
       await lab.node(A).start();
-      expect(said.map((message) => message.includes('addPeer'))).toEqual([registry]);
+      expect(said.map((message) => message.includes('addPeer'))).toEqual([options.readmit === false]);
     }
   });
 

@@ -414,7 +414,7 @@ describe('an empty store', () => {
     await node.start();
     await lab.advance(5 * L);
     expect(await lab.network.receive(ip, beat(leader.ip, 1))).toMatchObject({ code: 'REJOINING' });
-    expect(await lab.network.receive(ip, vote(leader.ip, 9))).toMatchObject({ code: 'REJOINING' });
+    expect(await lab.network.receive(ip, vote(leader.ip, 1))).toMatchObject({ code: 'REJOINING' });
     expect(await lab.network.receive(ip, { type: 'state' })).toMatchObject({ rejoining: true, term: 0 });
     expect(store.state).toBe(null);
     lab.network.treat(() => ({ does: 'carry' }));
