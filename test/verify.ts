@@ -1,12 +1,12 @@
-// Runs everything that `npm test` leaves out, because it takes longer or needs more than Node: npm run verify -- PART...
+// Runs the checks that are too slow for `npm test` or need more than Node: npm run verify -- PART...
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 
 interface Part {
   readonly about: string;
-  /** The programs that it needs besides Node. If one is missing, the part is skipped; under `CI` Debian packages are installed. */
+  /** Required programs. Tests are skipped without them, unless `CI` is set, which installs Debian packages. */
   readonly needs?: string;
-  /** How long it takes on two cores that do nothing else. */
+  /** The approximate duration on two idle cores. */
   readonly minutes: number;
   readonly commands: readonly string[];
 }
@@ -16,7 +16,7 @@ const tests = (...folders: readonly string[]): string =>
 
 const PARTS: Readonly<Record<string, Part>> = {
   package: {
-    about: 'what npm publishes: its types, size, reference, and use from Node, Bun, Deno and bundles',
+    about: 'the published package: types, size, API reference, and use from Node, Bun, Deno and bundlers',
     minutes: 1,
     commands: [
       'publint --strict',
@@ -33,15 +33,15 @@ const PARTS: Readonly<Record<string, Part>> = {
     minutes: 1,
     commands: [tests('compat/install')],
   },
-  commands: { about: 'the command line, and the demo', minutes: 1, commands: [tests('integration/cli')] },
+  commands: { about: 'the CLI and the demo', minutes: 1, commands: [tests('integration/cli')] },
   coverage: {
-    about: 'which lines of src the quick tests run',
+    about: 'code coverage of npm test',
     minutes: 2,
     commands: ['vitest run --config test/vitest.config.ts --project "quick*" --coverage'],
   },
   examples: {
-    about: 'the programs below examples',
-    needs: 'redis-server and postgresql for some',
+    about: 'the example programs',
+    needs: 'redis-server and postgresql for some tests',
     minutes: 1,
     commands: [tests('integration/examples')],
   },
@@ -52,7 +52,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     commands: [tests('integration/schedules')],
   },
   brokers: {
-    about: 'elections over NATS and Redis, addresses from DNS',
+    about: 'the NATS and Redis transports, and DNS discovery',
     needs: 'nats-server, redis-server, dnsmasq-base',
     minutes: 1,
     commands: [tests('integration/brokers')],
@@ -64,65 +64,65 @@ const PARTS: Readonly<Record<string, Part>> = {
     commands: [tests('integration/replicas', 'verification/replicas')],
   },
   browser: {
-    about: 'the status page, the playground, and the site of the manual',
+    about: 'the status page, the playground and the documentation site',
     needs: 'chromium',
     minutes: 3,
     commands: [tests('integration/browser', 'integration/playground')],
   },
   disks: {
     about:
-      'stores that are cut after any byte or damaged in any bit, and whether the contract finds faulty ones',
+      'truncated and corrupt stores, and the store contract against broken implementations',
     minutes: 1,
     commands: [tests('integration/disks')],
   },
   upgrades: {
-    about: 'what programs, stores and clusters of released versions rely on',
+    about: 'API, storage and wire compatibility with released versions',
     minutes: 1,
     commands: [tests('compat/upgrades')],
   },
   operations: {
     about:
-      'the commands of the operations page, typed into real shells, and the files for process managers and alerts',
-    needs: 'Linux; pm2, docker-compose and prometheus for some',
+      'the runbook commands, deployment files and alert rules',
+    needs: 'Linux; pm2, docker-compose and prometheus for some tests',
     minutes: 2,
     commands: [tests('integration/operations')],
   },
   enemies: {
-    about: 'attacks and random input over every transport',
+    about: 'security and fuzz tests of the transports',
     minutes: 1,
     commands: [tests('stress/security', 'stress/fuzz')],
   },
   simulation: {
-    about: 'hours of faults on virtual time',
+    about: 'deterministic fault simulation on virtual time',
     minutes: 1,
     commands: [tests('verification/simulation')],
   },
-  traces: { about: 'recorded steps of the original', minutes: 1, commands: [tests('compat/traces')] },
+  traces: { about: 'replay of recorded Nacos traces', minutes: 1, commands: [tests('compat/traces')] },
   nacos: {
-    about: 'beside stand-ins for original Nacos peers, killed under load',
+    about: 'mixed clusters with emulated Nacos peers, with failovers under load',
     minutes: 3,
     commands: [tests('compat/nacos')],
   },
-  model: { about: 'every state of small clusters', minutes: 1, commands: [tests('verification/model')] },
+  model: { about: 'bounded model checking of small clusters', minutes: 1, commands: [tests('verification/model')] },
   defects: {
-    about: 'planted faults that the simulator, the model checker or a scenario must find',
+    about: 'seeded bugs that the simulator, the model checker or a scenario must detect',
     minutes: 3,
     commands: [tests('verification/seeded-bugs')],
   },
   mutation: {
-    about: 'every line of the core and the node broken, one at a time',
+    about: 'mutation testing of the core and the node',
     minutes: 70,
     commands: ['node --import tsx test/verification/mutation/run.ts'],
   },
   storms: {
-    about: 'real processes that are killed, stopped, cut off and lied to, and whether anything grows',
+    about: 'chaos and soak tests with real processes',
     needs: 'Linux, root, and seven Debian packages',
     minutes: 4,
     commands: [tests('stress/chaos', 'stress/soak')],
   },
   benchmarks: {
     about: 'a short run of each benchmark',
-    needs: 'etcd-server, redis-server and iproute2 for some',
+    needs: 'etcd-server, redis-server and iproute2 for comparisons',
     minutes: 4,
     commands: ['node --import tsx test/bench/run.ts'],
   },
@@ -131,14 +131,14 @@ const PARTS: Readonly<Record<string, Part>> = {
 const names = process.argv.slice(2);
 const chosen = names.includes('all') ? Object.keys(PARTS) : names;
 const unknown = chosen.filter((name) => PARTS[name] === undefined);
-if (unknown.length > 0) console.error(`no such part: ${unknown.join(', ')}`);
+if (unknown.length > 0) console.error(`unknown part: ${unknown.join(', ')}`);
 if (unknown.length > 0 || chosen.length === 0) {
   list();
   process.exitCode = unknown.length > 0 ? 2 : 0;
 } else if (!(await verify(chosen))) process.exitCode = 1;
 
 function list(): void {
-  console.log('npm run verify -- PART...   or all of them: npm run verify -- all\n');
+  console.log('Usage: npm run verify -- PART...   ("all" runs every part)\n');
   for (const [name, { about, needs, minutes }] of Object.entries(PARTS))
     console.log(
       `  ${name.padEnd(12)}${`${minutes} min`.padStart(6)}  ${about}${needs === undefined ? '' : ` (needs ${needs})`}`,
@@ -169,7 +169,7 @@ async function verify(parts: readonly string[]): Promise<boolean> {
   return isGood;
 }
 
-/** Runs a command, shows its output, and collects the lines that say what was skipped. */
+/** Streams a command's output and collects its "skipped:" lines. */
 async function run(
   command: string,
 ): Promise<{ readonly isGood: boolean; readonly skipped: readonly string[] }> {

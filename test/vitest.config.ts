@@ -16,7 +16,7 @@ const alias = Object.entries<{ default?: string }>(exports).flatMap(([subpath, t
 const FOLDERS = ['unit', 'docs'];
 const QUICK = FOLDERS.map((folder) => `test/${folder}/**/*.test.ts`);
 
-/** Files that replace a module. They need their own worker, because the module would be replaced for all files in it. */
+/** Files that mock a module need isolation, or the mock would leak into other files in the worker. */
 const MOCKING: readonly string[] = FOLDERS.flatMap((folder) =>
   readdirSync(new URL(folder, import.meta.url), { recursive: true, encoding: 'utf8' }).map(
     (path) => `test/${folder}/${path}`,
@@ -35,7 +35,7 @@ export default defineConfig({
     maxWorkers: availableParallelism() + 2,
     maxConcurrency: 4,
     expect: { poll: { timeout: 120_000 } },
-    // Only for tests that hang. How long a test takes depends on the machine.
+    // Generous, so that only a hang times out, even on a slow machine.
     testTimeout: 300_000,
     hookTimeout: 300_000,
     projects: [
@@ -47,7 +47,7 @@ export default defineConfig({
           exclude: [...MOCKING],
           // Each worker loads a module once, however many test files import it.
           isolate: false,
-          // Checks the types that users get: those of the build.
+          // Checks the built declarations, which are what users get.
           typecheck: {
             enabled: true,
             include: ['test/unit/types/**/*.test-d.ts'],
@@ -64,7 +64,7 @@ export default defineConfig({
     coverage: {
       provider: 'v8',
       include: ['src/**/*.ts'],
-      // Coverage cannot see code that runs in its own process. Code that needs a broker has its tests in `npm run verify -- brokers`.
+      // Coverage misses child processes. The broker transports are tested by `npm run verify -- brokers`.
       exclude: ['src/cli/**', 'src/transports/{shared/broker,nats,redis}.ts'],
       reporter: ['text'],
       thresholds: { statements: 95, branches: 90, functions: 95, lines: 95 },
