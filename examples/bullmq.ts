@@ -1,34 +1,36 @@
 /**
- * A queue of BullMQ that every process works off, and only the leader fills. Start it three times, beside a Redis:
+ * A BullMQ queue with one producer, the leader, and a worker on every instance. Start Redis, then run this
+ * once for each address:
  *
- *     M=127.0.0.1:3001,127.0.0.1:3002,127.0.0.1:3003
- *     node --import tsx examples/bullmq.ts 127.0.0.1:3001 $M redis://127.0.0.1:6379
+ *     export RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 REDIS_URL=redis://127.0.0.1:6379
+ *     RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/bullmq.ts
  */
 import { setInterval } from 'node:timers/promises';
 import { Queue, Worker } from 'bullmq';
-import { RaftNode } from 'raftbeat';
-import { HttpTransport } from 'raftbeat/http';
+import { fromEnv } from 'raftbeat/env';
 
 const EVERY_MS = 200;
 
-const [ip = '127.0.0.1:3001', members = ip, url = 'redis://127.0.0.1:6379'] = process.argv.slice(2);
+const url = process.env['REDIS_URL'] ?? 'redis://127.0.0.1:6379';
 const connection = { url, maxRetriesPerRequest: null };
 const queue = new Queue('reports', { connection });
-const worker = new Worker('reports', async ({ id }) => console.log(`worked off ${id}`), { connection });
+const worker = new Worker('reports', async ({ id }) => console.log(`processed ${id}`), { connection });
 // Both reconnect automatically when Redis restarts.
 const logError = (error: Error): void => console.error(`Redis: ${error.message}`);
 queue.on('error', logError);
 worker.on('error', logError);
-const raft = new RaftNode({ ip, members: members.split(','), transport: new HttpTransport() });
+
+const raft = fromEnv({ logger: console });
 await raft.start();
-process.once('SIGTERM', () => raft.stop()); // hands over, and ends what follows
+// Graceful shutdown: stop() makes whileLeader resolve, and the worker then finishes its current job.
+process.once('SIGTERM', () => raft.stop()).once('SIGINT', () => raft.stop());
 
 await raft.whileLeader(async ({ signal, fencingToken }) => {
-  console.log(`fills the queue, with token ${fencingToken}`);
+  console.log(`producing with fencing token ${fencingToken}`);
   let count = 0;
   for await (const _ of setInterval(EVERY_MS, undefined, { signal })) {
-    if (signal.aborted) break; // after a long pause the timer may come before the event that ends the loop
-    // BullMQ takes an id once: if two leaders added the same report, it would be made once.
+    if (signal.aborted) break; // After a long pause, the timer can fire before the abort event.
+    // BullMQ ignores duplicate job ids, which makes this idempotent across a failover.
     const jobId = `report-${Math.floor(Date.now() / EVERY_MS)}`;
     await queue
       .add('report', { fencingToken, count: count++ }, { jobId, removeOnComplete: 1_000 })

@@ -1,5 +1,5 @@
 /**
- * Your own transport: three child processes elect a leader, and use only the IPC channels to their parent.
+ * A custom transport: three child processes elect a leader over their IPC channels to the parent.
  *
  *     node --import tsx examples/custom-transport.ts
  */
@@ -11,15 +11,15 @@ import { RaftNode, type RaftRequest, type Receive, type RequestOptions, type Tra
 class IpcTransport implements Transport {
   readonly #replies = new Map<string, (reply: unknown) => void>();
   #local = '';
-  #onMail = async (_mail: Mail): Promise<void> => {};
+  #onMessage = async (_message: Message): Promise<void> => {};
 
   async start(local: string, receive: Receive): Promise<void> {
     this.#local = local;
-    this.#onMail = async ({ from, id, request, reply }) => {
+    this.#onMessage = async ({ from, id, request, reply }) => {
       if (request === undefined) this.#replies.get(id)?.(reply);
       else post({ from: local, to: from, id, reply: await receive(request, from) });
     };
-    process.on('message', this.#onMail);
+    process.on('message', this.#onMessage);
   }
 
   request(to: string, request: RaftRequest, { signal }: RequestOptions): Promise<unknown> {
@@ -33,12 +33,12 @@ class IpcTransport implements Transport {
   }
 
   async stop(): Promise<void> {
-    process.off('message', this.#onMail);
+    process.off('message', this.#onMessage);
   }
 }
 
-/** A message: a request, or the reply with the same id. */
-interface Mail {
+/** A request, or a reply with the request's id. */
+interface Message {
   readonly from: string;
   readonly to: string;
   readonly id: string;
@@ -46,45 +46,45 @@ interface Mail {
   readonly reply?: unknown;
 }
 
-/** Sends a message to the parent, which passes it on. Does nothing if the parent has ended. */
-function post(mail: Mail): void {
-  process.send?.(mail, undefined, undefined, () => {});
+/** Sends a message through the parent. The callback ignores errors after the parent exits. */
+function post(message: Message): void {
+  process.send?.(message, undefined, undefined, () => {});
 }
 
 const MEMBERS = ['ann', 'bob', 'eve'];
 const PARENT = 'parent';
 
-/** One of the three peers. It ends with its parent. */
+/** Runs one node until the parent exits. */
 async function child(ip: string): Promise<void> {
   process.on('disconnect', () => process.exit());
-  if (!process.connected) process.exit(); // the parent ended while this process was starting
+  if (!process.connected) process.exit(); // The parent exited during startup.
   const raft = new RaftNode({ ip, members: MEMBERS, transport: new IpcTransport() });
   raft.on('makeLeader', ({ leader, term }) => {
-    console.log(`${ip}: ${leader.ip === ip ? 'I lead' : `${leader.ip} leads`} term ${term}`);
+    console.log(`${ip}: ${leader.ip === ip ? 'elected' : `following ${leader.ip}`} in term ${term}`);
     post({ from: ip, to: PARENT, id: leader.ip });
   });
   await raft.start();
 }
 
-/** Passes messages on. Once all know a leader, kills that one, and ends when another one leads. */
+/** Relays messages, kills the first leader that all nodes agree on, and waits for the failover. */
 async function parent(): Promise<void> {
   const children = new Map(MEMBERS.map((ip) => [ip, fork(fileURLToPath(import.meta.url), [ip])]));
   const follows = new Map<string, string>();
   let killed: string | null = null;
   const successor = new Promise<string>((resolve) => {
-    const deliver = (mail: Mail): void => {
-      // With the callback, a message to a dead process is no error.
-      if (mail.to !== PARENT) return void children.get(mail.to)?.send(mail, () => {});
-      const leader = mail.id;
-      follows.set(mail.from, leader);
-      if (killed !== null && leader === mail.from && leader !== killed) resolve(leader);
+    const deliver = (message: Message): void => {
+      // The callback ignores the error from sending to a dead child.
+      if (message.to !== PARENT) return void children.get(message.to)?.send(message, () => {});
+      const leader = message.id;
+      follows.set(message.from, leader);
+      if (killed !== null && leader === message.from && leader !== killed) resolve(leader);
       if (killed !== null || MEMBERS.some((ip) => follows.get(ip) !== leader)) return;
       killed = leader;
       children.get(leader)?.kill('SIGKILL');
     };
     for (const child of children.values()) child.on('message', deliver);
   });
-  console.log(`parent: ${await successor} took over, I killed ${killed}`);
+  console.log(`parent: killed ${killed}, failed over to ${await successor}`);
   for (const child of children.values()) if (child.connected) child.disconnect();
 }
 

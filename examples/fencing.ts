@@ -1,12 +1,13 @@
 /**
- * A report that only the leader writes, guarded by its fencing token. Writing takes long, and a leader may be paused at any
- * moment of it: then another one leads, and what the first one writes when it wakes up is refused by the store.
- * Start it three times, stop the leader with SIGSTOP, and let it go on with SIGCONT:
+ * Fencing tokens. If the leader is paused in the middle of its work, another node is elected, and the
+ * database rejects the old leader's late write. Run this once for each address, pause the leader with
+ * SIGSTOP, and resume it with SIGCONT:
  *
  *     M=127.0.0.1:3001,127.0.0.1:3002,127.0.0.1:3003
  *     node --import tsx examples/fencing.ts 127.0.0.1:3001 $M redis://127.0.0.1:6379
  *
- * or with `postgres://...`, or with the `http://...` of an object.
+ * The last argument can also be a `postgres://` URL or the HTTP URL of an S3 object. The default 500 ms
+ * election timeout keeps the demonstration quick; in a service, use `fromEnv` or `preset: 'service'`.
  */
 import { setTimeout as work } from 'node:timers/promises';
 import { RaftNode } from 'raftbeat';
@@ -27,16 +28,16 @@ const raft = new RaftNode({
   stopOnSignals: true,
 });
 await raft.start();
-console.log(`${ip} runs`);
+console.log(`${ip} started`);
 
 await raft.whileLeader(async ({ signal, fencingToken }) => {
-  console.log(`leads with fencing token ${fencingToken}`);
+  console.log(`elected with fencing token ${fencingToken}`);
   for (let line = 1; !signal.aborted; line++) {
-    console.log(`works on line ${line}`);
+    console.log(`working on line ${line}`);
     await work(WORK_MS);
     try {
       const isWritten = await report.write(fencingToken, `line ${line} of ${ip}`);
-      console.log(isWritten ? `wrote line ${line}` : `refused: token ${fencingToken} is out of date`);
+      console.log(isWritten ? `wrote line ${line}` : `rejected: token ${fencingToken} is stale`);
       if (!isWritten) return;
     } catch (error) {
       // The store may be restarting. Throwing would reject whileLeader and end the process.

@@ -1,7 +1,7 @@
 /**
- * A registry of three services, over HTTP, each with a store in files. Each service registers itself and publishes orders all the time, while one
- * process after the other is killed and comes back. A fourth peer, which only observes, prints each change. At the end, no acknowledged order may
- * be missing anywhere.
+ * The registry under failures. Three services register themselves and keep publishing orders while each is
+ * killed and restarted in turn. An observer node prints the registrations, and finally checks that no
+ * acknowledged order was lost.
  *
  *     node --import tsx examples/registry.ts
  */
@@ -13,10 +13,10 @@ import { freeAddresses } from '../src/cli/demo/addresses.js';
 import { Services } from './registry/services.js';
 
 const TIME_LIMIT_MS = 40_000;
-/** The pause between two parts, in ms. Orders are written meanwhile. */
+/** Leaves time for writes between kills and restarts. */
 const PAUSE_MS = 300;
 const POLL_MS = 20;
-/** How many orders to read at the same time. */
+/** The number of concurrent reads. */
 const READERS = 50;
 
 const [observer = '', ...ips] = await freeAddresses(4);
@@ -29,8 +29,8 @@ watcher.listen({ prefix: 'service/' }, (datum, key) => {
   say(datum === null ? `  ${key} is removed` : `  ${key} is ${JSON.stringify(datum.value)}`);
 });
 
-async function story(): Promise<readonly string[]> {
-  say('three services start');
+async function runScenario(): Promise<readonly string[]> {
+  say('starting three services');
   const pids = new Map(services.all.map((service) => [service, service.start()]));
   await watcher.start();
   for (const { ip } of services.all) await until(`${ip} to register`, () => isRegistered(ip));
@@ -38,12 +38,12 @@ async function story(): Promise<readonly string[]> {
   for (const service of services.all) {
     await delay(PAUSE_MS);
     const { ip } = service;
-    say(`${ip} is killed, pid ${pids.get(service)}${watcher.leader?.ip === ip ? ': it leads' : ''}`);
+    say(`${ip} is killed, pid ${pids.get(service)}${watcher.leader?.ip === ip ? ' (the leader)' : ''}`);
     await service.kill();
     await until(`${ip} to be removed`, () => succeeds(watcher.remove(`service/${ip}`)));
     await delay(PAUSE_MS);
     pids.set(service, service.start());
-    say(`${ip} starts again, pid ${pids.get(service)}`);
+    say(`${ip} restarted, pid ${pids.get(service)}`);
     await until(`${ip} to register again`, () => isRegistered(ip));
   }
 
@@ -52,7 +52,10 @@ async function story(): Promise<readonly string[]> {
   return lost();
 }
 
-/** Returns the acknowledged orders that are missing: in a linearizable read, or in one of the services for good. */
+/**
+ * Returns the acknowledged orders that a linearizable read misses. If there are none, waits until every
+ * service has them all.
+ */
 async function lost(): Promise<readonly string[]> {
   const acknowledged = [...services.acknowledged];
   const missing: string[] = [];
@@ -72,7 +75,7 @@ async function lost(): Promise<readonly string[]> {
   return [];
 }
 
-/** Repeats a read that fails, because the leader may be changing. */
+/** Retries, because a read can fail during a failover. */
 async function read(key: string): Promise<Datum | null> {
   for (;;) {
     try {
@@ -87,10 +90,10 @@ async function read(key: string): Promise<Datum | null> {
 async function main(): Promise<number> {
   const interruption = interrupted();
   try {
-    const missing = await Promise.race([story(), services.failure, timeLimit(), interruption]);
+    const missing = await Promise.race([runScenario(), services.failure, timeLimit(), interruption]);
     if (typeof missing === 'string') return 128 + constants.signals[missing];
     console.log(
-      `\n${services.acknowledged.size} orders were acknowledged, ${missing.length} of them are lost`,
+      `\n${services.acknowledged.size} orders acknowledged, ${missing.length} lost`,
     );
     console.log(missing.length === 0 ? 'ok' : `NOT OK: ${missing.join(' ')}`);
     return missing.length === 0 && services.acknowledged.size > 0 ? 0 : 1;
@@ -118,14 +121,14 @@ function succeeds(attempt: Promise<unknown>): Promise<boolean> {
   );
 }
 
-async function until(what: string, look: () => Promise<boolean>): Promise<void> {
+async function until(what: string, condition: () => Promise<boolean>): Promise<void> {
   waitsFor = what;
-  while (!(await look())) await delay(POLL_MS);
+  while (!(await condition())) await delay(POLL_MS);
 }
 
 async function timeLimit(): Promise<never> {
   await delay(TIME_LIMIT_MS);
-  throw new Error(`waited for ${waitsFor} until the time was up`);
+  throw new Error(`timed out waiting for ${waitsFor}`);
 }
 
 /** Resolves with the signal that ends the example early. */

@@ -1,16 +1,16 @@
 /**
- * The smallest use: a cluster of one, in memory, leads at once.
+ * A minimal program: a single in-memory node becomes the leader immediately.
  *
  *     node --import tsx examples/single.ts
  */
 import { RaftNode } from 'raftbeat';
 
 const raft = new RaftNode({ ip: 'me' });
-raft.on('makeLeader', ({ leader, term }) => console.log(`${leader.ip} leads term ${term}`));
+raft.on('makeLeader', ({ leader, term }) => console.log(`${leader.ip} is the leader in term ${term}`));
 await raft.start();
 
 await raft.whileLeader(async ({ fencingToken }) => {
-  console.log(`the job that only one may do, with fencing token ${fencingToken}`);
+  console.log(`running the job with fencing token ${fencingToken}`);
   await raft.stop();
 });
 console.log('stopped');

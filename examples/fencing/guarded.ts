@@ -1,6 +1,6 @@
-/** A value that survives its writer, and refuses writes of an older leader after a newer one has written. */
+/** A stored value that rejects writes from an old leader once a newer leader has written. */
 export interface Guarded {
-  /** Writes `value`, unless somebody wrote with a higher token. Returns whether it was written. */
+  /** Writes `value` and returns true, or returns false if a higher token has already been used. */
   write(token: number, value: string): Promise<boolean>;
   /** Returns the last value and its token, or null if nothing was written. */
   read(): Promise<{ readonly token: number; readonly value: string } | null>;

@@ -1,8 +1,8 @@
-/** Fencing in PostgreSQL: the UPDATE itself looks at the token, under the lock of the row. */
+/** Fencing in PostgreSQL: the UPDATE checks the token while it holds the row lock. */
 import pg from 'pg';
 import type { Guarded } from './guarded.js';
 
-/** Under a lock: of several processes that create it at the same moment, all but one could fail, in spite of IF NOT EXISTS. */
+/** Concurrent CREATE TABLE statements can fail despite IF NOT EXISTS, so a lock serializes them. */
 const CREATE = `
   SELECT pg_advisory_xact_lock(1);
   CREATE TABLE IF NOT EXISTS reports (name text PRIMARY KEY, token bigint NOT NULL, value text NOT NULL)`;

@@ -1,4 +1,4 @@
-/** Fencing in Redis: a script runs as a whole, so that nobody writes between its look at the token and its write. */
+/** Fencing in Redis: a Lua script checks the token and writes atomically. */
 import { Redis } from 'ioredis';
 import type { Guarded } from './guarded.js';
 

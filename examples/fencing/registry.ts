@@ -1,4 +1,4 @@
-/** Fencing in the registry of the cluster itself, which needs no other store: a write names the version that it looked at. */
+/** Fencing in the cluster's own registry, with compare-and-swap. It needs no external database. */
 import { RaftError, type RaftNode } from 'raftbeat';
 import type { Guarded } from './guarded.js';
 
@@ -15,7 +15,7 @@ export function inRegistry(raft: RaftNode, key = 'report'): Guarded {
       await raft.publish(key, { token, value }, { ifTimestamp: last?.timestamp ?? 0 });
       return true;
     } catch (error) {
-      if (error instanceof RaftError && error.code === 'CONFLICT') return write(token, value); // look again
+      if (error instanceof RaftError && error.code === 'CONFLICT') return write(token, value); // retry
       throw error;
     }
   }

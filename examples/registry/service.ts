@@ -10,8 +10,8 @@ export type Message =
   | { readonly type: 'stopped' }
   | { readonly type: 'keys'; readonly keys: readonly string[] };
 
-/** An order from the parent to a service. */
-export type Order = 'stop writing' | 'tell your keys';
+/** A command from the parent. */
+export type Command = 'stop writing' | 'list keys';
 
 const PAUSE_MS = 25;
 
@@ -25,12 +25,12 @@ const raft = new RaftNode({
 });
 let writes = true;
 
-function tell(message: Message): void {
-  // The parent may end at any time. Then this process ends as well.
+function send(message: Message): void {
+  // The callback ignores errors after the parent exits.
   process.send?.(message, undefined, undefined, () => {});
 }
 
-/** Returns whether the write is certain. If not, it may have been written all the same. */
+/** Returns whether the write was acknowledged. An unacknowledged write may still have been committed. */
 async function publish(key: string, value: unknown): Promise<boolean> {
   return raft.publish(key, value).then(
     () => true,
@@ -39,11 +39,11 @@ async function publish(key: string, value: unknown): Promise<boolean> {
 }
 
 process.on('disconnect', () => process.exit());
-if (!process.connected) process.exit(); // the parent ended while this process was starting
-process.on('SIGINT', () => {}); // Ctrl+C reaches all processes of a terminal, but the parent decides what to do.
-process.on('message', (order: Order) => {
-  if (order === 'stop writing') writes = false;
-  else tell({ type: 'keys', keys: raft.keys('order/') });
+if (!process.connected) process.exit(); // The parent exited during startup.
+process.on('SIGINT', () => {}); // Ctrl+C reaches the whole process group; the parent handles it.
+process.on('message', (command: Command) => {
+  if (command === 'stop writing') writes = false;
+  else send({ type: 'keys', keys: raft.keys('order/') });
 });
 raft.on('error', (error) => {
   console.error(`${ip}: ${error.message}`);
@@ -51,11 +51,11 @@ raft.on('error', (error) => {
 });
 
 await raft.start();
-// Writing the same value again does no harm, so repeat this until it is certain.
+// Registration is idempotent, so it is safe to retry.
 while (!(await publish(`service/${ip}`, { pid: process.pid }))) await delay(PAUSE_MS);
 for (let number = 1; writes; number++) {
   const key = `order/${process.pid}-${number}`;
-  if (await publish(key, { by: ip })) tell({ type: 'acknowledged', key });
+  if (await publish(key, { by: ip })) send({ type: 'acknowledged', key });
   await delay(PAUSE_MS);
 }
-tell({ type: 'stopped' });
+send({ type: 'stopped' });

@@ -5,18 +5,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Member } from 'raftbeat';
-import type { Message, Order } from './service.js';
+import type { Message, Command } from './service.js';
 
 const SERVICE = fileURLToPath(new URL('service.ts', import.meta.url));
 
-/** One service. It has one process at a time. */
+/** A restartable child process. */
 export class Service {
   readonly ip: string;
   readonly #start: () => ChildProcess;
   readonly #failed: (error: Error) => void;
   readonly #acknowledged: (key: string) => void;
   #process: ChildProcess | null = null;
-  #isToEnd = false;
+  #isExitExpected = false;
 
   constructor(
     ip: string,
@@ -36,15 +36,15 @@ export class Service {
   start(): number | undefined {
     const started = this.#start();
     this.#process = started;
-    this.#isToEnd = false;
+    this.#isExitExpected = false;
     started.on('message', (message: Message) => {
       if (message.type === 'acknowledged') this.#acknowledged(message.key);
     });
     started.once('error', (error) => this.#failed(error));
     started.once('exit', (code, signal) => {
-      if (this.#isToEnd) return;
+      if (this.#isExitExpected) return;
       this.#failed(
-        new Error(`the process of ${this.ip} ended unexpectedly: ${signal ?? `exit code ${code}`}`),
+        new Error(`${this.ip} exited unexpectedly: ${signal ?? `exit code ${code}`}`),
       );
     });
     return started.pid;
@@ -54,24 +54,24 @@ export class Service {
   async kill(): Promise<void> {
     const killed = this.#process;
     if (killed === null || killed.exitCode !== null || killed.signalCode !== null) return;
-    this.#isToEnd = true;
+    this.#isExitExpected = true;
     const closed = once(killed, 'close');
     killed.kill('SIGKILL');
     await closed;
   }
 
-  /** Makes it publish nothing more; resolves when its last write is over. */
+  /** Stops the service's writes and waits for the last one. */
   async stopWriting(): Promise<void> {
     await this.#ask('stop writing', 'stopped');
   }
 
-  /** Returns the orders that it knows of. */
+  /** Returns the order keys in the service's local copy. */
   async keys(): Promise<readonly string[]> {
-    const { keys } = await this.#ask('tell your keys', 'keys');
+    const { keys } = await this.#ask('list keys', 'keys');
     return keys;
   }
 
-  #ask<Type extends Message['type']>(order: Order, type: Type): Promise<Message & { readonly type: Type }> {
+  #ask<Type extends Message['type']>(command: Command, type: Type): Promise<Message & { readonly type: Type }> {
     return new Promise((resolve) => {
       const heard = (message: Message): void => {
         if (message.type !== type) return;
@@ -79,7 +79,7 @@ export class Service {
         resolve(message as Message & { readonly type: Type });
       };
       this.#process?.on('message', heard);
-      this.#process?.send(order);
+      this.#process?.send(command);
     });
   }
 }
@@ -89,7 +89,7 @@ export class Services {
   readonly all: readonly Service[];
   /** The keys of all orders whose write was acknowledged. */
   readonly acknowledged = new Set<string>();
-  /** Rejects if a process ends that should not. */
+  /** Rejects if a child exits unexpectedly. */
   readonly failure: Promise<never>;
   readonly #directory = mkdtempSync(join(tmpdir(), 'raftbeat-'));
   #isOver = false;
@@ -101,18 +101,18 @@ export class Services {
     this.failure = new Promise<never>((_, reject) => {
       failed = reject;
     });
-    this.failure.catch(() => {}); // it may come when nobody awaits it any more
+    this.failure.catch(() => {}); // Avoids an unhandled rejection during shutdown.
     this.all = ips.map((ip, index) => {
       const args = [ip, JSON.stringify(members), join(this.#directory, `service-${index + 1}`)];
       const start = (): ChildProcess => {
-        if (this.#isOver) throw new Error('the example is over');
+        if (this.#isOver) throw new Error('the example is shutting down');
         return fork(SERVICE, args);
       };
       return new Service(ip, { start, failed, acknowledged: (key) => this.acknowledged.add(key) });
     });
   }
 
-  /** Ends all processes, and removes the directory. */
+  /** Kills all children and deletes their stores. */
   async end(): Promise<void> {
     this.#isOver = true;
     await Promise.all(this.all.map((service) => service.kill()));

@@ -141,13 +141,13 @@ function fences({ start, open }: (typeof KINDS)[number]): void {
       );
     const first = await writer(runs);
     await until(
-      () => /works on line \d+\n$/.test(first.output),
+      () => /working on line \d+\n$/.test(first.output),
       () => `work in\n${first.output}`,
     );
     first.signal('SIGSTOP');
     await writer(runs.filter((run) => run !== first));
     first.signal('SIGCONT');
-    const [, refused] = await first.says(/refused: token (\d+) is out of date/);
+    const [, refused] = await first.says(/rejected: token (\d+) is stale/);
     const { token } = (await (await newReport()).read()) ?? { token: 0 };
     expect(token).toBeGreaterThan(Number(refused));
   });

@@ -30,7 +30,7 @@ test('each of three services is killed and comes back, and no acknowledged order
     ]);
   }
   expect(run.lines.slice(-2)).toEqual([
-    expect.stringMatching(/^[1-9]\d* orders were acknowledged, 0 of them are lost$/),
+    expect.stringMatching(/^[1-9]\d* orders acknowledged, 0 lost$/),
     'ok',
   ]);
   await expectNothingLeft(run);
@@ -38,7 +38,7 @@ test('each of three services is killed and comes back, and no acknowledged order
 
 test('SIGINT ends the example, and leaves nothing behind', async () => {
   await using run = runRegistry();
-  await run.says(/ starts again/);
+  await run.says(/ restarted/);
   run.signal('SIGINT');
   expect(await run.ends(), run.output).toBe(130);
   await expectNothingLeft(run);
@@ -49,7 +49,7 @@ test('the example fails when a service dies that should not, and leaves nothing 
   const [, victim] = await run.says(/"pid":(\d+)/);
   process.kill(Number(victim), 'SIGKILL');
   expect(await run.ends(), run.output).toBe(1);
-  const complaint = /^NOT OK: the process of 127\.0\.0\.1:\d+ ended unexpectedly: SIGKILL$/m;
+  const complaint = /^NOT OK: 127\.0\.0\.1:\d+ exited unexpectedly: SIGKILL$/m;
   expect(run.stderr).toMatch(complaint);
   await expectNothingLeft(run);
 });
