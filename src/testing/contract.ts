@@ -1,15 +1,15 @@
-/** The part of a test runner's context that a case uses, as Node and Vitest pass it: how to report a skipped test. */
+/** The part of a Vitest or `node:test` context that a case uses to mark itself as skipped. */
 export interface CaseRunner {
   readonly skip?: (reason: string) => unknown;
 }
 
-/** One rule of a contract, for any test runner: `test(contractCase.name, contractCase.run)`. */
+/** A contract test that works with any test runner: `test(contractCase.name, contractCase.run)`. */
 export interface ContractCase {
-  /** The rule, as a sentence. */
+  /** The test title. */
   readonly name: string;
   /**
-   * Checks the rule. Rejects with an Error that names what was expected and what came. If the rule does not apply to what is
-   * tested, it passes the reason to `runner.skip`, and does no more.
+   * Runs the test, and rejects with the expected and actual values if it fails. A case that does not apply to
+   * the implementation calls `runner.skip` with the reason.
    */
   readonly run: (runner?: CaseRunner) => Promise<void>;
 }
@@ -23,7 +23,7 @@ export function check(condition: boolean, message: string): asserts condition {
   if (!condition) throw new Error(message);
 }
 
-/** The same text for the same data, in whatever order its keys and fields come. */
+/** Serializes a value with sorted keys, so that equal data compares equal as a string. */
 export function show(value: unknown): string {
   return JSON.stringify(value, (_, part: unknown) => {
     if (part instanceof Map) return [...part].sort(([a], [b]) => (a < b ? -1 : 1));

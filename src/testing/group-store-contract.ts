@@ -27,14 +27,14 @@ const SECOND: States = new Map([
 const ODD_NAMES = [' ', '0', '__proto__', 'A', 'a', '["a"]', 'ü名"\\🙂\u2028', '\ud800', 'n'.repeat(256)];
 
 /**
- * The rules for stores of many groups, as cases for any test runner. Those about data that outlives a store object are only
- * checked if the store says `durable: true`.
+ * Returns the contract tests for a `GroupStore`. Persistence across store instances is checked only if the
+ * store declares `durable: true`.
  */
 export function groupStoreContract(harness: StoreHarness<GroupStore>): readonly ContractCase[] {
   return [...casesOf(stateRules, withOneGroup(harness)), ...casesOf(rules, harness)];
 }
 
-/** A store that keeps a single group keeps all rules for the store of a peer. */
+/** Adapts a group store to the node store interface, so that the node store cases apply to it too. */
 function withOneGroup(harness: StoreHarness<GroupStore>): StoreHarness<StateStore> {
   return {
     create: async () => {
@@ -61,40 +61,40 @@ function stateStore(store: GroupStore): StateStore {
 }
 
 const rules: Rules<GroupStore> = {
-  'what was saved of each group is read back': (bench) => readsBack(bench, [FIRST]),
+  'reads back the state of each group': (bench) => readsBack(bench, [FIRST]),
   'the last save of each group wins': (bench) => readsBack(bench, [FIRST, SECOND]),
-  'a save of no groups changes nothing': (bench) => readsBack(bench, [FIRST, new Map()]),
-  'names in any letters, of up to 256 characters, are kept apart': (bench) =>
+  'saving an empty map changes nothing': (bench) => readsBack(bench, [FIRST, new Map()]),
+  'distinguishes arbitrary group names of up to 256 characters': (bench) =>
     readsBack(bench, [new Map(ODD_NAMES.map((name, at) => [name, stateAt(at)]))]),
-  'a thousand saves in sequence leave the last of each group': (bench) =>
+  'keeps the latest state of each group after 1,000 saves': (bench) =>
     readsBack(
       bench,
       Array.from({ length: 1_000 }, (_, at) => new Map([[`group-${at % 7}`, stateAt(at)]])),
     ),
-  'ten thousand groups are kept': (bench) => readsBack(bench, [groups(10_000, 0), groups(3_000, 10_000)]),
-  'saves that overlap are done in their order': async (bench) => {
+  'stores 10,000 groups': (bench) => readsBack(bench, [groups(10_000, 0), groups(3_000, 10_000)]),
+  'applies concurrent saves in call order': async (bench) => {
     const store = await bench.opened();
     const saves = Array.from({ length: 20 }, (_, at) => groups(20 - at, at));
     await Promise.all(saves.map((states) => store.save(states)));
-    await expectKept(bench, store, saves, 'after 20 saves that overlapped');
+    await expectKept(bench, store, saves, 'after 20 concurrent saves');
   },
-  'states changed after they were saved leave the store unaffected': async (bench) => {
+  'copies the states passed to save()': async (bench) => {
     const store = await bench.opened();
     const mutable = new Map([...FIRST].map(([name, state]) => [name, { ...state }]));
     const saving = store.save(mutable);
     for (const state of mutable.values()) Object.assign(state, LATER);
     mutable.clear();
     await saving;
-    await expectKept(bench, store, [FIRST], 'when what was passed to save was changed afterwards');
+    await expectKept(bench, store, [FIRST], 'after mutating the argument of save()');
   },
-  'states changed after they were read leave the store unaffected': async (bench) => {
+  'returns a copy of the states from open()': async (bench) => {
     const store = await bench.opened();
     await store.save(FIRST);
     await store.close();
     const read = await store.open(IP);
     if (read instanceof Map) read.delete('one');
     await store.close();
-    expectStates(await store.open(IP), FIRST, 'when what open returned was changed afterwards');
+    expectStates(await store.open(IP), FIRST, 'after mutating the result of open()');
   },
 };
 
@@ -125,5 +125,5 @@ function expectStates(actual: States, expected: States, when: string): void {
   const extra = [...actual.keys()].find((name) => !expected.has(name));
   check(extra === undefined, `expected no group ${JSON.stringify(extra)} ${when}`);
   for (const [name, state] of expected)
-    expectState(actual.get(name) ?? null, state, `${when}, of the group ${JSON.stringify(name)}`);
+    expectState(actual.get(name) ?? null, state, `${when}, for group ${JSON.stringify(name)}`);
 }

@@ -1,31 +1,31 @@
 import type { RegistryOperation } from './registry-model.js';
 
-/** An operation that must have a place in the order. */
+/** An operation that must appear in the linearization. */
 export interface Step {
   readonly source: RegistryOperation;
-  /** The same with the answer that it got, or must have got. */
+  /** `source` with its observed or inferred result. */
   readonly op: RegistryOperation;
   readonly by: number;
   /**
-   * Answers with timestamps can only come in their order, publications before reads: twice the timestamp, plus 1 for a
-   * read. null: an answer without a timestamp.
+   * Sort key for results with a timestamp: twice the timestamp, plus 1 for a read, because a write precedes
+   * the reads of its value. Null if the result has no timestamp.
    */
   readonly rank: number | null;
 }
 
-/** The operations on one key, for which an order is wanted. */
+/** The history of one key, prepared for the search. */
 export interface Problem {
-  /** By the times of their calls. */
+  /** Sorted by call time. */
   readonly steps: readonly Step[];
   readonly ranks: readonly number[];
-  /** Writes with an unknown outcome. Those in one pool are interchangeable, and are used in the order of their calls. */
+  /** Writes with an unknown outcome. The writes in a pool are interchangeable and are used in call order. */
   readonly pools: readonly (readonly RegistryOperation[])[];
 }
 
 /**
- * @param operations those on one key that may have had an effect
- * @param known those of them whose answers count, in the order of their returns; what was called after the last of them is
- *   left out, and of all others the outcome is taken for unknown
+ * @param operations The operations on one key that may have taken effect.
+ * @param known The subset whose results must be explained, sorted by return time. Operations called after the
+ * last of these returned are dropped; the rest count as having an unknown outcome.
  */
 export function problem(
   operations: readonly RegistryOperation[],
@@ -45,7 +45,7 @@ export function problem(
     else if (op.type !== 'read' && op.call <= end) unknown.push(op);
   }
   const ranks = steps.flatMap(({ rank }) => rank ?? []).toSorted((one, other) => one - other);
-  const pools = groupBy(unknown, (op) => standIn(op, sights));
+  const pools = groupBy(unknown, (op) => poolKey(op, sights));
   return { steps, ranks, pools: [...pools.values()] };
 }
 
@@ -60,15 +60,15 @@ export function groupBy<T, K>(items: readonly T[], keyOf: (item: T) => K): Map<K
   return groups;
 }
 
-/** A value that was read, at this timestamp; by this time it had been published. */
+/** A read saw a value with `timestamp`, so it was published no later than `by`. */
 interface Sight {
   readonly timestamp: number;
   readonly by: number;
 }
 
 /**
- * The first read of each value. If one publication alone can have brought it, and its outcome is unknown, then it did, with
- * the timestamp that was read: this is known without a search.
+ * Finds the first read of each value. If only one write could have produced the value, that read settles the
+ * write's outcome and timestamp without a search.
  */
 function firstSights(known: readonly RegistryOperation[]): ReadonlyMap<string, Sight> {
   const sights = new Map<string, Sight>();
@@ -88,8 +88,8 @@ function rankOf({ output }: RegistryOperation): number | null {
   return typeof output === 'object' && output !== null ? 2 * output.timestamp + 1 : null;
 }
 
-/** The same for writes with equal effects, as far as any read shows. */
-function standIn(op: RegistryOperation, sights: ReadonlyMap<string, Sight>): string {
+/** Returns the same key for writes that no read can tell apart. */
+function poolKey(op: RegistryOperation, sights: ReadonlyMap<string, Sight>): string {
   const value = op.type === 'publish' && sights.has(op.value) ? op.value : null;
   return JSON.stringify([op.type, op.type === 'read' ? null : op.ifTimestamp, value]);
 }

@@ -2,35 +2,35 @@ import { groupBy, problem } from './linearizable-problem.js';
 import { type Order, search } from './linearizable-search.js';
 import { type KeyState, type RegistryOperation, UNUSED } from './registry-model.js';
 
-/** How long to search. */
+/** Options for {@link checkLinearizable}. */
 export interface LinearizableOptions {
-  /** How many states to visit for each key. @default 200_000 */
+  /** The maximum number of states to visit per key. @default 200_000 */
   readonly budget?: number;
 }
 
-/** Whether some order of the operations, one at a time, explains all answers. */
+/** The result of {@link checkLinearizable}. */
 export type Linearizability =
   | { readonly ok: true }
   | {
       readonly ok: false;
       readonly key: string;
-      /** An order that explains as many answers as can be, from the first that returned on. */
+      /** A linearization of the longest valid prefix of the history, by return time. */
       readonly longest: readonly RegistryOperation[];
-      /** One sentence: the answer that no order explains, and what `longest` leads to. */
+      /** Names the first result that cannot be linearized, and the state after `longest`. */
       readonly explanation: string;
     }
   | {
       readonly ok: 'unknown';
-      /** The keys for which the budget was too small. All others are linearizable. */
+      /** The keys whose search exhausted the budget. All other keys are linearizable. */
       readonly keys: readonly string[];
     };
 
 /**
- * Searches, for each key, an order of its operations that explains every answer and respects time: if an operation returned
- * before another was called, it comes first (linearizability: Herlihy and Wing, 1990). The search follows Wing and Gong (1993). As
- * Lowe (2017) proposed, it never tries the same operations with the same state twice.
+ * Checks that a registry history is linearizable (Herlihy and Wing, 1990): for each key, some sequential
+ * order must explain every result, and an operation that returned before another was called must come first.
+ * Uses the search of Wing and Gong (1993) with the memoization of Lowe (2017).
  *
- * @param history in any order; `return` never before `call`
+ * @param history The operations, in any order. `return` must not precede `call`.
  */
 export function checkLinearizable(
   history: readonly RegistryOperation[],
@@ -51,7 +51,7 @@ function answers(operations: readonly RegistryOperation[]): RegistryOperation[] 
   return returned.sort((one, other) => Number(one.return) - Number(other.return));
 }
 
-/** Finds, by bisection, how many of the first answers still have an order. */
+/** Bisects for the longest linearizable prefix. */
 function explained(
   operations: readonly RegistryOperation[],
   budget: number,
@@ -67,7 +67,7 @@ function explained(
   }
   const [culprit] = known.slice(good);
   const answer = culprit === undefined ? '' : describe(culprit);
-  const explanation = `no order explains answer ${good + 1} of ${known.length}, ${answer}; the ${good} before it can leave ${present(order.state)}`;
+  const explanation = `result ${good + 1} of ${known.length} cannot be linearized: ${answer}; the previous ${good} can leave ${present(order.state)}`;
   return { longest: order.operations, explanation };
 }
 

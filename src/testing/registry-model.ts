@@ -1,65 +1,72 @@
-/** An operation of one client on one key, and its times. */
+/** One client's operation on one key. */
 interface Invocation {
-  /** The name of the client, for explanations. */
+  /** Identifies the client in explanations. */
   readonly client: string | number;
   readonly key: string;
-  /** When it was called, in any unit; an operation that returned at this very time counts as concurrent. */
+  /** The call time, in any unit. An operation that returned at exactly this time counts as concurrent. */
   readonly call: number;
   /**
-   * When it was answered, not before `call`. Null if never, or if the outcome is unknown: then it takes effect once at any time
-   * after its call, or never.
+   * The return time, not before `call`. Null if the outcome is unknown: the operation may then take effect
+   * once at any time after its call, or never.
    */
   readonly return: number | null;
 }
 
-/** A write under a condition. */
+/** The compare-and-swap condition of a write. */
 interface Condition {
-  /** Only if the key has this timestamp; 0: only if it is absent. Without it: always. */
+  /** The timestamp that the key must have, or 0 if it must be absent. Omit for an unconditional write. */
   readonly ifTimestamp?: number | undefined;
 }
 
-/** The answer to a write whose condition did not hold, or to an operation that definitely had no effect. */
+/** `CONFLICT`: the compare-and-swap failed. `FAILED`: another error that guarantees no effect. */
 export type Refusal = 'CONFLICT' | 'FAILED';
 
-/** `publish`; the answer is the timestamp of the value. */
+/** A `publish` call. Its output is the timestamp of the new value. */
 export interface PublishOperation extends Invocation, Condition {
   readonly type: 'publish';
   readonly value: string;
   readonly output?: number | Refusal | undefined;
 }
 
-/** `remove`; the answer is whether the key was present. If not, and there is a condition, `CONFLICT` is right, too. */
+/**
+ * A `remove` call. Its output is whether the key existed. A conditional remove of a missing key may also give
+ * `CONFLICT`.
+ */
 export interface RemoveOperation extends Invocation, Condition {
   readonly type: 'remove';
   readonly output?: boolean | Refusal | undefined;
 }
 
-/** `read`; the answer is the datum, or null. */
+/** A linearizable read. Its output is the value and timestamp, or null for a missing key. */
 export interface ReadOperation extends Invocation {
   readonly type: 'read';
   readonly output?: { readonly value: string; readonly timestamp: number } | null | 'FAILED' | undefined;
 }
 
-/** One operation of a history; its `output` counts only if it returned. */
+/** One operation in a history. `output` is ignored if `return` is null. */
 export type RegistryOperation = PublishOperation | RemoveOperation | ReadOperation;
 
 /** All possible states of one key after some operations. They differ at most in the timestamp. */
 export interface KeyState {
-  /** null: absent. */
+  /** Null if the key is absent. */
   readonly value: string | null;
-  /** The highest that the key ever had, which is that of the value; 0: none. */
+  /** The highest timestamp that the key has had, or 0 if it was never written. */
   readonly timestamp: number;
   /**
-   * Null if `timestamp` is known. Otherwise that is only the lowest possible one, since a new key starts anywhere above its
-   * former timestamps and no client has seen where. It is then none of these, which are all higher.
+   * Null if `timestamp` is exact. A newly created key can start at any timestamp above its earlier ones.
+   * Until a client sees which, `timestamp` is a lower bound and this lists the higher values that have been
+   * ruled out.
    */
   readonly except: readonly number[] | null;
 }
 
-/** A key that nobody used. */
+/** A key that was never written. */
 export const UNUSED: KeyState = { value: null, timestamp: 0, except: null };
 
-/** The state after an operation that was answered so; the same object if nothing changed, undefined if it cannot be. */
+/**
+ * Applies a completed operation. Returns the same object if nothing changed, or undefined if its result is
+ * impossible.
+ */
 export function afterAnswer(state: KeyState, op: RegistryOperation): KeyState | undefined {
   if (op.type === 'read') return afterRead(state, op);
   if (op.output === 'CONFLICT') return without(state, op.ifTimestamp);
@@ -70,7 +77,7 @@ export function afterAnswer(state: KeyState, op: RegistryOperation): KeyState | 
   return typeof op.output === 'number' ? afterPublication(before, op.value, op.output) : undefined;
 }
 
-/** The state after a write of unknown outcome took effect; undefined if it has none. */
+/** Applies a write with an unknown outcome. Returns undefined if it would have no effect. */
 export function afterEffect(state: KeyState, op: RegistryOperation): KeyState | undefined {
   if (op.type === 'read') return undefined;
   const before = only(state, op.ifTimestamp);

@@ -2,22 +2,22 @@ import type { StoredState } from '../core/outputs.js';
 import type { RaftStore } from '../runtime/store/store.js';
 import { type ContractCase, check } from './contract.js';
 
-/** Creates places for the stores under test. */
+/** Connects {@link storeContract} or {@link groupStoreContract} to an implementation. */
 export interface StoreHarness<Store = RaftStore> {
-  /** A place where nothing was ever saved: a file, a database, a key. */
+  /** Creates an empty storage location, such as a file, database or key. */
   create(): Promise<StorePlace<Store>>;
 }
 
-/** One place, at which store objects are opened. */
+/** A storage location that several store instances can point to. */
 export interface StorePlace<Store = RaftStore> {
-  /** A new store object on this place, not yet opened. Each is closed before `dispose`. */
+  /** Returns a new, unopened store for this location. The contract closes it before `dispose`. */
   open(): Store;
   /**
-   * Damages the saved data, as a failing disk would; called while no store is open. Leave it out if the medium itself guards
-   * against damage: that case is then skipped.
+   * Corrupts the saved data while no store is open. Omit it if the backend detects corruption itself;
+   * corruption is then not tested.
    */
   damage?(): Promise<void>;
-  /** Removes the place and its data. */
+  /** Deletes the location and its data. */
   dispose(): Promise<void>;
 }
 
@@ -25,19 +25,19 @@ export const IP = 'a:1';
 export const STATE: StoredState = Object.freeze({ term: 7, voteFor: 'b:1', promisedMs: 500 });
 export const LATER: StoredState = Object.freeze({ term: 9, voteFor: 'c:1', promisedMs: 750 });
 
-/** The common part of stores for one peer and stores for many groups. */
+/** The methods shared by `RaftStore` and `GroupStore`. */
 interface AnyStore<Read> {
   readonly durable: boolean;
   open(ip: string): Promise<Read>;
   close(): Promise<void>;
 }
 
-/** What checks each rule, by the rule as a sentence. */
+/** Test functions by title. */
 export type Rules<Store extends AnyStore<unknown> = RaftStore> = Readonly<
   Record<string, (bench: Bench<Store>) => Promise<void>>
 >;
 
-/** The cases of `rules`. Those for which `whyNot` gives a reason are skipped. */
+/** Turns `rules` into cases. They are skipped if `whyNot` returns a reason. */
 export function casesOf<Store extends AnyStore<unknown>>(
   rules: Rules<Store>,
   harness: StoreHarness<Store>,
@@ -59,7 +59,7 @@ export function casesOf<Store extends AnyStore<unknown>>(
   }));
 }
 
-/** The places and stores of one case, all of which it closes and disposes of in the end. */
+/** Tracks the locations and stores of one case for cleanup. */
 export class Bench<Store extends AnyStore<unknown> = RaftStore> {
   readonly #harness: StoreHarness<Store>;
   readonly #places: StorePlace<Store>[] = [];
@@ -73,7 +73,7 @@ export class Bench<Store extends AnyStore<unknown> = RaftStore> {
     return this.#places.at(-1) as StorePlace<Store>;
   }
 
-  /** Moves on to a fresh place: `newStore` makes stores there from now on. */
+  /** Switches `newStore` to a fresh location. */
   async newPlace(): Promise<void> {
     this.#places.push(await this.#harness.create());
   }
@@ -90,13 +90,13 @@ export class Bench<Store extends AnyStore<unknown> = RaftStore> {
     return store;
   }
 
-  /** Closes `store`, and returns one that must know its state: a new object if it is durable, otherwise the same one. */
+  /** Closes `store` and returns the store to reopen: a new instance if it is durable, otherwise the same one. */
   async successorOf(store: Store): Promise<Store> {
     await store.close();
     return store.durable ? this.newStore() : store;
   }
 
-  /** Returns what a successor of `store` reads. */
+  /** Closes and reopens `store`, and returns its contents. */
   async readAfter(store: Store, ip: string = IP): Promise<Awaited<ReturnType<Store['open']>>> {
     const successor = await this.successorOf(store);
     return (await successor.open(ip)) as Awaited<ReturnType<Store['open']>>;

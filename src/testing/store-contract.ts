@@ -14,18 +14,18 @@ import {
 import { dataRules } from './store-data-contract.js';
 
 /**
- * The rules for stores, as cases for any test runner. Those about data that outlives a store object are only checked if the
- * store says `durable: true`.
+ * Returns the contract tests for a `RaftStore`. Persistence across store instances is checked only if the
+ * store declares `durable: true`, and registry data only if it implements `fold`.
  */
 export function storeContract(harness: StoreHarness): readonly ContractCase[] {
   return [...casesOf(stateRules, harness), ...casesOf(dataRules, harness, whyNoData)];
 }
 
 function whyNoData({ fold }: RaftStore): string | null {
-  return fold === undefined ? 'this store keeps no data: it has no `fold`' : null;
+  return fold === undefined ? 'the store does not support the registry: it has no `fold` method' : null;
 }
 
-/** The part of a store that keeps the state. */
+/** The store methods that elections need. */
 export type StateStore = Pick<RaftStore, 'durable' | 'open' | 'save' | 'close'>;
 
 type StateBench = Bench<StateStore>;
@@ -33,43 +33,43 @@ type StateBench = Bench<StateStore>;
 const ODD_TEXT = 'ü名"\\\n🙂:1';
 
 export const stateRules: Rules<StateStore> = {
-  'an empty place gives null': async (bench) => {
-    expectState(await bench.newStore().open(IP), null, 'at an empty place');
+  'open() returns null for an empty store': async (bench) => {
+    expectState(await bench.newStore().open(IP), null, 'from an empty store');
   },
-  'what was saved is read back': (bench) => readsBack(bench, [STATE]),
+  'reads back the saved state': (bench) => readsBack(bench, [STATE]),
   'the last save wins': (bench) => readsBack(bench, [STATE, LATER]),
   'a save replaces every field': (bench) =>
     readsBack(bench, [STATE, { term: 8, voteFor: null, promisedMs: 0 }]),
-  'a state of zeros is not an empty place': (bench) =>
+  'distinguishes a state of zeros from an empty store': (bench) =>
     readsBack(bench, [{ term: 0, voteFor: null, promisedMs: 0 }]),
-  'a vote for nobody is kept': (bench) => readsBack(bench, [{ ...STATE, voteFor: null }]),
-  'a vote in any letters is kept': (bench) => readsBack(bench, [{ ...STATE, voteFor: ODD_TEXT }]),
-  'the highest term is kept': (bench) => readsBack(bench, [{ ...STATE, term: Number.MAX_SAFE_INTEGER }]),
-  'a fraction of a ms is kept': (bench) => readsBack(bench, [{ ...STATE, promisedMs: 0.1 + 0.2 }]),
-  'that a peer learns only is kept, and forgotten when it no longer does': (bench) =>
+  'preserves a null vote': (bench) => readsBack(bench, [{ ...STATE, voteFor: null }]),
+  'preserves special characters in a vote': (bench) => readsBack(bench, [{ ...STATE, voteFor: ODD_TEXT }]),
+  'preserves the largest safe integer as a term': (bench) => readsBack(bench, [{ ...STATE, term: Number.MAX_SAFE_INTEGER }]),
+  'preserves fractional milliseconds': (bench) => readsBack(bench, [{ ...STATE, promisedMs: 0.1 + 0.2 }]),
+  'preserves the latest learner field': (bench) =>
     readsBack(bench, [{ ...STATE, learner: 2 ** 48 }, STATE, { ...STATE, learner: 3 }]),
-  'an ip in any letters is accepted': (bench) => readsBack(bench, [STATE], ODD_TEXT),
-  'a hundred saves in sequence leave the last one': (bench) => readsBack(bench, hundredStates()),
-  'a state changed after it was saved leaves the store unaffected': async (bench) => {
+  'accepts special characters in a node id': (bench) => readsBack(bench, [STATE], ODD_TEXT),
+  'keeps the last of 100 sequential saves': (bench) => readsBack(bench, hundredStates()),
+  'copies the state passed to save()': async (bench) => {
     const store = await bench.opened();
     const mutable = { ...STATE };
     await store.save(mutable);
     Object.assign(mutable, LATER);
-    expectState(await bench.readAfter(store), STATE, 'when the object passed to save was changed afterwards');
+    expectState(await bench.readAfter(store), STATE, 'after mutating the argument of save()');
   },
-  'a state changed after it was read leaves the store unaffected': async (bench) => {
+  'returns a copy of the state from open()': async (bench) => {
     const store = await saved(bench);
     const read = await store.open(IP);
-    expectState(read, STATE, 'before it was changed');
-    // A frozen state cannot be changed, which keeps the rule just as well.
+    expectState(read, STATE, 'before the mutation');
+    // Returning a frozen state is as safe as returning a copy.
     if (read !== null && !Object.isFrozen(read)) Object.assign(read, LATER);
     await store.close();
-    expectState(await store.open(IP), STATE, 'when the object that open returned was changed afterwards');
+    expectState(await store.open(IP), STATE, 'after mutating the result of open()');
   },
-  'a place that was opened and never saved to stays empty': async (bench) => {
-    expectState(await bench.readAfter(await bench.opened()), null, 'where nothing was saved');
+  'stays empty when opened and closed without a save': async (bench) => {
+    expectState(await bench.readAfter(await bench.opened()), null, 'when nothing was saved');
   },
-  'close is allowed before open, and more than once': async (bench) => {
+  'close() is idempotent and allowed before open()': async (bench) => {
     const store = bench.newStore();
     await store.close();
     await store.close();
@@ -78,54 +78,54 @@ export const stateRules: Rules<StateStore> = {
     await store.close();
     await store.close();
   },
-  'a reopened store still has its state, and saves again': async (bench) => {
+  'a reopened store keeps its state and can save again': async (bench) => {
     const store = await saved(bench);
     expectState(await store.open(IP), STATE, 'when the same object was reopened');
     await store.save(LATER);
-    expectState(await bench.readAfter(store), LATER, 'after a save of the reopened store');
+    expectState(await bench.readAfter(store), LATER, 'after saving to the reopened store');
   },
-  'two places know nothing of each other': async (bench) => {
+  'stores at different locations are independent': async (bench) => {
     await (await bench.opened()).save(STATE);
     await bench.newPlace();
-    expectState(await bench.newStore().open(IP), null, 'at a second place, when only the first was saved to');
+    expectState(await bench.newStore().open(IP), null, 'at a second location after saving to the first');
   },
-  'another ip is refused with STORE_MISMATCH, and the owner can open again': async (bench) => {
+  'rejects a different node id with STORE_MISMATCH, and still opens for the owner': async (bench) => {
     const { durable } = await saved(bench);
     if (!durable) return;
-    await expectCode('STORE_MISMATCH', bench, `open of a place that belongs to ${IP}`, 'another:1');
-    expectState(await bench.newStore().open(IP), STATE, 'by its owner, after another was refused');
+    await expectCode('STORE_MISMATCH', bench, `a store that belongs to ${IP}`, 'another:1');
+    expectState(await bench.newStore().open(IP), STATE, 'for the owner after a different node id was rejected');
   },
-  'a second store on a place in use is refused with STORE_IN_USE': async (bench) => {
+  'rejects a second instance with STORE_IN_USE': async (bench) => {
     const holder = await bench.opened();
     if (!holder.durable) return;
-    await expectCode('STORE_IN_USE', bench, 'open of an empty place in use');
+    await expectCode('STORE_IN_USE', bench, 'an empty store that is in use');
     await holder.save(STATE);
-    await expectCode('STORE_IN_USE', bench, 'open of a place in use');
+    await expectCode('STORE_IN_USE', bench, 'a store that is in use');
     await holder.save(LATER);
     expectState(
       await bench.readAfter(holder),
       LATER,
-      'as saved by the holder after a second store was refused',
+      'from the lock holder after a second instance was rejected',
     );
   },
-  'a store that was refused, and closed, leaves the holder in place': async (bench) => {
+  'closing a rejected instance does not release the lock': async (bench) => {
     const { durable } = await bench.opened();
     if (!durable) return;
-    const second = await expectCode('STORE_IN_USE', bench, 'open of a place in use');
+    const second = await expectCode('STORE_IN_USE', bench, 'a store that is in use');
     await second.close();
-    await expectCode('STORE_IN_USE', bench, 'open after a refused store was closed');
+    await expectCode('STORE_IN_USE', bench, 'a locked store after closing a rejected instance');
   },
-  'a place is free again when its store is closed': async (bench) => {
+  'close() releases the lock': async (bench) => {
     const store = await saved(bench);
     if (store.durable) await saved(bench);
     await store.open(IP);
   },
-  'damage is refused with STORE_CORRUPT, at every open': async (bench) => {
+  'rejects corrupt data with STORE_CORRUPT on every open()': async (bench) => {
     const { durable } = await saved(bench);
     if (!durable || bench.place.damage === undefined) return;
     await bench.place.damage();
-    await expectCode('STORE_CORRUPT', bench, 'open of a damaged place');
-    await expectCode('STORE_CORRUPT', bench, 'next open of a damaged place');
+    await expectCode('STORE_CORRUPT', bench, 'a corrupt store');
+    await expectCode('STORE_CORRUPT', bench, 'a corrupt store again');
   },
 };
 
@@ -143,7 +143,7 @@ function hundredStates(): readonly StoredState[] {
   return Array.from({ length: 100 }, (_, i) => ({ term: i + 1, voteFor: `b:${i}`, promisedMs: i / 8 }));
 }
 
-/** A new store that saved `STATE`, and is closed. It got a copy: `STATE` itself is frozen. */
+/** Returns a closed store that has saved an unfrozen copy of `STATE`. */
 async function saved(bench: StateBench): Promise<StateStore> {
   const store = await bench.opened();
   await store.save({ ...STATE });
@@ -151,7 +151,7 @@ async function saved(bench: StateBench): Promise<StateStore> {
   return store;
 }
 
-/** Returns the new store that must not open. */
+/** Checks that opening a new store fails with `code`, and returns that store. */
 async function expectCode(
   code: string,
   bench: StateBench,
@@ -160,10 +160,10 @@ async function expectCode(
 ): Promise<StateStore> {
   const store = bench.newStore();
   const outcome = await store.open(ip).then(
-    (value) => `it gave ${JSON.stringify(value)}`,
+    (value) => `it returned ${JSON.stringify(value)}`,
     (error: unknown) => (hasCode(error, code) ? null : `it failed with ${String(error)}`),
   );
-  check(outcome === null, `expected ${code} from the ${what}, but ${outcome}`);
+  check(outcome === null, `expected ${code} when opening ${what}, but ${outcome}`);
   return store;
 }
 

@@ -22,34 +22,34 @@ const ODD_VALUES = [
   `"${'v'.repeat(200_000)}"`,
 ];
 
-/** What is done to a store: a save of data, or a commit. */
+/** A save or a commit. */
 type Step = DataChanges | { readonly fold: number };
 
-/** The steps until a store is opened anew, and what it must hold then: in the tail, numbers stand for plain batches. */
+/** Steps to run, then the snapshot and log expected after reopening. In the log, `n` is short for `batch(n)`. */
 type Point = readonly [steps: readonly Step[], base: Base, tail: readonly (number | Batch)[]];
 
 const NOTHING: Base = NO_DATA.base;
 const THREE: readonly Step[] = batches(1, 3).map((each) => ({ append: [each] }));
-/** Those of a later term that take the places 2 and 3. */
+/** Batches from a later term that overwrite seq 2 and 3. */
 const OTHERS: readonly Batch[] = [batch(2, [set('x', 1)], 2), batch(3, [], 2)];
 
 const POINTS: Readonly<Record<string, readonly Point[]>> = {
-  'batches are read back in their order': [[THREE, NOTHING, [1, 2, 3]]],
+  'reads batches back in order': [[THREE, NOTHING, [1, 2, 3]]],
   'one save appends several batches': [[[{ append: batches(1, 3) }], NOTHING, [1, 2, 3]]],
-  'a batch without ops is kept': [[[{ append: [batch(1, [])] }], NOTHING, [batch(1, [])]]],
-  'a cut removes the batches from there on': [[[...THREE, { cutFrom: 2 }], NOTHING, [1]]],
-  'a cut beyond the end removes nothing': [[[...THREE, { cutFrom: 9 }], NOTHING, [1, 2, 3]]],
-  'what is appended takes the place of what the same save cuts': [
+  'preserves an empty batch': [[[{ append: [batch(1, [])] }], NOTHING, [batch(1, [])]]],
+  'cutFrom truncates the log': [[[...THREE, { cutFrom: 2 }], NOTHING, [1]]],
+  'cutFrom beyond the end of the log removes nothing': [[[...THREE, { cutFrom: 9 }], NOTHING, [1, 2, 3]]],
+  'truncates before appending within one save': [
     [[...THREE, { cutFrom: 2, append: OTHERS }], NOTHING, [1, ...OTHERS]],
   ],
-  'a cut leaves what is folded': [
+  'truncation preserves applied batches': [
     [
       [...THREE, { fold: 2 }, { cutFrom: 3, append: [batch(3, [], 2)] }],
       base(2, [datum('k', 2)]),
       [batch(3, [], 2)],
     ],
   ],
-  'a base replaces the former base and the whole tail': [
+  'a snapshot replaces the previous snapshot and the whole log': [
     [
       [
         ...THREE,
@@ -61,14 +61,14 @@ const POINTS: Readonly<Record<string, readonly Point[]>> = {
       [],
     ],
   ],
-  'a base takes its place before what the same save appends': [
+  'installs a snapshot before appending within one save': [
     [
       [...THREE, { base: base(10, [datum('a', 9)]), append: batches(11, 12) }],
       base(10, [datum('a', 9)]),
       [11, 12],
     ],
   ],
-  'what is folded is in the base, with the batch that set it': [
+  'fold() applies batches to the snapshot with their revisions': [
     [
       [
         { append: [batch(1, [set('a', 1), set('b', 1)]), batch(2, [set('b', 2)]), batch(3, [set('c', 1)])] },
@@ -79,7 +79,7 @@ const POINTS: Readonly<Record<string, readonly Point[]>> = {
       [batch(3, [set('c', 1)]), batch(4, [])],
     ],
   ],
-  'a removal that is folded removes the key, and keeps its timestamp from coming back': [
+  'applying a removal deletes the key and raises stampFloor': [
     [
       [
         { base: base(5, [datum('a', 3), datum('b', 4)], 2) },
@@ -92,14 +92,14 @@ const POINTS: Readonly<Record<string, readonly Point[]>> = {
     ],
     [[{ append: [batch(8, [set('a', 4)])] }, { fold: 8 }], base(8, [datum('b', 4), datum('a', 4, 8)], 3), []],
   ],
-  'a fold that comes again, or too late, changes nothing': [
+  'a repeated or outdated fold() changes nothing': [
     [
       [...THREE, { fold: 2 }, { fold: 2 }, { fold: 1 }, { append: batches(4, 4) }, { fold: 2 }],
       base(2, [datum('k', 2)]),
       [3, 4],
     ],
   ],
-  'the tail goes on from the base without a gap, whenever the store is reopened': [
+  'the log is contiguous with the snapshot after every reopen': [
     [[{ append: batches(1, 2) }], NOTHING, [1, 2]],
     [[{ fold: 1 }], base(1, [datum('k', 1)]), [2]],
     [[{ append: batches(3, 4) }], base(1, [datum('k', 1)]), [2, 3, 4]],
@@ -110,14 +110,14 @@ const POINTS: Readonly<Record<string, readonly Point[]>> = {
     [[{ append: batches(10, 10) }], base(9, [datum('a', 9)], 4), [10]],
     [[{ fold: 10 }], base(10, [datum('a', 9), datum('k', 10)], 4), []],
   ],
-  'keys in any letters are kept': oddPoints(ODD_TEXTS.map((key) => [key, `"${key.length}"`])),
-  'values are kept to the letter': oddPoints(ODD_VALUES.map((value, at) => [`key ${at}`, value])),
-  'the highest numbers are kept': highPoints(),
-  'a thousand datums and a hundred batches are kept': manyPoints(),
+  'preserves special characters in keys': oddPoints(ODD_TEXTS.map((key) => [key, `"${key.length}"`])),
+  'preserves values verbatim': oddPoints(ODD_VALUES.map((value, at) => [`key ${at}`, value])),
+  'preserves the largest safe integers': highPoints(),
+  'stores 1,000 keys and 100 batches': manyPoints(),
 };
 
 export const dataRules: Rules = {
-  'a store that was given no data has none': async (bench) => {
+  'returns no registry data if none was saved': async (bench) => {
     const store = await bench.opened();
     await store.save(STATE);
     store.fold?.(1);
@@ -127,15 +127,15 @@ export const dataRules: Rules = {
   ...Object.fromEntries(
     Object.entries(POINTS).map(([name, points]) => [name, (bench: Bench) => passes(bench, points)]),
   ),
-  'a save of the state alone leaves the data': async (bench) => {
+  'saving only the state preserves the registry data': async (bench) => {
     const store = await bench.opened();
     await store.save(STATE, { append: batches(1, 2) });
     await store.save(LATER);
     const read = await bench.readAfter(store);
-    expectState(read, LATER, 'when it was saved alone');
-    expectData(read, NOTHING, batches(1, 2), 'after a save of the state alone');
+    expectState(read, LATER, 'after saving only the state');
+    expectData(read, NOTHING, batches(1, 2), 'after saving only the state');
   },
-  'a save of data keeps the state that came with it': async (bench) => {
+  'saves the state and registry data together': async (bench) => {
     const store = await bench.opened();
     await store.save(STATE);
     await store.save(LATER, { append: batches(1, 2) });
@@ -143,7 +143,7 @@ export const dataRules: Rules = {
     expectState(read, LATER, 'when it was saved with data');
     expectData(read, NOTHING, batches(1, 2), 'when it was saved with a new state');
   },
-  'a map and a list that were changed after the save leave the store unaffected': async (bench) => {
+  'copies the snapshot and log passed to save()': async (bench) => {
     const store = await bench.opened();
     const [datums, append] = [new Map([['a', datum('a', 1)]]), [batch(2)]];
     const saving = store.save(STATE, { base: { ...base(1, []), datums }, append });
@@ -151,10 +151,10 @@ export const dataRules: Rules = {
     append.pop();
     await saving;
     const read = await bench.readAfter(store);
-    const when = 'when what was passed to save was changed afterwards';
+    const when = 'after mutating the arguments of save()';
     expectData(read, base(1, [datum('a', 1)]), [batch(2)], when);
   },
-  'a map and a list that were changed after they were read leave the store unaffected': async (bench) => {
+  'returns a copy of the snapshot and log from open()': async (bench) => {
     const store = await bench.opened();
     await store.save(STATE, { base: base(1, [datum('a', 1)]), append: [batch(2)] });
     await store.close();
@@ -163,7 +163,7 @@ export const dataRules: Rules = {
     (read?.data?.tail as Batch[] | undefined)?.pop();
     await store.close();
     const again = await store.open(IP);
-    expectData(again, base(1, [datum('a', 1)]), [batch(2)], 'when what open returned was changed afterwards');
+    expectData(again, base(1, [datum('a', 1)]), [batch(2)], 'after mutating the result of open()');
   },
 };
 
@@ -192,7 +192,7 @@ function base(seq: number, datums: readonly StoredDatum[], stampFloor = 0): Base
   return { revision: { term: 1, seq }, stampFloor, datums: new Map(datums.map((each) => [each.key, each])) };
 }
 
-/** Has `entries` in the base, and keys like them in a batch, which is then folded. */
+/** Tests `entries` in a snapshot, in the log, and after the log is applied. */
 function oddPoints(entries: readonly (readonly [key: string, value: string])[]): readonly Point[] {
   const held = entries.map(([key, value]) => datum(key, 1, 1, value));
   const added = entries.map(([key, value]) => datum(`${key}+`, 2, 2, value));
@@ -233,23 +233,23 @@ async function passes(bench: Bench, points: readonly Point[]): Promise<void> {
   }
 }
 
-/** Folded as far as `expected` is, the data that was read must be the same. */
+/** Compares the data after applying the log up to the expected revision. */
 function expectData(read: Stored | null, expected: Base, tail: readonly Batch[], when: string): void {
   const actual = read?.data;
   check(actual !== undefined, `expected data ${when}, read none`);
   const { seq } = actual.base.revision;
   check(
     seq <= expected.revision.seq,
-    `expected a base up to ${expected.revision.seq} ${when}, read one up to ${seq}`,
+    `expected a snapshot no later than seq ${expected.revision.seq} ${when}, got seq ${seq}`,
   );
   const isGapless = actual.tail.every(({ revision }, at) => revision.seq === seq + 1 + at);
-  check(isGapless, `expected a tail that goes on from ${seq} ${when}, read ${show(actual.tail)}`);
+  check(isGapless, `expected a contiguous log after seq ${seq} ${when}, got ${show(actual.tail)}`);
   const came = show(folded(actual, expected.revision.seq));
   const wanted = show({ base: expected, tail });
   check(came === wanted, `expected ${short(wanted)} ${when}, read ${short(came)}`);
 }
 
-/** Commits that the base of a store may still lack are applied here. */
+/** A store may apply commits lazily, so this applies any that are outstanding. */
 function folded({ base, tail }: StoredData, seq: number): StoredData {
   const held = new HeldData({ base, tail });
   held.fold(seq);

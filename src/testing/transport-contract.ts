@@ -4,24 +4,24 @@ import type { Receive, Transport } from '../runtime/transport.js';
 import type { RaftReply, StateReply } from '../wire/replies.js';
 import { type ContractCase, check, show } from './contract.js';
 
-/** How long a case waits for what should happen at once, in ms. */
-const PATIENCE_MS = 30_000;
+/** The time limit for steps that should complete immediately. */
+const TIMEOUT_MS = 30_000;
 /** The deadline of a request that is expected to be lost, in ms. */
 const DEADLINE_MS = 100;
 
-/** Transports to be tested. */
+/** A set of transports under test. */
 export interface TransportNetwork {
-  /** They can reach each other, and are not started. */
+  /** Transports that can reach each other once the contract starts them. */
   readonly transports: readonly Transport[];
-  /** For each, the address to start it at. */
+  /** The address of each transport, in the same order. */
   readonly ips: readonly string[];
-  /** Frees the resources of the transports. Called at the end of a case, when all of them are stopped. */
+  /** Releases resources at the end of a case, after all transports have stopped. */
   dispose(): Promise<void>;
 }
 
 /** Creates the transports to test. */
 export interface TransportHarness {
-  /** Creates `count` transports, two or three, on a network of their own: cases may run at the same time. */
+  /** Creates `count` transports on an isolated network, because cases may run concurrently. */
   create(count: number): Promise<TransportNetwork>;
 }
 
@@ -56,44 +56,44 @@ type Rule = (peers: Peers) => Promise<void>;
 type Rules = Readonly<Record<string, Rule>>;
 
 const RULES: Rules = {
-  'A request reaches the addressed peer only, and its reply comes back': async ([a, b, c]) => {
+  'delivers a request to the addressed peer only, and returns its reply': async ([a, b, c]) => {
     await c.start();
     for (const [id, to] of [b, c, b].entries()) {
       const reply = await a.ask(to, peerRequest(id));
-      checkSame(reply, { ...snapshot(to.ip), id }, `the reply of ${to.ip}`);
+      checkSame(reply, { ...snapshot(to.ip), id }, `the reply from ${to.ip}`);
     }
     const counts = [a, b, c].map((peer) => peer.received.length);
     checkSame(counts, [0, 2, 1], 'the requests that a, b and c received');
     check(
       b.senders.every((sender) => typeof sender === 'string'),
-      'the name of a sender is not a string',
+      'the sender passed to receive() must be a string',
     );
   },
-  'A request and its reply arrive unchanged': async ([a, b]) => {
+  'delivers requests and replies unchanged': async ([a, b]) => {
     b.receive = async () => EVERYTHING_REPLIED;
     const request: RaftRequest = { type: 'beat', ...EVERYTHING_ASKED };
     const reply = await a.ask(b, request);
     checkSame(b.received, [request], 'the request');
     checkSame(reply, EVERYTHING_REPLIED, 'the reply');
   },
-  'A refusal comes back as a reply': async ([a, b]) => {
+  'resolves with an error reply instead of rejecting': async ([a, b]) => {
     const refusals: readonly RaftReply[] = [
-      { code: 'OUT_OF_DATE', message: 'the term 3 is older than 4', term: 4 },
+      { code: 'OUT_OF_DATE', message: 'term 3 is older than 4', term: 4 },
       { code: 'BAD_REQUEST', message: '' },
       { code: 'INTERNAL', message: 'assertion failed: "x"' },
     ];
     for (const refusal of refusals) {
       b.receive = async () => refusal;
-      checkSame(await a.ask(b, peerRequest(1)), refusal, 'the refusal');
+      checkSame(await a.ask(b, peerRequest(1)), refusal, 'the error reply');
     }
   },
-  'A request to a peer that does not run rejects': async ([a, b, c]) => {
+  'rejects a request to a peer that is not running': async ([a, b, c]) => {
     await a.ask(b, peerRequest(1));
     await b.stop();
     await checkRejects(a.sendWithDeadline(b, peerRequest(2)), 'a request to a peer that was stopped');
     await checkRejects(a.sendWithDeadline(c, peerRequest(3)), 'a request to a peer that was never started');
   },
-  'Aborting rejects at once, though the peer never answers': async ([a, b]) => {
+  'rejects an aborted request without waiting for the peer': async ([a, b]) => {
     const usual = b.receive;
     const arrival = b.silence();
     const abort = new AbortController();
@@ -102,9 +102,9 @@ const RULES: Rules = {
     abort.abort();
     await checkRejects(sent, 'an aborted request');
     b.receive = usual;
-    checkSame(await a.ask(b, peerRequest(2)), { ...snapshot(b.ip), id: 2 }, 'the reply after that');
+    checkSame(await a.ask(b, peerRequest(2)), { ...snapshot(b.ip), id: 2 }, 'the next reply');
   },
-  'Requests at the same time each get their own reply, in whatever order': async ([a, b, c]) => {
+  'matches out-of-order replies to concurrent requests': async ([a, b, c]) => {
     const total = 8;
     const waiting: (() => void)[] = [];
     await c.start();
@@ -118,7 +118,7 @@ const RULES: Rules = {
     const replies = await Promise.all(ids.map((id) => (id % 2 === 0 ? a : c).ask(b, peerRequest(id))));
     checkSame(replies.map(idOf), ids, 'the ids of the replies');
   },
-  'The receiver gets a copy of the request, and the asker a copy of the reply': async ([a, b]) => {
+  'copies requests and replies': async ([a, b]) => {
     const kept = structuredClone(EVERYTHING_REPLIED);
     b.receive = async (request) => {
       deface(request);
@@ -127,29 +127,29 @@ const RULES: Rules = {
     const request: RaftRequest = { type: 'beat', ...structuredClone(EVERYTHING_ASKED) };
     for (const _ of ['first', 'second']) {
       deface(await a.ask(b, request));
-      checkSame(request, { type: 'beat', ...EVERYTHING_ASKED }, 'what the asker holds');
-      checkSame(kept, EVERYTHING_REPLIED, 'what the receiver holds');
+      checkSame(request, { type: 'beat', ...EVERYTHING_ASKED }, 'the sender\'s request object');
+      checkSame(kept, EVERYTHING_REPLIED, 'the receiver\'s reply object');
     }
   },
-  'After the stop nothing is received': async ([a, b]) => {
+  'receives nothing after stop()': async ([a, b]) => {
     await a.ask(b, peerRequest(1));
     await b.stop();
     for (const id of [2, 3])
       await outcomeOf(a.sendWithDeadline(b, peerRequest(id)), 'a request to a stopped peer');
     checkSame(b.received.map(idOf), [1], 'the ids of the requests that arrived');
   },
-  'A transport can be started again after the stop': async ([a, b]) => {
+  'can restart after stop()': async ([a, b]) => {
     for (const id of [1, 2]) {
       await b.stop();
       await b.transport.start(b.ip, async () => ({ ...snapshot(b.ip), id: 10 * id }));
-      checkSame(idOf(await a.askAnew(b, peerRequest(id))), 10 * id, 'the id of a reply after the start');
+      checkSame(idOf(await a.askWithRetry(b, peerRequest(id))), 10 * id, 'the reply id from a restarted receiver');
       await a.stop();
       await a.start();
-      checkSame(idOf(await a.ask(b, peerRequest(id))), 10 * id, 'the id of a reply to who was started again');
-      checkSame(idOf(await b.askAnew(a, peerRequest(id))), id, 'the id of a reply of who was started again');
+      checkSame(idOf(await a.ask(b, peerRequest(id))), 10 * id, 'the reply id for a restarted sender');
+      checkSame(idOf(await b.askWithRetry(a, peerRequest(id))), id, 'the reply id from a restarted sender');
     }
   },
-  'Stopping does not wait for an answer that never comes': async ([a, b]) => {
+  'stop() does not wait for pending replies': async ([a, b]) => {
     const arrival = b.silence();
     const abort = new AbortController();
     const sent = a.send(b, peerRequest(1), abort.signal);
@@ -158,22 +158,21 @@ const RULES: Rules = {
     abort.abort();
     await outcomeOf(sent, 'a request to a peer that stopped before it answered');
   },
-  /** Useful with `releaseOnDisconnect` only. A transport without such a signal passes, too. */
-  'The signal of a held request is aborted when its asker is gone, and not before': async ([a, b]) => {
+  /** Only `releaseOnDisconnect` needs this signal, so a transport may omit it. */
+  'aborts the signal of a held request only when the sender disconnects': async ([a, b]) => {
     const arrival = b.silence();
     const abort = new AbortController();
     const sent = a.send(b, { type: 'hold', ip: a.ip, wait: true }, abort.signal);
     const gone = await arrival;
-    check(gone?.aborted !== true, 'the signal was aborted while the asker waited');
+    check(gone?.aborted !== true, 'the signal was aborted while the sender was still connected');
     const told = new Promise((resolve) => gone?.addEventListener('abort', resolve));
     // A node aborts its requests before it stops the transport.
     if (!a.isStrict) abort.abort();
     await a.stop();
-    if (gone?.aborted === false) await within(told, 'the signal that the asker is gone');
-    await outcomeOf(sent, 'a request under way when its asker stopped');
+    if (gone?.aborted === false) await within(told, 'the disconnect signal');
+    await outcomeOf(sent, 'a request in flight when its sender stopped');
   },
-  /** A transport without it passes, too. */
-  'A broadcast, if any, reaches each peer once, and each answer names its sender': async ([a, b, c]) => {
+  'broadcast(), if implemented, reaches each peer once and attributes each reply': async ([a, b, c]) => {
     if (a.transport.broadcast === undefined) return;
     await c.start();
     const answers = new Map<string, unknown>();
@@ -184,10 +183,10 @@ const RULES: Rules = {
       const { signal } = new AbortController();
       a.transport.broadcast?.([b.ip, c.ip], peerRequest(1), { signal, answered });
     });
-    await within(all, 'the answers to a broadcast');
-    // A duplicate must arrive before the answers to later requests.
+    await within(all, 'the replies to a broadcast');
+    // The extra round trip gives any duplicate time to arrive.
     for (const peer of [b, c]) {
-      checkSame(answers.get(peer.ip), { ...snapshot(peer.ip), id: 1 }, `the answer of ${peer.ip}`);
+      checkSame(answers.get(peer.ip), { ...snapshot(peer.ip), id: 1 }, `the reply from ${peer.ip}`);
       await a.ask(peer, peerRequest(2));
       checkSame(peer.received.map(idOf), [1, 2], `the ids of the requests that ${peer.ip} received`);
     }
@@ -196,51 +195,51 @@ const RULES: Rules = {
 
 /** Behavior that a node never relies on: it orders its own starts and stops, and its `receive` never rejects. */
 const STRICT_RULES: Rules = {
-  'A request that is aborted already rejects, and is not sent': async ([a, b]) => {
-    await checkRejects(a.send(b, peerRequest(1), AbortSignal.abort()), 'a request that is aborted already');
+  'rejects an already aborted request without sending it': async ([a, b]) => {
+    await checkRejects(a.send(b, peerRequest(1), AbortSignal.abort()), 'an already aborted request');
     await a.ask(b, peerRequest(2));
     checkSame(b.received.map(idOf), [2], 'the ids of the requests that arrived');
   },
-  'A receiver that rejects neither leaves the asker waiting nor ends the service': async ([a, b]) => {
+  'fails the request and keeps serving when receive() rejects': async ([a, b]) => {
     const usual = b.receive;
     b.receive = () => Promise.reject(new Error('thrown by the contract'));
-    // Whether it rejects or resolves with a refusal is up to the transport.
-    const outcome = await outcomeOf(a.send(b, peerRequest(1)), 'the request that failed there');
+    // The transport may reject, or resolve with an error reply.
+    const outcome = await outcomeOf(a.send(b, peerRequest(1)), 'a request for which receive() rejected');
     const isReply = outcome.status === 'fulfilled' && !isRefusal(outcome.value);
-    check(!isReply, 'a request at which the receiver rejected was answered as if nothing had happened');
+    check(!isReply, 'the request succeeded although receive() rejected');
     b.receive = usual;
-    checkSame(await a.ask(b, peerRequest(2)), { ...snapshot(b.ip), id: 2 }, 'the reply after that');
+    checkSame(await a.ask(b, peerRequest(2)), { ...snapshot(b.ip), id: 2 }, 'the next reply');
   },
-  'A request rejects before the start and after the stop': async ([, b, c]) => {
-    await checkRejects(c.send(b, peerRequest(1)), 'a request before the start');
+  'rejects requests before start() and after stop()': async ([, b, c]) => {
+    await checkRejects(c.send(b, peerRequest(1)), 'a request before start()');
     await c.start();
     await c.ask(b, peerRequest(2));
     await c.stop();
-    await checkRejects(c.send(b, peerRequest(3)), 'a request after the stop');
+    await checkRejects(c.send(b, peerRequest(3)), 'a request after stop()');
     checkSame(b.received.map(idOf), [2], 'the ids of the requests that arrived');
   },
-  'Stopping is safe at any time and any number of times': async ([, b, c]) => {
+  'stop() is idempotent and allowed before start()': async ([, b, c]) => {
     await c.stop();
     await c.start();
     await c.ask(b, peerRequest(1));
     await Promise.all([c.stop(), c.stop()]);
     await c.stop();
   },
-  'A start while it runs is refused, and the first one stays in force until the stop': async ([a, b, c]) => {
+  'rejects a second start() and keeps the original receiver': async ([a, b, c]) => {
     const usurper: Receive = async () => ({ ...snapshot(b.ip), id: 999 });
     for (const ip of [b.ip, c.ip]) {
       await checkRejects(b.transport.start(ip, usurper), `a second start, at ${ip},`);
-      checkSame(idOf(await a.ask(b, peerRequest(1))), 1, 'the id of a reply after that');
+      checkSame(idOf(await a.ask(b, peerRequest(1))), 1, 'the reply id after a second start()');
     }
     await b.stop();
-    for (const peer of [b, c]) await checkRejects(a.send(peer, peerRequest(2)), 'a request after the stop');
+    for (const peer of [b, c]) await checkRejects(a.send(peer, peerRequest(2)), 'a request after stop()');
   },
-  'Stopping rejects the requests under way': async ([a, b]) => {
+  'stop() rejects requests in flight': async ([a, b]) => {
     const arrival = b.silence();
     const sent = a.send(b, peerRequest(1));
     await arrival;
     await a.stop();
-    await checkRejects(sent, 'a request under way when its transport stopped');
+    await checkRejects(sent, 'a request in flight when its transport stopped');
   },
 };
 
@@ -251,7 +250,7 @@ class Peer {
   /** The requests that arrived. Duplicates are recorded only in strict mode. */
   readonly received: unknown[] = [];
   readonly senders: unknown[] = [];
-  /** How it answers; a case may change that at any time. */
+  /** The request handler. A case may replace it at any time. */
   receive: Receive = async (request) => ({ ...snapshot(this.ip), id: idOf(request) });
 
   constructor(transport: Transport, ip: string, isStrict: boolean) {
@@ -274,7 +273,7 @@ class Peer {
     await within(this.transport.stop(), 'stop()');
   }
 
-  /** Answers nothing any more. Resolves when the next request has come, with the signal that its asker is gone. */
+  /** Stops replying. Resolves with the disconnect signal of the next request. */
   silence(): Promise<AbortSignal | undefined> {
     const arrival = new Promise<AbortSignal | undefined>((resolve) => {
       this.receive = (_request, _from, gone) => {
@@ -288,7 +287,7 @@ class Peer {
   /** Sends a request, whose outcome is awaited with {@link checkRejects} or {@link outcomeOf}. */
   send(to: Peer, request: RaftRequest, signal: AbortSignal = new AbortController().signal): Promise<unknown> {
     const sent = (async () => this.transport.request(to.ip, request, { signal }))();
-    // A case that has failed meanwhile does not wait for it any more.
+    // Avoids an unhandled rejection if the case fails before awaiting this.
     sent.catch(() => {});
     return sent;
   }
@@ -302,16 +301,13 @@ class Peer {
   }
 
   ask(to: Peer, request: RaftRequest): Promise<unknown> {
-    return within(this.send(to, request), `the reply of ${to.ip}`);
+    return within(this.send(to, request), `the reply from ${to.ip}`);
   }
 
-  /**
-   * As {@link ask}, of a peer that was started again: a request may be lost when it finds that the connection to the
-   * former one is dead.
-   */
-  async askAnew(to: Peer, request: RaftRequest): Promise<unknown> {
+  /** Like {@link ask}, but retries, because a request to a restarted peer may hit a stale connection. */
+  async askWithRetry(to: Peer, request: RaftRequest): Promise<unknown> {
     for (let attempt = 1; attempt < 3; attempt++) {
-      const outcome = await outcomeOf(this.sendWithDeadline(to, request), `the reply of ${to.ip}`);
+      const outcome = await outcomeOf(this.sendWithDeadline(to, request), `the reply from ${to.ip}`);
       if (outcome.status === 'fulfilled') return outcome.value;
     }
     return this.ask(to, request);
@@ -324,13 +320,13 @@ async function runRule(harness: TransportHarness, rule: Rule, isStrict: boolean)
   const [a, b, c] = peers;
   try {
     const isComplete = a !== undefined && b !== undefined && c !== undefined && peers.length === 3;
-    check(isComplete, `create(3) made ${peers.length} transports`);
-    check(new Set(ips).size === 3, `create(3) gave the ips ${ips.join(', ')}`);
+    check(isComplete, `create(3) must return 3 transports, got ${peers.length}`);
+    check(new Set(ips).size === 3, `create(3) must return 3 distinct addresses, got ${ips.join(', ')}`);
     await a.start();
     await b.start();
     await rule([a, b, c]);
   } finally {
-    // Whether they stop is tested elsewhere; here it would hide what failed.
+    // Other cases test stop(). An error here would mask the original failure.
     await Promise.allSettled(peers.map((peer) => peer.stop()));
     await dispose();
   }
@@ -339,8 +335,8 @@ async function runRule(harness: TransportHarness, rule: Rule, isStrict: boolean)
 async function within<T>(promise: Promise<T>, what: string): Promise<T> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const late = new Promise<never>((_, reject) => {
-    const error = new Error(`${what}: nothing happened within ${PATIENCE_MS} ms`);
-    timer = setTimeout(() => reject(error), PATIENCE_MS);
+    const error = new Error(`timed out after ${TIMEOUT_MS} ms waiting for ${what}`);
+    timer = setTimeout(() => reject(error), TIMEOUT_MS);
   });
   return Promise.race([promise, late]).finally(() => clearTimeout(timer));
 }
@@ -355,11 +351,11 @@ async function checkRejects(promise: Promise<unknown>, what: string): Promise<vo
   check(outcome.status === 'rejected', `${what} should reject, but resolved`);
   check(
     outcome.reason instanceof Error,
-    `${what} should reject with an Error, but did with ${outcome.reason}`,
+    `${what} should reject with an Error, got ${outcome.reason}`,
   );
 }
 
-/** Compares values of JSON. */
+/** Compares JSON values deeply. */
 function checkSame(actual: unknown, expected: unknown, what: string): void {
   check(isSame(actual, expected), `${what}: expected ${show(expected)}, got ${show(actual)}`);
 }
@@ -372,7 +368,7 @@ function isSame(a: unknown, b: unknown): boolean {
   return [...left].every(([key, value]) => right.has(key) && isSame(value, right.get(key)));
 }
 
-/** Changes everything within `value` that can be changed. */
+/** Overwrites every writable property, recursively. */
 function deface(value: unknown): void {
   if (typeof value !== 'object' || value === null) return;
   for (const [key, inner] of Object.entries(value)) {
@@ -398,7 +394,7 @@ function snapshot(ip: string): PeerSnapshot {
   return { ip, state: 'FOLLOWER', term: 3, voteFor: null, leaderDueMs: 1500, heartbeatDueMs: 0 };
 }
 
-/** Values that a careless encoding changes. */
+/** Values that a lossy encoding would corrupt. */
 const HARD_PEER: PeerSnapshot = {
   ip: 'Zürich-节点-🛰️-"\\\u0000\n\u2028\ud800',
   state: 'LEADER',

@@ -2,14 +2,14 @@ import type { VoteReply } from '../../core/messages.js';
 import type { Report } from './checks.js';
 import type { Part } from './scene.js';
 
-/** Checks S1 and L2: by which right each process stood for election, and by which votes it won. */
+/** Checks S1 and L2: a candidate needs a pre-vote quorum or a transfer, and a winner needs a quorum of votes. */
 export class Ballots {
   readonly #report: Report;
   readonly #votersOf: (part: Part) => ReadonlySet<string>;
   readonly #winners = new Map<number, string>();
   #highestTerm = 0;
 
-  /** @param votersOf who votes, as far as a process knows */
+  /** @param votersOf Returns the voters in a process's view of the membership. */
   constructor(report: Report, votersOf: (part: Part) => ReadonlySet<string>) {
     this.#report = report;
     this.#votersOf = votersOf;
@@ -24,9 +24,7 @@ export class Ballots {
       part.round = { number, term, openedAt: now, grants: new Set([part.name]) };
   }
 
-  /**
-   * It reported at `now` that it accepted a beat or granted a vote. Either closes a round that it opened before that moment.
-   */
+  /** Accepting a heartbeat or granting a vote cancels any pre-vote round opened before `now`. */
   closes(part: Part, now: number): void {
     if (part.round !== null && part.round.openedAt < now) part.round = null;
   }
@@ -41,13 +39,13 @@ export class Ballots {
     this.existed(term);
     if (transfer) {
       if (!part.orders.has(term - 1))
-        this.#report('L2', name, `campaigns in term ${term} by an order that it did not get`);
+        this.#report('L2', name, `campaigns in term ${term} for a transfer that it never received`);
       return;
     }
     const grants = round?.term === term ? round.grants.size : 0;
     const majority = this.#majorityOf(part);
     if (grants < majority)
-      this.#report('L2', name, `raises its term to ${term} by ${grants} of ${majority} pre-votes`);
+      this.#report('L2', name, `raises its term to ${term} with ${grants} of ${majority} pre-votes`);
   }
 
   answered(part: Part, by: string, { granted, round, term, voteFor }: VoteReply): void {
@@ -63,19 +61,19 @@ export class Ballots {
   }
 
   isIn(name: string, term: number): void {
-    if (term > this.#highestTerm) this.#report('L2', name, `is in term ${term}, in which nobody campaigned`);
+    if (term > this.#highestTerm) this.#report('L2', name, `is in term ${term}, in which no node campaigned`);
   }
 
-  /** It sent a beat or says that it has won: so it won `term`. */
+  /** Called when a node announces a win or sends a heartbeat, which implies one. */
   won(part: Part, term: number): void {
     const { name } = part;
     const winner = this.#winners.get(term);
     if (winner === name) return;
-    if (winner !== undefined) this.#report('S1', name, `won term ${term}, as ${winner} did`);
+    if (winner !== undefined) this.#report('S1', name, `won term ${term}, which ${winner} also won`);
     this.#winners.set(term, name);
     const votes = part.candidateTerm === term ? part.votes.size : 0;
     const majority = this.#majorityOf(part);
-    if (votes < majority) this.#report('S1', name, `won term ${term} by ${votes} of ${majority} votes`);
+    if (votes < majority) this.#report('S1', name, `won term ${term} with ${votes} of ${majority} votes`);
   }
 
   #majorityOf(part: Part): number {

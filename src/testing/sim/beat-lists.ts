@@ -6,7 +6,7 @@ export type BeatList = ReadonlyMap<string, number>;
 
 const NO_LIST: BeatList = new Map();
 
-/** The groups that the beats of hosts stand for, read from the messages alone: each version of the list of each process. */
+/** Reconstructs, from messages alone, which groups each coalesced heartbeat covers. */
 export class BeatLists {
   readonly #report: Report;
   readonly #lists = new Map<string, BeatList>();
@@ -15,23 +15,23 @@ export class BeatLists {
     this.#report = report;
   }
 
-  /** Beats leave; the groups that they stand for. */
+  /** Records an outgoing heartbeat and returns the groups that it covers. */
   sent(beats: Beats): BeatList {
     const { ip, since, version, led, unled } = beats;
     const base = since === 0 ? NO_LIST : this.#lists.get(nameOf(beats, since));
     if (base === undefined)
-      this.#report('ERROR', ip, `tells what it leads since version ${since}, which it never sent`);
+      this.#report('ERROR', ip, `sends a group list delta against version ${since}, which it never sent`);
     const list = new Map(base);
     for (const group of unled) list.delete(group);
     for (const { group, term } of led) list.set(group, term);
     const known = this.#lists.get(nameOf(beats));
     if (known !== undefined && show(known) !== show(list))
-      this.#report('ERROR', ip, `beats for ${show(list)} in version ${version}, which was ${show(known)}`);
+      this.#report('ERROR', ip, `sends group list ${show(list)} as version ${version}, which was ${show(known)}`);
     this.#lists.set(nameOf(beats), list);
     return list;
   }
 
-  /** The groups that these beats stand for, if they were sent. */
+  /** Returns the groups covered by a heartbeat that was recorded earlier. */
   of(beats: Beats): BeatList {
     return this.#lists.get(nameOf(beats)) ?? NO_LIST;
   }

@@ -1,20 +1,28 @@
 /**
- * The checks after every event (protocol, section 3).
+ * The invariants that the simulator checks. See section 3 of the protocol specification.
  *
- * S1: at most one peer wins a term, with the votes of a majority. S2: two peers never have `isLeader()` true at the same real
- * time; a majority is bound to a leader, and votes for nobody else. S3: a peer's term never decreases, and is not below that of
- * a leader whose beat it accepts. S4: a peer votes once a term, and sends nothing that is not saved. L1: after the faults all
- * peers know one leader in time. L2: a peer raises its term only with a transfer order or a majority of pre-votes, and no vote
- * request unseats a leader. JOB: a job that runs while its peer leads begins no step without the lease, and the next leader is
- * not ordered before the running step ends. ERROR: an assertion failed, or a rejection was not handled.
- * HEALTH: once the faults have settled, every member's health agrees with the real state.
+ * - `S1`: each term has at most one winner, elected by a quorum.
+ * - `S2`: no split brain. `isLeader()` is never true on two nodes at the same real time, and a quorum has
+ * promised the leader not to vote for another node.
+ * - `S3`: a node's term never decreases, and is at least the term of any heartbeat it accepts.
+ * - `S4`: a node votes once per term, and persists its state before sending it.
+ * - `L1`: all nodes agree on a leader soon after the faults end.
+ * - `L2`: only a transfer or a pre-vote quorum starts a new term, and a vote request never deposes a leader.
+ * - `JOB`: a job step starts only under the lease, and a handover waits for the running step.
+ * - `HEALTH`: once the faults end, each node's reported health matches the real state.
+ * - `ERROR`: no failed assertions or unhandled rejections.
  *
- * With a registry also (protocol, section 4): COMMIT: a revision names one batch after one other; all peers commit the same
- * batches in one order, none before a majority has saved it; each later leader has them, and nobody removes them. BASE: equal
- * revisions mean equal data, committed data never goes backwards, and a peer shows what it saved and committed. OUTCOME: an
- * acknowledged write is committed, one that certainly failed was never in a batch, and none is in two. LISTEN: listeners get
- * the present data, then each committed change once, in order. LINEAR: the history of each key is linearizable. L3: after the
- * faults writes succeed, all peers get the same data, and voters that lost their disks vote again.
+ * With a registry (section 4):
+ *
+ * - `COMMIT`: a revision identifies one batch and its predecessor. All nodes commit the same batches in the
+ * same order, after a quorum has persisted them. Every later leader has them, and no node discards them.
+ * - `BASE`: equal revisions hold equal data, committed data never rolls back, and reads match what the node
+ * persisted and committed.
+ * - `OUTCOME`: an acknowledged write is committed, a definitely failed write is in no batch, and no write is
+ * in two.
+ * - `LISTEN`: listeners receive the current data, then each committed change once, in order.
+ * - `LINEAR`: the history of each key is linearizable.
+ * - `L3`: after the faults end, writes succeed, the data converges, and wiped voters are readmitted.
  */
 export type CheckName =
   | 'S1'
@@ -33,12 +41,12 @@ export type CheckName =
   | 'HEALTH'
   | 'ERROR';
 
-/** A broken rule. */
+/** A violated invariant. */
 export interface Violation {
   readonly check: CheckName;
-  /** Ms of virtual time. */
+  /** Virtual time, in ms. */
   readonly at: number;
-  /** The peer that broke it. */
+  /** The id of the offending node. */
   readonly ip: string;
   readonly what: string;
 }

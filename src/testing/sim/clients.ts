@@ -11,32 +11,31 @@ import type { World } from './world.js';
 export interface ClientOptions {
   readonly clients: number;
   readonly keys: number;
-  /** The longest time in ms between an answer and the next call. */
+  /** The maximum pause between a reply and the next call. */
   readonly thinkMs: number;
   readonly padding: number;
   readonly burst: number;
 }
 
-/** The results of the clients. */
+/** Registry statistics of a run. */
 export interface DataReport {
-  /** How many calls ended with `ok`, and with each error code. */
+  /** Call counts by outcome: `ok` or an error code. */
   readonly outcomes: Readonly<Record<string, number>>;
   /** How many batches were committed. */
   readonly batches: number;
-  /** How often a peer took over a whole base. */
+  /** How many snapshots were installed. */
   readonly catchUps: number;
-  /** The keys for which the search of the history gave up. */
+  /** The keys whose linearizability check exhausted its budget. */
   readonly unknown: readonly string[];
 }
 
-/** A call of a client, before its answer. */
 type Call = Pick<RegistryOperation, 'type' | 'client' | 'key'> & { readonly value?: string } & WriteOptions;
 type Publication = Call & { readonly value: string };
 
-/** After this many ms a client stops waiting for an answer. One that arrives later still counts. */
-const PATIENCE_MS = 3_000;
+/** A client moves on after this long. A later reply is still recorded. */
+const CALL_TIMEOUT_MS = 3_000;
 
-/** After this many ms a failed write is tried again, if it must succeed. */
+/** The retry interval for writes that must eventually succeed. */
 const PROBE_EVERY_MS = 100;
 
 const EXPECTED: ReadonlySet<string> = new Set([
@@ -53,13 +52,10 @@ const EXPECTED: ReadonlySet<string> = new Set([
   'UNREACHABLE',
 ]);
 
-/** How many places the search of one key may visit. */
+/** The linearizability search budget per key. */
 const BUDGET = 100_000;
 
-/**
- * Clients of the registry, in the processes of the peers. Each calls one peer, waits for the answer, and calls again. The
- * history of their answers must be linearizable.
- */
+/** Closed-loop registry clients that run inside the nodes' processes and record a history. */
 export class Clients {
   readonly #history: RegistryOperation[] = [];
   readonly #outcomes: Record<string, number> = {};
@@ -67,7 +63,7 @@ export class Clients {
   readonly #ledger: Ledger;
   readonly #random: SimRandom;
   readonly #options: ClientOptions;
-  /** The timestamp that each client knows of each key, for conditions. */
+  /** The last timestamp that each client saw for each key, for compare-and-swap. */
   readonly #stamps = new Map<string, number>();
   #time = 0;
   #values = 0;
@@ -85,7 +81,7 @@ export class Clients {
     for (let client = 0; client < this.#options.clients; client++) this.#later(client);
   }
 
-  /** Ends the calls. From now on a write at each member must succeed, and all must get the same data. Returns that check. */
+  /** Stops the workload and starts a probe write on each node. Returns the L3 check, to be run later. */
   settle(): () => void {
     this.#isOpen = false;
     const waiting = new Set<string>();
@@ -94,7 +90,7 @@ export class Clients {
       this.#probe(place, () => void waiting.delete(place.ip));
     }
     return () => {
-      if (waiting.size > 0) this.#world.report('L3', [...waiting].join(), 'does not write after the faults');
+      if (waiting.size > 0) this.#world.report('L3', [...waiting].join(), 'cannot write after the faults');
       const end = nameOf(this.#ledger.end);
       for (const { ip, process } of this.#world.members) {
         const held = nameOf(process?.mirror?.held.revision ?? { term: 0, seq: 0 });
@@ -103,7 +99,7 @@ export class Clients {
     };
   }
 
-  /** LINEAR, and what happened. */
+  /** Checks linearizability and returns the statistics. */
   report(): DataReport {
     const found = checkLinearizable(this.#history, { budget: BUDGET });
     if (found.ok === false) this.#world.report('LINEAR', found.key, found.explanation);
@@ -115,7 +111,7 @@ export class Clients {
     };
   }
 
-  /** Publishes at `place`, until it succeeds: then `done` is called. */
+  /** Retries a write until it succeeds, then calls `done`. */
   #probe(place: Place, done: () => void): void {
     const again = (): void => this.#world.scheduler.after(PROBE_EVERY_MS, () => this.#probe(place, done));
     const { process } = place;
@@ -149,7 +145,7 @@ export class Clients {
       if (isWaiting) this.#later(client);
       isWaiting = false;
     };
-    this.#world.scheduler.after(PATIENCE_MS, goOn);
+    this.#world.scheduler.after(CALL_TIMEOUT_MS, goOn);
     return process.host.post(() => {
       for (let call = 1; call < calls; call++) void this.#do(process, node, client);
       void this.#do(process, node, client).then(goOn);
@@ -207,7 +203,7 @@ export class Clients {
     });
   }
 
-  /** This read may be behind, so it is not in the history. But it must return committed data. */
+  /** A local read may be stale, so it stays out of the history. It must still return committed data. */
   async #look({ ip }: Process, node: SimNode, client: number, key: string): Promise<void> {
     const datum = node.getDatum(key);
     this.#stamps.set(`${client} ${key}`, datum?.timestamp ?? 0);
@@ -215,9 +211,9 @@ export class Clients {
   }
 
   /**
-   * Adds a call to the history, and its answer, unless the process has ended before. Resolves with whether it succeeded.
+   * Records a call, and its result if the process is still alive. Resolves to whether it succeeded.
    *
-   * @param answer gives the output, and the timestamp that the client knows now
+   * @param answer Maps the result to the history's output and the key's latest timestamp.
    */
   async #record<T>(
     { ip, host }: Process,
@@ -240,7 +236,7 @@ export class Clients {
       if (!host.isAlive) return false;
       const { code = String(error) } = error as { code?: string };
       this.#count(code);
-      if (!EXPECTED.has(code)) this.#world.report('ERROR', '', `a ${op.type} fails: ${String(error)}`);
+      if (!EXPECTED.has(code)) this.#world.report('ERROR', '', `${op.type} failed unexpectedly: ${String(error)}`);
       if (code === 'OUTCOME_UNKNOWN') return false;
       if (op.value !== undefined) this.#ledger.failed(ip, op.value, code);
       op.output = code === 'CONFLICT' ? 'CONFLICT' : 'FAILED';

@@ -8,10 +8,10 @@ export interface DataPlan {
   readonly limits: Partial<RegistryLimits>;
   readonly foldShare: number;
   readonly clients: ClientOptions;
-  /** How many keys the cluster begins with, and how many peers hold none of them. */
+  /** The number of initial keys. `lagging` nodes start without them. */
   readonly preloaded: number;
   readonly lagging: number;
-  /** How many peers join later. With at least one, members are added and removed during the run. */
+  /** The number of nodes that join later. Any value above 0 enables membership changes. */
   readonly joiners: number;
 }
 
@@ -40,7 +40,7 @@ export function drawData(seed: number, voters: number, bootstrap: boolean): Data
   };
 }
 
-/** The disks of the first peers. If they begin with data, it is the same everywhere, but the last ones have none of it. */
+/** Returns the initial disk contents. The last `lagging` nodes lack the preloaded data. */
 export function disks(plan: DataPlan | null, peers: number): readonly Stored[] {
   const { preloaded = 0, lagging = 0 } = plan ?? {};
   const empty = { term: 0, voteFor: null, promisedMs: 0 };

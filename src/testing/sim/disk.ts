@@ -9,21 +9,21 @@ import type { SimRandom } from './random.js';
 import type { Scheduler } from './scheduler.js';
 
 interface Write {
-  /** Makes what is written durable. */
+  /** Makes the write durable. */
   readonly keep: () => void;
-  /** Notifies the process. Resolves when all immediate consequences are done. */
+  /** Notifies the process. Resolves once the resulting microtasks have run. */
   readonly done: (error: Error | null) => Promise<void> | undefined;
 }
 
-/** The disk of one host, which outlives its processes. It never loses what it reported as durable. */
+/** A simulated disk. It outlives processes and keeps every acknowledged write until it is wiped. */
 export class SimDisk {
-  /** The durable states: that of a node under an empty name, or that of each group of a host. */
+  /** Durable state by group name. A `RaftNode` uses the empty name. */
   readonly #states = new Map<string, StoredState>();
-  /** The durable data of the registry; its base may be behind. Null if there never was any. */
+  /** Durable registry data, if any. The snapshot may lag behind the commit point. */
   data: HeldData | null;
   /** The next write fails, and leaves the new state or the old one. */
   nextFails: 'keepsFormer' | 'keepsNew' | null = null;
-  /** Called with each state when it becomes durable, and the one before; `group` is empty for a node. */
+  /** Called when a state becomes durable. `group` is empty for a `RaftNode`. */
   onDurable: (group: string, former: StoredState | null, state: StoredState, changes?: DataChanges) => void =
     () => {};
   onWrite: () => void = () => {};
@@ -32,12 +32,12 @@ export class SimDisk {
   readonly #foldShare: number;
   #stalls = 0;
   #write: Write | null = null;
-  /** Resolves when the last write is over. */
+  /** Resolves when the latest write settles. */
   #written: Promise<void> = Promise.resolve();
 
   /**
-   * @param groups the names under which it holds `content`
-   * @param foldShare how likely the base follows, part of the way at least, when batches are committed
+   * @param groups The groups that start with `content`.
+   * @param foldShare The probability that a commit advances the durable snapshot.
    */
   constructor(
     scheduler: Scheduler,
@@ -62,7 +62,7 @@ export class SimDisk {
     return this.#write !== null;
   }
 
-  /** @param mirror follows everything that the process reads, saves and commits */
+  /** @param mirror Is notified of everything that the process loads, saves and commits. */
   open(host: SimHost, mirror: Mirror | null): RaftStore {
     return {
       durable: true,
@@ -103,7 +103,7 @@ export class SimDisk {
     };
   }
 
-  /** Ends the process. Writes that are not yet durable either become so, or are lost. */
+  /** Completes or discards the write in flight. */
   crash(losesUnsaved: boolean): void {
     const write = this.#write;
     this.#write = null;
@@ -133,7 +133,7 @@ export class SimDisk {
     return this.data === null ? { ...state } : { ...state, data: this.data.copy() };
   }
 
-  /** A store is not closed during a write, which would otherwise become durable after the next process has read the disk. */
+  /** close() must wait for the write in flight, or it could land after the next process has read the disk. */
   async #idle(): Promise<void> {
     while (this.#write !== null) await this.#written;
   }
@@ -155,7 +155,7 @@ export class SimDisk {
     return written;
   }
 
-  /** The durable base may follow at any time, and seldom does at once. */
+  /** Stores may apply commits to the snapshot lazily, so this one does it at random. */
   #fold(seq: number): void {
     const { data } = this;
     if (data === null || !this.#random.chance(this.#foldShare)) return;

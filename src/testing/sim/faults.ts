@@ -1,24 +1,34 @@
 import { SimRandom } from './random.js';
 
-/** How bad a link is. Rates are probabilities. */
+/** Network conditions on a link. Probabilities range from 0 to 1. */
 export interface LinkWeather {
-  /** With 1 nothing arrives. */
+  /** The probability that a message is dropped. */
   readonly loss?: number;
+  /** The probability that a message is delivered twice. */
   readonly duplicate?: number;
-  /** The share of messages that are late by a heavy-tailed time. */
+  /** The probability that a message gets a heavy-tailed extra delay. */
   readonly late?: number;
-  /** Up to how many ms of delay are added at random: messages overtake each other. */
+  /** The maximum random extra delay, in ms. Jitter reorders messages. */
   readonly jitterMs?: number;
 }
 
 /**
- * `weather`: loss, duplicates, jitter, heavy-tailed delays. `isolate`, `mute` (its messages are lost), `deafen` (those to
- * it are), `cut` (one pair), `split` (two groups). `crash`, `crashAll`, `restart` (orderly), `wipe` (a crash that
- * empties the disk), `diskError`, `diskStall`. `stall`: the event loop blocks. `suspend`: the host stops, and one of its
- * clocks stands still. `wallStep`, `drift`: what clocks do. `clone`: a second process of the same ip, for less than a
- * start wait. `forge`: a peer hears a message in its own name, or a stranger's. `transfer`: the leader resigns;
- * when it waits for that, each winner does, for as long as it lasts. `priority`: a peer
- * restarts with another one. `leave`: a host takes no part in one of its groups; nodes have no such fault.
+ * The faults that the simulator can inject.
+ *
+ * - `weather`: message loss, duplication, jitter and heavy-tailed delays.
+ * - `isolate`, `mute`, `deafen`: drops all, outgoing or incoming messages of a node.
+ * - `cut`, `split`: a network partition between two nodes, or between two sets of nodes.
+ * - `crash`, `crashAll`, `restart`: one node crashes, all crash, or one restarts gracefully.
+ * - `wipe`: a crash that also erases the disk.
+ * - `diskError`, `diskStall`: a write fails or hangs.
+ * - `stall`: the event loop blocks.
+ * - `suspend`: the machine is suspended, and one of its clocks stops.
+ * - `wallStep`, `drift`: the wall clock jumps, or the clock rates change.
+ * - `clone`: a second process uses the same node id, for less than the startup wait.
+ * - `forge`: a node receives a message from its own id or an unknown one.
+ * - `transfer`: the leader resigns. With `when`, this repeats on every trigger during the fault.
+ * - `priority`: a node restarts with a different priority.
+ * - `leave`: a `RaftHost` leaves one of its groups.
  */
 export type FaultKind =
   | 'weather'
@@ -43,23 +53,23 @@ export type FaultKind =
   | 'priority'
   | 'leave';
 
-/** The action of a peer that a fault can wait for. */
+/** A node action that can trigger a fault. */
 export type FaultTrigger = 'votes' | 'campaigns' | 'acknowledges' | 'wins' | 'saves' | 'resigns';
 
-/** One fault of a schedule. A schedule is plain data: a run can be repeated with any part of it. */
+/** A scheduled fault. Schedules are plain data, so a run can be replayed with any subset. */
 export interface Fault {
   readonly kind: FaultKind;
-  /** Ms of virtual time at which it begins. */
+  /** The start, in ms of virtual time. */
   readonly at: number;
-  /** How many ms it lasts. */
+  /** The duration, in ms. */
   readonly ms: number;
-  /** The peer that it strikes: an index, or the leader at that time. */
+  /** The affected node: an index, or the leader at that time. */
   readonly peer: number | 'leader';
-  /** A second peer: the other end of a cut, the target of a transfer. */
+  /** The index of a second node: the other end of a `cut`, or the target of a `transfer`. */
   readonly other: number;
-  /** It waits for the peer to do this, and then strikes for the rest of its time. */
+  /** Delays the fault until the node performs this action. It still ends at `at + ms`. */
   readonly when?: FaultTrigger;
-  /** A number from [0, 1) that decides what the kind leaves open: which side, which clock, how much. */
+  /** A number in [0, 1) that selects the details, such as the partition's sides or the size of a clock jump. */
   readonly choice: number;
   readonly weather?: LinkWeather;
 }
@@ -70,13 +80,13 @@ export interface ScheduleOptions {
   readonly from: number;
   readonly to: number;
   readonly kinds: readonly FaultKind[];
-  /** L in ms: the measure of all times. */
+  /** The election timeout, which scales all durations. */
   readonly leaderTimeoutMs: number;
 }
 
 const TRIGGERS = ['votes', 'campaigns', 'acknowledges', 'wins', 'saves', 'resigns'] as const;
 
-/** All kinds, and whether one can wait for a peer to do something. */
+/** Whether each kind supports a trigger. */
 const CAN_WAIT: Readonly<Record<FaultKind, boolean>> = {
   weather: false,
   isolate: true,
@@ -101,7 +111,7 @@ const CAN_WAIT: Readonly<Record<FaultKind, boolean>> = {
   leave: true,
 };
 
-/** The kinds of faults. */
+/** Every {@link FaultKind}. */
 export const FAULT_KINDS: readonly FaultKind[] = Object.keys(CAN_WAIT) as FaultKind[];
 
 export function drawFaults(options: ScheduleOptions): readonly Fault[] {
@@ -137,7 +147,7 @@ function drawWeather(random: SimRandom): LinkWeather {
   };
 }
 
-/** For JSON: three digits are enough to read. */
+/** A JSON replacer that rounds numbers to three decimals. */
 export function rounded(_key: string, value: unknown): unknown {
   return typeof value === 'number' ? Number(value.toFixed(3)) : value;
 }

@@ -9,16 +9,15 @@ import {
 import { decodeMembers, MEMBERS_KEY } from '../../core/registry/members.js';
 import type { Revision } from '../../core/revision.js';
 
-/** The ips in a list of members, and those of them that vote. */
 interface MemberList {
   readonly all: ReadonlySet<string>;
   readonly voters: ReadonlySet<string>;
 }
 
-/** What became of each key that was changed; null if it was removed. */
+/** The new value of each changed key, or null if it was removed. */
 export type Changes = Map<string, StoredDatum | null>;
 
-/** The data of one peer, built only from what it saved. It shares no code with the library, which it checks. */
+/** A reference model of one node's registry data, built only from its saves. */
 export class HeldData {
   revision: Revision;
   stampFloor: number;
@@ -38,7 +37,7 @@ export class HeldData {
     return this.tail.at(-1)?.revision ?? this.revision;
   }
 
-  /** The newest list of members, committed or not; null without one. */
+  /** The latest member list, committed or not, if there is one. */
   get members(): MemberList | null {
     const ops = this.tail.flatMap((batch) => batch.ops);
     const waiting = ops.findLast(({ key }) => key === MEMBERS_KEY);
@@ -56,7 +55,7 @@ export class HeldData {
     return { revision: this.revision, stampFloor: this.stampFloor, datums: new Map(this.datums) };
   }
 
-  /** Returns the data after `changes`: this object, or a new one if the base is replaced. */
+  /** Applies `changes` in place, or to a new object if they replace the snapshot. */
   changed({ base, cutFrom, append = [] }: DataChanges): HeldData {
     const held = base === undefined ? this : new HeldData({ base, tail: [] });
     if (cutFrom !== undefined) held.tail.splice(Math.max(0, cutFrom - held.revision.seq - 1));
@@ -64,13 +63,13 @@ export class HeldData {
     return held;
   }
 
-  /** Moves the batches up to `seq` into the base; returns what each of them changed. */
+  /** Applies the log up to `seq` to the snapshot, and returns the changes of each batch. */
   fold(seq: number): readonly { readonly revision: Revision; readonly changes: Changes }[] {
     const batches = this.tail.splice(0, Math.max(0, seq - this.revision.seq));
     return batches.map((batch) => ({ revision: batch.revision, changes: this.#fold(batch) }));
   }
 
-  /** A second implementation on purpose: a check of the core must not use the core. */
+  /** Deliberately reimplemented: a checker that reused the core would share its bugs. */
   #fold({ revision, ops }: Batch): Changes {
     this.revision = revision;
     const changes: Changes = new Map();

@@ -2,7 +2,7 @@ import type { Clock } from '../../runtime/clock.js';
 import type { SimRandom } from './random.js';
 import { type Scheduler, settle } from './scheduler.js';
 
-/** A clock with a rate of its own, that can stand still or jump. */
+/** A clock that can drift, stop and jump. */
 export class SimClock {
   readonly #scheduler: Scheduler;
   #value: number;
@@ -25,7 +25,6 @@ export class SimClock {
     return this.#rate;
   }
 
-  /** From now on it has another rate, or stands still, or has jumped. */
   change({
     rate = this.#rate,
     stands = this.#stands,
@@ -42,24 +41,24 @@ export class SimClock {
   }
 }
 
-/** Rates of a host's clocks against real time: 1 is right. */
+/** Clock rates relative to real time; 1 is exact. */
 export interface ClockRates {
   readonly monotonic: number;
   readonly wall: number;
 }
 
-/** A piece of work. If it returns a function, that is called when all immediate consequences are done. */
+/** An event loop task. It may return a callback to run after its microtasks. */
 type Step = () => unknown;
 
-/** One process and its machine: clocks, and an event loop as in Node, with due timers, then messages, then immediates. */
+/** The clocks and event loop of one process. As in Node, timers run first, then I/O, then immediates. */
 export class SimHost implements Clock {
   readonly monotonic: SimClock;
   readonly wall: SimClock;
-  /** False once the process has crashed or ended: nothing runs any more. */
+  /** False once the process has crashed or exited. */
   isAlive = true;
-  /** Whether the whole host stands still: not even a blocked process can ask anything. */
+  /** Whether the machine is suspended. Unlike a blocked process, it cannot even call `isLeader()`. */
   isSuspended = false;
-  /** Whether mail that came during a stall has not been read to the end. */
+  /** Whether messages that queued up during a stall are still being processed. */
   hasUnreadMail = false;
   readonly #scheduler: Scheduler;
   readonly #random: SimRandom;
@@ -71,7 +70,7 @@ export class SimHost implements Clock {
   readonly #checks: (() => void)[] = [];
   #clocksSeen = true;
 
-  /** @param onStep called after each piece of work, when all that follows from it at once is done */
+  /** @param onStep Called after each task and its microtasks. */
   constructor(scheduler: Scheduler, random: SimRandom, rates: ClockRates, onStep: () => void) {
     this.#scheduler = scheduler;
     this.#random = random;
@@ -89,7 +88,7 @@ export class SimHost implements Clock {
     return this.wall.read();
   }
 
-  /** Timers are late by a little, seldom by much, and now and then fire early. */
+  /** Timers usually fire slightly late, and occasionally very late or slightly early. */
   setTimer(run: () => void, ms: number): () => void {
     let isSet = true;
     const luck = this.#random.next();
@@ -109,7 +108,7 @@ export class SimHost implements Clock {
     this.#checks.push(run);
   }
 
-  /** Resolves after `ms`, by a timer that is never early nor late by itself. */
+  /** Resolves after `ms`, without timer jitter. */
   sleep(ms: number): Promise<void> {
     return new Promise((resolve) => {
       this.#scheduler.after(ms, () => this.#do(this.#overdue, resolve));
@@ -120,17 +119,17 @@ export class SimHost implements Clock {
     return this.#stalls > 0;
   }
 
-  /** Runs `run` as a message, or as a result of the disk. */
+  /** Runs `run` as an I/O callback. */
   post(run: Step): Promise<void> | undefined {
     return this.#do(this.#mail, run);
   }
 
-  /** Blocks the event loop: timers are late, mail queues up. */
+  /** Blocks the event loop, so that timers and messages queue up. */
   stall(): void {
     this.#stalls++;
   }
 
-  /** Ends one `stall`; what waited is done. */
+  /** Undoes one `stall`. The last one drains the queues. */
   async resume(): Promise<void> {
     this.#stalls--;
     if (this.#stalls > 0) return;
@@ -149,7 +148,7 @@ export class SimHost implements Clock {
     this.#clocksSeen = false;
   }
 
-  /** Suspends the host while one of its clocks stands still; returns how to resume it. */
+  /** Suspends the machine and stops `clock`. Returns a function that resumes it. */
   suspend(clock: SimClock): () => Promise<void> {
     this.isSuspended = true;
     clock.change({ stands: true });
@@ -163,8 +162,8 @@ export class SimHost implements Clock {
   }
 
   /**
-   * Whether the process has read its clocks since they last jumped or stood still. A second such event that came before
-   * would hide the first from any program: none does.
+   * Whether the process has read its clocks since the last jump or suspension. Clock faults wait for this,
+   * because two in a row could cancel out in a way that no program can detect.
    */
   get hasSeenClocks(): boolean {
     return this.#clocksSeen && !this.isSuspended;

@@ -6,18 +6,17 @@ import type { World } from './world.js';
 
 type Undo = () => Promise<void> | undefined | void;
 
-/** A fault that begins now. */
 interface Strike {
   readonly world: World;
   readonly fault: Fault;
   readonly place: Place;
-  /** In which the place did what the fault waited for; undefined if it waited for nothing. */
+  /** The group in which the trigger fired, if the fault has a trigger. */
   readonly group: string | undefined;
-  /** By how much clocks are wrong at most, whatever the peers count on. */
+  /** The actual maximum clock drift, which may exceed what the nodes assume. */
   readonly clockError: number;
 }
 
-/** Begins a fault; returns how to end it, if there is anything to end. */
+/** Starts a fault and returns its cleanup function, if any. */
 type Begin = (strike: Strike) => Undo | undefined | Promise<Undo | undefined>;
 
 const BEGINS: Readonly<Record<FaultKind, Begin>> = {
@@ -85,7 +84,7 @@ const BEGINS: Readonly<Record<FaultKind, Begin>> = {
     place.process?.host.wall.change({ rate: place.rates.wall });
     return undefined;
   },
-  /** It lives for less than a start wait: a second process that takes part is beyond what the protocol covers. */
+  /** The clone exits before its startup wait ends, because the protocol does not cover two voters with one id. */
   clone: async ({ world, place, fault, clockError }) => {
     if (!world.quorums.mayBeEmpty(place) || world.quorums.hasClone(place)) return undefined;
     const end = await world.clone(place);
@@ -122,7 +121,7 @@ function block(world: World, isBlocked: (from: Place, to: Place) => boolean): Un
   return worsen(world, { loss: 1 }, isBlocked);
 }
 
-/** The peers start again in the end, unless somebody else has started them. */
+/** The cleanup restarts the nodes that are still down. */
 function crash(world: World, places: readonly Place[], losesUnsaved: boolean): Undo {
   for (const place of places) world.crash(place, losesUnsaved);
   return async () => {
@@ -138,7 +137,7 @@ async function restart({ world, place }: Strike): Promise<Undo> {
   };
 }
 
-/** A message in the peer's own name, or in that of a stranger, must be refused. */
+/** A node must reject a message from its own id or an unknown one. */
 function forge({ world, place, fault: { choice } }: Strike): undefined {
   const ip = choice % 0.5 < 0.25 ? place.ip : 'stranger:1';
   const { group } = world.watchOf((choice * 4) % 1);
@@ -146,7 +145,7 @@ function forge({ world, place, fault: { choice } }: Strike): undefined {
   const request = choice < 0.5 ? forgedBeat(ip, term, group) : forgedVote(ip, term, group);
   world.network.inject(place.ip, request, (reply) => {
     const [answer = reply] = 'replies' in reply ? reply.replies : [];
-    if (!('code' in answer)) world.report('ERROR', place.ip, `takes a message in the name of ${ip}`);
+    if (!('code' in answer)) world.report('ERROR', place.ip, `accepts a forged message from ${ip}`);
   });
 }
 
@@ -165,7 +164,7 @@ function forgedPeer(ip: string, term: number, state: PeerSnapshot['state']): Pee
   return { ip, voteFor: ip, term, leaderDueMs: 0, heartbeatDueMs: 0, state };
 }
 
-/** Has the faults strike when they are due, or when a peer does what they wait for. */
+/** Arms each fault to start at its scheduled time or on its trigger. */
 export function inject(world: World, schedule: readonly Fault[], clockError: number): void {
   const { scheduler } = world;
   const waiting = new Set<Fault>();
@@ -197,6 +196,6 @@ export function inject(world: World, schedule: readonly Fault[], clockError: num
 
 function targetOf(world: World, { peer, other, choice }: Fault): Place {
   const place = peer === 'leader' ? (world.leaderOf(choice) ?? world.places[other]) : world.places[peer];
-  if (place === undefined) throw new Error(`there is no peer ${peer}`);
+  if (place === undefined) throw new Error(`the fault schedule refers to node ${peer}, which does not exist`);
   return place;
 }

@@ -5,7 +5,7 @@ import type { Datum } from '../../node/registry/watchers.js';
 import type { Report } from './checks.js';
 import { HeldData, listOf, nameOf } from './held-data.js';
 
-/** A batch of some peer, the batch before it there, and who had it on its disk while it voted. */
+/** A batch, its predecessor, and the voters that persisted it. */
 interface Known {
   readonly batch: Batch;
   readonly text: string;
@@ -17,16 +17,13 @@ interface Entry {
   readonly revision: Revision;
   /** The term of the first peer that considered it committed. */
   readonly term: number;
-  /** Over the base that ends with it. */
+  /** The hash of the snapshot at this revision. */
   readonly hash: number;
 }
 
 /**
- * Everything that the cluster has committed, which no single peer can know: built from what all peers save and commit.
- *
- * COMMIT: a revision names one batch, which follows the same one everywhere; all peers commit the same batches in the same
- * order, none before a majority has it, and each later leader has them. BASE: equal revisions mean equal data. OUTCOME: an
- * acknowledged write is committed, one that certainly failed was never in a batch, and none is in two.
+ * The cluster's global commit history, built from the saves and commits of all nodes. Checks COMMIT, BASE and
+ * OUTCOME (see `CheckName`).
  */
 export class Ledger {
   catchUps = 0;
@@ -35,15 +32,15 @@ export class Ledger {
   readonly #known = new Map<string, Known>();
   readonly #values = new Map<string, Revision>();
   readonly #failed = new Set<string>();
-  /** The highest seq up to which each place had a whole base on its disk. */
+  /** The seq of the latest snapshot that each node persisted. */
   readonly #baseSeqs = new Map<string, number>();
   readonly #lists: { readonly seq: number; readonly voters: ReadonlySet<string> }[] = [];
   readonly #state: HeldData;
   readonly #start: Revision;
-  /** What is committed, from the data that the cluster began with on. */
+  /** The initial snapshot, then one entry per committed batch. */
   readonly #entries: Entry[];
 
-  /** @param voters those of a cluster that holds no list yet */
+  /** @param voters The voters until the first member list is committed. */
   constructor(report: Report, voters: ReadonlySet<string>, initial: StoredData | undefined) {
     this.#report = report;
     this.#firstVoters = voters;
@@ -61,12 +58,12 @@ export class Ledger {
     return this.#entries.length - 1;
   }
 
-  /** The ips that vote by the newest list that is committed. */
+  /** The voters in the latest committed member list. */
   get voters(): ReadonlySet<string> {
     return this.#state.members?.voters ?? this.#firstVoters;
   }
 
-  /** The ips that the newest committed list names; null before the first. */
+  /** The ids in the latest committed member list, if there is one. */
   get members(): ReadonlySet<string> | null {
     return this.#state.members?.all ?? null;
   }
@@ -80,12 +77,12 @@ export class Ledger {
       this.#note(name, batch);
       return;
     }
-    if (known.text !== text) this.#report('COMMIT', name, `has another batch ${id} than the one known`);
+    if (known.text !== text) this.#report('COMMIT', name, `has conflicting contents for batch ${id}`);
     if (nameOf(known.behind) !== nameOf(behind))
-      this.#report('COMMIT', name, `has ${id} behind ${nameOf(behind)}, not ${nameOf(known.behind)}`);
+      this.#report('COMMIT', name, `has ${id} after ${nameOf(behind)} instead of ${nameOf(known.behind)}`);
   }
 
-  /** `changes` became durable at `ip`, which votes (or no longer only learns: then with all that is on its disk). */
+  /** Records that a voter persisted changes. A promoted learner reports its whole disk. */
   durable(ip: string, { base, append = [] }: DataChanges): void {
     if (base !== undefined) this.#baseSeqs.set(ip, Math.max(this.#baseSeqOf(ip), base.revision.seq));
     for (const { revision } of append) this.#known.get(nameOf(revision))?.holders.add(ip);
@@ -99,15 +96,15 @@ export class Ledger {
       this.#report('COMMIT', name, `commits ${nameOf(revision)}, where ${nameOf(agreed)} is committed`);
   }
 
-  /** `name` takes over `base`, or begins with it. */
+  /** `name` installs a snapshot, or loads it at startup. */
   takes(name: string, base: Base, term: number): void {
     this.committed(name, base.revision, term);
     const hash = this.#at(base.revision.seq)?.hash;
     if (hash !== undefined && hash !== hashOf(base))
-      this.#report('BASE', name, `has another base ${nameOf(base.revision)} than was committed`);
+      this.#report('BASE', name, `has a snapshot at ${nameOf(base.revision)} that differs from the committed data`);
   }
 
-  /** `name` won `term` with this in its log. */
+  /** Leader completeness: a winner must hold everything committed in earlier terms. */
   won(name: string, term: number, { revision, tail }: HeldData): void {
     const last = this.#entries.findLast((entry) => entry.term < term)?.revision ?? this.#start;
     if (last.seq <= revision.seq) return;
@@ -122,21 +119,21 @@ export class Ledger {
       this.#report('OUTCOME', ip, `acknowledges ${value} in ${nameOf(revision)}, which is not committed`);
   }
 
-  /** A client got the answer that `value` was certainly not published. */
+  /** A client was told that its write of `value` definitely failed. */
   failed(ip: string, value: string, code: string): void {
     this.#failed.add(value);
     const revision = this.#values.get(value);
     if (revision !== undefined)
-      this.#report('OUTCOME', ip, `says ${code} of ${value}, which stands in ${nameOf(revision)}`);
+      this.#report('OUTCOME', ip, `reports ${code} for ${value}, which is in batch ${nameOf(revision)}`);
   }
 
   shown(ip: string, datum: Datum): void {
     const { key, revision } = datum;
     if (revision.seq > this.#start.seq && !this.#agrees(datum))
-      this.#report('BASE', ip, `shows ${key} of ${nameOf(revision)} as it never was committed`);
+      this.#report('BASE', ip, `returns an uncommitted value for ${key} at ${nameOf(revision)}`);
   }
 
-  /** Whether the batch of a datum set it so, and no other batch is committed in its place. */
+  /** Whether the datum matches its batch, and no other batch was committed at that seq. */
   #agrees({ key, value, timestamp, revision }: Datum): boolean {
     const at = this.#at(revision.seq)?.revision ?? revision;
     const op = this.#known.get(nameOf(revision))?.batch.ops.find((one) => one.key === key);
@@ -144,7 +141,6 @@ export class Ledger {
     return isSame && nameOf(at) === nameOf(revision);
   }
 
-  /** What is committed at `seq`, if that is known. */
   #at(seq: number): Entry | undefined {
     return this.#entries[seq - this.#start.seq];
   }
@@ -158,10 +154,10 @@ export class Ledger {
       if (typeof text !== 'string') continue;
       const former = this.#values.get(text);
       if (former !== undefined)
-        this.#report('OUTCOME', name, `has ${text} in ${id}, which stands in ${nameOf(former)}`);
+        this.#report('OUTCOME', name, `has ${text} in batch ${id}, but it is already in ${nameOf(former)}`);
       this.#values.set(text, revision);
       if (this.#failed.has(text))
-        this.#report('OUTCOME', name, `has ${text} in ${id}, which had failed for certain`);
+        this.#report('OUTCOME', name, `has ${text} in batch ${id}, although the write was reported as failed`);
     }
   }
 
@@ -171,26 +167,26 @@ export class Ledger {
     while (at.seq > this.end.seq) {
       const known = this.#known.get(nameOf(at));
       if (known === undefined) {
-        this.#report('COMMIT', name, `commits ${nameOf(at)}, which nobody saved`);
+        this.#report('COMMIT', name, `commits ${nameOf(at)}, which no node saved`);
         return;
       }
       chain.unshift(known.batch);
       at = known.behind;
     }
     if (nameOf(at) !== nameOf(this.end)) {
-      const why = `${nameOf(revision)} behind ${nameOf(at)}, where ${nameOf(this.end)} is committed`;
+      const why = `${nameOf(revision)} after ${nameOf(at)}, where ${nameOf(this.end)} is committed`;
       this.#report('COMMIT', name, `commits ${why}`);
       return;
     }
     for (const batch of chain)
       this.#entries.push({ revision: batch.revision, term, hash: this.#fold(batch) });
-    // By the list that the commit leaves in force, or by one that was appended behind it.
+    // A member list takes effect when appended, so a quorum of a later list also counts.
     const later = this.#lists.filter(({ seq }) => seq > revision.seq);
     if (![this, ...later].some(({ voters }) => this.#isHeld(revision, voters)))
-      this.#report('COMMIT', name, `commits ${nameOf(revision)}, which no majority has saved`);
+      this.#report('COMMIT', name, `commits ${nameOf(revision)} before a quorum has saved it`);
   }
 
-  /** Folds `batch` into the state, and returns the hash of that: only what was changed is worked out anew. */
+  /** Applies `batch` and returns the incrementally updated hash. */
   #fold(batch: Batch): number {
     const { stampFloor, datums } = this.#state;
     let hash = this.#entries.at(-1)?.hash ?? 0;
@@ -212,7 +208,7 @@ export class Ledger {
   }
 }
 
-/** A number over all that a base holds, in whatever order. */
+/** An order-independent hash of a snapshot. */
 function hashOf({ stampFloor, datums }: Pick<Base, 'stampFloor' | 'datums'>): number {
   let hash = stampFloor;
   for (const datum of datums.values()) hash = (hash + hashOfDatum(datum)) | 0;

@@ -10,10 +10,8 @@ import type { Ledger } from './ledger.js';
 import type { SimNode } from './subjects.js';
 
 /**
- * The data that one process should have, by what it saved, compared with what it shows and what its listeners get.
- *
- * COMMIT: it never removes committed data. BASE: that data never goes backwards, and it shows what it saved and committed.
- * LISTEN: listeners get each committed change once, in order.
+ * Derives the data that one process should have from its saves, and compares it with its reads and listener
+ * calls. Checks COMMIT, BASE and LISTEN (see `CheckName`).
  */
 export class Mirror {
   held: HeldData = new HeldData();
@@ -21,7 +19,7 @@ export class Mirror {
   readonly #reportAll: Report;
   readonly #ledger: Ledger;
   readonly #node: () => SimNode;
-  /** What listeners must get next: all of the first, in any order, before the second. */
+  /** Expected notifications, by batch. The order within a batch is unspecified. */
   readonly #expected: Changes[] = [];
   #isChanged = true;
   #hasFailed = false;
@@ -38,7 +36,7 @@ export class Mirror {
     this.#takes(stored?.data ?? NO_DATA, stored?.term ?? 0);
   }
 
-  /** The process could not save: it stops, and emits what is committed though it was not stored. */
+  /** After a failed save, the stopping node may emit committed changes that it never persisted. */
   fails(): void {
     this.#hasFailed = true;
   }
@@ -48,14 +46,14 @@ export class Mirror {
     const [next] = this.#expected;
     const expected = next?.get(key);
     if (expected === undefined || !isSame(expected, datum)) {
-      this.#report('LISTEN', `tells of ${show(datum)} of ${key} out of turn`);
+      this.#report('LISTEN', `sends an unexpected notification: ${show(datum)} for ${key}`);
       return;
     }
     next?.delete(key);
     if (next?.size === 0) this.#expected.shift();
   }
 
-  /** The process is idle: it must show everything committed, and listeners must have got it. */
+  /** Called when the process is idle, by which time reads and listeners must reflect every commit. */
   compare(): void {
     if (!this.#isChanged) return;
     this.#isChanged = false;
@@ -66,14 +64,14 @@ export class Mirror {
       shown.length < datums.size ? [...datums.keys()].filter((key) => !shown.includes(key)) : [];
     const key = unlisted[0] ?? shown.find((each) => !isSame(datums.get(each) ?? null, node.getDatum(each)));
     if (key !== undefined) {
-      const what = `shows ${show(node.getDatum(key))} of ${key}, not ${show(datums.get(key) ?? null)}`;
-      this.#report('BASE', `${what}, at base ${nameOf(revision)}`);
+      const what = `returns ${show(node.getDatum(key))} for ${key} instead of ${show(datums.get(key) ?? null)}`;
+      this.#report('BASE', `${what}, at revision ${nameOf(revision)}`);
     }
     const [missing] = this.#expected;
-    if (missing !== undefined) this.#report('LISTEN', `does not tell of ${[...missing.keys()]}`);
+    if (missing !== undefined) this.#report('LISTEN', `does not notify listeners of ${[...missing.keys()]}`);
   }
 
-  /** The process goes on with `data`: listeners must get the differences. */
+  /** Replaces the data, and expects a notification for each difference. */
   #takes(data: StoredData, term: number): void {
     const { base } = data;
     this.#ledger.takes(this.#name, base, term);
@@ -90,14 +88,14 @@ export class Mirror {
     if (base !== undefined) {
       const former = this.held.revision;
       if (base.revision.seq <= former.seq)
-        this.#report('BASE', `goes back from ${nameOf(former)} to ${nameOf(base.revision)}`);
+        this.#report('BASE', `rolls back from ${nameOf(former)} to ${nameOf(base.revision)}`);
       this.#ledger.catchUps++;
       this.#takes({ base, tail: [] }, term);
     }
     const { held } = this;
     if (cutFrom !== undefined) {
       if (cutFrom <= held.revision.seq)
-        this.#report('COMMIT', `cuts from ${cutFrom} on what it committed to ${held.revision.seq}`);
+        this.#report('COMMIT', `truncates its log from ${cutFrom} after committing up to ${held.revision.seq}`);
       held.changed({ cutFrom });
     }
     for (const batch of append) {
@@ -111,7 +109,7 @@ export class Mirror {
   folds(seq: number): void {
     const { revision, last } = this.held;
     if (seq <= revision.seq || seq > last.seq)
-      this.#report('BASE', `folds up to ${seq}, from ${nameOf(revision)} to ${nameOf(last)}`);
+      this.#report('BASE', `applies up to ${seq}, outside its log from ${nameOf(revision)} to ${nameOf(last)}`);
     const { term } = this.#node();
     for (const folded of this.held.fold(seq)) {
       this.#ledger.committed(this.#name, folded.revision, term);
@@ -121,7 +119,7 @@ export class Mirror {
 
   #expect(changes: Changes): void {
     this.#isChanged = true;
-    // Listeners of all keys do not get the library's own.
+    // A listener with an empty prefix does not receive reserved keys.
     for (const key of changes.keys()) if (key.startsWith(RESERVED_PREFIX)) changes.delete(key);
     if (changes.size > 0) this.#expected.push(changes);
   }
@@ -141,5 +139,5 @@ function isSame(expected: StoredDatum | null, shown: Datum | null): boolean {
 }
 
 function show(datum: { readonly timestamp: number; readonly revision: Revision } | null): string {
-  return datum === null ? 'nothing' : `timestamp ${datum.timestamp} of ${nameOf(datum.revision)}`;
+  return datum === null ? 'nothing' : `timestamp ${datum.timestamp} at revision ${nameOf(datum.revision)}`;
 }

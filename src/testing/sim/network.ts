@@ -8,11 +8,11 @@ import type { Told } from './records.js';
 import type { Process, Scene } from './scene.js';
 import type { Work } from './scheduler.js';
 
-/** When something came; and whether before or after what came at the same time: a process that stalled reads all at once. */
+/** When a message arrived. `order` breaks ties, since a stalled process reads its whole backlog at once. */
 export interface Arrival {
   readonly at: number;
   readonly order: number;
-  /** What a host had sent until then in each group that it took part in. */
+  /** The term and vote that the receiving host had last sent in each of its groups. */
   told?: ReadonlyMap<string, Told | null>;
 }
 
@@ -20,23 +20,23 @@ export interface Flight {
   readonly number: number;
   readonly from: string;
   readonly to: string;
-  /** Null: the host answers that nobody listens there. */
+  /** Null means connection refused. */
   readonly message: RaftRequest | RaftReply | null;
   readonly sentAt: number;
-  /** May be put off as long as it is on its way; infinity: it is lost. */
+  /** Can be postponed while in flight. Infinity means that the message is lost. */
   arrivesAt: number;
 }
 
-/** Looks at messages as they leave and arrive. */
+/** Observes messages as they are sent and delivered. */
 export interface Wiretap {
-  /** Something was sent; it may be lost already. */
+  /** Called for every message, including lost ones. */
   onFlight(flight: Flight): void;
   leaves(from: Process, to: string, request: RaftRequest): void;
-  /** Returns what to check when all immediate consequences are done, if anything. */
+  /** May return a check to run after the request has been handled. */
   arrives(at: Process, request: RaftRequest, arrival: Arrival): (() => void) | null;
   answers(from: Process, request: RaftRequest, reply: RaftReply, arrival: Arrival): void;
   answered(by: string, to: Process, request: RaftRequest, reply: RaftReply): void;
-  /** `at` sees the connection to `other` end, as the process there has. */
+  /** `at` notices that its connection to `other` closed because that process exited. */
   disconnected(at: Process, other: string, arrival: Arrival): void;
 }
 
@@ -45,7 +45,7 @@ interface Served {
   readonly receive: Receive;
 }
 
-/** A request whose answer is awaited. */
+/** A pending request. */
 interface Call {
   readonly from: Process;
   readonly request: RaftRequest;
@@ -53,7 +53,7 @@ interface Call {
   readonly reject: (cause: Error) => void;
 }
 
-/** An open request, whose end shows that one of the two processes is gone. */
+/** A `hold` request, which stays open so that each side notices when the other exits. */
 interface Held {
   readonly call: Call;
   readonly at: Process;
@@ -66,8 +66,8 @@ interface Link {
 }
 
 /**
- * Carries requests between hosts, each direction of each pair with faults of its own, and shows them to a wiretap. Messages are
- * objects that nobody changes: what arrives is decoded into new ones by the receiver.
+ * A simulated network with independent faults on each directed link. Messages are passed by reference, which
+ * is safe because receivers decode them into new objects.
  */
 export class SimNetwork {
   readonly #scene: Scene;
@@ -96,14 +96,14 @@ export class SimNetwork {
     });
   }
 
-  /** The process of `host` serves no longer: its connections end. */
+  /** Unregisters a process and closes its connections. */
   leave(host: SimHost): void {
     for (const held of this.#held)
       if (held.call.from.host === host || held.at.host === host) this.#sever(held, host);
     this.#served = this.#served.filter(({ process }) => process.host !== host);
   }
 
-  /** Makes the way from one ip to another worse, until the same object is taken away; weathers add up. */
+  /** Degrades a directed link until `removeWeather` is called with the same object. Effects accumulate. */
   addWeather(from: string, to: string, weather: LinkWeather): void {
     this.#link(from, to).weathers.add(weather);
   }
@@ -112,7 +112,7 @@ export class SimNetwork {
     this.#link(from, to).weathers.delete(weather);
   }
 
-  /** Hands `request` to all who serve `ip`; `answered` gets what they say. */
+  /** Delivers a forged request to every process that listens at `ip`. */
   inject(ip: string, request: RaftRequest, answered: (reply: RaftReply) => void): void {
     for (const { process, receive } of this.#servedAt(ip))
       this.#scene.scheduler.after(0, () =>
@@ -130,7 +130,7 @@ export class SimNetwork {
     if (served === null) {
       const refuse = (): void => {
         if (request.type === 'hold' && request.wait) this.#tap.disconnected(from, to, this.#arrival());
-        reject(new Error(`nobody listens at ${to}`));
+        reject(new Error(`connection refused by ${to}`));
       };
       this.#send(to, from.ip, null, () => from.host.post(refuse));
       return undefined;
@@ -152,7 +152,7 @@ export class SimNetwork {
     });
   }
 
-  /** The machine of a process that ended closes its connections, unless no message from there arrives. */
+  /** The OS closes a dead process's connections, but the peer does not notice across a partition. */
   #sever(held: Held, gone: SimHost): void {
     this.#held.delete(held);
     const { call, at } = held;
@@ -183,7 +183,7 @@ export class SimNetwork {
     return this.#served.filter(({ process }) => process.ip === ip);
   }
 
-  /** The process that serves `to`; if two processes use one ip, one of them at random. */
+  /** Picks at random if two processes share the id. */
   #receiverAt(from: string, to: string): Served | null {
     const all = this.#servedAt(to);
     const choice = all.length < 2 ? 0 : this.#link(from, to).random.below(all.length);
@@ -209,7 +209,7 @@ export class SimNetwork {
       this.#fly(from, to, message, ms, arrive);
   }
 
-  /** How long each copy of a message takes; infinity: it is lost. */
+  /** Returns one delay per copy of a message, or Infinity if it is lost. */
   #delaysMs(link: Link): readonly number[] {
     const { random, weathers } = link;
     const delayMs = this.#latencyMs(link);

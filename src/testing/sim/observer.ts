@@ -14,7 +14,7 @@ interface PartRequest {
   readonly request: RaftRequest;
 }
 
-/** The scene as one sees it who sees all messages and disks, and checks the rules. */
+/** Feeds every message and disk write to the invariant checkers. */
 export class Observer extends Scene implements Wiretap {
   /** All committed data; null without a registry. */
   readonly ledger: Ledger | null;
@@ -42,7 +42,7 @@ export class Observer extends Scene implements Wiretap {
         this.watch(group).saved(ip, former, state);
         const { data } = disk;
         if (state.learner !== undefined || data === null) return;
-        // Who only learned before counts from now on, with all that it holds.
+        // Once a learner is promoted, everything that it holds counts toward the quorum.
         const isPromoted = former?.learner !== undefined;
         this.ledger?.durable(ip, isPromoted ? { base: data.copyBase(), append: data.tail } : changes);
       };
@@ -50,7 +50,7 @@ export class Observer extends Scene implements Wiretap {
     }
   }
 
-  // ---- What the network reports
+  // ---- Wiretap
 
   leaves(from: Process, to: string, request: RaftRequest): void {
     this.#trace(from.name, 'sends', to, request);
@@ -93,7 +93,7 @@ export class Observer extends Scene implements Wiretap {
   }
 
   answered(by: string, to: Process, request: RaftRequest, reply: RaftReply): void {
-    this.#trace(to.name, 'hears the answer of', by, reply);
+    this.#trace(to.name, 'gets a reply from', by, reply);
     if ('code' in reply) return;
     for (const [at, one] of partsOf(request).entries()) {
       const answer = repliesOf(reply)[at] as RaftReply;
@@ -107,7 +107,7 @@ export class Observer extends Scene implements Wiretap {
     for (const watch of this.watches) watch.promises.released(ip, other, arrival);
   }
 
-  /** The parts of a process in the groups that beats stand for. */
+  /** Returns the process's participants in the groups that a heartbeat covers. */
   #listed({ parts }: Process, beats: Beats): readonly Part[] {
     const list = this.#beatLists.of(beats);
     return [...parts.values()].filter(({ group }) => list.has(group));
@@ -119,28 +119,28 @@ export class Observer extends Scene implements Wiretap {
       this.watch(group).beats(part, { term, voteFor: from.ip });
       const { state, term: own } = part.peer;
       if (state !== 'LEADER' || own !== term)
-        this.report('S2', from.name, `beats for ${group} in term ${term}, and is ${state} in term ${own}`);
+        this.report('S2', from.name, `sends a heartbeat for ${group} in term ${term}, but is ${state} in term ${own}`);
     }
   }
 
-  /** The answer to the beats of a host stands for all groups of its list but those that it names. */
+  /** A reply to a coalesced heartbeat acknowledges every group that it does not explicitly reject. */
   #seeAcceptance(from: Process, beats: Beats, reply: BeatsReply, arrival: Arrival): void {
     if (reply.version !== beats.version) return;
     const refused = new Set(reply.refused.map(({ group }) => group));
     for (const [group, term] of this.#beatLists.of(beats)) {
       if (refused.has(group)) continue;
       if (arrival.told?.has(group)) this.watch(group).accepts(partOf(from, group), beats, term, arrival);
-      else this.report('S3', from.name, `accepts a beat of ${group}, in which it takes no part`);
+      else this.report('S3', from.name, `accepts a heartbeat for ${group}, which it has not joined`);
     }
   }
 
-  /** After each piece of work of a process. */
+  /** Called after each event loop task. */
   worked({ mirror, disk, host, isEnding }: Process): void {
     this.look();
     if (mirror !== null && !isEnding && !disk.isWriting && !host.isStalled) mirror.compare();
   }
 
-  /** S2: two never say at the same time that they lead. */
+  /** S2: at most one node claims leadership at a time. */
   look(): void {
     for (const watch of this.watches) this.#lookAt(watch);
   }
@@ -162,7 +162,7 @@ export class Observer extends Scene implements Wiretap {
 
   watch(group: string): Watch {
     const watch = this.watches.find((known) => known.group === group);
-    if (watch === undefined) throw new Error(`no cluster ${group}`);
+    if (watch === undefined) throw new Error(`unknown group ${group}`);
     return watch;
   }
 
@@ -176,7 +176,7 @@ export class Observer extends Scene implements Wiretap {
 
 function partOf({ name, parts }: Process, group: string): Part {
   const part = parts.get(group);
-  if (part === undefined) throw new Error(`${name} takes no part in ${group}`);
+  if (part === undefined) throw new Error(`${name} has not joined group ${group}`);
   return part;
 }
 

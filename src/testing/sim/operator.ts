@@ -4,9 +4,9 @@ import type { Place, Process } from './scene.js';
 import type { SimNode } from './subjects.js';
 import type { World } from './world.js';
 
-/** The longest time in ms between two changes, and after which an open one is given up. */
+/** The maximum pause between membership changes. */
 const PAUSE_MS = 3_000;
-const PATIENCE_MS = 5_000;
+const CHANGE_TIMEOUT_MS = 5_000;
 
 interface Change {
   readonly action: 'addPeer' | 'promote' | 'removePeer';
@@ -14,8 +14,8 @@ interface Change {
 }
 
 /**
- * An operator who changes the members: adds and promotes the one that joins, removes any of them, even the leader, and removes
- * and adds again those that lost their disks. A majority of voters with intact disks always remains.
+ * Makes random membership changes: adds and promotes joiners, removes any node including the leader, and
+ * replaces wiped nodes. It always leaves a quorum of voters with intact disks.
  */
 export class Operator {
   readonly #world: World;
@@ -53,7 +53,7 @@ export class Operator {
     });
   }
 
-  /** While one is open no disk is lost: nobody knows which list will be in force. */
+  /** Disk wipes are suspended during a change, because either member list may end up in effect. */
   #change(caller: Process, node: SimNode, { action, ip }: Change): Promise<void> | undefined {
     const world = this.#world;
     world.quorums.isChangingMembers = true;
@@ -65,7 +65,7 @@ export class Operator {
       world.timeline.add(caller.name, `${action} of ${ip} ${how}`);
       this.#later();
     };
-    world.scheduler.after(PATIENCE_MS, () => end('is given up'));
+    world.scheduler.after(CHANGE_TIMEOUT_MS, () => end('times out'));
     world.timeline.add(caller.name, `${action} of ${ip} begins`);
     return caller.host.post(() => {
       void node[action](ip).then(
@@ -75,7 +75,7 @@ export class Operator {
     });
   }
 
-  /** What may be done; those that lost their disks come first. */
+  /** Returns the safe changes, usually restricted to wiped nodes if there are any. */
   #wanted(): readonly Change[] {
     const { members, voters } = this.#ledger;
     if (members === null) return [];

@@ -13,7 +13,7 @@ const STEP_MS = 500;
 
 type Failed = (place: Place, process: Process, error: Error & { readonly code?: string }) => void;
 
-/** Makes the processes of a cluster, and listens to their events. */
+/** Creates simulated processes and subscribes to their events. */
 export class Processes {
   readonly #world: Observer;
   readonly #failed: Failed;
@@ -25,7 +25,7 @@ export class Processes {
     this.#steps = new SimRandom(world.options.seed, 'steps');
   }
 
-  /** Makes the process of a place. It does nothing before its start. */
+  /** Creates a process without starting it. */
   begin(place: Place, name: string, disk: SimDisk): Process {
     const { options, ledger, places, scheduler } = this.#world;
     const { nodes, groups, clockDrift, bootstrap, registry, releaseOnDisconnect } = options;
@@ -64,7 +64,7 @@ export class Processes {
     runner.on('warning', ({ message }: Error) => this.#world.timeline.add(name, `warning: ${message}`));
     if (mirror !== null) {
       node?.listen({ prefix: '' }, (datum, key) => {
-        // A stop reports what is committed at once, though it may not be stored yet.
+        // stop() emits committed changes immediately, even if they are not yet persisted.
         if (!process.isEnding) mirror.heard(key, datum);
       });
     }
@@ -79,7 +79,7 @@ export class Processes {
       request: (to, request) => network.request(process(), to, request),
       stop: async () => network.leave(process().host),
       ...(options.broadcasts && {
-        // A message of its own to each, and an answer of its own from each.
+        // Each recipient's request and reply are subject to their own faults.
         broadcast: (to, request, { answered }) => {
           for (const ip of to)
             network.request(process(), ip, request).then(
@@ -91,7 +91,7 @@ export class Processes {
     };
   }
 
-  /** The process takes part in a cluster from now on. */
+  /** Starts observing the process in `group`, joining the group if necessary. */
   open(place: Place, process: Process, group: string): void {
     const peer = process.node ?? (process.groupHost?.group(group) as SimPeer);
     const part = new Part(process, group, peer);
@@ -100,7 +100,7 @@ export class Processes {
     if (this.#world.options.works) this.#work(part);
   }
 
-  /** As the documentation says: check the signal before each step, and complete a step that has begun. */
+  /** Runs a well-behaved job: it checks the signal before each step, and finishes any step it starts. */
   #work(part: Part): void {
     const watch = this.#world.watch(part.group);
     const working = part.peer.whileLeader(async ({ signal, fencingToken }) => {
@@ -110,7 +110,7 @@ export class Processes {
         part.isAtWork = false;
       }
     });
-    working.catch(() => {}); // the node has failed, which its `error` event tells
+    working.catch(() => {}); // already reported by the `error` event
   }
 
   #listen(place: Place, part: Part): void {

@@ -1,28 +1,26 @@
 import type { Report } from './checks.js';
 import type { Arrival } from './network.js';
 
-/** Less than this is taken for the rounding of times in ms. */
+/** Tolerance for floating-point error. */
 const ROUNDING_MS = 0.001;
 
 interface Bond {
   readonly holder: string;
   readonly until: number;
-  /** The arrival of the first beat of those that bind it without a gap. */
+  /** The arrival order of the first heartbeat in an unbroken series of promises. */
   readonly since: number;
-  /** That of the newest one. */
+  /** The arrival order of the latest heartbeat. */
   readonly order: number;
 }
 
-/**
- * Checks S2 in real time: which voter is bound to which leader, and for how long at least, by the beats that it acknowledged.
- */
+/** Checks S2 by tracking, in real time, the promise that each acknowledged heartbeat implies. */
 export class Promises {
   readonly #report: Report;
   readonly #clockDrift: number;
   readonly #bonds = new Map<string, Bond>();
-  /** The beats that voters got and have not answered. */
+  /** Heartbeats that were received but not yet answered. */
   readonly #waiting = new Map<Arrival, { readonly voter: string; readonly holder: string }>();
-  /** Up to which arrival a voter was let off, by the voter and whom it had promised. */
+  /** For each voter and leader, the arrival order of the last disconnect. */
   readonly #released = new Map<string, number>();
 
   constructor(report: Report, clockDrift: number) {
@@ -30,7 +28,7 @@ export class Promises {
     this.#clockDrift = clockDrift;
   }
 
-  /** `voter` acknowledged a beat of `holder` that came at `arrival`, and promised for `promisedMs` of its clock. */
+  /** Records a promise to `holder`. `promisedMs` is measured on the voter's clock. */
   acknowledged(voter: string, holder: string, { at, order }: Arrival, promisedMs: number): void {
     if (order < (this.#released.get(`${voter} ${holder}`) ?? 0)) {
       this.#bonds.delete(voter);
@@ -43,26 +41,25 @@ export class Promises {
       const newest = { until: Math.max(known.until, until), order: Math.max(known.order, order) };
       this.#bonds.set(voter, { holder, since, ...newest });
     }
-    // An answer may wait for those of other groups: the newest promise stands.
+    // Batching can delay a reply, so the latest arrival wins.
     else if (order > (known?.order ?? 0)) this.#bonds.set(voter, { holder, until, since: order, order });
   }
 
-  /** To whom `voter` is bound, and until when at least; it may be over. */
+  /** Returns the voter's latest promise, which may have expired. */
   bondOf(voter: string): Pick<Bond, 'holder' | 'until'> | null {
     return this.#bonds.get(voter) ?? null;
   }
 
-  /** `voter` saw the end of its connection to `holder`: beats that came before bind it no longer. */
+  /** A disconnect from `holder` releases the voter from its earlier promises. */
   released(voter: string, holder: string, { order }: Arrival): void {
     this.#released.set(`${voter} ${holder}`, order);
     if (this.#bonds.get(voter)?.holder === holder) this.#bonds.delete(voter);
   }
 
   /**
-   * `voter` reported at `now` that it granted `candidate` a vote or pre-vote, or became a candidate itself, without an order of
-   * the leader.
+   * Checks that a vote, pre-vote or candidacy outside a transfer breaks no promise.
    *
-   * @param order when the request arrived: a promise that began later came after the grant
+   * @param order The request's arrival order. Promises made after it do not apply.
    */
   granted(voter: string, candidate: string, what: string, now: number, order: number = Infinity): void {
     const bond = this.#bonds.get(voter);
@@ -72,12 +69,11 @@ export class Promises {
     this.#report('S2', voter, `${what} ${candidate} while bound to ${bond.holder} for ${leftMs} ms`);
   }
 
-  /** `voter` got a beat of `holder` at `arrival`, which it will answer later. */
+  /** Records a heartbeat whose reply is pending. */
   waits(voter: string, holder: string, arrival: Arrival): void {
     this.#waiting.set(arrival, { voter, holder });
   }
 
-  /** The beat that came at `arrival` is answered, or never will be. */
   waitsNoMore(arrival: Arrival): void {
     this.#waiting.delete(arrival);
   }
@@ -88,7 +84,7 @@ export class Promises {
     );
   }
 
-  /** `leader`, for whom `voters` vote, says that it leads at `now`. */
+  /** Checks that a node claiming leadership holds promises from a quorum. */
   leads(leader: string, voters: ReadonlySet<string>, now: number): void {
     const isBound = (voter: string): boolean => {
       const bond = this.#bonds.get(voter);
@@ -97,6 +93,6 @@ export class Promises {
     let bound = 0;
     for (const voter of voters) if (isBound(voter)) bound++;
     const majority = Math.floor(voters.size / 2) + 1;
-    if (bound < majority) this.#report('S2', leader, `leads while ${bound} of ${majority} are bound to it`);
+    if (bound < majority) this.#report('S2', leader, `leads with ${bound} of ${majority} required promises`);
   }
 }

@@ -1,9 +1,9 @@
 import type { Ledger } from './ledger.js';
 import type { Place, Scene } from './scene.js';
 
-/** Decides which faults a cluster survives: peers that may be needed for a majority keep their disks, and take part. */
+/** Keeps faults within the protocol's assumptions: a quorum must keep its disks and stay in each group. */
 export class Quorums {
-  /** Whether a change of the members is under way, as far as its caller knows. */
+  /** Whether the operator has a membership change pending. */
   isChangingMembers = false;
   readonly #scene: Scene;
   readonly #ledger: Ledger | null;
@@ -13,7 +13,7 @@ export class Quorums {
     this.#ledger = ledger;
   }
 
-  /** Whether a place still knows how it voted. False if it lost its disk, or only learns. */
+  /** Whether the node has its voting history. False after a wipe and for a learner. */
   remembers({ disk }: Place): boolean {
     return this.#scene.groups.every((group) => {
       const state = disk.stateOf(group);
@@ -21,12 +21,12 @@ export class Quorums {
     });
   }
 
-  /** Whether enough of `voters` remember to elect one of them. */
+  /** Whether a quorum of `voters` have their voting history. */
   isSound(voters: ReadonlySet<string>): boolean {
     return this.#isMajority(voters, (place) => this.remembers(place));
   }
 
-  /** Whether a leader can be elected still, by whatever list of members may be in force. */
+  /** Whether an election is possible under every member list that may be in effect. */
   get canElect(): boolean {
     return this.#ledger === null || this.#lists().every((voters) => this.isSound(voters));
   }
@@ -36,15 +36,15 @@ export class Quorums {
   }
 
   /**
-   * Whether the place may be found empty: never a majority of stores at a time (protocol, section 3, empty store). One
-   * that answers with the empty disk of a second process counts as one that lost its own.
+   * Whether a quorum of stores stays intact without this one (see "Empty store" in the specification). A node
+   * with a clone counts as wiped, because the clone replies from an empty disk.
    */
   mayBeEmpty(place: Place): boolean {
     const isKept = (one: Place): boolean => one !== place && !this.hasClone(one) && this.remembers(one);
     return this.#lists().every((voters) => this.#isMajority(voters, isKept));
   }
 
-  /** Whether the place may leave a group: a majority must go on taking part. */
+  /** Whether a quorum would remain in the group. */
   mayLeave(place: Place, group: string): boolean {
     const stays = (one: Place): boolean => one !== place && !one.left.has(group);
     return !place.left.has(group) && this.#isMajority(this.#scene.firstVoters, stays);
@@ -60,7 +60,7 @@ export class Quorums {
     );
   }
 
-  /** Who votes, by the list that is committed, and by those that may come to be. */
+  /** The voters of the committed member list and of every pending one. */
   #lists(): readonly ReadonlySet<string>[] {
     const waiting = this.#scene.places.flatMap(({ disk, process }) => [
       disk.data?.members?.voters ?? null,

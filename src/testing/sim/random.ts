@@ -1,11 +1,11 @@
-/** Draws that depend on the seed alone (sfc32): the same on every machine. */
+/** A seeded random number generator (sfc32) that gives the same sequence on every machine. */
 export class SimRandom {
   #a: number;
   #b: number;
   #c: number;
   #d = 1;
 
-  /** @param label keeps streams of one seed apart, so that draws for one purpose do not shift those for another */
+  /** @param label Selects an independent stream, so that draws for one purpose do not shift the others. */
   constructor(seed: number, label: string) {
     let hash = 0x811c9dc5 ^ seed;
     for (let at = 0; at < label.length; at++) hash = Math.imul(hash ^ label.charCodeAt(at), 0x01000193);
@@ -40,7 +40,7 @@ export class SimRandom {
     return items[this.below(items.length)] ?? items[0];
   }
 
-  /** Between `min` and `max`, short ones far more often than long ones. */
+  /** Log-uniform between `min` and `max`. */
   skewed(min: number, max: number): number {
     return min * (max / min) ** this.next();
   }

@@ -19,9 +19,9 @@ export class Records {
   }
 
   /**
-   * `ip` sent its term and, in a state of its own, its vote, while its store held `content`.
+   * Checks the term and vote in a message against earlier messages and the stored `content`.
    *
-   * @param before what it had sent when it made this message; it may have sent more since
+   * @param before What the node had last sent when it created this message. Others may have overtaken it.
    */
   told(
     ip: string,
@@ -31,22 +31,22 @@ export class Records {
   ): void {
     const last = this.toldBy(ip);
     if (last?.term === term && last.voteFor === voteFor) return;
-    this.compare(ip, 'told', before, { term, voteFor });
+    this.compare(ip, 'sent', before, { term, voteFor });
     const isOlder = last !== null && last !== before && isBehind({ term, voteFor }, last);
-    if (isOlder) this.compare(ip, 'told', { term, voteFor }, last);
+    if (isOlder) this.compare(ip, 'sent', { term, voteFor }, last);
     else this.#told.set(ip, { term, voteFor });
     const held = content ?? { term: 0, voteFor: null };
     if (held.term > term || (held.term === term && (voteFor === null || held.voteFor === voteFor))) return;
-    this.#report('S4', ip, `told of ${show({ term, voteFor })} while its store held ${show(held)}`);
+    this.#report('S4', ip, `sent ${show({ term, voteFor })} while its store held ${show(held)}`);
   }
 
-  /** The store of `ip` is lost, so the votes and terms that it sent no longer bind this peer. */
+  /** A wiped node is no longer bound by the terms and votes that it sent. */
   forget(ip: string): void {
     this.#told.delete(ip);
   }
 
-  /** `ip` saved or sent `after`, where it had saved or sent `before`. */
-  compare(ip: string, how: 'saved' | 'told', before: Told | null, after: Told): void {
+  /** Checks that the term did not decrease and the vote did not change within a term. */
+  compare(ip: string, how: 'saved' | 'sent', before: Told | null, after: Told): void {
     if (before === null) return;
     if (after.term < before.term)
       this.#report('S3', ip, `${how} term ${after.term} after term ${before.term}`);

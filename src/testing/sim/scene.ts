@@ -13,22 +13,22 @@ import { Scheduler } from './scheduler.js';
 import type { SimGroupHost, SimHostClass, SimNode, SimNodeClass, SimPeer, SimRunner } from './subjects.js';
 import { Timeline } from './timeline.js';
 
-/** One process of a peer: a node, or a host of groups. */
+/** A simulated process that runs a `RaftNode` or a `RaftHost`. */
 export interface Process {
   readonly ip: string;
-  /** The ip, unless it is a second process of that ip. */
+  /** The node id, with a trailing apostrophe for a clone. */
   readonly name: string;
   readonly host: SimHost;
   readonly disk: SimDisk;
-  /** The node or the host of groups; the other one of the next two is null. */
+  /** Whichever of `node` and `groupHost` is not null. */
   readonly runner: SimRunner;
   readonly node: SimNode | null;
   readonly groupHost: SimGroupHost | null;
-  /** Its part in each cluster, by the name of the group; that of a node is empty. */
+  /** Keyed by group name. A `RaftNode` uses the empty name. */
   readonly parts: Map<string, Part>;
   /** The data that it should hold; null without a registry. */
   readonly mirror: Mirror | null;
-  /** Whether it is stopping, or has failed: then it is not checked. */
+  /** A stopping or failed process is exempt from the data checks. */
   isEnding: boolean;
 }
 
@@ -40,20 +40,20 @@ interface Round {
   readonly grants: Set<string>;
 }
 
-/** One process in one cluster, and what an outsider saw of it there. */
+/** One process in one group, with the behavior observed so far. */
 export class Part {
   readonly process: Process;
   readonly group: string;
   readonly peer: SimPeer;
-  /** The last term in which it said that it leads, the last one in which that was over, and the last one that it won. */
+  /** The last terms in which it claimed leadership, lost leadership, and won an election. */
   ledTerm = -1;
   overTerm = -1;
   wonTerm = -1;
-  /** The round that it asks in, the term of its last candidacy, and who voted for it then. */
+  /** Its open pre-vote round, the term of its last candidacy, and the votes received in that term. */
   round: Round | null = null;
   candidateTerm = -1;
   readonly votes: Set<string> = new Set();
-  /** The terms of the transfer orders that it got. */
+  /** The terms of the transfer requests that it received. */
   readonly orders: Set<number> = new Set();
   isOpen = true;
   isAtWork = false;
@@ -73,7 +73,7 @@ export class Part {
     return this.process.name;
   }
 
-  /** The name of the process and of the group, for people. */
+  /** The display name in the timeline. */
   get label(): string {
     return `${this.name} ${this.group}`.trim();
   }
@@ -94,13 +94,13 @@ export interface PlaceOptions {
   readonly member: Required<Member>;
   readonly leaderTimeoutMs: number;
   readonly rates: ClockRates;
-  /** The content of its disk. */
+  /** The initial disk contents. */
   readonly stored: Stored | null;
-  /** Whether it joins later, and knows no member. */
+  /** Whether it starts with an empty member list and joins later. */
   readonly isJoiner: boolean;
 }
 
-/** A place in the cluster: its disk and its clocks outlive the processes. */
+/** A simulated machine. Its disk and clock rates survive restarts. */
 export interface Place extends Omit<PlaceOptions, 'stored'> {
   readonly ip: string;
   readonly disk: SimDisk;
@@ -108,52 +108,51 @@ export interface Place extends Omit<PlaceOptions, 'stored'> {
   member: Required<Member>;
   rates: ClockRates;
   process: Process | null;
-  /** The groups in which it takes no part for now. */
+  /** The groups that it has temporarily left. */
   readonly left: Set<string>;
 }
 
 export interface WorldOptions {
   readonly seed: number;
   readonly nodes: SimNodeClass;
-  /** Null: the processes are nodes. */
+  /** Null to run nodes instead of hosts. */
   readonly groups: GroupsOptions | null;
   readonly places: readonly PlaceOptions[];
   readonly clockDrift: number;
-  /** Bounds of the registry; null: there is none. */
+  /** Null disables the registry. */
   readonly registry: Partial<RegistryLimits> | null;
   readonly releaseOnDisconnect: boolean;
   readonly broadcasts: boolean;
-  /** How likely the base on a disk follows, part of the way at least, when batches are committed. */
+  /** The probability that a commit advances the durable snapshot. */
   readonly foldShare: number;
   readonly bootstrap: boolean;
-  /** In fair weather a message takes from this many ms to four times as many. */
+  /** The minimum one-way latency. Without faults, the maximum is four times this. */
   readonly latencyMs: number;
   readonly maxAgeMs: number;
-  /** Whether every process is asked if it leads after every event, and not only when two may. */
+  /** Calls `isLeader()` after every event, instead of only when two nodes are in the LEADER state. */
   readonly asksAlways: boolean;
-  /** Whether every process has a job that it does while it leads. */
+  /** Whether every process runs a `whileLeader` job. */
   readonly works: boolean;
   readonly allowed: ReadonlySet<CheckName>;
   readonly timelineLimit: number;
   readonly traces: boolean;
 }
 
-/** The cluster and its surroundings, as far as all parts of the simulator share them. */
+/** The state shared by all components of the simulator. */
 export class Scene {
   readonly options: WorldOptions;
   readonly scheduler: Scheduler = new Scheduler();
   readonly timeline: Timeline;
-  /** The names of the clusters: nodes form one without a name, hosts one for each group. */
+  /** The group names. A cluster of nodes is a single group with the empty name. */
   readonly groups: readonly string[];
   readonly places: readonly Place[];
-  /** Second processes of an ip. */
+  /** Processes with a duplicate node id. */
   clones: readonly Process[] = [];
-  /** The ips that vote at the beginning. */
   readonly firstVoters: ReadonlySet<string>;
   readonly violations: Violation[] = [];
-  /** Whether the run is over: a rule was seen broken that is not allowed to be. */
+  /** Set by the first violation that is not in `allowed`. */
   isOver = false;
-  /** Called with each action of a peer that a fault may wait for. */
+  /** Called for each action that can trigger a fault. */
   onTrigger: (place: Place, trigger: FaultTrigger, group: string) => void = () => {};
 
   constructor(options: WorldOptions) {
@@ -179,16 +178,19 @@ export class Scene {
 
   place(ip: string): Place {
     const place = this.places.find((known) => known.ip === ip);
-    if (place === undefined) throw new Error(`no place for ${ip}`);
+    if (place === undefined) throw new Error(`unknown node ${ip}`);
     return place;
   }
 
-  /** Who votes, as far as a process knows. */
+  /** Returns the voters in the process's view of the membership. */
   votersOf({ mirror }: Process): ReadonlySet<string> {
     return mirror?.held.members?.voters ?? this.firstVoters;
   }
 
-  /** Whether the apparent leader may be asked at any time. Being asked, it processes answers that it had not handled yet. */
+  /**
+   * Whether checks may call `isLeader()` freely. On a host the call processes pending replies, which could
+   * mask a bug.
+   */
   get mayAsk(): boolean {
     return this.options.groups === null || this.options.asksAlways;
   }

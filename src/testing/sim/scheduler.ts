@@ -6,11 +6,11 @@ interface Event {
   readonly run: Work;
 }
 
-/** Virtual time in ms. Events run in order; those of the same time in the order in which they were scheduled. */
+/** An event queue on virtual time. Simultaneous events run in the order in which they were scheduled. */
 export class Scheduler {
-  /** The moment that all hosts share, in ms; no peer sees it. */
+  /** The true time in ms. Nodes see only their own clocks. */
   now = 0;
-  /** The next one last, because most new events come soon: few have to move for them. */
+  /** Sorted latest first: most new events are due soon, so insertion moves few elements. */
   readonly #events: Event[] = [];
 
   at(at: number, run: Work): void {
@@ -57,7 +57,7 @@ const { setImmediate: immediate, process: host, MessageChannel } = globalThis as
 
 const longHop: Hop = immediate ?? messageHop() ?? ((run) => void setTimeout(run, 0));
 
-/** Browsers have timers that follow each other wait for 4 ms, but no message to oneself. */
+/** Browsers clamp nested timers to 4 ms, but do not delay a `MessageChannel`. */
 function messageHop(): Hop | null {
   if (MessageChannel === undefined) return null;
   const { port1, port2 } = new MessageChannel();
@@ -69,15 +69,15 @@ function messageHop(): Hop | null {
   };
 }
 
-/** Asked for by a microtask it runs after all of them, as the long one does, but without a turn of the event loop. */
+/** Called from a microtask, `nextTick` runs after the microtask queue drains, without an event loop turn. */
 const shortHop: Hop = host?.nextTick ?? longHop;
 
-/** Resolves when every promise that can settle by itself has settled. To be called by a microtask: after an `await`. */
+/** Resolves once the microtask queue is empty. Must be called from a microtask, such as after an `await`. */
 export function settle(): Promise<void> {
   return new Promise((resolve) => void shortHop(resolve));
 }
 
-/** Gives the platform a turn: it reports unhandled rejections only then. */
+/** Yields to the real event loop, which lets the runtime report unhandled rejections. */
 export function breathe(): Promise<void> {
   return new Promise((resolve) => void longHop(resolve));
 }

@@ -1,22 +1,22 @@
 import type { Fault } from './faults.js';
 import { type SimOptions, type SimReport, simulate } from './simulate.js';
 
-/** A small schedule that still breaks the same rule. */
+/** A reduced fault schedule that still violates the same invariant. */
 export interface ShrunkRun {
-  /** Options that repeat it. */
+  /** Pass these to `simulate` to reproduce the failure. */
   readonly options: SimOptions;
   readonly report: SimReport;
-  /** How many runs it took. */
+  /** The number of simulations tried. */
   readonly runs: number;
 }
 
 /**
- * Makes a failing run small: leaves out faults, in ever smaller groups, as long as the same check still fails, then
- * makes those that remain short.
+ * Minimizes a failing run. Removes faults in progressively smaller chunks while the same check still fails,
+ * then shortens the remaining faults.
  *
- * @param options those of the failing run
- * @param report what it reported; it must have a violation
- * @param maxRuns how many runs may be spent. @default 300
+ * @param options The options of the failing run.
+ * @param report Its report, which must contain a violation.
+ * @param maxRuns The maximum number of simulations to try. @default 300
  */
 export async function shrink(
   options: SimOptions,

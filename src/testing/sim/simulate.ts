@@ -16,40 +16,46 @@ import { formatTimeline, type TimelineEntry } from './timeline.js';
 import type { Watch } from './watch.js';
 import { World } from './world.js';
 
-/** Options of a simulation. All times are in ms unless noted. */
+/** Options for {@link simulate}. */
 export interface SimOptions {
-  /** An integer: equal options and seeds are equal runs, event for event. */
+  /** An integer. The same seed and options reproduce a run exactly. */
   readonly seed: number;
-  /** How many peers vote. From 2 on. @default 3 */
+  /** The number of voters, at least 2. @default 3 */
   readonly peers?: number;
-  /** How many observers there are. @default random: 0, or sometimes 1 */
+  /** The number of observers. @default random: usually 0, sometimes 1 */
   readonly observers?: number;
-  /** Virtual hours to simulate. Faults for 60 L alternate with 12 L without any. @default 0.01 */
+  /**
+   * Virtual hours to simulate, rounded to whole cycles of 60 election timeouts with faults and 12 without.
+   * @default 0.01
+   */
   readonly hours?: number;
-  /** L (`leaderTimeoutMs`) in ms. In some clusters each peer has its own, from 0.6 to 1.5 times this. @default 500 */
+  /** The election timeout in ms. Some seeds vary it per node, by a factor of 0.6 to 1.5. @default 500 */
   readonly leaderTimeoutMs?: number;
-  /** In fair weather a message takes from this many ms to four times as many. @default random: from 0.2 to 3 */
+  /**
+   * The minimum one-way latency in ms. Without faults, the maximum is four times this.
+   * @default random: from 0.2 to 3
+   */
   readonly latencyMs?: number;
-  /** Which kinds of faults to use. @default all */
+  /** The kinds of fault to inject. @default all */
   readonly faults?: readonly FaultKind[];
-  /** The schedule to run: that of a report, or a part of it. @default drawn from the seed */
+  /** An explicit fault schedule, such as all or part of a report's. @default generated from the seed */
   readonly schedule?: readonly Fault[];
-  /** The class of the nodes: `RaftNode`, one made from it, or another build. @default RaftNode */
+  /** The node class to test, such as a subclass or another build of `RaftNode`. @default RaftNode */
   readonly nodes?: SimNodeClass;
-  /** Makes each process a host with this many groups, each a cluster of its own. @default 0: each process is a node */
+  /** Runs hosts with this many groups instead of nodes. Each group is checked separately. @default 0 */
   readonly groups?: number;
-  /** The class of the hosts: `RaftHost`, one made from it, or another build. @default RaftHost */
+  /** The host class to test, such as a subclass or another build of `RaftHost`. @default RaftHost */
   readonly hosts?: SimHostClass;
   /**
-   * How far clocks run wrong, as a fraction. The peers allow for 0.05, so above that two may lead at once. From 0 to below 1.
+   * The maximum clock drift, as a fraction in [0, 1). The nodes assume 0.05, so more can cause split brain.
    * @default 0.05
    */
   readonly clockError?: number;
-  /** Whether the peers keep data, and clients write and read it. @default false */
+  /** Enables the registry, with clients that read and write it. @default false */
   readonly registry?: boolean;
-  /** Whether the peers use `releaseOnDisconnect`. Connections end only with their processes. @default false */
+  /** Enables `releaseOnDisconnect`. Simulated connections close only when a process exits. @default false */
   readonly releaseOnDisconnect?: boolean;
-  /** Whether the transports can broadcast steady beats. @default false */
+  /** Gives the transports a `broadcast` method for heartbeats. @default false */
   readonly broadcasts?: boolean;
   /** Checks whose violations are reported, but do not end the run. @default none */
   readonly allowed?: readonly CheckName[];
@@ -57,43 +63,43 @@ export interface SimOptions {
   readonly traces?: boolean;
 }
 
-/** The report of a run. */
+/** The result of {@link simulate}. */
 export interface SimReport {
   readonly seed: number;
   /** A line that describes the cluster. */
   readonly cluster: string;
-  /** How many events there were. */
+  /** The number of events processed. */
   readonly events: number;
-  /** Virtual ms. */
+  /** The simulated duration, in ms. */
   readonly virtualMs: number;
   /** How many terms were won. */
   readonly elections: number;
-  /** The broken rules. Normally empty; the run ends at the first one. */
+  /** Empty if the run passed. A violation ends the run unless its check is `allowed`. */
   readonly violations: readonly Violation[];
-  /** For each phase without faults, after how many ms all knew one leader. */
+  /** For each fault-free phase, the time in ms until all nodes agreed on a leader. */
   readonly healedAfterMs: readonly number[];
-  /** The results for the data; null without a registry. */
+  /** Registry statistics, or null without a registry. */
   readonly data: DataReport | null;
   /** The faults of the run. */
   readonly schedule: readonly Fault[];
-  /** The timeline; only the end of it for long runs. */
+  /** The last 2,000 timeline entries. */
   readonly timeline: readonly TimelineEntry[];
-  /** A hash over everything that happened: equal for equal runs. */
+  /** A fingerprint of the whole run, for checking determinism. */
   readonly hash: string;
 }
 
-/** The clock error that the peers allow for: the library's default. */
+/** The library's default `clockDrift`. */
 const CLOCK_DRIFT = 0.05;
-/** How long there are faults, and how long there are none, in L. */
+/** The lengths of the faulty and fault-free phases, in election timeouts. */
 const FAULTS_L = 60;
 const HEAL_L = 12;
-/** After the faults all know one leader within so many times the longest L, and then none is elected any more. */
+/** The deadline for a stable leader after the faults, in multiples of the longest election timeout. */
 const HEALS_WITHIN_L = 6;
-/** If leaderships are balanced, that takes up to this many times the longest L. */
+/** The same deadline when hosts rebalance leadership. */
 const BALANCES_WITHIN_L = 11;
 const TIMELINE_LIMIT = 2_000;
 
-/** What a seed draws. */
+/** The configuration generated from a seed. */
 interface Cluster extends Pick<WorldOptions, 'places' | 'bootstrap' | 'latencyMs' | 'asksAlways' | 'works'> {
   readonly leaderTimeoutMs: number;
   readonly longestMs: number;
@@ -103,11 +109,10 @@ interface Cluster extends Pick<WorldOptions, 'places' | 'bootstrap' | 'latencyMs
 }
 
 /**
- * Runs a cluster of real nodes through faults, in virtual time and in one process, and checks the rules after every event (see
- * `CheckName`). The same options give the same run on any machine.
+ * Runs real nodes on virtual time, injects faults, and checks the invariants in {@link CheckName}. The same
+ * options give the same run on any machine, including in a browser.
  *
- * It uses nothing of the platform but promises and, if present, `setImmediate` and `process.nextTick`. Run simulations one
- * after the other: they share no state, but each waits for its own microtasks.
+ * Run simulations sequentially. They share no state, but each one waits for the microtask queue to drain.
  */
 export async function simulate(options: SimOptions): Promise<SimReport> {
   const { seed, hours = 0.01, traces = false, clockError = CLOCK_DRIFT, nodes = RaftNode } = options;
@@ -154,7 +159,7 @@ export async function simulate(options: SimOptions): Promise<SimReport> {
   };
 }
 
-/** A report as text: the seed, what was seen broken, the schedule and what happened last. */
+/** Formats the seed, violations and cluster of a report, followed by the last `entries` timeline lines. */
 export function formatReport(report: SimReport, entries: number = 200): string {
   const { seed, cluster, violations, virtualMs, schedule, timeline } = report;
   const lines = violations.map(
@@ -185,7 +190,7 @@ async function runPhases(
     operator?.close();
     for (const place of world.places) await world.start(place);
     if (!world.quorums.canElect) {
-      world.timeline.add('', 'too many voters have lost their disks: nobody can lead any more');
+      world.timeline.add('', 'no leader can be elected: too many voters have lost their disks');
       break;
     }
     const healed = await heal(world, clients, end, cluster);
@@ -194,7 +199,7 @@ async function runPhases(
   return healedAfterMs;
 }
 
-/** L1: after how many ms all knew one leader of each cluster, for good; NaN when they did not. */
+/** L1: returns the time in ms until every group had a stable, agreed leader, or NaN if one never did. */
 async function heal(world: World, clients: Clients | null, from: number, cluster: Cluster): Promise<number> {
   const { leaderTimeoutMs, longestMs, groups } = cluster;
   const bound = from + HEALS_WITHIN_L * longestMs;
@@ -223,9 +228,9 @@ function checkReadmitted(world: World): void {
       world.report('L3', place.ip, 'lost its disk and was not readmitted');
 }
 
-/** The leader of one cluster whom all know, as it comes and changes after the faults. */
+/** Tracks whether the nodes of one group agree on a leader after the faults. */
 class Agreement {
-  /** Since when all know the same leader; NaN while they do not. */
+  /** When the current agreement began, or NaN if there is none. */
   since: number = Number.NaN;
   readonly #world: World;
   readonly #watch: Watch;
@@ -233,7 +238,7 @@ class Agreement {
   #leader: string | null = null;
   #wasKnown = false;
 
-  /** @param settled from when on it must not change */
+  /** @param settled The time after which the leader must not change. */
   constructor(world: World, watch: Watch, settled: number) {
     this.#world = world;
     this.#watch = watch;
@@ -251,11 +256,11 @@ class Agreement {
     if (now > this.#settled) this.#report('the leader changed');
   }
 
-  /** All must have known one by now; where leaderships are handed over, it may be between two. */
+  /** While hosts are rebalancing, a handover may be in progress, so any earlier agreement is enough. */
   check(): void {
     const isMoving = this.#world.scheduler.now < this.#settled;
     if (!(isMoving ? this.#wasKnown : this.#leader !== null))
-      this.#report(`no common leader ${HEALS_WITHIN_L} L after the faults`);
+      this.#report(`no common leader ${HEALS_WITHIN_L} election timeouts after the faults`);
   }
 
   #report(what: string): void {
@@ -264,7 +269,7 @@ class Agreement {
     this.#watch.report('L1', '', `${what}: ${each.join(', ')}`);
   }
 
-  /** Whom each member knows, and in which term. */
+  /** Returns the leader and term as seen by each member. */
   #views(): readonly (string | null)[] {
     return this.#world.members.map(({ process }) => {
       const leader = process?.parts.get(this.#watch.group)?.peer.leader;
@@ -285,7 +290,7 @@ function drawCluster(options: SimOptions, clockError: number): Cluster {
   const bootstrap = random.chance(0.15);
   const mayWipe = random.chance(0.3);
   const asksAlways = random.chance(0.5);
-  // A voter of priority 0 may be the only one with certain data. With too many of them, nobody else could be elected.
+  // Avoid priority 0 with a registry: if only such voters had the latest data, no node could be elected.
   const priorities = registry ? ([1, 2, 3] as const) : ([0, 1, 2] as const);
   const observers = random.chance(0.15) ? 1 : 0;
   const data = registry ? drawData(seed, peers, bootstrap) : null;
@@ -335,7 +340,7 @@ function drawSchedule(options: SimOptions, cluster: Cluster, phases: number): re
   const kinds = faults
     .filter((kind) => kind !== 'wipe' || cluster.hasWipes)
     .filter((kind) => kind !== 'leave' || groups !== null)
-    // Hosts that disagree about priorities would hand over leaderships to each other for ever.
+    // Hosts that disagree about priorities would transfer leadership back and forth forever.
     .filter((kind) => kind !== 'priority' || !groups?.options.balance);
   const peers = places.length;
   const drawn = Array.from({ length: phases }, (_, phase) => {
@@ -345,7 +350,7 @@ function drawSchedule(options: SimOptions, cluster: Cluster, phases: number): re
   return [...(kinds.includes('leave') ? drawLate(options, cluster) : []), ...drawn.flat()];
 }
 
-/** Some groups begin without one of the hosts. */
+/** Makes one host join some of the groups late. */
 function drawLate({ seed }: SimOptions, { places, groups, leaderTimeoutMs }: Cluster): readonly Fault[] {
   const random = new SimRandom(seed, 'late');
   return (groups?.names ?? []).flatMap((_, at, { length }) => {
@@ -360,7 +365,7 @@ function describeCluster({ places, bootstrap, hasWipes, latencyMs, data, groups 
   const each = places.map(({ member: { ip, observer, priority }, leaderTimeoutMs, rates }) => {
     const role = observer ? 'observer' : `priority ${priority}`;
     const clocks = `${rates.monotonic.toFixed(3)} ${rates.wall.toFixed(3)}`;
-    return `${ip} (${role}, L ${leaderTimeoutMs} ms, clocks ${clocks})`;
+    return `${ip} (${role}, timeout ${leaderTimeoutMs} ms, clocks ${clocks})`;
   });
   return [
     `${each.join(', ')}; latency from ${latencyMs} ms`,
@@ -383,12 +388,12 @@ async function watched<T>(world: World, keepsStacks: boolean, run: () => Promise
   const host = (globalThis as { process?: Partial<ProcessLike> }).process;
   const note = (cause: unknown): void => {
     const what = cause instanceof Error ? cause.stack : String(cause);
-    world.report('ERROR', '', `a rejection was not handled: ${what}`);
+    world.report('ERROR', '', `unhandled rejection: ${what}`);
   };
   const traced = Error as { stackTraceLimit?: number };
   const { stackTraceLimit } = traced;
   host?.on?.('unhandledRejection', note);
-  // A simulation creates so many refusals and timeouts that their stacks would take much of its time.
+  // Simulations create so many errors that capturing their stacks would take much of the run time.
   if (!keepsStacks && stackTraceLimit !== undefined) traced.stackTraceLimit = 0;
   try {
     await breathe();

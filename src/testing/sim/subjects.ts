@@ -6,7 +6,7 @@ import type { Datum, DatumListener, KeyPattern } from '../../node/registry/watch
 import type { LeaderContext } from '../../runtime/jobs/job-runner.js';
 import type { Health } from '../../wire/metrics-reply.js';
 
-/** The part of a peer that the simulator uses: of a node, or of one group of a host. */
+/** What the simulator needs from both a `RaftNode` and a `RaftGroup`. */
 export interface SimPeer {
   readonly state: PeerState;
   readonly term: number;
@@ -18,7 +18,7 @@ export interface SimPeer {
   on(name: any, listener: (event: any) => void): unknown;
 }
 
-/** The common part of nodes and hosts: each starts and stops as one process. */
+/** What the simulator needs from both a `RaftNode` and a `RaftHost`. */
 export interface SimRunner {
   start(): Promise<void>;
   stop(): Promise<void>;
@@ -27,7 +27,7 @@ export interface SimRunner {
   on(name: any, listener: (event: any) => void): unknown;
 }
 
-/** The part of a node that the simulator uses: `RaftNode`, a class that extends it, or another build of it. */
+/** What the simulator needs from a `RaftNode`. */
 export interface SimNode extends SimPeer, SimRunner {
   publish(key: string, value: unknown, options?: WriteOptions): Promise<Published>;
   remove(key: string, options?: WriteOptions): Promise<boolean>;
@@ -40,18 +40,18 @@ export interface SimNode extends SimPeer, SimRunner {
   removePeer(ip: string): Promise<void>;
 }
 
-/** The part of a group that the simulator uses. */
+/** What the simulator needs from a `RaftGroup`. */
 export interface SimGroup extends SimPeer {
   leave(): Promise<void>;
 }
 
-/** The part of a host that the simulator uses: `RaftHost`, a class that extends it, or another build of it. */
+/** What the simulator needs from a `RaftHost`. */
 export interface SimGroupHost extends SimRunner {
   group(name: string): SimGroup;
 }
 
-/** The class of the nodes. */
+/** A constructor compatible with `RaftNode`. */
 export type SimNodeClass = new (options: RaftNodeOptions) => SimNode;
 
-/** The class of the hosts. */
+/** A constructor compatible with `RaftHost`. */
 export type SimHostClass = new (options: RaftHostOptions) => SimGroupHost;

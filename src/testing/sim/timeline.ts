@@ -1,8 +1,8 @@
-/** One line of what happened. */
+/** One event in a simulation's timeline. */
 export interface TimelineEntry {
-  /** Ms of virtual time. */
+  /** Virtual time, in ms. */
   readonly at: number;
-  /** The ip that it concerns, or '' for the whole world. */
+  /** The node id, or an empty string for a cluster-wide event. */
   readonly who: string;
   readonly what: string;
 }
@@ -13,7 +13,7 @@ export class Timeline {
   #entries: TimelineEntry[] = [];
   #hash = 0x811c9dc5;
 
-  /** @param limit how many entries are kept at least; the oldest go first */
+  /** @param limit The number of recent entries to keep. */
   constructor(now: () => number, limit: number) {
     this.#now = now;
     this.#limit = limit;
@@ -26,13 +26,13 @@ export class Timeline {
     if (this.#entries.length > 2 * this.#limit) this.#entries = this.#entries.slice(-this.#limit);
   }
 
-  /** Mixes what happened, but is not worth a line, into the hash. */
+  /** Adds a value to the hash without logging an entry. */
   mix(value: number): void {
     this.#hash = Math.imul(this.#hash ^ (value | 0), 0x01000193);
     this.#hash ^= this.#hash >>> 15;
   }
 
-  /** Eight hexadecimal digits over all that was added and mixed in: equal for equal runs. */
+  /** A fingerprint of all entries and mixed-in values, as eight hex digits. */
   get hash(): string {
     return (this.#hash >>> 0).toString(16).padStart(8, '0');
   }
@@ -42,7 +42,7 @@ export class Timeline {
   }
 }
 
-/** A timeline as text, a line an entry: `   12.3456 s  b:1  crashes`. */
+/** Formats a timeline with one line per entry: `   12.3456 s  b:1  crashes`. */
 export function formatTimeline(entries: readonly TimelineEntry[]): string {
   const width = Math.max(0, ...entries.map(({ who }) => who.length));
   return entries

@@ -9,9 +9,9 @@ import { Promises } from './promises.js';
 import { Records, type Told } from './records.js';
 import type { Part, Scene } from './scene.js';
 
-/** One cluster (the nodes, or one group of hosts), from the view of an observer who sees everything. */
+/** Checks the election invariants of one group. */
 export class Watch {
-  /** The name of the group; empty: nodes. */
+  /** Empty for a cluster of nodes. */
   readonly group: string;
   readonly ballots: Ballots;
   readonly records: Records;
@@ -33,13 +33,12 @@ export class Watch {
     return this.#scene.scheduler.now;
   }
 
-  /** `state` took the place of `former` on the disk of `ip`. */
   saved(ip: string, former: StoredState | null, state: StoredState): void {
     this.records.compare(ip, 'saved', former, state);
     if (state.voteFor === ip) this.ballots.existed(state.term);
   }
 
-  // ---- What leaves
+  // ---- Outgoing requests
 
   sends(from: Part, request: RaftRequest): void {
     if (request.type === 'vote') this.#asks(from, request);
@@ -54,7 +53,7 @@ export class Watch {
     if (preVote) {
       this.ballots.asks(from, round, peer.term, this.#now);
       if (process.host.hasUnreadMail)
-        this.report('L2', ip, 'asks for pre-votes before it has read the mail that waits');
+        this.report('L2', ip, 'requests pre-votes before processing its queued messages');
       return;
     }
     this.ballots.campaigns(from, peer.term, transfer);
@@ -69,27 +68,27 @@ export class Watch {
   }
 
   #orders(from: Part): void {
-    if (from.peer.isLeader()) this.report('S2', from.ip, 'orders a transfer while it leads');
-    if (from.isAtWork) this.report('JOB', from.ip, 'orders another to lead while a step of its job runs');
+    if (from.peer.isLeader()) this.report('S2', from.ip, 'sends a transfer request while it is still the leader');
+    if (from.isAtWork) this.report('JOB', from.ip, 'transfers leadership while a job step is running');
     this.#trigger(from, 'resigns');
   }
 
-  // ---- What arrives, and is answered
+  // ---- Incoming requests and their replies
 
-  /** A request comes. Returns what to check when all immediate consequences are done, if anything. */
+  /** May return a check to run after the request has been handled. */
   gets({ ip, peer, orders }: Part, request: RaftRequest): (() => void) | null {
     if (request.type === 'transfer') orders.add(request.peer.term);
     const isLeader =
       request.type === 'vote' && peer.state === 'LEADER' && this.#scene.mayAsk && peer.isLeader();
     if (!isLeader) return null;
-    // No vote request may unseat a leader, because it has a majority bound to it.
+    // A leader holds promises from a quorum, so a vote request must not depose it.
     return () => {
       if (peer.state !== 'LEADER')
-        this.report('L2', ip, `is unseated by a vote request of ${request.peer.ip} while it leads`);
+        this.report('L2', ip, `is deposed by a vote request from ${request.peer.ip} while it holds the lease`);
     };
   }
 
-  /** `from` answers. Every answer except a refusal contains its own state. */
+  /** Checks the sender's term and vote, which a successful reply carries. */
   answers(from: Part, request: RaftRequest, reply: RaftReply & Told, arrival: Arrival): void {
     const { ip, name } = from;
     const { told } = arrival;
@@ -105,16 +104,16 @@ export class Watch {
     } else if (request.type === 'vote') this.#votes(from, request, reply as VoteReply, arrival);
   }
 
-  /** `from` accepted beats of a host, which stand for one of this group in `term`. */
+  /** `from` accepted a coalesced heartbeat that covers this group in `term`. */
   accepts(from: Part, { ip, leaderTimeoutMs }: Beats, term: number, arrival: Arrival): void {
     const { name, peer, process } = from;
     const before = arrival.told?.get(this.group) ?? null;
-    // Such an answer says nothing of the vote.
+    // The reply carries no vote.
     const voteFor = before?.term === term ? before.voteFor : null;
     this.records.told(name, { term, voteFor }, from.stored, before);
     this.ballots.isIn(name, term);
     this.#acknowledges(from.ip, ip, leaderTimeoutMs, arrival);
-    // It may have gone on to a higher term while its answer waited for those of other groups.
+    // The term may have advanced while the batched reply waited for other groups.
     const isShown = from.isOpen && !process.isEnding;
     this.#follows(from, term, isShown ? Math.min(peer.term, term) : term, arrival);
   }
@@ -124,11 +123,11 @@ export class Watch {
     this.promises.acknowledged(ip, leader, arrival, promisedMs);
   }
 
-  /** `from` accepted a beat, and answers with its term. */
+  /** Checks that accepting a heartbeat moved the node to the leader's term. */
   #follows(from: Part, beatTerm: number, term: number, arrival: Arrival): void {
     this.#closesRound(from, arrival);
     if (term !== beatTerm)
-      this.report('S3', from.ip, `accepts a beat of term ${beatTerm}, and stays in term ${term}`);
+      this.report('S3', from.ip, `accepts a heartbeat from term ${beatTerm}, but stays in term ${term}`);
     this.#trigger(from, 'acknowledges');
   }
 
@@ -142,14 +141,14 @@ export class Watch {
     this.#trigger(from, 'votes');
   }
 
-  /** Answers of groups are sent together, so one may be older than it looks. */
+  /** Group replies are batched, so the vote may have been cast as early as the request arrived. */
   #closesRound(from: Part, { at }: Arrival): void {
     this.ballots.closes(from, this.group === '' ? this.#now : at);
   }
 
-  // ---- Who leads, and works
+  // ---- Leadership and jobs
 
-  /** A service begins a step of its job, as the leader of `term`. */
+  /** Called at the start of each job step. */
   works(part: Part, term: number): void {
     if (part.isAtWork) this.report('JOB', part.ip, 'begins a step while another one runs');
     if (!part.peer.isLeader() || part.peer.term !== term)
@@ -157,7 +156,7 @@ export class Watch {
     part.isAtWork = true;
   }
 
-  /** Whether `part` says that it leads. */
+  /** Returns whether `part` claims leadership, and checks the claim. */
   leads(part: Part): boolean {
     const { peer, ip } = part;
     if (peer.state !== 'LEADER') return false;
@@ -166,26 +165,26 @@ export class Watch {
       if (part.ledTerm === term) part.overTerm = term;
       return false;
     }
-    if (part.overTerm === term) this.report('S2', ip, `leads again in term ${term}, in which that was over`);
+    if (part.overTerm === term) this.report('S2', ip, `leads again in term ${term} after losing leadership in that term`);
     part.ledTerm = term;
     this.#mustHoldLease(part);
     return true;
   }
 
-  /** `part` reported that it leads. */
+  /** Called when `part` emits `makeLeader` for itself. */
   isMade(part: Part, term: number): void {
     if (!part.peer.isLeader() && part.overTerm !== term) this.#mustHoldLease(part);
     part.ledTerm = term;
   }
 
-  /** `part` reported that it has won. */
+  /** Called when `part` emits `leaderElectFinished`. */
   wins(part: Part, term: number): void {
     this.ballots.won(part, term);
     if (part.wonTerm === term) this.report('S1', part.name, `won term ${term} twice`);
     part.wonTerm = term;
   }
 
-  /** In a planned handover `isLeader()` is false, and the peer goes on to beat until its job has ended: by its lease. */
+  /** Also applies during a handover, when `isLeader()` is false but heartbeats continue until the job ends. */
   #mustHoldLease({ ip, process }: Part): void {
     this.promises.leads(ip, this.#scene.votersOf(process), this.#now);
   }

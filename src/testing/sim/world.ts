@@ -5,10 +5,10 @@ import type { Part, Place, Process } from './scene.js';
 import { breathe, settle } from './scheduler.js';
 import type { Watch } from './watch.js';
 
-/** The platform gets a turn after this many events: a fixed number, so that equal runs stay equal. */
+/** Events between yields to the real event loop. A count, not a time, keeps runs deterministic. */
 const BREATHES_EVERY = 16;
 
-/** Runs the cluster: each event in turn, and the starts, ends and faults of its processes. */
+/** Runs the event queue, and starts, stops and crashes processes. */
 export class World extends Observer {
   events = 0;
   readonly #processes = new Processes(this, (...failure) => this.#failed(...failure));
@@ -17,7 +17,7 @@ export class World extends Observer {
     return this.watches.reduce((sum, { ballots }) => sum + ballots.elections, 0);
   }
 
-  /** The place of the peer that says it leads one of the clusters, chosen by a number from [0, 1). */
+  /** Returns the leader's machine. `choice`, in [0, 1), selects the group. */
   leaderOf(choice: number = 0): Place | null {
     const { group } = this.watchOf(choice);
     return this.places.find(({ process }) => process?.parts.get(group)?.peer.state === 'LEADER') ?? null;
@@ -27,13 +27,13 @@ export class World extends Observer {
     return this.watches[Math.floor(choice * this.watches.length)] as Watch;
   }
 
-  /** The places of those that are members, as far as that is committed. */
+  /** The machines in the committed member list. */
   get members(): readonly Place[] {
     const ips = this.ledger?.members ?? null;
     return this.places.filter(({ ip, isJoiner }) => ips?.has(ip) ?? !isJoiner);
   }
 
-  /** Runs the next event. Await the result: it resolves when all immediate consequences are done. */
+  /** Runs the next event. Await the result to let its microtasks finish. */
   step(): Promise<void> | undefined {
     const work = this.scheduler.take()();
     this.events++;
@@ -41,7 +41,7 @@ export class World extends Observer {
     return this.events % BREATHES_EVERY === 0 ? breatheAfter(follows) : follows;
   }
 
-  /** Does all that is due until `end`, or until the run is over. */
+  /** Runs until virtual time `end` or a fatal violation. */
   async runUntil(end: number, afterEach: () => void = () => {}): Promise<void> {
     while (this.scheduler.next <= end && !this.isOver) {
       const follows = this.step();
@@ -60,7 +60,7 @@ export class World extends Observer {
 
   crash(place: Place, losesUnsaved: boolean): void {
     if (place.process === null) return;
-    this.timeline.add(place.ip, losesUnsaved ? 'crashes, and loses what was not durable' : 'crashes');
+    this.timeline.add(place.ip, losesUnsaved ? 'crashes and loses unsynced writes' : 'crashes');
     this.#end(place.process);
     place.process = null;
     place.disk.crash(losesUnsaved);
@@ -82,19 +82,19 @@ export class World extends Observer {
     await settle();
   }
 
-  /** Empties the disk of a place whose process has ended. */
+  /** Erases a disk. The process must already have exited. */
   wipe(place: Place): void {
     this.timeline.add(place.ip, 'loses its disk');
     place.disk.wipe();
     for (const watch of this.watches) watch.records.forget(place.ip);
   }
 
-  /** Starts a second process of the same ip, with an empty disk; returns how to end it. */
+  /** Starts a process with a duplicate id and an empty disk. Returns a function that kills it. */
   async clone(place: Place): Promise<() => void> {
     const disk = new SimDisk(this.scheduler, place.random, null);
     const process = this.#processes.begin(place, `${place.ip}'`, disk);
     for (const watch of this.watches) watch.records.forget(process.name);
-    this.timeline.add(process.name, 'starts as a second process of this ip');
+    this.timeline.add(process.name, 'starts with a duplicate node id');
     this.clones = [...this.clones, process];
     await this.#launch(process);
     return () => {
@@ -128,20 +128,20 @@ export class World extends Observer {
     place.left.delete(group);
     const { process } = place;
     if (!process?.groupHost || process.parts.get(group)?.isOpen) return;
-    this.timeline.add(`${process.name} ${group}`, 'takes part again');
+    this.timeline.add(`${process.name} ${group}`, 'rejoins');
     this.#processes.open(place, process, group);
   }
 
-  /** If a leader was working when it was ordered to stop, its current step must still complete. */
+  /** A graceful shutdown must wait for the leader's current job step. */
   #expectRest(parts: readonly Part[]): void {
     for (const { ip, isAtWork } of parts)
-      if (isAtWork) this.report('JOB', ip, 'has stopped before the step of its job was over');
+      if (isAtWork) this.report('JOB', ip, 'stopped before its job step finished');
   }
 
   async #launch(process: Process): Promise<void> {
     const { host, ip } = process;
     process.runner.start().catch((cause: unknown) => {
-      if (host.isAlive) this.report('ERROR', ip, `does not start: ${String(cause)}`);
+      if (host.isAlive) this.report('ERROR', ip, `failed to start: ${String(cause)}`);
     });
     await settle();
     this.look();
@@ -152,7 +152,7 @@ export class World extends Observer {
     this.network.leave(process.host);
   }
 
-  /** A node that could not save has stopped; its operator starts it again. */
+  /** Restarts a node after a store failure, as a supervisor would. */
   #failed(place: Place, process: Process, error: Error & { code?: string }): void {
     this.timeline.add(process.name, `error: ${error.message}`);
     if (error.code === 'DUPLICATE_PEER') return;

@@ -35,37 +35,37 @@ describe('FileGroupStore contract with constant compaction', () => {
   for (const { name, run } of groupStoreContract(file(0))) it(name, run);
 });
 
-const STATE_READ = 'states changed after they were read leave the store unaffected';
-const STATE_SAVED = 'states changed after they were saved leave the store unaffected';
-const ANOTHER_IP = 'another ip is refused with STORE_MISMATCH, and the owner can open again';
-const SECOND_STORE = 'a second store on a place in use is refused with STORE_IN_USE';
-const DAMAGE = 'damage is refused with STORE_CORRUPT, at every open';
-const EACH = 'what was saved of each group is read back';
+const STATE_READ = 'returns a copy of the states from open()';
+const STATE_SAVED = 'copies the states passed to save()';
+const ANOTHER_IP = 'rejects a different node id with STORE_MISMATCH, and still opens for the owner';
+const SECOND_STORE = 'rejects a second instance with STORE_IN_USE';
+const DAMAGE = 'rejects corrupt data with STORE_CORRUPT on every open()';
+const EACH = 'reads back the state of each group';
 const LAST = 'the last save of each group wins';
 const FIELDS = 'a save replaces every field';
-const NAMES = 'names in any letters, of up to 256 characters, are kept apart';
-const HUNDRED = 'a hundred saves in sequence leave the last one';
-const MANY = 'ten thousand groups are kept';
-const OVERLAP = 'saves that overlap are done in their order';
+const NAMES = 'distinguishes arbitrary group names of up to 256 characters';
+const HUNDRED = 'keeps the last of 100 sequential saves';
+const MANY = 'stores 10,000 groups';
+const OVERLAP = 'applies concurrent saves in call order';
 
 /** Faults of a store, and the cases that must notice them. */
 const faults = {
-  'forgets voteFor': [EACH, LAST, 'a vote in any letters is kept'],
+  'forgets voteFor': [EACH, LAST, 'preserves special characters in a vote'],
   'forgets learner': [EACH],
   'keeps the learner that is gone': [LAST],
-  'rounds promisedMs': ['a fraction of a ms is kept'],
-  'cuts terms to 32 bits': ['the highest term is kept'],
-  'speaks only ASCII': ['a vote in any letters is kept', NAMES],
-  'takes zeros for emptiness': ['a state of zeros is not an empty place'],
+  'rounds promisedMs': ['preserves fractional milliseconds'],
+  'cuts terms to 32 bits': ['preserves the largest safe integer as a term'],
+  'speaks only ASCII': ['preserves special characters in a vote', NAMES],
+  'takes zeros for emptiness': ['distinguishes a state of zeros from an empty store'],
   'has a group when empty': [
-    'an empty place gives null',
-    'a place that was opened and never saved to stays empty',
+    'open() returns null for an empty store',
+    'stays empty when opened and closed without a save',
   ],
   'keeps only one group of a save': [EACH, MANY],
-  'forgets the groups that a save does not name': [LAST, 'a save of no groups changes nothing'],
-  'takes a save of no groups for a reset': ['a save of no groups changes nothing'],
+  'forgets the groups that a save does not name': [LAST, 'saving an empty map changes nothing'],
+  'takes a save of no groups for a reset': ['saving an empty map changes nothing'],
   'keeps the first save of a group': [LAST, FIELDS, HUNDRED],
-  'loses every hundredth save': [HUNDRED, 'a thousand saves in sequence leave the last of each group'],
+  'loses every hundredth save': [HUNDRED, 'keeps the latest state of each group after 1,000 saves'],
   'cuts names to 255 characters': [NAMES],
   'takes letters for their lower case': [NAMES],
   'keeps names in an object': [NAMES],
@@ -77,16 +77,16 @@ const faults = {
   'lends the object that it keeps': [STATE_READ],
   'returns nothing when corrupt': [DAMAGE],
   'heals a corrupt place by refusing it once': [DAMAGE],
-  'allows two openers': [SECOND_STORE, 'a store that was refused, and closed, leaves the holder in place'],
-  'never frees the place': ['a place is free again when its store is closed'],
+  'allows two openers': [SECOND_STORE, 'closing a rejected instance does not release the lock'],
+  'never frees the place': ['close() releases the lock'],
   'frees the place when a refused store closes': [
-    'a store that was refused, and closed, leaves the holder in place',
+    'closing a rejected instance does not release the lock',
   ],
   'ignores the ip': [ANOTHER_IP],
   'stays locked after a refused ip': [ANOTHER_IP],
-  'fails to close twice': ['close is allowed before open, and more than once'],
-  'cannot be reopened': ['a reopened store still has its state, and saves again'],
-  'has one place for all': ['two places know nothing of each other'],
+  'fails to close twice': ['close() is idempotent and allowed before open()'],
+  'cannot be reopened': ['a reopened store keeps its state and can save again'],
+  'has one place for all': ['stores at different locations are independent'],
 } as const;
 type Fault = keyof typeof faults;
 
@@ -274,7 +274,7 @@ describe('the group store contract', () => {
   it('reports the expected and actual values', async () => {
     const failed = groupStoreContract(harnessOf('forgets voteFor')).find(({ name }) => name === EACH);
     await expect(failed?.run()).rejects.toThrow(
-      'expected {"term":7,"voteFor":"b:1","promisedMs":500} after 1 saves and a close, of the group "one", read {"term":7,"voteFor":null,"promisedMs":500}',
+      'expected {"term":7,"voteFor":"b:1","promisedMs":500} after 1 saves and a close, for group "one", read {"term":7,"voteFor":null,"promisedMs":500}',
     );
   });
 });

@@ -53,42 +53,42 @@ describe('the LMDB store keeps the contract', () => {
   for (const { name, run } of storeContract(lmdb)) it(name, run);
 });
 
-const STATE_READ = 'a state changed after it was read leaves the store unaffected';
-const STATE_SAVED = 'a state changed after it was saved leaves the store unaffected';
-const ANOTHER_IP = 'another ip is refused with STORE_MISMATCH, and the owner can open again';
-const SECOND_STORE = 'a second store on a place in use is refused with STORE_IN_USE';
-const DAMAGE = 'damage is refused with STORE_CORRUPT, at every open';
-const HUNDRED = 'a hundred saves in sequence leave the last one';
-const REOPENED = 'a reopened store still has its state, and saves again';
+const STATE_READ = 'returns a copy of the state from open()';
+const STATE_SAVED = 'copies the state passed to save()';
+const ANOTHER_IP = 'rejects a different node id with STORE_MISMATCH, and still opens for the owner';
+const SECOND_STORE = 'rejects a second instance with STORE_IN_USE';
+const DAMAGE = 'rejects corrupt data with STORE_CORRUPT on every open()';
+const HUNDRED = 'keeps the last of 100 sequential saves';
+const REOPENED = 'a reopened store keeps its state and can save again';
 
 /** Faults of a store, and the cases that must notice them. */
 const faults = {
-  'forgets voteFor': ['what was saved is read back', 'a vote in any letters is kept'],
-  'votes for "null" instead of nobody': ['a vote for nobody is kept', 'a save replaces every field'],
-  'rounds promisedMs': ['a fraction of a ms is kept', HUNDRED],
-  'cuts terms to 32 bits': ['the highest term is kept'],
-  'speaks only ASCII': ['a vote in any letters is kept'],
-  'takes zeros for emptiness': ['a state of zeros is not an empty place'],
+  'forgets voteFor': ['reads back the saved state', 'preserves special characters in a vote'],
+  'votes for "null" instead of nobody': ['preserves a null vote', 'a save replaces every field'],
+  'rounds promisedMs': ['preserves fractional milliseconds', HUNDRED],
+  'cuts terms to 32 bits': ['preserves the largest safe integer as a term'],
+  'speaks only ASCII': ['preserves special characters in a vote'],
+  'takes zeros for emptiness': ['distinguishes a state of zeros from an empty store'],
   'gives zeros when empty': [
-    'an empty place gives null',
-    'a place that was opened and never saved to stays empty',
+    'open() returns null for an empty store',
+    'stays empty when opened and closed without a save',
   ],
   'returns null when corrupt': [DAMAGE],
   'heals a corrupt place by refusing it once': [DAMAGE],
-  'loses the last save': ['the last save wins', 'what was saved is read back', REOPENED],
+  'loses the last save': ['the last save wins', 'reads back the saved state', REOPENED],
   'keeps the first save': ['the last save wins', HUNDRED, REOPENED],
-  'allows two openers': [SECOND_STORE, 'a store that was refused, and closed, leaves the holder in place'],
-  'never frees the place': ['a place is free again when its store is closed'],
+  'allows two openers': [SECOND_STORE, 'closing a rejected instance does not release the lock'],
+  'never frees the place': ['close() releases the lock'],
   'frees the place when a refused store closes': [
-    'a store that was refused, and closed, leaves the holder in place',
+    'closing a rejected instance does not release the lock',
   ],
   'ignores the ip': [ANOTHER_IP],
   'stays locked after a refused ip': [ANOTHER_IP],
   'keeps the mutable object': [STATE_SAVED, STATE_READ],
   'lends the object that it keeps': [STATE_READ],
-  'fails to close twice': ['close is allowed before open, and more than once'],
-  'cannot be reopened': [REOPENED, 'a place is free again when its store is closed'],
-  'has one place for all': ['two places know nothing of each other'],
+  'fails to close twice': ['close() is idempotent and allowed before open()'],
+  'cannot be reopened': [REOPENED, 'close() releases the lock'],
+  'has one place for all': ['stores at different locations are independent'],
 } as const;
 type Fault = keyof typeof faults;
 
@@ -274,7 +274,7 @@ describe('the contract', () => {
     );
     const locked = storeContract(harnessOf('allows two openers')).find(({ name }) => name === SECOND_STORE);
     await expect(locked?.run()).rejects.toThrow(
-      'expected STORE_IN_USE from the open of an empty place in use, but it gave null',
+      /STORE_IN_USE.*empty.*null/,
     );
   });
 

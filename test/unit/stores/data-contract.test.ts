@@ -8,38 +8,38 @@ import type { StoreHarness } from '../../../src/testing/store-bench.js';
 import { storeContract } from '../../../src/testing/store-contract.js';
 import { rejectedBy } from './rejected.js';
 
-const ORDER = 'batches are read back in their order';
+const ORDER = 'reads batches back in order';
 const SEVERAL = 'one save appends several batches';
-const CUT = 'a cut removes the batches from there on';
-const REPLACED = 'a base replaces the former base and the whole tail';
-const NEW_BASE = 'a base takes its place before what the same save appends';
-const FOLDED = 'what is folded is in the base, with the batch that set it';
-const REMOVAL = 'a removal that is folded removes the key, and keeps its timestamp from coming back';
-const REOPENED = 'the tail goes on from the base without a gap, whenever the store is reopened';
-const KEYS = 'keys in any letters are kept';
-const VALUES = 'values are kept to the letter';
-const MANY = 'a thousand datums and a hundred batches are kept';
+const CUT = 'cutFrom truncates the log';
+const REPLACED = 'a snapshot replaces the previous snapshot and the whole log';
+const NEW_BASE = 'installs a snapshot before appending within one save';
+const FOLDED = 'fold() applies batches to the snapshot with their revisions';
+const REMOVAL = 'applying a removal deletes the key and raises stampFloor';
+const REOPENED = 'the log is contiguous with the snapshot after every reopen';
+const KEYS = 'preserves special characters in keys';
+const VALUES = 'preserves values verbatim';
+const MANY = 'stores 1,000 keys and 100 batches';
 
 /** Faults of a store with data, and the cases that must notice them. */
 const faults = {
-  'gives data where none was saved': ['a store that was given no data has none'],
+  'gives data where none was saved': ['returns no registry data if none was saved'],
   'keeps no data': [ORDER, FOLDED, MANY],
   'appends before the tail': [ORDER],
   'appends only the first batch of a save': [SEVERAL, MANY],
   'loses the last save': [ORDER, SEVERAL, REOPENED],
-  'drops batches without ops': ['a batch without ops is kept'],
-  'ignores cuts': [CUT, 'what is appended takes the place of what the same save cuts'],
+  'drops batches without ops': ['preserves an empty batch'],
+  'ignores cuts': [CUT, 'truncates before appending within one save'],
   'cuts one batch too many': [CUT, REOPENED],
-  'cuts all when the cut is beyond the end': ['a cut beyond the end removes nothing'],
-  'cuts after it appends': ['what is appended takes the place of what the same save cuts'],
-  'counts a cut from the first batch': ['a cut leaves what is folded', REOPENED],
+  'cuts all when the cut is beyond the end': ['cutFrom beyond the end of the log removes nothing'],
+  'cuts after it appends': ['truncates before appending within one save'],
+  'counts a cut from the first batch': ['truncation preserves applied batches', REOPENED],
   'keeps the tail when the base is replaced': [REPLACED, NEW_BASE],
   'keeps former datums when the base is replaced': [REPLACED],
   'replaces the base after it appends': [NEW_BASE],
   'loses what it folds': [FOLDED, REOPENED],
   'keeps in the tail what it folds': [FOLDED, REOPENED],
-  'folds one batch too many': [FOLDED, 'a fold that comes again, or too late, changes nothing'],
-  'folds a count of batches': ['a fold that comes again, or too late, changes nothing'],
+  'folds one batch too many': [FOLDED, 'a repeated or outdated fold() changes nothing'],
+  'folds a count of batches': ['a repeated or outdated fold() changes nothing'],
   'gives folded datums the revision of the base': [REPLACED, FOLDED],
   'keeps removed keys': [REMOVAL],
   'forgets the timestamps of removals': [REMOVAL],
@@ -50,14 +50,14 @@ const faults = {
   'parses values': [VALUES],
   'keeps values in ASCII': [VALUES],
   'cuts values at 64 KiB': [VALUES],
-  'cuts numbers to 32 bits': ['the highest numbers are kept'],
+  'cuts numbers to 32 bits': ['preserves the largest safe integers'],
   'has room for a hundred datums': [MANY],
-  'forgets the data when the state is saved alone': ['a save of the state alone leaves the data'],
-  'forgets the state that comes with data': ['a save of data keeps the state that came with it'],
+  'forgets the data when the state is saved alone': ['saving only the state preserves the registry data'],
+  'forgets the state that comes with data': ['saves the state and registry data together'],
   'saves what it was given when it comes to it': [
-    'a map and a list that were changed after the save leave the store unaffected',
+    'copies the snapshot and log passed to save()',
   ],
-  'lends its map': ['a map and a list that were changed after they were read leave the store unaffected'],
+  'lends its map': ['returns a copy of the snapshot and log from open()'],
 } as const;
 type Fault = keyof typeof faults;
 
@@ -259,7 +259,7 @@ describe('the contract about data', async () => {
     storeContract(harnessOf(fault)).filter(({ name }) => names.has(name));
 
   it('is skipped for a store without `fold`, and says so', () => {
-    expect(new Set(reasons.values())).toEqual(new Set(['this store keeps no data: it has no `fold`']));
+    expect(new Set(reasons.values())).toEqual(new Set(['the store does not support the registry: it has no `fold` method']));
     expect(names.size).toBeGreaterThan(20);
   });
 

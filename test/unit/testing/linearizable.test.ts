@@ -196,7 +196,7 @@ describe('the verdict', () => {
       key: 'k',
       longest: [first, second],
       explanation:
-        'no order explains answer 3 of 4, read of client c in [4, 5] -> {"value":"a","timestamp":1}; the 2 before it can leave "b" at 2',
+        'result 3 of 4 cannot be linearized: read of client c in [4, 5] -> {"value":"a","timestamp":1}; the previous 2 can leave "b" at 2',
     });
   });
 

@@ -341,24 +341,24 @@ function broadcasting(goes: (to: readonly string[], send: (ip: string, as: strin
     })(network);
 }
 
-const REACHES = 'A request reaches the addressed peer only, and its reply comes back';
-const UNCHANGED = 'A request and its reply arrive unchanged';
-const REFUSAL = 'A refusal comes back as a reply';
-const GONE = 'A request to a peer that does not run rejects';
-const ABORT = 'Aborting rejects at once, though the peer never answers';
-const ABORTED = 'A request that is aborted already rejects, and is not sent';
-const REJECTION = 'A receiver that rejects neither leaves the asker waiting nor ends the service';
-const OWN_REPLY = 'Requests at the same time each get their own reply, in whatever order';
-const COPY = 'The receiver gets a copy of the request, and the asker a copy of the reply';
-const NOT_RUNNING = 'A request rejects before the start and after the stop';
-const IDEMPOTENT = 'Stopping is safe at any time and any number of times';
-const NOTHING = 'After the stop nothing is received';
-const AGAIN = 'A transport can be started again after the stop';
-const SECOND = 'A start while it runs is refused, and the first one stays in force until the stop';
-const STOP_REJECTS = 'Stopping rejects the requests under way';
-const GONE_TOLD = 'The signal of a held request is aborted when its asker is gone, and not before';
-const ALL = 'A broadcast, if any, reaches each peer once, and each answer names its sender';
-const NO_WAIT = 'Stopping does not wait for an answer that never comes';
+const REACHES = 'delivers a request to the addressed peer only, and returns its reply';
+const UNCHANGED = 'delivers requests and replies unchanged';
+const REFUSAL = 'resolves with an error reply instead of rejecting';
+const GONE = 'rejects a request to a peer that is not running';
+const ABORT = 'rejects an aborted request without waiting for the peer';
+const ABORTED = 'rejects an already aborted request without sending it';
+const REJECTION = 'fails the request and keeps serving when receive() rejects';
+const OWN_REPLY = 'matches out-of-order replies to concurrent requests';
+const COPY = 'copies requests and replies';
+const NOT_RUNNING = 'rejects requests before start() and after stop()';
+const IDEMPOTENT = 'stop() is idempotent and allowed before start()';
+const NOTHING = 'receives nothing after stop()';
+const AGAIN = 'can restart after stop()';
+const SECOND = 'rejects a second start() and keeps the original receiver';
+const STOP_REJECTS = 'stop() rejects requests in flight';
+const GONE_TOLD = 'aborts the signal of a held request only when the sender disconnects';
+const ALL = 'broadcast(), if implemented, reaches each peer once and attributes each reply';
+const NO_WAIT = 'stop() does not wait for pending replies';
 
 /** The faults, and the rules that each of them breaks. It may break others, too. */
 const BROKEN: readonly (readonly [what: string, make: Make, rules: readonly string[]])[] = [

@@ -289,7 +289,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(
       new Set([
         'JOB: begins a step as the leader without the lease',
-        'JOB: orders another to lead while a step of its job runs',
+        'JOB: transfers leadership while a job step is running',
       ]),
     );
   });
