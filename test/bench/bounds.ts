@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-/** A directory that goes with this process, however it ends. */
+/** Creates a temporary directory that is deleted when this process exits. */
 export function directoryOfRun(): string {
   const directory = mkdtempSync(join(tmpdir(), 'raftbeat-bench-'));
   process.once('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 3 }));
@@ -11,10 +11,10 @@ export function directoryOfRun(): string {
   return directory;
 }
 
-/** Past `ms` the run has failed. */
+/** Fails the run if it takes longer than `ms`. */
 export function limitRun(ms: number): void {
   setTimeout(() => {
-    console.error(`not done after ${ms / 1_000} s`);
+    console.error(`timed out after ${ms / 1_000} s`);
     process.exit(1);
   }, ms).unref();
 }

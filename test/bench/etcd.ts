@@ -19,7 +19,7 @@ export async function etcdUrls(count: number): Promise<EtcdUrls> {
   return { clients: urls.slice(0, count), peers: urls.slice(count) };
 }
 
-/** Starts member number `at`, with etcd's own timings, and with its data below `directory`. It ends with this process. */
+/** Starts etcd member `at` with default timings and its data in `directory`. It exits with this process. */
 export function startEtcd(
   directory: string,
   at: number,

@@ -1,4 +1,4 @@
-// Measures how long a cluster has no leader: raftbeat and others, in one run on one machine.
+// Compares the failover time of raftbeat and its alternatives on one machine.
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -16,10 +16,10 @@ const { values } = parseArgs({
   },
 });
 const trials = Number(values.trials);
-/** After this moment no further trial begins. */
+/** No trial starts after this deadline. */
 const until = performance.now() + 60_000 * Number(values.minutes);
 
-/** A trial that takes longer has failed, in ms. */
+/** The time limit per trial. */
 const TRIAL_MS = 60_000;
 
 const directory = directoryOfRun();
@@ -29,7 +29,7 @@ interface Row {
   readonly what: 'SIGKILL' | 'resign' | 'SIGSTOP';
   readonly timeoutMs: number;
   readonly samples: readonly Failover[];
-  /** For how many ms two members believed that they were leading, in each trial. */
+  /** The duration of split brain in each trial, in ms. */
   readonly overlaps: readonly number[];
 }
 
@@ -57,7 +57,7 @@ async function measure(candidate: Candidate, deadline: number): Promise<readonly
     await repeat(candidate.pause?.bind(candidate), begun + (deadline - begun) / 2, pauses);
     await repeat(() => candidate.kill(), deadline, kill);
   } catch (error) {
-    console.warn(`${name}: ${error}; what it did before counts`);
+    console.warn(`${name}: ${error}; keeping the completed trials`);
   }
   await candidate.end();
   const row = { name, timeoutMs, samples: [], overlaps: [] };
@@ -74,7 +74,7 @@ async function measure(candidate: Candidate, deadline: number): Promise<readonly
   return made.filter(({ samples, overlaps: times }) => samples.length + times.length > 0);
 }
 
-/** @throws Error when a trial does not end */
+/** @throws Error if a trial times out */
 async function repeat<T>(
   trial: (() => Promise<T>) | undefined,
   deadline: number,
@@ -84,7 +84,7 @@ async function repeat<T>(
     results.push(await ended(trial()));
 }
 
-/** Ends a trial after a time limit, because some candidates get stuck for ever now and then. */
+/** Applies the time limit, because some candidates occasionally hang. */
 async function ended<T>(trial: Promise<T>): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const tooLong = new Promise<never>((_, reject) => {
@@ -109,7 +109,7 @@ function asTableRow({ name, what, timeoutMs, samples, overlaps }: Row): object {
     'p50 / timeout': round(quantile(known.length > 0 ? known : led, 0.5) / timeoutMs, 2),
     'p95 / timeout': round(quantile(known.length > 0 ? known : led, 0.95) / timeoutMs, 2),
     'more than one term': split,
-    'overlap: most ms': round(Math.max(...overlaps), 1),
+    'overlap: max ms': round(Math.max(...overlaps), 1),
   };
 }
 
@@ -118,7 +118,7 @@ function quantile(values: readonly number[], share: number): number {
   return sorted[Math.ceil(share * sorted.length) - 1] ?? sorted[0] ?? Number.NaN;
 }
 
-/** Rounds a number; returns an empty text if there is none. */
+/** Rounds a number, or returns an empty cell for a missing value. */
 function round(value: number, digits = 0): number | '' {
   return Number.isFinite(value) ? Number(value.toFixed(digits)) : '';
 }

@@ -1,4 +1,4 @@
-// What thousands of groups cost in three processes: at rest, and when one of these is killed and comes back.
+// Measures thousands of groups on three hosts: idle cost, failover and rebalancing.
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -22,10 +22,10 @@ const { values } = parseArgs({
 const groups = Number(values.groups);
 const seconds = Number(values.seconds);
 const kills = Number(values.kills);
-/** L of the preset `lan`. */
+/** The election timeout of the `lan` preset. */
 const TIMEOUT_MS = 500;
 const PROGRAM = new URL('groups/member.mjs', import.meta.url).pathname;
-/** Past it the run has failed. */
+/** The time limit for the whole run. */
 const LIMIT_MS = 1_000 * (60 + seconds + 30 * kills);
 
 const directory = directoryOfRun();
@@ -56,7 +56,7 @@ function newHost(ip: string, all: readonly string[], count: number): Worker<Host
   return new Worker<HostCalls>(PROGRAM, [ip, all.join(), directory, String(count)], ['--expose-gc']);
 }
 
-/** Bytes of the heap of a host without groups. */
+/** The baseline heap size of a host without groups, in bytes. */
 async function heapOfNone(): Promise<number> {
   const all = await freeAddresses(3);
   const host = newHost(all[0] as string, all, 0);
@@ -66,25 +66,25 @@ async function heapOfNone(): Promise<number> {
   return heapBytes;
 }
 
-/** When the last of `asked` knew a leader of each group, and none of them was `gone`. */
+/** Waits until every host in `asked` knows a leader other than `gone` for every group. */
 async function allLed(asked: readonly string[], since: number, gone?: string): Promise<number> {
   for (;;) {
     const looks = await Promise.all(asked.map((ip) => hostOf(ip).ask('look')));
     const isGone = looks.every(({ led }) => gone === undefined || (led[gone] ?? 0) === 0);
     const ledAt = looks.map((look) => look.allLedAt);
     if (isGone && ledAt.every((at) => at !== null && at > since)) return Math.max(...(ledAt as number[]));
-    // The hosts note the time themselves. Asking them often would take the processor from them.
+    // Hosts record the time themselves, and frequent polling would compete with them for CPU.
     await delay(250);
   }
 }
 
-/** When all lead equally many. */
+/** Waits until leadership is evenly distributed. */
 async function even(since: number): Promise<number> {
   for (;;) {
     const leads = await Promise.all(ips.map((ip) => hostOf(ip).ask('leads')));
     if (leads.reduce((sum, one) => sum + one) === groups && Math.max(...leads) - Math.min(...leads) <= 1)
       return nowMs();
-    if (nowMs() - since > 60_000) throw new Error(`not even after a minute: ${leads}`);
+    if (nowMs() - since > 60_000) throw new Error(`still unbalanced after a minute: ${leads}`);
     await delay(50);
   }
 }
@@ -108,7 +108,7 @@ async function atRest() {
   };
 }
 
-/** Kills a host; how long until all groups have a leader again, and, once it is back, until all lead equally many. */
+/** Kills and restarts a host, and measures failover and rebalancing. */
 async function failover(ip: string): Promise<Failover> {
   const others = ips.filter((one) => one !== ip);
   await delay(1_000 + 500 * Math.random());
@@ -133,16 +133,16 @@ function report(): void {
   const most = (numbers: readonly number[]): number => Math.max(...numbers);
   console.table({
     'groups on 3 processes': groups,
-    'all elected after the start, ms': Math.round(electedMs),
-    'evenly spread after the start, ms': Math.round(evenMs),
-    'processor a process at rest, % of a core': (100 * most(rest.cpuShares)).toFixed(1),
-    'resident a process, MiB': Math.round(most(rest.residentBytes) / 2 ** 20),
-    'heap a group, bytes': Math.round(most(rest.heapBytesAGroup)),
-    'messages a process a second': most(rest.messagesASecond).toFixed(1),
-    'all led again after SIGKILL, in timeouts': failovers
+    'first elections, ms': Math.round(electedMs),
+    'first balancing, ms': Math.round(evenMs),
+    'idle CPU per process, % of a core': (100 * most(rest.cpuShares)).toFixed(1),
+    'RSS per process, MiB': Math.round(most(rest.residentBytes) / 2 ** 20),
+    'heap per group, bytes': Math.round(most(rest.heapBytesAGroup)),
+    'messages/s per process': most(rest.messagesASecond).toFixed(1),
+    'failover after SIGKILL, in timeouts': failovers
       .map(({ timeouts }) => timeouts.toFixed(2))
       .join(', '),
-    'even again after its return, ms': failovers.map((each) => Math.round(each.evenMs)).join(', '),
+    'rebalancing after restart, ms': failovers.map((each) => Math.round(each.evenMs)).join(', '),
   });
   machine.report(values.json, { groups, seconds, electedMs, evenMs, rest, failovers });
 }

@@ -1,5 +1,5 @@
-// Measures each input of a core at rest, beside liferaft with the same messages in the same run: calls per second and allocated bytes, with few
-// members and with many. Also measures the heap of an idle core.
+// Measures the throughput and allocations of each steady-state core input, in small and large clusters,
+// against liferaft. Also measures the heap size of an idle core.
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -23,7 +23,7 @@ const { values } = parseArgs({
 const rival = liferaft();
 const few = inputs(FEW);
 const cases: readonly Case[] = [...few, ...others(), ...rival.cases];
-/** The rival's case beside each of ours. */
+/** Maps each raftbeat case to its liferaft equivalent. */
 const rivals = new Map<Case, Case>([
   [few[0], rival.cases[0]],
   [few[1], rival.cases[1]],

@@ -1,4 +1,4 @@
-// Measures how long a fresh process needs to import raftbeat, beside the two packages that it depends on.
+// Compares the import time of raftbeat with that of its two dependencies.
 import { spawnSync } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -19,7 +19,7 @@ const cases = [
   { imports: ['raftbeat'], times: [] as number[] },
   { imports: ['raftbeat', 'raftbeat/http', 'raftbeat/file'], times: [] as number[] },
 ];
-// In turns, so that other work on the machine slows all of them down alike.
+// Interleaved so that machine noise affects all cases equally.
 for (let run = 0; run < Number(values.runs); run++)
   for (const one of cases) one.times.push(msOf(one.imports));
 
@@ -27,12 +27,12 @@ const [least = 0] = cases.map(({ times }) => median(times));
 const rows = cases.map(({ imports, times }) => ({
   imports: imports.join(', '),
   ms: Number(median(times).toFixed(1)),
-  'times the first': Number((median(times) / least).toFixed(2)),
+  'relative to the first': Number((median(times) / least).toFixed(2)),
 }));
 console.table(rows);
 machine.report(values.json, { rows });
 
-/** @returns how long a new process takes for these imports, in ms, without its own start */
+/** Times the imports in a fresh process, excluding its startup. */
 function msOf(imports: readonly string[]): number {
   const all = imports.map((name) => `await import('${name}');`).join('');
   const program = `const from = performance.now(); ${all} console.log(performance.now() - from)`;

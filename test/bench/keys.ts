@@ -1,4 +1,4 @@
-// What many keys cost one process: opening a large store, and listeners on single keys.
+// Measures the cost of many keys: opening a large store, and per-key listeners.
 
 import { execFileSync } from 'node:child_process';
 import { tmpdir } from 'node:os';
@@ -36,7 +36,7 @@ function newNode(store: RaftStore): RaftNode {
   return new RaftNode({ ip: 'a', members: ['a'], transport, store, registry: true }).on('warning', () => {});
 }
 
-/** Two lone nodes in memory take turns, so that neither a disk nor a network hides what listeners cost. */
+/** Alternates between two in-memory single nodes, so that I/O does not hide the cost of listeners. */
 async function listening(rounds: number): Promise<object> {
   const [plain, heard] = [newNode(new MemoryStore()), newNode(new MemoryStore())];
   for (const node of [plain, heard]) {
@@ -54,8 +54,8 @@ async function listening(rounds: number): Promise<object> {
   while (ratios.length < rounds) ratios.push((await msToWriteAll(plain)) / (await msToWriteAll(heard)));
   await Promise.all([plain.stop(), heard.stop()]);
   return {
-    [`adding ${LISTENERS} listeners beside ${KEYS} keys, ms`]: Math.round(addedMs),
-    'writes a second with them, divided by those without': Number(median(ratios).toFixed(2)),
+    [`adding ${LISTENERS} listeners with ${KEYS} keys, ms`]: Math.round(addedMs),
+    'write throughput with listeners / without': Number(median(ratios).toFixed(2)),
   };
 }
 
@@ -70,7 +70,7 @@ async function msToWriteAll(node: RaftNode): Promise<number> {
   return performance.now() - from;
 }
 
-/** Each time in a new process, as at the start of a service: a heap that was large before would be spared its collections. */
+/** Each round uses a fresh process, because an already grown heap would need fewer garbage collections. */
 async function opening(count: number, rounds: number): Promise<object> {
   const path = join(directoryOfRun(), 'store');
   await fill(new FileStore(path), count);
@@ -81,8 +81,8 @@ async function opening(count: number, rounds: number): Promise<object> {
   const all = (name: keyof Opening): string => runs.map((run) => Math.round(run[name])).join(', ');
   return {
     [`opening a store of ${count} keys, ms`]: all('ms'),
-    'the longest block of the event loop meanwhile, ms': all('blockMs'),
-    'the longest garbage collection, ms': all('collectionMs'),
+    'longest event loop block, ms': all('blockMs'),
+    'longest garbage collection, ms': all('collectionMs'),
   };
 }
 

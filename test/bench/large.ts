@@ -18,7 +18,7 @@ const { values } = parseArgs({
 });
 const seconds = Number(values.seconds);
 const observers = Number(values.observers);
-/** After this time the run has failed, in ms. */
+/** The time limit for the whole run. */
 const LIMIT_MS = 2_000 * seconds + 60_000;
 const PROCESSES = 4;
 /** More seeds would not change the result. */
@@ -52,11 +52,11 @@ console.table(virtual.map(asVirtualRow));
 machine.report(values.json, { connected: live, simulated: virtual });
 process.exit();
 
-/** Runs one seed after the other for about `ms`, at least one. */
+/** Runs successive seeds for about `ms`, and at least one. */
 async function repeated(cluster: Cluster, ms: number): Promise<Simulated> {
   const trials: Trial[] = [];
   const end = performance.now() + ms;
-  // A simulation has many refusals and timeouts, and their stacks would take much of its time.
+  // Simulations create so many errors that capturing their stacks would take much of the run time.
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;
   do trials.push(await simulated(cluster, trials.length + 1));
@@ -95,6 +95,6 @@ function asLiveRow(row: Connected): object {
     'of all observers': row.observersCpuPercent.toFixed(1),
     'leader: resident MB': Math.round(row.leaderResidentBytes / 1e6),
     'bytes/s': Math.round(row.bytesPerSecond),
-    'bytes a beat': Math.round(row.bytesPerSecond / row.beatsPerSecond),
+    'bytes per heartbeat': Math.round(row.bytesPerSecond / row.beatsPerSecond),
   };
 }

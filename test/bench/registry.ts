@@ -1,5 +1,5 @@
-// Measures writes to the registry: three processes of raftbeat beside three of etcd, in one run on one disk. With --datums N it measures how a
-// leader with N datums treats followers that lack some of them, or all.
+// Compares the write performance of three-node raftbeat and etcd clusters on the same disk. With --datums N,
+// measures follower catch-up with N keys instead.
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -18,7 +18,7 @@ const { values } = parseArgs({
   },
 });
 const seconds = Number(values.seconds);
-/** After this time the run has failed, in ms. */
+/** The time limit for the whole run. */
 const LIMIT_MS = 1_000 * (1.3 * seconds + 20);
 
 const directory = directoryOfRun();

@@ -1,11 +1,11 @@
 import { writeFileSync } from 'node:fs';
 import { cpus, loadavg } from 'node:os';
 
-/** The machine during a run. Create it at the beginning of the run. */
+/** Records the machine's load. Create it at the start of a run. */
 export class Machine {
   readonly #loadBefore = loadavg();
 
-  /** Prints how busy the machine was, writes that and `result` into `file`, and prints where. */
+  /** Prints the load average and saves it to `file` together with `result`. */
   report(file: string, result: object): void {
     const machine = {
       node: process.version,
@@ -14,7 +14,7 @@ export class Machine {
       loadAfter: loadavg(),
     };
     const [before, after] = [machine.loadBefore[0]?.toFixed(1), machine.loadAfter[0]?.toFixed(1)];
-    console.log(`${machine.cpus} processors, load ${before} before, ${after} after`);
+    console.log(`${machine.cpus} cores, load ${before} before, ${after} after`);
     writeFileSync(file, `${JSON.stringify({ machine, ...result }, null, 2)}\n`);
     console.log(file);
   }

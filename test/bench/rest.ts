@@ -1,4 +1,4 @@
-// Measures a cluster at rest: raftbeat beside liferaft and etcd, all with a beat every 100 ms.
+// Compares the idle cost of raftbeat, liferaft and etcd, each with a 100 ms heartbeat.
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -21,9 +21,9 @@ const { values } = parseArgs({
 const seconds = Number(values.seconds);
 const sizes = values.sizes.split(',').map(Number);
 const ROUNDS = 4;
-/** Half a minute or more: by then all connections are closed that were needed only for the election. */
+/** Use at least 30 s, so that the connections opened for the election have closed. */
 const warmUpMs = 1_000 * Number(values['warm-up']);
-/** After this time the run has failed, in ms. */
+/** The time limit for the whole run. */
 const LIMIT_MS = sizes.length * (warmUpMs + 1_500 * seconds + 30_000);
 
 const directory = directoryOfRun();
@@ -51,14 +51,14 @@ function asTableRow(rest: Rest): object {
   return {
     name,
     processes,
-    'CPU % a process': median(each).toFixed(2),
+    'CPU % per process': median(each).toFixed(2),
     'of the busiest': median(rounds.map(({ cpu }) => Math.max(...cpu))).toFixed(2),
     'worst round': Math.max(...each).toFixed(2),
     'resident MB': (mean(residentBytes) / 1e6).toFixed(0),
     'heap MB': (mean(heapBytes) / 1e6).toFixed(1),
     'bytes/s': Math.round(median(rounds.map(({ bytesPerSecond }) => bytesPerSecond))),
     connections,
-    'a pair and way': connectionsAWay,
+    'per directed pair': connectionsAWay,
     'beat + answer: bodies': exchange?.bodyBytes ?? '',
     'with headers': exchange === null ? '' : Math.round(exchange.bytes),
   };

@@ -6,10 +6,10 @@ import { build } from 'esbuild';
 import { areInstalled } from '../support/debian.js';
 
 interface Part {
-  /** The programs that are built for it: itself, and the processes that it starts. */
+  /** The programs to build: the benchmark, then its child processes. */
   readonly programs: readonly string[];
   readonly needs: readonly (readonly [program: string, packageName?: string])[];
-  /** Options of a short run, which shows that it works, and figures that are less exact. */
+  /** Arguments for a quick smoke run. */
   readonly short: readonly string[];
 }
 
@@ -67,7 +67,7 @@ const [name, ...options] = process.argv.slice(2);
 if (name === undefined) await runAll();
 else if (PARTS[name] !== undefined) process.exitCode = await run(PARTS[name], options);
 else {
-  console.error(`no such benchmark: '${name}'; there are ${Object.keys(PARTS).join(', ')}`);
+  console.error(`unknown benchmark '${name}'; choose from ${Object.keys(PARTS).join(', ')}`);
   process.exitCode = 2;
 }
 
@@ -76,9 +76,7 @@ async function runAll(): Promise<void> {
     console.log(`\n${each}`);
     if ((await run(part, part.short)) !== 0) process.exitCode = 1;
   }
-  console.log(`
-These were short runs. For figures to rely on, leave the machine alone and run one benchmark at its full length:
-  npm run bench -- ${Object.keys(PARTS).join('|')} [OPTIONS]`);
+  console.log(`\nThese were short runs. For reliable figures, run one full benchmark on an idle machine:\n  npm run bench -- ${Object.keys(PARTS).join('|')} [OPTIONS]`);
 }
 
 /** @returns the exit code */

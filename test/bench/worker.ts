@@ -22,10 +22,7 @@ interface Answer {
   readonly error?: string;
 }
 
-/**
- * Answers the calls of the parent, and ends when the parent does. In that case it removes `directory`, if there is one, because nobody else may
- * be left to do so.
- */
+/** Serves calls from the parent. If the parent dies, deletes `directory` on its behalf and exits. */
 export function serve(calls: Calls, directory?: string): void {
   const answer = async ({ id, name, argument }: Question): Promise<Answer> => {
     try {
@@ -41,7 +38,7 @@ export function serve(calls: Calls, directory?: string): void {
   endWithParent(() => {
     if (directory !== undefined) rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
   });
-  process.on('SIGINT', () => {}); // Ctrl+C reaches all processes of a terminal, but the parent decides what to do.
+  process.on('SIGINT', () => {}); // Ctrl+C reaches the whole process group; the parent handles it.
 }
 
 /** A process whose functions can be called. */
@@ -97,14 +94,14 @@ export class Worker<Asked extends Calls> {
     await this.ended();
   }
 
-  /** Asks it to end by itself, so that it can write its profile. */
+  /** Requests a clean exit, so that the process can write its profile. */
   async end(): Promise<void> {
     if (this.#process.connected) this.#process.disconnect();
     await Promise.race([this.ended(), delay(PATIENCE_MS, undefined, { ref: false })]);
     this.kill();
   }
 
-  /** Resolves when it is dead, with its exit code, or the signal that ended it. */
+  /** Resolves with the exit code or terminating signal. */
   async ended(): Promise<number | string | null> {
     if (this.#process.exitCode === null && this.#process.signalCode === null)
       await once(this.#process, 'exit');

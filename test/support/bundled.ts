@@ -3,11 +3,11 @@ import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build, type Plugin } from 'esbuild';
 
-/** A change of one place of the source. */
+/** A text replacement in a source file. */
 export interface Patch {
-  /** The file, as seen from `src`. */
+  /** Relative to `src`. */
   readonly file: string;
-  /** What stands there exactly once. */
+  /** Must occur exactly once. */
   readonly find: string;
   readonly replace: string;
 }
@@ -15,9 +15,10 @@ export interface Patch {
 const SOURCE = fileURLToPath(new URL('../../src/', import.meta.url));
 
 /**
- * Builds a program from its source, and from that of raftbeat, with `patches`; what it needs besides is found by its place.
+ * Bundles a program with raftbeat's source and applies `patches`. Other packages are resolved from `outfile`
+ * at run time.
  *
- * @throws Error when a patch does not fit exactly one place of a file that is part of it
+ * @throws Error if a patch does not match exactly once in a bundled file
  */
 export async function buildProgram(
   source: string,
@@ -37,7 +38,7 @@ export async function buildProgram(
     plugins: patches.length === 0 ? [] : [patching(patches, applied)],
   });
   const missed = patches.find((patch) => !applied.has(patch));
-  if (missed !== undefined) throw new Error(`the program has no file ${missed.file}`);
+  if (missed !== undefined) throw new Error(`cannot patch ${missed.file}: it is not part of the bundle`);
 }
 
 function patching(patches: readonly Patch[], applied: Set<Patch>): Plugin {
@@ -50,7 +51,7 @@ function patching(patches: readonly Patch[], applied: Set<Patch>): Plugin {
           if (path !== `${SOURCE}${patch.file}`) continue;
           const parts = contents.split(patch.find);
           if (parts.length !== 2)
-            throw new Error(`${patch.file} has ${parts.length - 1} places, not one, for: ${patch.find}`);
+            throw new Error(`expected one match in ${patch.file}, found ${parts.length - 1}: ${patch.find}`);
           contents = parts.join(patch.replace);
           applied.add(patch);
         }

@@ -1,2 +1,2 @@
-/** Functions to call after the test, the last one first; see `setup.ts`. */
+/** Run in reverse order after each test; see `setup.ts`. */
 export const cleanups: (() => unknown)[] = [];

@@ -4,10 +4,10 @@ import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
-/** Below the packages, so that the programs find them. */
+/** Inside node_modules, so that the programs can resolve their dependencies. */
 const PLACE = fileURLToPath(new URL('../../node_modules/.cache/raftbeat/programs/', import.meta.url));
 
-/** A program in TypeScript as one file that Node runs as it is: a compiler in each process takes longer than most tests. */
+/** Bundles a TypeScript program once, because compiling in each child process takes longer than most tests. */
 export async function compiled(program: URL): Promise<string> {
   const { outputFiles } = await build({
     entryPoints: [fileURLToPath(program)],
@@ -24,7 +24,7 @@ export async function compiled(program: URL): Promise<string> {
   const file = join(PLACE, `${basename(program.pathname, '.ts')}-${hash}.mjs`);
   if (existsSync(file)) return file;
   mkdirSync(PLACE, { recursive: true });
-  // Another test may be about to run it.
+  // Written atomically, because another test may be about to run it.
   writeFileSync(`${file}.${process.pid}`, text);
   renameSync(`${file}.${process.pid}`, file);
   return file;

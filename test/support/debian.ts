@@ -1,19 +1,19 @@
 import { execFile } from 'node:child_process';
 
 /**
- * Whether a program can be run here. Where it is missing this says so, and names the Debian package; under `CI`, where nobody
- * minds, that package is installed.
+ * Whether a program is available. If not, installs its Debian package when `CI` is set, or prints a skip
+ * notice.
  *
- * @throws Error if the package was installed, and has no such program
+ * @throws Error if the installed package does not provide the program
  */
 export async function isInstalled(program: string, packageName: string = program): Promise<boolean> {
   if (await isThere(program)) return true;
   if (process.env['CI'] !== undefined && (await install(packageName))) {
     if (await isThere(program)) return true;
-    throw new Error(`the Debian package ${packageName} has no program ${program}`);
+    throw new Error(`the Debian package ${packageName} does not provide ${program}`);
   }
   process.stderr.write(
-    `skipped: what needs ${program}, which is not installed (apt-get install ${packageName})\n`,
+    `skipped: tests that need ${program}, which is not installed (apt-get install ${packageName})\n`,
   );
   return false;
 }
@@ -37,7 +37,7 @@ async function install(packageName: string): Promise<boolean> {
   return isDone || ((await aptGet('update')) && aptGet('install', '-y', packageName));
 }
 
-/** Others may be installing something at the same time. */
+/** Waits for the dpkg lock, which another test worker may hold. */
 function aptGet(...args: readonly string[]): Promise<boolean> {
   return new Promise((resolve) => {
     execFile('apt-get', ['-o', 'DPkg::Lock::Timeout=300', ...args], (error) => resolve(error === null));

@@ -1,4 +1,4 @@
-/** Ends this process as soon as its parent does, also when that ended while this one began. */
+/** Exits when the parent does, even if that happened during startup. */
 export function endWithParent(cleanUp: () => void = () => {}): void {
   const end = (): never => {
     cleanUp();

@@ -1,2 +1,2 @@
-/** How long tests wait for what must happen, in ms: a busy machine takes long, and only a test that hangs may fail by it. */
+/** Generous, so that only a hang times out, even on a loaded machine. */
 export const PATIENCE_MS = 120_000;

@@ -1,13 +1,12 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Clock } from 'raftbeat';
 
-/** By how much time advances at once, and how long a test waits for that. */
+/** The size of each clock step. */
 const STEP_MS = 10;
 
 /**
- * The clock of nodes that all live in the process of the test, and talk over real sockets. It stands still except while the test
- * waits for something. Then it advances in small steps, and sockets are read between them. So no answer is late and no lease
- * ends because the machine is slow.
+ * A clock for in-process nodes that use real sockets. It advances only while the test waits, in small steps
+ * with I/O in between, so a slow machine cannot make a reply late or expire a lease.
  */
 export class PatientClock implements Clock {
   readonly #timers = new Set<{ readonly due: number; readonly run: () => void }>();

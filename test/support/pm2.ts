@@ -12,7 +12,7 @@ export async function hasPm2(): Promise<boolean> {
   if (existsSync(PM2)) return true;
   const install = ['install', '--prefix', PREFIX, '--no-audit', '--no-fund', 'pm2'];
   if (process.env['CI'] !== undefined) return promisify(execFile)('npm', install).then(() => true);
-  console.warn(`skipped: what needs pm2, which is not installed (npm ${install.join(' ')})`);
+  console.warn(`skipped: tests that need pm2, which is not installed (npm ${install.join(' ')})`);
   return false;
 }
 

@@ -11,7 +11,7 @@ const POLL_MS = 20;
 export class Run implements AsyncDisposable {
   readonly #process: ChildProcess;
   readonly #ended: Promise<unknown>;
-  /** Everything that it has written so far; below it, the two streams apart. */
+  /** stdout and stderr, interleaved. */
   output = '';
   stdout = '';
   stderr = '';
@@ -59,7 +59,7 @@ export class Run implements AsyncDisposable {
   }
 }
 
-/** Runs an example as its first lines say. */
+/** Runs an example with the command in its header comment. */
 export function runExample(example: string, args: readonly string[] = [], env: NodeJS.ProcessEnv = {}): Run {
   return new Run(['--import', 'tsx', `examples/${example}`, ...args], env);
 }
@@ -73,7 +73,7 @@ export async function until<T>(
   for (;;) {
     const found = await look();
     if (found !== null && found !== false) return found;
-    if (performance.now() > deadline) throw new Error(`waited in vain for ${what()}`);
+    if (performance.now() > deadline) throw new Error(`timed out waiting for ${what()}`);
     await delay(POLL_MS);
   }
 }

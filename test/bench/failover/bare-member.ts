@@ -1,6 +1,6 @@
 /**
- * The least that beats can cost: the first process sends the others the JSON of a beat each 100 ms, and they answer with that of
- * an answer, over `node:http`, `ws` or plain TCP. Nobody elects, checks or saves anything.
+ * A lower bound for the cost of heartbeats. The first process exchanges heartbeat JSON with the others every
+ * 100 ms over `node:http`, `ws` or plain TCP, with no elections, validation or storage.
  */
 import { Agent, createServer, request } from 'node:http';
 import { connect, createServer as createTcpServer, type Socket } from 'node:net';
@@ -26,7 +26,7 @@ function answerTo(text: string): string {
   return JSON.stringify({ ...peer, state: 'FOLLOWER', requestTerm: 1, sentAt });
 }
 
-/** Serves answers, and returns what sends a beat to all others. */
+/** Starts the server and returns a function that sends a heartbeat to all peers. */
 function overTcp(): () => void {
   createTcpServer((socket) => readLines(socket, (line) => socket.write(`${answerTo(line)}\n`))).listen(
     Number(port),
@@ -50,7 +50,7 @@ function overTcp(): () => void {
 }
 
 async function overWebSockets(): Promise<() => void> {
-  // Imported here, so that it does not count for the memory of the other two.
+  // Imported lazily, to keep it out of the other variants' memory figures.
   const { WebSocket, WebSocketServer } = await import('ws');
   new WebSocketServer({ host, port: Number(port) }).on('connection', (socket) =>
     socket.on('message', (data) => socket.send(answerTo(`${data}`))),

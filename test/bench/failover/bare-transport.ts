@@ -6,7 +6,10 @@ interface Line {
   readonly waiting: { resolve(reply: unknown): void; reject(error: Error): void }[];
 }
 
-/** The least that any transport can cost: lines of JSON over TCP, answered in order. It has no limits, checks nothing, and ends with its process. */
+/**
+ * A lower bound for transport overhead: newline-delimited JSON over TCP, with no limits, validation or
+ * shutdown.
+ */
 export class BareTransport implements Transport {
   readonly #lines = new Map<string, Line>();
 

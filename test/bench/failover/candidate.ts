@@ -1,10 +1,10 @@
-/** What one loss of a leader cost, in ms. */
+/** The timings of one failover. */
 export interface Failover {
-  /** Until every survivor knew the next leader; null where followers do not learn who leads. */
+  /** The time until every survivor knew the new leader. Null if followers are not notified. */
   readonly knownMs: number | null;
-  /** Until the next leader believed that it leads. */
+  /** The time until the new leader claimed leadership. */
   readonly ledMs: number;
-  /** How many terms were gone through; null where there are none. */
+  /** The number of terms used. Null for systems without terms. */
   readonly terms: number | null;
 }
 
@@ -16,19 +16,18 @@ export interface Pause {
   readonly overlapMs: number;
 }
 
-/** Something that elects a leader among processes, and is put to the test. */
+/** A leader election system under test. */
 export interface Candidate {
   readonly name: string;
-  /** Its failure timeout in ms: what its figures are measured by. */
+  /** The failure detection timeout, used to normalize the results. */
   readonly timeoutMs: number;
-  /** Starts its processes; resolved when one of them leads. */
+  /** Starts the processes and waits for a leader. */
   start(): Promise<void>;
-  /** Kills the leader's process at a random moment, waits for the next one, and has the killed process back. */
+  /** Kills the leader at a random moment, waits for the failover, and restarts it. */
   kill(): Promise<Failover>;
-  /** Has the leader hand over; absent where there is no such thing. */
+  /** Performs a graceful handover, if the system supports one. */
   resign?(): Promise<Failover>;
   /** Pauses the leader's process until another takes over, or for five timeouts. */
   pause?(): Promise<Pause>;
-  /** Ends its processes. */
   end(): Promise<void>;
 }

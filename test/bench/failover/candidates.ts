@@ -4,11 +4,11 @@ import type { Candidate } from './candidate.js';
 import { EtcdServers } from './etcd-servers.js';
 import { Processes, program, type Service } from './processes.js';
 
-/** A beat every 100 ms, and a timeout of 1 s, for all candidates that have these options. */
+/** Common timings for every candidate that allows configuring them. */
 const SLOW = { heartbeatMs: 100, leaderTimeoutMs: 1_000 };
 const LEASE_MS = 1_000;
 
-/** Returns all candidates, in turn. Their files are below `directory`. */
+/** Returns all candidates, with their files in `directory`. */
 export function candidates(directory: string): readonly Candidate[] {
   const raftbeat = { program: program('raftbeat'), directory, resigns: true };
   const release = { ...SLOW, releaseOnDisconnect: true };

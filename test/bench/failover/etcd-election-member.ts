@@ -1,4 +1,4 @@
-/** A service that uses `Election` of etcd3, with a cluster of etcd beside it. */
+/** A service that uses the `Election` API of the etcd3 client. */
 import { Etcd3 } from 'etcd3';
 import { memberArguments, serveMember } from './member.js';
 

@@ -8,15 +8,15 @@ import { nowMs } from './watch.js';
 const POLL_MS = 5;
 const CALM_MS = 300;
 
-/** The status of a member of etcd, by its own report. */
+/** The status that an etcd member reports. */
 interface Status {
-  /** Its own id, and that of the leader; '0' if it knows none. */
+  /** The member's id. The leader's id is '0' if there is no leader. */
   readonly id: string;
   readonly leader: string;
   readonly term: number;
 }
 
-/** Servers of etcd that elect one of them, with etcd's own timings: a beat every 100 ms, and a timeout of 1 s and more. */
+/** etcd's internal election, with its defaults: a 100 ms heartbeat and a 1 s election timeout. */
 export class EtcdServers implements Candidate {
   readonly name = 'etcd 3.4 servers';
   readonly timeoutMs = 1_000;
@@ -73,7 +73,7 @@ export class EtcdServers implements Candidate {
     return startEtcd(this.#directory, at, this.#urls.clients, this.#urls.peers);
   }
 
-  /** Asks until all of `places`, or any, know a leader and `holds` is true. Returns their answers. */
+  /** Polls until the members at `places` know a leader and `holds` is true. Returns their statuses. */
   async #agreed(
     places: Iterable<number>,
     holds: (status: Status) => boolean,

@@ -1,36 +1,35 @@
 import { serve } from '../worker.js';
 import { type Belief, Beliefs, type Heard, Leaders, nowMs } from './watch.js';
 
-/** A program that takes part in elections, in its own process. */
+/** Adapts an election library to the benchmark. */
 export interface Program {
   readonly start: () => Promise<unknown>;
-  /** Whether it believes that it is leading, at the call. */
+  /** Whether this process currently claims leadership. */
   readonly leads: () => boolean;
   /** Resolves when all its connections are open. @default at once */
   readonly isReady?: () => Promise<unknown>;
   readonly resign?: () => Promise<unknown>;
-  /** Calls `heard` with a rising term for each leader that it hears of, itself included. Missing if followers do not hear of one. */
+  /** Reports each new leader with an increasing term. Omit if followers are not notified. */
   readonly onLeader?: (heard: (term: number) => void) => void;
-  /** Returns the size of its messages. Missing if it does not count them. */
+  /** Returns message statistics, if they are collected. */
   readonly told?: () => Told;
 }
 
-/** The messages of a leader. */
+/** A leader's message statistics. */
 export interface Told {
-  /** The number of beats. */
+  /** The number of heartbeats. */
   readonly beats: number;
-  /** The size of the last beat and its answer in bytes, without what the transport adds. */
+  /** The size of the last heartbeat and its reply, without transport overhead. */
   readonly beatBytes: number;
   readonly answerBytes: number;
 }
 
-/** Returns the arguments of this process. */
 export function memberArguments() {
   const [ip = '', ips = '', directory = '', options = '{}'] = process.argv.slice(2);
   return { ip, ips: ips.split(','), directory, options: JSON.parse(options) };
 }
 
-/** Lets the parent process ask what `program` believes, and since when. */
+/** Exposes the leadership state of `program` to the parent process. */
 export function serveMember(program: Program, directory: string): void {
   serve(callsOf(program), directory);
 }
@@ -44,9 +43,9 @@ function callsOf({ start, leads, isReady, resign, onLeader, told }: Program) {
       await start();
     },
     leads: async () => leads(),
-    /** Begins to record when it believes that it is leading. */
+    /** Starts recording leadership intervals. */
     watch: async () => beliefs.watch(),
-    /** Returns the used bytes of its heap, and the size of its messages. */
+    /** Returns heap usage and message statistics. */
     atRest: async () => {
       globalThis.gc?.();
       return { heapBytes: process.memoryUsage().heapUsed, ...told?.() };
@@ -54,18 +53,18 @@ function callsOf({ start, leads, isReady, resign, onLeader, told }: Program) {
     isReady: async () => {
       await isReady?.();
     },
-    /** Hands over. Returns when it began to. */
+    /** Starts a handover and returns its start time. */
     resign: async () => {
       const at = nowMs();
       await resign?.();
       return at;
     },
-    /** Waits until it begins to lead after `at`. Returns when it did. */
+    /** Resolves with the time at which this process became the leader after `at`. */
     leadsAfter: (at: number): Promise<number> => beliefs.beginsAfter(at),
-    /** Waits until it hears of a leader after `at`. Returns when it did, or null if followers do not hear of one. */
+    /** Resolves when this process learns of a leader after `at`, or with null if followers are not notified. */
     knowsAfter: async (at: number): Promise<Heard | null> =>
       onLeader === undefined ? null : leaders.after(at),
-    /** Returns when it believed that it was leading, from `at` on. */
+    /** Returns its leadership intervals since `at`. */
     beliefsSince: async (at: number): Promise<readonly Belief[]> => beliefs.since(at),
   };
 }

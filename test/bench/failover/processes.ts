@@ -5,9 +5,9 @@ import type { Candidate, Failover, Pause } from './candidate.js';
 import type { MemberCalls } from './member.js';
 import { type Belief, nowMs } from './watch.js';
 
-/** How long all must have known the leader before it is stopped, in ms. A random time is added. */
+/** The minimum period of stable leadership before each trial. */
 const CALM_MS = 300;
-/** How long to watch a paused process after it wakes up, in ms. */
+/** How long to observe a paused process after it resumes. */
 const WATCH_MS = 300;
 
 interface Member {
@@ -15,7 +15,7 @@ interface Member {
   worker: Worker<MemberCalls>;
 }
 
-/** A service that processes use to elect a leader. */
+/** An external coordination service, such as Redis or etcd. */
 export interface Service {
   readonly options: object;
   readonly end: () => unknown;
@@ -30,7 +30,7 @@ export interface ProcessesOptions {
   /** The number of processes. @default 3 */
   readonly count?: number;
   readonly options?: object;
-  /** Starts the service that they elect by, and returns what to add to `options`. */
+  /** Starts the coordination service and returns additions to `options`. */
   readonly service?: () => Promise<Service>;
   readonly resigns?: boolean;
   /** Arguments of `node`. */
@@ -113,7 +113,7 @@ export class Processes implements Candidate {
     return this.#next(leader, await leader.worker.ask('resign'));
   }
 
-  /** Waits until everything is calm, and then for a random moment between two beats. Returns the leader. */
+  /** Waits for stable leadership, then for a random point in the heartbeat interval. Returns the leader. */
   async #calm(): Promise<Member> {
     await this.#leader();
     await Promise.all(this.#members.map(({ worker }) => worker.ask('watch')));
@@ -152,7 +152,7 @@ export class Processes implements Candidate {
   }
 }
 
-/** Returns for how long two or more processes believed at the same time that they were leading. */
+/** Returns how long more than one process claimed leadership. */
 export function overlapMs(beliefs: readonly (readonly Belief[])[]): number {
   const edges = beliefs
     .flat()

@@ -1,4 +1,4 @@
-/** raftbeat, over http or websockets, with a store in files. */
+/** A raftbeat node with a file store, over HTTP or WebSocket. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { RaftNode, type Transport } from 'raftbeat';
 import { FileStore } from 'raftbeat/file';
@@ -17,7 +17,7 @@ let holds = false;
 let beats = 0;
 let lastBeat: { readonly beat: unknown; readonly answer: unknown } | null = null;
 
-/** Has it noticed when a connection to the leader is held open, and beats counted. */
+/** Wraps a transport to detect `hold` requests and count heartbeats. */
 function watched(transport: Transport): Transport {
   return {
     start: (local, receive) => transport.start(local, receive),

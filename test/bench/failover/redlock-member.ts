@@ -1,4 +1,4 @@
-/** A service that takes a lock by redlock, extends it, and takes it again when it is lost. */
+/** A service that acquires a Redlock lock, extends it, and reacquires it if it is lost. */
 import { createRequire } from 'node:module';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Redis } from 'ioredis';

@@ -1,9 +1,9 @@
-/** Returns ms of the clock that all processes of a machine share. */
+/** Returns the machine-wide monotonic time, which is comparable across processes. */
 export function nowMs(): number {
   return Number(process.hrtime.bigint()) / 1e6;
 }
 
-/** A time during which a process believed, at each look, that it was leading. */
+/** An interval in which every poll found this process claiming leadership. */
 export interface Belief {
   readonly from: number;
   readonly to: number;
@@ -53,7 +53,7 @@ export class Leaders {
 const LOOK_EVERY_MS = 1;
 const KEPT = 1_000;
 
-/** Checks as often as possible whether the process believes that it is leading. It begins only at `watch`, because that costs much. */
+/** Polls leadership as fast as possible. That is CPU-intensive, so it starts only when `watch` is called. */
 export class Beliefs {
   readonly #leads: () => boolean;
   readonly #began = new Later<{ readonly at: number }>();
@@ -65,17 +65,17 @@ export class Beliefs {
     this.#leads = leads;
   }
 
-  /** Begins to check, unless it does already. */
+  /** Starts polling. Idempotent. */
   watch(): void {
     this.#looks ??= setInterval(() => this.#look(), LOOK_EVERY_MS);
   }
 
-  /** Waits until the process begins to believe so after `at`. Returns when it did. */
+  /** Resolves with the start of a leadership interval after `at`. */
   async beginsAfter(at: number): Promise<number> {
     return (await this.#began.after(at)).at;
   }
 
-  /** Returns all beliefs from `at` on. */
+  /** Returns the leadership intervals since `at`. */
   since(at: number): readonly Belief[] {
     return this.#all.flatMap(({ from, to }) => (to < at ? [] : [{ from: Math.max(from, at), to }]));
   }

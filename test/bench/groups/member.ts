@@ -1,4 +1,4 @@
-/** A host of many groups, over http, with a store in a file. */
+/** A `RaftHost` with HTTP and a file store. */
 import { FileGroupStore } from 'raftbeat/file';
 import { RaftHost } from 'raftbeat/host';
 import { HttpTransport } from 'raftbeat/http';
@@ -25,11 +25,11 @@ host.on('error', (error) => {
   console.error(`${ip}: ${error.message}`);
   process.exit(1);
 });
-/** How many groups each host leads, as far as it is known here, and when the last group came to have a leader. */
+/** The number of groups that each host leads, as seen from this host. */
 const led = new Map<string, number>();
 let leaderless = Number(count);
 let allLedAt = Number.NaN;
-/** Counted as it happens: a host that is asked for each of its groups has no quiet ones. */
+/** Counted from events, because polling each group would wake the idle ones. */
 const counts = (ip: string, by: number): void => {
   led.set(ip, (led.get(ip) ?? 0) + by);
   leaderless -= by;
@@ -39,14 +39,14 @@ host.on('leaderLost', (_, { leader }) => counts(leader.ip, -1));
 host.on('makeLeader', (_, { leader }) => counts(leader.ip, 1));
 
 const calls = {
-  /** Takes part in all groups; returns what each takes of the heap, in bytes. */
+  /** Joins all groups. */
   start: async (): Promise<void> => {
     for (let at = 0; at < Number(count); at++) host.group(`tenant-${at}`);
     await host.start();
   },
-  /** How many groups follow whom, and since when all have a leader; null while some have none. */
+  /** Returns the group count per leader, and the time since which every group has had one. */
   look: async () => ({ led: Object.fromEntries(led), allLedAt: leaderless === 0 ? allLedAt : null }),
-  /** How many of the groups it leads by its own word, one after the other: each is asked. */
+  /** Counts the groups in which this host holds the lease. */
   leads: async () => host.groups.filter((group) => group.isLeader()).length,
   atRest: async () => {
     globalThis.gc?.();

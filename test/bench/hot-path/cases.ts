@@ -5,7 +5,7 @@ import { decodeBeatReply, decodeRequest } from '../../../src/wire/decode.js';
 import { acknowledgement, follower, leader, membersOf, READY_AT, snapshot, started } from './cores.js';
 import type { Case } from './rounds.js';
 
-/** How far the clock goes on between two calls, in ms. */
+/** The clock advance per call. */
 const STEP_MS = 0.125;
 const HEARTBEAT_MS = 100.125;
 
@@ -15,16 +15,16 @@ export function inputs(count: number): readonly [beat: Case, vote: Case, ...Case
   return [beats(members), votes(members), acknowledgements(members), beatTicks(members), idleTicks(members)];
 }
 
-/** What does not depend on the members. */
+/** Cases that do not depend on the cluster size. */
 export function others(): readonly Case[] {
   const beat = JSON.parse(JSON.stringify({ type: 'beat', ...beatOf(membersOf(3)) }));
   const text = JSON.stringify(beat);
   const reply = JSON.parse(JSON.stringify(acknowledgement(membersOf(3).ips[1] as string, READY_AT)));
   return [
     leads(),
-    { name: 'decode of a beat', run: repeat(() => decodeRequest(beat)) },
-    { name: 'decode of a beat from its JSON', run: repeat(() => decodeRequest(JSON.parse(text))) },
-    { name: "decode of a beat's reply", run: repeat(() => decodeBeatReply(reply)) },
+    { name: 'decode heartbeat', run: repeat(() => decodeRequest(beat)) },
+    { name: 'parse and decode heartbeat', run: repeat(() => decodeRequest(JSON.parse(text))) },
+    { name: 'decode heartbeat reply', run: repeat(() => decodeBeatReply(reply)) },
   ];
 }
 
@@ -46,7 +46,7 @@ function beats(members: Membership): Case {
   return { name: 'receivedBeat', run };
 }
 
-/** The candidate asks again, and is granted again. */
+/** Repeats a vote request that is granted every time. */
 function votes(members: Membership): Case {
   const candidate = members.ips[1] as string;
   const core = started(members, candidate);
@@ -62,7 +62,7 @@ function votes(members: Membership): Case {
   return { name: 'receivedVote', run };
 }
 
-/** The followers acknowledge in turn, each a newer beat. */
+/** Followers take turns acknowledging successive heartbeats. */
 function acknowledgements(members: Membership): Case {
   const core = leader(members);
   const replies = members.ips.slice(1).map((ip): Draft<BeatReply> => acknowledgement(ip, READY_AT));
@@ -80,7 +80,7 @@ function acknowledgements(members: Membership): Case {
   return { name: 'receivedBeatReply', run };
 }
 
-/** Each tick comes when a beat is due; the lease outlasts a round. */
+/** A heartbeat is due at every tick, and the lease outlasts the round. */
 function beatTicks(members: Membership): Case {
   const timing = resolveTiming({
     heartbeatMs: HEARTBEAT_MS,
@@ -98,9 +98,9 @@ function beatTicks(members: Membership): Case {
       core.tick(now);
       core.takeOutputs();
     }
-    if (!core.isLeader(now)) throw new Error('it does not lead any more');
+    if (!core.isLeader(now)) throw new Error('leadership lost');
   };
-  return { name: 'tick of a leader, a beat', prepare, run };
+  return { name: 'leader tick, heartbeat due', prepare, run };
 }
 
 function idleTicks(members: Membership): Case {
@@ -108,7 +108,7 @@ function idleTicks(members: Membership): Case {
   const run = (times: number): void => {
     for (let i = 0; i < times; i++) core.tick(READY_AT);
   };
-  return { name: 'tick of a follower, nothing due', run };
+  return { name: 'follower tick, nothing due', run };
 }
 
 function leads(): Case {
@@ -116,7 +116,7 @@ function leads(): Case {
   const run = (times: number): void => {
     let count = 0;
     for (let i = 0; i < times; i++) if (core.isLeader(READY_AT + (i & 1))) count++;
-    if (count < times) throw new Error('it does not lead any more');
+    if (count < times) throw new Error('leadership lost');
   };
   return { name: 'isLeader', run };
 }

@@ -3,7 +3,7 @@ import { follower, leader } from './cores.js';
 
 const PAIRS = 10_000;
 
-/** Bytes of the heap that one idle peer set holds together with its core, by what the peer is. */
+/** Measures the heap size of an idle core and its peer set, as a follower and as a leader. */
 export function bytesPerPair(members: Membership): Readonly<Record<'follower' | 'leader', number>> {
   return { follower: bytesOf(() => follower(members)), leader: bytesOf(() => leader(members)) };
 }

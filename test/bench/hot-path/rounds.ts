@@ -1,4 +1,4 @@
-/** Something that is called over and over. Each case has its own loop, so that one does not change how the code of another is compiled. */
+/** A microbenchmark. Each has its own loop, so that JIT feedback from one does not affect another. */
 export interface Case {
   readonly name: string;
   readonly run: (times: number) => void;
@@ -6,14 +6,14 @@ export interface Case {
   readonly prepare?: () => void;
 }
 
-/** How long one round of a case takes, in ms. It is short, because other processes would disturb most of the longer ones. */
+/** Rounds are short so that most of them finish without being preempted. */
 const ROUND_MS = 1;
 const WARM_UP_ROUNDS = 200;
-/** How many calls to count between two garbage collections: few enough that no other one runs in between. */
+/** Few enough calls that no garbage collection runs while allocations are measured. */
 const COUNTED_CALLS = 2_000;
 
 /**
- * Runs the cases in turn, over and over, so that other work of the machine affects all of them alike.
+ * Interleaves the cases so that machine noise affects them equally.
  *
  * @returns for each case, the calls per second in each round
  */
@@ -31,7 +31,7 @@ export async function rounds(cases: readonly Case[], count: number): Promise<rea
   return rates;
 }
 
-/** Measures `times` calls, including the work that they leave to promises. */
+/** Times `times` calls, including their microtasks. */
 async function msOf({ prepare, run }: Case, times: number): Promise<number> {
   prepare?.();
   const since = performance.now();
@@ -40,7 +40,7 @@ async function msOf({ prepare, run }: Case, times: number): Promise<number> {
   return performance.now() - since;
 }
 
-/** Returns how many bytes one call allocates. It measures between two garbage collections, while no other one runs. */
+/** Measures heap growth per call between forced garbage collections. */
 export async function bytesPerCall({ prepare, run }: Case): Promise<number> {
   const samples: number[] = [];
   for (let sample = 0; sample < 15; sample++) {

@@ -1,4 +1,4 @@
-// Starts a node with a file store, and prints what that took.
+// Starts a node with a file store and prints the timings.
 import { monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { MemoryNetwork, RaftNode } from 'raftbeat';
@@ -6,7 +6,7 @@ import { FileStore } from 'raftbeat/file';
 
 export interface Opening {
   readonly ms: number;
-  /** The longest block of the event loop, and the longest garbage collection, which is part of one. */
+  /** The longest event loop block, including garbage collection. */
   readonly blockMs: number;
   readonly collectionMs: number;
 }

@@ -9,14 +9,14 @@ import type { PeersCalls } from './peers.js';
 export interface Connected {
   readonly voters: number;
   readonly observers: number;
-  /** The beats of the leader, with their answers. */
+  /** Acknowledged heartbeats. */
   readonly beatsPerSecond: number;
-  /** In percent of one processor. */
+  /** As a percentage of one core. */
   readonly leaderCpuPercent: number;
-  /** In percent of one processor, for the processes of all observers together. */
+  /** The total for all observer processes, as a percentage of one core. */
   readonly observersCpuPercent: number;
   readonly leaderResidentBytes: number;
-  /** Sent by all processes, including the headers of http. */
+  /** Sent by all processes, including HTTP headers. */
   readonly bytesPerSecond: number;
 }
 

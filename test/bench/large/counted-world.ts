@@ -3,7 +3,6 @@ import type { Arrival } from '../../../src/testing/sim/network.js';
 import type { Process } from '../../../src/testing/sim/scene.js';
 import { World } from '../../../src/testing/sim/world.js';
 
-/** A cluster to measure. */
 export interface Cluster {
   readonly voters: number;
   readonly observers: number;
@@ -11,11 +10,11 @@ export interface Cluster {
   readonly broadcasts: boolean;
 }
 
-/** The default timeout, in ms. A message takes from 0.2 to 0.8 ms. */
+/** The default election timeout. One-way latency is 0.2 to 0.8 ms. */
 export const L_MS = 500;
 const LATENCY_MS = 0.2;
 
-/** A simulated cluster without faults that counts its messages. A publication counts as one, and so does each answer. */
+/** A fault-free simulated cluster that counts messages. A broadcast counts as one, as does each reply. */
 export class CountedWorld extends World {
   messages = 0;
   readonly #broadcasts: boolean;
@@ -63,7 +62,10 @@ export class CountedWorld extends World {
     super.answers(from, request, reply, arrival);
   }
 
-  /** Here only its own work makes a process a second leader. To look at a thousand others after each message would take minutes. */
+  /**
+   * Only the process that just ran can have become a second leader. Checking all nodes after every message
+   * would take minutes.
+   */
   override worked(process: Process): void {
     if (process.node?.state === 'LEADER') super.worked(process);
   }
@@ -73,21 +75,20 @@ export class CountedWorld extends World {
     const { scheduler } = this;
     const begin = scheduler.now;
     while (!holds()) {
-      if (scheduler.next > begin + ms) throw new Error(`not within ${ms} ms`);
+      if (scheduler.next > begin + ms) throw new Error(`timed out after ${ms} ms`);
       await this.step();
       if (this.isOver) throw new Error(JSON.stringify(this.violations));
     }
     return scheduler.now - begin;
   }
 
-  /** Lets `ms` pass. */
   async advance(ms: number): Promise<void> {
     const end = this.scheduler.now + ms;
     await this.until(() => this.scheduler.next > end, 2 * ms);
     this.scheduler.now = end;
   }
 
-  /** Whether all running members know one leader of a term above `term`, and it leads. */
+  /** Whether all running nodes agree on an active leader in a term above `term`. */
   isLedAfter(term: number): boolean {
     const leader = this.leaderOf()?.process?.node?.leader ?? null;
     if (leader === null || leader.term <= term) return false;

@@ -1,4 +1,4 @@
-/** Some peers of one cluster, in one process. */
+/** Runs several nodes of a cluster in one process. */
 import { type Member, RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { serve } from '../worker.js';
@@ -6,7 +6,7 @@ import { serve } from '../worker.js';
 const [ips = '', members = '[]', directory = ''] = process.argv.slice(2);
 let beats = 0;
 
-/** Counts the beats that were answered. */
+/** Counts acknowledged heartbeats. */
 class CountingTransport extends HttpTransport {
   override async request(...args: Parameters<HttpTransport['request']>): Promise<unknown> {
     const answer = await super.request(...args);
@@ -15,7 +15,7 @@ class CountingTransport extends HttpTransport {
   }
 }
 
-// New ones, with stores in memory: they may begin at once.
+// This is a new in-memory cluster, so it can bootstrap immediately.
 const nodes = ips.split(',').map(
   (ip) =>
     new RaftNode({

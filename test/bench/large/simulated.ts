@@ -3,21 +3,21 @@ import { type Cluster, CountedWorld, L_MS } from './counted-world.js';
 
 /** The results of one seed. */
 export interface Trial {
-  /** The time until all knew the first leader, in units of L. Below it, the same for the successor of each killed leader. */
+  /** The time until all nodes knew the first leader, in election timeouts. */
   readonly electedL: number;
   readonly failoversL: readonly number[];
-  /** Messages of all members in each virtual second, while nothing happens. */
+  /** Cluster-wide messages per virtual second while idle. */
   readonly messagesPerSecond: number;
-  /** Messages of all members from the death of a leader until all knew the next one. */
+  /** Cluster-wide messages during each failover. */
   readonly messagesAFailover: readonly number[];
 }
 
-/** How long nothing happens, in ms: five beats. */
+/** The idle period: five heartbeats. */
 const STEADY_MS = L_MS;
 const PATIENCE_MS = 20 * L_MS;
 const FAILOVERS = 3;
 
-/** Starts a cluster on virtual time, lets it rest, and then kills its leaders. */
+/** Measures the first election, idle traffic and failovers on virtual time. */
 export async function simulated(cluster: Cluster, seed: number): Promise<Trial> {
   const world = new CountedWorld(cluster, seed);
   await breathe();
@@ -39,7 +39,7 @@ export async function simulated(cluster: Cluster, seed: number): Promise<Trial> 
   };
 }
 
-/** Kills the leader at a random moment, and starts it again when another one leads. */
+/** Kills the leader at a random moment, and restarts it after the failover. */
 async function failover(world: CountedWorld): Promise<{ ms: number; messages: number }> {
   const leaderPlace = world.leaderOf();
   if (leaderPlace === null) throw new Error('nobody leads');

@@ -1,4 +1,4 @@
-/** Three members of etcd with their own timings, and the writers that write to them, in a process of their own. */
+/** Runs a three-member etcd cluster with default timings, and its load generator. */
 import type { ChildProcess } from 'node:child_process';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';

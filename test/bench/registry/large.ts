@@ -3,16 +3,16 @@ import { RaftbeatCluster, until } from './raftbeat.js';
 
 /** How many writes the restarted follower missed. */
 const MISSED = 10;
-/** As long as five beats and more, for the figures of a cluster at rest. */
+/** The idle measurement period, at least five heartbeats. */
 const REST_MS = 2_000;
 
-/** What one step took, and for how long the leader's event loop was held up by it. */
+/** The duration of a step, and the leader's longest event loop block during it. */
 interface Step {
   readonly ms: number;
   readonly leaderBlockedMs: number;
 }
 
-/** Fills a cluster with `count` datums, and looks at its beats and at followers that catch up. */
+/** Loads `count` keys, then measures heartbeats and follower catch-up. */
 export async function large(directory: string, count: number, execArgv: readonly string[]): Promise<object> {
   const cluster = new RaftbeatCluster(directory, execArgv);
   process.once('exit', () => cluster.kill());
@@ -38,12 +38,12 @@ export async function large(directory: string, count: number, execArgv: readonly
   await cluster.end();
   console.table({ filled, rest, restarted, behind, joined });
   console.log(
-    `a steady beat: ${beatBytes} bytes; messages with data to the one that missed ${MISSED} writes: ${dataBeats}`,
+    `idle heartbeat: ${beatBytes} bytes; messages to catch up on ${MISSED} writes: ${dataBeats}`,
   );
   return { count, beatBytes, dataBeats, filled, rest, restarted, behind, joined };
 }
 
-/** Kills a follower, writes, and starts it again. Returns how long it takes from there to hold what it missed. */
+/** Measures how long a restarted follower takes to catch up on the writes that it missed. */
 async function returned(
   cluster: RaftbeatCluster,
   leader: Peer,

@@ -1,19 +1,19 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
-/** Values of 100 bytes as they are stored: JSON adds two quotes. */
+/** The stored size, including the two JSON quotes. */
 export const VALUE_BYTES = 100;
-/** Written one after the other, again and again. */
+/** Keys are written round-robin. */
 const KEYS = 10_000;
-/** After a write that failed, in ms. */
+/** The backoff after a failed write. */
 const PAUSE_MS = 10;
 
-/** How many writers write for how long. */
+/** The concurrency and duration of a load test. */
 export interface Order {
   readonly writers: number;
   readonly ms: number;
 }
 
-/** What came of it; times in ms. */
+/** The results of a load test. Times are in ms. */
 export interface Load {
   readonly opsPerSecond: number;
   readonly p50: number;
@@ -22,7 +22,7 @@ export interface Load {
   readonly errors: number;
 }
 
-/** Lets each writer write one value after the other, and waits for the last of them. */
+/** Runs closed-loop writers and waits for them to finish. */
 export async function load(write: (key: string) => Promise<unknown>, { writers, ms }: Order): Promise<Load> {
   const latencies: number[] = [];
   let errors = 0;
@@ -52,12 +52,12 @@ export async function load(write: (key: string) => Promise<unknown>, { writers, 
   };
 }
 
-/** Of sorted numbers; NaN when there are none. */
+/** Returns NaN for an empty array. */
 export function quantile(sorted: readonly number[], q: number): number {
   return sorted[Math.max(0, Math.ceil(q * sorted.length) - 1)] ?? Number.NaN;
 }
 
-/** Of numbers in any order. */
+/** The input need not be sorted. */
 export function median(numbers: readonly number[]): number {
   return quantile(
     [...numbers].sort((a, b) => a - b),

@@ -1,4 +1,4 @@
-/** One peer of raftbeat, in a process of its own: over http, with a store in files. Writers run inside of it. */
+/** A raftbeat node with HTTP, a file store and an in-process load generator. */
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { RaftNode } from 'raftbeat';
@@ -10,7 +10,7 @@ import { WatchedTransport } from './watched-transport.js';
 const RESOLUTION_MS = 1;
 /** Writers that fill the registry. */
 const FILLERS = 256;
-/** After a write that failed, in ms. */
+/** The backoff after a failed write. */
 const PAUSE_MS = 250;
 
 const [ip = '', members = '', directory = ''] = process.argv.slice(2);
@@ -34,7 +34,7 @@ const calls = {
   leads: async () => raft.isLeader(),
   knowsLeader: async () => raft.leader !== null,
   load: async (order: Order): Promise<Load> => load((key) => raft.publish(key, value), order),
-  /** Publishes `count` datums, also when the leader changes meanwhile; returns how often that had to be repeated. */
+  /** Publishes `count` keys, retrying across leader changes. Returns the number of retries. */
   fill: async (count: number) => {
     let next = 0;
     let repeated = 0;
@@ -56,9 +56,9 @@ const calls = {
   publish: async (key: string) => raft.publish(key, value),
   addPeer: async (other: string) => raft.addPeer(other),
   has: async (key: string) => raft.getDatum(key) !== null,
-  /** What came in since the last call. */
+  /** Incoming traffic since the last call. */
   traffic: async () => transport.takeTraffic(),
-  /** The longest time, in ms, that the event loop was held up since the last call. */
+  /** The longest event loop block since the last call, in ms. */
   loopBlocked: async () => {
     const longestMs = loop.max / 1e6 - RESOLUTION_MS;
     loop.reset();

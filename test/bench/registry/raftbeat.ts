@@ -13,7 +13,7 @@ export interface Peer {
   worker: Worker<PeerCalls>;
 }
 
-/** Three peers of raftbeat, each in its own process. */
+/** Three raftbeat nodes, each in its own process. */
 export class RaftbeatCluster {
   readonly #directory: string;
   readonly #execArgv: readonly string[];
@@ -37,7 +37,7 @@ export class RaftbeatCluster {
     });
   }
 
-  /** Returns a peer that leads, or one that does not. */
+  /** Returns the leader or a follower. */
   async find({ leads }: { readonly leads: boolean }): Promise<Peer> {
     let found: Peer | undefined;
     await until(async () => {
@@ -87,7 +87,7 @@ export class RaftbeatCluster {
   }
 }
 
-/** Repeats a question until the answer is yes. */
+/** Polls until `look` returns true. */
 export async function until(look: () => Promise<boolean>): Promise<void> {
   while (!(await look())) await delay(POLL_MS);
 }

@@ -7,10 +7,9 @@ import { RaftbeatCluster } from './raftbeat.js';
 export const SIDES = ['leader', 'follower', 'etcd'] as const;
 export const WRITERS = [1, 16, 256] as const;
 
-/** Where writers write: in the process of raftbeat's leader, in that of a follower, or in that of etcd's client. */
+/** Where the writers run: on the raftbeat leader, on a follower, or in an etcd client. */
 export type Side = (typeof SIDES)[number];
 
-/** One load of one round. */
 export interface Sample extends Load {
   readonly round: number;
   readonly side: Side;
@@ -18,7 +17,7 @@ export interface Sample extends Load {
 }
 
 const ROUNDS = 3;
-/** The share of the time that writers write; the rest is for starts and ends. */
+/** The fraction of the time spent writing. The rest is for setup and teardown. */
 const SHARE = 0.8;
 const ETCD = fileURLToPath(new URL('registry/etcd-side.mjs', import.meta.url));
 const WARM_UP = { writers: 16, ms: 500 };
@@ -53,7 +52,7 @@ export async function rounds(
   }
 }
 
-/** The median of all rounds, and how it compares with etcd: above 1 is more throughput, below 1 is less time. */
+/** Medians across rounds, with throughput and latency also as ratios to etcd. */
 export function summary(samples: readonly Sample[]): readonly Record<string, string | number>[] {
   return WRITERS.flatMap((writers) =>
     SIDES.map((side) => {

@@ -1,15 +1,15 @@
 import type { RaftReply, RaftRequest, Receive } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 
-/** What peers were asked by others. */
+/** Statistics of incoming requests. */
 export interface Traffic {
-  /** The longest beat without batches, in bytes of JSON. */
+  /** The JSON size of the largest heartbeat without batches. */
   readonly beatBytes: number;
-  /** How many beats brought batches along. */
+  /** The number of heartbeats that carried batches. */
   readonly dataBeats: number;
 }
 
-/** The http transport, and notes of what came in. */
+/** An HTTP transport that records incoming traffic. */
 export class WatchedTransport extends HttpTransport {
   #traffic: Traffic = { beatBytes: 0, dataBeats: 0 };
 

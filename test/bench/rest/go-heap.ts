@@ -1,4 +1,4 @@
-/** Returns the used bytes of the heap of an etcd server, as the server reports them. */
+/** Returns the heap usage that an etcd server reports. */
 export async function goHeapBytes(url: string): Promise<number> {
   const metrics = await (await fetch(`${url}/metrics`)).text();
   return Number(/^go_memstats_heap_alloc_bytes (\S+)$/m.exec(metrics)?.[1]);

@@ -3,15 +3,15 @@ import type { Side } from './sides.js';
 import { bytesBetween, connections, type Socket, socketsOf } from './sockets.js';
 import { cpuMs, residentBytes } from './usage.js';
 
-/** What one side used in one round. */
+/** One cluster's resource usage in one round. */
 export interface Round {
-  /** Per cent of a processor, of each process. */
+  /** Per process, as a percentage of one core. */
   readonly cpu: readonly number[];
-  /** What its processes sent to each other, without the headers of TCP and IP. */
+  /** Traffic within the cluster, excluding TCP/IP headers. */
   readonly bytesPerSecond: number;
 }
 
-/** What one side is at rest. */
+/** One cluster's idle resource usage. */
 export interface Rest {
   readonly name: string;
   readonly processes: number;
@@ -21,7 +21,7 @@ export interface Rest {
   readonly connections: number;
   /** From one process to another. */
   readonly connectionsAWay: number;
-  /** A beat and its answer; null where the messages are not counted. */
+  /** The size of a heartbeat and its reply, if messages are counted. */
   readonly exchange: { readonly bodyBytes: number; readonly bytes: number } | null;
 }
 
@@ -31,7 +31,7 @@ interface Look {
   readonly sockets: readonly Socket[];
 }
 
-/** Looks at all sides at once, in rounds: what disturbs one disturbs the others. */
+/** Measures all clusters simultaneously, so that machine noise affects them equally. */
 export async function measure(
   sides: readonly Side[],
   rounds: number,

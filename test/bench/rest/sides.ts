@@ -2,7 +2,7 @@ import { EtcdServers } from '../failover/etcd-servers.js';
 import { Processes, program } from '../failover/processes.js';
 import { goHeapBytes } from './go-heap.js';
 
-/** The memory of a process. For the leader of raftbeat, also its beats. */
+/** A process's memory usage and, for the raftbeat leader, its heartbeat statistics. */
 export interface Held {
   readonly heapBytes: number;
   readonly beats?: number;
@@ -10,7 +10,7 @@ export interface Held {
   readonly answerBytes?: number;
 }
 
-/** A cluster that is left alone. */
+/** An idle cluster under test. */
 export interface Side {
   readonly name: string;
   readonly pids: readonly number[];
@@ -20,7 +20,7 @@ export interface Side {
   end(): Promise<void>;
 }
 
-/** A beat every 100 ms, as etcd has by default. The timeouts do not matter at rest. */
+/** etcd's default heartbeat interval. The timeout does not affect idle cost. */
 const RAFTBEAT = { heartbeatMs: 100, leaderTimeoutMs: 1_000 };
 const LIFERAFT = { heartbeat: '100 ms', 'election min': '500 ms', 'election max': '1000 ms' };
 

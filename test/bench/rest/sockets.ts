@@ -5,11 +5,11 @@ export interface Socket {
   readonly pid: number;
   readonly local: string;
   readonly remote: string;
-  /** So far, without the headers of TCP and IP. */
+  /** Cumulative, excluding TCP/IP headers. */
   readonly bytesSent: number;
 }
 
-/** The open connections of the processes `pids`: each that is between two of them appears twice. */
+/** Lists the open sockets of `pids`. A connection between two of them appears twice. */
 export function socketsOf(pids: readonly number[]): readonly Socket[] {
   const { stdout } = spawnSync('ss', ['--tcp', '--info', '--processes', '-HnO'], { encoding: 'utf8' });
   const own = new Set(pids);
@@ -29,7 +29,7 @@ function count(line: string, name: string): number {
   return at < 0 ? 0 : Number.parseInt(line.slice(at + name.length), 10);
 }
 
-/** How many bytes were sent between two looks; what a connection sent that ended meanwhile is not known. */
+/** Returns the bytes sent between two samples, ignoring connections that closed in between. */
 export function bytesBetween(before: readonly Socket[], after: readonly Socket[]): number {
   const sent = new Map(before.map((socket) => [nameOf(socket), socket.bytesSent]));
   return after.reduce((sum, socket) => sum + socket.bytesSent - (sent.get(nameOf(socket)) ?? 0), 0);
@@ -39,13 +39,13 @@ function nameOf({ pid, local, remote }: Socket): string {
   return `${pid} ${local} ${remote}`;
 }
 
-/** Of the connections from one of the processes to another: how many there are, and how many at most a pair and way. */
+/** Counts the connections between the processes: the total, and the maximum per directed pair. */
 export function connections(sockets: readonly Socket[]): { readonly all: number; readonly most: number } {
   const owners = new Map(sockets.map(({ local, pid }) => [local, pid]));
   const ways = new Map<string, number>();
   for (const { pid, local, remote } of sockets) {
     const other = owners.get(remote) ?? pid;
-    // Of the two ends that of the caller: ports that are listened at are below those that callers get.
+    // Count only the client end. Listening ports are below the ephemeral range.
     if (other === pid || portOf(local) < portOf(remote)) continue;
     ways.set(`${pid} ${other}`, (ways.get(`${pid} ${other}`) ?? 0) + 1);
   }

@@ -12,14 +12,14 @@ import { freeAddresses } from '../../unit/transports/ports.js';
 export type Kind = 'original' | 'raftbeat';
 export const META = 'com.alibaba.nacos.naming.domains.meta.public##';
 
-/** How long to wait for an answer, in ms. After that a peer is asked again, or counts as gone. */
+/** The request timeout. */
 const ANSWER_MS = 10_000;
-/** In memory if possible. Then changes that are published at once leave close together, and may overtake each other. */
+/** A RAM disk lets concurrent writes leave close enough together to be reordered. */
 const DISKS = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 /** A build of raftbeat to use instead of these sources. */
 const { RAFTBEAT_DIST = '' } = process.env;
 
-/** Peers of both kinds, each a process with its own disk. */
+/** A cluster of raftbeat nodes and emulated Nacos peers, each with its own process and store. */
 export class MixedCluster implements AsyncDisposable {
   readonly ips: readonly string[];
   readonly warnings: string[] = [];
@@ -73,7 +73,7 @@ export class MixedCluster implements AsyncDisposable {
     rmSync(this.#diskOf(ip), { recursive: true, force: true });
   }
 
-  /** Publishes a service at `ip`. Throws the answer if that is a refusal. */
+  /** Publishes a service through `ip`. Throws on an error response. */
   async publish(ip: string, key: string, value: unknown): Promise<void> {
     const body = JSON.stringify({ key, value });
     const response = await this.#ask(ip, 'datum', { method: 'POST', body });
@@ -96,7 +96,7 @@ export class MixedCluster implements AsyncDisposable {
     return (await (await this.#ask(ip, 'peer')).json()) as PeerSnapshot;
   }
 
-  /** Waits until all live peers follow the same one. */
+  /** Waits until all live nodes agree on a leader. */
   async leader(): Promise<string> {
     let leaders: readonly (string | null)[] = [];
     return until(
@@ -109,7 +109,7 @@ export class MixedCluster implements AsyncDisposable {
     );
   }
 
-  /** Makes a peer of this kind lead: leaders of the other kind are killed, and come back. */
+  /** Kills and restarts leaders until one of the given kind is elected. */
   async leaderOf(kind: Kind): Promise<string> {
     for (;;) {
       const leader = await this.leader();
@@ -121,8 +121,8 @@ export class MixedCluster implements AsyncDisposable {
   }
 
   /**
-   * Waits until all peers hold the same under `keys`, and none has a higher term than the leader: such a peer could take over with older
-   * data. Returns what they hold.
+   * Waits until the values of `keys` converge, and returns them. Also waits until no follower has a higher
+   * term than the leader, because it could be elected with older data.
    */
   settled(keys: readonly string[]): Promise<readonly unknown[]> {
     let seen = '';

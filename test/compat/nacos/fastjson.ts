@@ -1,10 +1,10 @@
-/** The fields of a value that the original keeps. It drops all others. */
+/** The fields that Nacos preserves. */
 const KEPT = {
   meta: ['name', 'groupName', 'namespaceId', 'token', 'metadata', 'protectThreshold', 'enabled', 'owners'],
   list: ['ip', 'port', 'weight', 'healthy', 'enabled', 'ephemeral', 'clusterName', 'serviceName', 'metadata'],
 } as const;
 
-/** Returns the part of `text` that the original keeps under `key`, as text. Throws where fastjson does. */
+/** Emulates a round trip through Nacos's fastjson, including its exceptions. */
 export function readAsFastjson(key: string, text: string): string {
   const value = JSON.parse(text, (name, inner) => {
     if (name === '@type')

@@ -1,6 +1,6 @@
 /**
- * A stand-in for an original peer, in its own process: `original.ts IP MEMBERS FILE`. It behaves like the model that replays the recordings.
- * Around that are the original's HTTP, with headers of at most 8 KB as in Tomcat, its lock, and its disk. Its clock runs ten times as fast.
+ * An emulated Nacos peer: `original.ts IP MEMBERS FILE`. It wraps the trace replay model in Nacos's HTTP API
+ * (with Tomcat's 8 KB header limit), lock and storage. Its clock runs at ten times normal speed.
  */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { createServer, type IncomingMessage } from 'node:http';
@@ -18,7 +18,7 @@ const [ip = '', members = '', file = ''] = process.argv.slice(2);
 const BASE = '/nacos/v1/ns/raft';
 const TICK_MS = 50;
 const PUBLISH_TIMEOUT_MS = 5_000;
-/** Tomcat serves each request in its own thread. Within this time, in ms, a later one may overtake an earlier one. */
+/** Tomcat uses a thread per request, so requests within this window may be reordered. */
 const THREADS_MS = 20;
 
 /** The disk holds one line for each change of a datum or of the term. */
@@ -30,7 +30,7 @@ type Line = {
 };
 
 const world = load();
-/** Only one change is published or removed at a time, and waits for a majority. */
+/** Serializes writes. Each holds the lock while it waits for a quorum. */
 let lock: Promise<unknown> = Promise.resolve();
 let requests = 0;
 
@@ -51,7 +51,10 @@ function load(): World {
   return { local: ip, ...rest, ...loadState({ leader: null, peers }), datums, pending: new Map() };
 }
 
-/** Takes a step, stores the changes, and sends the requests. Changes of data are sent by the holder of the lock. */
+/**
+ * Runs one step, persists its changes and sends its requests. Data changes are sent by the lock holder
+ * instead.
+ */
 function take(operation: Operation, transport: Step['transport'] = {}): Outcome {
   const draws = Array.from({ length: 8 }, () => Math.floor(Math.random() * 5_000));
   const step = { ...operation, draws, transport, outcome: {}, after: { leader: null, peers: {} } } as Step;
@@ -69,7 +72,7 @@ function store(key: string): void {
 
 const isChange = ({ what }: Sent): boolean => what === 'commit' || what === 'delete';
 
-// ---- What it asks
+// ---- Outgoing requests
 
 /** Sends a request, and handles the answer as another step. */
 async function ask(request: Sent, { asked, beat }: Pick<Expectation, 'asked' | 'beat'>): Promise<boolean> {
@@ -114,7 +117,7 @@ function bodyOf({ what, peer, about }: Sent): RequestInit {
   return { method: what === 'commit' ? 'POST' : 'DELETE', headers, body };
 }
 
-/** Publishes or removes as the leader, and waits until a majority has accepted it. A follower forwards the request. */
+/** The leader applies a write and waits for a quorum. A follower forwards it. */
 async function change(method: 'POST' | 'DELETE', key: string, value: string | null): Promise<void> {
   const { leader } = world;
   if (leader === null) throw new Error('java.lang.NullPointerException: null');
@@ -148,7 +151,7 @@ function majorityOf(told: readonly Promise<boolean>[]): Promise<boolean> {
   });
 }
 
-// ---- What it answers
+// ---- Incoming requests
 
 async function answer(request: IncomingMessage): Promise<string> {
   const { pathname, searchParams } = new URL(request.url ?? '', 'http://original');
@@ -214,13 +217,13 @@ type Datum = { readonly key: string; readonly timestamp: number; readonly value:
 const writtenDatum = ({ key, timestamp, value }: Datum): string =>
   `{"key":${JSON.stringify(key)},"timestamp":${timestamp},"value":${value}}`;
 
-/** A peer that was restarted and has not voted yet writes an empty text. */
+/** A restarted peer that has not voted yet sends an empty string. */
 const written = (peer: PeerSnapshot | null): string =>
   JSON.stringify({ ...peer, voteFor: peer?.voteFor ?? '' });
 
 const decoded = (text: string): string => decodeURIComponent(text.replaceAll('+', ' '));
 
-/** If fastjson refuses one value, the whole batch is lost. */
+/** If fastjson rejects one value, the whole batch is lost. */
 function readDatums(text: string): readonly (Datum | null)[] {
   const datums = JSON.parse(text) as readonly ({ key: string; timestamp: number; value: unknown } | null)[];
   return datums.map((datum) =>

@@ -2,10 +2,10 @@ import { expect, test } from 'vitest';
 import { type Kind, META, MixedCluster } from './cluster.js';
 import { Publishers } from './publishers.js';
 
-/** How much each publish adds to the term. An election adds 1, and an original that was away may stay behind by that. */
+/** Each publish adds 100 to the term. An election adds 1, which a Nacos peer that was down may miss. */
 const TERM_STEP = 100;
 
-/** Names as long as those of real users: 50 of them do not fit into one URL for Tomcat. */
+/** Realistically long names: 50 of them exceed Tomcat's URL limit. */
 const longNames = (count: number): readonly string[] =>
   Array.from({ length: count }, (_, at) => META + `${at}-`.padEnd(120, 'long.name.'));
 

@@ -1,10 +1,9 @@
 import { until } from '../../support/runs.js';
 import { META, type MixedCluster } from './cluster.js';
 
-/** How many publish at once. */
 const PUBLISHERS = 10;
 
-/** Publish one datum after the other at a leader, until that fails. */
+/** Concurrent writers that publish through one leader until it fails. */
 export class Publishers {
   readonly acknowledged: string[] = [];
   /** Resolved when all have failed. */

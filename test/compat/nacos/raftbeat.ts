@@ -1,4 +1,4 @@
-/** A raftbeat peer as a process: `raftbeat.ts IP MEMBERS FOLDER [DIST]`, of this source or of a build of any version. */
+/** A raftbeat node: `raftbeat.ts IP MEMBERS FOLDER [DIST]`. DIST selects a build to use instead of the source. */
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { endWithParent } from '../../support/parent.js';

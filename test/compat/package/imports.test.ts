@@ -8,7 +8,7 @@ const { exports, typesVersions, dependencies, peerDependencies, peerDependencies
   readFileSync(new URL('package.json', root), 'utf8'),
 );
 
-/** The packages that each import needs beyond the two of `dependencies`. */
+/** The optional packages that each subpath needs. */
 const OPTIONAL: Readonly<Record<string, readonly string[]>> = {
   './lmdb': ['lmdb'],
   './opentelemetry': ['@opentelemetry/api'],
@@ -19,7 +19,7 @@ const OPTIONAL: Readonly<Record<string, readonly string[]>> = {
 
 const entries = Object.keys(exports).filter((name) => name !== './package.json');
 
-test.each(entries)('the import of %s loads no other package than it needs', async (name) => {
+test.each(entries)('importing %s loads only the packages it needs', async (name) => {
   const source = exports[name].default.replace('./dist/', 'src/').replace(/\.js$/, '.ts');
   const { metafile } = await build({
     absWorkingDir: root.pathname,
@@ -38,7 +38,7 @@ test.each(entries)('the import of %s loads no other package than it needs', asyn
   for (const each of OPTIONAL[name] ?? []) expect(packages).toContain(each);
 });
 
-test('the documentation has a page of its own for each import, under the name that it is imported by', () => {
+test('the API reference has a page named after each subpath', () => {
   const { entryPoints } = JSON.parse(readFileSync(new URL('.typedoc.json', root), 'utf8'));
   const sources = entries.map((name) =>
     exports[name].default.replace('./dist/', 'src/').replace('.js', '.ts'),
@@ -50,7 +50,7 @@ test('the documentation has a page of its own for each import, under the name th
     );
 });
 
-test('the import of ./broadcast loads nothing of Node: it is for browsers, too', async () => {
+test('./broadcast imports no Node modules, so that it works in browsers', async () => {
   const { outputFiles } = await build({
     absWorkingDir: root.pathname,
     entryPoints: ['src/transports/broadcast.ts'],

@@ -7,12 +7,11 @@ import { expect, test } from 'vitest';
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 const { exports, bin } = JSON.parse(readFileSync(`${root}package.json`, 'utf8'));
 
-/** What `npm publish` would send; nothing is built anew, as other tests use what is built. */
+/** Lists the published files without rebuilding, because other tests are using the build. */
 const args = ['pack', '--dry-run', '--json', '--ignore-scripts'];
 const [{ files }] = JSON.parse(execFileSync('npm', args, { cwd: root, encoding: 'utf8', stdio: 'pipe' }));
 const paths: readonly string[] = files.map(({ path }: { path: string }) => path);
 
-/** Everything that a user gets. */
 const ALLOWED = [
   /^package\.json$/,
   /^README\.md$/,
@@ -27,13 +26,13 @@ test('the package contains only the build and the documents', () => {
   for (const pattern of ALLOWED) expect(paths.some((path) => pattern.test(path))).toBe(true);
 });
 
-test('each file of the package was built of a source that is there', () => {
+test('every built file has a source file', () => {
   const built = paths.filter((path) => path.startsWith('dist/') && !path.startsWith('dist/shared/'));
   const sources = built.map((path) => path.replace('dist/', 'src/').replace(/(?:\.d\.ts|\.js)$/, '.ts'));
   expect(sources.filter((source) => !existsSync(root + source))).toEqual([]);
 });
 
-test('each file that others share is imported by one of them', () => {
+test('every shared chunk is imported', () => {
   const scripts = paths.filter((path) => path.endsWith('.js'));
   const texts = scripts.map((path) => readFileSync(root + path, 'utf8'));
   const shared = scripts.filter((path) => path.startsWith('dist/shared/'));
@@ -41,7 +40,7 @@ test('each file that others share is imported by one of them', () => {
   expect(shared.filter((path) => !texts.some((text) => text.includes(`/${basename(path)}"`)))).toEqual([]);
 });
 
-test('each source is in one file only, so that no class exists twice', () => {
+test('no source file is bundled twice, which would duplicate its classes', () => {
   const scripts = paths
     .filter((path) => path.endsWith('.js'))
     .map((path) => readFileSync(root + path, 'utf8'));
@@ -50,14 +49,14 @@ test('each source is in one file only, so that no class exists twice', () => {
   expect(sources.filter((source, at) => sources.indexOf(source) !== at)).toEqual([]);
 });
 
-test('no file of the package points at a source map, for there are none', () => {
+test('no file refers to a source map, since none are shipped', () => {
   const scripts = paths.filter((path) => path.endsWith('.js'));
   expect(scripts.filter((path) => readFileSync(root + path, 'utf8').includes('sourceMappingURL'))).toEqual(
     [],
   );
 });
 
-test('whatever the package exports is in it', () => {
+test('every export target is in the package', () => {
   const targets = Object.values(exports).flatMap((target) =>
     typeof target === 'string' ? target : Object.values(target as Record<string, string>),
   );
@@ -66,7 +65,7 @@ test('whatever the package exports is in it', () => {
   expect(wanted.filter((path) => !paths.includes(path.replace('./', '')))).toEqual([]);
 });
 
-test('the command of the package can be run by a shell', () => {
+test('the CLI is executable from a shell', () => {
   for (const path of Object.values(bin as Record<string, string>))
     expect(readFileSync(root + path, 'utf8')).toMatch(/^#!\/usr\/bin\/env node\n/);
 });

@@ -1,5 +1,5 @@
 /**
- * Prints the bill of materials of the package, in the format of CycloneDX: what is installed with it, by the lock file.
+ * Prints a CycloneDX bill of materials of the runtime dependencies in the lock file.
  *
  *     npx tsx test/compat/package/sbom.ts
  */
@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const place = mkdtempSync(join(tmpdir(), 'raftbeat-sbom-'));
-// npm calls it by the name of its folder.
+// npm names the root component after its folder.
 const folder = join(place, 'raftbeat');
 
 function npm(...args: readonly string[]): string {
@@ -22,7 +22,7 @@ try {
   mkdirSync(folder);
   for (const file of ['package.json', 'package-lock.json'])
     copyFileSync(join(ROOT, file), join(folder, file));
-  // `npm sbom --omit=dev` leaves out what development needs as well, so nothing else may be there.
+  // `npm sbom --omit=dev` would also drop runtime packages that dev dependencies share.
   npm('pkg', 'delete', 'devDependencies');
   npm('install', '--package-lock-only', '--offline', '--ignore-scripts');
   process.stdout.write(npm('sbom', '--package-lock-only', '--sbom-format=cyclonedx', '--sbom-type=library'));

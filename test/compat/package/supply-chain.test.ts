@@ -8,7 +8,7 @@ import { parse } from 'yaml';
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 
-/** A package as it stands in the lock file. */
+/** A lock file entry. */
 interface Locked {
   readonly integrity?: string;
   readonly resolved?: string;
@@ -16,22 +16,22 @@ interface Locked {
 }
 
 const { '': _, ...locked }: Record<string, Locked> = JSON.parse(read('package-lock.json')).packages;
-/** The two that we depend on, and what one of them does. */
+/** Two direct dependencies and one transitive dependency. */
 const SHIPPED = ['debug', 'eventemitter3', 'ms'];
 
-test('three packages are installed with this one', () => {
+test('the runtime dependency tree has three packages', () => {
   const shipped = Object.keys(locked).filter((path) => locked[path]?.dev !== true);
   expect(shipped).toEqual(SHIPPED.map((name) => `node_modules/${name}`));
 });
 
-test('the lock file pins each package by its hash, and names no place where it was found', () => {
+test('the lock file has integrity hashes and no registry URLs', () => {
   const loose = Object.entries(locked).filter(
     ([, { integrity, resolved }]) => !integrity?.startsWith('sha512-') || resolved !== undefined,
   );
   expect(loose).toEqual([]);
 });
 
-test('the bill of materials has them, with their hashes', () => {
+test('the bill of materials lists the runtime dependencies with their hashes', () => {
   const script = ['--import', 'tsx', 'test/compat/package/sbom.ts'];
   const { metadata, components } = JSON.parse(
     execFileSync(process.execPath, script, { cwd: root, encoding: 'utf8' }),
@@ -45,7 +45,7 @@ test('the bill of materials has them, with their hashes', () => {
   }
 });
 
-test('nothing is packed for a release while an installed package has a known vulnerability', () => {
+test('a release audits the dependencies before packing', () => {
   const steps: readonly { readonly run?: string }[] = parse(read('.github/workflows/release.yml')).jobs.pack
     .steps;
   const runs = steps.flatMap(({ run }) => run ?? []);
@@ -53,7 +53,7 @@ test('nothing is packed for a release while an installed package has a known vul
   expect(runs.indexOf('npm audit --omit=dev')).toBeLessThan(runs.indexOf('npm pack'));
 });
 
-test('nothing that development needs runs where the package is published, and each action is pinned', () => {
+test('the publish job runs no dev dependencies, and every action is pinned', () => {
   const { permissions, jobs } = parse(read('.github/workflows/release.yml'));
   expect(permissions).toEqual({});
   expect(jobs.pack.permissions).toEqual({ contents: 'read' });

@@ -5,13 +5,12 @@ import { replay } from './replay.js';
 import { ALL_RULES, type Rule } from './rules.js';
 import { filePending, firstWorld, loadState, type World } from './world.js';
 
-/** The judgement on one step. */
 export type Verdict =
   | { readonly kind: 'identical'; readonly saves: boolean }
   | { readonly kind: 'explained'; readonly saves: boolean; readonly by: readonly Rule[] }
   | { readonly kind: 'unexplained'; readonly why: string };
 
-/** The judgement on a file. */
+/** The results for one file. */
 export interface Report {
   steps: number;
   identical: number;
@@ -20,11 +19,11 @@ export interface Report {
   /** How many of the identical or explained steps saved something first (D4). */
   saves: number;
   readonly byRule: Map<Rule, number>;
-  /** The steps that nothing explains, and where they are. */
+  /** Descriptions of the unexplained steps. */
   readonly complaints: string[];
 }
 
-/** The model of the expected behaviour: the original, with the given rules. */
+/** A model of Nacos with the given deviations applied. */
 export type Model = typeof expect;
 
 /** Replays all steps of `scenarios`, each from the recorded state before it. */
@@ -48,7 +47,7 @@ export function check(scenarios: readonly Scenario[], model: Model = expect): Re
   return report;
 }
 
-/** Makes the next recorded step in `world`. */
+/** Replays the next recorded step in `world`. */
 export function checkStep(world: World, step: Step, model: Model = expect): Verdict {
   const recorded = recordedOutcome(step);
   const ours = attempt(() => replay(world, step));
@@ -60,7 +59,7 @@ export function checkStep(world: World, step: Step, model: Model = expect): Verd
     if (same(theirs.outcome, recorded) && isSameIdentity(world, step)) return verdict;
   }
   Object.assign(world, loadState(step.after));
-  return unexplained('the original itself does otherwise', theirs, recorded);
+  return unexplained('the Nacos model disagrees with the recording', theirs, recorded);
 }
 
 function judge(
@@ -69,11 +68,11 @@ function judge(
   recorded: Outcome,
   lacking: (rule: Rule) => Expectation | string,
 ): Verdict {
-  if (typeof expected === 'string') return unexplained('nothing can be expected', expected, recorded);
+  if (typeof expected === 'string') return unexplained('the model failed', expected, recorded);
   const { outcome, used } = expected;
   if (typeof ours === 'string' || !same(ours, outcome)) {
     const isRecorded = typeof ours !== 'string' && looksSame(ours, recorded);
-    const why = isRecorded ? 'as recorded, but not as expected' : 'not as recorded, nor as expected';
+    const why = isRecorded ? 'matches the recording, but not the model' : 'matches neither the recording nor the model';
     return unexplained(`${why} (rules: ${[...used]})`, ours, outcome);
   }
   const saves = ours.saved.length > 0;
@@ -103,7 +102,7 @@ function unexplained(why: string, came: Expectation | Outcome | string, expected
   return { kind: 'unexplained', why: `${why}\n  came     ${outcome}\n  expected ${show(expected)}` };
 }
 
-/** Returns the result, or the text of the error if there is one. */
+/** Returns the result, or the message of a thrown error. */
 function attempt<T extends object>(act: () => T): T | string {
   try {
     return act();

@@ -37,7 +37,7 @@ export interface RecordedRequest {
   readonly inline?: string;
 }
 
-/** A beat as recorded: `voteFor` may be absent. */
+/** A recorded heartbeat. `voteFor` may be absent. */
 export interface RecordedBeat {
   readonly peer: Omit<PeerSnapshot, 'voteFor'> & { readonly voteFor?: string | null };
   readonly datums: readonly DatumKey[];

@@ -1,7 +1,7 @@
 import type { NacosDatum, NacosValue } from 'raftbeat';
 import { briefKey, isInstanceListKey } from '../../../src/core/nacos/keys.js';
 
-/** A datum in the form in which it is compared. */
+/** A datum normalized for comparison. */
 export interface Marked {
   readonly key: string;
   readonly timestamp: number;
@@ -26,12 +26,12 @@ export function marked({
   return { key, timestamp, value: markOf(key, value) };
 }
 
-/** Sorts datums by key, because the original returns them in the order of a hash map. */
+/** Nacos returns datums in hash order, so comparisons sort them. */
 export function byKey<T extends { readonly key: string }>(datums: readonly T[]): readonly T[] {
   return datums.toSorted((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0));
 }
 
-/** Returns a key of a beat in the form in which it is compared. */
+/** Normalizes a heartbeat's key entry for comparison. */
 export const named = ({ key, timestamp }: { readonly key: string; readonly timestamp: number }) => ({
   key: briefKey(key),
   timestamp,

@@ -14,10 +14,10 @@ import type { World, WorldPeer } from './world.js';
 const TERM_STEP = 100;
 const BATCH_KEYS = 50;
 
-/** An exception of the original. */
+/** An exception that Nacos would throw. */
 export class Thrown extends Error {}
 
-/** The parts of the original that its datums use. */
+/** What `OriginalDatums` needs from the election model. */
 export interface OriginalHost {
   readonly world: World;
   readonly step: Step;
@@ -29,14 +29,14 @@ export interface OriginalHost {
   send(to: string, what: Sent['what'], peer: PeerSnapshot | null, about: unknown): void;
 }
 
-/** An entry of an answer, as it was parsed. */
+/** A parsed entry of a fetch response. */
 interface Fetched {
   readonly key?: string;
   readonly timestamp?: number;
   readonly value?: NacosValue | null;
 }
 
-/** The datums of the original, 1.2.1 and 1.3.2, line by line; see `Original`. */
+/** Models datum handling in Nacos 1.2.1 and 1.3.2, line by line. See `Original`. */
 export class OriginalDatums {
   readonly stored: string[] = [];
   readonly notified: string[] = [];
@@ -70,13 +70,13 @@ export class OriginalDatums {
     }
   }
 
-  /** Returns the keys in a beat of this peer. */
+  /** Returns the keys that this peer's heartbeat lists. */
   beatKeys(): readonly DatumKey[] {
     if (this.#world.sendBeatOnly) return [];
     return byKey([...this.#world.datums].map(([key, { timestamp }]) => named({ key, timestamp })));
   }
 
-  /** Fetches each key of a beat that is missing or older here, and deletes all keys that the beat does not name. */
+  /** Fetches the heartbeat's keys that are missing or stale here, and deletes the keys that it does not list. */
   receivedBeat(remote: string, beat: readonly DatumKey[]): void {
     const { datums, sendBeatOnly } = this.#world;
     if (sendBeatOnly) return;
@@ -93,14 +93,14 @@ export class OriginalDatums {
       if (!isKnown) batch.push(key);
       if (batch.length === 0 || (batch.length < BATCH_KEYS && !isLast)) continue;
       this.#host.send(remote, 'datums', null, [...batch]);
-      // The original clears the batch after sending it. If sending throws, it does not get that far.
+      // Nacos clears the batch after sending it, so a send that throws leaves it in place.
       const isKept = this.#host.step.transport?.[remote] === 'throw' && !this.#host.rule('throw');
       if (!isKept) batch = [];
     }
     for (const key of unnamed) this.#tryDelete(key);
   }
 
-  /** Handles the answer to a question that the beat of `remote` made `local` ask. */
+  /** Handles the response to a fetch triggered by a heartbeat from `remote`. */
   fetched(body: unknown, remote: WorldPeer, local: WorldPeer): void {
     if (!Array.isArray(body)) throw new Thrown(ANY_TEXT);
     for (const entry of body as (Fetched | null)[]) {
@@ -140,7 +140,7 @@ export class OriginalDatums {
     return null;
   }
 
-  /** The service of the original deletes lists of instances in a way of its own. */
+  /** Nacos's service layer deletes instance lists through a separate path. */
   #serviceRemove(key: string, proxyReply: ProxyReply | undefined): null {
     const { leader } = this.#world;
     if (!isInstanceListKey(key) || leader?.ip === this.#world.local)
@@ -177,7 +177,7 @@ export class OriginalDatums {
     }
   }
 
-  /** The answer to a question may come when there is no leader any more. Then the original fails, and nobody notices. */
+  /** If a fetch response arrives while there is no leader, Nacos fails silently. */
   #followTerm(local: WorldPeer, term: number, hasLeader: boolean): void {
     const { leader } = this.#world;
     if (local.term + TERM_STEP <= term) local.term += TERM_STEP;
@@ -185,7 +185,7 @@ export class OriginalDatums {
     else if (hasLeader) throw new Thrown(ANY_TEXT);
   }
 
-  /** D4: a saved term is not taken back. */
+  /** D4: a saved term never decreases. */
   #takeTerm(local: WorldPeer, leader: WorldPeer, term: number): void {
     const isKept = term < local.term && this.#host.rule('D4');
     if (leader !== local || !isKept) leader.term = term;
@@ -227,7 +227,7 @@ export class OriginalDatums {
 
   // ---- Requests
 
-  /** Whether another peer leads. The original fails if nobody does. */
+  /** Whether another peer is the leader. Nacos throws if there is none. */
   #isElsewhere(): boolean {
     const { leader, local } = this.#world;
     if (leader === null) throw new Thrown(ANY_TEXT);

@@ -31,22 +31,22 @@ const LEADER_TIMEOUT_MS = 15_000;
 /** The expected result of one step. */
 export interface Expectation {
   readonly outcome: Outcome;
-  /** The entries that the closures of fetches hold, by ip. */
+  /** The entries captured by peer fetch callbacks, by ip. */
   readonly asked: ReadonlyMap<string, WorldPeer>;
-  /** The objects that the closures of datum fetches hold. */
+  /** The objects captured by datum fetch callbacks. */
   readonly beat: BeatParties | null;
   /** The rules that made a difference. */
   readonly used: ReadonlySet<Rule>;
 }
 
-/** Carries out `step` in `world` as the original does, or as it would under `rules`. Changes `world`. */
+/** Applies `step` to `world` in place, as Nacos would with the deviations in `rules`. */
 export function expect(world: World, step: Step, rules: ReadonlySet<Rule>): Expectation {
   return new Original(world, step, rules).run();
 }
 
 /**
- * The election and beats of the original, versions 1.2.1 and 1.3.2, line by line. Without rules it reproduces every recorded step. Where a rule
- * departs from the original, the code asks for that rule and does what it says instead.
+ * Models elections and heartbeats in Nacos 1.2.1 and 1.3.2, line by line. With no rules enabled it reproduces
+ * every recorded step. Each rule switches on one of raftbeat's deliberate deviations.
  */
 class Original {
   readonly #world: World;
@@ -166,7 +166,7 @@ class Original {
     }
   }
 
-  /** D4: the changes of an input are saved. D18: once a candidate's own vote is saved, it may be a majority. */
+  /** D4: an input's changes are saved. D18: a candidate's own saved vote may complete the quorum. */
   #input<T>(input: () => T): T {
     try {
       return input();
@@ -255,7 +255,7 @@ class Original {
     for (const ip of this.#others()) this.#send(ip, 'beat', clean(local), this.#datums.beatKeys());
   }
 
-  // ---- Answers
+  // ---- Replies
 
   #answered(request: number, status: number, body: string): null {
     const pending = this.#take(request);
@@ -279,7 +279,7 @@ class Original {
     return null;
   }
 
-  /** D14: this peer stays one object, whatever was heard of it since it asked. */
+  /** D14: the local peer keeps its object identity across a fetch. */
   #fetched(body: unknown, { remote, local }: BeatParties): void {
     const self = this.#self;
     const isReplaced = self !== undefined && self !== local;
@@ -418,7 +418,7 @@ class Original {
     return self;
   }
 
-  /** D14: a peer never hears anything new about itself. */
+  /** D14: a peer ignores remote reports about itself. */
   #heard(peer: WorldPeer): WorldPeer {
     const self = this.#self;
     return self !== undefined && peer.ip === self.ip && this.#rule('D14') ? self : peer;
@@ -451,7 +451,7 @@ class Original {
     return ip === this.#world.local ? this.#startedPeer(this.#world.localTerm) : this.#newPeer(ip, 0);
   }
 
-  /** The original forgets the term of a local peer that is not a member (D4). */
+  /** Nacos forgets the term of a local peer that is not a member (D4). */
   #inventedPeer(): WorldPeer {
     return this.#startedPeer(this.#rule('D4') ? this.#world.localTerm : 0);
   }

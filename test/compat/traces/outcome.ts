@@ -2,7 +2,7 @@ import type { PeerSnapshot } from 'raftbeat';
 import type { RecordedRequest, RecordedState, Scenario, Step } from './format.js';
 import { byKey, type Marked, marked } from './marks.js';
 
-/** Replaces the text of an error that comes from a runtime or a parser. It equals any text. */
+/** A wildcard for error messages that come from a runtime or parser. */
 export const ANY_TEXT = '*';
 
 /** The returned value, or the text of the error that was thrown. */
@@ -10,7 +10,7 @@ export type Result =
   | { readonly value: PeerSnapshot | boolean | null | readonly (Marked | null)[] }
   | { readonly error: string };
 
-/** A request in the form in which it is compared. */
+/** A request normalized for comparison. */
 export interface Sent {
   readonly to: string;
   readonly what: What;
@@ -30,7 +30,7 @@ export interface Outcome {
   readonly peers: readonly PeerSnapshot[];
   /** In their order: `MakeLeaderEvent ip term`. */
   readonly events: readonly string[];
-  /** Sorted by target, because the original sends them in the order of a hash map. */
+  /** Sorted by target, because Nacos sends in hash order. */
   readonly sent: readonly Sent[];
   readonly datums: readonly Marked[];
   /** The changes of stored datums: `write key timestamp` or `delete key`. */
@@ -72,23 +72,22 @@ export function show(outcome: Outcome): string {
   return JSON.stringify(outcome);
 }
 
-/** Whether `came` equals `expected`. */
 export function same(came: Outcome, expected: Outcome): boolean {
   const anyText = 'error' in came.result && 'error' in expected.result && expected.result.error === ANY_TEXT;
   return show(anyText ? { ...came, result: expected.result } : came) === show(expected);
 }
 
-/** Whether both are the same except for what was saved: the original saves nothing at an election. */
+/** Compares everything but saves, because Nacos persists nothing during an election. */
 export function looksSame(came: Outcome, expected: Outcome): boolean {
   return same({ ...came, saved: [] }, { ...expected, saved: [] });
 }
 
-/** Returns an event in the form in which it is compared. */
+/** Normalizes an event for comparison. */
 export function eventText(type: string, ip: string, term: number): string {
   return `${type} ${ip} ${term}`;
 }
 
-/** Returns a save in the form in which it is compared. */
+/** Normalizes a save for comparison. */
 export function saveText({ term, voteFor }: { term: number; voteFor: string | null }): string {
   return `${term} ${voteFor}`;
 }
@@ -112,7 +111,7 @@ export function sorted(sent: readonly Sent[]): readonly Sent[] {
   return sent.toSorted((a, b) => (a.to < b.to ? -1 : a.to > b.to ? 1 : 0));
 }
 
-/** Sorts the deletions of a beat, because the original makes them in the order of a hash map. */
+/** Sorts a heartbeat's deletions, which Nacos performs in hash order. */
 export function inOrder(step: Step, texts: readonly string[]): readonly string[] {
   return step.op === 'receivedBeat' ? texts.toSorted() : texts;
 }
@@ -121,7 +120,7 @@ export function inOrder(step: Step, texts: readonly string[]): readonly string[]
 export function whatOf({ method, path }: RecordedRequest): What {
   const last = path.slice(path.indexOf('/raft/') + '/raft/'.length);
   const what = WHATS[`${method} ${last}`];
-  if (what === undefined) throw new Error(`a request ${method} ${path} is not understood`);
+  if (what === undefined) throw new Error(`unknown request ${method} ${path}`);
   return what;
 }
 
@@ -169,7 +168,7 @@ function storedOf({ store = [] }: Step): readonly string[] {
   });
 }
 
-/** Returns the text of an error without the part that depends on the order of a hash map. */
+/** Strips the part of an error message that depends on hash order. */
 export function errorText(text: string): string {
   return text.startsWith('unable to find local peer') ? text.replace(/, all peers: .*$/, '') : text;
 }
@@ -178,7 +177,7 @@ function datumsOf({ datums = {} }: RecordedState): readonly Marked[] {
   return byKey(Object.entries(datums).map(([key, datum]) => marked({ key, ...datum })));
 }
 
-/** The original returns 0 or 1 to its http client for handled or not handled. raftbeat has no such value. */
+/** Nacos callbacks return 0 or 1 to the HTTP client. raftbeat has no equivalent. */
 function recordedResult({ op, outcome }: Step): Result {
   if ('type' in outcome) {
     const isRuntimes = /NullPointer|Deserialization|JSONException|java\.|URLDecoder|scripted/.test(

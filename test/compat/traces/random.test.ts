@@ -14,7 +14,7 @@ const IPS = [LOCAL, '10.0.0.2:8848', '10.0.0.3:8848', '10.0.0.4:8848', '10.0.0.5
 const PREFIX = 'com.alibaba.nacos.naming.';
 const KEYS = ['domains.meta.public##G@@a', 'iplist.public##G@@a', 'iplist.ephemeral.public##G@@a'] as const;
 
-/** States and steps that nobody thought of: also those that no peer comes to by itself. */
+/** Generates random states and steps, including unreachable states. */
 class Chance {
   readonly #random: SimRandom;
 
@@ -90,7 +90,7 @@ class Chance {
   }
 }
 
-test('any step from any state is what the original does, but for the rules', () => {
+test('random steps from random states match Nacos, apart from the documented deviations', () => {
   for (let seed = 1; seed <= STEPS; seed++) {
     const chance = new Chance(seed);
     const [world, step] = [chance.world(), chance.step()];

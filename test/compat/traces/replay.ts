@@ -34,14 +34,14 @@ import {
 import { isBeingAsked, isNewest, type Pending, type World } from './world.js';
 
 const TICK_MS = 500;
-/** So far from 0 that a due is a whole number of ms however the draw before it was rounded. */
+/** Large enough to absorb the rounding error of a random draw, so that deadlines are whole ms. */
 const START_MS = 1_000_000;
-/** How long the original waits for a majority. */
+/** How long Nacos waits for a quorum. */
 const PUBLISH_TIMEOUT_MS = 5_000;
-/** The original's times. */
+/** Nacos's default timings. */
 const TIMING = { leaderTimeoutMs: 15_000, heartbeatMs: 5_000, randomMs: 5_000 };
 
-/** What raftbeat does with `step`, under the rules of Nacos, when it starts in `world`, which stays as it is. */
+/** Runs `step` on a real core with Nacos rules, starting from `world` without changing it. */
 export function replay(world: World, step: Step): Outcome {
   return new Replay(world, step).run();
 }
@@ -55,7 +55,7 @@ class Replay {
   readonly #draws: readonly number[];
   #drawn = 0;
   #random: () => number;
-  /** The dues that the original drew for members that are new, this one left out. */
+  /** The deadlines that Nacos drew for new remote members. */
   #othersDues: number[] = [];
   #ownDues: readonly number[] = [];
   #now = START_MS;
@@ -64,7 +64,7 @@ class Replay {
   readonly #saved: string[] = [];
   readonly #stored: string[] = [];
   readonly #notified: string[] = [];
-  /** How a publish of this peer ended, if it did. */
+  /** The outcome of a local publish, once it completes. */
   #written: NacosWrittenOutput | null = null;
 
   constructor(world: World, step: Step) {
@@ -104,7 +104,7 @@ class Replay {
 
   get #datums(): NacosDatums {
     const { nacosDatums } = this.#core;
-    if (nacosDatums === null) throw new Error('the rules of Nacos are not in force');
+    if (nacosDatums === null) throw new Error('Nacos rules are not enabled');
     return nacosDatums;
   }
 
@@ -144,7 +144,7 @@ class Replay {
     }
   }
 
-  /** A local peer that is no member is one that starts now; of a LEADER it is known that it voted for itself (D2). */
+  /** A local peer that is not a member is treated as just started. A LEADER must have voted for itself (D2). */
   #loadSelf(): void {
     const { local, peers } = this.#world;
     const recorded = peers.get(local);
@@ -165,7 +165,7 @@ class Replay {
     this.#peers.state.votes = new Set(voters.map(({ ip }) => ip));
   }
 
-  /** That of a leader by the rules of Nacos, which needs no acknowledgement. */
+  /** Under Nacos rules, a leader needs no acknowledgements. */
   #endlessLease(): Lease {
     const lease = new Lease(this.#core.timing);
     lease.begin(this.#now, [], [], 0);
@@ -173,7 +173,7 @@ class Replay {
     return lease;
   }
 
-  /** Starts with what the original drew for a local peer that is new. */
+  /** Starts the core with the random numbers that Nacos drew for a new local peer. */
   #start(): void {
     const [leaderDueMs = 0, heartbeatDueMs = 0] = this.#ownDues;
     const draws = [leaderDueMs / TIMING.randomMs, heartbeatDueMs / TIMING.heartbeatMs];
@@ -182,7 +182,7 @@ class Replay {
     this.#core.disconnected(this.#world.local, this.#now);
   }
 
-  /** Shares out what the original drew for new peers: two dues each, in the order of the members. */
+  /** Assigns the recorded random numbers to new peers: two deadlines each, in member order. */
   #shareOut(): void {
     const step = this.#step;
     const draws = [...(step.initDraws ?? [])];
@@ -294,7 +294,7 @@ class Replay {
     return forwardTo === null ? null : this.#forward(forwardTo, 'remove', key, proxyReply);
   }
 
-  /** The service of the original, which raftbeat has no counterpart of, deletes lists of instances by itself. */
+  /** Emulates Nacos's service layer, which deletes instance lists itself and has no raftbeat counterpart. */
   #serviceRemove(key: string, proxyReply: ProxyReply | undefined): null {
     const { leader } = this.#peers;
     if (leader === null || leader.ip === this.#world.local || !isInstanceListKey(key))
@@ -318,7 +318,7 @@ class Replay {
     return datums.map((datum) => (datum === null ? null : marked(datum)));
   }
 
-  /** The original's two tasks run apart in a recording: while one ticks, the due of the other stands still. */
+  /** Recordings tick the election and heartbeat tasks separately, so the other deadline is frozen. */
   #tick(times: number, standing: 'heartbeatDue' | 'electionDue'): null {
     for (let n = 0; n < times; n++) {
       this.#now += TICK_MS;
@@ -337,7 +337,7 @@ class Replay {
     return this.#peers.leader;
   }
 
-  /** The fetch that is answered is the one in flight; raftbeat sends none to itself (D14). */
+  /** Marks the answered fetch as in flight. raftbeat never fetches from itself (D14). */
   #pending(request: number): Pending {
     const pending = this.#world.pending.get(request);
     if (pending === undefined) throw new Error(`no request ${request} is pending`);
@@ -370,7 +370,7 @@ class Replay {
     return null;
   }
 
-  /** No publish of an earlier step waits: each was waited for. */
+  /** Publishes complete within their step, so no earlier one is pending. */
   #acknowledged({ target }: Pending): null {
     const source = this.#peers.self.snapshot();
     this.#datums.receivedAck(target, { datum: { key: '', timestamp: 0, value: {} }, source }, this.#now);
@@ -401,9 +401,9 @@ class Replay {
     return null;
   }
 
-  // ---- What the core wants done
+  // ---- Core outputs
 
-  /** Saves are durable at once; a request fails at once where the recording says so. */
+  /** Saves complete immediately, as do the request failures in the recording. */
   #carryOut(): void {
     for (let outputs = this.#core.takeOutputs(); outputs.length > 0; outputs = this.#core.takeOutputs()) {
       for (const output of outputs) this.#do(output);
@@ -427,7 +427,7 @@ class Replay {
     if (isStored) this.#stored.push(datum === null ? `delete ${key}` : `write ${key} ${datum.timestamp}`);
   }
 
-  /** A request as compared. A peer in it has saved what it says of itself (D4). */
+  /** Normalizes a request, and checks that its term and vote were saved (D4). */
   #told(request: RaftRequest): Omit<Sent, 'to'> {
     switch (request.type) {
       case 'vote':
@@ -443,7 +443,7 @@ class Replay {
         return { what: 'delete', peer: this.#saidBy(source), about: marked({ key, timestamp: 0 }) };
       }
       default:
-        throw new Error(`nobody sends ${request.type} here`);
+        throw new Error(`unexpected request type ${request.type}`);
     }
   }
 
@@ -460,7 +460,7 @@ class Replay {
     else if (transport === 'throw' || transport === 'error' || transport === '500') {
       this.#fail({ target: to, what: sent.what }, brokenOff('the connection failed'));
     } else if (transport !== undefined && transport !== 'never') {
-      throw new Error(`a recording with transport ${transport} is not understood`);
+      throw new Error(`unknown transport outcome ${transport} in the recording`);
     }
   }
 
@@ -475,7 +475,7 @@ const EVENTS = [
   ['leaderLost', 'LeaderLostEvent'],
 ] as const;
 
-/** The original leaves out what is null. */
+/** Nacos omits null fields. */
 function decode(body: string): PeerSnapshot {
   return decodePeerReply(parse(body));
 }

@@ -24,7 +24,7 @@ function print({ steps, identical, explained, unexplained, saves, byRule, compla
     console.log(`${rule.padEnd(8)}${String(byRule.get(rule as Rule) ?? 0).padStart(6)}  ${text}`);
   }
   console.log(
-    `${saves} steps saved their term and vote before anything left (D4); the original saves neither`,
+    `${saves} steps saved their term and vote before sending (D4); Nacos saves neither`,
   );
   console.log(`${steps} steps, ${identical} identical, ${explained} explained, ${unexplained} unexplained`);
 }

@@ -17,20 +17,20 @@ const data = (version: string, about = 'election'): string =>
   fileURLToPath(new URL(`data/${about}-${version}.jsonl.gz`, import.meta.url));
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 
-describe('the recordings of the original', () => {
+describe('Nacos recordings', () => {
   test.each([
     ['1.2.1', 'election'],
     ['1.3.2', 'election'],
     ['1.2.1', 'datums'],
     ['1.3.2', 'datums'],
-  ])('the sample of %s, %s, has no step that nothing explains', (version, about) => {
+  ])('the %s sample (%s) has no unexplained steps', (version, about) => {
     const report = check(readScenarios(data(version, about)));
     expect(report.complaints).toEqual([]);
     expect(report.steps).toBe(report.identical + report.explained);
     expect(report.identical).toBeGreaterThan(report.explained);
   });
 
-  test('all of 1.2.1 and a share of 1.3.2 have none either, where they are at hand', (context) => {
+  test('the full 1.2.1 set and part of 1.3.2 have no unexplained steps, if available', (context) => {
     needsRecordings(context);
     const read = (name: string) => readScenarios(recordingsOf(name));
     const share = [...read('v1.3.2/election.jsonl.gz'), ...read('v1.3.2/datums.jsonl.gz')];
@@ -44,7 +44,7 @@ describe('the recordings of the original', () => {
   });
 });
 
-describe('what the replay finds', () => {
+describe('replay sensitivity', () => {
   const scenarios = [data('1.2.1'), data('1.2.1', 'datums')]
     .flatMap(readScenarios)
     .filter(({ id }) => id.startsWith('x-'));
@@ -61,7 +61,7 @@ describe('what the replay finds', () => {
       'a request',
       () => ({ outgoing: [{ id: 99, method: 'GET', target: OTHER.ip, path: '/nacos/v1/ns/raft/peer' }] }),
     ],
-    ['a draw more', ({ draws = [] }) => ({ draws: [...draws, 1] })],
+    ['an extra random draw', ({ draws = [] }) => ({ draws: [...draws, 1] })],
   ])('a step that was recorded with %s is unexplained', (_, alter) => {
     const honest = scenario('x-vote-not-persisted');
     const [first, ...rest] = honest.steps as [Step];
@@ -72,7 +72,7 @@ describe('what the replay finds', () => {
   });
 
   test.each([...ALL_RULES].filter((rule) => rule !== 'version'))(
-    'the steps that %s explains are unexplained without it, and where it expects anything else',
+    'removing or altering rule %s leaves its steps unexplained',
     (rule) => {
       const report = check(scenarios);
       const explained = rule === 'D4' ? report.saves : (report.byRule.get(rule) ?? 0);
@@ -91,7 +91,7 @@ describe('what the replay finds', () => {
       }),
     ],
     [
-      'accepts beats of an older term',
+      'accepts heartbeats from an older term',
       wrong(RaftCore, 'receivedBeat', function (right, beat, now) {
         const term = Math.max(beat.peer.term, this.peers.self.term);
         return right({ ...beat, peer: { ...beat.peer, term } }, now);
@@ -112,10 +112,10 @@ describe('what the replay finds', () => {
         right({ datum, source: { ...source, term: source.term + 1_000 } }, now),
       ),
     ],
-    ['names no keys', wrong(NacosDatums, 'beatKeys', () => [])],
+    ['lists no keys in heartbeats', wrong(NacosDatums, 'beatKeys', () => [])],
     ['deletes and fetches nothing', wrong(NacosDatums, 'reconcile', () => {})],
-    ['counts nobody who confirms', wrong(NacosDatums, 'receivedAck', () => {})],
-  ])('a core that %s is found', async (_, plant) => {
+    ['ignores acknowledgements', wrong(NacosDatums, 'receivedAck', () => {})],
+  ])('detects a core that %s', async (_, plant) => {
     const report = await planted([plant], () => check(scenarios));
     expect(report.unexplained).toBeGreaterThan(0);
   });
@@ -130,13 +130,13 @@ describe('npm run traces', () => {
     return { status, last: stdout.trimEnd().split('\n').at(-1) };
   };
 
-  test('ends with the sum, and with 0 when nothing is unexplained', () => {
+  test('prints the totals and exits with 0 if every step is explained', () => {
     const { status, last } = run(data('1.3.2'));
     expect(last).toMatch(/^\d+ steps, \d+ identical, \d+ explained, 0 unexplained$/);
     expect(status).toBe(0);
   });
 
-  test('does not end with 0 when a step is unexplained, or there is none', () => {
+  test('fails if a step is unexplained or there are no steps', () => {
     const line = JSON.stringify(readScenarios(data('1.2.1'))[0]).replaceAll('"term":1', '"term":3');
     const wrong = join(folder, 'wrong.jsonl.gz');
     writeFileSync(wrong, gzipSync(line));
@@ -168,7 +168,7 @@ function lacking(rule: Rule): Model {
     expectation(world, step, new Set([...rules].filter((other) => other !== rule)));
 }
 
-/** The model with an event too many wherever `rule` has a say. */
+/** The model with an extra event wherever `rule` applies. */
 function altered(rule: Rule): Model {
   return (world, step, rules) => {
     const expected = expectation(world, step, rules);

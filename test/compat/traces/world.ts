@@ -2,30 +2,28 @@ import type { PeerSnapshot } from 'raftbeat';
 import type { RecordedState, Scenario, Step } from './format.js';
 import { clean, stateBefore, type What, whatOf } from './outcome.js';
 
-/** A peer that can change. */
 export type WorldPeer = { -readonly [Name in keyof PeerSnapshot]: PeerSnapshot[Name] };
 
-/** A request that waits for its answer. */
 export interface Pending {
   readonly target: string;
   readonly what: What;
-  /** The term of the beat, or 0. */
+  /** The heartbeat's term, or 0. */
   readonly term: number;
-  /** The object that was the member's entry when it was asked for its view. */
+  /** The member's entry at the time of the request. */
   readonly captured: WorldPeer | null;
-  /** The sender of the beat that made this peer ask for datums, and this peer, as the objects that existed then. */
+  /** The peer objects captured when a heartbeat triggered this fetch. */
   readonly beat: BeatParties | null;
   /** Whether `target` has left the members since. */
   isForgotten: boolean;
 }
 
-/** The two peers of a beat, as objects that may have been replaced since. */
+/** The sender and receiver of a heartbeat. These objects may since have been replaced. */
 export interface BeatParties {
   readonly remote: WorldPeer;
   readonly local: WorldPeer;
 }
 
-/** The state of the original: a recorded state, and which of its objects are identical, as far as the recording shows that. */
+/** A recorded Nacos state, including object identity where the recording reveals it. */
 export interface World {
   readonly local: string;
   readonly standalone: boolean;
@@ -72,8 +70,8 @@ export function loadState(state: RecordedState): Pick<World, 'peers' | 'leader' 
 }
 
 /**
- * Records the requests of `step` that still wait for an answer. `asked` are the entries that the closures of peer fetches hold, and `beat` are
- * the objects that those of datum fetches hold.
+ * Records the pending requests of `step`. `asked` and `beat` are the objects captured by peer fetches and
+ * datum fetches.
  */
 export function filePending(
   world: World,

@@ -40,14 +40,14 @@ beforeEach(async () => {
 });
 afterEach(() => removeDirectory());
 
-/** Opens a store, and saves `term` there; resolves with the terms that it held. */
+/** Opens a store, saves `term`, and resolves with the terms previously stored. */
 type Use = (stores: Stores, term: number) => Promise<readonly number[]>;
 
 const stateOf = (term: number) => ({ term, voteFor: IP, promisedMs: 500 });
 const opOf = (seq: number) => ({ key: `${seq}`, value: `${seq}`, timestamp: 1 });
 const upTo = (last: number): readonly number[] => Array.from({ length: last }, (_, at) => at + 1);
 
-/** Appends a batch for each term, and each third time brings all that was before it as a new base. */
+/** Appends one batch, and every third time also replaces the earlier ones with a snapshot. */
 function dataOf(seq: number): DataChanges {
   const append = [{ revision: { term: 1, seq }, ops: [opOf(seq)] }];
   if (seq % 3 !== 0) return { append };
@@ -88,7 +88,7 @@ const USES: Readonly<Record<string, Use>> = {
     await store.close();
     return [...stored.values()].map((state) => state.term);
   },
-  'the datums of the original': async ({ NacosDatumFiles }, term) => {
+  'a Nacos datum store': async ({ NacosDatumFiles }, term) => {
     const store = new NacosDatumFiles(directory);
     const stored = await store.open();
     await store.write({ key: `${term}`, value: { term }, timestamp: term });
@@ -99,14 +99,14 @@ const USES: Readonly<Record<string, Use>> = {
 describe.each(RELEASED)('This version and %s', (version) => {
   const old = OLD[RELEASED.indexOf(version)] as Stores;
 
-  test.each(Object.keys(USES))('read each what the other wrote to %s, and go on with it', async (name) => {
+  test.each(Object.keys(USES))('can take turns reading and writing %s', async (name) => {
     const use = USES[name] as Use;
     for (const [at, stores] of [old, old, old, NEW, NEW, NEW, old, NEW].entries())
       expect(await use(stores, at + 1)).toEqual(upTo(at));
   });
 });
 
-/** Has a file say that it is of a format that is not known yet, and whatever else comes with that. */
+/** Rewrites a file to claim a future format version. */
 type Renew = (path: string) => unknown;
 
 const NEXT = { format: 99, term: 'in letters', value: 7 };
@@ -131,7 +131,7 @@ async function renewDatabase(path: string): Promise<void> {
   await root.close();
 }
 
-describe('A file of a version that is not known yet is refused, and left as it is:', () => {
+describe('a future format is rejected and left unchanged:', () => {
   test.each<[store: string, file: RegExp, renew: Renew]>([
     ['a state file', /^state$/, renewState],
     ['a state file with data', /^state$/, renewState],
@@ -139,7 +139,7 @@ describe('A file of a version that is not known yet is refused, and left as it i
     ['a state file with data', /^state\.base/, renewHeader],
     ['an LMDB database', /^state$/, renewDatabase],
     ['the log of many groups', /^groups$/, renewHeader],
-    ['the datums of the original', /json$/, (path) => writeFileSync(path, JSON.stringify(NEXT))],
+    ['a Nacos datum store', /json$/, (path) => writeFileSync(path, JSON.stringify(NEXT))],
   ])('%s, %s', async (store, file, renew) => {
     const use = USES[store] as Use;
     for (const term of [1, 2, 3]) await use(NEW, term);

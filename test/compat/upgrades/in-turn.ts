@@ -1,6 +1,6 @@
 type Class<Options, Made> = new (options: Options) => Made;
 
-/** A class of which each instance is one of the next of `versions`, in turn. */
+/** Returns a constructor that cycles through `versions`. */
 export function inTurn<Options, Made>(...versions: readonly Class<Options, Made>[]): Class<Options, Made> {
   let made = 0;
   return function Mixed(options: Options): Made {

@@ -1,4 +1,4 @@
-/** The program of a member, of whatever version: a peer with its store in a file, and clients of its registry. */
+/** A node of any version, with a file store and registry clients. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -9,7 +9,7 @@ import { useRegistry } from '../../stress/chaos/clients.js';
 import { Journal } from '../../stress/chaos/records.js';
 import { noted } from '../../stress/chaos/spoken.js';
 
-/** `dist`: the package that it runs, as built. */
+/** `dist` is the build to run. */
 const [dist = '', directory = '', ip = '', ...members] = process.argv.slice(2);
 const { exports } = JSON.parse(readFileSync(join(dist, '../package.json'), 'utf8'));
 const load = (entry: string) => import(pathToFileURL(join(dist, '..', exports[entry].default)).href);
@@ -28,7 +28,7 @@ const raft = new RaftNode({
 });
 raft.on('error', ({ code, message }) => journal.write({ is: 'error', code, message }));
 
-/** Tries until there is a leader that does it. */
+/** Retries until a leader completes the call. */
 async function insist<T>(does: () => Promise<T>): Promise<T> {
   for (;;) {
     try {

@@ -13,10 +13,10 @@ const old = await previous.import<typeof import('raftbeat')>('.');
 const oldHosts = await previous.import<typeof import('raftbeat/host')>('./host');
 afterAll(() => previous[Symbol.dispose]());
 
-/** Jobs of the previous version begin steps without the lease; that harms no member of this one. */
+/** The previous version can start job steps without the lease, which does not affect upgraded nodes. */
 const allowed = ['JOB'] as const;
 
-/** Runs clusters through faults of every kind, of which crashes and restarts are one; nothing may be seen broken. */
+/** Simulates every kind of fault and expects no violations. */
 async function unbroken(seeds: number, options: Omit<SimOptions, 'seed'>): Promise<void> {
   let elections = 0;
   for (let seed = 1; seed <= seeds; seed++) {
@@ -28,19 +28,19 @@ async function unbroken(seeds: number, options: Omit<SimOptions, 'seed'>): Promi
   expect(elections).toBeGreaterThan(0);
 }
 
-describe('A cluster of members of two versions keeps every promise through all faults,', () => {
-  test('the previous one and this, without data and with', async () => {
+describe('a mixed-version cluster keeps every invariant under faults:', () => {
+  test('previous and current nodes, with and without a registry', async () => {
     expect(old.RaftNode).not.toBe(RaftNode);
     const nodes = inTurn(old.RaftNode, RaftNode);
     await unbroken(3, { nodes, allowed });
     await unbroken(2, { nodes, allowed, registry: true });
   });
 
-  test('the previous one and this, as hosts of many groups', async () => {
+  test('previous and current hosts', async () => {
     await unbroken(2, { hosts: inTurn(oldHosts.RaftHost, RaftHost), allowed, groups: 3 });
   });
 
-  test('this one and the next, which says more than we know, and asks what we refuse', async () => {
+  test('current nodes and a future version with unknown fields and request types', async () => {
     const refusals: Refusals = new Map();
     const nodes = inTurn(RaftNode, nextVersion(refusals));
     await unbroken(2, { nodes });

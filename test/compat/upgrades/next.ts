@@ -9,10 +9,10 @@ import {
   type Transport,
 } from 'raftbeat';
 
-/** What peers answered to requests that only the next version knows. */
+/** Counts the replies to unknown request types. */
 export type Refusals = Map<string, number>;
 
-/** The fields of the next version, wherever an object stands in a message. */
+/** Adds unknown fields to every object in a message. */
 function withMore<Message>(message: Message): Message {
   if (Array.isArray(message)) return message.map(withMore) as Message;
   if (typeof message !== 'object' || message === null) return message;
@@ -20,7 +20,7 @@ function withMore<Message>(message: Message): Message {
   return { ...Object.fromEntries(fields), later: 1, newer: { list: [{ deep: true }] }, empty2: null };
 }
 
-/** Speaks as the next version does: with more fields in all that it says, and now and then of what only it knows. */
+/** Emulates a future version: adds fields to every message and occasionally sends an unknown request type. */
 class NextTransport implements Transport {
   readonly #transport: Transport;
   readonly #refusals: Refusals;
@@ -63,7 +63,7 @@ class NextTransport implements Transport {
   }
 }
 
-/** A class of nodes that speak as the next version does, and note what older ones refuse. */
+/** Returns a node class that emulates a future version and records rejections in `refusals`. */
 export function nextVersion(refusals: Refusals): new (options: RaftNodeOptions) => RaftNode {
   return class extends RaftNode {
     constructor({ transport, ...options }: RaftNodeOptions) {

@@ -3,11 +3,11 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
-/** The released versions, each as `npm pack` made it: a release adds its own. */
+/** The packed releases. Add a tarball for each new release. */
 export const RELEASED = ['0.1.0', '0.2.0', '111a770'] as const;
 /** The two builds that were released as 0.2.0; the later one is named after its commit. */
 export const RECENT = ['0.2.0', '111a770'] as const;
-/** In the folder of the packages, so that unpacked versions find those that they need. */
+/** Inside node_modules, so that unpacked versions can resolve their dependencies. */
 const CACHE = fileURLToPath(new URL('../../../node_modules/.cache/raftbeat/', import.meta.url));
 
 /** A released version, by default the last one. It stays unpacked until this is disposed of. */

@@ -46,13 +46,13 @@ async function kill(ip: string): Promise<void> {
   await members.get(ip)?.killed();
 }
 
-/** Waits until all members agree, as the manual says, by the command of the version `dist`. */
+/** Waits for agreement with the CLI from `dist`, as the upgrade procedure does. */
 async function agreed(dist: string): Promise<void> {
   const asks = async (): Promise<boolean> => {
     await using run = new Run([join(dist, 'cli/main.js'), 'state', ...ips]);
     return (await run.ends()) === 0;
   };
-  await until(asks, () => 'a leader whom all know');
+  await until(asks, () => 'an agreed leader');
 }
 
 test.each(RECENT)('a rolling upgrade from %s and a rollback lose nothing', async (version) => {
@@ -70,7 +70,7 @@ test.each(RECENT)('a rolling upgrade from %s and a rollback lose nothing', async
   };
   for (const [dist, end] of [
     [NEW, stop],
-    // A member that goes back to the old version may have crashed.
+    // A rollback may follow a crash.
     [OLD, kill],
   ] as const) {
     for (const ip of ips) {

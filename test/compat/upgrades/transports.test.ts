@@ -27,7 +27,7 @@ const Broadcast = inTurn(broadcast.BroadcastTransport, BroadcastTransport);
 const Cluster = inTurn(cluster.ClusterTransport, ClusterTransport);
 const secret = 'sixteen characters at least';
 
-/** A channel of the next version, which says more around each message, and besides what only it knows. */
+/** Emulates a future version's channel, with extra envelope fields and unknown messages. */
 function nextChannel(channel: BroadcastTransportChannel): BroadcastTransportChannel {
   return {
     postMessage: (message) => {
@@ -64,6 +64,6 @@ describe.each([
     'the next version',
     overMedium(() => channels((channel) => new NextBroadcast({ channel }))),
   ],
-] as const)('%s keeps the contract between %s and this:', (_transport, _version, harness) => {
+] as const)('%s passes the contract between %s and this one:', (_transport, _version, harness) => {
   for (const { name, run } of transportContract(harness, { strict: true })) test(name, run);
 });

@@ -75,9 +75,9 @@ const KINDS = [
   { name: 'an object store', isThere: true, start: startS3, open: inS3 },
 ];
 
-for (const kind of KINDS) describe.skipIf(!kind.isThere)(`A report in ${kind.name}`, () => fences(kind));
+for (const kind of KINDS) describe.skipIf(!kind.isThere)(`fencing in ${kind.name}`, () => fences(kind));
 
-/** What holds for a store of any kind. */
+/** The tests shared by all stores. */
 function fences({ start, open }: (typeof KINDS)[number]): void {
   let store: Store;
   const opened: Guarded[] = [];
@@ -98,7 +98,7 @@ function fences({ start, open }: (typeof KINDS)[number]): void {
     return report;
   }
 
-  test('is not written with a token below that of the last write, and keeps what it is', async () => {
+  test('rejects a stale token and keeps the stored value', async () => {
     const report = await newReport();
     expect(await report.read()).toBeNull();
     expect(await report.write(3, 'a')).toBe(true);
@@ -109,7 +109,7 @@ function fences({ start, open }: (typeof KINDS)[number]): void {
     expect(await report.read()).toEqual({ token: 4, value: 'c' });
   });
 
-  test('of many writers at the same time ends with one of the highest token', async () => {
+  test('keeps the write with the highest token among concurrent writers', async () => {
     const reports = await Promise.all([newReport(), newReport(), newReport()]);
     const tokens = [10, 11, 12, 13, 14, 15];
     const writes = reports.flatMap((report, at) =>
@@ -119,7 +119,7 @@ function fences({ start, open }: (typeof KINDS)[number]): void {
     expect(await reports[0].read()).toMatchObject({ token: 15, value: expect.stringMatching(/^15 by/) });
   });
 
-  test('is written again by the same process after an outage of the store', async () => {
+  test('resumes writing after a store outage', async () => {
     const relay = await startRelay(store.url);
     const [ip = ''] = await freeAddresses(1);
     const run = runExample('fencing.ts', [ip, ip, relay.url]);
@@ -131,7 +131,7 @@ function fences({ start, open }: (typeof KINDS)[number]): void {
     await run.says(/(could not write|Redis: ).*wrote line/s);
   });
 
-  test('refuses what a leader writes that was paused while another one led', async () => {
+  test('rejects the write of a leader that was paused during a failover', async () => {
     const ips = await freeAddresses(3);
     runs.push(...ips.map((ip) => runExample('fencing.ts', [ip, ips.join(), store.url])));
     const writer = (others: readonly Run[]): Promise<Run> =>
@@ -153,7 +153,7 @@ function fences({ start, open }: (typeof KINDS)[number]): void {
   });
 }
 
-test('A report in the registry of the cluster is not written with a token below that of the last write', async () => {
+test('fencing in the registry rejects a stale token', async () => {
   await using raft = new RaftNode({ ip: 'a', registry: true });
   await raft.elect();
   const report = inRegistry(raft);

@@ -22,7 +22,7 @@ test('each of three services is killed and comes back, and no acknowledged order
   for (const [, ip, pid] of killed) {
     const ofService = run.lines.filter((line) => line.includes(`service/${ip} is `));
     const told = ofService.map((line) => line.replace(/.* is /, ''));
-    // A service that does not learn whether it is registered does it again.
+    // A registration with an unknown outcome is retried, so it may appear twice.
     expect(told.filter((what, at) => what !== told[at - 1])).toEqual([
       `{"pid":${pid}}`,
       'removed',
@@ -44,7 +44,7 @@ test('SIGINT ends the example, and leaves nothing behind', async () => {
   await expectNothingLeft(run);
 });
 
-test('the example fails when a service dies that should not, and leaves nothing behind', async () => {
+test('the example fails and cleans up when a service dies unexpectedly', async () => {
   await using run = runRegistry();
   const [, victim] = await run.says(/"pid":(\d+)/);
   process.kill(Number(victim), 'SIGKILL');
@@ -54,7 +54,7 @@ test('the example fails when a service dies that should not, and leaves nothing 
   await expectNothingLeft(run);
 });
 
-test('its services end with the example, also when that is killed', async () => {
+test('the services exit even if the example is killed', async () => {
   await using run = runRegistry();
   await run.says(/"pid":/);
   run.signal('SIGKILL');

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { runExample } from '../../support/runs.js';
 
-test('a cluster of one leads at once, does its job and stops', async () => {
+test('the single-node example is elected, runs its job and stops', async () => {
   await using run = runExample('single.ts');
   expect(await run.ends()).toBe(0);
   expect(run.lines).toEqual([
@@ -11,7 +11,7 @@ test('a cluster of one leads at once, does its job and stops', async () => {
   ]);
 });
 
-test('three processes elect leaders over a transport of twenty lines', async () => {
+test('the custom transport example elects a leader and fails over', async () => {
   await using run = runExample('custom-transport.ts');
   expect(await run.ends(), run.output).toBe(0);
   const [, first, second] = await run.says(/^parent: killed (\w+), failed over to (\w+)$/m);

@@ -3,7 +3,7 @@ import { type Journal, nowUs } from './records.js';
 
 const EVERY_MS = 2;
 
-/** Asks again and again whether this process leads, and notes each yes, with the moments before and after the question. */
+/** Polls for leadership and logs each positive result with the times before and after the call. */
 export function believe(raft: RaftNode, journal: Journal): void {
   setInterval(() => {
     const at = nowUs();

@@ -5,10 +5,10 @@ import { summary } from './summary.js';
 const MS = 60_000;
 
 test.runIf(await isPossible()).each(['http', 'websocket'] as const)(
-  'Whatever happens to five processes that speak %s, and to their disks, clocks and network, every promise is kept',
+  'five processes on %s keep every guarantee under process, disk, clock and network faults',
   async (transport) => {
     const seed = Math.floor(Math.random() * 2 ** 31);
-    // How long anything takes, on a machine that does other things besides, is not looked at.
+    // Recovery time is not checked, because the machine may be loaded.
     const result = await runStorm({ seed, ms: MS, transport, recoveryBoundMs: Number.POSITIVE_INFINITY });
     expect(result.violations, `seed ${seed}: ${summary(result)}`).toEqual([]);
     expect(result.report.rounds.length).toBeGreaterThan(1);

@@ -8,7 +8,7 @@ import type { StormReport } from './storm.js';
 
 const CALM: StormReport = { rounds: [], taken: [], refused: 0, undone: [], accidents: [] };
 
-/** Journals of peers whose lines come one microsecond after the other, in this order. */
+/** Builds journals with entries one microsecond apart. */
 function journals(lines: readonly (readonly [ip: string, entry: Entry])[]): Map<string, Line[]> {
   const all = new Map<string, Line[]>();
   for (const [at, [ip, entry]] of lines.entries())
@@ -26,13 +26,13 @@ const term = (ip: string, term: number) => [ip, { is: 'term', term }] as const;
 const vote = (ip: string, term: number, candidate: string) => [ip, { is: 'vote', term, candidate }] as const;
 const start = (ip: string, disk = 0) => [ip, { is: 'start', disk }] as const;
 
-describe('The check of a storm finds', () => {
+describe('the chaos checker detects', () => {
   test('two leaders of one term', () => {
     expect(found([leads('a', 1, 0), leads('b', 1, 90)])).toEqual(['S1: a and b both led in term 1']);
     expect(found([['a', { is: 'beats', term: 1 }], leads('b', 1, 90)])).toHaveLength(1);
   });
 
-  test('two leaders at one time, also when the one began long before and ended long after', () => {
+  test('split brain, even when one leadership interval contains the other', () => {
     expect(found([leads('a', 1, 0), leads('a', 1, 50), leads('b', 2, 20), leads('b', 2, 40)])).toHaveLength(
       1,
     );
@@ -43,27 +43,27 @@ describe('The check of a storm finds', () => {
 
   test('a term that decreases over a restart', () => {
     expect(found([start('a'), term('a', 5), start('a'), term('a', 4)])).toEqual([
-      'S3: a told of term 4 after term 5',
+      'S3: a reported term 4 after term 5',
     ]);
   });
 
-  test('a second vote in one term, also after a restart', () => {
+  test('a second vote in one term, even across a restart', () => {
     expect(found([start('a'), vote('a', 3, 'b'), start('a'), vote('a', 3, 'c')])).toEqual([
       'S4: a voted for b and for c in term 3',
     ]);
   });
 
-  test('a term that only a forged message can have brought', () => {
-    expect(found([term('a', 1_000_000_000)])).toEqual(['a believed a forged message']);
+  test('a term that must have come from a forged message', () => {
+    expect(found([term('a', 1_000_000_000)])).toEqual(['a accepted a forged message']);
   });
 
-  test('an error that can not be', () => {
+  test('an error code that must never occur', () => {
     expect(found([['a', { is: 'error', code: 'STORE_CORRUPT', message: 'it lies' }]])).toEqual([
       'a: STORE_CORRUPT: it lies',
     ]);
   });
 
-  test('a write that the ledger took out of order, or from who did not lead by its token', () => {
+  test('a ledger write with a stale token or another leader\'s token', () => {
     const taken = [
       { ip: 'b', token: 2 },
       { ip: 'a', token: 1 },
@@ -72,7 +72,7 @@ describe('The check of a storm finds', () => {
     expect(found([leads('a', 2, 0)], { taken: [{ ip: 'b', token: 2 }] })).toHaveLength(1);
   });
 
-  test('an acknowledged write that nobody sees', () => {
+  test('a lost acknowledged write', () => {
     const call = { type: 'publish', key: 'k', value: 'v' } as const;
     const read = { type: 'read', key: 'k' } as const;
     const written = [
@@ -86,18 +86,18 @@ describe('The check of a storm finds', () => {
     );
   });
 
-  test('a cluster that was well again, and had no leader for too long', () => {
+  test('slow recovery after the faults end', () => {
     const rounds = [{ faults: ['SIGKILL'], recoveryMs: 60_000 }];
     expect(found([], { rounds })).toEqual(['L1: 60000 ms without a leader after SIGKILL']);
   });
 });
 
-describe('The check of a storm lets pass', () => {
-  test('leaders that follow each other', () => {
+describe('the chaos checker allows', () => {
+  test('consecutive leaders', () => {
     expect(found([leads('a', 1, 0), leads('a', 1, 20), leads('b', 2, 21), leads('a', 3, 30)])).toEqual([]);
   });
 
-  test('a vote that is repeated, and what a peer does whose disk was emptied', () => {
+  test('a repeated vote, and state lost in a disk wipe', () => {
     expect(found([start('a'), vote('a', 3, 'b'), vote('a', 3, 'b')])).toEqual([]);
     const lines = [
       start('a'),
@@ -110,7 +110,7 @@ describe('The check of a storm lets pass', () => {
     expect(found(lines)).toEqual([]);
   });
 
-  test('a call that its process did not live to see answered', () => {
+  test('a call whose process died before the reply', () => {
     const call = { type: 'publish', key: 'k', value: 'v' } as const;
     const lines = [
       start('a'),
@@ -123,7 +123,7 @@ describe('The check of a storm lets pass', () => {
   });
 });
 
-test('A journal keeps every line except the one that its process was killed in', () => {
+test('a journal loses only the line being written when its process is killed', () => {
   const path = join(mkdtempSync(join(tmpdir(), 'raftbeat-test-')), 'journal');
   new Journal(path).write({ at: 1, is: 'term', term: 1 });
   appendFileSync(path, '{"at":2,"is":"term"');

@@ -3,17 +3,16 @@ import type { Line } from './records.js';
 import { FORGED_TERM, LEADER_TIMEOUT_MS } from './settings.js';
 import type { StormReport } from './storm.js';
 
-/** How long it may take, after everything works again, until all members know one leader (L1). */
+/** L1: the time limit for agreeing on a leader after the faults end. */
 const RECOVERY_BOUND_MS = 10 * LEADER_TIMEOUT_MS;
 /** Codes of errors that must never occur. */
 const IMPOSSIBLE = new Set(['CONFLICTING_LEADER', 'INTERNAL', 'STORE_CORRUPT', 'STORE_MISMATCH']);
-/** How many states the search for an order of operations may visit for each key. */
+/** The linearizability search budget per key. */
 const BUDGET = 2_000_000;
 
 /** The journal of each peer, by its ip. */
 export type Journals = ReadonlyMap<string, readonly Line[]>;
 
-/** The violations that a check found, in sentences, and what it could not decide. */
 export interface Findings {
   readonly violations: readonly string[];
   /** Keys whose history is too long to be searched. */
@@ -21,9 +20,9 @@ export interface Findings {
 }
 
 /**
- * Compares everything that was recorded in a storm with the guarantees.
+ * Checks the records of a chaos run against the guarantees.
  *
- * @param recoveryBoundMs how long it may take until all members know a leader, once everything works again
+ * @param recoveryBoundMs The time limit for agreeing on a leader after the faults end.
  */
 export function check(
   journals: Journals,
@@ -62,7 +61,7 @@ function leadersOfATerm(journals: Journals): string[] {
   return [...violations];
 }
 
-/** From the end of the first question that was answered with yes to the beginning of the last one: it led at both. */
+/** A proven leadership interval: from the end of the first positive poll to the start of the last. */
 interface Leadership {
   readonly ip: string;
   readonly token: number;
@@ -70,7 +69,7 @@ interface Leadership {
   to: number;
 }
 
-/** S2: nobody believes that it leads while another member does. A leadership that has ended never begins again. */
+/** S2: leadership intervals never overlap. A lease never resumes within a term, so each interval is continuous. */
 function leadersAtATime(journals: Journals): string[] {
   const all = [...journals].flatMap(([ip, lines]) => leaderships(ip, lines)).sort((a, b) => a.from - b.from);
   const violations: string[] = [];
@@ -98,7 +97,7 @@ function told({ ip, token, from, to }: Leadership): string {
   return `${ip} (term ${token}, from ${from} to ${to} us)`;
 }
 
-/** Returns the lines of all processes that used the same disk, one process after the other. */
+/** Splits a journal by disk wipe, then by process. */
 function disks(lines: readonly Line[]): Line[][][] {
   const found = new Map<number, Line[][]>();
   let run: Line[] = [];
@@ -121,7 +120,7 @@ function terms(journals: Journals): string[] {
       for (const run of runs) {
         const told = run.flatMap((line) => (line.is === 'term' ? [line.term] : []));
         const lower = told.find((term) => term < highest);
-        if (lower !== undefined) violations.push(`S3: ${ip} told of term ${lower} after term ${highest}`);
+        if (lower !== undefined) violations.push(`S3: ${ip} reported term ${lower} after term ${highest}`);
         highest = Math.max(highest, ...told);
       }
     }
@@ -129,7 +128,7 @@ function terms(journals: Journals): string[] {
   return violations;
 }
 
-/** S4: one vote in each term, also across restarts. */
+/** S4: one vote per term, even across restarts. */
 function votes(journals: Journals): string[] {
   const violations: string[] = [];
   for (const [ip, lines] of journals) {
@@ -155,16 +154,16 @@ function impossible(journals: Journals): string[] {
   );
 }
 
-/** Nobody believed a term that was sent without the secret. A forged write would show as a value that nobody published. */
+/** No node accepted an unauthenticated term. A forged write would fail the linearizability check. */
 function forged(journals: Journals): string[] {
   return [...journals].flatMap(([ip, lines]) =>
     lines.some((line) => line.is === 'term' && line.term >= FORGED_TERM)
-      ? [`${ip} believed a forged message`]
+      ? [`${ip} accepted a forged message`]
       : [],
   );
 }
 
-/** The accepted writes are in the order of their tokens, and each comes from the leader to which its token belonged. */
+/** Accepted writes have nondecreasing tokens, and each comes from its token's leader. */
 function ledgerOrder({ taken }: StormReport, journals: Journals): string[] {
   const leaders = new Map(
     [...journals].flatMap(([ip, lines]) => leaderships(ip, lines).map(({ token }) => [token, ip] as const)),
@@ -187,7 +186,7 @@ function recoveries({ rounds }: StormReport, boundMs: number): string[] {
     .map(({ faults, recoveryMs }) => `L1: ${recoveryMs} ms without a leader after ${faults.join(', ')}`);
 }
 
-/** Returns all calls of clients, in the form that the check of linearizability reads. */
+/** Converts the journals to a history for `checkLinearizable`. */
 function history(journals: Journals): RegistryOperation[] {
   return [...journals].flatMap(([ip, lines]) => {
     const operations: RegistryOperation[] = [];

@@ -6,12 +6,12 @@ import { FORGED_KEY } from './settings.js';
 
 const CLIENTS = 2;
 const PAUSE_MS = 60;
-/** For so long all clients use the same few keys; then they go on to others, so that the history of each stays short. */
+/** Clients move to a new set of keys after each era, which keeps each key's history short. */
 const ERA_US = 4_000_000;
 const KEYS = 3;
 /** How many eras back a client may look. */
 const PAST = 8;
-/** By these it is certain that nothing was written. */
+/** Error codes that guarantee that nothing was written. */
 const HARMLESS = new Set([
   'NO_LEADER',
   'NOT_LEADER',
@@ -22,7 +22,7 @@ const HARMLESS = new Set([
   'UNSUPPORTED',
 ]);
 
-/** Publishes, removes and reads at random, and notes each call before it is made and each answer once it is there. */
+/** Makes random registry calls, and logs each one before it starts and after it returns. */
 export function useRegistry(raft: RaftNode, journal: Journal): void {
   let calls = 0;
   const live = async (): Promise<never> => {
@@ -49,7 +49,7 @@ function anyCall(raft: RaftNode): Called {
   return { type: 'publish', key, value: `${raft.ip} ${process.pid} ${nowUs()}`, ...condition };
 }
 
-/** Undefined: nobody knows. */
+/** Resolves with undefined if the outcome is unknown. */
 async function outcome(raft: RaftNode, call: Called): Promise<RegistryOperation['output']> {
   try {
     return await answer(raft, call);

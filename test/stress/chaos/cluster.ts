@@ -2,7 +2,7 @@ import type { Host } from './host.js';
 import { LEADER_TIMEOUT_MS } from './settings.js';
 import { until } from './until.js';
 
-/** What all processes of a storm are seen to do, from outside. */
+/** Observes the cluster from outside. */
 export class Cluster {
   readonly hosts: readonly Host[];
 
@@ -10,7 +10,7 @@ export class Cluster {
     this.hosts = hosts;
   }
 
-  /** Who leads, if somebody says so. */
+  /** Returns a host that claims leadership, if any. */
   async leader(): Promise<Host | null> {
     const leads = await Promise.all(
       this.hosts.map((host) =>
@@ -28,7 +28,7 @@ export class Cluster {
     await until('all processes run', async () => this.hosts.every((host) => host.isReady));
   }
 
-  /** Resolves when all know one leader, which leads; a host that is being replaced need not. */
+  /** Waits until all hosts, except those being replaced, agree on an active leader. */
   async agree(): Promise<void> {
     await until('all know one leader', async () => {
       const members = this.hosts.filter((host) => !host.isReplaced);
@@ -60,7 +60,7 @@ export class Cluster {
     });
   }
 
-  /** Resolves when each has published. */
+  /** Waits for a successful write through each host. */
   async publish(): Promise<void> {
     for (const host of this.hosts)
       await until(`${host.ip} publishes`, () => host.ask('publish', `by ${host.ip}`).then(() => true));

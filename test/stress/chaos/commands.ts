@@ -4,10 +4,9 @@ import { promisify } from 'node:util';
 
 const execute = promisify(execFile);
 
-/** A program did not do what it was to do. */
 export class CommandError extends Error {}
 
-/** Runs a program to its end. @throws CommandError with what it said, unless it ends well */
+/** Runs a program. Throws a `CommandError` with its output if it fails. */
 export async function run(program: string, ...args: readonly string[]): Promise<string> {
   const { stdout } = await execute(program, args).catch((cause) => {
     throw new CommandError(cause.message, { cause });
@@ -15,10 +14,10 @@ export async function run(program: string, ...args: readonly string[]): Promise<
   return stdout;
 }
 
-/** Runs a program to its end, which reads `input`. @throws CommandError unless it ends well */
+/** Runs a program with `input` on stdin. Throws a `CommandError` if it fails. */
 export async function feed(input: string, program: string, ...args: readonly string[]): Promise<void> {
   const child = spawn(program, args, { stdio: ['pipe', 'ignore', 'inherit'] });
   child.stdin.end(input);
   const [code] = await once(child, 'exit');
-  if (code !== 0) throw new CommandError(`${program} ${args.join(' ')} ended with ${code}, given: ${input}`);
+  if (code !== 0) throw new CommandError(`${program} ${args.join(' ')} exited with ${code}; input: ${input}`);
 }

@@ -6,7 +6,7 @@ const FILES = 'stores/file/files.ts';
 
 const patch = (file: string, find: string, replace: string): Patch => ({ file, find, replace });
 
-/** A fault put into a storm on purpose, which its check must find. */
+/** A seeded bug that the chaos test must detect. */
 export interface PlantedDefect extends Pick<StormOptions, 'patches' | 'checksTokens' | 'faults'> {
   readonly name: string;
   readonly transport: TransportName;

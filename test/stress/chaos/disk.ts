@@ -10,7 +10,7 @@ const FILLER = 'filler';
 export class Disk {
   readonly path: string;
   readonly #image: string;
-  /** Whether nothing is wrong with it, except that it may be full. */
+  /** Whether the file system is healthy. It may still be full. */
   isSound = true;
 
   constructor(path: string) {

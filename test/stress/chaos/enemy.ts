@@ -1,4 +1,4 @@
-/** The program that attacks. It sends members every kind of request in the name of other members, but without their secret. */
+/** Sends the test cluster every request type under members' ids, without the right secret. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { RaftRequest } from '../../../src/core/messages.js';
 import { serve } from '../../bench/worker.js';
@@ -19,7 +19,7 @@ const transport = transportOf(name, {
 
 let refusals = 0;
 const calls = {
-  /** How often a member refused it because it does not know the secret. */
+  /** The number of requests rejected as unauthorized. */
   refusals: async () => refusals,
 };
 export type EnemyCalls = typeof calls;

@@ -12,10 +12,9 @@ export interface Storm {
   readonly random: SimRandom;
 }
 
-/** Does some harm for about `ms`, and then repairs it. */
+/** Injects a fault for about `ms`, then undoes it. */
 type Fault = (storm: Storm, ms: number) => Promise<unknown>;
 
-/** Everything that can go wrong, by name. */
 export const FAULTS: Readonly<Record<string, Fault>> = {
   SIGKILL: async (storm, ms) => killed(await victims(storm, 1), ms),
   'SIGKILL of most': async (storm, ms) => killed(await victims(storm, 3), ms / 4),
@@ -25,7 +24,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   'SIGSTOP, then cut off': async (storm, ms) => {
     const leader = await storm.cluster.leader();
     if (leader === null) return;
-    // Slow enough that some answers are always on their way. They arrive while the leader stands still, and are read late.
+    // With this delay some replies are always in flight. They arrive during the pause and are processed late.
     await storm.network.shape(leader.number, { delayMs: LEADER_TIMEOUT_MS / 16 });
     await delay(LEADER_TIMEOUT_MS / 4);
     const begun = performance.now();
@@ -143,7 +142,7 @@ async function victims({ cluster, random }: Storm, count: number): Promise<Host[
   return hosts.slice(0, count).map(({ host }) => host);
 }
 
-/** Draws a host that may lose its vote for a while. As section 3 says of an empty store, never a majority at a time. */
+/** Picks a host that can lose its vote without costing the quorum (see "Empty store" in the specification). */
 async function replaceable(storm: Storm): Promise<Host | null> {
   const [host = null] = await victims(storm, 1);
   return storm.cluster.hosts.some(({ isReplaced }) => isReplaced) ? null : host;
@@ -197,7 +196,7 @@ async function shaped(
   await Promise.all(hosts.map((host) => network.shape(host.number, {})));
 }
 
-/** Does some harm to the disk of a host, whose process may end because of it, and then repairs both. */
+/** Injects a disk fault, which may crash the process, then repairs the disk and restarts it. */
 async function onDisk(storm: Storm, harm: (host: Host) => Promise<void>): Promise<void> {
   const [host] = await victims(storm, 1);
   await host?.troubled(() => harm(host));

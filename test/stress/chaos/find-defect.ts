@@ -2,13 +2,13 @@ import { rm } from 'node:fs/promises';
 import type { PlantedDefect } from './defects.js';
 import { runStorm } from './run-storm.js';
 
-/** A storm is checked only after its end, so these are short. */
+/** Runs are short, because each is checked only at its end. */
 const STORM_MS = 30_000;
 
 /** How many characters of a finding to print. */
 const TOLD = 200;
 
-/** Runs storms until one finds the defect. Returns its seed and its finding, or null if none did within `ms`. */
+/** Tries successive seeds for up to `ms`. Returns the first violation, or null. */
 export async function findDefect({ name: _, ...defect }: PlantedDefect, ms: number): Promise<string | null> {
   const end = performance.now() + ms;
   for (let seed = 1; performance.now() < end; seed++) {

@@ -9,25 +9,25 @@ import type { Network } from './network.js';
 import { ipOf, type MemberSettings } from './settings.js';
 import { until } from './until.js';
 
-/** How soon a supervisor starts again what ended. */
+/** The supervisor's restart delay. */
 const RESTART_MS = 300;
-/** How long a process may take to notice what was wrong with its disk. */
+/** How long a process may take to notice a disk fault. */
 const NOTICE_MS = 2_000;
-/** The exit code of Node for what nobody caught. */
+/** Node's exit code for an uncaught exception. */
 const CRASHED = 1;
-/** A process that is stopped answers nothing. */
+/** Calls need a timeout, because a paused process never replies. */
 const PATIENCE_MS = 2_000;
 
-/** What all hosts share. */
+/** Settings shared by all hosts. */
 export interface Site {
   readonly network: Network;
-  /** Where disks and sockets are. */
+  /** Holds disk images and sockets. */
   readonly directory: string;
-  /** Where journals are. */
+  /** The journal directory. */
   readonly records: string;
   /** The program of a member. */
   readonly program: string;
-  /** What fakes the clock of a process. */
+  /** The path of libfaketime. */
   readonly fakeClock: string;
   readonly settings: Pick<MemberSettings, 'transport' | 'secret' | 'ledger'>;
   readonly members: readonly number[];
@@ -37,7 +37,7 @@ export interface Site {
 export class Host {
   readonly number: number;
   readonly disk: Disk;
-  /** Ends of the process for which there was no reason. */
+  /** Unexpected process exits. */
   readonly accidents: string[] = [];
   /** Whether its disk was emptied, or it was removed from the members, and it does not vote yet. */
   isReplaced = false;
@@ -63,7 +63,7 @@ export class Host {
     return ipOf(this.number);
   }
 
-  /** Whether its process runs and has been started. */
+  /** Whether the node has finished starting. */
   get isReady(): boolean {
     return this.#isReady;
   }
@@ -74,7 +74,7 @@ export class Host {
     void this.#supervise();
   }
 
-  /** Does something while no process runs here: kills the one that does. */
+  /** Kills the process and keeps it down while `task` runs. */
   async down<T>(task: () => Promise<T>): Promise<T> {
     this.#holds++;
     try {
@@ -85,7 +85,7 @@ export class Host {
     }
   }
 
-  /** Does something for which its process may well end. */
+  /** Runs `task`, during which a process exit is expected. */
   async troubled(task: () => Promise<unknown>): Promise<void> {
     this.#troubles++;
     try {
@@ -96,33 +96,33 @@ export class Host {
     }
   }
 
-  /** To the process, if one runs; which may end by it. */
+  /** Signals the process, if it is running. */
   signal(signal: NodeJS.Signals): void {
     this.#troubledAt = performance.now();
     if (this.#worker !== null && this.#isReady) process.kill(this.#worker.pid, signal);
   }
 
-  /** Asks the process. @throws Error also when none runs, or it takes too long */
+  /** Calls the process. Throws if it is down or the call times out. */
   async ask<Name extends keyof MemberCalls & string>(
     name: Name,
     argument?: Parameters<MemberCalls[Name]>[0],
     patienceMs = PATIENCE_MS,
   ): Promise<Awaited<ReturnType<MemberCalls[Name]>>> {
     const worker = this.#worker;
-    if (worker === null || !this.#isReady) throw new Error(`${this.ip} does not run`);
+    if (worker === null || !this.#isReady) throw new Error(`${this.ip} is not running`);
     const late = delay(patienceMs, undefined, { ref: false }).then(() => {
-      throw new Error(`${this.ip} does not answer ${name}`);
+      throw new Error(`${this.ip} timed out on ${name}`);
     });
     return Promise.race([worker.ask(name, argument), late]);
   }
 
-  /** Sets its wall clock apart from that of the others. */
+  /** Offsets the wall clock. */
   async setClock(aheadSeconds: number): Promise<void> {
     await writeFile(`${this.#clock}.new`, `${aheadSeconds < 0 ? '' : '+'}${aheadSeconds}`);
     await rename(`${this.#clock}.new`, this.#clock);
   }
 
-  /** Loses all that its disk holds; it comes back as a new one does, or as if nothing had happened. */
+  /** Wipes the disk. The node restarts as a joiner if `knowsIt`, otherwise with its usual member list. */
   async lose(knowsIt: boolean): Promise<void> {
     this.isReplaced = true;
     await this.down(async () => {
@@ -150,7 +150,7 @@ export class Host {
       this.#isReady = false;
       const isQuiet = performance.now() - this.#troubledAt > NOTICE_MS;
       const isForNothing = this.#holds === 0 && this.#troubles === 0 && isQuiet;
-      if (isForNothing || how === CRASHED) this.accidents.push(`${this.ip} ended by itself, with ${how}`);
+      if (isForNothing || how === CRASHED) this.accidents.push(`${this.ip} exited unexpectedly with ${how}`);
       await delay(RESTART_MS);
     }
   }

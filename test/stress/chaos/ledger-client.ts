@@ -6,7 +6,7 @@ const EVERY_MS = 10;
 /** The longest time between reading the token and writing, in ms. */
 const WORK_MS = 40;
 
-/** Does what only the leader may do: writes to the ledger, each time with the token of its leadership. */
+/** The leader's job: writes to the ledger with its fencing token. */
 export function work(raft: RaftNode, path: string): void {
   const ledger = connect(path);
   setInterval(async () => {

@@ -1,7 +1,6 @@
 import { createServer } from 'node:net';
 import { createInterface } from 'node:readline';
 
-/** A write of a leader. */
 export interface Written {
   readonly ip: string;
   readonly token: number;
@@ -15,7 +14,7 @@ export class Ledger {
   readonly taken: Written[] = [];
   refused = 0;
 
-  /** @param checks with false it ignores tokens, which is a defect */
+  /** @param checks Pass false to ignore tokens, as a seeded bug. */
   constructor(checks = true) {
     this.#checks = checks;
   }

@@ -1,4 +1,4 @@
-/** The program of a member: a peer, a job that runs while it leads, and clients of its registry. */
+/** A chaos test node, with a leader job and registry clients. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -88,7 +88,7 @@ const calls = {
 export type MemberCalls = typeof calls;
 serve(calls);
 
-/** Ends the process if it cannot trust its disk, as a service does under a supervisor, which then starts it again. */
+/** Exits on a store failure, so that the supervisor restarts the process. */
 function failed({ code, message }: RaftError): void {
   journal.write({ is: 'error', code, message });
   if (code.startsWith('STORE_') || code === 'INTERNAL') process.exit(GIVES_UP);

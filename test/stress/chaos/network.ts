@@ -3,10 +3,10 @@ import { connect } from 'node:net';
 import { feed, run } from './commands.js';
 import { until } from './until.js';
 
-/** How the wire of a host treats packets in both directions. */
+/** The conditions on a host's link, in both directions. */
 export interface Wire {
   readonly delayMs: number;
-  /** How much the delay varies, so that packets overtake each other. */
+  /** Delay variation, which reorders packets. */
   readonly jitterMs: number;
   readonly lossPercent: number;
   readonly duplicatePercent: number;
@@ -14,15 +14,16 @@ export interface Wire {
 
 /** Where `ip netns` keeps its names. */
 const NAMESPACES = '/run/netns';
-/** The answer of a wire to an order that it does not accept; 1000 means that it does. */
+/** Matches any wirefilter status except 1000, which means success. */
 const REFUSED = /\n1(?!000 )\d{3} /;
 const TABLE = 'table inet storm { chain input { type filter hook input priority 0; }; }';
 
 /**
- * Hosts 1 to `count`, each in a network namespace with one interface, connected to a switch. The wires delay, lose, repeat and reorder packets
- * (by `wirefilter` of VDE, because not every kernel has netem). Connections are cut by the firewall of the receiving host.
+ * Connects hosts 1 to `count`, each in a network namespace, to a switch. Links delay, drop, duplicate and
+ * reorder packets with VDE's `wirefilter`, because not every kernel has netem. Partitions use the receiver's
+ * firewall.
  *
- * Use it only in a process with its own mount, network and pid namespaces, so that nothing is left of it afterwards.
+ * Use this only in a process with its own mount, network and pid namespaces, which guarantee cleanup.
  */
 export class Network {
   readonly #directory: string;
@@ -53,7 +54,7 @@ export class Network {
     return ['nsenter', `--net=${NAMESPACES}/${nameOf(host)}`];
   }
 
-  /** Changes the wire of a host. Every property that is left out becomes perfect. */
+  /** Sets a link's conditions. Omitted properties are reset. */
   async shape(host: number, wire: Partial<Wire>): Promise<void> {
     const { delayMs = 0, jitterMs = 0, lossPercent = 0, duplicatePercent = 0 } = wire;
     await this.#order(host, [
@@ -93,7 +94,7 @@ export class Network {
     return feed(rules, ...this.inside(host), 'nft', '-f', '-');
   }
 
-  /** Sends orders to a wire, each as soon as it has accepted the one before. */
+  /** Sends commands to wirefilter, one at a time. */
   async #order(host: number, orders: readonly string[]): Promise<void> {
     const control = connect(this.#controlOf(host));
     const left = [...orders];
@@ -101,7 +102,7 @@ export class Network {
     for await (const chunk of control.setEncoding('latin1')) {
       heard += chunk;
       if (!heard.endsWith('VDEwf$ ')) continue;
-      if (REFUSED.test(heard)) throw new Error(`${orders} was refused: ${heard}`);
+      if (REFUSED.test(heard)) throw new Error(`wirefilter rejected ${orders}: ${heard}`);
       heard = '';
       const order = left.shift();
       if (order === undefined) break;

@@ -4,7 +4,7 @@ import { buildProgram, type Patch } from '../../support/bundled.js';
 
 const HERE = fileURLToPath(new URL('.', import.meta.url));
 
-/** Builds the programs of a storm into a directory; the members with a defect, if one is given. */
+/** Builds the chaos test programs, with `patches` applied to the nodes. */
 export async function buildPrograms(
   directory: string,
   patches: readonly Patch[] = [],

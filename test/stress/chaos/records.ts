@@ -1,27 +1,27 @@
 import { openSync, readFileSync, writeSync } from 'node:fs';
 import type { RegistryOperation } from 'raftbeat/testing';
 
-/** Returns microseconds of the clock that all processes of the machine share. */
+/** Returns the machine-wide monotonic time, which is comparable across processes. */
 export function nowUs(): number {
   return Number(process.hrtime.bigint() / 1_000n);
 }
 
-/** A call of the registry. Its answer, if there is one, has the same number. */
+/** A registry call. Its result, if any, has the same number. */
 export type Called = Pick<RegistryOperation, 'type' | 'key'> & {
   readonly value?: string;
   readonly ifTimestamp?: number;
 };
 
-/** Something that a process believed, promised or learned; `at` is in microseconds. */
+/** A journal entry. `at` is in microseconds. */
 export type Line = { readonly at: number } & (
-  | { readonly is: 'start' /** Rises when the disk was emptied. */; readonly disk: number }
-  /** It believed that it was leading, at some moment between `at` and `until`. */
+  | { readonly is: 'start' /** Incremented by each wipe. */; readonly disk: number }
+  /** It claimed leadership at some moment between `at` and `until`. */
   | { readonly is: 'leads'; readonly token: number; readonly until: number }
   /** It voted, perhaps for itself. */
   | { readonly is: 'vote'; readonly term: number; readonly candidate: string }
   /** It sent this term to others. */
   | { readonly is: 'term'; readonly term: number }
-  /** It sent beats as the leader of a term. */
+  /** It sent heartbeats in this term. */
   | { readonly is: 'beats'; readonly term: number }
   | { readonly is: 'call'; readonly id: number; readonly call: Called }
   | { readonly is: 'return'; readonly id: number; readonly output: RegistryOperation['output'] }
@@ -35,10 +35,7 @@ export type Entry = Line extends infer Each
     : never
   : never;
 
-/**
- * An append-only file of lines that survives the death of its process at any moment. Only the line that was being written may be cut off.
- * Therefore each process begins with an empty line.
- */
+/** An append-only log that survives SIGKILL. The last line may be torn, so each process starts with a newline. */
 export class Journal {
   readonly #file: number;
 

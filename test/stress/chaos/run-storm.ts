@@ -14,9 +14,9 @@ import { readLines } from './records.js';
 import type { TransportName } from './settings.js';
 import type { StormReport, StormSettings } from './storm.js';
 
-/** In the folder of the packages, so that the programs find them. */
+/** Inside node_modules, so that the programs can resolve their dependencies. */
 const PLACE = fileURLToPath(new URL('../../../node_modules/.cache/raftbeat/', import.meta.url));
-/** The programs that a storm needs, and the Debian packages that contain them. */
+/** Required programs and their Debian packages. */
 const PROGRAMS: readonly (readonly [program: string, packageName: string])[] = [
   ['ip', 'iproute2'],
   ['vde_switch', 'vde2'],
@@ -26,14 +26,14 @@ const PROGRAMS: readonly (readonly [program: string, packageName: string])[] = [
   ['mkfs.ext4', 'e2fsprogs'],
   ['faketime', 'faketime'],
 ];
-/** Gives the storm its own mounts, network and processes. Nothing is left of them after its end, whatever ends it. */
+/** Private mount, network and pid namespaces guarantee cleanup however the run ends. */
 const APART = ['--mount', '--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
 
 export interface StormOptions {
   readonly seed: number;
   readonly ms: number;
   readonly transport: TransportName;
-  /** The defects of the members. */
+  /** Seeded bugs to build into the nodes. */
   readonly patches?: readonly Patch[];
   /** Whether the ledger checks tokens. @default true */
   readonly checksTokens?: boolean;
@@ -43,7 +43,7 @@ export interface StormOptions {
   readonly recoveryBoundMs?: number;
 }
 
-/** The records of a storm, and what they prove. */
+/** The records and findings of a chaos run. */
 export interface StormResult extends Findings {
   readonly report: StormReport;
   readonly journals: Journals;
@@ -51,14 +51,14 @@ export interface StormResult extends Findings {
   readonly records: string | null;
 }
 
-/** Whether a storm can run on this machine. If not, prints why. */
+/** Whether chaos tests can run on this machine. If not, prints why. */
 export async function isPossible(): Promise<boolean> {
   if (process.platform === 'linux' && process.getuid?.() === 0) return areInstalled(PROGRAMS);
-  process.stderr.write('skipped: a storm needs Linux, and root for network namespaces and file systems\n');
+  process.stderr.write('skipped: chaos tests need Linux, and root for network namespaces and file systems\n');
   return false;
 }
 
-/** Runs a storm, and checks its records. */
+/** Runs a chaos test and checks its records. */
 export async function runStorm({
   seed,
   ms,
@@ -83,7 +83,7 @@ export async function runStorm({
   };
   const [code] = await once(apart(programs.storm, settings), 'exit');
   if (code !== 0)
-    throw new Error(`the storm of seed ${seed} ended with ${code}; its records are in ${records}`);
+    throw new Error(`the chaos run with seed ${seed} exited with ${code}; its records are in ${records}`);
   const report: StormReport = JSON.parse(readFileSync(join(records, 'report.json'), 'utf8'));
   const journals = readJournals(records);
   const findings = check(journals, report, recoveryBoundMs);

@@ -1,6 +1,6 @@
-// Real processes on hosts of their own, and everything that can go wrong with them.
-// npm run chaos -- --minutes N --seed S [--transport http|websocket]
-// npm run chaos -- --defects [--minutes N] [--only TEXT]: members with one defect each, which must be found within so long.
+// Chaos tests with real processes, each with its own network namespace, disk and clock.
+//   npm run chaos -- --minutes N --seed S [--transport http|websocket]
+//   npm run chaos -- --defects [--minutes N] [--only TEXT]   must detect each seeded bug within N minutes
 import { parseArgs } from 'node:util';
 import { DEFECTS } from './defects.js';
 import { findDefect } from './find-defect.js';
@@ -20,16 +20,14 @@ const { values } = parseArgs({
 if (!(await isPossible())) process.exit(2);
 process.exitCode = (await (values.defects ? findAll() : storm())) ? 0 : 1;
 if (process.argv.length === 2)
-  console.log(`
-Longer runs:  npm run chaos -- --minutes 10 --seed 2 [--transport websocket]
-Each of five planted faults must be found:  npm run chaos -- --defects`);
+  console.log(`\nLonger runs:  npm run chaos -- --minutes 10 --seed 2 [--transport websocket]\nSeeded bugs:  npm run chaos -- --defects`);
 
-/** @returns whether nothing was violated */
+/** @returns whether the run passed */
 async function storm(): Promise<boolean> {
   const { transport } = values;
   const [minutes, seed] = [Number(values.minutes ?? 2), Number(values.seed)];
   if (transport !== 'http' && transport !== 'websocket')
-    throw new Error(`there is no transport ${transport}`);
+    throw new Error(`--transport must be http or websocket, got ${transport}`);
   const result = await runStorm({ seed, ms: minutes * 60_000, transport });
   console.log(summary(result));
   const { rounds } = result.report;
@@ -39,7 +37,7 @@ async function storm(): Promise<boolean> {
   return result.violations.length === 0;
 }
 
-/** @returns whether each was found */
+/** @returns whether every seeded bug was detected */
 async function findAll(): Promise<boolean> {
   let found = 0;
   const defects = DEFECTS.filter(({ name }) => name.includes(values.only));

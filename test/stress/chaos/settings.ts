@@ -1,10 +1,10 @@
 /** The transport between the members. */
 export type TransportName = 'http' | 'websocket';
 
-/** The first argument of the program of a member, as JSON. */
+/** Passed to member.ts as a JSON argument. */
 export interface MemberSettings {
   readonly host: number;
-  /** The numbers of the hosts that begin the cluster. An empty list is for a member that is added later. */
+  /** The host numbers of the initial members. Empty for a node that joins later. */
   readonly members: readonly number[];
   readonly transport: TransportName;
   readonly secret: string;
@@ -18,19 +18,18 @@ export interface MemberSettings {
   readonly ledger: string;
 }
 
-/** The first argument of the program that attacks. */
+/** Passed to enemy.ts as a JSON argument. */
 export interface EnemySettings extends Pick<MemberSettings, 'transport' | 'members'> {
-  /** The secret of its own that it signs with; null: it does not sign. */
+  /** The wrong secret to sign with, or null to send unsigned requests. */
   readonly secret: string | null;
 }
 
-/** L, in ms. */
 export const LEADER_TIMEOUT_MS = 500;
-/** No election reaches this term. A member that names it, or a higher one, has believed a forged message. */
+/** No real election reaches this term, so a node that reports it has accepted a forged message. */
 export const FORGED_TERM = 1_000_000_000;
 /** The key of forged writes. */
 export const FORGED_KEY = 'forged';
-/** The exit code of a member that cannot trust its disk, which is no fault of the member. */
+/** The exit code after a store failure. */
 export const GIVES_UP = 3;
 const PORT = 7_000;
 

@@ -1,7 +1,7 @@
 import type { Transport } from 'raftbeat';
 import type { Journal } from './records.js';
 
-/** The fields that are read of a message of any kind. */
+/** The message fields that are journaled. */
 interface Spoken {
   readonly type?: string;
   readonly peer?: { readonly ip: string; readonly term: number };
@@ -11,7 +11,7 @@ interface Spoken {
   readonly granted?: boolean;
 }
 
-/** Records which terms, votes and leaderships `ip` reports to others, each before it leaves. */
+/** Wraps a transport to journal each term, vote and leadership claim before it is sent. */
 export function noted(ip: string, transport: Transport, journal: Journal): Transport {
   const notes = new Notes(ip, journal);
   return {

@@ -1,4 +1,4 @@
-/** The program of a storm. It builds a network of hosts, makes faults happen there by a seed, and records the results. */
+/** The chaos driver: builds the network, injects seeded faults, and records the results. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -20,7 +20,7 @@ const SECRET = 'the secret of all members';
 const BEGIN_MS = 1_500;
 const [SHORT_MS, LONG_MS] = [200, 3_500];
 
-/** The longest delay of a good wire, in ms. A round trip passes four of them, and takes at most a tenth of L. */
+/** The maximum delay of a healthy link. A round trip crosses four, for a tenth of the election timeout. */
 const WIRE_MS = LEADER_TIMEOUT_MS / 40;
 
 /** The first argument, as JSON. */
@@ -41,16 +41,16 @@ export interface StormSettings {
 /** One round: its faults, and how long it took to recover from them. */
 export interface Round {
   readonly faults: readonly string[];
-  /** From the end of the last fault, and the start of the last process, until all knew one leader. */
+  /** The time to agree on a leader once all faults have ended and all processes are running. */
   readonly recoveryMs: number;
 }
 
-/** Everything that is known of a storm besides the journals of the members. */
+/** The driver's records, which complement the nodes' journals. */
 export interface StormReport {
   readonly rounds: readonly Round[];
   readonly taken: readonly Written[];
   readonly refused: number;
-  /** Faults that could not be carried out or ended, for example because two of them met on one disk. */
+  /** Faults that could not be injected or undone, for example because two hit the same disk. */
   readonly undone: readonly string[];
   /** Events that should not have happened. */
   readonly accidents: readonly string[];
@@ -72,7 +72,7 @@ try {
   await recovered(storm, []);
   while (performance.now() < end) await round(storm);
   for (const enemy of enemies)
-    if ((await enemy.ask('refusals')) === 0) accidents.push('an enemy was refused nothing');
+    if ((await enemy.ask('refusals')) === 0) accidents.push('an unauthenticated client saw no rejections');
 } catch (error) {
   accidents.push(String(error));
 }
@@ -95,7 +95,7 @@ async function begin(): Promise<Storm> {
   return { network, cluster: new Cluster(hosts), random: new SimRandom(settings.seed, 'storm') };
 }
 
-/** Starts the attackers on the last host, which is no member. One signs with another secret, and one does not sign. */
+/** Starts two unauthenticated clients on a non-member host: one with a wrong secret, one with none. */
 function letLoose(network: Network, members: readonly number[]): Worker<EnemyCalls>[] {
   const [enter, ...inside] = network.inside(SIZE + 1);
   return ['a secret that is not theirs', null].map((secret) => {

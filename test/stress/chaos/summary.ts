@@ -4,7 +4,6 @@ import type { StormResult } from './run-storm.js';
 /** How many violations to print. */
 const TOLD = 20;
 
-/** Returns a readable summary of a storm. */
 export function summary({ report, journals, violations, undecided, records }: StormResult): string {
   const { rounds, taken, refused, undone } = report;
   const lines = [...journals.values()].flat();
@@ -15,11 +14,11 @@ export function summary({ report, journals, violations, undecided, records }: St
     counted(rounds.flatMap(({ faults }) => faults)),
     ...violations.slice(0, TOLD),
     ...(records === null ? [] : [`the records are in ${records}`]),
-    ...(undone.length === 0 ? [] : [`${undone.length} faults could not be done: ${undone[0]}`]),
-    `${leaders} leaderships, ${count('start')} starts of processes`,
-    `ledger: ${taken.length} writes taken, ${refused} refused for their token`,
+    ...(undone.length === 0 ? [] : [`${undone.length} faults could not be injected: ${undone[0]}`]),
+    `${leaders} leaderships, ${count('start')} process starts`,
+    `ledger: ${taken.length} writes accepted, ${refused} rejected by fencing`,
     `registry: ${count('call')} calls, ${count('return')} with a known outcome, ${undecided} keys undecided`,
-    `all knew a leader after ${times[times.length >> 1]} ms (median), ${times.at(-1)} ms (longest)`,
+    `recovery: median ${times[times.length >> 1]} ms, max ${times.at(-1)} ms`,
   ].join('\n');
 }
 

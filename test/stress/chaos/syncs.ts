@@ -1,6 +1,9 @@
 import { open } from 'node:fs/promises';
 
-/** Has the syncs of all files of this process fail while `fail` is true, and writes, which may be durable at once, after they are done. */
+/**
+ * While `fail` is true, every sync in this process fails. Writes, which may use O_DSYNC, fail after taking
+ * effect.
+ */
 export async function breakableSyncs(): Promise<{ fail: boolean }> {
   const syncs = { fail: false };
   const file = await open('/dev/null');

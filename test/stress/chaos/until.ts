@@ -1,10 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
 const POLL_MS = 10;
-/** Past it there is no hope. */
 const PATIENCE_MS = 60_000;
 
-/** Asks until the answer is yes. @throws Error when it is not, for long */
+/** Polls until the condition holds. Throws on timeout. */
 export async function until(
   what: string,
   isSo: () => Promise<boolean>,
@@ -20,5 +19,5 @@ export async function until(
     }
     await delay(POLL_MS);
   }
-  throw new Error(`${what}: never, within ${patienceMs} ms (${problem})`);
+  throw new Error(`timed out after ${patienceMs} ms waiting until ${what} (${problem})`);
 }

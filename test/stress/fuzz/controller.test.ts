@@ -11,7 +11,7 @@ type Role = (typeof ROLES)[number];
 
 const NOW = 2 * L;
 
-/** Returns a peer with its controller. `look` returns everything that can be seen of it. */
+/** Returns a node in `role` with its controller. `look` snapshots its observable state. */
 function peerIn(role: Role) {
   const peers = new RaftPeerSet({ local: 'a:1', members: ['a:1', 'b:1', 'c:1'] });
   const stored: StoredState | null = role === 'rejoining' ? null : { ...IN_USE, term: 3 };
@@ -39,10 +39,10 @@ function peerIn(role: Role) {
       rejoining: core.rejoining,
       outputs: core.takeOutputs(),
       told,
-      // How long this peer refuses another's pre-vote shows its promise. The question changes nothing.
+      // Probes the promise with a pre-vote, which has no side effects.
       promise: promiseOf(core),
     });
-  // The first look updates the remaining times, which a peer computes only when it is asked.
+  // The first call refreshes the lazily computed remaining times.
   look();
   const controller = new RaftController(async (input) => input(core, NOW));
   return { core, controller, look };
@@ -75,14 +75,14 @@ function refuses(reply: RaftReply): boolean {
 const role = fc.constantFrom(...ROLES);
 
 describe(`controller, seed ${FUZZ.seed}`, () => {
-  test('the roles are what they are called', () => {
+  test('the fixtures are in the expected roles', () => {
     expect(ROLES.map((name) => peerIn(name).core.peers.self.state)).toEqual([
       ...['FOLLOWER', 'FOLLOWER', 'FOLLOWER', 'CANDIDATE', 'LEADER', 'FOLLOWER'],
     ]);
     expect(peerIn('leader').core.isLeader(NOW)).toBe(true);
   });
 
-  test('answers whatever comes, never by an internal error, and what it refuses changes nothing', async () => {
+  test('never replies with an internal error, and a rejected request changes nothing', async () => {
     const before = prototypes();
     const codes = new Set<string>();
     await fc.assert(
@@ -101,7 +101,7 @@ describe(`controller, seed ${FUZZ.seed}`, () => {
     expect([...codes]).toContain('BAD_REQUEST');
   });
 
-  test('stays in order under any series of requests: a term never decreases, and a vote of a term never changes', async () => {
+  test('no request sequence lowers the term or changes the vote within a term', async () => {
     await fc.assert(
       fc.asyncProperty(
         role,
@@ -123,7 +123,7 @@ describe(`controller, seed ${FUZZ.seed}`, () => {
     );
   });
 
-  test('takes what is not JSON at all, and answers by a refusal', async () => {
+  test('rejects values that are not JSON', async () => {
     const anything = fc.anything({
       ...{ withBigInt: true, withDate: true, withMap: true, withSet: true, withTypedArray: true },
       ...{ withNullPrototype: true, withObjectString: true, withSparseArray: true, withBoxedValues: true },

@@ -18,7 +18,7 @@ type Decode = (raw: unknown) => unknown;
 const REQUESTS: readonly Decode[] = [decodeRequest, decodeVote, decodeBeat];
 const REPLIES: readonly Decode[] = [decodeVoteReply, decodeBeatReply, decodePeerReply, decodeBeatsReply];
 
-/** All keys that a decoded message may bear, at any depth. */
+/** The keys allowed in a decoded message, at any depth. */
 const KNOWN: ReadonlySet<string> = new Set(
   `v type peer preVote round transfer revision datums leaderTimeoutMs sentAt id key timestamp term seq ip voteFor
   leaderDueMs heartbeatDueMs state granted promiseMs requestTerm empty rejoinId promisedMs
@@ -50,7 +50,7 @@ function expectPlain(value: unknown): void {
 }
 
 describe(`decoders, seed ${FUZZ.seed}`, () => {
-  test('take a request whole and plain, or refuse it by a short BAD_REQUEST', () => {
+  test('return a complete plain request, or throw a short BAD_REQUEST', () => {
     fc.assert(
       fc.property(anyJson, fc.constantFrom(...REQUESTS), (raw, decode) => {
         expectTakenOrRefused(decode, raw, new Set(['BAD_REQUEST', 'UNSUPPORTED']));
@@ -59,7 +59,7 @@ describe(`decoders, seed ${FUZZ.seed}`, () => {
     );
   });
 
-  test('take a reply whole and plain, or throw the refusal that it is, or a short BAD_REPLY', () => {
+  test('return a complete plain reply, or throw the remote error or a short BAD_REPLY', () => {
     fc.assert(
       fc.property(anyJson, fc.constantFrom(...REPLIES), (raw, decode) => {
         expectTakenOrRefused(decode, raw, null);
@@ -68,7 +68,7 @@ describe(`decoders, seed ${FUZZ.seed}`, () => {
     );
   });
 
-  test('change neither what they are given nor any prototype', () => {
+  test('mutate neither their input nor any prototype', () => {
     const before = prototypes();
     fc.assert(
       fc.property(anyJson, fc.constantFrom(...REQUESTS, ...REPLIES), (raw, decode) => {
@@ -81,7 +81,7 @@ describe(`decoders, seed ${FUZZ.seed}`, () => {
     expect(prototypes()).toBe(before);
   });
 
-  test('ignore what they do not know, whatever it is called', () => {
+  test('ignore unknown fields of any name', () => {
     fc.assert(
       fc.property(arbitraryRequest, fc.string(), fc.jsonValue(), (request, name, value) => {
         const key = KNOWN.has(name) ? `${name}!` : name;

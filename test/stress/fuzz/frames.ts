@@ -4,10 +4,10 @@ import { hostile, mutated } from './hostile.js';
 
 export const BODY_LIMIT = 8_192;
 
-/** Bytes for a connection, and their effect. */
+/** Bytes to send, and their expected effect. */
 export interface Piece {
   readonly bytes: Buffer;
-  /** The message that ends with them, or null. */
+  /** The message that these bytes complete, if any. */
   readonly text: string | null;
   /** Whether they end the connection. */
   readonly isLast: boolean;
@@ -18,7 +18,7 @@ const FINAL = 0x80;
 const MASKED = 0x80;
 const MASK = Buffer.from([1, 2, 3, 4]);
 
-/** Returns a frame of a client, by RFC 6455, section 5.2. */
+/** Encodes a client frame (RFC 6455, section 5.2). */
 function frame(first: number, payload: Buffer, declared = payload.length): Buffer {
   const length =
     declared < 126
@@ -39,7 +39,7 @@ export function message(text: string): Buffer {
   return frame(FINAL | TEXT, Buffer.from(text));
 }
 
-/** Returns the piece for a text that is a message by itself. */
+/** Returns the piece for a complete text message. */
 function said(text: string, bytes = message(text)): Piece {
   return { bytes, text, isLast: Buffer.byteLength(text) > BODY_LIMIT + FRAME_BYTES || !isObject(text) };
 }
@@ -111,7 +111,7 @@ const fragments = fc
     return said(text, Buffer.concat([...rest.sent, frame(FINAL | CONTINUATION, rest.left)]));
   });
 
-/** Pieces that RFC 6455 forbids, that end a connection, or that are no text. */
+/** Protocol violations, close frames and non-text messages. */
 const ends = fc.oneof(
   texts.map((text) => last(frame(FINAL | BINARY, Buffer.from(text)))),
   fc

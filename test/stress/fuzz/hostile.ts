@@ -4,7 +4,7 @@ import { arbitraryRequest, SEED } from '../../unit/node/messages.js';
 /** How many runs each property has; `FUZZ_RUNS=100000` for a long one. */
 export const RUNS = Number(process.env['FUZZ_RUNS'] ?? 200);
 
-/** One seed unless `FUZZ_SEED` says another; what fast-check reports repeats a failure. */
+/** Set `FUZZ_SEED` to the seed that fast-check reports to reproduce a failure. */
 export const FUZZ = { seed: Number(process.env['FUZZ_SEED'] ?? SEED), numRuns: RUNS } as const;
 
 /** Keys that must not reach any prototype. */
@@ -18,10 +18,10 @@ const PROTOTYPE_KEYS = [
   'then',
 ];
 
-/** JSON numbers at the edges of what fits. */
+/** Boundary values. */
 const NUMBERS = [-1, -0, 0.5, 2 ** 31, 2 ** 53, 2 ** 53 - 1, 1e308, -1e308, 5e-324];
 
-/** A list that is nested `depth` deep, or an object. */
+/** An array or object nested `depth` levels deep. */
 function nested(depth: number, isList: boolean): unknown {
   const text = isList
     ? '['.repeat(depth) + ']'.repeat(depth)
@@ -29,12 +29,12 @@ function nested(depth: number, isList: boolean): unknown {
   return JSON.parse(text);
 }
 
-/** What JSON.parse makes of `{"key": value}`: also `__proto__` is an own key then. */
+/** Builds `{ [key]: value }` as JSON.parse does, so that `__proto__` is an own key. */
 function keyed(key: string, value: unknown): unknown {
   return JSON.parse(`{${JSON.stringify(key)}:${JSON.stringify(value)}}`);
 }
 
-/** A value as no honest peer sends it, and as JSON can bring it. */
+/** JSON values that a correct peer never sends. */
 export const hostile: fc.Arbitrary<unknown> = fc.oneof(
   fc.jsonValue({ maxDepth: 5 }),
   fc.constantFrom<unknown>(...NUMBERS, '', ' ', '\u0000', '\ud800', 'LEADER', 'leader', null, true, [], {}),
@@ -48,7 +48,7 @@ export const hostile: fc.Arbitrary<unknown> = fc.oneof(
   fc.tuple(fc.constantFrom(...PROTOTYPE_KEYS), fc.jsonValue()).map(([key, value]) => keyed(key, value)),
 );
 
-/** One change of a message: the value at a path is another, is gone, or has a stranger beside it. */
+/** A mutation that replaces or deletes a field, or adds an unknown one. */
 interface Change {
   readonly steps: readonly number[];
   readonly how: 'replace' | 'remove' | 'add';
@@ -63,7 +63,7 @@ const change: fc.Arbitrary<Change> = fc.record({
   value: hostile,
 });
 
-/** A valid message with one to three changes, as it comes out of JSON. */
+/** A valid message with one to three mutations. */
 export const mutated: fc.Arbitrary<unknown> = fc
   .tuple(arbitraryRequest, fc.array(change, { minLength: 1, maxLength: 3 }))
   .map(([request, changes]) =>
@@ -86,7 +86,7 @@ function applied(message: unknown, { steps, how, key, value }: Change): unknown 
   return message;
 }
 
-/** Sets an own property, whatever it is called. */
+/** Sets an own property, even one named `__proto__`. */
 function own(target: object, key: string, value: unknown): void {
   Object.defineProperty(target, key, { value, writable: true, enumerable: true, configurable: true });
 }
@@ -97,7 +97,7 @@ export const anyJson: fc.Arbitrary<unknown> = fc.oneof(
   { weight: 5, arbitrary: mutated },
 );
 
-/** The properties of the prototypes that all objects share: a test compares them before and after. */
+/** Snapshots the built-in prototypes, to detect pollution. */
 export function prototypes(): string {
   const all = [Object.prototype, Array.prototype, Function.prototype, String.prototype];
   return JSON.stringify(all.map((prototype) => Reflect.ownKeys(prototype).map(String)));

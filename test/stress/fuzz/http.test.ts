@@ -12,7 +12,7 @@ import { type Attack, attack, BODY_LIMIT, pieces, TYPE } from './requests.js';
 const SECRET = 'a secret of some length';
 /** Fewer than usual, because each attack takes a connection, and many last until the client gives up. */
 const ATTACKS = Math.ceil(FUZZ.numRuns / 2);
-/** How many attacks go on at the same time. */
+/** Concurrent connections. */
 const TOGETHER = 16;
 
 const strays: unknown[] = [];
@@ -31,7 +31,7 @@ async function target(secret?: string) {
   return victim(await freeAddress(), new HttpTransport(options));
 }
 
-/** The codes of all answers that an attack from outside may get. */
+/** The acceptable error codes. */
 const CODES: ReadonlySet<string> = new Set([
   ...[
     'BAD_REQUEST',
@@ -46,7 +46,7 @@ const CODES: ReadonlySet<string> = new Set([
   ...['REFUSED_TRANSFER', 'NOT_A_VOTER', 'BUSY', 'UNREACHABLE'],
 ]);
 
-/** Node's own server refuses some requests by itself. Then there is no body, or one that is not JSON. */
+/** Node's HTTP server rejects some requests itself, with an empty or non-JSON body. */
 function expectHarmless({ status, head, body }: RawResponse): void {
   if (!/content-type: application\//i.test(head)) {
     expect([100, 400, 408, 413, 417, 431, 505]).toContain(status);
@@ -88,7 +88,7 @@ describe.each([
   ['without a secret', undefined],
   ['with a secret', SECRET],
 ])(`http %s, seed ${FUZZ.seed}`, (_, secret) => {
-  test('raw bytes of all kinds are refused, change nothing, and the next request is answered', async () => {
+  test('rejects arbitrary bytes without side effects, and serves the next request', async () => {
     const { ip, look } = await target(secret);
     const before = { peer: look(), prototypes: prototypes() };
     await inGroups(drawn(attack, ATTACKS), async (one) => {
@@ -98,7 +98,7 @@ describe.each([
     await expectServed(ip);
   });
 
-  test('clients that send a byte now and then keep nobody else waiting', async () => {
+  test('slow clients do not block others', async () => {
     const { ip, look } = await target(secret);
     const before = look();
     const slow = drawn(attack, 20, FUZZ.seed + 1).map(async ({ bytes }) => {
@@ -112,7 +112,7 @@ describe.each([
   });
 });
 
-test('requests that were overheard, and those that were altered, are not let in', async () => {
+test('rejects replayed and tampered requests', async () => {
   const { ip, look } = await target(SECRET);
   const auth = new HttpAuth(SECRET, 30_000);
   const before = look();

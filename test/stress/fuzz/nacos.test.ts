@@ -20,7 +20,7 @@ const LIMIT = 10_000;
 const ENDS = ['vote', 'beat', 'peer', 'leader', 'state', 'datum', 'datum/commit', 'nothing'];
 const refusals: ReadonlySet<string> = new Set(['BAD_REQUEST', 'TOO_LARGE']);
 
-/** Bodies as no peer sends them: cut, packed twice, not text, or JSON of anything. */
+/** Malformed bodies: truncated, compressed twice, binary, or arbitrary JSON. */
 const bodies: fc.Arbitrary<Buffer> = fc.oneof(
   fc.uint8Array({ maxLength: 200 }).map((bytes) => Buffer.from(bytes)),
   fc.oneof(hostile, anyJson).map((value) => Buffer.from(JSON.stringify(value) ?? '')),
@@ -49,7 +49,7 @@ const incoming: fc.Arbitrary<NacosIncoming> = fc.record({
   parse: fc.constant(async (text) => parseJson(text)),
 });
 
-test('whatever comes in is read as a request with all its fields, or refused', async () => {
+test('any request is either fully decoded or rejected', async () => {
   const before = prototypes();
   const methods = fc.constantFrom('GET', 'POST', 'DELETE', 'PUT');
   let read = 0;
@@ -81,7 +81,7 @@ const decoders: Readonly<Partial<Record<RaftRequest['type'], (raw: unknown) => u
   nacosRemove: decodeDoneReply,
 };
 
-test('whatever is answered is read with all its fields, or is a RaftError', async () => {
+test('any reply is either fully decoded or a RaftError', async () => {
   const before = prototypes();
   const requests = await Promise.all(
     SAMPLE.filter(({ status }) => status === 200)
@@ -111,7 +111,7 @@ test('whatever is answered is read with all its fields, or is a RaftError', asyn
   expect(prototypes()).toEqual(before);
 });
 
-test('JSON that is sent is the same after an original peer has URL-decoded it twice', () => {
+test('outgoing JSON survives the double URL decoding in Nacos', () => {
   fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       const plain = JSON.stringify(value);
@@ -122,7 +122,7 @@ test('JSON that is sent is the same after an original peer has URL-decoded it tw
   );
 });
 
-test('what one raftbeat peer writes another reads as it was', async () => {
+test('messages round-trip between raftbeat nodes', async () => {
   const keys = fc.stringMatching(/^com\.alibaba\.nacos\.naming\.(domains\.meta|iplist)\.[a-z#@ü]{0,20}$/);
   const values = fc.dictionary(fc.string(), fc.jsonValue({ maxDepth: 3 }));
   await fc.assert(

@@ -1,17 +1,20 @@
 import { connect } from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
 
-/** A frame as a server sends it: whole, and not masked. */
+/** A complete, unmasked server frame. */
 interface ServerFrame {
   readonly opcode: number;
   readonly text: string;
 }
 
-/** A connection by hand. */
+/** A raw TCP connection. */
 export interface RawConnection {
   /** Writes one piece after the other. */
   send(pieces: readonly Buffer[]): Promise<void>;
-  /** What `find` finds in all that came back, in latin1, as soon as it does; null when it is over and nothing was found. */
+  /**
+   * Applies `find` to the received bytes, as latin1, until it matches. Resolves with null if the connection
+   * closes first.
+   */
   until<T>(find: (read: string) => T | null): Promise<T | null>;
   end(): void;
   destroy(): void;
@@ -54,7 +57,7 @@ export function rawConnection(ip: string): RawConnection {
   };
 }
 
-/** All of it, in pieces that end at these places, from 0 to 1. */
+/** Splits `bytes` at fractional positions from 0 to 1. */
 export function cutAt(bytes: Buffer, places: readonly number[]): readonly Buffer[] {
   const cuts = [...places.map((place) => Math.floor(place * bytes.length)), bytes.length].sort(
     (a, b) => a - b,
@@ -62,7 +65,7 @@ export function cutAt(bytes: Buffer, places: readonly number[]): readonly Buffer
   return cuts.map((end, at) => bytes.subarray(cuts[at - 1] ?? 0, end)).filter(({ length }) => length > 0);
 }
 
-/** The status of the first response, when its head is there. */
+/** The status of the first response, once its headers have arrived. */
 export function statusIn(read: string): number | null {
   const status = /^HTTP\/1\.1 (\d{3}) [\s\S]*?\r\n\r\n/.exec(read)?.[1];
   return status === undefined ? null : Number(status);
@@ -95,12 +98,12 @@ export function framesIn(read: string): readonly ServerFrame[] {
 
 const CLOSE = 8;
 
-/** That the server says farewell. */
+/** Matches a close frame. */
 export function farewellIn(read: string): true | null {
   return framesIn(read).some(({ opcode }) => opcode === CLOSE) || null;
 }
 
-/** The texts that the server sent. */
+/** The text messages that the server sent. */
 export function textsIn(read: string): readonly string[] {
   return framesIn(read).flatMap(({ opcode, text }) => (opcode === 1 ? [text] : []));
 }

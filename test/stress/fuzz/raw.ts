@@ -1,21 +1,18 @@
 import { connect, type Socket } from 'node:net';
 
-/** What came back over one connection. */
+/** The data received on one connection. */
 export interface Exchange {
   readonly text: string;
-  /** Whether the server closed it, within the time that it was given. */
+  /** Whether the server closed the connection in time. */
   readonly isClosed: boolean;
 }
 
-/** How long a client that stays waits for an answer that may not come, in ms. */
+/** How long a client that keeps the connection open waits for a response that may never come. */
 const PATIENCE_MS = 150;
-/** How long one that ended its side waits for the other: the server answers and closes, however busy the machine is. */
+/** The wait after a half-close. It can be generous, because the server always responds and closes. */
 const END_PATIENCE_MS = 10_000;
 
-/**
- * Sends `chunks` over a connection of their own, one after the other, ends it, and reads until the server closes it
- * or says nothing any more.
- */
+/** Sends `chunks` on a new connection, and reads until the server closes it or goes silent. */
 export function exchange(
   ip: string,
   chunks: readonly (string | Buffer)[],
@@ -57,21 +54,20 @@ async function write(socket: Socket, chunks: readonly (string | Buffer)[], gapMs
   }
 }
 
-/** A response as it stood on the wire. */
 export interface RawResponse {
   readonly status: number;
   readonly head: string;
   readonly body: string;
 }
 
-/** Takes what came back apart; throws when it is no series of whole HTTP responses. One to HEAD has no body. */
+/** Parses a sequence of HTTP responses. Throws if one is malformed or truncated. */
 export function responses(text: string, isHead = false): readonly RawResponse[] {
   const found: RawResponse[] = [];
   for (let rest = text; rest !== ''; ) {
     const [whole, status] = /^HTTP\/1\.1 (\d{3}) [^\r\n]*\r\n(?:[^\r\n]+\r\n)*\r\n/.exec(rest) ?? [];
     if (whole === undefined) throw new Error(`no response: ${JSON.stringify(rest.slice(0, 200))}`);
     const length = isHead ? 0 : Number(/\r\ncontent-length: (\d+)\r\n/i.exec(whole)?.[1] ?? 0);
-    if (rest.length < whole.length + length) throw new Error(`a response was cut: ${JSON.stringify(rest)}`);
+    if (rest.length < whole.length + length) throw new Error(`truncated response: ${JSON.stringify(rest)}`);
     found.push({
       status: Number(status),
       head: whole,
@@ -82,7 +78,7 @@ export function responses(text: string, isHead = false): readonly RawResponse[] 
   return found;
 }
 
-/** `POST /raft/vote`, with these headers and that body, byte for byte. */
+/** Builds a raw POST request. */
 export function post(path: string, headers: Readonly<Record<string, string>>, body: string | Buffer): Buffer {
   const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
   return Buffer.concat([

@@ -7,7 +7,7 @@ import { post } from './raw.js';
 export const TYPE = 'application/vnd.raftbeat+json';
 export const BODY_LIMIT = 8_192;
 
-/** One connection of a client that means no good: what it sends, in which pieces, and whether it ends. */
+/** The script for one misbehaving connection. */
 export interface Attack {
   readonly name: string;
   readonly bytes: Buffer;
@@ -88,7 +88,7 @@ const chunked = fc
     return post(`/raft/${name}`, { ...typed, 'transfer-encoding': 'chunked' }, Buffer.concat(body));
   });
 
-/** Chunks that are as they should be, and too much in all. */
+/** Valid chunks whose total exceeds the body limit. */
 const endless = fc.integer({ min: 1, max: 12 }).map((count) => {
   const chunk = `800\r\n${'x'.repeat(2_048)}\r\n`;
   return post('/raft/beat', { ...typed, 'transfer-encoding': 'chunked' }, `${chunk.repeat(count)}0\r\n\r\n`);
@@ -158,7 +158,6 @@ const oddLines = fc
   )
   .map(([method, path, version, end]) => Buffer.from(`${method} ${path}${version}${end}\r\n`));
 
-/** Several requests at once. */
 const pipelined = fc
   .integer({ min: 2, max: 12 })
   .map((count) => Buffer.from('GET /raft/peer HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(count)));
@@ -177,7 +176,7 @@ const kinds: Readonly<Record<string, fc.Arbitrary<Buffer>>> = {
   pipelining: pipelined,
 };
 
-/** Any attack, also cut short, and in pieces. */
+/** Any of the above, possibly truncated and fragmented. */
 export const attack: fc.Arbitrary<Attack> = fc
   .tuple(
     fc

@@ -3,7 +3,7 @@ import { AUTH_HEADER, HttpAuth } from '../../../src/transports/http/auth.js';
 
 export const SECRET = 'a secret of some length';
 
-/** A part of an upgrade request, and whether a peer would send it like this. Without a value it is left out. */
+/** One part of an upgrade request, and whether it is valid. A part without a value is omitted. */
 interface Part {
   readonly value: string | null;
   readonly isProper: boolean;
@@ -16,7 +16,7 @@ function part(proper: readonly (string | null)[], improper: readonly (string | n
   );
 }
 
-/** The faults of a signature: none, or it covers something other than what is sent. */
+/** A signature is either correct or computed over the wrong input. */
 const signature = part(
   ['whole'],
   [
@@ -73,7 +73,7 @@ export const upgrade = fc.record({
 
 type Parts = typeof parts extends fc.Arbitrary<infer T> ? T : never;
 
-/** Whether a peer would connect like this, with or without a secret. */
+/** Whether the upgrade should be accepted. */
 export function isProper({ signature: signed, ...others }: Parts, hasSecret: boolean): boolean {
   return Object.values(others).every((one) => one.isProper) && (signed.isProper || !hasSecret);
 }
@@ -98,7 +98,7 @@ export function written({ extensions, process, ip, ...given }: Parts, to: string
   return `${given.method.value} ${given.path.value} HTTP/1.1\r\nhost: x\r\n${lines.join('')}\r\n`;
 }
 
-/** Returns the decoded text of a header, or an empty text if it cannot be decoded. */
+/** Decodes a header, or returns an empty string if it is malformed. */
 function textOf(value: string | null): string {
   try {
     return decodeURIComponent(value ?? '');

@@ -32,7 +32,7 @@ afterEach(() => {
 
 const places = fc.array(fc.double({ min: 0, max: 1, noNaN: true }), { maxLength: 4 });
 
-/** A started transport, and what each peer asked it. */
+/** Starts a transport and records the requests from each peer. */
 async function target(secret?: string) {
   const server = http.createServer();
   const options = { server, bodyLimitBytes: BODY_LIMIT, ...(secret === undefined ? {} : { secret }) };
@@ -51,7 +51,7 @@ async function target(secret?: string) {
     const other = await peer(secret === undefined ? {} : { secret });
     expect(await other.ask(ip)).toEqual(SNAPSHOT);
   };
-  /** Asks a peer that may never answer, and forgets what it says. */
+  /** Sends a request and ignores the outcome. */
   const ask = (to: string): Promise<unknown> =>
     transport.request(to, PEER, { signal: new AbortController().signal }).catch(() => {});
   return { ip, received, ask, expectServing };
@@ -72,7 +72,7 @@ describe.each([
   ['without a secret', undefined],
   ['with a secret', SECRET],
 ])(`websocket %s, seed ${FUZZ.seed}`, (_, secret) => {
-  test('connections are taken of those alone who introduce themselves as a peer does', async () => {
+  test('accepts only valid upgrade requests', async () => {
     const { ip, expectServing } = await target(secret);
     const before = prototypes();
     await fc.assert(
@@ -98,7 +98,7 @@ describe.each([
   });
 });
 
-test(`what comes over a connection is received as it was asked, until the first fault, seed ${FUZZ.seed}`, async () => {
+test(`delivers requests unchanged until the first protocol error, seed ${FUZZ.seed}`, async () => {
   const { ip, received, ask, expectServing } = await target();
   const before = prototypes();
   let strangers = 0;
@@ -125,7 +125,7 @@ test(`what comes over a connection is received as it was asked, until the first 
   await expectServing();
 });
 
-/** A question may be refused when its number is that of another one, which may be answered already, or not. */
+/** A request that reuses an id may be rejected, depending on whether the earlier one is still pending. */
 function expectAsked(
   received: readonly string[],
   questions: readonly { readonly id: number; readonly request: string }[],
@@ -149,7 +149,7 @@ const tampering = fc.record({
 });
 type Tampering = typeof tampering extends fc.Arbitrary<infer T> ? T : never;
 
-/** The messages as somebody between the peers leaves them; `back` is what the other end sent. */
+/** Returns the messages after tampering in transit. `back` is the traffic in the other direction. */
 function tampered(
   sealed: readonly string[],
   { how, at, place, by }: Tampering,
@@ -185,7 +185,7 @@ function turned(character: string, by: number): string {
   return String.fromCharCode(33 + ((character.charCodeAt(0) - 33 + by) % 94));
 }
 
-test(`of sealed messages those alone are received that come as they were sent, seed ${FUZZ.seed}`, async () => {
+test(`delivers signed messages only if they were not tampered with, seed ${FUZZ.seed}`, async () => {
   const { ip, received, ask, expectServing } = await target(SECRET);
   let members = 0;
   const attack = async (count: number, all: readonly Tampering[]): Promise<void> => {

@@ -5,15 +5,15 @@ import { WebSocket } from 'ws';
 import { post } from '../fuzz/raw.js';
 import { long, nameOf } from './long.js';
 
-/** An attack that tries to cost a peer more than it costs the enemy. */
+/** A resource exhaustion case: input that is cheap to send and expensive to process. */
 export interface Costly {
   readonly name: string;
   readonly over: 'http' | 'host' | 'websocket' | 'nacos';
-  /** Resolves when everything is sent, and answered if it is at all. */
+  /** Resolves when everything is sent and any reply has arrived. */
   readonly carryOut: (ip: string) => Promise<unknown>;
 }
 
-/** Just below the default limit of a body, in bytes. */
+/** Just below the default body limit, in bytes. */
 const LARGEST = 1_048_000;
 const TYPE = 'application/vnd.raftbeat+json';
 const PEER = '{"ip":"x:1","state":"LEADER","term":9,"voteFor":null,"leaderDueMs":1,"heartbeatDueMs":1}';
@@ -30,7 +30,7 @@ function largest(part: (at: number) => string, head = '[', tail = ']'): string {
   return long(LARGEST - head.length - tail.length - part(999_999).length, part, head, tail);
 }
 
-/** Returns objects with many fields inside each other, which all end in the same place. */
+/** Returns wide nested objects that all close at the same position. */
 function nested(levels: number): string {
   const fields = long(60_000, (at) => `"${nameOf(at)}":0`, '', '');
   return `{${fields},"in":`.repeat(levels) + 0 + '}'.repeat(levels);
@@ -41,7 +41,7 @@ const BODIES: readonly (readonly [name: string, type: string, text: string])[] =
   ['nested lists', 'beat', '['.repeat(LARGEST / 2) + ']'.repeat(LARGEST / 2)],
   ['objects, each with a new field', 'beat', largest((at) => `{"${nameOf(at)}":0}`)],
   ['empty objects', 'beat', largest(() => '{}')],
-  ['large objects within each other', 'beat', nested(16)],
+  ['large nested objects', 'beat', nested(16)],
   ['short texts', 'beat', largest((at) => `"${nameOf(at)}"`)],
   [
     'keys',
@@ -103,7 +103,7 @@ function flood(count: number, send: (socket: WebSocket) => void): Costly['carryO
   };
 }
 
-/** Just below the default limit for an unpacked body of an original peer, in bytes. */
+/** Just below the default limit for a decompressed Nacos body, in bytes. */
 const LARGEST_OF_NACOS = 8_380_000;
 const key = (at: number) => `com.alibaba.nacos.naming.iplist.public##DEFAULT_GROUP@@service-${at}`;
 const value = (items: string) =>
@@ -111,23 +111,23 @@ const value = (items: string) =>
 const beatOfNacos = (datums: string) =>
   gzipSync(JSON.stringify({ beat: `{"peer":${PEER},"datums":${datums}}` }));
 
-/** Requests to peers that speak the original's protocol, named after what is wrong with them. */
+/** Expensive requests in the Nacos wire format. */
 const BODIES_OF_NACOS: readonly (readonly [name: string, path: string, body: Buffer])[] = [
-  ['8 kB that unpack to 8 MB', 'beat', gzipSync(Buffer.alloc(LARGEST_OF_NACOS, '['))],
+  ['8 kB that decompress to 8 MB', 'beat', gzipSync(Buffer.alloc(LARGEST_OF_NACOS, '['))],
   [
-    'a beat with 60,000 keys',
+    'a heartbeat with 60,000 keys',
     'beat',
     beatOfNacos(JSON.stringify(Array.from({ length: 60_000 }, (_, at) => ({ key: key(at), timestamp: at })))),
   ],
   [
-    'a beat of large objects within each other',
+    'a heartbeat of large nested objects',
     'beat',
     gzipSync(JSON.stringify({ beat: `{"peer":${PEER},"datums":${nested(100)}}` })),
   ],
-  ['a beat of short texts', 'beat', beatOfNacos(long(5_500_000, (at) => `"${nameOf(at)}"`))],
+  ['a heartbeat of short strings', 'beat', beatOfNacos(long(5_500_000, (at) => `"${nameOf(at)}"`))],
   ['a value of two million numbers', 'datum/commit', Buffer.from(value(`[${'0,'.repeat(2_000_000)}0]`))],
   ['a value of small objects', 'datum/commit', Buffer.from(value(long(4_194_000, () => '{"a":1}')))],
-  ['a value of short texts', 'datum/commit', Buffer.from(value(long(4_194_000, (at) => `"${nameOf(at)}"`)))],
+  ['a value of short strings', 'datum/commit', Buffer.from(value(long(4_194_000, (at) => `"${nameOf(at)}"`)))],
 ];
 
 export const COSTLY: readonly Costly[] = [
@@ -137,12 +137,12 @@ export const COSTLY: readonly Costly[] = [
     carryOut: (ip: string) => sent(ip, body(type, text)),
   })),
   {
-    name: 'a body of groups that nobody knows',
+    name: 'a body of unknown groups',
     over: 'host',
     carryOut: (ip) => sent(ip, body('beats', LED)),
   },
   {
-    name: 'a body in pieces of one byte',
+    name: 'a body in one-byte chunks',
     over: 'http',
     carryOut: (ip) =>
       sent(ip, post('/raft/beat', { 'transfer-encoding': 'chunked' }, '1\r\nx\r\n'.repeat(LARGEST))),
@@ -158,7 +158,7 @@ export const COSTLY: readonly Costly[] = [
     carryOut: flood(50_000, (socket) => socket.send('{"q":1}')),
   },
   {
-    name: 'ten messages of large objects within each other',
+    name: 'ten messages of large nested objects',
     over: 'websocket',
     carryOut: flood(10, (socket) => socket.send(nested(16))),
   },

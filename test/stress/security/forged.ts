@@ -1,6 +1,6 @@
 import type { PeerSnapshot, RaftRequest } from 'raftbeat';
 
-/** All that `ip` could ask to move a term, a vote, the leader or data, if it were believed. */
+/** Every request from `ip` that would change the term, vote, leader or data if accepted. */
 export function forged(ip: string, term: number, key: string): readonly RaftRequest[] {
   const peer = { ip, term, state: 'LEADER', voteFor: ip, leaderDueMs: 0, heartbeatDueMs: 0 } as const;
   const candidate = { ...peer, state: 'CANDIDATE' } as const;
@@ -17,7 +17,7 @@ export function forged(ip: string, term: number, key: string): readonly RaftRequ
   ];
 }
 
-/** The same under the rules of Nacos. */
+/** The equivalent requests under Nacos rules. */
 export function forgedAsOriginal(ip: string, term: number, key: string): readonly RaftRequest[] {
   const source: PeerSnapshot = {
     ip,

@@ -9,13 +9,13 @@ import { Server } from '../../integration/brokers/server.js';
 import { cleanups, member, pem, SECRET } from '../../unit/transports/http-kit.js';
 import { freeAddress } from '../../unit/transports/ports.js';
 
-/** A place where peers and enemies meet: a transport, and what its members share but enemies lack. */
+/** A transport together with an authentication method. */
 export interface Ground {
   readonly name: string;
-  /** The thing that enemies lack. With null, anybody who reaches a peer can act as a member. */
+  /** The credential that outsiders lack. Null means that there is no authentication. */
   readonly lacking: 'the secret' | 'a certificate' | null;
   readonly rules: 'raftbeat' | 'nacos';
-  /** Whether a peer has its own address, to which anybody can connect. */
+  /** Whether each node listens on its own address. */
   readonly hasAddress: boolean;
   /** Makes the transports of one test. */
   open(): Promise<Sides>;
@@ -23,17 +23,17 @@ export interface Ground {
 
 /** The transports of both sides, not started yet. */
 export interface Sides {
-  /** Returns a name that nobody has. */
+  /** Returns an unused node id. */
   newIp(): Promise<string>;
-  /** @param address returns where to find other peers, if not at their names */
+  /** @param address Maps node ids to addresses, if they differ. */
   newMember(address?: (ip: string) => string): Promise<Transport>;
-  /** Returns one transport for each kind of ignorance. */
+  /** Returns one transport for each missing or wrong credential. */
   newEnemies(): Promise<readonly Transport[]>;
 }
 
 type OverTcp = new (options: HttpTransportOptions) => Transport;
 
-/** The things that members share, and what enemies know of them. */
+/** The credentials of members and outsiders, by authentication method. */
 const SHARED: readonly (Pick<Ground, 'lacking'> & {
   readonly ours: HttpTransportOptions;
   readonly theirs: readonly HttpTransportOptions[];
@@ -56,7 +56,7 @@ const SHARED: readonly (Pick<Ground, 'lacking'> & {
 ];
 
 function overTcp(name: string, Made: OverTcp, rules: Ground['rules'] = 'raftbeat'): readonly Ground[] {
-  // Original peers cannot use a secret.
+  // Nacos peers do not support a secret.
   const shared = SHARED.filter(({ lacking }) => rules === 'raftbeat' || lacking !== 'the secret');
   return shared.map(({ lacking, ours, theirs }) => ({
     name: lacking === null ? name : `${name} with ${lacking}`,
@@ -73,7 +73,7 @@ function overTcp(name: string, Made: OverTcp, rules: Ground['rules'] = 'raftbeat
 
 let grounds = 0;
 
-/** A medium on which everybody hears everybody else who has access. */
+/** A shared bus, on which every client sees all messages. */
 function onMedium(name: string, open: () => Promise<() => Promise<Transport>>): Ground {
   return {
     name,
@@ -114,7 +114,7 @@ async function openHub(): Promise<() => Promise<Transport>> {
   return async () => new ClusterTransport({ port: hub.ownPort() });
 }
 
-/** All grounds. Add one here, and it is attacked in every way. */
+/** Every security test runs against each entry. */
 export const GROUNDS: readonly Ground[] = [
   ...overTcp('http', HttpTransport),
   ...overTcp('websocket', WebSocketTransport),

@@ -1,6 +1,6 @@
 import type { RaftRequest } from 'raftbeat';
 
-/** Values that JSON can bring, and that no peer sends. */
+/** JSON values that a correct peer never sends. */
 const VALUES: readonly unknown[] = [
   ...[Number.MAX_SAFE_INTEGER + 1, -1, 0.5, 1e308, '1', null, true, [], {}],
   'x'.repeat(100_000),
@@ -8,7 +8,7 @@ const VALUES: readonly unknown[] = [
   JSON.parse('{"__proto__":{"isAdmin":true},"constructor":{"prototype":{"isAdmin":true}}}'),
 ];
 
-/** Each of these requests with each of its fields, and those of its peer, made odd in each way. */
+/** Substitutes each invalid value into each field of each request and of its `peer`. */
 export function odd(requests: readonly RaftRequest[]): readonly RaftRequest[] {
   return requests.flatMap((request) =>
     VALUES.flatMap((value) => [

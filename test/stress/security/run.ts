@@ -20,7 +20,7 @@ for (const over of ['http', 'host', 'websocket', 'nacos'] as const) {
 }
 console.table(rows);
 
-/** Measures an attack. The first round does not count, because the program has just started. */
+/** The first round is a warm-up and is discarded. */
 async function measured({ name, over, carryOut }: Costly, target: ChildProcess, ip: string): Promise<object> {
   const costs: Cost[] = [];
   for (let round = 0; round <= Number(values.rounds); round++) {
@@ -35,9 +35,9 @@ async function measured({ name, over, carryOut }: Costly, target: ChildProcess, 
   return {
     over,
     attack: name,
-    'held up for ms': longest[Math.floor(longest.length / 2)]?.toFixed(1),
+    'event loop block, ms': longest[Math.floor(longest.length / 2)]?.toFixed(1),
     'at most': longest.at(-1)?.toFixed(1),
-    'grew by MB': (Math.max(...costs.map(({ bytes }) => bytes)) / 1e6).toFixed(0),
+    'memory growth, MB': (Math.max(...costs.map(({ bytes }) => bytes)) / 1e6).toFixed(0),
   };
 }
 

@@ -13,33 +13,32 @@ import { OTHERS, victim } from './victim.js';
 
 const TERM = 1_000_000;
 const KEY = 'com.alibaba.nacos.naming.domains.meta.forged';
-/** For what a busy machine takes long for. */
 
-/** What `ip` could ask for on this ground. */
+/** The state-changing requests that this transport can carry. */
 function asked({ rules }: Ground, ip: string): readonly RaftRequest[] {
   return (rules === 'nacos' ? forgedAsOriginal : forged)(ip, TERM, KEY);
 }
 
-/** Starts a transport that only asks. */
+/** Starts a transport for use as a client. */
 async function started(transport: Transport, ip: string, receive: Receive = answerPeer): Promise<Transport> {
   cleanups.push(() => transport.stop());
   await transport.start(ip, receive);
   return transport;
 }
 
-/** What came back, or the code of the error. */
+/** Resolves with the reply or the error code. */
 function ask(transport: Transport, to: string, request: RaftRequest = PEER): Promise<unknown> {
   const signal = AbortSignal.timeout(PATIENCE_MS);
   return transport.request(to, request, { signal }).catch(({ code }) => code);
 }
 
-/** A node that is attacked, and a member that is not. */
+/** Starts the node under test and a legitimate member. */
 async function attacked(ground: Ground) {
   const sides = await ground.open();
   const options = ground.rules === 'nacos' ? { rules: ground.rules } : { registry: true };
   const target = await victim(await sides.newIp(), await sides.newMember(), options);
   const friend = await started(await sides.newMember(), await sides.newIp());
-  // A connection, or the word of a broker, may take longer than peers wait for it: this machine has to do all the attacks, too.
+  // Retries, because the test's own load can make a connection or broker reply time out.
   const isServed = (): Promise<void> =>
     vi.waitFor(async () => {
       expect(await ask(friend, target.ip, { type: 'peer' })).toMatchObject({ ip: target.ip });
@@ -50,7 +49,7 @@ async function attacked(ground: Ground) {
 const all = GROUNDS.map((ground) => [ground.name, ground] as const);
 
 describe.each(all.filter(([, { lacking }]) => lacking !== null))('Over %s', (_, ground) => {
-  test(`nobody without ${ground.lacking} moves a term, a vote, the leader or data, by whatever name`, async () => {
+  test(`a client without ${ground.lacking} cannot change the term, vote, leader or data under any id`, async () => {
     const { ip, look, sides, isServed } = await attacked(ground);
     const before = look();
     for (const enemy of await sides.newEnemies()) {
@@ -66,7 +65,7 @@ describe.each(all.filter(([, { lacking }]) => lacking !== null))('Over %s', (_, 
     await isServed();
   });
 
-  test('what was overheard is received by nobody a second time: not here, not by another, not after a restart', async () => {
+  test('a captured request cannot be replayed to the same node, to another, or after a restart', async () => {
     const sides = await ground.open();
     const { ips, bytes, askedOf, restart } = await overheard(ground, sides);
     const [asker, target, other] = ips;
@@ -84,7 +83,7 @@ describe.each(all.filter(([, { lacking }]) => lacking !== null))('Over %s', (_, 
   });
 });
 
-/** One member asks another, and an enemy on the way between them hears it; a third is not asked. */
+/** Captures a request between two members. A third member is not involved. */
 async function overheard(ground: Ground, sides: Sides) {
   const ips = [await sides.newIp(), await sides.newIp(), await sides.newIp()] as const;
   const askedOf: string[] = [];
@@ -112,7 +111,7 @@ async function overheard(ground: Ground, sides: Sides) {
 }
 
 describe.each(all)('Over %s', (_, ground) => {
-  test('who is no member moves nothing, and neither does what no peer would send', async () => {
+  test('requests from non-members and malformed requests change nothing', async () => {
     const { ip, look, friend, isServed } = await attacked(ground);
     const before = { look: look(), prototypes: prototypes() };
     for (const request of [...asked(ground, 'x:1'), ...odd(asked(ground, OTHERS[0]))])
@@ -123,7 +122,7 @@ describe.each(all)('Over %s', (_, ground) => {
 });
 
 test.each(all.filter(([, { lacking }]) => lacking === null))(
-  'Over %s whoever calls itself a member is taken for it: the network must be closed to others',
+  '%s trusts any client that claims a member id, so it needs a private network',
   async (_, ground) => {
     const { ip, node, friend } = await attacked(ground);
     await ask(friend, ip, asked(ground, OTHERS[0])[0]);
@@ -131,7 +130,7 @@ test.each(all.filter(([, { lacking }]) => lacking === null))(
   },
 );
 
-/** Beginnings of what a client could send, at which it stops. */
+/** Incomplete requests. */
 const BEGINNINGS = [
   '',
   'GET /raft',
@@ -142,7 +141,7 @@ const BEGINNINGS = [
 ];
 const EACH = 4;
 
-test('A client that connects and sends nothing, or only half, is disconnected, and keeps nobody waiting meanwhile', async () => {
+test('silent and stalled clients are disconnected and do not block others', async () => {
   const open = GROUNDS.filter(({ hasAddress }) => hasAddress).map(async (ground) => {
     const { ip, isServed } = await attacked(ground);
     const sockets = Array.from({ length: EACH }, () => BEGINNINGS.map((text) => begin(ip, text))).flat();
@@ -155,7 +154,7 @@ test('A client that connects and sends nothing, or only half, is disconnected, a
 
 let begun = 0;
 
-/** Connects and sends `text`; one in two then ends its side. Resolved when the server has cut it off. */
+/** Sends `text`; every second client then half-closes. Resolves when the server disconnects. */
 function begin(ip: string, text: string): Promise<unknown> {
   const [host, port] = ip.split(':');
   const socket = connect({ host: host ?? '', port: Number(port), allowHalfOpen: true });

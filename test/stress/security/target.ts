@@ -8,9 +8,8 @@ import { WebSocketTransport } from 'raftbeat/websocket';
 import { endWithParent } from '../../support/parent.js';
 import { freeAddress } from '../../unit/transports/ports.js';
 
-/** The cost of an attack. */
 export interface Cost {
-  /** The longest time that the event loop was blocked, in ms of processor time of its thread, because others may use the machine. */
+  /** The longest event loop block, in thread CPU time to exclude other load on the machine. */
   readonly longestMs: number;
   /** How much the process has grown, in bytes. */
   readonly bytes: number;
@@ -23,10 +22,10 @@ const TRANSPORTS = {
   websocket: WebSocketTransport,
   nacos: NacosTransport,
 };
-// With source maps, errors of Node itself would take ten times as long, because of tsx.
+// The source maps that tsx enables make Node's own errors ten times slower.
 process.setSourceMapsEnabled(false);
 const name = process.argv[2] as keyof typeof TRANSPORTS;
-/** How often to look at the memory, in ms. Each look takes longer than a turn of the event loop. */
+/** The memory sampling interval. A sample costs more than an event loop turn. */
 const LOOK_MS = 5;
 
 const store: RaftStore = {
@@ -73,7 +72,7 @@ function look(cost: Cost): Cost {
   return { longestMs, bytes };
 }
 
-/** Returns the processor time of this thread. It creates almost no garbage, because collecting that would count as blocked time. */
+/** Returns this thread's CPU time. It avoids allocations, whose collection would count as blocked time. */
 function busyMs(): number {
   // Makes the kernel update the figure, which it otherwise does only every few ms.
   process.cpuUsage();

@@ -1,13 +1,13 @@
 import { RaftNode, type RaftNodeOptions, type RaftStore, type StoredState, type Transport } from 'raftbeat';
 import { cleanups } from '../../unit/transports/http-kit.js';
 
-/** The other members of the cluster that a victim belongs to. Nobody runs them. */
+/** The other members, which are never started. */
 export const OTHERS = ['m:1', 'n:1'] as const;
 
 /**
- * A started node that is stopped after the test. Its start wait outlasts the test, so that nothing in it changes by itself.
+ * Starts a node for one test. Its startup wait outlasts the test, so only requests can change its state.
  *
- * @returns `look`, which shows all that can be seen of it
+ * @returns `look`, which snapshots the observable state
  */
 export async function victim(ip: string, transport: Transport, options: Partial<RaftNodeOptions> = {}) {
   const saves: StoredState[] = [];

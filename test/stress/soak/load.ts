@@ -1,17 +1,16 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { RaftNode } from 'raftbeat';
 
-/** Who works at the same time. */
 const WRITERS = 8;
 const KEYS = 500;
 const VALUE = 'x'.repeat(100);
-/** After a call that failed, in ms. */
+/** The backoff after a failed call. */
 const PAUSE_MS = 20;
 
-/** Calls everything that a service calls, as fast as it is answered. */
+/** Exercises the public API in a closed loop. */
 export class Load {
   readonly #raft: RaftNode;
-  /** For the whole life of the process, as that of a service. */
+  /** Lives as long as the process, so that leaked abort listeners would accumulate. */
   readonly #signal = new AbortController().signal;
   #count = 0;
   #written = 0;
@@ -28,7 +27,7 @@ export class Load {
     this.#working = Array.from({ length: WRITERS }, () => this.#work());
   }
 
-  /** Resolves with how much was written, when the last call is over. */
+  /** Waits for pending calls and resolves with the number of writes. */
   async end(): Promise<number> {
     this.#isOver = true;
     await Promise.all(this.#working);
@@ -46,7 +45,7 @@ export class Load {
     }
   }
 
-  /** Mostly writes; now and then a removal, a condition that does not hold, a read, a listener, or a look at the leader. */
+  /** Mostly writes, mixed with removals, failing compare-and-swaps, reads, listeners and leader queries. */
   async #call(count: number): Promise<unknown> {
     const key = `soak/${count % KEYS}`;
     const raft = this.#raft;

@@ -1,4 +1,4 @@
-/** A peer with a registry in its own process. It uses everything that the registry offers, and can report its sizes. */
+/** A soak test node that exercises the registry and reports its resource usage. */
 import { readdirSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { RaftNode } from 'raftbeat';
@@ -7,11 +7,11 @@ import { serve } from '../../bench/worker.js';
 import { transportOf } from '../chaos/transport.js';
 import { Load } from './load.js';
 
-/** Small, so that everything that is kept on purpose soon reaches its full size. */
+/** Small, so that bounded buffers fill early and do not look like leaks. */
 const KEPT = 256 * 1_024;
-/** L, in ms. It is long because these processes use all processor time. */
+/** Long, because the load saturates the CPU. */
 const LEADER_TIMEOUT_MS = 2_000;
-/** How long to wait for answers and releases that come a little after the end of the work, in ms. */
+/** Time for late replies and cleanup after the load stops. */
 const SETTLE_MS = 500;
 
 const [ip = '', members = '', directory = '', transport = 'http'] = process.argv.slice(2);
@@ -32,7 +32,7 @@ const load = new Load(raft);
 /** The memory and handles of a process, after garbage collection. */
 export interface Held {
   readonly heap: number;
-  /** Memory outside of the heap that belongs to objects in it. */
+  /** Off-heap memory owned by heap objects. */
   readonly buffers: number;
   readonly sockets: number;
   /** Timers, servers, requests, and everything else that keeps the event loop running. */

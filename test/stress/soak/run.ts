@@ -1,4 +1,4 @@
-// Three processes that write and lead in turn, with each transport: does anything grow?
+// Checks each transport for resource leaks under writes and leader changes.
 // npx tsx test/stress/soak/run.ts [--minutes N] [--json FILE]
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -15,14 +15,14 @@ const results = await Promise.all(
 for (const result of results) print(result);
 if (values.json !== undefined) writeFileSync(values.json, `${JSON.stringify(results)}\n`);
 const rising = results.flatMap(({ slopes }) => slopes.filter(rises));
-console.log(`soak: ${values.minutes} minutes, ${rising.length} sizes grow`);
+console.log(`soak: ${values.minutes} minutes, ${rising.length} growing metrics`);
 process.exitCode = rising.length === 0 ? 0 : 1;
 
 function print({ transport, writes, elections, slopes }: Soaked): void {
   console.log(`${transport}: ${writes} writes, ${elections} elections`);
   for (const slope of slopes) {
     const { peer, of, mean, perHour, error } = slope;
-    const figures = `${shown(perHour)} an hour, +- ${shown(error)}, of ${shown(mean)}`;
+    const figures = `${shown(perHour)} +- ${shown(error)} per hour, mean ${shown(mean)}`;
     console.log(`  peer ${peer}, ${of}: ${figures}${rises(slope) ? ': GROWS' : ''}`);
   }
 }

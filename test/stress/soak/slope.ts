@@ -1,25 +1,23 @@
-/** How a series of numbers rises: by how much an hour, and how sure that is. */
+/** The growth rate of a series. */
 export interface Slope {
   readonly perHour: number;
   /** Its standard error. */
   readonly error: number;
-  /** The mean of the numbers. */
   readonly mean: number;
 }
 
-/** One number, and when it was measured. */
 export interface Point {
   readonly atMs: number;
   readonly value: number;
 }
 
 const HOUR_MS = 3_600_000;
-/** How many means are looked at: neighbours in a series are alike, and would make it seem surer than it is. */
+/** Samples are averaged in blocks, because autocorrelation would understate the error. */
 const BLOCKS = 20;
-/** By how many standard errors a slope must be above 0 to be taken for one. */
+/** The significance threshold, in standard errors. */
 const SURE = 4;
 
-/** The line of least squares through the later two thirds: before, everything has still to find its size. */
+/** Fits a least-squares line, ignoring the first third as warm-up. */
 export function slopeOf(points: readonly Point[]): Slope {
   const blocks = means(points.slice(Math.floor(points.length / 3)));
   const count = blocks.length;
@@ -32,7 +30,7 @@ export function slopeOf(points: readonly Point[]): Slope {
   return { perHour: slope * HOUR_MS, error: error * HOUR_MS, mean };
 }
 
-/** Whether it rises for certain, and not by chance. */
+/** Whether the growth is statistically significant. */
 export function rises({ perHour, error }: Slope): boolean {
   return perHour > SURE * error;
 }

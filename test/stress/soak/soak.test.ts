@@ -4,7 +4,7 @@ import { soak } from './soak.js';
 const SIZES = ['heap', 'buffers', 'sockets', 'handles', 'descriptors', 'files'];
 
 test.concurrent.each(['http', 'websocket'] as const)(
-  'A soak over %s has its processes write and lead in turn, and measures them',
+  'a short soak over %s writes, changes leaders and measures resource usage',
   async (transport) => {
     const { writes, elections, slopes } = await soak({ ms: 0, transport });
     expect(writes).toBeGreaterThan(0);

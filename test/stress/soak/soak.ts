@@ -6,7 +6,7 @@ import type { TransportName } from '../chaos/settings.js';
 import { type Point, type Slope, slopeOf } from './slope.js';
 import { type Size, Trio } from './trio.js';
 
-/** Below the packages, so that the program finds them. */
+/** Inside node_modules, so that the program can resolve its dependencies. */
 const PLACE = fileURLToPath(new URL('../../../node_modules/.cache/raftbeat/', import.meta.url));
 const MEMBER = fileURLToPath(new URL('member.ts', import.meta.url));
 
@@ -15,23 +15,22 @@ export interface SoakOptions {
   readonly transport: TransportName;
 }
 
-/** What came of a soak. */
 export interface Soaked {
   readonly transport: TransportName;
   readonly writes: number;
   readonly elections: number;
-  /** Of each size of each process that lived as long as it lasted. */
+  /** One per metric and long-lived process. */
   readonly slopes: readonly (Slope & { readonly peer: number; readonly of: keyof Size })[];
   readonly samples: readonly Sample[];
 }
 
-/** What those processes held at one time. */
+/** The resource usage of the long-lived processes at one time. */
 export interface Sample {
   readonly atMs: number;
   readonly sizes: readonly Size[];
 }
 
-/** Has three processes work and lead in turn for so long, and measures what they hold after each round. */
+/** Runs three processes under load and leader changes, and samples their resource usage after each round. */
 export async function soak({ ms, transport }: SoakOptions): Promise<Soaked> {
   mkdirSync(PLACE, { recursive: true });
   const directory = mkdtempSync(join(PLACE, 'soak-'));
@@ -49,7 +48,7 @@ export async function soak({ ms, transport }: SoakOptions): Promise<Soaked> {
   }
 }
 
-/** So many rounds are made, however short it is: everything happens once, and a line needs more than its ends. */
+/** Enough rounds to apply every disturbance once and fit a line. */
 const LEAST_SAMPLES = 5;
 
 async function watch(trio: Trio, ms: number): Promise<Omit<Soaked, 'transport'>> {

@@ -7,11 +7,11 @@ import type { TransportName } from '../chaos/settings.js';
 import { until } from '../chaos/until.js';
 import type { Held, MemberCalls } from './member.js';
 
-/** Without these flags V8 compiles rarely used functions for hours, each time to more code, and the heap would grow by that. */
+/** Otherwise V8 keeps optimizing rarely used functions for hours, and the generated code looks like a leak. */
 const FLAGS = ['--expose-gc', '--no-opt', '--no-sparkplug', '--no-flush-bytecode'];
-/** Long, because other work may need the machine for a while, and that must not end a soak. */
+/** Generous, so that other load on the machine cannot abort a long run. */
 const PATIENCE_MS = 900_000;
-/** Longer than a leader may be silent, in ms. */
+/** Longer than the election timeout. */
 const PAUSE_MS = 2_500;
 
 interface Member {
@@ -23,7 +23,7 @@ interface Member {
 /** The memory and handles of a member, and the size of its files. */
 export type Size = Held & { readonly files: number };
 
-/** Three processes that lead in turn. The third is killed again and again; the others live as long as the soak lasts. */
+/** Three nodes that take turns as leader. Only the third is ever killed. */
 export class Trio {
   readonly #program: string;
   readonly #transport: TransportName;
@@ -51,7 +51,7 @@ export class Trio {
     return trio;
   }
 
-  /** Lets the next disturbance happen; resolves when all know a leader again. */
+  /** Applies the next disturbance and waits for an agreed leader. */
   async disturb(): Promise<void> {
     const [, , mortal] = this.#members;
     const leader = await this.#leader();
@@ -69,7 +69,7 @@ export class Trio {
     await this.#agree();
   }
 
-  /** Returns the sizes of the two that live long, each while it leads, which needs the least memory, and with nothing under way. */
+  /** Measures each long-lived node while it is the idle leader, when its memory use is lowest. */
   async sizes(): Promise<{
     readonly sizes: readonly Size[];
     readonly written: number;
@@ -159,12 +159,12 @@ function newWorker(
 ): Worker<MemberCalls> {
   const worker = new Worker<MemberCalls>(program, [ip, ips.join(), directory, transport], FLAGS);
   void worker.ended().then((how) => {
-    if (how !== 'SIGKILL') console.error(`${transport}, ${ip}: ended by itself, with ${how}`);
+    if (how !== 'SIGKILL') console.error(`${transport}, ${ip}: exited unexpectedly with ${how}`);
   });
   return worker;
 }
 
-/** A file may be replaced while it is measured, so that its draft has disappeared. */
+/** A temporary file may be renamed away during the scan. */
 function bytesIn(directory: string): number {
   const sizes = readdirSync(directory).map(
     (name) => statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0,

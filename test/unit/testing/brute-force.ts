@@ -1,15 +1,15 @@
 import type { RegistryOperation } from 'raftbeat/testing';
 
-/** What one key is, with a timestamp that is never in doubt. */
+/** The state of a key, with an exact timestamp. */
 interface Concrete {
   readonly value: string | null;
-  /** The highest that the key ever had. */
+  /** The highest timestamp that the key has had. */
   readonly top: number;
 }
 
 /**
- * Tries every order, every subset of the writes of unknown outcome and every timestamp that they can have got: nothing is
- * remembered and nothing cut, so this is right by inspection, and of use for a handful of operations on one key.
+ * A brute-force oracle for a few operations on one key. It tries every order, every subset of writes with an
+ * unknown outcome, and every timestamp, with no pruning or memoization.
  */
 export function hasOrder(history: readonly RegistryOperation[]): boolean {
   const stamps = history.flatMap(({ output }) =>
@@ -37,7 +37,7 @@ function completes(left: readonly RegistryOperation[], state: Concrete, highest:
   });
 }
 
-/** The states that the operation can leave behind. */
+/** The possible states after `op`. */
 function effects(op: RegistryOperation, { value, top }: Concrete, highest: number): Concrete[] {
   const present = value === null ? 0 : top;
   const unknown = op.return === null;

@@ -1,7 +1,7 @@
 import type { RegistryOperation } from 'raftbeat/testing';
 import { SimRandom } from '../../../src/testing/sim/random.js';
 
-/** A random history of a registry that does one operation at a time. */
+/** Options for a random linearizable history. */
 export interface HistoryOptions {
   readonly seed: number;
   /** How many operations. */
@@ -10,7 +10,7 @@ export interface HistoryOptions {
   readonly clients: number;
   /** The share of operations whose outcome stays unknown; half of them take effect. */
   readonly unknown: number;
-  /** How many different values there are; without it each publication has its own. */
+  /** The number of distinct values. By default every write has its own. */
   readonly values?: number;
 }
 
@@ -21,7 +21,7 @@ interface Planned {
   readonly at: number | null;
 }
 
-/** All calls at whole times, each client's one after the other. */
+/** Times are integers, and each client's calls are sequential. */
 export function randomHistory(options: HistoryOptions): RegistryOperation[] {
   const random = new SimRandom(options.seed, 'history');
   const free = Array.from({ length: options.clients }, () => 0);
@@ -62,7 +62,7 @@ function plan(
   return { op: { ...op, return: null }, at: random.chance(0.5) ? within + random.skewed(1, 200) : null };
 }
 
-/** The registry, whose keys share the floor under new timestamps. */
+/** A sequential registry. All keys share one timestamp floor. */
 class Registry {
   readonly #datums = new Map<string, { value: string; timestamp: number }>();
   readonly #random: SimRandom;
@@ -72,7 +72,7 @@ class Registry {
     this.#random = random;
   }
 
-  /** The operation with a condition, maybe, and with its answer if it got one. */
+  /** Applies `op`, possibly with a random condition, and fills in its result. */
   does(op: RegistryOperation): RegistryOperation {
     const datum = this.#datums.get(op.key);
     const timestamp = datum?.timestamp ?? 0;
@@ -101,7 +101,7 @@ class Registry {
   }
 }
 
-/** The history with another answer to one of its operations. */
+/** Changes the result of one operation. */
 export function corrupted(history: readonly RegistryOperation[], random: SimRandom): RegistryOperation[] {
   const answered = history.filter((op) => op.return !== null && op.output !== 'FAILED');
   const victim = answered[random.below(answered.length)];

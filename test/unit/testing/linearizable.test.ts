@@ -28,18 +28,18 @@ function read(times: Times, value?: string, timestamp = 0): RegistryOperation {
 const first = publish([0, 1], 'a', 1);
 const second = publish([2, 3], 'b', 2);
 
-/** A key that exists with a timestamp that nobody was given. */
+/** Creates a key whose timestamp no client has seen. */
 const unseen = [publish([0, null], 'a'), publish([1, 2], 'x', 'CONFLICT', 0)];
 
-/** Histories that break a rule by their last operation. */
+/** In each history, only the last operation is invalid. */
 const BROKEN: Record<string, readonly RegistryOperation[]> = {
   'a stale read': [first, second, read([4, 5], 'a', 1)],
   'a lost write': [first, read([2, 3])],
-  'a lost write, whose timestamp was given again': [first, publish([2, 3], 'b', 1)],
+  'a lost write whose timestamp was reused': [first, publish([2, 3], 'b', 1)],
   'a value from nowhere': [first, read([2, 3], 'x', 1)],
   'a timestamp from nowhere': [first, read([2, 3], 'a', 2)],
-  'a read that goes back': [first, publish([2, 9], 'b', 2), read([3, 4], 'b', 2), read([5, 6], 'a', 1)],
-  'a failed write that shows': [publish([0, 1], 'a', 'FAILED'), read([2, 3], 'a', 1)],
+  'a non-monotonic read': [first, publish([2, 9], 'b', 2), read([3, 4], 'b', 2), read([5, 6], 'a', 1)],
+  'a failed write that is visible': [publish([0, 1], 'a', 'FAILED'), read([2, 3], 'a', 1)],
   'an unknown write that takes effect twice': [
     publish([0, null], 'a'),
     read([1, 2], 'a', 1),
@@ -55,12 +55,12 @@ const BROKEN: Record<string, readonly RegistryOperation[]> = {
   ],
   'a write that takes effect before its call': [publish([2, 3], 'a', 1), read([0, 1], 'a', 1)],
   'an unknown write that takes effect before its call': [publish([2, null], 'a'), read([0, 1], 'a', 1)],
-  'a CONFLICT that was none': [first, publish([2, 3], 'b', 'CONFLICT', 1)],
-  'a CONFLICT that was none, since the key was absent': [publish([2, 3], 'b', 'CONFLICT', 0)],
+  'a spurious CONFLICT': [first, publish([2, 3], 'b', 'CONFLICT', 1)],
+  'a spurious CONFLICT on an absent key': [publish([2, 3], 'b', 'CONFLICT', 0)],
   'a CONFLICT without a condition': [first, remove([2, 3], 'CONFLICT')],
   'a condition that did not hold': [first, publish([2, 3], 'b', 2, 7)],
-  'a timestamp that comes back': [first, remove([2, 3], true), publish([4, 5], 'a', 1)],
-  'a timestamp that leaves one out': [first, publish([2, 3], 'b', 3)],
+  'a reused timestamp': [first, remove([2, 3], true), publish([4, 5], 'a', 1)],
+  'a skipped timestamp': [first, publish([2, 3], 'b', 3)],
   'remove answered true on an absent key': [first, remove([2, 3], true), remove([4, 5], true)],
   'remove answered false on a present key': [first, remove([2, 3], false)],
   'the very timestamp that a CONFLICT ruled out': [
@@ -82,14 +82,14 @@ const BROKEN: Record<string, readonly RegistryOperation[]> = {
   ],
 };
 
-describe('what no order explains is rejected', () => {
+describe('rejects non-linearizable histories', () => {
   test.each(Object.entries(BROKEN))('%s', (_, history) => {
     const verdict = checkLinearizable(history);
     expect(verdict).toMatchObject({ ok: false, key: 'k' });
     expect(hasOrder(history)).toBe(false);
   });
 
-  test.each(Object.entries(BROKEN))('%s, and nothing but its last answer', (_, history) => {
+  test.each(Object.entries(BROKEN))('%s, caused by the last result alone', (_, history) => {
     expect(checkLinearizable(history.slice(0, -1))).toEqual({ ok: true });
   });
 });
@@ -105,7 +105,7 @@ const SOUND: Record<string, readonly RegistryOperation[]> = {
     remove([2, 3], true),
     publish([4, 5], 'a', 40),
   ],
-  'so does one of unknown outcome': [
+  'a key created by an unknown write may start at any higher timestamp': [
     publish([0, null], 'a'),
     publish([1, 2], 'b', 41),
     read([3, 4], 'b', 41),
@@ -117,12 +117,12 @@ const SOUND: Record<string, readonly RegistryOperation[]> = {
     publish([2, null], 'x', undefined, 7),
     read([3, 4], 'a', 1),
   ],
-  'a conditional removal of an absent key may say so': [
+  'a conditional removal may report an absent key': [
     remove([0, 1], false, 5),
     remove([2, 3], 'CONFLICT', 5),
   ],
   'a return at the time of a call is concurrent': [publish([1, 2], 'a', 1), read([0, 1], 'a', 1)],
-  'the value null and no value are two things': [
+  'the value null differs from an absent key': [
     publish([0, 1], 'null', 1),
     remove([2, 9], true),
     read([3, 4], 'null', 1),
@@ -130,7 +130,7 @@ const SOUND: Record<string, readonly RegistryOperation[]> = {
   ],
 };
 
-describe('what some order explains is accepted', () => {
+describe('accepts linearizable histories', () => {
   test.each(Object.entries(SOUND))('%s', (_, history) => {
     expect(checkLinearizable(history)).toEqual({ ok: true });
     expect(hasOrder(history)).toBe(true);
@@ -148,7 +148,7 @@ describe('what some order explains is accepted', () => {
     }
   });
 
-  test('even when few values are published again and again', () => {
+  test('histories with many repeated values', () => {
     for (let seed = 1; seed <= 20; seed++) {
       const history = randomHistory({ seed, count: 300, keys: 1, clients: 10, unknown: 0.3, values: 3 });
       expect(checkLinearizable(history)).toEqual({ ok: true });
@@ -157,7 +157,7 @@ describe('what some order explains is accepted', () => {
 });
 
 describe('random histories', () => {
-  test('get the verdict of trying everything', () => {
+  test('agree with the brute-force oracle', () => {
     const verdicts = { true: 0, false: 0 };
     for (let seed = 1; seed <= 4_000; seed++) {
       const history = smallHistory(seed);
@@ -168,7 +168,7 @@ describe('random histories', () => {
     expect(Math.min(verdicts.true, verdicts.false)).toBeGreaterThan(1_000);
   });
 
-  test('with one false answer are nearly all rejected', () => {
+  test('are almost always rejected after corrupting one result', () => {
     let rejected = 0;
     for (let seed = 1; seed <= 100; seed++) {
       const history = randomHistory({ seed, count: 200, keys: 4, clients: 5, unknown: 0.02 });
@@ -178,7 +178,7 @@ describe('random histories', () => {
   });
 });
 
-/** Returns up to seven operations on one key, with up to two false answers. */
+/** Returns up to seven operations on one key, with up to two corrupted results. */
 function smallHistory(seed: number): RegistryOperation[] {
   const random = new SimRandom(seed, 'small');
   const [count, clients, values] = [3 + random.below(5), 1 + random.below(4), 1 + random.below(4)];
@@ -188,7 +188,7 @@ function smallHistory(seed: number): RegistryOperation[] {
 }
 
 describe('the verdict', () => {
-  test('names the key, the answer that nothing explains, and an order of those before it', () => {
+  test('names the key, the invalid result and a linearization of the earlier ones', () => {
     const other = { ...read([0, 1]), key: 'other' };
     const history = [other, second, first, read([4, 5], 'a', 1), read([6, 7], 'z', 9)];
     expect(checkLinearizable(history)).toEqual({
@@ -200,7 +200,7 @@ describe('the verdict', () => {
     });
   });
 
-  test('is the same each time', () => {
+  test('is deterministic', () => {
     const history = corrupted(
       randomHistory({ seed: 4, count: 400, keys: 2, clients: 8, unknown: 0.2 }),
       new SimRandom(4, 'lie'),
@@ -209,7 +209,7 @@ describe('the verdict', () => {
     expect(checkLinearizable(history)).toEqual(checkLinearizable(history));
   });
 
-  test('is unknown, by key, when the budget is not enough', () => {
+  test('is unknown for keys that exhaust the budget', () => {
     const history = randomHistory({ seed: 1, count: 100, keys: 2, clients: 4, unknown: 0 });
     expect(checkLinearizable(history, { budget: 3 })).toEqual({
       ok: 'unknown',
@@ -217,7 +217,7 @@ describe('the verdict', () => {
     });
   });
 
-  test('is false when one key is, though the budget was not enough for another', () => {
+  test('is false if one key fails, even when another exhausts the budget', () => {
     const long = randomHistory({ seed: 1, count: 100, keys: 1, clients: 4, unknown: 0 });
     expect(checkLinearizable([...long, read([0, 1], 'x', 1)], { budget: 10 })).toMatchObject({
       ok: false,
@@ -225,7 +225,7 @@ describe('the verdict', () => {
     });
   });
 
-  test('on nothing is true', () => {
+  test('is true for an empty history', () => {
     expect(checkLinearizable([])).toEqual({ ok: true });
   });
 });

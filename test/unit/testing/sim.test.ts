@@ -11,7 +11,7 @@ import {
 import { describe, expect, test } from 'vitest';
 import { Scheduler } from '../../../src/testing/sim/scheduler.js';
 
-/** A node that says whatever a test wants it to. */
+/** Returns a node class whose instances are patched by `change`. */
 function nodeThat(change: (node: RaftNode) => void): SimNodeClass {
   return class extends RaftNode {
     constructor(options: RaftNodeOptions) {
@@ -22,7 +22,7 @@ function nodeThat(change: (node: RaftNode) => void): SimNodeClass {
 }
 
 describe('a run', () => {
-  test('is the same, event for event, when it is repeated with its seed', async () => {
+  test('is reproduced exactly by its seed', async () => {
     for (const peers of [3, 5]) {
       const first = await simulate({ seed: 11, peers });
       const second = await simulate({ seed: 11, peers });
@@ -35,18 +35,18 @@ describe('a run', () => {
     expect(await simulate({ seed: 11, groups: 3, schedule: groups.schedule })).toEqual(groups);
   });
 
-  test('is another one with another seed', async () => {
+  test('differs with another seed', async () => {
     const { hash } = await simulate({ seed: 1 });
     expect((await simulate({ seed: 2 })).hash).not.toBe(hash);
   });
 
-  test('is the same with the schedule that its report gives', async () => {
+  test('is reproduced by the schedule in its report', async () => {
     const first = await simulate({ seed: 5, peers: 5 });
     const second = await simulate({ seed: 5, peers: 5, schedule: first.schedule });
     expect(second.hash).toBe(first.hash);
   });
 
-  test('keeps all rules when beats are published', async () => {
+  test('has no violations with broadcast heartbeats', async () => {
     for (const registry of [false, true]) {
       const { violations, elections } = await simulate({ seed: 12, registry, broadcasts: true });
       expect(violations).toEqual([]);
@@ -54,14 +54,14 @@ describe('a run', () => {
     }
   });
 
-  test('without faults elects once', async () => {
+  test('has one election if there are no faults', async () => {
     const { elections, violations } = await simulate({ seed: 3, faults: [], peers: 5, observers: 1 });
     expect({ elections, violations }).toEqual({ elections: 1, violations: [] });
   });
 
-  test('elects once when messages take as long as they may, too', async () => {
+  test('has one election at the maximum supported latency', async () => {
     const slow = await simulate({ seed: 3, faults: [], leaderTimeoutMs: 2_000, latencyMs: 25 });
-    expect(slow.cluster).toContain('L 2000 ms');
+    expect(slow.cluster).toContain('timeout 2000 ms');
     expect(slow.cluster).toContain('latency from 25 ms');
     expect({ elections: slow.elections, violations: slow.violations }).toEqual({
       elections: 1,
@@ -69,7 +69,7 @@ describe('a run', () => {
     });
   });
 
-  test('elects also where each message takes longer than a round trip should', async () => {
+  test('elects a leader even when one-way latency exceeds the round-trip budget', async () => {
     const report = await simulate({ seed: 3, peers: 5, latencyMs: 45, faults: ['crashAll'] });
     expect([report.violations, report.elections]).toEqual([[], 1]);
   });
@@ -91,7 +91,7 @@ describe('a run', () => {
 });
 
 describe('peers that release on disconnect (D17)', () => {
-  test('replace a leader that crashes in a fraction of the time that others take', async () => {
+  test('fail over much faster after a crash', async () => {
     const medianMs = async (releaseOnDisconnect: boolean): Promise<number> => {
       const delays: number[] = [];
       for (let seed = 1; seed <= 7; seed++) {
@@ -112,7 +112,7 @@ describe('peers that release on disconnect (D17)', () => {
     expect(await medianMs(true)).toBeLessThan((await medianMs(false)) / 5);
   });
 
-  test('keep them under all other faults, with data, too', async () => {
+  test('keep the invariants under other faults, including with a registry', async () => {
     for (let seed = 1; seed <= 6; seed++) {
       const registry = seed === 6;
       const report = await simulate({ seed, peers: 5, registry, releaseOnDisconnect: true });
@@ -122,7 +122,7 @@ describe('peers that release on disconnect (D17)', () => {
 });
 
 test('A leader that is being removed begins no job', async () => {
-  // It was found with an open change of the members that leaves it out, and as the only one that is far enough to lead.
+  // An uncommitted membership change excludes the node, but no other node's log is recent enough to win.
   const fault = (
     kind: FaultKind,
     at: number,
@@ -159,7 +159,7 @@ describe('a failing run', () => {
 });
 
 describe('the scheduler', () => {
-  test('takes what is due in order, and in the order of scheduling at equal times', () => {
+  test('runs events in time order, and simultaneous events in scheduling order', () => {
     const scheduler = new Scheduler();
     const order: number[] = [];
     for (const at of [5, 1, 3, 1, 4]) scheduler.at(at, () => void order.push(at * 10 + order.length));

@@ -4,40 +4,46 @@ import type { Local } from './local.js';
 export interface Bounds {
   readonly voters: number;
   readonly observers: number;
-  /** L in units of time. */
+  /** The election timeout, in time units. */
   readonly timeout: number;
-  /** By how many units the L of the first voter is longer. */
+  /** Extra units in the first voter's election timeout. */
   readonly longer: number;
   /** The highest term of any peer. */
   readonly terms: number;
-  /** The most crashes with a restart. */
+  /** The maximum number of crashes, each followed by a restart. */
   readonly crashes: number;
-  /** The most crashes with the loss of the store, of fewer voters at a time than a majority. Messages then live for L. */
+  /**
+   * The maximum number of disk wipes, never of a quorum at once. With wipes, messages expire after one
+   * election timeout.
+   */
   readonly wipes: number;
-  /** The most leaders that resign. */
+  /** The maximum number of leadership transfers. */
   readonly transfers: number;
   /**
-   * With slow clocks, each clock may stand still for one unit after each `slowClocks` units; with 0, all clocks run alike. This determines
-   * rho: a lease lasts L - 1 units.
+   * Models clock drift: each clock may pause for one unit after every `slowClocks` units, and the lease is
+   * one unit shorter than the timeout. 0 disables drift.
    */
   readonly slowClocks: number;
-  /** The most times that clocks stand still. Without it, there is no limit. */
+  /** The maximum number of clock pauses. */
   readonly stands: number;
-  /** Whether saves take time. Meanwhile a peer handles nothing, and may crash. Then it finds the old or the new record. */
+  /**
+   * Whether saves take time. A saving node handles no input, and may crash with either the old or the new
+   * record.
+   */
   readonly lateSaves: boolean;
   /** Whether acknowledgements go through `extendLease` first, as they do for the idle groups of a host. */
   readonly idleGroups: boolean;
   /**
-   * Whether to keep what cannot matter by the rules: votes and lease tables of peers that are neither candidates nor leaders, and answers to
-   * closed rounds and former leaders. A defect may make it matter.
+   * Keeps state that a correct core ignores but a buggy one might use: followers' vote tallies and lease
+   * tables, and replies to closed rounds or former leaders.
    */
   readonly keepDead: boolean;
   /**
-   * For a directed run. Once a state shows the first waypoint, all others are dropped, and the run continues from there to the next one.
-   * Behind the last one it explores everything. Such a run can find a violation, but cannot rule one out.
+   * Directs the search. When a state reaches the next waypoint, all others are dropped; after the last
+   * waypoint the search is exhaustive. A directed run can find a violation but cannot rule one out.
    */
   readonly waypoints: readonly Waypoint[];
-  /** The depth and the number of states at which a run stops if it has not ended before. */
+  /** The search stops at this depth, or after `states` states. */
   readonly depth: number;
   readonly states: number;
 }
@@ -45,7 +51,7 @@ export interface Bounds {
 /** Whether the peers have reached a point that a directed run waits for. */
 export type Waypoint = (peers: readonly Local[]) => boolean;
 
-/** Three voters, L = 2, two terms; no crash, no transfer, no slow clock. */
+/** Three voters, a timeout of two units and two terms, with no crashes, transfers or drift. */
 export const SMALL: Bounds = {
   voters: 3,
   observers: 0,

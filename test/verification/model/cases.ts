@@ -10,7 +10,7 @@ import type { Outcome } from './search.js';
 export interface Case {
   readonly name: string;
   readonly bounds: Bounds | RegistryBounds | MembershipBounds;
-  /** @param most how many states to look at, if those are fewer than its own bounds allow */
+  /** @param most An additional limit on the number of states. */
   readonly run: (most: number, progress?: (text: string) => void) => Outcome;
 }
 
@@ -18,13 +18,12 @@ function atMost<T extends { readonly states: number }>(most: number, bounds: T):
   return { ...bounds, states: Math.min(most, bounds.states) };
 }
 
-/** A case without data. */
 export function electionCase(name: string, given: Partial<Bounds>): Case {
   const bounds = { ...SMALL, ...given };
   return { name, bounds, run: (most, progress) => explore(atMost(most, bounds), progress) };
 }
 
-/** A case with data (section 4). */
+/** See section 4 of the specification. */
 function registryCase(name: string, given: Partial<RegistryBounds>): Case {
   const bounds = { ...SMALL_REGISTRY, ...given };
   return {
@@ -34,7 +33,7 @@ function registryCase(name: string, given: Partial<RegistryBounds>): Case {
   };
 }
 
-/** With three peers each explores all that its bounds allow; with five, as many states as they allow. */
+/** Three-node cases are exhaustive within their bounds. Five-node cases stop at a state limit. */
 const ELECTION_CASES: readonly Case[] = [
   electionCase('two-terms', {}),
   electionCase('two-terms-kept', { timeout: 1, keepDead: true }),
@@ -62,7 +61,7 @@ const ELECTION_CASES: readonly Case[] = [
   electionCase('five-crash-transfer', { voters: 5, crashes: 1, transfers: 1, states: 10_000_000 }),
 ];
 
-/** Of three peers. Those that bound the number of states explore that many; the others all that their bounds allow. */
+/** Three-node cases, exhaustive unless they set a state limit. */
 const REGISTRY_CASES: readonly Case[] = [
   registryCase('registry-two-terms', {}),
   registryCase('registry-three-terms', { terms: 3, writes: [] }),

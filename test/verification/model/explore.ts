@@ -2,7 +2,7 @@ import type { Bounds } from './bounds.js';
 import { type Outcome, Search } from './search.js';
 import { States } from './states.js';
 
-/** Visits all states that can be reached, nearest first, until one violates something. */
+/** Searches the reachable states breadth-first, and stops at the first violation. */
 export function explore(bounds: Bounds, progress?: (text: string) => void): Outcome {
   const states = new States(bounds);
   const waypoints = bounds.waypoints.map((shows) => (words: Int32Array) => shows(states.peers(words)));

@@ -1,4 +1,4 @@
-/** A set of hashes of 63 bits, eight bytes each: that two of n states are taken for one is as likely as n² / 2^64. */
+/** A set of 63-bit hashes at eight bytes each. The probability of a collision among n states is n² / 2^64. */
 export class HashSet {
   size = 0;
   #slots: Int32Array;
@@ -9,7 +9,7 @@ export class HashSet {
     this.#mask = slots - 1;
   }
 
-  /** Adds the hash of `words`; false if it was there. */
+  /** Adds the hash of `words`. Returns false if it was already present. */
   add(words: Int32Array): boolean {
     let high = 0x9e3779b9;
     let low = 0x85ebca6b;

@@ -25,14 +25,14 @@ const STATES: readonly PeerState[] = ['FOLLOWER', 'CANDIDATE', 'LEADER'];
 export const NONE = -1;
 
 /**
- * All of one peer that can matter: its core and, during a save, everything that waits for the save. Peers are numbers, sets of peers are
- * bits, and times are relative to the peer's own clock.
+ * The abstract state of one node: its core, and the output that waits for a save. Nodes are indexes, node
+ * sets are bit masks, and times are relative to the node's own clock.
  *
- * These cores have no registry: no data, no changes of the members, and no peer that lost its data. `Cores.local` refuses any other.
- * Cores that keep data are `Keeper`s.
+ * It has no registry, membership changes or learners; `Cores.local` rejects those. See `Keeper` for the
+ * registry.
  *
- * Some fields are left out so that more can happen than in reality: when elections and beats are due (they may come at any time), and how
- * long a leader that resigned waits. Others are left out because safety does not depend on them: views of other peers, and events.
+ * Election and heartbeat deadlines and the backoff after resigning are omitted, so that they can fire at any
+ * time, which over-approximates reality. Peer views and events are omitted because they do not affect safety.
  */
 export interface Local {
   owner: number;
@@ -52,11 +52,11 @@ export interface Local {
   /** Ms left of the lease. */
   leaseLeft: number;
   electedAge: number;
-  /** Age of the newest acknowledged beat of each peer. */
+  /** The age of the latest heartbeat that each peer acknowledged. */
   sent: number[];
-  /** How many units of the start wait are left to a peer that recovers from an empty store; NONE if it does not. */
+  /** The remaining startup wait of a node recovering from an empty store, otherwise NONE. */
   rejoin: number;
-  /** The answer of each peer to it: twice the term, plus one if that peer's store was empty, too. */
+  /** Each peer's reply during recovery: twice the term, plus one if its store was also empty. */
   answers: number[];
   /** The highest term that it has seen while it recovers. */
   seenTerm: number;
@@ -74,7 +74,7 @@ export interface Local {
   leads: number;
 }
 
-/** All fields of a core when this was written: each is in `Local`, or left out on purpose. */
+/** Every core field must be modeled in `Local` or listed here as deliberately omitted. */
 export const FIELDS: {
   readonly core: readonly (keyof CoreState)[];
   readonly leaders: readonly (keyof LeaderState)[];
@@ -93,11 +93,11 @@ export const FIELDS: {
       'rejoin',
       'lease',
     ] as const),
-    // They may come at any time.
+    // Timers may fire at any time.
     ...(['electionDue', 'heartbeatDue', 'noCampaignBefore', 'awayUntil'] as const),
-    // They matter if an input comes during a save. Here inputs wait until it is done.
+    // Only relevant to inputs during a save, which this model defers.
     'openSaves',
-    // They exist in a cluster that has not begun, with a registry, after a host was suspended, or with releaseOnDisconnect.
+    // Only used for bootstrap, the registry, machine suspension or releaseOnDisconnect.
     ...(['founders', 'foundingTerm', 'membersValue', 'aheadMs', 'lastSentAt'] as const),
   ],
   leaders: [
@@ -113,19 +113,18 @@ export const FIELDS: {
   rejoin: ['answers', 'startedAt', 'askDue', 'seenTerm', 'witness', 'unlistedBy'],
 };
 
-/** The number of the open round. No other number is needed, because messages of older rounds are gone. */
+/** One round number suffices, because messages from older rounds are dropped. */
 const ROUND = 1;
-/** The id of each process that recovers. No message of an earlier one is left. */
+/** One recovery id suffices, because messages from earlier processes are dropped. */
 export const ID = 0;
 
 /** Converts locals to cores, and cores to locals. */
 export class Cores {
   readonly names: readonly string[];
   readonly count: number;
-  /** The age, in units, from which a beat is too old to give a lease. */
+  /** The age, in units, at which a heartbeat can no longer extend a lease. */
   readonly oldAge: number;
   readonly #bounds: Bounds;
-  /** The times of each peer. */
   readonly #timings: readonly Timing[];
   readonly #members;
 
@@ -135,7 +134,7 @@ export class Cores {
     this.count = voters + observers;
     this.names = Array.from({ length: this.count }, (_, at) => String.fromCharCode(97 + at));
     this.#members = this.names.map((ip, at) => ({ ip, observer: at >= voters }));
-    // A little more than what shortens the lease by one unit, so that it ends with a unit, and not just after it.
+    // The epsilon makes the lease expire on a unit boundary instead of just after it.
     const clockDrift = slowClocks === 0 ? 0 : 1 / (2 * timeout - 1) + 1e-4;
     const least = { heartbeatMs: 1, requestTimeoutMs: 1, staggerMs: 0, randomMs: 0 };
     this.#timings = this.names.map((_, at) => {
@@ -145,14 +144,14 @@ export class Cores {
     this.oldAge = Math.ceil(Math.max(...this.#timings.map(leaseMs)) / UNIT);
   }
 
-  /** Returns a peer that starts, with `term` and `voteFor` in its store, or with an empty one. */
+  /** Returns a freshly started node with the given store contents. */
   started(owner: number, term: number, voteFor: number, promise: number, isEmpty = false): Local {
     const core = this.#newCore(owner, isEmpty ? null : this.#stored(term, voteFor, promise));
     core.tick(NOW);
     return this.local(core, owner);
   }
 
-  /** Returns the core that `local` describes, at `NOW`. Its elections and beats are due. */
+  /** Builds a real core from `local` at `NOW`, with its election and heartbeat timers due. */
   core(local: Local): RaftCore {
     const { owner, savedTerm, savedVote, savedPromise, round, held, pendingTerm } = local;
     const isEmpty = local.rejoin !== NONE;
@@ -176,14 +175,14 @@ export class Cores {
         term: local.term,
       });
       peers.state.lastLeader = leader;
-      // As long as its promise lasts, so that steady beats are covered, too.
+      // Also exercises the steady heartbeat path while the promise lasts.
       if (local.state === FOLLOWER && local.promise > 0 && local.lastLeader !== owner)
         peers.state.leader = leader;
     }
     if (local.state === LEADER) peers.state.leader = self;
     if (state.rejoin !== null) this.#loadRejoin(state.rejoin, local);
     if (local.state === LEADER || this.#bounds.keepDead) state.lease = this.#newLease(peers, local);
-    if (held.length > 0 && pendingTerm === NONE) throw new Error('what is held waits for a save');
+    if (held.length > 0 && pendingTerm === NONE) throw new Error('output is held without a pending save');
     return core;
   }
 
@@ -191,7 +190,7 @@ export class Cores {
   local(core: RaftCore, owner: number, now: number = NOW): Local {
     const { peers, state: known } = core;
     if (core.datums !== null || known.learner !== undefined)
-      throw new Error('the state has no room for data, nor for one who only learns');
+      throw new Error('the election model supports neither registry data nor learners');
     const { self, lastLeader } = peers;
     const state = STATES.indexOf(self.state);
     const leads = core.isLeader(now) ? 1 : 0;
@@ -253,7 +252,7 @@ export class Cores {
     };
   }
 
-  /** Returns the answer of the peer `from` to a peer that asks with the id `ID`. */
+  /** Returns the reply from `from` to a recovering node. */
   answer(from: number, term: number, empty: boolean): PeerReply {
     const promisedMs = this.#timingOf(from).leaderTimeoutMs;
     return { ...this.snapshot(from, FOLLOWER, term, NONE), empty, promisedMs, id: ID };
@@ -359,6 +358,6 @@ export class Cores {
 /** Returns how many whole units are in `ms`, or 0 if it is negative. */
 function unitsIn(ms: number): number {
   if (ms <= 0) return 0;
-  if (ms !== Number.POSITIVE_INFINITY && ms % UNIT !== 0) throw new Error(`${ms} ms are no whole units`);
+  if (ms !== Number.POSITIVE_INFINITY && ms % UNIT !== 0) throw new Error(`${ms} ms is not a whole number of units`);
   return ms / UNIT;
 }

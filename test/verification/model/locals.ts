@@ -4,23 +4,23 @@ import { ACK, ageOf, GRANT, kindOf, PRE_GRANT, renamed, termOf } from './message
 import { END_CANDIDACY, END_LEADERSHIP, END_REJOIN, END_ROUND } from './nets.js';
 import { CRASH, CRASH_SAVED, INPUTS, type Step, step } from './step.js';
 
-/** The result of an input, in numbers. */
+/** The result of an input, as interned ids. */
 export interface Transition {
   readonly local: number;
   readonly emits: readonly number[];
-  /** The number of the list `emits`. */
+  /** The id of `emits`. */
   readonly emitsId: number;
-  /** The rounds and roles of the peer that are over, as bits: `END_ROUND` and so on. */
+  /** A bit mask of what the input ended, such as `END_ROUND`. */
   readonly ends: number;
   readonly isCrash: boolean;
   readonly isCut: boolean;
   readonly violation: string | null;
 }
 
-/** All locals so far, each with a number, and the effect of each input on them, so that the core is asked only once. */
+/** Interns node states and memoizes their transitions, so that the core computes each only once. */
 export class Locals {
   readonly all: Local[] = [];
-  /** One number for all peers that differ only in their names. */
+  /** Equal for states that differ only by renaming nodes. */
   readonly colours: number[] = [];
   readonly leads: boolean[] = [];
   readonly #cores: Cores;
@@ -84,7 +84,7 @@ export class Locals {
     return done;
   }
 
-  /** The number of a list of messages. */
+  /** Interns a list of messages. */
   emitsId(emits: readonly number[]): number {
     return numberOf(this.#emits, emits.join());
   }
@@ -181,7 +181,7 @@ function colourOf(local: Local): string {
   ].join(' ');
 }
 
-/** Whether the rules make sure that an answer of `from` that reaches `local` now has no effect. */
+/** Whether a correct core in state `local` would ignore this reply. */
 export function isDead(local: Local, code: number, from: number): boolean {
   const { state, term, sent, round } = local;
   if (kindOf(code) === PRE_GRANT) return round === NONE;

@@ -1,9 +1,9 @@
 /**
- * Messages under way, as small integers. A message belongs to the peer that sent it. Any number of its copies may arrive, each at any later
- * time, or none.
+ * Messages in flight are small integers, stored with their sender. Each may be delivered at any later time,
+ * any number of times, or never.
  *
- * Refusals are not messages here. They can only report a term, and any peer may learn any term that another one has saved at any time
- * (`Input.learn`).
+ * Rejections are not modeled. They only carry a term, and any node may learn any saved term at any time
+ * (`LEARN`).
  */
 export const KINDS = [
   'vote',
@@ -28,7 +28,7 @@ export const ORDER = 4;
 export const GRANT = 5;
 export const PRE_GRANT = 6;
 export const ACK = 7;
-/** The question of a peer with an empty store, and the answers: from a store that holds something, or from an empty one. */
+/** A recovering node's query, and the replies from an intact and an empty store. */
 export const QUESTION = 8;
 export const ANSWER = 9;
 export const EMPTY_ANSWER = 10;
@@ -39,8 +39,8 @@ export const ALL = 7;
 export const CODES = 8192;
 
 /**
- * The age counts from the sending of the beat, in units of the leader's clock. Where messages die, it counts from the sending of the message
- * itself.
+ * `age` counts units on the leader's clock since the heartbeat was sent, or since this message was sent if
+ * messages expire.
  */
 export function message(kind: number, term: number, to: number = ALL, age = 0): number {
   return (kind << 9) | (term << 6) | (to << 3) | age;
@@ -57,7 +57,6 @@ export function renamed(code: number, to: readonly number[]): number {
   return old === ALL ? code : (code & ~(7 << 3)) | ((to[old] ?? 0) << 3);
 }
 
-/** Returns the message in a readable form. */
 export function textOfMessage(code: number, names: readonly string[]): string {
   const kind = kindOf(code);
   const age = kind === BEAT || kind === ACK ? `, sent ${ageOf(code)} ago` : '';

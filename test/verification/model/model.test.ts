@@ -11,7 +11,7 @@ import { HashSet } from './hash-set.js';
 import { Cores, FIELDS, NOW, UNIT } from './local.js';
 
 describe('the model checker', () => {
-  test('knows all that a core remembers: a new field must be taken into the state, or named as left out', () => {
+  test('models or explicitly omits every core field', () => {
     const peers = new RaftPeerSet({ local: 'a', members: ['a', 'b'] });
     const { state, timing } = new RaftCore({ peers, random: () => 0, stored: null });
     const fields = (of: object | undefined): string[] => Object.keys(of ?? {}).sort();
@@ -21,7 +21,7 @@ describe('the model checker', () => {
     expect(fields(state.rejoin?.state)).toEqual([...FIELDS.rejoin].sort());
   });
 
-  test('takes in no core that keeps data or only learns: that is no part of the state', () => {
+  test('rejects a core with registry data or a learner', () => {
     const peers = new RaftPeerSet({ local: 'a', members: ['a', 'b', 'c'] });
     const cores = new Cores(SMALL);
     const started = (more: Partial<RaftCoreOptions>): RaftCore => {
@@ -31,13 +31,13 @@ describe('the model checker', () => {
     };
     expect(cores.local(started({}), 0)).toMatchObject({ term: 0 });
     expect(() => cores.local(started({ registry: (host) => new Registry(host) }), 0)).toThrow(
-      'no room for data',
+      'registry data',
     );
     const learner = { term: 1, voteFor: 'a', promisedMs: 0, learner: 7 };
-    expect(() => cores.local(started({ stored: learner }), 0)).toThrow('who only learns');
+    expect(() => cores.local(started({ stored: learner }), 0)).toThrow('learners');
   });
 
-  test('takes no two states for one in a million', () => {
+  test('has no hash collision in a million states', () => {
     const set = new HashSet();
     const words = new Int32Array(3);
     for (let at = 0; at < 1_000_000; at++) {
@@ -63,17 +63,17 @@ describe('three peers', () => {
     expect(states).toBeGreaterThan(20_000);
   });
 
-  test('keep S1 to S4 in every state of two terms with a transfer, L being one unit', () => {
+  test('keep S1 to S4 in every state of two terms with a transfer and a one-unit timeout', () => {
     const bounds = { ...SMALL, timeout: 1, transfers: 1 };
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('keep S1 to S4 in every state of two terms when one loses its store, L being one unit', () => {
+  test('keep S1 to S4 in every state of two terms with a disk wipe and a one-unit timeout', () => {
     const bounds = { ...SMALL, timeout: 1, wipes: 1 };
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('keep S1 to S4 in every state of two terms when one has a longer L', () => {
+  test('keep S1 to S4 in every state of two terms with unequal timeouts', () => {
     const bounds = { ...SMALL, timeout: 1, longer: 1 };
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
@@ -82,12 +82,12 @@ describe('three peers', () => {
     expect(explore({ ...SMALL, idleGroups: true })).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('keep S1 to S4 with saves that take time, as far as a hundred thousand states go', () => {
+  test('keep S1 to S4 in the first 100,000 states with slow saves', () => {
     const bounds = { ...SMALL, crashes: 1, transfers: 1, lateSaves: true, states: 100_000 };
     expect(explore(bounds)).toMatchObject({ violation: null });
   });
 
-  test('keep S1 to S4 with slow clocks, as far as a hundred thousand states go', () => {
+  test('keep S1 to S4 in the first 100,000 states with clock drift', () => {
     const bounds = { ...SMALL, timeout: 3, slowClocks: 2, states: 100_000 };
     expect(explore(bounds)).toMatchObject({ violation: null });
   });
@@ -108,5 +108,5 @@ test('a violation is reported as the shortest list of moves', async () => {
   expect(violation).toBe('S2: two peers lead at one instant');
   expect(trace).toHaveLength(16);
   expect(trace[0]).toBe('1. a unit of time goes by');
-  expect(trace[2]).toMatch(/^3\. t=2: \w does what is due: follower of term 0, no vote$/);
+  expect(trace[2]).toMatch(/^3\. t=2: \w runs its timers: follower of term 0, no vote$/);
 });

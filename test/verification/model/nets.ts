@@ -19,17 +19,17 @@ import {
   VOTE,
 } from './message.js';
 
-/** Parts of a peer's life that can be over: its round, leadership or candidacy. Messages that belong to them no longer matter. */
+/** Flags for the end of a node's round, leadership or candidacy, which makes the related messages obsolete. */
 export const END_ROUND = 1;
 export const END_LEADERSHIP = 2;
 export const END_CANDIDACY = 4;
 export const END_REJOIN = 8;
 
-/** All sets of messages that a peer may have sent, each with a number. */
+/** Interns the sets of messages that a node has sent. */
 export class Nets {
   readonly all: (readonly number[])[] = [];
   readonly colours: number[] = [];
-  /** The terms of beats, as bits; the highest term of any message; whether two votes of one term are among them. */
+  /** Per set: a bit mask of heartbeat terms, the highest term, and whether it has two votes in one term. */
   readonly beatTerms: number[] = [];
   readonly maxTerm: number[] = [];
   readonly votesTwice: boolean[] = [];
@@ -45,7 +45,7 @@ export class Nets {
   readonly #keepDead: boolean;
   readonly #areMortal: boolean;
 
-  /** @param oldAge the age at which a beat no longer gives a lease, and at which messages die, if they do */
+  /** @param oldAge The age at which a heartbeat cannot extend a lease, and at which expiring messages expire. */
   constructor(
     renamings: readonly (readonly number[])[],
     oldAge: number,
@@ -112,7 +112,7 @@ export class Nets {
     return rest;
   }
 
-  /** Returns the set `id` without acknowledgements to `leader` of beats that are at least `age` old. */
+  /** Returns set `id` without the acknowledgements to `leader` that are at least `age` old. */
   withoutAcks(id: number, leader: number, age: number): number {
     const key = (id * 8 + leader) * 8 + age;
     const known = this.#overtaken.get(key);
@@ -146,7 +146,7 @@ export class Nets {
     return rest;
   }
 
-  /** Whether a message has died. It is kept as a record of what was said. */
+  /** Whether a message has expired and is kept only as evidence. */
   hasDied(code: number): boolean {
     return this.#areMortal && ageOf(code) === this.#oldAge;
   }
@@ -181,12 +181,12 @@ export class Nets {
 }
 
 const VOTES: readonly number[] = [VOTE, TRANSFER_VOTE, GRANT];
-/** Messages that still show, after their death, who won and who voted for whom. */
+/** Kept after they expire, as evidence of wins and votes. */
 const RECORDS: readonly number[] = [...VOTES, BEAT];
 
 const isAnswer = (kind: number): boolean => kind === ANSWER || kind === EMPTY_ANSWER;
 
-/** Drops older copies of a message: except for beats and their answers, they can do nothing that the newest cannot do. */
+/** The newest copy of a message subsumes older ones, except for heartbeats and their replies. */
 function isYoungest(code: number, _at: number, codes: readonly number[]): boolean {
   if (kindOf(code) === BEAT || kindOf(code) === ACK) return true;
   return !codes.some((other) => other >> 3 === code >> 3 && other < code);

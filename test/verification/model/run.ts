@@ -3,17 +3,17 @@ import type { Bounds } from './bounds.js';
 import { CASES, type Case, electionCase } from './cases.js';
 import type { Outcome } from './search.js';
 
-/** How many states of each case are visited without arguments: that ends within five minutes. */
-const GLANCE = 50_000;
+/** The default state limit per case, which keeps a run to minutes. */
+const DEFAULT_STATES = 50_000;
 
-const USAGE = `The model checker: every state that three peers of the real core can reach, within bounds.
+const USAGE = `Explores the states that a small cluster of real cores can reach within bounds.
 
-  --all            all states of each case: hours, and up to 6 GB of memory; without arguments at most ${GLANCE} of each
-  --case NAME      all states of only this case, or those whose names begin so (NAME*); may be repeated
-  --list           tell the cases
-  --verbose        tell each depth
+  --all            run every case in full (hours, up to 6 GB); the default is ${DEFAULT_STATES} states per case
+  --case NAME      run one case in full, or all that match NAME*; may be repeated
+  --list           list the cases
+  --verbose        print progress at each depth
   --voters N --observers N --timeout L --longer N --terms N --crashes N --wipes N --transfers N --slow-clocks N --stands N
-  --late-saves --keep-dead --depth N --states N      bounds of a case of your own, without data`;
+  --late-saves --keep-dead --depth N --states N      bounds for a custom election case`;
 
 const NUMBERS = {
   voters: 'voters',
@@ -72,7 +72,7 @@ function chosenCases(): readonly Case[] {
       wanted.endsWith('*') ? name.startsWith(wanted.slice(0, -1)) : name === wanted,
     ) === true;
   const chosen = CASES.filter(({ name }) => isWanted(name));
-  if (chosen.length === 0) throw new Error(`no such case: ${values.case}`);
+  if (chosen.length === 0) throw new Error(`unknown case: ${values.case}`);
   return chosen;
 }
 
@@ -98,7 +98,7 @@ function runCases(cases: readonly Case[]): number {
   let states = 0;
   let exhausted = 0;
   for (const { name, run } of cases) {
-    const outcome = run(isGlance ? GLANCE : Number.POSITIVE_INFINITY, progress);
+    const outcome = run(isGlance ? DEFAULT_STATES : Number.POSITIVE_INFINITY, progress);
     states += outcome.states;
     if (outcome.violation !== null) violations++;
     if (outcome.isExhausted) exhausted++;
@@ -109,13 +109,10 @@ function runCases(cases: readonly Case[]): number {
     `model: ${cases.length} cases, ${exhausted} exhausted, ${states} states, ${violations} violations, at most ${peakGiB()} GiB`,
   );
   if (isGlance)
-    console.log(`At most ${GLANCE} states of each. All states of one case, or of all cases, which takes hours:
-  npm run model -- --case two-terms
-  npm run model -- --all`);
+    console.log(`Each case was limited to ${DEFAULT_STATES} states. To run one case in full, or all of them (which takes hours):\n  npm run model -- --case two-terms\n  npm run model -- --all`);
   return violations === 0 ? 0 : 1;
 }
 
-/** How much memory the process took. */
 function peakGiB(): string {
   return (process.resourceUsage().maxRSS / 2 ** 20).toFixed(1);
 }

@@ -9,11 +9,11 @@ export interface Space {
   readonly size: number;
   /** The state after the newest move, before `canonical`. */
   readonly next: Int32Array;
-  /** How many different pairs of a peer and an input the core had to compute. */
+  /** The number of distinct transitions that the core computed. */
   readonly asked: number;
   initial(): Int32Array;
   moves(words: Int32Array, visit: Visit): void;
-  /** Renames the peers of `next`, so that states that differ only in names become the same. Returns the renaming. */
+  /** Symmetry reduction: renames the nodes in `next` to a canonical order, and returns the permutation. */
   canonical(): number;
   /** Returns the moves in a readable form. */
   readable(moves: readonly number[]): readonly string[];
@@ -35,10 +35,10 @@ export interface Outcome {
   readonly ms: number;
   /** Whether every reachable state within the bounds was seen. */
   readonly isExhausted: boolean;
-  /** How many different pairs of a peer and an input the core had to compute. */
+  /** The number of distinct transitions that the core computed. */
   readonly asked: number;
   readonly violation: string | null;
-  /** The shortest way to the violation, one line for each move. */
+  /** The shortest counterexample, one move per line. */
   readonly trace: readonly string[];
 }
 
@@ -89,7 +89,7 @@ export class Search {
     };
   }
 
-  /** Makes all moves of all states in a layer. Returns false if there are too many. */
+  /** Expands one layer. Returns false at the state limit. */
   #layer(): boolean {
     const layer = this.#next;
     const first = this.#nextFirst;

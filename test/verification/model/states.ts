@@ -22,8 +22,8 @@ import { readable } from './trace.js';
 const TIME = 8 * INPUTS;
 
 /**
- * The states of a cluster. There are two words for each peer, for its local and the messages that it sent (with slow clocks, also for how long
- * its clock has run), and a last word for what the bounds still allow.
+ * The election state space. A state has two words per node (its `Local` and sent messages, plus its clock
+ * phase under drift), and one for the remaining budgets.
  */
 export class States implements Space {
   readonly cores: Cores;
@@ -39,19 +39,19 @@ export class States implements Space {
   readonly #trial: Int32Array;
   readonly #colours: Float64Array;
   readonly #from: readonly (readonly number[])[];
-  /** The renamings by the places to which they move the peers. */
+  /** Permutation indexes, keyed by their target positions. */
   readonly #byPlaces: ReadonlyMap<number, number>;
-  /** For each peer the first one of its kind. Only peers of one kind may be renamed into each other. */
+  /** The first node of each node's symmetry class. Only nodes in one class are interchangeable. */
   readonly #firstAlike: readonly number[];
   readonly #timeMasks: readonly number[];
   readonly #noEmits: number;
 
   constructor(bounds: Bounds) {
     if ((bounds.lateSaves || bounds.wipes > 0) && bounds.slowClocks > 0)
-      throw new Error('late saves and lost stores go with clocks that go alike');
+      throw new Error('late saves and wipes cannot be combined with slow clocks');
     if (bounds.lateSaves && bounds.wipes + bounds.longer > 0)
-      throw new Error('lost stores and unequal L go with saves that take no time');
-    if (bounds.wipes > 0 && bounds.longer > 0) throw new Error('lost stores go with equal L');
+      throw new Error('wipes and unequal timeouts cannot be combined with late saves');
+    if (bounds.wipes > 0 && bounds.longer > 0) throw new Error('wipes cannot be combined with unequal timeouts');
     this.#bounds = bounds;
     this.cores = new Cores(bounds);
     this.#count = this.cores.count;
@@ -73,7 +73,7 @@ export class States implements Space {
     this.#timeMasks = bounds.slowClocks === 0 ? [all] : Array.from({ length: all }, (_, at) => all - at);
   }
 
-  /** Returns the first state: all peers start at once, with empty stores that count as used. */
+  /** All nodes start together, with initialized stores. */
   initial(): Int32Array {
     const words = new Int32Array(this.size);
     const none = this.nets.id([]);
@@ -120,7 +120,7 @@ export class States implements Space {
     return move >= TIME ? move - TIME : null;
   }
 
-  /** Renames the peers of `next`, so that states that differ only in names become the same. Returns the renaming. */
+  /** Symmetry reduction: renames the nodes in `next` to a canonical order, and returns the permutation. */
   canonical(): number {
     const { next } = this;
     const colours = this.#colours;
@@ -252,7 +252,7 @@ export class States implements Space {
     this.next[2 * from + 1] = this.nets.withoutAcks(net >> 2, leader, age) * 4 + (net & 3);
   }
 
-  /** Adds the messages that leave, except for answers that no longer matter. */
+  /** Adds outgoing messages, except for obsolete replies. */
   #withEmits(net: number, { emits, emitsId }: Transition, from: number): number {
     if (emits.length === 0) return net;
     const last = emits[emits.length - 1] as number;
@@ -299,7 +299,7 @@ export class States implements Space {
     };
   }
 
-  /** Whether `peer` may lose its store: fewer than a majority of stores may be lost at a time. */
+  /** A quorum of stores must remain intact. */
   #mayBeWiped(words: Int32Array, peer: number): boolean {
     const { voters } = this.#bounds;
     let empty = 0;
@@ -314,7 +314,7 @@ export class States implements Space {
     const after = this.local(next, peer);
     if (nets.votesTwice[net] === true && after.wiped === 0) return 'S4: a peer votes twice in one term';
     if (isCrash && after.wiped === 0 && after.term < (nets.maxTerm[net] as number))
-      return `S3: a peer that spoke in term ${nets.maxTerm[net]} restarts in term ${after.term}`;
+      return `S3: a node that sent term ${nets.maxTerm[net]} restarts in term ${after.term}`;
     const led = nets.beatTerms[(words[2 * peer + 1] as number) >> 2] as number;
     if (before.state !== LEADER && after.state === LEADER && (led & (1 << after.term)) !== 0)
       return `S1: a peer leads term ${after.term} a second time`;
@@ -341,7 +341,7 @@ const A_TRANSFER = 16;
 const A_CRASH = 256;
 const A_WIPE = 4096;
 
-/** Takes the place of a violation if nothing changes. */
+/** A sentinel for a move with no effect. */
 const UNCHANGED = 'unchanged';
 
 function isLess(a: Int32Array, b: Int32Array): boolean {
@@ -352,13 +352,13 @@ function isLess(a: Int32Array, b: Int32Array): boolean {
   return false;
 }
 
-/** Observers differ from voters, and a voter with a longer L differs from the others. */
+/** Observers, and a voter with a longer timeout, form their own symmetry classes. */
 function firstAlike(at: number, { voters, longer }: Bounds): number {
   if (at >= voters) return voters;
   return longer > 0 && at > 0 ? 1 : 0;
 }
 
-/** Returns all renamings among peers of one kind. The first one changes nothing. */
+/** Returns all permutations within symmetry classes, starting with the identity. */
 function renamingsOf(firstAlike: readonly number[]): readonly (readonly number[])[] {
   return permutations(firstAlike.length).filter((to) =>
     to.every((place, at) => firstAlike[place] === firstAlike[at]),

@@ -44,7 +44,7 @@ export const deliver = (from: number, code: number): number => from * CODES + co
 /** The effect of an input on a peer. */
 export interface Step {
   readonly next: Local;
-  /** The messages that leave. */
+  /** Outgoing messages. */
   readonly emits: readonly number[];
   /** Whether messages of its former round, leadership or candidacy no longer matter. */
   readonly endsRound: boolean;
@@ -129,7 +129,7 @@ function changed(before: Local, after: Local): string | null {
   return `S4: the vote of term ${after.term} changes`;
 }
 
-/** Carries out one input as a driver does: first the save, then everything that follows it, then the answer. */
+/** Handles an input in a driver's order: the save, the outputs that depend on it, then the reply. */
 class Run {
   readonly emits: number[] = [];
   held: number[] = [];
@@ -259,7 +259,7 @@ class Run {
         }
       } else if (output.type === 'send') this.#leave(this.#coded(output.request, output.to));
       else if (output.type !== 'fetchPeer')
-        throw new Error(`no core without a registry has a ${output.type}`);
+        throw new Error(`unexpected ${output.type} output in the election model`);
       else if (output.id !== undefined) this.#leave(message(QUESTION, 0));
     }
   }
@@ -269,7 +269,7 @@ class Run {
     if (request.type === 'transfer') {
       return message(ORDER, request.peer.term, this.#cores.names.indexOf(to[0] ?? ''));
     }
-    if (request.type !== 'vote') throw new Error(`no core sends ${request.type}`);
+    if (request.type !== 'vote') throw new Error(`unexpected ${request.type} request in the election model`);
     const kind = request.preVote === true ? PRE_VOTE : request.transfer === true ? TRANSFER_VOTE : VOTE;
     return message(kind, request.peer.term);
   }
@@ -280,21 +280,20 @@ class Run {
   }
 }
 
-/** Returns the input in a readable form. */
 export function textOfInput(input: number, peer: number, names: readonly string[]): string {
   const name = names[peer];
   if (input < SPECIAL) {
     const code = input % CODES;
     const kind = kindOf(code);
     const text = textOfMessage(code, names).replace(/ to \w+$/, '');
-    return `${name} receives ${text} of ${names[Math.floor(input / CODES)]}${kind === BEAT ? ' and acknowledges it' : ''}`;
+    return `${name} receives ${text} from ${names[Math.floor(input / CODES)]}${kind === BEAT ? ' and acknowledges it' : ''}`;
   }
-  if (input === TICK) return `${name} does what is due`;
+  if (input === TICK) return `${name} runs its timers`;
   if (input === CRASH) return `${name} crashes and restarts`;
-  if (input === CRASH_SAVED) return `${name} crashes and restarts; its save was done`;
+  if (input === CRASH_SAVED) return `${name} crashes and restarts after its save completed`;
   if (input === WIPE) return `${name} crashes, loses its store and restarts`;
-  if (input === SAVED) return `the save of ${name} is done`;
-  if (input >= RESIGN) return `${name} resigns for ${names[input - RESIGN]}`;
+  if (input === SAVED) return `${name} completes its save`;
+  if (input >= RESIGN) return `${name} transfers leadership to ${names[input - RESIGN]}`;
   return `${name} learns of term ${input - LEARN}`;
 }
 

@@ -2,7 +2,7 @@ import { LEADER, type Local, NONE } from './local.js';
 import type { States } from './states.js';
 import { INPUTS, textOfInput } from './step.js';
 
-/** The moves as a person reads them, with the names that the peers had at the start. */
+/** Formats a counterexample with the nodes' original names. */
 export function readable(states: States, moves: readonly number[]): readonly string[] {
   let names = states.cores.names;
   let time = 0;
@@ -20,14 +20,14 @@ export function readable(states: States, moves: readonly number[]): readonly str
     } else {
       time++;
       const stand = names.filter((_, peer) => (clocks & (1 << peer)) === 0);
-      const slow = stand.length === 0 ? '' : `; the clock of ${stand.toSorted().join(' and ')} stands`;
+      const slow = stand.length === 0 ? '' : `; the clock of ${stand.toSorted().join(' and ')} is paused`;
       lines.push(`${at + 1}. a unit of time goes by${slow}`);
     }
   }
   return lines;
 }
 
-/** Goes on from `next`, whose peers get new numbers. */
+/** Continues from `next`, tracking names through the symmetry reduction. */
 function settle(states: States, words: Int32Array, names: readonly string[]): readonly string[] {
   const to = states.renamings[states.canonical()] as readonly number[];
   words.set(states.next);

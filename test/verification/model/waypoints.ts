@@ -3,7 +3,7 @@ import { LEADER, type Local } from './local.js';
 
 type Rest = (other: Local, leader: Local, third: Local) => boolean;
 
-/** Whether a peer leads `term`, by its lease or by its election alone, and `rest` holds of the two others. */
+/** Matches when a node has won `term` (and holds the lease, if `byLease`) and the other two satisfy `rest`. */
 function led(term: number, byLease: boolean, rest: Rest): Waypoint {
   return (peers) =>
     peers.some((leader) => {
@@ -14,8 +14,9 @@ function led(term: number, byLease: boolean, rest: Rest): Waypoint {
 }
 
 /**
- * Four terms within one unit of time, in two hand-overs: x leads term 1; y, that never heard it beat, wins term 2, and x
- * term 3. Then y may win term 4, with the promise of a third peer, while x counts on what that peer said in term 1.
+ * Four terms within one time unit, with two transfers. x leads term 1. y, which missed its heartbeats, wins
+ * term 2, and x wins term 3. y can then win term 4 with the third node's promise, while x relies on that
+ * node's acknowledgement from term 1.
  */
 export const FOUR_TERMS: Partial<Bounds> = {
   timeout: 1,

@@ -1,7 +1,7 @@
 const CHUNK_BITS = 18;
 const CHUNK = 2 ** CHUNK_BITS;
 
-/** A list of 32-bit words that grows by chunks: what is there is never copied, and there is next to no spare room. */
+/** A chunked list of 32-bit words, which grows without copying or overallocating. */
 export class Words {
   length = 0;
   readonly #chunks: (Int32Array | null)[] = [];
@@ -19,12 +19,12 @@ export class Words {
     return (this.#chunks[at >>> CHUNK_BITS] as Int32Array)[at % CHUNK] as number;
   }
 
-  /** Copies what begins at `at` into `words`. */
+  /** Fills `words` starting at index `at`. */
   read(at: number, words: Int32Array): void {
     for (let of = 0; of < words.length; of++) words[of] = this.at(at + of);
   }
 
-  /** Gives up the memory of what stands before `end`: it is not read again. */
+  /** Frees the chunks before `end`. */
   forget(end: number): void {
     const chunk = (end >>> CHUNK_BITS) - 1;
     if (chunk >= 0) this.#chunks[chunk] = null;

@@ -3,10 +3,11 @@ import { Script } from 'node:vm';
 import { build } from 'esbuild';
 
 /**
- * Compiles test files, with all that they import, into a function of `exports`, `require` and `mutation` that exports
- * how to load each of them. Of the mutants that Stryker wrote into the sources it keeps those of the file `mutated`:
- * `mutation.active` is the id of the one that is on, and `mutation.hit()` is called whenever that is met. Without
- * `mutated` it keeps none, and `mutation.hits` counts by their ids how often each would have been met.
+ * Bundles test files into a function of `exports`, `require` and `mutation` that exports a loader for each.
+ *
+ * Only the Stryker mutants in the file `mutated` are kept: `mutation.active` selects one, and
+ * `mutation.hit()` is called when it runs. Without `mutated`, none are kept and `mutation.hits` records
+ * coverage by mutant id.
  */
 export async function bundle(paths, mutated) {
   const load = ({ path }) => ({
@@ -31,7 +32,7 @@ export async function bundle(paths, mutated) {
 
 const exported = (path) => `exports[${JSON.stringify(path)}] = () => require(${JSON.stringify(path)});`;
 
-/** What Stryker writes, `isActive("7") ? mutant : (cover("7"), original)`, made fast: it is met millions of times. */
+/** Speeds up Stryker's `isActive("7") ? mutant : (cover("7"), original)`, which runs millions of times. */
 function withMutants(text, path, mutated) {
   const counted = (_, ids) => `(${ids.replace(/"(\d+)"/g, 'mutation.hits[$1]++')})`;
   return text

@@ -6,7 +6,7 @@ import { Stryker } from '@stryker-mutator/core';
 
 type MutantResult = Awaited<ReturnType<Stryker['runMutationTest']>>[number];
 
-/** The halves of the sources, and how many of the mutants in each the tests must kill, in percent. */
+/** The minimum mutation score for each half of the source, in percent. */
 const THRESHOLDS = { core: 95, node: 93 } as const;
 type Half = keyof typeof THRESHOLDS;
 const HALVES = Object.keys(THRESHOLDS) as readonly Half[];
@@ -21,14 +21,14 @@ const wanted =
 
 for (const half of HALVES) {
   const mutants = await runHalf(half);
-  // Leave out mutants that the compiler refuses: no test has to notice them.
+  // Mutants that fail type checking do not count.
   report(
     half,
     mutants.filter(({ status }) => status !== 'Ignored' && status !== 'CompileError'),
   );
 }
 
-/** Changes the wanted files of `half`, one place at a time, and runs its tests. */
+/** Runs Stryker on the selected files of `half`. */
 async function runHalf(half: Half): Promise<readonly MutantResult[]> {
   const mutate = wanted.filter((path) => FOLDERS[half].some((folder) => path.startsWith(`src/${folder}/`)));
   if (mutate.length === 0) return [];
@@ -56,13 +56,13 @@ async function runHalf(half: Half): Promise<readonly MutantResult[]> {
   }
 }
 
-/** Prints the mutants that survived, then the share of each file, and in the last line that of all. */
+/** Prints the surviving mutants, the score per file, and the total. */
 function report(half: Half, all: readonly MutantResult[]): void {
   if (all.length === 0) return;
   for (const mutant of all) if (!isKilled(mutant)) console.log(`survived: ${textOf(mutant)}`);
   for (const file of new Set(all.map(fileOf)))
     console.log(`${file}: ${shareOf(all.filter((mutant) => fileOf(mutant) === file))}`);
-  console.log(`mutation of ${half}: ${shareOf(all)}; at least ${THRESHOLDS[half]} % must be`);
+  console.log(`mutation of ${half}: ${shareOf(all)}; ${THRESHOLDS[half]} % required`);
   if (percentOf(all) < THRESHOLDS[half]) process.exitCode = 1;
 }
 

@@ -10,21 +10,21 @@ import {
 import { bundle } from './bundle.js';
 import { load, run } from './vitest.js';
 
-/** The tests that know the sources as they stand: no sockets, no processes, no builds, no second copy of the package. */
+/** Only in-process tests that import the source directly: no sockets, child processes or builds. */
 const TESTS = {
   core: /^unit\/(core\/(?!pure).*|scenarios\/.*)\.test\.ts$/,
   node: /^(unit\/(node|runtime|wire)\/(?!exit-signals-).*|stress\/fuzz\/(controller|decode))\.test\.ts$/,
 };
 
-/** Tests that take less than so many ms come first, then those of less than so many: most mutants fall early. */
+/** Tests run in tiers by duration, fastest first, because most mutants die early. */
 const ROUNDS_MS = [1, 10, Number.POSITIVE_INFINITY];
 
-/** Runs the tests of vitest in this very process, and keeps what it has loaded from one mutant to the next. */
+/** Runs Vitest tests in this process, reusing loaded modules between mutants. */
 class Runner {
   #paths = readdirSync('test', { recursive: true })
     .filter((path) => TESTS[process.env.MUTATION_HALF].test(path))
     .map((path) => resolve('test', path));
-  /** By the path of a mutated file: the tests with it, compiled and loaded, and what switches its mutants. */
+  /** The loaded test bundle and mutant switch for each mutated file. */
   #mutated = new Map();
   /** How long each test took, by its id. */
   #ms = new Map();
@@ -34,7 +34,7 @@ class Runner {
   }
 
   init() {
-    // What a broken source still does after its test says nothing about the next one.
+    // Late errors from one mutant must not fail the next.
     process.on('uncaughtException', () => {});
   }
 
@@ -55,7 +55,7 @@ class Runner {
     const result = await this.#runWith(options);
     const isKept = options.testFilter !== undefined && result.status === MutantRunStatus.Killed;
     if (!isKept || (await this.#passes(options.sandboxFileName, result.killedBy))) return result;
-    // It fails without the mutant, too, by what an earlier one has left behind.
+    // The test also fails without the mutant, because an earlier mutant corrupted shared state.
     this.#mutated.delete(options.sandboxFileName);
     return this.#runWith(options);
   }
@@ -80,7 +80,7 @@ class Runner {
         Object.assign(mutation, active),
       );
     }
-    // Without a filter it is one that is met while the tests are loaded.
+    // No filter means a static mutant, which runs while the tests load.
     try {
       return await this.#verdict(await load(compiled, this.#paths, active), active);
     } catch ({ message }) {
@@ -113,9 +113,9 @@ class Runner {
   }
 }
 
-/** Notes that the mutant was met, and ends what goes round in circles. */
+/** Counts a hit and breaks infinite loops. */
 function hit() {
-  if (++this.hits > this.hitLimit) throw new Error('it goes round in circles');
+  if (++this.hits > this.hitLimit) throw new Error('infinite loop');
   return true;
 }
 

@@ -1,6 +1,6 @@
 import { declareValuePlugin, PluginKind } from '@stryker-mutator/api/plugin';
 
-/** What takes a text that only people read. */
+/** Functions that take a human-readable message. */
 const TELLS = new Set([
   'RaftError',
   'SyntaxError',
@@ -17,7 +17,7 @@ const TELLS = new Set([
   'Fields',
 ]);
 
-/** Texts that the protocol fixes (section 1): original peers send them, too. */
+/** Error messages that are part of the Nacos protocol (section 1). */
 const FIXED = [
   'can not find peer: ',
   'invalid state from master, state: ',
@@ -25,9 +25,9 @@ const FIXED = [
   ', beat-to-term: ',
 ];
 
-const REASON = 'a text for people, which may be reworded';
+const REASON = 'a human-readable message that may be reworded';
 
-/** Leaves the texts of errors, assertions and log lines alone: they may be reworded, so no test should know them. */
+/** Excludes error, assertion and log messages from mutation, because tests should not depend on their wording. */
 const texts = {
   shouldIgnore({ node, parent }) {
     if (node.type === 'FunctionDeclaration' && node.id.name.endsWith('Text')) return REASON;

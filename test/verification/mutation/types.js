@@ -3,15 +3,15 @@ import { declareClassPlugin, PluginKind } from '@stryker-mutator/api/plugin';
 import ts from 'typescript';
 
 /**
- * Tells which mutants the types refuse. It checks many at once, but never two in the same function, or member of a
- * class: so an error tells by its place whose it is.
+ * Finds the mutants that fail type checking. They are checked in batches with at most one per function or
+ * class member, so an error's position identifies the mutant.
  */
 class Types {
   #names;
   #options;
   #host;
   #program;
-  /** By the name of a file: its text while it is mutated, and what was parsed as it stands. */
+  /** Mutated source text by file name. */
   #mutated = new Map();
   #parsed = new Map();
 
@@ -50,7 +50,7 @@ class Types {
     }
   }
 
-  /** The refused ones of mutants by their places. */
+  /** Returns the mutants in `batch` that fail type checking. */
   #refusedOf(batch) {
     const errors = this.#errorsWith(batch.map(([, mutant]) => mutant));
     const places = new Set(errors.map(({ file, start }) => placeIn(file, start)));
@@ -58,7 +58,7 @@ class Types {
     const others = batch.filter(([place]) => !places.has(place));
     const found = refused.map(([, mutant]) => mutant);
     if (refused.length === places.size) return found;
-    // Some broke something elsewhere: who it was is found by halves.
+    // An error appeared outside the mutated code, so bisect for its cause.
     if (batch.length === 1) return [batch[0][1]];
     if (refused.length > 0) return [...found, ...this.#refusedOf(others)];
     const half = batch.length >> 1;
@@ -83,7 +83,7 @@ class Types {
   }
 }
 
-const REFUSED = { status: CheckStatus.CompileError, reason: 'the types refuse it' };
+const REFUSED = { status: CheckStatus.CompileError, reason: 'fails type checking' };
 
 const lastFirst = (a, b) =>
   b.location.start.line - a.location.start.line || b.location.start.column - a.location.start.column;
@@ -91,8 +91,8 @@ const lastFirst = (a, b) =>
 const positionIn = (file, { line, column }) => file.getPositionOfLineAndCharacter(line, column);
 
 /**
- * Which statement of a file it is, and which method if that is a class; the fields and the constructor count as one,
- * for it must set them. A mutant changes none of these numbers.
+ * Identifies a position by statement and class member index, which mutants never shift. Fields count as part
+ * of the constructor, which must initialize them.
  */
 function placeIn(file, position) {
   const isHere = ({ end }) => position < end;

@@ -14,13 +14,13 @@ const CONFIG = {
   hookTimeout: 60_000,
 };
 
-/** When nothing happens for so long, what a test waits for will never come. */
+/** A test that is idle for this long is considered hung. */
 const SILENCE_MS = 1_500;
 
-// What functions of vitest look up in the worker that they expect to run in.
+// The worker state that Vitest's functions expect.
 globalThis.__vitest_worker__ = { config: { snapshotOptions: {} } };
 
-/** Loads the test files of a bundle, and tells all their tests; throws what one of the files threw. */
+/** Loads a bundle's test files and returns their tests. Rethrows load errors. */
 export async function load(bundle, paths, mutation) {
   const filename = resolve('test/unit/node/any.ts');
   const require = createRequire(filename);
@@ -32,7 +32,7 @@ export async function load(bundle, paths, mutation) {
   return files.flatMap(testsOf);
 }
 
-/** Runs these tests, and calls `done` after each; when that returns true no other is run. */
+/** Runs `tests`, calling `done` after each, and stops once it returns true. */
 export async function run(tests, done) {
   const silence = listenForSilence();
   let isOver = false;
@@ -48,7 +48,7 @@ export async function run(tests, done) {
     },
   });
   silence.stop();
-  // What a test that failed did not put back.
+  // A failed test may not have cleaned up.
   vitest.vi.restoreAllMocks();
   vitest.vi.unstubAllGlobals();
   return isOver;
@@ -58,7 +58,7 @@ function testsOf(task) {
   return task.type === 'test' ? [task] : task.tasks.flatMap(testsOf);
 }
 
-/** The files of these tests, ready to run just them, whatever became of them before. */
+/** Returns the files of `tests`, reset to run only those tests. */
 function filesOf(tests) {
   const files = [...new Set(tests.map(({ file }) => file))];
   for (const task of [...files, ...tests]) Object.assign(task, { mode: 'run', result: undefined });
@@ -72,7 +72,7 @@ function listenForSilence() {
   const heard = new Promise((_, reject) => {
     timer = setInterval(() => {
       const { idle } = performance.eventLoopUtilization(last);
-      if (idle > 0.95 * SILENCE_MS) reject(new Error('it waits in vain'));
+      if (idle > 0.95 * SILENCE_MS) reject(new Error('the test hung'));
       last = performance.eventLoopUtilization();
     }, SILENCE_MS);
   });

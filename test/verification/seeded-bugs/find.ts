@@ -5,13 +5,13 @@ import { rerun } from '../../unit/scenarios/runner.js';
 import { type Bounds, SMALL } from '../model/bounds.js';
 import { explore } from '../model/explore.js';
 
-/** Looks at the code as it is now, and says what is broken; null if it sees nothing. */
+/** Returns a description of a violation in the running code, or null. */
 export type Finder = () => string | null | Promise<string | null>;
 
-/** So many seeds may look for a defect: a change of the code can move what a seed finds. */
+/** Several seeds are tried, because code changes shift which seed exposes a bug. */
 const SEEDS = 100;
 
-/** Runs of the simulator, from `seed` on; odd seeds are of 5 peers. */
+/** Runs the simulator from seed `first`. Odd seeds use five nodes. */
 export function simulator(first: number, given: Pick<SimOptions, 'registry' | 'groups'> = {}): Finder {
   return async () => {
     for (let seed = first; seed < first + SEEDS; seed++) {
@@ -24,12 +24,12 @@ export function simulator(first: number, given: Pick<SimOptions, 'registry' | 'g
   };
 }
 
-/** All states that three peers can reach within bounds. */
+/** Model-checks three nodes within `bounds`. */
 export function model(bounds: Partial<Bounds> = {}): Finder {
   return () => explore({ ...SMALL, ...bounds }).violation;
 }
 
-/** A case of `test/unit/scenarios`, which then happens otherwise than it is written, or ends in an assertion of the core. */
+/** Runs a case from `test/unit/scenarios`. A different transcript or a failed assertion counts as detection. */
 export function scenario(name: string): Finder {
   return () => {
     const written = readFileSync(new URL(`../../unit/scenarios/cases/${name}.txt`, import.meta.url), 'utf8');

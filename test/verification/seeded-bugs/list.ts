@@ -17,7 +17,7 @@ import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.js';
 import { type Finder, model, scenario, simulator } from './find.js';
 import { type Plant, wrong } from './wrong.js';
 
-/** A rule of the protocol, and a fault that breaks it. */
+/** A protocol rule and a bug that violates it. */
 export interface Defect {
   readonly rule: string;
   readonly foundBy: Finder;
@@ -35,7 +35,7 @@ const defect = (rule: string, foundBy: Finder, ...plants: readonly Plant[]): Def
 
 export const DEFECTS: readonly Defect[] = [
   defect(
-    'accepting a beat promises not to elect another leader',
+    'accepting a heartbeat promises not to elect another leader',
     simulator(1),
     wrong(RaftCore, 'receivedBeat', function (right, beat, now) {
       const reply = right(beat, now);
@@ -58,7 +58,7 @@ export const DEFECTS: readonly Defect[] = [
     wrong(Lease, 'leftMs', () => 0),
   ),
   defect(
-    'a peer that starts waits until its promises are over',
+    'a restarted node waits for its promises to expire',
     scenario('restart'),
     wrong(RaftCore, 'tick', function (right, now) {
       const starts = this.state.now === NEVER;
@@ -67,7 +67,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'the longest promise is remembered over a restart',
+    'the longest promise survives a restart',
     simulator(27),
     wrong(RaftCore, 'takeOutputs', (right) =>
       right().map((output) =>
@@ -76,14 +76,14 @@ export const DEFECTS: readonly Defect[] = [
     ),
   ),
   defect(
-    'a lease counts from the sending of a beat',
+    'a lease starts when the heartbeat is sent',
     scenario('slow-answers'),
     wrong(Lease, 'acknowledged', function (right, ip, _sentAt, now) {
       right(ip, this.timeOf(now), now);
     }),
   ),
   defect(
-    'a lease is shorter than the promises behind it, by what clocks may differ',
+    'a lease is shortened to allow for clock drift',
     model({ timeout: 3, slowClocks: 2 }),
     wrong(RaftCore, 'receivedBeatReply', function (right, from, reply, now) {
       right(from, reply, now);
@@ -97,7 +97,7 @@ export const DEFECTS: readonly Defect[] = [
     wrong(Lease, 'stepDownDue', () => Number.POSITIVE_INFINITY),
   ),
   defect(
-    'an acknowledgement counts in the term of its beat',
+    'an acknowledgement counts only in the term of its heartbeat',
     scenario('old-acknowledgement'),
     wrong(RaftCore, 'receivedBeatReply', function (right, from, reply, now) {
       right(from, { ...reply, requestTerm: this.peers.self.term }, now);
@@ -114,7 +114,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a peer raises its term when a majority would elect it',
+    'a candidate raises its term only after a pre-vote quorum',
     simulator(1),
     wrong(RaftCore, 'receivedVote', (right, vote, now) => {
       const reply = right(vote, now);
@@ -142,7 +142,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a vote is durable before it is told',
+    'a vote is durable before it is sent',
     simulator(1),
     wrong(RaftCore, 'takeOutputs', function (right) {
       const outputs = right();
@@ -160,21 +160,21 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'an order to take over is obeyed in the term that it names',
+    'a transfer request is valid only in its own term',
     scenario('late-order'),
     wrong(RaftCore, 'receivedTransfer', function (right, { peer }, now) {
       return right({ peer: { ...peer, term: this.peers.self.term } }, now);
     }),
   ),
   defect(
-    'only who was ordered to take over is elected against promises',
+    'only a transfer target can be elected despite promises',
     simulator(1),
     wrong(RaftCore, 'receivedVote', (right, vote, now) =>
       right(vote.preVote === true ? vote : { ...vote, transfer: true }, now),
     ),
   ),
   defect(
-    'a peer with an empty store takes part in nothing',
+    'a node with an empty store does not participate until it recovers',
     simulator(31),
     wrong(RaftCore, 'tick', function (right, now) {
       this.state.rejoin = null;
@@ -182,12 +182,12 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a peer that recovers from an empty store takes over the highest term',
+    'a node recovering from an empty store adopts the highest term',
     model({ wipes: 1 }),
     wrong(Rejoin, 'highestTerm', (right) => Math.max(0, right() - 1)),
   ),
   defect(
-    'a higher term is taken over',
+    'a higher term is adopted',
     scenario('higher-term'),
     wrong(RaftCore, 'requestFailed', (right, to, request, error, now) => {
       if (error.term === undefined) right(to, request, error, now);
@@ -200,7 +200,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a term has one leader: a second one is refused',
+    'a second leader in the same term is rejected',
     scenario('conflicting-beat'),
     wrong(RaftCore, 'receivedBeat', function (right, beat, now) {
       this.peers.state.lastLeader = null;
@@ -208,7 +208,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a wall clock that jumps ends no promise',
+    'a wall clock jump does not end a promise',
     scenario('wall-clock'),
     wrong(RaftCore, 'wallClockGained', function (right, ms) {
       right(ms);
@@ -216,12 +216,12 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a lease goes by whichever clock went further',
+    'a lease expires by whichever clock advanced more',
     scenario('suspended'),
     wrong(RaftCore, 'wallClockGained', () => {}),
   ),
   defect(
-    'who made way does not campaign for 2 L',
+    'a node that resigned does not campaign for two election timeouts',
     scenario('order-lost'),
     wrong(RaftCore, 'tick', function (right, now) {
       this.state.noCampaignBefore = NEVER;
@@ -229,14 +229,14 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a majority is more than half of the voters',
+    'a quorum is more than half of the voters',
     model(),
     wrong(RaftPeerSet, 'majorityCount', function () {
       return Math.floor(this.voters.length / 2);
     }),
   ),
   defect(
-    'a vote that comes twice counts once',
+    'a duplicate vote counts once',
     scenario('repeated-vote-rival'),
     wrong(RaftPeerSet, 'decideLeader', function (right, reply) {
       const { votes } = this.state;
@@ -245,7 +245,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'who is no member is not heard',
+    'messages from non-members are rejected',
     scenario('clone'),
     wrong(RaftCore, 'receivedBeat', function (right, beat, now) {
       this.peers.admit(beat.peer.ip);
@@ -260,12 +260,12 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'followers come up one after the other',
+    'followers have staggered election timeouts',
     scenario('ranked'),
     wrong(ElectionTimeouts, 'after', (_right, base) => base),
   ),
   defect(
-    'a leader gives up its lease before it orders another to lead',
+    'a leader gives up its lease before it sends a transfer request',
     simulator(1),
     wrong(RaftCore, 'resign', function (right, now, to) {
       const target = right(now, to);
@@ -274,12 +274,12 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'another leads only when the job of the leader has ended',
+    'a handover waits for the job to end',
     simulator(1),
     wrong(RunningJobs, 'drain', async () => true),
   ),
   defect(
-    'a peer with an empty store asks when its start wait is over',
+    'a node with an empty store queries its peers only after its startup wait',
     scenario('wiped-asks-early'),
     wrong(Rejoin, 'start', function (right, now) {
       right(now);
@@ -288,19 +288,19 @@ export const DEFECTS: readonly Defect[] = [
   ),
   // ---- Section 4
   defect(
-    'votes go to a candidate whose data is no older',
+    'votes go only to a candidate with an up-to-date log',
     scenario('registry-stale-by-order'),
     wrong(RaftCore, 'receivedVote', (right, vote, now) => right({ ...vote, revision: NEWEST }, now)),
   ),
   defect(
-    'batches go on from one of the same term and place',
+    'batches are appended only after a matching term and seq',
     scenario('registry-tail-replaced'),
     wrong(Datums, 'holds', function (_right, { seq }) {
       return this.at(seq) !== undefined;
     }),
   ),
   defect(
-    'nothing is cut without a conflict',
+    'the log is truncated only on a conflict',
     simulator(2, { registry: true }),
     wrong(Registry, 'accept', function (right, data, leader, term) {
       const { base, last } = this.datums;
@@ -310,19 +310,19 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a follower folds what its leader has committed',
+    'a follower applies only committed batches',
     simulator(2, { registry: true }),
     wrong(Registry, 'accept', (right, data, leader, term) =>
       right({ ...data, committed: data.batches.at(-1)?.revision ?? data.committed }, leader, term),
     ),
   ),
   defect(
-    'a batch is committed by a majority',
+    'a commit requires a quorum',
     simulator(2, { registry: true }),
     wrong(Replication, 'majorityMatch', (_right, _voters, _self, saved) => saved),
   ),
   defect(
-    'a batch of an earlier term is committed with one of the own term',
+    'a batch from an earlier term commits only with one from the current term',
     scenario('registry-older-term'),
     wrong(Registry, 'commit', function (right, voters, self) {
       const { ownSince } = this.state;
@@ -333,7 +333,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a write is answered when it is committed',
+    'a write is acknowledged only after it commits',
     simulator(2, { registry: true }),
     wrong(Writes, 'take', function (right, writes, term) {
       right(writes, term);
@@ -341,14 +341,14 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'conditions are worked out on all that waits to be committed',
+    'compare-and-swap takes uncommitted writes into account',
     simulator(2, { registry: true }),
     wrong(Datums, 'newest', function (_right, key) {
       return this.get(key);
     }),
   ),
   defect(
-    'a timestamp never comes back',
+    'a timestamp is never reused',
     simulator(2, { registry: true }),
     wrong(Datums, 'stampFloor', () => 0),
   ),
@@ -358,12 +358,12 @@ export const DEFECTS: readonly Defect[] = [
     wrong(Forwards, 'isRepeated', () => false),
   ),
   defect(
-    'a read waits until its leader knows all that is committed',
+    'a read waits until the leader knows the commit point',
     simulator(12, { registry: true }),
     wrong(Registry, 'isCurrent', () => true),
   ),
   defect(
-    'a follower that catches up takes over a base when it has all of it',
+    'a follower installs only a complete snapshot',
     simulator(2, { registry: true }),
     wrong(CatchUp, 'whole', function (right) {
       const { total } = this;
@@ -384,14 +384,14 @@ export const DEFECTS: readonly Defect[] = [
     wrong(Replication, 'answered', (right, ip, reply) => right(ip, reply, false)),
   ),
   defect(
-    'a leader counts itself for what it has saved',
+    'a leader counts itself toward a commit only after saving',
     scenario('registry-saved-first'),
     wrong(Replication, 'majorityMatch', (right, voters, self) =>
       right(voters, self, Number.POSITIVE_INFINITY),
     ),
   ),
   defect(
-    'a write whose outcome is open is not said to have failed',
+    'a write with an unknown outcome is not reported as failed',
     simulator(2, { registry: true }),
     wrong(Registry, 'follow', function (right) {
       for (const write of [...this.state.waiting.values()].flat()) Object.assign(write, { isBatched: false });
@@ -399,7 +399,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a base stays as it is while others fetch it',
+    'a snapshot is immutable while followers fetch it',
     simulator(2, { registry: true }),
     wrong(Snapshot, 'note', () => {}),
     wrong(CatchUp, 'receivedDatums', (right, asked, reply) => {
@@ -412,7 +412,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a change of the members is in effect when it is appended',
+    'a membership change takes effect when it is appended',
     scenario('registry-change-cut'),
     wrong(Datums, 'members', function () {
       const { value, revision } = this.get(MEMBERS_KEY) ?? {};
@@ -431,19 +431,19 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'an answer of a host counts for the list that it was sent',
+    'a host\'s reply counts only for the group list that it received',
     simulator(1, { groups: 3 }),
     wrong(RemoteFollower, 'onReply', (right, reply, sentVersion, now) =>
       right({ ...reply, version: sentVersion }, sentVersion, now),
     ),
   ),
   defect(
-    'a host tells a group of the newest beat before anything else',
+    'a host applies the latest heartbeat to a group before any other input',
     simulator(1, { groups: 3 }),
     wrong(CoalescedHeartbeats, 'sync', () => {}),
   ),
   defect(
-    'a group that is led anew is apart until its followers have heard of it',
+    'a newly led group stays out of the shared lease until its followers acknowledge it',
     simulator(1, { groups: 3 }),
     wrong(CoalescedHeartbeats, 'addLed', function (right, replica) {
       right(replica);

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { DEFECTS } from './list.js';
 import { planted } from './wrong.js';
 
-describe('a fault in the code is found when it breaks the rule that', () => {
+describe('a seeded bug is detected for the rule that', () => {
   test.each(DEFECTS.map((defect) => [defect.rule, defect] as const))('%s', async (_rule, defect) => {
     expect(await planted(defect.plants, defect.foundBy)).not.toBeNull();
   });

@@ -1,16 +1,16 @@
-/** A method of `T`, or a getter, done wrong: it gets the right one, and what that is given. */
+/** A buggy replacement for a method or getter. It receives the original and its arguments. */
 export type Wrong<T, Name extends keyof T> = T[Name] extends (...given: infer Given) => infer Result
   ? (this: T, right: (...given: Given) => Result, ...given: Given) => Result
   : (this: T, right: () => T[Name]) => T[Name];
 
-/** Puts a fault into the code that runs; returns how to take it out again. */
+/** Installs a bug and returns a function that removes it. */
 export type Plant = () => () => void;
 
 type Method = (this: unknown, ...given: readonly unknown[]) => unknown;
 
 /**
- * Has all objects of a class do something wrong. It is named by the class and its public method, so that it fits however that
- * is written.
+ * Replaces a public method on a class's prototype. Unlike a text patch, this survives changes to the method's
+ * body.
  */
 export function wrong<T extends object, Name extends keyof T & string>(
   type: { readonly prototype: T; readonly name: string },
@@ -33,7 +33,7 @@ export function wrong<T extends object, Name extends keyof T & string>(
   };
 }
 
-/** Runs `look` while all of `plants` are in the code. */
+/** Runs `look` with all of `plants` installed. */
 export async function planted<T>(plants: readonly Plant[], look: () => T | Promise<T>): Promise<T> {
   const undo = plants.map((plant) => plant());
   try {

@@ -18,7 +18,7 @@ function notes(): { readonly seen: CheckName[]; readonly report: (check: CheckNa
   return { seen, report: (check) => void seen.push(check) };
 }
 
-/** A node that says whatever a test wants it to. */
+/** Returns a node class whose instances are patched by `change`. */
 function nodeThat(change: (node: RaftNode) => void): SimNodeClass {
   return class extends RaftNode {
     constructor(options: RaftNodeOptions) {
@@ -28,7 +28,7 @@ function nodeThat(change: (node: RaftNode) => void): SimNodeClass {
   };
 }
 
-/** What is seen of a process that does nothing by itself. */
+/** A participant backed by an inert process. */
 function partOf(name: string): Part {
   return new Part({ ip: name, name } as Process, '', {} as SimPeer);
 }
@@ -41,7 +41,7 @@ function batch(term: number, seq: number, value: string): Batch {
   return { revision: { term, seq }, ops: [{ key: 'key', value: JSON.stringify(value), timestamp: seq }] };
 }
 
-/** Each of `ips` makes `added` durable behind `behind`. */
+/** Persists batch `added` after revision `behind` on each of `ips`. */
 function save(ledger: Ledger, ips: readonly string[], added: Batch, behind: Revision): void {
   for (const ip of ips) {
     ledger.appended(ip, added, behind);
@@ -50,7 +50,7 @@ function save(ledger: Ledger, ips: readonly string[], added: Batch, behind: Revi
 }
 
 describe('each check fires', () => {
-  test('S1, when two win a term, and when one wins without the votes', () => {
+  test('S1, for two winners in a term and for a winner without a quorum', () => {
     const { seen, report } = notes();
     const ballots = new Ballots(report, () => new Set(['a', 'b', 'c']));
     const granted = {
@@ -73,7 +73,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['S1', 'S1']);
   });
 
-  test('S2, when a leader has no majority bound to it, and when a bound voter votes for another peer', () => {
+  test('S2, for a leader without a quorum of promises and for a vote that breaks a promise', () => {
     const { seen, report } = notes();
     const promises = new Promises(report, 0);
     const voters = new Set(['a', 'b', 'c']);
@@ -86,7 +86,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['S2', 'S2']);
   });
 
-  test('S2, when two say at the same time that they lead', async () => {
+  test('S2, when two nodes claim leadership at once', async () => {
     const liar = nodeThat((node) => {
       node.isLeader = () => node.state === 'LEADER';
     });
@@ -98,7 +98,7 @@ describe('each check fires', () => {
     expect(checks).toContain('S2');
   });
 
-  test('S2 not for a grant that waited for other groups, and was sent after a later promise', () => {
+  test('S2, but not for a batched grant that was sent after a later promise', () => {
     const { seen, report } = notes();
     const promises = new Promises(report, 0);
     promises.acknowledged('b', 'a', { at: 10, order: 2 }, 100);
@@ -109,7 +109,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['S2']);
   });
 
-  test('S2 not for a grant to one whose beat is not answered yet', () => {
+  test('S2, but not for a grant to a node whose heartbeat is still unanswered', () => {
     const { seen, report } = notes();
     const promises = new Promises(report, 0);
     promises.acknowledged('b', 'a', { at: 0, order: 1 }, 100);
@@ -122,7 +122,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['S2']);
   });
 
-  test('S3 and S4, when a host accepts a beat of an old term, and of a term that it has not saved', () => {
+  test('S3 and S4, when a host accepts a heartbeat from an old or unsaved term', () => {
     const { seen, report } = notes();
     const records = new Records(report);
     const saved = { term: 2, voteFor: null };
@@ -134,7 +134,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['S3', 'S4']);
   });
 
-  test('ERROR, when a host sends two lists of one version, or changes of a version that it never sent', () => {
+  test('ERROR, when a host reuses a list version or sends a delta against an unsent one', () => {
     const { seen, report } = notes();
     const lists = new BeatLists(report);
     const beats = { ip: 'a', process: 1, leaderTimeoutMs: 500, sentAt: 0, since: 0, version: 1, unled: [] };
@@ -166,7 +166,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['S4', 'S4']);
   });
 
-  test('L1, when nobody leads after the faults', async () => {
+  test('L1, when there is no leader after the faults', async () => {
     const shy = nodeThat((node) => {
       Object.defineProperty(node, 'leader', { value: null });
     });
@@ -187,7 +187,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['L2', 'L2']);
   });
 
-  test('COMMIT, when two batches are committed at one place, and when no majority has saved a batch', () => {
+  test('COMMIT, for two batches at one seq and for a commit without a quorum', () => {
     const { seen, report } = notes();
     const ledger = new Ledger(report, new Set(['a', 'b', 'c']), undefined);
     save(ledger, ['a', 'b'], batch(1, 1, 'x'), NOTHING);
@@ -200,7 +200,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['COMMIT', 'COMMIT']);
   });
 
-  test('COMMIT, when one leads a later term without what is committed', () => {
+  test('COMMIT, when a later leader lacks a committed batch', () => {
     const { seen, report } = notes();
     const ledger = new Ledger(report, new Set(['a', 'b', 'c']), undefined);
     save(ledger, ['a', 'b'], batch(1, 1, 'x'), NOTHING);
@@ -211,7 +211,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['COMMIT']);
   });
 
-  test('BASE, when one takes over a base of a revision that has another', () => {
+  test('BASE, when an installed snapshot differs from the committed data', () => {
     const { seen, report } = notes();
     const ledger = new Ledger(report, new Set(['a']), undefined);
     save(ledger, ['a'], batch(1, 1, 'x'), NOTHING);
@@ -224,7 +224,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['BASE']);
   });
 
-  test('OUTCOME, when a write failed for certain or was acknowledged, and it is not so', () => {
+  test('OUTCOME, when a write is wrongly reported as failed or acknowledged', () => {
     const { seen, report } = notes();
     const ledger = new Ledger(report, new Set(['a']), undefined);
     save(ledger, ['a'], batch(1, 1, 'x'), NOTHING);
@@ -248,7 +248,7 @@ describe('each check fires', () => {
     expect(violations.map(({ check }) => check)).toEqual(['LISTEN']);
   });
 
-  test('LINEAR, when a read may lag', async () => {
+  test('LINEAR, when reads are stale', async () => {
     const lagging = nodeThat((node) => {
       node.readDatum = async (key) => node.getDatum(key);
     });
@@ -268,7 +268,7 @@ describe('each check fires', () => {
     expect(violations.map(({ check }) => check)).toEqual(['L3']);
   });
 
-  test('JOB, when a step begins without the lease, and when another is ordered to lead during a step', async () => {
+  test('JOB, for a step without the lease and for a transfer during a step', async () => {
     const deaf = nodeThat((node) => {
       const whileLeader = node.whileLeader.bind(node);
       const { signal } = new AbortController();

@@ -2,18 +2,18 @@ import { fork } from 'node:child_process';
 import { parseArgs } from 'node:util';
 import { type DataReport, formatReport, shrink, simulate } from 'raftbeat/testing';
 
-/** What one worker is to run, and what it found. */
+/** One worker's share of the seeds. */
 interface Share {
   readonly seeds: readonly number[];
   readonly peers: readonly number[];
   readonly hours: number;
-  /** Each how manieth seed is one with a registry; 0: none is. */
+  /** Every nth seed uses a registry; 0 means none does. */
   readonly registryEvery: number;
-  /** How many groups the processes have: 0: they are nodes; null: some seeds have from 1 to 6. */
+  /** Groups per host. 0 runs nodes; null gives some seeds 1 to 6 groups. */
   readonly groups: number | null;
   /** Whether peers release on disconnect. */
   readonly release: boolean;
-  /** Whether steady beats go by a broadcast. */
+  /** Whether heartbeats are broadcast. */
   readonly broadcasts: boolean;
 }
 
@@ -24,11 +24,10 @@ interface Result {
   violations: number;
   batches: number;
   catchUps: number;
-  /** How many keys there were whose histories the search gave up. */
+  /** The number of keys whose linearizability check exhausted its budget. */
   unknown: number;
   outcomes: Record<string, number>;
   healedAfterMs: number[];
-  /** Ms of processor time. */
   cpuMs: number;
 }
 
@@ -45,20 +44,20 @@ const NOTHING: Result = {
   cpuMs: 0,
 };
 const MAX_WORKERS = 2;
-/** Without `--registry` and `--elections` so many seeds have one with a registry among them: the others are faster. */
+/** By default only every nth seed uses a registry, because those runs are slower. */
 const REGISTRY_EVERY = 8;
 
-/** Without `--groups`, `--registry` and `--elections` so many seeds have one with groups among them. */
+/** By default every nth seed uses groups. */
 const GROUPS_EVERY = 4;
 
-/** How many groups the processes of a seed have; none where it has a registry. */
+/** Seeds with a registry have no groups. */
 function groupsOf(seed: number, { groups, registryEvery }: Share): number {
   if (groups !== null) return groups;
   const isOther = registryEvery > 0 && seed % registryEvery === 0;
   return seed % GROUPS_EVERY === 0 && !isOther ? 1 + (Math.floor(seed / (2 * GROUPS_EVERY)) % 6) : 0;
 }
 
-/** Runs each seed, the sizes in turn; prints what was seen broken, and the smallest schedule that breaks it. */
+/** Runs the seeds, cycling through cluster sizes. Prints each violation with a minimized schedule. */
 async function runShare(share: Share): Promise<Result> {
   const { seeds, peers, hours, registryEvery, release, broadcasts } = share;
   const result: Result = { ...NOTHING, outcomes: {}, healedAfterMs: [] };
@@ -113,7 +112,7 @@ async function inWorkers(shares: readonly Share[]): Promise<readonly Result[]> {
         new Promise<Result>((resolve, reject) => {
           const worker = fork(own, ['--worker']);
           worker.once('message', (result) => resolve(result as Result));
-          worker.once('exit', (code) => reject(new Error(`a worker ended with ${code}`)));
+          worker.once('exit', (code) => reject(new Error(`a worker exited with ${code}`)));
           worker.send(share);
         }),
     ),
@@ -189,11 +188,11 @@ async function main(): Promise<void> {
   const at = (share: number): string =>
     Math.round(healed[Math.floor(share * (healed.length - 1))] ?? 0).toString();
   console.log(
-    `${elections} elections; one leader after the faults: p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, at most ${at(1)} ms`,
+    `${elections} elections; recovery after faults: p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, max ${at(1)} ms`,
   );
   if (data.batches > 0) {
     console.log(
-      `${data.batches} batches, ${data.catchUps} bases taken over, ${data.unknown} keys not decided; calls: ${JSON.stringify(data.outcomes)}`,
+      `${data.batches} batches, ${data.catchUps} snapshots installed, ${data.unknown} keys undecided; calls: ${JSON.stringify(data.outcomes)}`,
     );
   }
   const wallMs = performance.now() - began;
@@ -201,7 +200,7 @@ async function main(): Promise<void> {
     `${count} seeds, ${(virtualMs / 3_600_000).toFixed(2)} hours, ${events} events, ${violations} violations`,
   );
   console.log(
-    `${Math.round(virtualMs / wallMs)} times real time with ${workers} of at most ${MAX_WORKERS} workers; ${Math.round(virtualMs / cpuMs)} times by processor time`,
+    `${Math.round(virtualMs / wallMs)} times real time with ${workers} of at most ${MAX_WORKERS} workers; ${Math.round(virtualMs / cpuMs)} times CPU time`,
   );
   if (process.argv.length === 2)
     console.log(

@@ -4,31 +4,31 @@ import type { CheckName } from '../../../src/testing/sim/checks.js';
 
 const TIME_FAULTS = ['isolate', 'mute', 'deafen', 'cut', 'crash', 'drift', 'weather'] as const;
 
-/** A run in which nothing is seen broken. */
+/** Runs a simulation and expects no violations. */
 async function unbroken(options: SimOptions): Promise<SimReport> {
   const report = await simulate(options);
   expect(report.violations, formatReport(report)).toEqual([]);
   return report;
 }
 
-describe('under all faults nothing is seen broken', () => {
+describe('elections have no violations under any fault', () => {
   test.each([
     [3, 1, 120],
     [5, 1_001, 60],
     [7, 2_001, 20],
-  ])('with %i peers, from seed %i on, %i seeds', async (peers, from, count) => {
+  ])('%i nodes, first seed %i, %i seeds', async (peers, from, count) => {
     for (let seed = from; seed < from + count; seed++) {
       await unbroken({ seed, peers });
     }
   });
 });
 
-describe('under all faults nothing is seen broken where peers keep data', () => {
+describe('the registry has no violations under any fault', () => {
   test.each([
     [3, 1, 30],
     [5, 1_001, 15],
     [7, 2_001, 5],
-  ])('with %i peers, from seed %i on, %i seeds', async (peers, from, count) => {
+  ])('%i nodes, first seed %i, %i seeds', async (peers, from, count) => {
     let catchUps = 0;
     for (let seed = from; seed < from + count; seed++) {
       const report = await unbroken({ seed, peers, registry: true });
@@ -38,20 +38,20 @@ describe('under all faults nothing is seen broken where peers keep data', () => 
   });
 });
 
-describe('under all faults nothing is seen broken in any group of hosts', () => {
+describe('groups have no violations under any fault', () => {
   test.each([
     [3, 1, 40],
     [5, 1_001, 20],
     [7, 2_001, 6],
-  ])('with %i hosts, from seed %i on, %i seeds', async (peers, from, count) => {
+  ])('%i hosts, first seed %i, %i seeds', async (peers, from, count) => {
     for (let seed = from; seed < from + count; seed++) {
       await unbroken({ seed, peers, groups: 1 + (seed % 6) });
     }
   });
 });
 
-describe('clocks that are worse than the peers count on', () => {
-  test('make two leaders at a time, and break nothing else', async () => {
+describe('clocks that drift more than clockDrift', () => {
+  test('cause split brain but no other violation', async () => {
     const seen = new Set<CheckName>();
     for (let seed = 1; seed <= 40; seed++) {
       const report = await simulate({

@@ -1,4 +1,4 @@
-// What is bundled for browsers: three peers in one page elect a leader.
+// The browser bundle's entry point: three nodes in one page elect a leader.
 import { MemoryNetwork, RaftNode } from 'raftbeat';
 import { BroadcastTransport } from 'raftbeat/broadcast';
 

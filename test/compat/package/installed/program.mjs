@@ -1,4 +1,4 @@
-// What is run in each runtime: three peers over HTTP, each with a store in a file, elect a leader, which hands over.
+// The smoke test for each runtime: an election and a handover with HTTP and file stores.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -27,7 +27,7 @@ async function main() {
   const next = await leader.resign();
   const follower = nodes.find(({ ip }) => ip === next);
   await follower.waitForLeader();
-  if (!follower.isLeader() || leader.isLeader()) throw new Error('it did not hand over');
+  if (!follower.isLeader() || leader.isLeader()) throw new Error('the handover failed');
   await Promise.all(nodes.map((node) => node.stop()));
   rmSync(folder, { recursive: true });
   console.log('elected');

@@ -1,6 +1,5 @@
 /**
- * Installs the package from the result of `npm pack`, as its users do. Then uses it as they do: by `import` and `require`, in Bun and Deno, in
- * bundles, and by its command.
+ * Installs the packed tarball and tests it with `import`, `require`, Bun, Deno, bundlers and the CLI.
  *
  *     npm run verify -- package
  */
@@ -38,7 +37,7 @@ const folder = mkdtempSync(join(tmpdir(), 'raftbeat-installed-'));
 const tools = mkdtempSync(join(tmpdir(), 'raftbeat-tools-'));
 let failures = 0;
 
-/** Runs a command in the project of the user; returns what it printed. @throws Error if it fails */
+/** Runs a command in the consumer project and returns its output. Throws if it fails. */
 function run(command: string, args: readonly string[]): string {
   const { status, stdout, stderr, error } = spawnSync(command, args, {
     cwd: folder,
@@ -49,11 +48,11 @@ function run(command: string, args: readonly string[]): string {
   return stdout;
 }
 
-/** Runs `does`, which must print `expected`, and prints whether it did. */
+/** Runs one check and reports whether its output is `expected`. */
 async function check(name: string, does: () => Promise<string> | string, expected: string): Promise<void> {
   try {
     const printed = (await does()).trim();
-    if (printed !== expected) throw new Error(`it printed '${printed}', and not '${expected}'`);
+    if (printed !== expected) throw new Error(`expected '${expected}', got '${printed}'`);
     console.log(`ok       ${name}`);
   } catch (error) {
     failures++;
@@ -61,7 +60,7 @@ async function check(name: string, does: () => Promise<string> | string, expecte
   }
 }
 
-/** Creates the project of a user. */
+/** Creates the consumer project. */
 function install(): void {
   writeFileSync(join(folder, 'package.json'), '{ "private": true, "type": "module" }');
   run('npm', ['pack', ROOT, '--pack-destination', folder, '--silent']);
@@ -77,7 +76,7 @@ function install(): void {
     copyFileSync(fileURLToPath(new URL(name, import.meta.url)), join(folder, name));
 }
 
-/** Returns a program that gets each entry of the package by `get`. */
+/** Returns a program that loads every subpath with `get`. */
 function getting(get: string): string {
   return `async function main() {
     for (const name of ${JSON.stringify(entries)})
@@ -94,7 +93,7 @@ async function bundled(entry: string, options: BuildOptions): Promise<string> {
   return outfile;
 }
 
-/** Returns the program of a runtime, or null if npm does not provide it for this machine. */
+/** Returns a runtime's executable, or null if npm has none for this platform. */
 function provided(name: keyof typeof RUNTIMES): string | null {
   const program = join(tools, 'node_modules/.bin', name);
   try {
@@ -134,7 +133,7 @@ async function checkAll(): Promise<void> {
   const commonJs = ['CommonJS', '--ignoreDeprecations', '6.0', '--moduleResolution', 'node10'];
   for (const module of [['NodeNext'], commonJs, ['ESNext', '--moduleResolution', 'bundler']])
     await check(
-      `types, ${module.at(-1)}, libraries checked as well`,
+      `types, ${module.at(-1)}, without skipLibCheck`,
       () => run(process.execPath, [...tsc, '--types', 'node', '--module', ...module, 'types.ts']),
       '',
     );

@@ -7,28 +7,28 @@ export interface ModelWrite {
   readonly ifTimestamp?: number;
 }
 
-/** How much a run with data explores, and when it stops. */
+/** The bounds of a registry model run. */
 export interface RegistryBounds {
   readonly voters: number;
   /** The highest term. */
   readonly terms: number;
-  /** The most crashes with a restart. */
+  /** The maximum number of crashes, each followed by a restart. */
   readonly crashes: number;
-  /** The writes, in this order. Each is made once, by any peer that leads or believes that it does. */
+  /** Submitted once each, in order, to any node in the LEADER state. */
   readonly writes: readonly ModelWrite[];
-  /** Whether the base of a store may be old. Then batches that were folded are found in the tail again. */
+  /** Whether the stored snapshot may lag, so that applied batches are back in the log after a restart. */
   readonly lag: boolean;
   /** How much committed history is kept for followers that are behind, and how much fits into one message. */
   readonly history: number;
   readonly messageSize: number;
   /**
-   * Whether to include messages and moves that cannot matter by the rules, because a defect may make them matter. Such moves are that a lease
-   * merely ends, and that a peer learns of a term: a peer that has not done so can do everything that one can that has.
+   * Includes messages and moves that only a buggy core could be affected by. Examples are a bare lease expiry
+   * and learning a term, which only reduce what a correct node can do.
    */
   readonly keepDead: boolean;
-  /** For a directed run, as in an election's bounds. */
+  /** See `Bounds.waypoints`. */
   readonly waypoints: readonly ((peers: readonly Keeper[]) => boolean)[];
-  /** The depth and the number of states at which a run stops if it has not ended before. */
+  /** The search stops at this depth, or after `states` states. */
   readonly depth: number;
   readonly states: number;
 }

@@ -2,14 +2,14 @@ import type { Batch, StoredDatum } from '../../../../src/core/registry/datum.js'
 import type { ListedKey, WriteReply } from '../../../../src/core/registry/messages.js';
 import type { Revision } from '../../../../src/core/revision.js';
 
-/** A base, with its datums sorted by key. */
+/** A snapshot, sorted by key. */
 export interface KeptBase {
   readonly revision: Revision;
   readonly stampFloor: number;
   readonly datums: readonly StoredDatum[];
 }
 
-/** A write that waits, and the answer that it will get: a reply, or the code of an error. */
+/** A pending write and its eventual reply or error code. */
 export interface KeptWaiting {
   readonly seq: number;
   readonly id: number;
@@ -53,26 +53,27 @@ export interface KeptCatchUp {
 }
 
 /**
- * All of one peer with data that can matter: its core and its store. Term and vote are the same in both, because no state lies within an
- * input. Peers are numbers.
+ * The abstract state of one registry node: its core and its store. Inputs are atomic, so both have the same
+ * term and vote. Nodes are indexes, and membership is fixed.
  *
- * There is no time. Any peer that does not lead may campaign at any moment, any leader may lose its lease, and no promise holds, so that more
- * can happen than in reality. Leases are never gained, so nobody reads by one. Members do not change. Some fields are left out because safety
- * does not depend on them: views of other peers, events, when batches that were sent count as lost (each beat may repeat them or not),
- * forwards, and the state that belongs to `sendBeatOnly`.
+ * The model is untimed, which over-approximates reality: a follower may campaign and a leader may step down
+ * at any moment, and promises do not bind. No lease is gained, so there are no lease reads.
+ *
+ * Omitted because they do not affect safety: peer views, events, retransmission timers (any heartbeat may
+ * resend), forwarded writes, and `sendBeatOnly` state.
  */
 export interface Keeper {
   readonly owner: number;
   readonly state: 'FOLLOWER' | 'CANDIDATE' | 'LEADER';
   readonly term: number;
-  /** -1: nobody. */
+  /** -1 if it has not voted. */
   readonly voteFor: number;
   /** The peers that voted for this candidate. */
   readonly votes: readonly number[];
   /** The contents of the store. */
   readonly stored: { readonly base: KeptBase; readonly tail: readonly Batch[] };
   readonly base: KeptBase;
-  /** History first, then the tail. */
+  /** The log after this revision: committed history, then uncommitted batches. */
   readonly since: Revision;
   readonly batches: readonly Batch[];
   readonly leads: KeptLeadership | null;
@@ -97,7 +98,7 @@ export function renamedKeeper(keeper: Keeper, to: readonly number[]): Keeper {
   };
 }
 
-/** Returns everything that names no peer. It is the same for peers that differ only in their names. */
+/** Returns a fingerprint that is invariant under renaming nodes. */
 export function colourOf(keeper: Keeper): string {
   const { owner, voteFor, votes, leads, catchUp } = keeper;
   const progress = leads?.progress.map((of) => JSON.stringify(of)).sort();

@@ -15,19 +15,19 @@ import { resolveTiming } from '../../../../src/core/timing.js';
 import type { RegistryBounds } from './bounds.js';
 import type { Keeper, KeptBase, KeptCatchUp, KeptLeadership, KeptSnapshot } from './keeper.js';
 
-/** The clock of each core: it stands still. */
+/** Time never advances. */
 export const NOW = 1_000_000;
-/** The number of the round of pre-votes that a core may open if it was created from a keeper. */
+/** The pre-vote round that a rebuilt core opens. */
 export const ROUND = 1;
 
-/** All fields of a registry when this was written: each is in `Keeper`, or left out on purpose. */
+/** Every registry field must be modeled in `Keeper` or listed here as deliberately omitted. */
 export const FIELDS: {
   readonly registry: readonly (keyof RegistryState)[];
   readonly datums: readonly (keyof DatumsState)[];
 } = {
   registry: [
     ...(['ownSince', 'savedSeq', 'progress', 'waiting', 'pinned', 'catchUp', 'reusable'] as const),
-    // Releasing a pinned base is a move of its own, and reads that wait for a lease are answered at once.
+    // Releasing a pinned snapshot is a separate move, and reads never wait for a lease.
     ...(['pinnedAskedAt', 'reads'] as const),
     // Used with `sendBeatOnly` only.
     'toldSeq',
@@ -66,7 +66,7 @@ export class Keepers {
     return this.keeper(core, owner, stored);
   }
 
-  /** Returns the core that `keeper` describes. Its elections and beats are due, and no promise holds. */
+  /** Builds a real core from `keeper`, with its timers due and no promise in effect. */
   core(keeper: Keeper): RaftCore {
     const { owner, term, voteFor, base, since, batches } = keeper;
     const tail = batches.slice(base.revision.seq - since.seq);
@@ -98,7 +98,7 @@ export class Keepers {
     const { self } = peers;
     const { datums, state: kept } = registryOf(core);
     if (state.saving !== state.durable || state.learner !== undefined)
-      throw new Error('the state has no room for a save under way, nor for one who only learns');
+      throw new Error('the registry model supports neither pending saves nor learners');
     checkDerived(datums);
     return {
       owner,
@@ -229,13 +229,12 @@ export class Keepers {
   }
 }
 
-/** Returns the base of `datums`. */
 function keptBase(datums: Datums): KeptBase {
   const { revision, stampFloor, datums: map } = datums.view();
   return { revision, stampFloor, datums: sorted(map.values()) };
 }
 
-/** Checks that values which are kept for speed equal those that are computed from the rest, because a keeper does not contain them. */
+/** A `Keeper` omits cached values, so this checks that they match a recomputation. */
 function checkDerived(datums: Datums): void {
   const { batches, base, since, tailSize, tailFloor, historySize, tailOps } = datums.state;
   const history = base.seq - since.seq;
@@ -245,7 +244,7 @@ function checkDerived(datums: Datums): void {
     tailFloor === anew.tailFloor &&
     historySize === sizeOfAll(batches.slice(0, history)) &&
     JSON.stringify([...tailOps].sort()) === JSON.stringify([...anew.tailOps].sort());
-  if (!isSame) throw new Error('what is derived from the batches differs from them');
+  if (!isSame) throw new Error('cached values disagree with the log');
 }
 
 function sizeOfAll(batches: readonly Batch[]): number {

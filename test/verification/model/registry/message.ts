@@ -7,7 +7,7 @@ import type {
 } from '../../../../src/core/registry/messages.js';
 import type { Revision } from '../../../../src/core/revision.js';
 
-/** The content of a message. Except for `gone`, refusals are no messages here, because any peer may learn any saved term anyway. */
+/** Rejections other than `gone` are not modeled, because any node may learn any saved term anyway. */
 export type Content =
   | { readonly kind: 'vote'; readonly term: number; readonly revision: Revision }
   | { readonly kind: 'grant'; readonly term: number }
@@ -19,14 +19,13 @@ export type Content =
   | { readonly kind: 'values'; readonly asked: readonly ListedKey[]; readonly reply: DatumsReply }
   | { readonly kind: 'gone'; readonly asked: readonly ListedKey[] | null };
 
-/** A message that was sent. Any number of its copies may arrive, each at any later time, or none. */
+/** A sent message. It may be delivered at any later time, any number of times, or never. */
 export interface Message {
   readonly from: number;
   readonly to: number;
   readonly content: Content;
 }
 
-/** Returns the message in a readable form. */
 export function textOfMessage({ content }: Message): string {
   switch (content.kind) {
     case 'vote':

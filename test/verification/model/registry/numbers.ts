@@ -1,4 +1,4 @@
-/** Gives each value a number. Values with the same text have the same number. */
+/** Interns values by their serialized form. */
 export class Numbers<T> {
   readonly all: T[] = [];
   readonly #ids = new Map<string, number>();
@@ -16,7 +16,7 @@ export class Numbers<T> {
   }
 }
 
-/** A value for each number, which is computed only once. */
+/** Memoizes a value for each id. */
 export class Table<T> {
   readonly #of: (id: number) => T;
   readonly #known: T[] = [];

@@ -9,16 +9,16 @@ export interface Committed extends Batch {
   readonly by: number;
 }
 
-/** The events so far that limit what may happen next. */
+/** The history that the invariants refer to. */
 export interface Past {
   readonly committed: readonly Committed[];
   /** The winner of each term; -1 if there was none. */
   readonly winners: readonly number[];
-  /** The writes that were reported as not done. */
+  /** The writes that were reported as failed. */
   readonly failed: readonly number[];
 }
 
-/** Returns the past after a step that led to `after`, or the rule that the step breaks. */
+/** Returns the updated history, or the invariant that the step violates. */
 export function withStep(
   past: Past,
   before: Keeper,
@@ -37,7 +37,7 @@ export function withStep(
   return failedYetCommitted(failed, committed) ?? { winners, committed, failed };
 }
 
-/** Checks the rules for `past` and all peers. If nothing was committed, only those rules matter that concern `moved`. */
+/** Checks the cluster-wide invariants. If nothing was committed, only `moved` needs checking. */
 export function broken(
   { committed }: Past,
   peers: readonly Keeper[],
@@ -52,12 +52,12 @@ export function broken(
   const after = peers[moved] as Keeper;
   for (const peer of peers) {
     if (peer !== after && !match(peer, after))
-      return 'log matching: two histories meet again after they parted';
+      return 'log matching: two logs share a revision but differ before it';
   }
   const newest = committed.at(-1);
   const holders = peers.filter(({ stored }) => newest === undefined || isStored(stored, newest));
   if (2 * holders.length > peers.length) return null;
-  return `what is committed, ${newest === undefined ? '' : textOf(newest.revision)}, is in the stores of no majority`;
+  return `committed batch ${newest === undefined ? '' : textOf(newest.revision)} is not stored on a quorum`;
 }
 
 function withWinner(winners: readonly number[], { term, owner }: Keeper): readonly number[] | string {
@@ -67,7 +67,7 @@ function withWinner(winners: readonly number[], { term, owner }: Keeper): readon
   return winners.with(term, owner);
 }
 
-/** A base must equal the committed batches up to its revision. If it goes further, this peer commits these batches now. */
+/** A snapshot must match the committed batches. Any batches beyond those become committed now. */
 function withBase(
   committed: readonly Committed[],
   before: Keeper,
@@ -78,12 +78,12 @@ function withBase(
   const all = [...committed];
   while (all.length < seq) {
     const batch = batchAt(after, all.length + 1) ?? batchAt(before, all.length + 1);
-    if (batch === undefined) return `a base comes out of nowhere: ${textOf(base.revision)}`;
+    if (batch === undefined) return `snapshot ${textOf(base.revision)} contains unknown batches`;
     all.push({ ...batch, by: term });
   }
   const here = all.length === committed.length ? committed : all;
   if (JSON.stringify(base) !== JSON.stringify(baseOf(here, seq)))
-    return `a base differs from what is committed: ${baseTerm}/${seq}`;
+    return `snapshot ${baseTerm}/${seq} differs from the committed data`;
   for (const { revision } of batches.slice(0, seq - since.seq)) {
     if (here[revision.seq - 1]?.revision.term !== revision.term)
       return `history differs from what is committed: ${textOf(revision)}`;
@@ -95,7 +95,7 @@ function batchAt({ since, batches }: Keeper, seq: number): Batch | undefined {
   return batches[seq - since.seq - 1];
 }
 
-/** Returns the base that results from the first `count` batches. */
+/** Returns the snapshot after the first `count` batches. */
 function baseOf(committed: readonly Batch[], count: number = committed.length): KeptBase {
   return committed.slice(0, count).reduce<KeptBase>(withBatch, { ...NO_DATA.base, datums: [] });
 }
@@ -111,19 +111,22 @@ function withAnswers(
     if (typeof result !== 'string') {
       const broken = isDone(id, result, committed, bounds)
         ? null
-        : `write ${id} is told done, and is not committed`;
+        : `write ${id} is acknowledged but not committed`;
       if (broken !== null) return broken;
     } else if (result === 'CONFLICT') {
       const { key, ifTimestamp } = bounds.writes[id] ?? { key: '' };
       const timestamp = baseOf(committed).datums.find((datum) => datum.key === key)?.timestamp ?? 0;
-      if (timestamp === ifTimestamp) return `write ${id} is told a conflict that is not committed`;
+      if (timestamp === ifTimestamp) return `write ${id} reports a conflict with uncommitted data`;
       all = [...all, id];
     } else if (result !== 'OUTCOME_UNKNOWN') all = [...all, id];
   }
   return all;
 }
 
-/** Whether a reply is true: its write is at the revision of the reply. A removal of nothing names the revision at which it looked. */
+/**
+ * Whether the write is committed at the reply's revision. Removing a missing key reports the revision that it
+ * read.
+ */
 function isDone(
   id: number,
   { timestamp, revision }: Exclude<Answer['result'], string>,
@@ -144,9 +147,9 @@ function failedYetCommitted(failed: readonly number[], committed: readonly Commi
   for (const { ops } of committed) {
     for (const { key, value, timestamp } of ops) {
       const id = failed.find((one) => value === `"${one}"`);
-      if (id !== undefined) return `write ${id} is told not done, and is committed`;
+      if (id !== undefined) return `write ${id} is reported as failed but is committed`;
       const former = stamps.get(key) ?? 0;
-      if (value !== null && timestamp <= former) return `timestamp ${timestamp} of ${key} comes back`;
+      if (value !== null && timestamp <= former) return `timestamp ${timestamp} of ${key} is reused`;
       stamps.set(key, Math.max(former, timestamp));
     }
   }

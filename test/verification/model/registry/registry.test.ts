@@ -11,15 +11,15 @@ const NOTHING: Keeper['stored'] = {
   tail: [],
 };
 
-describe('the model checker of data', () => {
-  test('knows all that is remembered of data: a new field must be taken into the state, or named as left out', () => {
+describe('the registry model checker', () => {
+  test('models or explicitly omits every registry field', () => {
     const keepers = new Keepers(SMALL_REGISTRY);
     const registry = registryOf(keepers.core(keepers.started(0, 0, -1, NOTHING)));
     expect(Object.keys(registry.state).sort()).toEqual([...FIELDS.registry].sort());
     expect(Object.keys(registry.datums.state).sort()).toEqual([...FIELDS.datums].sort());
   });
 
-  test('makes of every peer that it met a core that is that peer again', () => {
+  test('round-trips every visited node state through a real core', () => {
     const bounds = { ...SMALL_REGISTRY, terms: 1, history: 0, states: 4_000 };
     const space = new RegistrySpace(bounds);
     new Search(space, { ...bounds, waypoints: [] }).run();
@@ -35,20 +35,20 @@ describe('the model checker of data', () => {
   });
 });
 
-describe('three peers with data', () => {
+describe('three registry nodes', () => {
   const whole = (given: Partial<RegistryBounds>) => exploreRegistry({ ...SMALL_REGISTRY, ...given });
 
-  test('keep all promises in every state of two terms', () => {
+  test('keep every invariant in every state of two terms', () => {
     const { states, ...outcome } = whole({ writes: [] });
     expect(outcome).toMatchObject({ violation: null, isExhausted: true, trace: [] });
     expect(states).toBeGreaterThan(3_000);
   });
 
-  test('keep all promises as far as three thousand states go, with a crash and a base that lags', () => {
+  test('keep every invariant in the first 3,000 states with a crash and a lagging snapshot', () => {
     expect(whole({ crashes: 1, lag: true, states: 3_000 })).toMatchObject({ violation: null });
   });
 
-  test('keep all promises as far as three thousand states go, with no history but what is pinned', () => {
+  test('keep every invariant in the first 3,000 states with only pinned history', () => {
     expect(whole({ terms: 1, history: 0, states: 3_000 })).toMatchObject({ violation: null });
   });
 });

@@ -21,15 +21,15 @@ import {
   WRITE,
 } from './step.js';
 
-/** The result of an input, in numbers. */
+/** The result of an input, as interned ids. */
 interface Transition {
   readonly keeper: number;
   readonly emits: readonly number[];
   readonly answers: readonly Answer[];
   readonly isCrash: boolean;
-  /** Whether it can affect the past: something was committed, won or answered. */
+  /** Whether it commits, wins or answers anything, and so affects the history. */
   readonly isNews: boolean;
-  /** For each past, the past after it, or the rule that it breaks. */
+  /** Maps each history to its successor or to a violation. */
   readonly pasts: Map<number, number | string>;
   readonly violation: string | null;
 }
@@ -51,8 +51,8 @@ const moveOf = (peer: number, input: number, crashAt: number): number =>
   (input * (SAVES + 1) + crashAt) * 8 + peer;
 
 /**
- * The states of a cluster that keeps data. There are two words for each peer, for its state and the messages that it sent, one word for the
- * past, and one for what the bounds still allow.
+ * The registry state space. A state has two words per node (its state and sent messages), one for the
+ * history, and one for the remaining budgets.
  */
 export class RegistrySpace implements Space {
   readonly size: number;
@@ -94,7 +94,7 @@ export class RegistrySpace implements Space {
     }));
   }
 
-  /** Returns the first state: all peers start at once, with empty stores that count as used. */
+  /** All nodes start together, with initialized stores that hold no data. */
   initial(): Int32Array {
     const { bounds, keepers } = this.#world;
     const words = new Int32Array(this.size);
@@ -364,9 +364,9 @@ export class RegistrySpace implements Space {
   #textOfInput(input: number, names: readonly string[]): string {
     if (input >= DELIVER) {
       const message = this.#messages.get(input - DELIVER);
-      return `receives ${textOfMessage(message)} of ${names[message.from]}`;
+      return `receives ${textOfMessage(message)} from ${names[message.from]}`;
     }
-    if (input >= WRITE) return `takes write ${input - WRITE} in`;
+    if (input >= WRITE) return `accepts write ${input - WRITE}`;
     if (input >= LEARN) return `learns of term ${input - LEARN}`;
     return TEXTS[input] as string;
   }
@@ -375,13 +375,13 @@ export class RegistrySpace implements Space {
 const TEXTS = {
   [CAMPAIGN]: 'campaigns',
   [EXPIRE]: 'loses its lease',
-  [RELEASE]: 'beats and lets go of its pinned base',
-  [TIMEOUT]: 'waits in vain for what it asked for',
+  [RELEASE]: 'sends a heartbeat and releases its pinned snapshot',
+  [TIMEOUT]: 'times out during catch-up',
   [CRASH]: 'crashes and restarts',
-  [CRASH_LAGGING]: 'crashes and restarts, with an older base',
+  [CRASH_LAGGING]: 'crashes and restarts with an older snapshot',
 } as Readonly<Record<number, string>>;
 
-/** Takes the place of a violation if nothing changes. */
+/** A sentinel for a move with no effect. */
 const UNCHANGED = 'unchanged';
 
 /** Whether something was committed or won here. */
@@ -395,8 +395,8 @@ function historyOf({ base, since, batches }: Keeper): readonly unknown[] {
 }
 
 /**
- * Whether the rules make sure that a message has no effect on `keeper`, now or later: it is of an older term, it answers a candidacy or a
- * leadership that is over, or it reports to a leader what that knows already.
+ * Whether a correct core will always ignore the message: it has an older term, answers a finished candidacy
+ * or leadership, or tells the leader nothing new.
  */
 function isDead({ state, term, voteFor, leads }: Keeper, { from, content }: Message): boolean {
   if (!('term' in content)) return false;
@@ -429,7 +429,7 @@ function isLess(a: Int32Array, b: Int32Array): boolean {
   return false;
 }
 
-/** Returns all renamings. The first one changes nothing. */
+/** The identity comes first. */
 function permutations(count: number): readonly (readonly number[])[] {
   if (count === 0) return [[]];
   return permutations(count - 1).flatMap((rest) =>
@@ -437,7 +437,6 @@ function permutations(count: number): readonly (readonly number[])[] {
   );
 }
 
-/** Returns the peer in a readable form. */
 function textOfKeeper({ state, term, base, since, batches, leads, catchUp }: Keeper): string {
   const behind = batches.map(({ revision }) => textOf(revision));
   const count = base.revision.seq - since.seq;

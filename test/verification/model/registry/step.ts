@@ -19,11 +19,11 @@ import type { Content, Message } from './message.js';
 export const CAMPAIGN = 0;
 /** Its lease ends, and nothing else happens. */
 export const EXPIRE = 1;
-/** It sends a beat, and nobody has asked for the pinned base lately. */
+/** It sends a heartbeat after its pinned snapshot has gone unused. */
 export const RELEASE = 3;
-/** The questions of its catch-up are not answered. */
+/** Its catch-up requests time out. */
 export const TIMEOUT = 4;
-/** It crashes and restarts. Its store has folded everything that it was allowed to, or nothing of it yet. */
+/** It crashes and restarts, with either all or none of its commits applied to the stored snapshot. */
 export const CRASH = 5;
 export const CRASH_LAGGING = 6;
 /** It learns that another peer is in a term. */
@@ -41,24 +41,23 @@ export interface Answer {
 /** The effect of an input on a peer. */
 export interface Step {
   readonly next: Keeper;
-  /** The messages that leave. */
+  /** Outgoing messages. */
   readonly emits: readonly Message[];
   readonly answers: readonly Answer[];
   readonly isCrash: boolean;
   readonly violation: string | null;
 }
 
-/** The surroundings of a step. */
 export interface World {
   readonly keepers: Keepers;
   readonly bounds: RegistryBounds;
 }
 
 /**
- * Gives an input to the real core that `keeper` describes.
+ * Runs an input on a real core built from `keeper`.
  *
- * @param crashAt the number of the save during which the peer crashes, so that it restarts with its former data; 0: none
- * @returns null if there is no such save, or if nothing has left before it: then it equals a crash before the input
+ * @param crashAt The save during which the node crashes, losing that save. 0 means no crash.
+ * @returns null if there is no such save or nothing was sent before it, which equals a crash before the input
  */
 export function step(
   world: World,
@@ -78,8 +77,8 @@ export function step(
 }
 
 /**
- * Returns the peer after `run`. A leader sends at once everything that it could send, with batches and without, because a message that
- * arrives late has the same effect as one that is sent late.
+ * Returns the state after `run`. A leader eagerly sends every heartbeat it could, with and without batches,
+ * because late delivery is equivalent to late sending.
  */
 function settled(world: World, keeper: Keeper, run: Run): Step {
   const { emits, answers } = run;
@@ -107,11 +106,11 @@ function changed(before: Keeper, after: Keeper): string | null {
   if (after.term < before.term) return `S3: term ${before.term} becomes ${after.term}`;
   if (after.term === before.term && before.voteFor >= 0 && after.voteFor !== before.voteFor)
     return `S4: the vote of term ${after.term} changes`;
-  if (after.base.revision.seq < before.base.revision.seq) return 'the base goes backwards';
+  if (after.base.revision.seq < before.base.revision.seq) return 'the snapshot rolls back';
   return null;
 }
 
-/** Carries out one input as a driver does: first the save, then everything that follows it, then the answer. */
+/** Handles an input in a driver's order: the save, the outputs that depend on it, then the reply. */
 class Run {
   readonly emits: Message[] = [];
   readonly answers: Answer[] = [];
@@ -152,8 +151,8 @@ class Run {
   }
 
   /**
-   * Sends a beat. It carries no batches while earlier ones count as under way. The pinned base stays, because releasing it is a move of its
-   * own.
+   * Sends a heartbeat, without batches if earlier ones are in flight. Releasing the pinned snapshot is a
+   * separate move.
    */
   beat(isBusy: boolean): void {
     const { state } = registryOf(this.#core);
@@ -376,17 +375,17 @@ class Run {
       this.#leave(to, { kind: 'keys', at: request.at ?? null, place: request.from });
     else if (request.type === 'datums')
       this.#leave(to, { kind: 'datums', at: request.at, keys: request.keys });
-    else throw new Error(`no core of this model sends such a ${request.type}`);
+    else throw new Error(`unexpected ${request.type} request in the registry model`);
   }
 
-  /** D4: a message that depends on a term or a vote leaves once that is saved. */
+  /** D4: a term or vote must be saved before it is sent. */
   #leave(to: number, content: Content): void {
     const from = this.#keeper.owner;
     if ('term' in content && content.term > this.term)
-      this.violation ??= 'S3: a message leaves before its term is saved';
+      this.violation ??= 'S3: a message is sent before its term is saved';
     const voteFor = content.kind === 'vote' ? from : content.kind === 'grant' ? to : null;
     if (voteFor !== null && (this.term !== (content as { term: number }).term || this.voteFor !== voteFor))
-      this.violation ??= 'S4: a vote leaves before it is saved';
+      this.violation ??= 'S4: a vote is sent before it is saved';
     this.emits.push({ from, to, content });
   }
 }
@@ -428,7 +427,7 @@ function saved(
   return { base, tail: [...kept, ...append] };
 }
 
-/** Returns the contents of a store after it has folded its tail up to `seq`. */
+/** Returns the store contents after applying the log up to `seq`. */
 function folded({ base, tail }: Keeper['stored'], seq: number): Keeper['stored'] {
   const count = tail.filter(({ revision }) => revision.seq <= seq).length;
   return { base: tail.slice(0, count).reduce(withBatch, base), tail: tail.slice(count) };
