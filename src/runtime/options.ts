@@ -119,15 +119,13 @@ export function resolveRuntimeOptions(
   const isDuration = Number.isFinite(handoverMs) && handoverMs >= 0 && handoverMs <= MAX_MS;
   checkOption('handoverMs', isDuration, `a number of milliseconds from 0 to ${MAX_MS}`, handoverMs);
   const members = resolveMembers(ip, options.members, canJoin);
-  // An explicit undefined must not override the preset.
-  const given = TIMING_KEYS.filter((key) => options[key] !== undefined).map((key) => [key, options[key]]);
   return {
     ip,
     members,
     listsNobody: options.members === undefined && options.transport !== undefined,
     transport: resolveTransport(options.transport, Membership.of(members), ip),
     warnings: memberWarnings(options.members ?? []),
-    timing: resolveTiming({ ...PRESETS[preset], ...Object.fromEntries(given) }),
+    timing: timingOf(preset, options),
     bootstrap,
     rejoin,
     stopOnSignals: resolveSignals(options.stopOnSignals),
@@ -142,6 +140,15 @@ export function resolveRuntimeOptions(
 export function checkLogger(logger: unknown): void {
   const isLogger = logger === undefined || hasMethods(logger, 'info', 'warn', 'error');
   checkOption('logger', isLogger, 'an object with info, warn and error methods, such as pino or console');
+}
+
+function timingOf(preset: PresetName, options: Partial<Timing>): Timing {
+  // An explicit undefined must not override the preset.
+  const given = TIMING_KEYS.filter((key) => options[key] !== undefined).map((key) => [key, options[key]]);
+  const timing = resolveTiming({ ...PRESETS[preset], ...Object.fromEntries(given) });
+  if (preset !== 'service' || options.staggerMs !== undefined) return timing;
+  // A busy node needs several event-loop turns for its pre-vote. If the next in rank started meanwhile, they would split the vote.
+  return resolveTiming({ ...timing, staggerMs: 0.3 * timing.leaderTimeoutMs });
 }
 
 function resolveSignals(given: RuntimeOptions['stopOnSignals'] = false): readonly string[] {

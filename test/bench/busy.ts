@@ -1,4 +1,4 @@
-// Leadership in saturated HTTP services: npm run bench -- busy [--seconds 20] [--clients 15,25,50] [--kills 3] [--rounds 40] [--preset service]
+// Leadership in saturated HTTP services: npm run bench -- busy [--seconds 20] [--clients 15,25,50] [--kills 8] [--rounds 40] [--preset service]
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -18,7 +18,7 @@ const { values } = parseArgs({
   options: {
     seconds: { type: 'string', default: '20' },
     clients: { type: 'string', default: '15,25,50' },
-    kills: { type: 'string', default: '3' },
+    kills: { type: 'string', default: '8' },
     rounds: { type: 'string', default: '40' },
     preset: { type: 'string', default: 'service' },
   },
@@ -32,10 +32,12 @@ limitRun(20 * 60_000);
 
 console.log(`Node ${process.version}, preset '${preset}', three services over HTTP`);
 const cluster = await startCluster('load');
-for (const clients of values.clients.split(',')) await measureLeadership(cluster, Number(clients));
+// First, while the leader's heap and JIT are as fresh as those of the service it is compared with.
 await measureThroughput(await leaderOf(cluster));
+for (const clients of values.clients.split(',')) await measureLeadership(cluster, Number(clients));
 await stop(cluster);
-for (let kill = 0; kill < Number(values.kills); kill++) await measureFailover(kill);
+// The trials run side by side, because a blocked handler uses no CPU.
+await Promise.all(Array.from({ length: Number(values.kills) }, (_, trial) => measureFailover(trial)));
 
 async function measureLeadership(services: readonly Service[], clients: number): Promise<void> {
   await Promise.all(services.map(({ process }) => process.ask('takeStats')));
