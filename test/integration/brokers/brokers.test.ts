@@ -13,7 +13,7 @@ let clusters = 0;
 for (const medium of MEDIUMS)
   describe.skipIf(!medium.isThere)(`The transport over ${medium.name}`, () => rules(medium));
 
-/** What holds for a broker of any kind. */
+/** The tests shared by all brokers. */
 function rules({ program, newClient, shout }: Medium): void {
   let broker: Server;
 
@@ -25,7 +25,7 @@ function rules({ program, newClient, shout }: Medium): void {
   describe.each([
     ['', false],
     [' when what goes to and from the broker comes late and in pieces', true],
-  ])('keeps the contract%s', (_, isSlow) => {
+  ])('satisfies the transport contract%s', (_, isSlow) => {
     const create = async (count: number) => {
       const ips = ['one', 'zwei 2.*>', '\ud83d\ude00'].slice(0, count);
       const cluster = `contract-${clusters++}`;
@@ -41,7 +41,7 @@ function rules({ program, newClient, shout }: Medium): void {
     for (const { name, run } of transportContract({ create }, { strict: true })) test(name, run);
   });
 
-  /** A started transport, how to ask, and its way to the broker. */
+  /** Starts a transport that reaches the broker through its own proxy. */
   async function peer(ip: string, cluster: string, receive: Receive = answerPeer) {
     const way = await wayTo(broker.address);
     const { transport, close } = await newClient(way.ip, cluster);
@@ -61,21 +61,21 @@ function rules({ program, newClient, shout }: Medium): void {
     return { a: await peer('a', cluster), b: await peer('b', cluster, receive), cluster };
   }
 
-  test("If nobody listens under a peer's name, the broker reports that before its silence would be noticed", async () => {
+  test('fails a request to an unsubscribed peer before the liveness timeout', async () => {
     const { a } = await pair();
     const slow = new Promise((resolve) => setTimeout(resolve, 500, 'silence'));
     const told = rejection(a.ask('nobody')).then(({ code }) => code);
     expect(await Promise.race([told, slow])).toBe('UNREACHABLE');
   });
 
-  test('Clusters of other names on the same broker do not hear each other', async () => {
+  test('isolates clusters with different prefixes on one broker', async () => {
     const { a } = await pair();
     const other = await peer('c', `pair-${clusters++}`);
     expect((await rejection(a.ask('c'))).code).toBe('UNREACHABLE');
     expect((await rejection(other.ask('a'))).code).toBe('UNREACHABLE');
   });
 
-  test('A connection to the broker that is cut is made again, and everything goes on', async () => {
+  test('reconnects after the broker connection is closed', async () => {
     const { a, b } = await pair();
     expect(await a.ask('b')).toEqual(SNAPSHOT);
     for (const { way } of [a, b]) {
@@ -91,7 +91,7 @@ function rules({ program, newClient, shout }: Medium): void {
     }
   });
 
-  test('While nothing passes between a peer and the broker, who is asked is given up; later it goes on', async () => {
+  test('fails requests while the broker connection is stalled, then recovers', async () => {
     const { a, b } = await pair();
     b.way.isHeld = true;
     expect((await rejection(a.ask('b'))).code).toBe('UNREACHABLE');
@@ -102,7 +102,7 @@ function rules({ program, newClient, shout }: Medium): void {
     );
   });
 
-  test('A start that the broker does not confirm fails, ends what was asked meanwhile, and can be tried again', async () => {
+  test('fails the start and pending requests if the subscription is not confirmed, and can start again', async () => {
     const way = await wayTo(broker.address);
     const { transport, close } = await newClient(way.ip, `start-${clusters++}`);
     cleanups.push(async () => {
@@ -122,7 +122,7 @@ function rules({ program, newClient, shout }: Medium): void {
     );
   });
 
-  test('A broker that does not answer is not waited for at the stop', async () => {
+  test('stops without waiting for an unresponsive broker', async () => {
     const { a } = await pair(() => new Promise(() => {}));
     a.way.isHeld = true;
     const asked = rejection(a.ask('b'));
@@ -130,7 +130,7 @@ function rules({ program, newClient, shout }: Medium): void {
     expect((await asked).code).toBe('ABORTED');
   });
 
-  test('If two processes use one name, both of them report it', async () => {
+  test('reports a duplicate node id in both processes', async () => {
     const cluster = `pair-${clusters++}`;
     const told = [0, 1].map(async () => {
       const { transport, close } = await newClient(broker.address, cluster);
@@ -139,21 +139,22 @@ function rules({ program, newClient, shout }: Medium): void {
         await close();
       });
       const errors: RaftError[] = [];
-      // The report may come before the start has ended, which the clean-up would cut off.
+      // The error can arrive before start() resolves. Wait for both, or cleanup would abort the
+      // start.
       await transport.start('a', answerPeer, (error) => errors.push(error));
       return vi.waitUntil(() => errors[0], PATIENCE_MS);
     });
     for (const error of told) expect((await error).code).toBe('DUPLICATE_PEER');
   });
 
-  test('What was published by others is nothing', async () => {
+  test('ignores foreign messages on its channel', async () => {
     const { a, cluster } = await pair();
     for (const text of ['', '{', 'null', '7', '[]', '{"from":"b"}', JSON.stringify({ from: 'b', to: 7 })])
       await shout(broker.address, cluster, text);
     expect(await a.ask('b')).toEqual(SNAPSHOT);
   });
 
-  describe('carries a cluster', () => {
+  describe('in a cluster', () => {
     const nodes: RaftNode[] = [];
     let overlaps = 0;
 
@@ -162,7 +163,10 @@ function rules({ program, newClient, shout }: Medium): void {
       overlaps = 0;
     });
 
-    /** Three nodes, each with a way of its own, and nobody but one leads whenever one is made leader. */
+    /**
+     * Starts three nodes behind separate proxies, and checks for split brain at every leader
+     * change.
+     */
     async function cluster() {
       const name = `cluster-${clusters++}`;
       const members = ['one', 'two', 'three'];
@@ -191,7 +195,7 @@ function rules({ program, newClient, shout }: Medium): void {
         timeout: PATIENCE_MS,
       });
 
-    test('which replaces a leader that is cut off from the broker, and takes it in again', async () => {
+    test('replaces a leader partitioned from the broker, which later rejoins', async () => {
       const { ways } = await cluster();
       const first = await leader();
       await first.publish('key', 'one');
@@ -209,7 +213,7 @@ function rules({ program, newClient, shout }: Medium): void {
       expect(overlaps).toBe(0);
     });
 
-    test('which finds together again when the broker was killed and started anew', async () => {
+    test('recovers after a broker restart', async () => {
       await cluster();
       await (await leader()).publish('key', 'one');
       await broker.restart();

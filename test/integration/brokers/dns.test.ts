@@ -29,7 +29,7 @@ const DNS: Program = {
   ],
 };
 
-describe.skipIf(!(await isInstalled('dnsmasq', 'dnsmasq-base')))('By the DNS', () => {
+describe.skipIf(!(await isInstalled('dnsmasq', 'dnsmasq-base')))('DNS discovery', () => {
   let server: Server;
   const resolver = new Resolver({ timeout: 1_000, tries: 3 });
 
@@ -39,20 +39,20 @@ describe.skipIf(!(await isInstalled('dnsmasq', 'dnsmasq-base')))('By the DNS', (
   });
   afterAll(() => server.end());
 
-  test('a peer is found at each address of a name', async () => {
+  test('finds one peer per A or AAAA record', async () => {
     const found = await byAddress(ZONE, 7_001, { resolver })();
     expect([...found].sort()).toEqual(['10.0.0.1:7001', '10.0.0.2:7001', '[fd00::1]:7001']);
     expect(await byAddress('four.test', 1, { resolver })()).toEqual(['10.0.0.4:1']);
   });
 
-  test('a peer is found for each service record, with its own name and port', async () => {
+  test('finds one peer per SRV record, with its name and port', async () => {
     const found = await bySrv(`_raft._tcp.${ZONE}`, { resolver })();
     expect(found).toHaveLength(2);
     expect(found).toContainEqual({ ip: 'billing-0', address: `billing-0.${ZONE}:7001` });
     expect(found).toContainEqual({ ip: 'billing-1', address: `billing-1.${ZONE}:7002` });
   });
 
-  test('that there is no such name is an error', async () => {
+  test('rejects for a name that does not exist', async () => {
     await expect(byAddress('nobody.test', 1, { resolver })()).rejects.toThrow('nobody.test');
     await expect(bySrv('_raft._tcp.nobody.test', { resolver })()).rejects.toThrow('nobody.test');
   });

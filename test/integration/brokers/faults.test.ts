@@ -14,7 +14,7 @@ import { freeAddress } from '../../unit/transports/ports.js';
 import { wayTo } from '../../unit/transports/way.js';
 import { NATS, type Program, REDIS, Server } from './server.js';
 
-/** A server that is ended after the test. */
+/** Starts a server that is stopped after the test. */
 async function serverOf({ name, args }: Program, ...more: readonly string[]): Promise<Server> {
   const server = await Server.start({ name, args: (port) => [...args(port), ...more] });
   cleanups.push(() => server.end());
@@ -35,7 +35,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
     return transport;
   }
 
-  test('connects its subscriber anew when that hears nothing, though its connection seems to be open', async () => {
+  test('reconnects a subscriber whose connection is half-open', async () => {
     const { address } = await serverOf(REDIS);
     const way = await wayTo(address);
     const a = transportOf(clientOf(address), clientOf(address));
@@ -47,7 +47,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
     expect(way.connections).toBe(2);
   });
 
-  test('reports that a client is closed for good', async () => {
+  test('reports a permanently closed client', async () => {
     const { address } = await serverOf(REDIS);
     const client = clientOf(address);
     const failed = vi.fn<(error: RaftError) => void>();
@@ -57,7 +57,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
     expect(failed.mock.calls[0]?.[0].message).toContain('closed for good');
   });
 
-  test('refuses a client of a replica, and a subscriber that does not hear the client', async () => {
+  test('rejects a client on a replica, and a subscriber on an unrelated server', async () => {
     const [primary, other] = [await serverOf(REDIS), await serverOf(REDIS)];
     const replica = await serverOf(REDIS, '--replicaof', '127.0.0.1', String(primary.port));
     const startOf = (client: Server, subscriber: Server) =>
@@ -67,7 +67,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
   });
 
   test.each(['replica', 'cluster'])(
-    'carries writes where not all who listen are counted: %s',
+    'replicates writes when PUBLISH undercounts subscribers: %s',
     async (kind) => {
       const { client, subscriber } = kind === 'cluster' ? await redisCluster() : await withReplica();
       const members = ['a', 'b', 'c'];
@@ -124,7 +124,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
 });
 
 describe.skipIf(!(await isInstalled('nats-server')))('The transport over NATS', () => {
-  /** A server with one user, who may do what `permissions` says. */
+  /** Starts a server whose only user has the given permissions. */
   async function serverFor(permissions: string): Promise<Server> {
     const folder = mkdtempSync(join(tmpdir(), 'raftbeat-nats-'));
     cleanups.push(() => rmSync(folder, { recursive: true, force: true }));
@@ -143,20 +143,20 @@ describe.skipIf(!(await isInstalled('nats-server')))('The transport over NATS', 
     return transport;
   }
 
-  test('does not start where it may not subscribe', async () => {
+  test('fails to start without subscribe permission', async () => {
     const server = await serverFor('{ publish: ">", subscribe: ["other.>"] }');
     const error = await rejection((await transportTo(server)).start('a', answerPeer));
     expect(error).toMatchObject({ code: 'UNREACHABLE', message: expect.stringContaining('raftbeat.all') });
   });
 
-  test('reports that it may not publish', async () => {
+  test('reports a missing publish permission', async () => {
     const server = await serverFor('{ publish: ["other.>"], subscribe: ">" }');
     const transport = await transportTo(server);
     const error = await new Promise((resolve) => void transport.start('a', answerPeer, resolve));
     expect(error).toMatchObject({ code: 'UNREACHABLE', message: expect.stringContaining('raftbeat.all') });
   });
 
-  test('reports that the connection is closed for good', async () => {
+  test('reports a permanently closed connection', async () => {
     const server = await serverOf(NATS);
     const transport = await transportTo(server, { maxReconnectAttempts: 1, reconnectTimeWait: 10 });
     const failed = new Promise((resolve) => void transport.start('a', answerPeer, resolve));

@@ -17,9 +17,9 @@ export interface Medium {
   readonly name: string;
   readonly program: Program;
   readonly isThere: boolean;
-  /** Returns a transport with its own client, for a cluster of this name. */
+  /** Creates a transport with its own client, using `cluster` as the prefix. */
   newClient(address: string, cluster: string): Promise<Client>;
-  /** Publishes a text to all members of a cluster. */
+  /** Publishes a raw string on the cluster's broadcast channel. */
   shout(address: string, cluster: string, text: string): Promise<void>;
 }
 
@@ -50,7 +50,6 @@ async function newRedisClient(address: string, cluster: string): Promise<Client>
   };
 }
 
-/** All kinds of brokers. */
 export const MEDIUMS: readonly Medium[] = [
   {
     name: 'NATS',

@@ -10,7 +10,7 @@ import { Server } from './server.js';
 const VERSIONS = '/usr/lib/postgresql';
 const run = promisify(execFile);
 
-/** Whether there is PostgreSQL. */
+/** Whether PostgreSQL is available. */
 export function hasPostgres(): Promise<boolean> {
   return isInstalled('pg_lsclusters', 'postgresql');
 }

@@ -8,11 +8,13 @@ import { freeAddress } from '../../unit/transports/ports.js';
 export interface Program {
   readonly name: string;
   readonly args: (port: string) => readonly string[];
-  /** Whom it runs as. @default this very user */
+  /** @default the current user */
   readonly uid?: number;
 }
 
-/** Redis, which keeps nothing on the disk. A replica would write a `dump.rdb` into the current folder by default. */
+/**
+ * Redis without persistence. By default, a replica would write `dump.rdb` to the working directory.
+ */
 export const REDIS: Program = {
   name: 'redis-server',
   args: (port) => ['--port', port, '--save', '', '--appendonly', 'no', '--repl-diskless-load', 'on-empty-db'],
@@ -20,7 +22,7 @@ export const REDIS: Program = {
 
 export const NATS: Program = { name: 'nats-server', args: (port) => ['-a', '127.0.0.1', '-p', port] };
 
-/** A server that runs until it is ended. */
+/** A server running as a child process. */
 export class Server {
   /** `127.0.0.1:port`. */
   readonly address: string;
@@ -33,7 +35,7 @@ export class Server {
     this.#process = this.#spawn();
   }
 
-  /** Resolves when it takes connections. */
+  /** Resolves once the server accepts connections. */
   static async start(program: Program): Promise<Server> {
     const server = new Server(await freeAddress(), program);
     await server.#listens();
@@ -44,7 +46,7 @@ export class Server {
     return Number(this.address.split(':')[1]);
   }
 
-  /** Kills it, and starts it anew. */
+  /** Kills and restarts the server. */
   async restart(): Promise<void> {
     await this.end();
     this.#process = this.#spawn();

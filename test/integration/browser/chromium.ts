@@ -2,21 +2,21 @@ import { type Browser, chromium, type Page } from 'playwright-core';
 import { TestRunner } from 'vitest';
 import { isInstalled } from '../../support/debian.js';
 
-/** On a machine that is cut off from the net, Chromium's own connections would only be in the way. */
+/** Disables Chromium's background networking, which causes delays on an offline machine. */
 const FLAGS = [
   ...['--headless', '--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run'],
   ...['--disable-background-networking', '--disable-component-update', '--disable-sync'],
 ];
 
-/** Only for what never comes: how long a page takes is the machine's affair. */
+/** Only catches hangs, so that a slow machine cannot fail a test. */
 export const PATIENCE_MS = 120_000;
 
-/** Resolves with null where there is none. */
+/** Resolves with null if Chromium is unavailable. */
 let browser: Promise<Browser | null> | null = null;
 
 /**
- * A page of Chromium, of a new user each time the browser starts. Where there is none and none can be installed, the test
- * that asks is skipped; in CI it fails.
+ * Opens a page in Chromium, which starts with a fresh profile. If Chromium cannot be installed, the
+ * test is skipped locally and fails in CI.
  */
 export async function openPage(url: string, viewport = { width: 1280, height: 800 }): Promise<Page> {
   browser ??= launch();
@@ -31,7 +31,6 @@ export async function openPage(url: string, viewport = { width: 1280, height: 80
   return page;
 }
 
-/** Ends the browser, if it was started. */
 export async function closeBrowser(): Promise<void> {
   const started = browser;
   browser = null;

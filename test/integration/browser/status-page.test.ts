@@ -15,7 +15,7 @@ afterEach(async () => {
 
 afterAll(closeBrowser);
 
-/** A transport that serves a page of `metrics`, and its address. */
+/** Serves a status page for fixed `metrics`, and returns its address. */
 async function serve(metrics: unknown, options: HttpTransportOptions = {}): Promise<string> {
   const ip = await freeAddress();
   const transport = new HttpTransport(options);
@@ -24,7 +24,10 @@ async function serve(metrics: unknown, options: HttpTransportOptions = {}): Prom
   return ip;
 }
 
-/** Three nodes that have elected, and are patient: a browser that starts holds up this process. */
+/**
+ * Starts three nodes and waits for a leader. The timeout is long because launching a browser stalls
+ * this process.
+ */
 async function cluster(options: Partial<RaftNodeOptions> = {}) {
   const members = await Promise.all([1, 2, 3].map(() => freeAddress()));
   const nodes = members.map(
@@ -45,7 +48,7 @@ async function cluster(options: Partial<RaftNodeOptions> = {}) {
   return { leader, followers: nodes.filter((node) => node !== leader) as [RaftNode, RaftNode] };
 }
 
-/** The page of a peer, and whatever it complained of, or asked for elsewhere. */
+/** Opens a node's status page, and records errors and cross-origin requests. */
 async function look(ip: string, query = ''): Promise<{ readonly page: Page; readonly faults: string[] }> {
   const page = await openPage('about:blank');
   ends.push(() => page.context().close());
@@ -60,7 +63,7 @@ async function look(ip: string, query = ''): Promise<{ readonly page: Page; read
   return { page, faults };
 }
 
-/** Waits until `selector` has a text as it should be. */
+/** Waits until the text of `selector` matches. */
 async function until(page: Page, selector: string, hasText: RegExp, hasNotText: string = '-'): Promise<void> {
   await page.locator(selector, { hasText, hasNotText }).waitFor();
 }
@@ -68,7 +71,7 @@ async function until(page: Page, selector: string, hasText: RegExp, hasNotText: 
 const texts = (page: Page, selector: string): Promise<string[]> => page.locator(selector).allInnerTexts();
 
 describe('The status page', () => {
-  test('shows who leads, in which term and since when, the lease, the peers and the changes', async () => {
+  test('shows the leader, term, lease, nodes and leader history', async () => {
     const { leader, followers } = await cluster({ registry: true });
     await leader.publish('k', 1);
     const { page, faults } = await look(leader.ip);
@@ -100,7 +103,7 @@ describe('The status page', () => {
     expect([...faults, ...follower.faults]).toEqual([]);
   });
 
-  test('shows a new leader, and who does not answer it, without being loaded again', async () => {
+  test('shows a failover and the unresponsive node without a reload', async () => {
     const { leader, followers } = await cluster();
     const { page } = await look(followers[0].ip);
     await until(page, '#leader', new RegExp(`^${leader.ip}$`));
@@ -115,7 +118,7 @@ describe('The status page', () => {
     expect(await texts(ofLeader.page, '#peers tr:has(.bad) .ip')).toEqual([leader.ip]);
   });
 
-  test('says so when its peer is gone, and goes on when that is back', async () => {
+  test('shows a banner while the node is down, then reconnects', async () => {
     const ip = await freeAddress();
     const node = new RaftNode({ ip, transport: new HttpTransport() });
     ends.push(() => node.stop());
@@ -130,7 +133,7 @@ describe('The status page', () => {
     expect(await page.locator('#banner').isVisible()).toBe(false);
   });
 
-  test('shows names as text, whatever is in them', async () => {
+  test('renders HTML in node ids as text', async () => {
     const name = '<img src=x onerror=alert(1)>"&';
     const [peer] = LEADER.peers;
     const change = { atMs: 1_700_000_000_000, leader: name, term: 6 };
@@ -150,7 +153,7 @@ describe('The status page', () => {
     expect(faults).toEqual([]);
   });
 
-  test('shows, while nobody leads, which peers answer', async () => {
+  test('shows unresponsive peers while there is no leader', async () => {
     const [b, c] = LEADER.peers;
     const ip = await serve({
       ...LEADER,
@@ -181,14 +184,14 @@ describe('The status page', () => {
     expect(faults).toEqual([]);
   });
 
-  test('takes its token along to its events', async () => {
+  test('passes its token to the event stream', async () => {
     const ip = await serve(LEADER, { ui: { token: 'a token of + length' } });
     const { page, faults } = await look(ip, `?token=${encodeURIComponent('a token of + length')}`);
     await until(page, '#leader', /^a:1$/);
     expect(faults).toEqual([]);
   });
 
-  test('fits a phone: nothing is wider than its window', async () => {
+  test('does not overflow on a phone', async () => {
     const ip = await serve({ ...LEADER, ip: `${'a-long-name.'.repeat(8)}example:7001` });
     const { page } = await look(ip);
     await page.setViewportSize({ width: 390, height: 844 });
@@ -196,7 +199,7 @@ describe('The status page', () => {
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390);
   });
 
-  test('keeps what a person has selected', async () => {
+  test('preserves the text selection across updates', async () => {
     const { page } = await look(await serve(LEADER));
     await until(page, '#peers', /b:1/);
     await page.evaluate(`{

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { agreementOf, type Finding } from '../../../src/cli/state.js';
 
-/** Returns the answer of a peer that follows `leader`. */
+/** Builds the `state` reply of a node that follows `leader`. */
 function answer(ip: string, leader: string | null, term = 3, rejoining = false): Finding {
   const state = leader === ip ? 'LEADER' : 'FOLLOWER';
   return {
@@ -10,8 +10,8 @@ function answer(ip: string, leader: string | null, term = 3, rejoining = false):
   };
 }
 
-describe('Peers agree', () => {
-  test('when all name the same leader of the same term', () => {
+describe('Nodes agree', () => {
+  test('when all report the same leader and term', () => {
     expect(agreementOf([answer('a', 'a'), answer('b', 'a'), answer('c', 'a')])).toEqual({
       leader: { ip: 'a', term: 3 },
       problems: [],
@@ -20,8 +20,8 @@ describe('Peers agree', () => {
   });
 });
 
-describe('Peers do not agree', () => {
-  test('when one is not reached: the others name their leader all the same', () => {
+describe('Nodes do not agree', () => {
+  test('when one is unreachable, although the leader is still reported', () => {
     const silent = { url: 'http://c', view: null, problem: 'connect ECONNREFUSED' };
     expect(agreementOf([answer('a', 'a'), answer('b', 'a'), silent])).toEqual({
       leader: { ip: 'a', term: 3 },
@@ -30,7 +30,7 @@ describe('Peers do not agree', () => {
     });
   });
 
-  test('when nobody knows a leader', () => {
+  test('when none has a leader', () => {
     expect(agreementOf([answer('a', null), answer('b', null, 3, true)])).toEqual({
       leader: null,
       problems: ['a knows no leader', 'b knows no leader: its store is empty, and it waits for others'],
@@ -38,14 +38,14 @@ describe('Peers do not agree', () => {
     });
   });
 
-  test('when one alone knows none', () => {
+  test('when one has no leader', () => {
     const { leader, problems } = agreementOf([answer('a', 'a'), answer('b', null, 2)]);
     expect([leader, problems]).toEqual([{ ip: 'a', term: 3 }, ['b knows no leader']]);
   });
 
   test.each([
-    ['name two', answer('b', 'b')],
-    ['name one of two terms', answer('b', 'a', 4)],
+    ['report different leaders', answer('b', 'b')],
+    ['report different terms', answer('b', 'a', 4)],
   ])('when they %s', (_, other) => {
     const { leader, problems } = agreementOf([answer('a', 'a'), other]);
     expect(leader).toBeNull();

@@ -16,7 +16,7 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-test('the demo shows what it promises, and leaves nothing behind', async () => {
+test('the demo shows three safe failovers and cleans up', async () => {
   await using demo = runDemo();
   expect(await demo.ends(), demo.output).toBe(0);
 
@@ -58,7 +58,7 @@ test.each([
   ['SIGINT', 'while one of its processes is stopped', / is paused: SIGSTOP/, 130],
   ['SIGINT', 'while its processes start', /(pid \d+[\s\S]*){3}/, 130],
   ['SIGTERM', 'while all is well', / leads/, 143],
-] as const)('%s %s ends the demo, and leaves nothing behind', async (signal, _, when, exitCode) => {
+] as const)('on %s %s, the demo exits and cleans up', async (signal, _, when, exitCode) => {
   await using demo = runDemo();
   await demo.says(when);
   demo.signal(signal);
@@ -66,7 +66,7 @@ test.each([
   await expectNothingLeft(demo);
 });
 
-test('the demo fails when a process dies that should not, and leaves nothing behind', async () => {
+test('the demo fails and cleans up when a node dies unexpectedly', async () => {
   await using demo = runDemo();
   await demo.says(/ leads/);
   const [victim = Number.NaN] = pidsOf(demo);
@@ -76,7 +76,7 @@ test('the demo fails when a process dies that should not, and leaves nothing beh
   await expectNothingLeft(demo);
 });
 
-test('its processes end with the demo, also when that is killed', async () => {
+test('the nodes exit when the demo is killed', async () => {
   await using demo = runDemo();
   await demo.says(/ leads/);
   demo.signal('SIGKILL');
@@ -87,7 +87,7 @@ test('its processes end with the demo, also when that is killed', async () => {
   );
 });
 
-test('a process whose demo ended before it had begun ends, too', async () => {
+test('a node exits if the demo disconnects during its startup', async () => {
   const peer = fork('dist/cli/demo/peer.js', ['127.0.0.1:1', '127.0.0.1:1', join(directory, 'peer')]);
   peer.disconnect();
   expect(await once(peer, 'exit')).toEqual([0, null]);

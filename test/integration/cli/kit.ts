@@ -12,7 +12,10 @@ export { cleanups } from '../../support/cleanups.js';
 
 export const SECRET = 'a secret of some length';
 
-/** Starts three nodes, and waits until they know their leader. L is long, so that a busy machine does not end its lease. Stopped after the test. */
+/**
+ * Starts three nodes for this test and waits for a leader. The long election timeout keeps the
+ * lease valid on a busy machine.
+ */
 export async function cluster(
   options: HttpTransportOptions = {},
   { registry = false }: { readonly registry?: boolean } = {},

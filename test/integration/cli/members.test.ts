@@ -7,7 +7,7 @@ import { cleanups, cluster, raftbeat, SECRET } from './kit.js';
 
 const KNOWN = { RAFTBEAT_SECRET: SECRET };
 
-test('members adds, promotes and removes a peer, whichever member is asked', async () => {
+test('members adds, promotes and removes a node through any member', async () => {
   const { leader, followers } = await cluster({ secret: SECRET }, { registry: true });
   const [ip = ''] = await freeAddresses(1);
   const transport = new HttpTransport({ secret: SECRET });
@@ -36,11 +36,11 @@ test('members adds, promotes and removes a peer, whichever member is asked', asy
 });
 
 test.each([
-  ['by one who does not know the secret', { secret: SECRET }, true, {}, 'not signed with the secret'],
-  ['where there is no secret', {}, true, {}, 'only with a secret, or with remoteOrders: true'],
+  ['without the secret', { secret: SECRET }, true, {}, 'not signed with the secret'],
+  ['if the cluster has no secret', {}, true, {}, 'only with a secret, or with remoteOrders: true'],
   ['without a registry', { secret: SECRET }, false, KNOWN, 'only a cluster with a registry'],
-  ['for a peer that is no member', { secret: SECRET }, true, KNOWN, 'nobody:1 is no member'],
-])('members is refused %s, and changes nothing', async (_, options, registry, env, why) => {
+  ['for a non-member', { secret: SECRET }, true, KNOWN, 'nobody:1 is no member'],
+])('members is rejected %s, and changes nothing', async (_, options, registry, env, why) => {
   const { leader, members } = await cluster(options, { registry });
   const { code, stdout, stderr } = await raftbeat(['members', leader.ip, '--remove', 'nobody:1'], env);
   expect([code, stdout]).toEqual([1, '']);
@@ -48,7 +48,7 @@ test.each([
   expect(leader.members.map(({ ip }) => ip)).toEqual(members);
 });
 
-test('members waits for a leader, for as long as --timeout says', async () => {
+test('members waits for a leader until --timeout', async () => {
   const { leader, followers } = await cluster({ secret: SECRET }, { registry: true });
   const [other, asked] = followers;
   await Promise.all([leader.stop(), other.stop()]);
@@ -64,7 +64,7 @@ test('members waits for a leader, for as long as --timeout says', async () => {
   expect(await done).toMatchObject({ code: 0 });
 });
 
-test('members waits for the new peer, and for the member that it asks', async () => {
+test('members waits for both the new node and the contacted member to start', async () => {
   const { leader } = await cluster({ secret: SECRET }, { registry: true });
   const [ip = ''] = await freeAddresses(1);
   const joiner = new RaftNode({

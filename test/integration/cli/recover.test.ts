@@ -6,7 +6,10 @@ import { FileGroupStore, FileStore } from 'raftbeat/file';
 import { expect, test } from 'vitest';
 import { cleanups, raftbeat } from './kit.js';
 
-/** Where a cluster of one has led its first term; with a registry it holds two keys. */
+/**
+ * Returns the store path of a single node that has led one term. With a registry, the store has two
+ * keys.
+ */
 async function used(options: Partial<RaftNodeOptions> = {}): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), 'raftbeat-test-'));
   cleanups.push(() => rmSync(directory, { recursive: true }));
@@ -18,7 +21,7 @@ async function used(options: Partial<RaftNodeOptions> = {}): Promise<string> {
   return path;
 }
 
-test('recover prints the term, and how many keys are left', async () => {
+test('recover prints the term and the number of surviving keys', async () => {
   const path = await used({ registry: true });
   const before = Date.now();
   const told = await raftbeat(['recover', 'a', path]);
@@ -33,14 +36,14 @@ test('recover prints the term, and how many keys are left', async () => {
   });
 });
 
-test('recover changes nothing but the term where there is no registry', async () => {
+test('recover changes only the term if there is no registry', async () => {
   const path = await used();
   const { stdout } = await raftbeat(['recover', 'a', path]);
   expect(stdout).toMatch(/^a goes on from term \d+\n$/);
   expect(readdirSync(join(path, '..'))).toEqual(['raft']);
 });
 
-test('recover takes the directory of a host of groups, too', async () => {
+test('recover accepts a FileGroupStore directory', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'raftbeat-test-'));
   cleanups.push(() => rmSync(directory, { recursive: true }));
   const nothing = await raftbeat(['recover', 'a', directory]);
@@ -56,7 +59,7 @@ test('recover takes the directory of a host of groups, too', async () => {
   await store.close();
 });
 
-test('recover refuses the store of another peer, and a store in use', async () => {
+test("recover rejects another node's store, and a store in use", async () => {
   const path = await used();
   const other = await raftbeat(['recover', 'b', path]);
   expect([other.code, other.stderr]).toEqual([1, expect.stringContaining('belongs to a, not to b')]);
@@ -68,7 +71,7 @@ test('recover refuses the store of another peer, and a store in use', async () =
   expect(stored?.term).toBe(1);
 });
 
-test.runIf(process.geteuid?.() === 0)('recover by root leaves the files to whom they belong', async () => {
+test.runIf(process.geteuid?.() === 0)('recover preserves file ownership when run as root', async () => {
   const path = await used({ registry: true });
   const files = (): readonly string[] => readdirSync(join(path, '..')).map((name) => join(path, '..', name));
   for (const file of files()) chownSync(file, 1_234, 1_235);
@@ -81,7 +84,7 @@ test.runIf(process.geteuid?.() === 0)('recover by root leaves the files to whom 
   for (const file of files()) expect(statSync(file)).toMatchObject({ uid: 1_234, gid: 1_235 });
 });
 
-test('recover says so when a file is no store', async () => {
+test('recover rejects a file that is not a store', async () => {
   const path = await used();
   writeFileSync(path, 'a letter');
   const { code, stderr } = await raftbeat(['recover', 'a', path]);

@@ -6,7 +6,7 @@ import { cleanups, cluster, raftbeat, SECRET } from './kit.js';
 
 const KNOWN = { RAFTBEAT_SECRET: SECRET };
 
-/** The path of a file with `text`; removed after the test. */
+/** Writes a temporary file and returns its path. */
 function file(text: string): string {
   const folder = mkdtempSync(join(tmpdir(), 'raftbeat-test-'));
   cleanups.push(() => rmSync(folder, { recursive: true }));
@@ -14,7 +14,7 @@ function file(text: string): string {
   return join(folder, 'secret');
 }
 
-test('resign has the leader hand over, by the secret of the environment', async () => {
+test('resign transfers leadership, using the secret from the environment', async () => {
   const { leader, followers } = await cluster({ secret: SECRET });
   const { term } = leader;
   const { code, stdout, stderr } = await raftbeat(['resign', `http://${leader.ip}`], KNOWN);
@@ -26,7 +26,7 @@ test('resign has the leader hand over, by the secret of the environment', async 
   expect([leader.isLeader(), next?.fencingToken]).toEqual([false, term + 1]);
 });
 
-test('resign --to names the next leader, --secret-file holds the secret, --json is for machines', async () => {
+test('resign supports --to, --secret-file and --json', async () => {
   const { leader, followers } = await cluster({ secret: SECRET });
   const { ip, term } = leader;
   const to = followers[1].ip;
@@ -39,15 +39,15 @@ test('resign --to names the next leader, --secret-file holds the secret, --json 
 });
 
 test.each([
-  ['by one who does not know the secret', { secret: SECRET }, {}, 'not signed with the secret'],
+  ['without the secret', { secret: SECRET }, {}, 'not signed with the secret'],
   [
-    'by one who knows another secret',
+    'with the wrong secret',
     { secret: SECRET },
     { RAFTBEAT_SECRET: 'another secret of some length' },
     'is not signed with the secret',
   ],
-  ['where there is no secret', {}, {}, 'only with a secret, or with remoteOrders: true'],
-])('resign is refused %s, and the leader leads on', async (_, options, env, why) => {
+  ['if the cluster has no secret', {}, {}, 'only with a secret, or with remoteOrders: true'],
+])('resign is rejected %s, and the leader is unchanged', async (_, options, env, why) => {
   const { leader } = await cluster(options);
   const { fencingToken } = leader;
   const { code, stdout, stderr } = await raftbeat(['resign', leader.ip], env);
@@ -62,14 +62,14 @@ test('resign needs no secret with remoteOrders', async () => {
   expect(leader.isLeader()).toBe(false);
 });
 
-test('resign of a follower is refused, and the leader named', async () => {
+test('resign on a follower fails and names the leader', async () => {
   const { leader, followers } = await cluster({ secret: SECRET });
   const { code, stderr } = await raftbeat(['resign', followers[0].ip], KNOWN);
   expect(code).toBe(1);
   expect(stderr).toBe(`raftbeat: ${followers[0].ip} does not lead: ${leader.ip} does\n`);
 });
 
-test('resign to nobody who is there is refused, and the leader leads on', async () => {
+test('resign to a non-member fails, and the leader is unchanged', async () => {
   const { leader } = await cluster({ secret: SECRET });
   const { code, stderr } = await raftbeat(['resign', leader.ip, '--to', 'nobody:1'], KNOWN);
   expect(code).toBe(1);
@@ -77,7 +77,7 @@ test('resign to nobody who is there is refused, and the leader leads on', async 
   expect(leader.isLeader()).toBe(true);
 });
 
-test('resign says that leadership may be given up if the leader does not answer', async () => {
+test('resign warns that the leader may have stepped down if the transfer fails', async () => {
   const { leader, followers } = await cluster({ secret: SECRET });
   await followers[0].stop();
   const { code, stderr } = await raftbeat(['resign', leader.ip, '--to', followers[0].ip], KNOWN);

@@ -13,7 +13,7 @@ import { cleanups, cluster, raftbeat } from './kit.js';
 const pem = (name: string): string =>
   fileURLToPath(new URL(`../../support/fixtures/tls/${name}`, import.meta.url));
 
-/** A cluster of one; stopped after the test. */
+/** Starts a single-node cluster for this test. */
 async function single(options: HttpTransportOptions = {}): Promise<string> {
   const [ip = ''] = await freeAddresses(1);
   const node = new RaftNode({ ip, transport: new HttpTransport(options), registry: true });
@@ -23,7 +23,7 @@ async function single(options: HttpTransportOptions = {}): Promise<string> {
   return ip;
 }
 
-/** A server that is no peer; closed after the test. */
+/** Starts a plain HTTP server for this test. */
 async function server(answer: Parameters<typeof createServer>[1]): Promise<string> {
   const server = createServer(answer).listen(0, '127.0.0.1');
   cleanups.push(
@@ -34,7 +34,7 @@ async function server(answer: Parameters<typeof createServer>[1]): Promise<strin
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-test('state asks all members that the first one names, and exits with 0 when all agree on one leader', async () => {
+test('state discovers all members from one URL, and exits with 0 when they agree', async () => {
   const { members, leader, nodes } = await cluster();
   const { code, stdout, stderr } = await raftbeat(['state', members[0] ?? '']);
   expect([code, stderr]).toEqual([0, '']);
@@ -56,7 +56,7 @@ test('state asks all members that the first one names, and exits with 0 when all
   expect(rows[3]).toMatch(new RegExp(`^${leader.ip} is the leader.*3 of 3 .*tolerates 1 more`));
 });
 
-test('state exits with 1 when a peer is not reached, and says which and why', async () => {
+test('state exits with 1 and reports an unreachable node with the cause', async () => {
   const { leader, followers } = await cluster();
   await followers[0].stop();
   await expect.poll(() => leader.metrics().health.ok, { timeout: 60_000 }).toBe(false);
@@ -73,7 +73,7 @@ test('state exits with 1 when a peer is not reached, and says which and why', as
   expect(stderr).toMatch(new RegExp(`^${followers[0].ip}: .*ECONNREFUSED.*\n$`));
 });
 
-test('state exits with 1 when nobody leads', async () => {
+test('state exits with 1 when there is no leader', async () => {
   const { leader, followers } = await cluster();
   await Promise.all([followers[0].stop(), followers[1].stop()]);
   const lost = leader.leader === null ? null : new Promise((resolve) => leader.once('leaderLost', resolve));
@@ -85,14 +85,14 @@ test('state exits with 1 when nobody leads', async () => {
   expect(stdout).toMatch(/No quorum: 1 of 3 .*raftbeat recover/);
 });
 
-test('state exits with 1 when peers know different leaders', async () => {
+test('state exits with 1 when nodes report different leaders', async () => {
   const ips = [await single(), await single()];
   const { code, stderr } = await raftbeat(['state', ...ips]);
   expect(code).toBe(1);
   expect(stderr).toMatch(/^they disagree on the leader: /);
 });
 
-test('state --json prints the same for machines', async () => {
+test('state --json prints the report as JSON', async () => {
   const ip = await single();
   const [gone = ''] = await freeAddresses(1);
   const { code, stdout } = await raftbeat(['state', '--json', `http://${ip}`, gone]);
@@ -122,13 +122,13 @@ test('state --json prints the same for machines', async () => {
   });
 });
 
-test('state finds a peer at the path that its URL has', async () => {
+test('state uses the path in the URL', async () => {
   const ip = await single({ path: '/deep/raft' });
   expect(await raftbeat(['state', `http://${ip}/deep/raft/`])).toMatchObject({ code: 0 });
   expect(await raftbeat(['state', `http://${ip}`])).toMatchObject({ code: 1 });
 });
 
-test('state speaks https, and shows a certificate where one is asked for', async () => {
+test('state supports HTTPS and client certificates', async () => {
   const [ca, cert, key] = ['ca.crt', 'client.crt', 'client.key'].map(pem) as [string, string, string];
   const own = { key: readFileSync(pem('server.key')), cert: readFileSync(pem('server.crt')) };
   const ip = await single({ tls: { ...own, ca: readFileSync(ca), requestCert: true } });
@@ -140,32 +140,32 @@ test('state speaks https, and shows a certificate where one is asked for', async
 
 test.each<[string, string, Parameters<typeof createServer>[1]]>([
   [
-    'what is not raftbeat',
+    'a server that is not raftbeat',
     'other than raftbeat answers there: status 404',
     (_, res) => res.writeHead(404).end('<html>'),
   ],
-  ['JSON of somebody else', 'reply.ip: expected', (_, res) => res.end('{"status":"ok"}')],
-  ['what hangs up', 'cannot be reached', (req) => req.socket.destroy()],
-])('state says so of %s', async (_, problem, answer) => {
+  ['JSON from another application', 'reply.ip: expected', (_, res) => res.end('{"status":"ok"}')],
+  ['a closed connection', 'cannot be reached', (req) => req.socket.destroy()],
+])('state diagnoses %s', async (_, problem, answer) => {
   const { code, stderr } = await raftbeat(['state', await server(answer)]);
   expect(code).toBe(1);
   expect(stderr).toContain(problem);
 });
 
-test('state hands nothing to the terminal that would steer it', async () => {
+test('state strips terminal escape sequences from replies', async () => {
   const refusal = JSON.stringify({ code: 'BUSY', message: 'one\u001b[2J\ntwo' });
   const { stdout, stderr } = await raftbeat(['state', await server((_, res) => res.end(refusal))]);
   expect(stderr).toMatch(/: one \[2J two\n$/);
   expect(stdout + stderr).not.toContain('\u001b');
 });
 
-test('state waits for an answer no longer than --timeout', async () => {
+test('state gives up after --timeout', async () => {
   const { code, stderr } = await raftbeat(['state', '--timeout', '300', await server(() => {})]);
   expect(code).toBe(1);
   expect(stderr).toContain('did not answer within 300 ms');
 });
 
-test('state says of a host of groups that it has no one leader', async () => {
+test('state explains that a RaftHost has no single leader', async () => {
   const [ip = ''] = await freeAddresses(1);
   const host = new RaftHost({
     ip,

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { expect, test } from 'vitest';
 import { BIN, raftbeat, VERSION } from './kit.js';
 
-test.each(['--help', '-h'])('%s names all commands', async (flag) => {
+test.each(['--help', '-h'])('%s lists all commands', async (flag) => {
   const { code, stdout, stderr } = await raftbeat([flag]);
   expect([code, stderr]).toEqual([0, '']);
   for (const command of [
@@ -18,7 +18,7 @@ test.each(['--help', '-h'])('%s names all commands', async (flag) => {
 });
 
 test.each(['demo', 'state', 'resign', 'members', 'recover', 'witness'])(
-  '%s --help says what it does, and what its exit codes mean',
+  '%s --help describes the command and its exit codes',
   async (name) => {
     const { code, stdout, stderr } = await raftbeat([name, '--help']);
     expect([code, stderr]).toEqual([0, '']);
@@ -63,14 +63,14 @@ test.each([
   expect(stderr).not.toContain('    at ');
 });
 
-test('a secret that no member can have is refused, and not shown', async () => {
+test('a secret that is too short is rejected without being printed', async () => {
   const { code, stderr } = await raftbeat(['resign', 'a:1'], { RAFTBEAT_SECRET: 'short' });
   expect(code).toBe(2);
   expect(stderr).toContain('at least 16 characters');
   expect(stderr).not.toContain('short\n');
 });
 
-test('a closed pipe, as that of head, ends the command without a word', async () => {
+test('exits silently when stdout is a closed pipe', async () => {
   const child = spawn(process.execPath, [BIN, '--help'], { stdio: ['ignore', 'pipe', 'pipe'] });
   child.stdout.destroy();
   const stderr: string[] = [];

@@ -24,7 +24,7 @@ const GOOD = {
   wokeAsLeader: false,
 };
 
-test('the verdict finds no fault in what ought to happen', () => {
+test("the demo's check passes a correct run", () => {
   expect(judge(GOOD)).toEqual({
     summary: [
       'SIGTERM -> next leader    62 ms   the step was finished',
@@ -42,18 +42,18 @@ test.each<[string, number, Partial<Step>]>([
   ['after SIGTERM two processes worked at the same time, for 0.001 ms', 0, { end: 112.0005 }],
   ['after SIGSTOP the step was finished', 4, { outcome: 'done' }],
   ['1 steps were begun without the lease', 5, { begin: 850 }],
-])('the verdict finds a fault: %s', (fault, at, changes) => {
+])("the demo's check reports: %s", (fault, at, changes) => {
   const steps = STEPS.with(at, { ...(STEPS[at] as Step), ...changes });
   expect(judge({ ...GOOD, steps }).faults).toEqual([fault]);
 });
 
-test('the verdict finds a fault when a stopped process takes itself for the leader', () => {
+test("the demo's check fails if a resumed process still reports leadership", () => {
   expect(judge({ ...GOOD, wokeAsLeader: true }).faults).toEqual([
     'after SIGCONT a process took itself for the leader',
   ]);
 });
 
-test('the ledger refuses a result whose fencing token is lower than an accepted one', () => {
+test('the ledger rejects a write with a stale fencing token', () => {
   const ledger = new Ledger();
   ledger.begins('a:1', 1, 0);
   ledger.begins('b:1', 2, 600);

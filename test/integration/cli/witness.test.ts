@@ -8,7 +8,9 @@ import { Run, runExample } from '../../support/runs.js';
 import { freeAddresses } from '../../unit/transports/ports.js';
 import { cleanups, raftbeat, SECRET } from './kit.js';
 
-/** The addresses of two servers and a witness, its command line, and a folder for what they keep. */
+/**
+ * Returns addresses for two servers and a witness, the witness's arguments and a data directory.
+ */
 async function site() {
   const folder = mkdtempSync(join(tmpdir(), 'raftbeat-witness-'));
   cleanups.push(() => rmSync(folder, { recursive: true, force: true }));
@@ -18,7 +20,7 @@ async function site() {
   return { a, b, witness, args, folder };
 }
 
-test('With a witness either of two servers may be killed, and the other one leads', async () => {
+test('with a witness, the cluster survives the loss of either server', async () => {
   const { a, b, witness, args, folder } = await site();
   const serverAt = async (ip: string): Promise<Run> => {
     const RAFTBEAT_MEMBERS = JSON.stringify([a, b, { ip: witness, priority: 0 }]);
@@ -44,7 +46,7 @@ test('With a witness either of two servers may be killed, and the other one lead
   expect(voter.output).not.toContain(`${witness} leads`);
 });
 
-test('A witness refuses a cluster with a registry', async () => {
+test('a witness rejects a cluster with a registry', async () => {
   const { a, b, witness, args } = await site();
   const nodes = [a, b].map(
     (ip) =>

@@ -1,13 +1,13 @@
 import { DiskModel, type DiskStep, type DiskWrite, hashOf, type Image } from './images.js';
 
-/** A step, how many saves had been acknowledged before it, and how many had begun. */
+/** A disk operation, with the numbers of saves acknowledged and started before it. */
 export interface NotedStep {
   readonly step: DiskStep;
   readonly acknowledged: number;
   readonly begun: number;
 }
 
-/** Yields everything that a crash after each of `steps` may leave, without repetitions. */
+/** Yields every distinct disk image that a crash after one of `steps` could leave. */
 export function* crashes<Noted extends NotedStep>(
   steps: readonly Noted[],
 ): Generator<[image: Image, noted: Noted, what: string]> {

@@ -37,7 +37,7 @@ function base(seq: number, count: number, valueLength = 0): NonNullable<DataChan
   return { revision: { term: 1, seq }, stampFloor: 0, datums };
 }
 
-/** A store that has made these saves, closed; of its files only the lines are left. */
+/** Performs the saves, closes the store, and strips the preallocated space from its files. */
 async function saved(...saves: readonly DataChanges[]): Promise<FileStore> {
   const store = new FileStore(path);
   await store.open(IP);
@@ -74,14 +74,14 @@ async function files(): Promise<readonly string[]> {
   return (await readdir(directory)).sort();
 }
 
-/** A line with a right checksum, whatever it says. */
+/** Builds a line with arbitrary content and a valid checksum. */
 function sealed(generation: number, sequence: number, json: string): string {
   const text = `${generation} ${sequence} ${Buffer.byteLength(json)} ${json}`;
   return `${crc32(text).toString(16).padStart(8, '0')} ${text}\n`;
 }
 
 describe('the data files', () => {
-  it('are not made until data is saved', async () => {
+  it('are not created until data is saved', async () => {
     const store = new FileStore(path);
     await store.open(IP);
     await store.save(STATE);
@@ -164,7 +164,7 @@ describe('the data files', () => {
     expect((await read())?.data).toEqual({ base: base(9, 3), tail: [batch(10)] });
   });
 
-  it('of another ip are STORE_MISMATCH', async () => {
+  it('of another node fail with STORE_MISMATCH', async () => {
     await saved({ append: [batch(1)] });
     await rename(path, `${path}2`);
     await rename(`${path}.tail.1`, `${path}2.tail.1`);
@@ -244,7 +244,7 @@ describe('a compaction', () => {
     expect(await files()).toEqual(['state', 'state.base.3', 'state.tail.3']);
   });
 
-  /** An open store with a large base, whose next save begins generation 3. */
+  /** Opens a store with a large snapshot, whose next save starts generation 3. */
   async function grown(): Promise<FileStore> {
     await saved({ base: base(9, 2_000, 100) });
     const store = new FileStore(path, { compactAfterBytes: 0 });
@@ -298,7 +298,7 @@ describe('a compaction', () => {
     expect((await stat(`${path}.base.2`)).ino).toBe(ino);
   });
 
-  it('must have a limit of 0 or more', () => {
+  it('rejects a negative or NaN compactAfterBytes', () => {
     for (const compactAfterBytes of [-1, Number.NaN]) {
       expect(() => new FileStore(path, { compactAfterBytes })).toThrow(
         expect.objectContaining({ code: 'BAD_OPTION' }),
@@ -323,7 +323,7 @@ describe('a torn last line', () => {
     expect((await read())?.data?.tail).toEqual([batch(1), batch(2, 'other')]);
   });
 
-  it('may be zeros, or a line with a sector of zeros, which was never written', async () => {
+  it('is tolerated if it is all zeros or has an unwritten sector', async () => {
     await saved({ append: [batch(1)] });
     const { length } = await readFile(`${path}.tail.1`);
     await tornAt(length, 3_000);
@@ -360,11 +360,11 @@ describe('reports a data file as STORE_CORRUPT', () => {
     await eachByte('state.tail.2', (byte) => byte ^ (1 << (byte % 8)), 3_000);
   });
 
-  it('when any byte of a tail becomes a line break', async () => {
+  it('when any byte of a log becomes a newline', async () => {
     await eachByte('state.tail.2', () => 10);
   });
 
-  it('when a base is cut at any length', async () => {
+  it('when a snapshot is truncated at any length', async () => {
     await saved(...saves);
     const intact = await readFile(`${path}.base.2`);
     for (let length = 0; length < intact.length; length += 1) {
@@ -440,7 +440,7 @@ describe('reports a data file as STORE_CORRUPT', () => {
     expect(await tailOf()).toEqual([]);
   });
 
-  it('when it has a gap, though its checksums are right', async () => {
+  it('when it has a sequence gap despite valid checksums', async () => {
     await saved({ append: [batch(1)] });
     const header = sealed(1, 0, JSON.stringify({ format: 1, kind: 'tail', ip: IP }));
     const record = { committedSeq: 0, append: [batch(2)] };

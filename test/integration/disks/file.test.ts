@@ -20,7 +20,7 @@ vi.mock('node:fs/promises', async (original) => {
 
 const IP = 'a:1';
 
-/** What there is after a save, or may be if the save is not over. */
+/** The expected store contents after a save. */
 interface Point {
   readonly state: StoredState | null;
   readonly data: string;
@@ -64,7 +64,7 @@ function anew(seq: number): Base {
   return { revision: datum.revision, stampFloor: seq, datums: new Map([['k0', datum]]) };
 }
 
-/** All that a read says, with everything folded, since nothing here depends on how far a store has come with that. */
+/** Applies the whole log, so that comparisons do not depend on compaction progress. */
 function pointOf(read: Stored | null): Point {
   if (read === null) return { state: null, data: '' };
   const { term, voteFor, promisedMs } = read;
@@ -82,7 +82,7 @@ function pointOf(read: Stored | null): Point {
   return { state: { term, voteFor, promisedMs }, data };
 }
 
-/** A store whose every step on the disk is noted, with what had been promised at that moment. */
+/** A store that records each disk operation and the saves acknowledged at that point. */
 class Recorder {
   readonly steps: Noted[] = [];
   readonly points: Point[] = [{ state: null, data: '' }];
@@ -97,7 +97,7 @@ class Recorder {
     };
   }
 
-  /** Saves; `data` is all that is there afterwards. */
+  /** `data` is the complete expected content after the save. */
   async save(term: number, changes: DataChanges | undefined, data: DataChanges): Promise<void> {
     const tail = data.append ?? [];
     const base = data.base ?? { revision: { term: 0, seq: 0 }, stampFloor: 0, datums: new Map() };
@@ -111,7 +111,7 @@ class Recorder {
     this.store.fold(seq);
   }
 
-  /** Until the first compaction has removed what it replaced. */
+  /** Waits until the first compaction has deleted the old files. */
   async compacted(): Promise<void> {
     const isOver = (): boolean =>
       this.steps.some(({ step }) => step.type === 'remove' && step.name.includes('.tail.'));
@@ -119,7 +119,7 @@ class Recorder {
   }
 }
 
-/** Every kind of save, with compactions between them, and under them; values end with `more`. */
+/** Records every kind of save, before, during and after compactions. `more` pads the values. */
 async function record(more = ''): Promise<Recorder> {
   const recorder = new Recorder();
   const { store } = recorder;
@@ -153,7 +153,7 @@ async function record(more = ''): Promise<Recorder> {
   return recorder;
 }
 
-/** Opens a store on `image`, and hands it on. */
+/** Runs a callback with a store opened on `image`. */
 async function withStore<T>(
   image: Image,
   work: (store: FileStore, read: Stored | null) => Promise<T>,
@@ -170,7 +170,10 @@ async function withStore<T>(
   }
 }
 
-/** The state and the data are each of a save that was acknowledged or begun, and the data is not newer than the state. */
+/**
+ * State and data must each match the last acknowledged save or one in progress, and the data must
+ * not be newer than the state.
+ */
 function expectPoint(read: Stored | null, { points }: Recorder, noted: Noted, what: string): void {
   const possible = points.slice(noted.acknowledged, noted.begun + 1);
   const { state, data } = pointOf(read);
@@ -187,7 +190,7 @@ function expectPoint(read: Stored | null, { points }: Recorder, noted: Noted, wh
   }
 }
 
-describe('a file store that holds data, after a crash', () => {
+describe('FileStore with registry data, after a crash', () => {
   it('recovers the old or the new contents at every crash point', async () => {
     const recorder = await record();
     let count = 0;
@@ -268,7 +271,7 @@ describe('a file store that holds data, after a crash', () => {
   });
 });
 
-it('a store that loses its lock while it opens replaces no file of the next holder', async () => {
+it("does not overwrite the new owner's files after losing the lock during open", async () => {
   const store = new FileStore(join(directory, 'state'));
   await store.open(IP);
   await store.save(

@@ -10,7 +10,7 @@ const memory: StoreHarness<GroupStore> = {
   create: async () => ({ open: () => new MemoryGroupStore(), dispose: async () => {} }),
 };
 
-/** A file store that writes its log anew all the time, or never. */
+/** A file store with the given compaction threshold. */
 const file = (compactAfterBytes: number): StoreHarness<GroupStore> => ({
   create: async () => {
     const [directory, dispose] = await makeDirectory();
@@ -48,7 +48,7 @@ const HUNDRED = 'keeps the last of 100 sequential saves';
 const MANY = 'stores 10,000 groups';
 const OVERLAP = 'applies concurrent saves in call order';
 
-/** Faults of a store, and the cases that must notice them. */
+/** Injected store faults, and the contract cases that must detect them. */
 const faults = {
   'forgets voteFor': [EACH, LAST, 'preserves special characters in a vote'],
   'forgets learner': [EACH],
@@ -79,9 +79,7 @@ const faults = {
   'heals a corrupt place by refusing it once': [DAMAGE],
   'allows two openers': [SECOND_STORE, 'closing a rejected instance does not release the lock'],
   'never frees the place': ['close() releases the lock'],
-  'frees the place when a refused store closes': [
-    'closing a rejected instance does not release the lock',
-  ],
+  'frees the place when a refused store closes': ['closing a rejected instance does not release the lock'],
   'ignores the ip': [ANOTHER_IP],
   'stays locked after a refused ip': [ANOTHER_IP],
   'fails to close twice': ['close() is idempotent and allowed before open()'],
@@ -90,7 +88,7 @@ const faults = {
 } as const;
 type Fault = keyof typeof faults;
 
-/** The contents of a place. */
+/** The persisted contents of one store. */
 interface Disk {
   states: Map<string, StoredState>;
   saves: number;
@@ -164,7 +162,7 @@ class FaultyStore implements GroupStore {
     return this.#saving;
   }
 
-  /** Resolves later if there are more groups. */
+  /** Takes longer for more groups. */
   async #later({ size }: ReadonlyMap<string, StoredState>): Promise<void> {
     if (this.#underWay > 1 || size === 20) for (let turns = 0; turns < size; turns += 1) await null;
   }

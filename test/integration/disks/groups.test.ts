@@ -41,7 +41,7 @@ function statesOf(save: number, more = ''): States {
 
 const textOf = (states: States): string => JSON.stringify([...states].sort(([a], [b]) => (a < b ? -1 : 1)));
 
-/** A store that records each step on the disk, together with what it had acknowledged by then. */
+/** A store that records each disk operation and the saves acknowledged at that point. */
 class Recorder {
   readonly steps: NotedStep[] = [];
   /** The contents after each save. */
@@ -82,7 +82,7 @@ class Recorder {
   }
 }
 
-/** Saves in turn, and sometimes at once, while the log is written anew again and again. */
+/** Records sequential and concurrent saves during repeated compactions. */
 async function record(more = ''): Promise<Recorder> {
   const recorder = new Recorder(join(directory, 'recorded'), more);
   await recorder.store.open(IP);
@@ -95,7 +95,7 @@ async function record(more = ''): Promise<Recorder> {
   return recorder;
 }
 
-/** Opens a store on `image`, and passes it on. */
+/** Runs a callback with a store opened on `image`. */
 async function withStore(
   image: Image,
   work: (store: FileGroupStore, read: States) => Promise<void>,
@@ -164,7 +164,7 @@ describe('FileGroupStore after a crash', () => {
   });
 });
 
-/** Returns a log with a part that was written anew, and with three saves after it. */
+/** Returns a log with a snapshot followed by three saves. */
 async function written(): Promise<{
   readonly log: Buffer;
   readonly live: number;
@@ -188,7 +188,7 @@ async function written(): Promise<{
   return { log: log.subarray(0, log.lastIndexOf('\n') + 1), live, points };
 }
 
-/** Expects that the log is refused, and not changed. */
+/** Expects open to fail with STORE_CORRUPT and leave the log untouched. */
 async function expectRefused(log: Buffer, what: string): Promise<void> {
   const place = join(directory, `place-${++places}`);
   mkdirSync(place);
@@ -232,7 +232,7 @@ describe('a group log', () => {
     const { log } = await written();
     const lines = log.toString().split(/(?<=\n)/);
     for (const [at, line] of lines.entries()) {
-      // Nobody can notice that the last save is missing.
+      // A missing final line is undetectable.
       if (at < lines.length - 1) await expectRefused(Buffer.from(lines.toSpliced(at, 1).join('')), 'missing');
       await expectRefused(Buffer.from(lines.toSpliced(at, 0, line).join('')), 'twice');
     }
@@ -251,7 +251,7 @@ describe('a group log', () => {
   });
 });
 
-/** Saves until that fails. Then everything that was acknowledged before must be there when the store is opened again. */
+/** Saves until the injected failure, then checks that every acknowledged save survives a reopen. */
 async function failsAt(failing: number): Promise<DiskStep['type'] | null> {
   const recorder = new Recorder(join(directory, `failing-${failing}`));
   let failed: DiskStep['type'] | null = null;
@@ -285,7 +285,7 @@ describe('a save', () => {
   it('is rejected after any I/O failure until the store is reopened, with no acknowledged save lost', async () => {
     disk.bytesAtOnce = 100_000;
     const failed = new Set<unknown>();
-    // The order of steps depends on what is written anew meanwhile. So repeat this until each kind of step has failed.
+    // Concurrent compaction reorders the operations, so repeat until each kind has failed once.
     const kinds = ['open', 'write', 'sync', 'rename', 'syncDirectory'];
     for (let step = 0; step < 40 || !kinds.every((kind) => failed.has(kind)); step += 1) {
       failed.add(await failsAt(step));

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 
-/** A step of a program on the files of one directory. `file` is the number of an opened file. */
+/** A file system operation within one directory. `file` identifies an open file. */
 export type DiskStep =
   | {
       readonly type: 'open';
@@ -14,7 +14,7 @@ export type DiskStep =
       readonly type: 'write';
       readonly file: number;
       readonly bytes: Buffer;
-      /** The position in the file; if it is missing, the end. */
+      /** The write offset. Omitted for an append. */
       readonly position?: number;
     }
   | { readonly type: 'sync'; readonly file: number }
@@ -67,8 +67,8 @@ export class DiskModel {
   }
 
   /**
-   * Returns the possible contents after a kill at this moment, and after a power failure. Of everything that was not synced, all names or none
-   * survive, and all contents or none.
+   * Returns the possible images after a process kill or power failure. Unsynced directory entries
+   * survive all or not at all, as do unsynced contents.
    */
   images(): readonly Image[] {
     return [this.#names, this.#durableNames].flatMap((names) => [

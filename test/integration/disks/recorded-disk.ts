@@ -7,7 +7,7 @@ type FileSystem = typeof import('node:fs/promises');
 interface Disk {
   /** Called with each step, usually after it is done. If it throws, the store gets that error. */
   note: ((step: DiskStep) => void) | null;
-  /** The most bytes that one write accepts when appending. */
+  /** Limits each append, to simulate short writes. */
   bytesAtOnce: number;
   files: number;
 }
@@ -16,9 +16,11 @@ interface Disk {
 export const disk: Disk = { note: null, bytesAtOnce: Number.POSITIVE_INFINITY, files: 0 };
 
 /**
- * Returns `real` with a record of each step. It does not sync, because the model of the disk knows the effect of that.
+ * Wraps `real` to record each operation. Syncs are recorded but skipped, because `DiskModel`
+ * simulates their effect.
  *
- * @param isOfStore whether a file with this name belongs to the store; anything else that is synced is its directory
+ * @param isOfStore whether a file belongs to the store; any other synced path is treated as its
+ * directory
  */
 export function recorded(real: FileSystem, isOfStore: (name: string) => boolean): FileSystem {
   const note = (step: DiskStep): void => disk.note?.(step);

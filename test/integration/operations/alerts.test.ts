@@ -8,7 +8,7 @@ const RULES = fileURLToPath(new URL('../../../examples/deployment/alerts.yaml', 
 const CASES = fileURLToPath(new URL('alerts.yaml', import.meta.url));
 
 test.skipIf(!(await isInstalled('promtool', 'prometheus')))(
-  'The alerts fire when all members are down, and at the first error',
+  'the alert rules pass their promtool tests',
   async () => {
     const { stdout } = await promisify(execFile)('promtool', ['check', 'rules', RULES]);
     expect(stdout).toContain('SUCCESS');

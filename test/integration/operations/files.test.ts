@@ -11,14 +11,14 @@ const FOLDER = fileURLToPath(new URL('../../../examples/deployment/', import.met
 const run = promisify(execFile);
 
 test.skipIf(!(await isInstalled('systemd-analyze', 'systemd')))(
-  'systemd has nothing to say against the units, and starts them however often they fail',
+  'the systemd units are valid and have no restart limit',
   async () => {
     const folder = mkdtempSync(join(tmpdir(), 'raftbeat-units-'));
     try {
       for (const name of ['raftbeat@.service', 'raftbeat-witness.service']) {
         const unit = readFileSync(join(FOLDER, name), 'utf8');
         expect(unit).toMatch(/^StartLimitIntervalSec=0$/m);
-        // The programs are not at their places here.
+        // The real executables are not installed on the test machine.
         writeFileSync(join(folder, name), unit.replace(/^ExecStart=\S+/m, `ExecStart=${process.execPath}`));
         const { stdout, stderr } = await run('systemd-analyze', ['verify', join(folder, name)]);
         expect(stdout + stderr).toBe('');
@@ -30,7 +30,7 @@ test.skipIf(!(await isInstalled('systemd-analyze', 'systemd')))(
 );
 
 test.skipIf(!(await isInstalled('docker-compose')))(
-  'Compose reads its file: two servers and a witness',
+  'the Compose file is valid and defines two servers and a witness',
   async () => {
     const env = { ...process.env, RAFTBEAT_SECRET: 'a secret of some length' };
     const args = ['-f', join(FOLDER, 'compose.yaml'), 'config', '--services'];

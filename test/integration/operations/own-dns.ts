@@ -5,8 +5,8 @@ import { writeFileSync } from 'node:fs';
 import { byAddress, Discovery } from 'raftbeat/discovery';
 
 /**
- * Looks for `billing` with a DNS of its own, on a machine of its own (see `system-dns.test.ts`), and prints what it finds: at
- * first without a server, then by a search domain, and last when queries for `A` fail.
+ * Run in isolation by `system-dns.test.ts`. Resolves `billing` and prints the result three times:
+ * with no DNS server, through a search domain, and with failing A queries.
  */
 const NAME = Buffer.from('\x07billing\x04team\x04test\0', 'latin1');
 const [NO_ERROR, SERVER_FAILED, NO_NAME] = [0, 2, 3];

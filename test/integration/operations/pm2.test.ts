@@ -11,7 +11,7 @@ import { freeAddresses } from '../../unit/transports/ports.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const CONFIG = join(ROOT, 'examples/deployment/ecosystem.config.cjs');
-/** Below the packages, so that the service finds them. */
+/** Inside node_modules, so that the service can resolve its imports. */
 const PLACE = join(ROOT, 'node_modules/.cache/raftbeat');
 const run = promisify(execFile);
 

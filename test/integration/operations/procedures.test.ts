@@ -3,7 +3,7 @@ import type { StateReply } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { commandsBelow, Site } from './site.js';
 
-/** Each command gives up before that, so that nothing is left of a test that fails. */
+/** Longer than the commands' own timeouts, so that a failing test still cleans up. */
 const PATIENCE = { timeout: 600_000 };
 const NAMES = ['billing-0', 'billing-1', 'billing-2'];
 
@@ -11,7 +11,7 @@ async function stateOf(site: Site, name: string): Promise<StateReply> {
   return (await site.ask(name, { type: 'state' })) as StateReply;
 }
 
-/** Who votes, by what each says of itself. */
+/** Returns the nodes that report being able to vote. */
 async function voters(site: Site, names: readonly string[]): Promise<readonly string[]> {
   const states = await Promise.all(names.map((name) => stateOf(site, name)));
   return names.filter((_, at) => states[at]?.votes);
@@ -37,117 +37,109 @@ async function read(site: Site, key: string): Promise<unknown> {
 
 const KEPT = { datum: expect.objectContaining({ value: '"kept"' }) };
 
-describe.runIf(process.platform === 'linux')(
-  'By the commands of the manual, without a registry,',
-  PATIENCE,
-  () => {
-    test('a lost disk and a damaged one are made good', async () => {
-      await using site = await Site.open(false);
-      const [start, , moveAway] = commandsBelow('A lost disk');
-      await site.lose('billing-2');
-      await site.follow(start);
-      expect(await voters(site, NAMES)).toEqual(NAMES);
-      await site.crash('billing-2');
-      writeFileSync(site.path('billing-2', 'var/lib/billing/raft'), 'damaged');
-      await site.type('billing-2', 'systemctl start raftbeat@billing-2');
-      await site.follow(moveAway);
-      await site.follow(start);
-      expect(await voters(site, NAMES)).toEqual(NAMES);
-    });
+describe.runIf(process.platform === 'linux')('The runbook, without a registry,', PATIENCE, () => {
+  test('recovers from a lost disk and a corrupt store', async () => {
+    await using site = await Site.open(false);
+    const [start, , moveAway] = commandsBelow('A lost disk');
+    await site.lose('billing-2');
+    await site.follow(start);
+    expect(await voters(site, NAMES)).toEqual(NAMES);
+    await site.crash('billing-2');
+    writeFileSync(site.path('billing-2', 'var/lib/billing/raft'), 'damaged');
+    await site.type('billing-2', 'systemctl start raftbeat@billing-2');
+    await site.follow(moveAway);
+    await site.follow(start);
+    expect(await voters(site, NAMES)).toEqual(NAMES);
+  });
 
-    test('a member moves to another address, and no other is restarted', async () => {
-      await using site = await Site.open(false);
-      const [tell] = commandsBelow('A changed address');
-      await site.crash('billing-2');
-      site.move('billing-2', 4);
-      await site.follow(tell);
-      await site.type('billing-2', 'systemctl start raftbeat@billing-2');
-      await site.agree(1, 2, 4);
-      expect(await voters(site, NAMES)).toEqual(NAMES);
-    });
+  test("changes a node's address without restarting the others", async () => {
+    await using site = await Site.open(false);
+    const [tell] = commandsBelow('A changed address');
+    await site.crash('billing-2');
+    site.move('billing-2', 4);
+    await site.follow(tell);
+    await site.type('billing-2', 'systemctl start raftbeat@billing-2');
+    await site.agree(1, 2, 4);
+    expect(await voters(site, NAMES)).toEqual(NAMES);
+  });
 
-    test('a machine is replaced, and no other is restarted', async () => {
-      await using site = await Site.open(false);
-      await site.crash('billing-2');
-      site.install('billing-2', 4);
-      const [replace] = commandsBelow('A replaced machine');
-      await site.follow(replace);
-      expect(await voters(site, NAMES)).toEqual(NAMES);
-    });
+  test('replaces a machine without restarting the others', async () => {
+    await using site = await Site.open(false);
+    await site.crash('billing-2');
+    site.install('billing-2', 4);
+    const [replace] = commandsBelow('A replaced machine');
+    await site.follow(replace);
+    expect(await voters(site, NAMES)).toEqual(NAMES);
+  });
 
-    test('a lost majority is given up, and the fencing tokens go on above all that there were', async () => {
-      await using site = await Site.open(false);
-      const { term } = await leaderOf(site);
-      const [recover, start] = commandsBelow('A lost majority');
-      for (const name of ['billing-1', 'billing-2']) await site.lose(name);
-      await site.follow(recover);
-      await site.follow(start);
-      await site.agree(1, 2, 3);
-      expect(await voters(site, NAMES)).toEqual(NAMES);
-      expect((await leaderOf(site)).term).toBeGreaterThan(term + 1_000_000);
-    });
+  test('recovers from quorum loss, and fencing tokens keep increasing', async () => {
+    await using site = await Site.open(false);
+    const { term } = await leaderOf(site);
+    const [recover, start] = commandsBelow('A lost majority');
+    for (const name of ['billing-1', 'billing-2']) await site.lose(name);
+    await site.follow(recover);
+    await site.follow(start);
+    await site.agree(1, 2, 3);
+    expect(await voters(site, NAMES)).toEqual(NAMES);
+    expect((await leaderOf(site)).term).toBeGreaterThan(term + 1_000_000);
+  });
 
-    test('another member takes the place of one', async () => {
-      await using site = await Site.open(false);
-      site.install('billing-3', 4);
-      const [replace] = commandsBelow('Other members');
-      await site.follow(replace);
-      const names = ['billing-0', 'billing-1', 'billing-3'];
-      expect(await voters(site, names)).toEqual(names);
-    });
-  },
-);
+  test('replaces a member with a new one', async () => {
+    await using site = await Site.open(false);
+    site.install('billing-3', 4);
+    const [replace] = commandsBelow('Other members');
+    await site.follow(replace);
+    const names = ['billing-0', 'billing-1', 'billing-3'];
+    expect(await voters(site, names)).toEqual(names);
+  });
+});
 
-describe.runIf(process.platform === 'linux')(
-  'By the commands of the manual, with a registry,',
-  PATIENCE,
-  () => {
-    test('a lost disk is made good, and its member votes again', async () => {
-      await using site = await Site.open(true);
-      await publish(site, 'k');
-      const [start, addAgain] = commandsBelow('A lost disk');
-      await site.lose('billing-2');
-      await site.follow(start);
-      expect(await voters(site, NAMES)).toEqual(['billing-0', 'billing-1']);
-      await site.follow(addAgain);
-      expect(await voters(site, NAMES)).toEqual(NAMES);
-      expect(await read(site, 'k')).toEqual(KEPT);
-    });
+describe.runIf(process.platform === 'linux')('The runbook, with a registry,', PATIENCE, () => {
+  test("recovers from a lost disk and restores the node's vote", async () => {
+    await using site = await Site.open(true);
+    await publish(site, 'k');
+    const [start, addAgain] = commandsBelow('A lost disk');
+    await site.lose('billing-2');
+    await site.follow(start);
+    expect(await voters(site, NAMES)).toEqual(['billing-0', 'billing-1']);
+    await site.follow(addAgain);
+    expect(await voters(site, NAMES)).toEqual(NAMES);
+    expect(await read(site, 'k')).toEqual(KEPT);
+  });
 
-    test('a machine is replaced, and no other is restarted', async () => {
-      await using site = await Site.open(true);
-      await site.crash('billing-2');
-      site.install('billing-2', 4);
-      const [replace] = commandsBelow('A replaced machine');
-      const [, addAgain] = commandsBelow('A lost disk');
-      await site.follow(replace);
-      await site.follow(addAgain);
-      expect(await voters(site, NAMES)).toEqual(NAMES);
-    });
+  test('replaces a machine without restarting the others', async () => {
+    await using site = await Site.open(true);
+    await site.crash('billing-2');
+    site.install('billing-2', 4);
+    const [replace] = commandsBelow('A replaced machine');
+    const [, addAgain] = commandsBelow('A lost disk');
+    await site.follow(replace);
+    await site.follow(addAgain);
+    expect(await voters(site, NAMES)).toEqual(NAMES);
+  });
 
-    test('a lost majority is given up, and what one member held is kept', async () => {
-      await using site = await Site.open(true);
-      await publish(site, 'k');
-      const { term } = await leaderOf(site);
-      const [recover, start, add] = commandsBelow('A lost majority');
-      for (const name of ['billing-1', 'billing-2']) await site.lose(name);
-      await site.follow(recover);
-      await site.follow(start);
-      await site.follow(add);
-      expect(await voters(site, NAMES)).toEqual(NAMES);
-      expect((await leaderOf(site)).term).toBeGreaterThan(term + 1_000_000);
-      expect(await read(site, 'k')).toEqual(KEPT);
-    });
+  test("recovers from quorum loss with the survivor's data", async () => {
+    await using site = await Site.open(true);
+    await publish(site, 'k');
+    const { term } = await leaderOf(site);
+    const [recover, start, add] = commandsBelow('A lost majority');
+    for (const name of ['billing-1', 'billing-2']) await site.lose(name);
+    await site.follow(recover);
+    await site.follow(start);
+    await site.follow(add);
+    expect(await voters(site, NAMES)).toEqual(NAMES);
+    expect((await leaderOf(site)).term).toBeGreaterThan(term + 1_000_000);
+    expect(await read(site, 'k')).toEqual(KEPT);
+  });
 
-    test('another member takes the place of one while all run', async () => {
-      await using site = await Site.open(true);
-      await publish(site, 'k');
-      site.install('billing-3', 4);
-      const [, replace] = commandsBelow('Other members');
-      await site.follow(replace);
-      const names = ['billing-0', 'billing-1', 'billing-3'];
-      expect(await voters(site, names)).toEqual(names);
-      expect(await read(site, 'k')).toEqual(KEPT);
-    });
-  },
-);
+  test('replaces a member while the cluster is running', async () => {
+    await using site = await Site.open(true);
+    await publish(site, 'k');
+    site.install('billing-3', 4);
+    const [, replace] = commandsBelow('Other members');
+    await site.follow(replace);
+    const names = ['billing-0', 'billing-1', 'billing-3'];
+    expect(await voters(site, names)).toEqual(names);
+    expect(await read(site, 'k')).toEqual(KEPT);
+  });
+});

@@ -20,30 +20,33 @@ import { buildProgram } from '../../support/bundled.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const HERE = fileURLToPath(new URL('.', import.meta.url));
-/** In the folder of the packages, so that the service finds them. */
+/** Inside node_modules, so that the service can resolve its imports. */
 const PLACE = join(ROOT, 'node_modules/.cache/raftbeat');
 const MANUAL = readFileSync(join(ROOT, 'src/docs/operations.md'), 'utf8');
 const UNIT = readFileSync(join(ROOT, 'examples/deployment/raftbeat@.service'), 'utf8');
 const SECRET = 'a secret of some length';
-/** The network in the manual. The test uses a part of 127.0.0.0/8 instead, whose addresses a Linux host can all use. */
+/** The subnet in the manual. Tests map it into 127.0.0.0/8, all of which is loopback on Linux. */
 const NETWORK = '10.0.0.';
-/** Makes each service check whether this process still runs, and end with it. */
+/** A preload that makes each service exit when the test process does. */
 const WATCHING = `setInterval(() => { try { process.kill(${process.pid}, 0) } catch { process.exit() } }, 500).unref()`;
-/** After this time, in ms, something will never end. */
+/** Anything that takes longer is considered hung. */
 const PATIENCE_MS = 50_000;
 
-/** Returns the commands below a heading of the manual, by block. */
+/** Returns the command blocks under a heading of the manual. */
 export function commandsBelow(heading: string): readonly string[] {
   const [, section = ''] = new RegExp(`^##+ ${heading}\\n([\\s\\S]*?)(?=^##+ )`, 'm').exec(MANUAL) ?? [];
   return [...section.matchAll(/^```sh\n([\s\S]*?)^```/gm)].map(([, block = '']) => block);
 }
 
-/** The machines of the manual, each with its own directory and loopback address. An operator types there what the manual says. */
+/**
+ * Simulates the manual's machines, each with its own directory and loopback address, and runs the
+ * manual's commands on them.
+ */
 export class Site implements AsyncDisposable {
   readonly #directory: string;
   readonly #network = `127.${randomInt(1, 255)}.${randomInt(1, 255)}.`;
   readonly #client: HttpTransport;
-  /** The last number of each machine's address, by its name. */
+  /** The last octet of each machine's address. */
   readonly #machines = new Map<string, number>();
 
   private constructor(directory: string) {
@@ -86,31 +89,31 @@ export class Site implements AsyncDisposable {
       cpSync(this.path('billing-0', `etc/billing/${file}`), this.path(name, `etc/billing/${file}`));
   }
 
-  /** Gives a machine another address. Its service must not run. */
+  /** Changes a machine's address. Its service must be stopped. */
   move(name: string, address: number): void {
     this.#machines.set(name, address);
   }
 
-  /** Cuts the power of a machine, and destroys its disk. */
+  /** Crashes a machine and destroys its disk. */
   async lose(name: string): Promise<void> {
     await this.crash(name);
     rmSync(this.path(name, 'var'), { recursive: true });
     mkdirSync(this.path(name, 'var/lib/billing'), { recursive: true });
   }
 
-  /** Cuts the power of a machine. */
+  /** Crashes a machine, keeping its disk. */
   async crash(name: string): Promise<void> {
     await this.type(name, `kill -9 $(cat ${this.path(name, `${name}.pid`)}); sleep 1`);
   }
 
-  /** Types all commands of a block, each on the machines that the comment before it names. */
+  /** Runs each command of a block on the machines named by the preceding comment. */
   async follow(block: string | undefined): Promise<void> {
     if (block === undefined) throw new Error('the manual has no such commands');
     for (const [, where = '', commands = ''] of block.matchAll(/^# (.*)\n((?:[^#].*\n)+)/gm))
       for (const name of this.#named(where)) await this.type(name, commands);
   }
 
-  /** Types `commands` in a new shell on a machine. @throws Error with their output if one fails */
+  /** Runs `commands` in a new shell on a machine. @throws Error with the output if one fails */
   async type(name: string, commands: string): Promise<string> {
     const [begin = ''] = commandsBelow('When something is lost');
     const machine = join(this.#directory, name);
@@ -133,13 +136,13 @@ export class Site implements AsyncDisposable {
     return stdout;
   }
 
-  /** Waits until the members at these addresses know one leader. */
+  /** Waits until the nodes at these addresses agree on a leader. */
   async agree(...addresses: readonly number[]): Promise<void> {
     const urls = addresses.map((address) => `${this.#network}${address}:7001`).join(' ');
     await this.type('billing-0', `until npx raftbeat state ${urls}; do sleep 1; done`);
   }
 
-  /** Asks the service on a machine, as another member would. */
+  /** Sends a peer request to a machine's service. */
   ask(name: string, request: RaftRequest): Promise<RaftReply> {
     return this.#client.request(name, request, { signal: AbortSignal.timeout(5_000) }) as Promise<RaftReply>;
   }
@@ -151,7 +154,7 @@ export class Site implements AsyncDisposable {
     rmSync(this.#directory, { recursive: true });
   }
 
-  /** Installs everything that a machine has besides its service. */
+  /** Installs the tools that the commands need. */
   async #equip(): Promise<void> {
     await this.#client.start('operator', async () => ({ code: 'UNSUPPORTED', message: 'nobody is served' }));
     const bin = join(this.#directory, 'bin');
@@ -174,13 +177,13 @@ export class Site implements AsyncDisposable {
       mkdirSync(this.path(name, directory), { recursive: true });
   }
 
-  /** Returns the machines that a comment names. For `anywhere` one is as good as another. */
+  /** Returns the machines that a comment names. `anywhere` selects an arbitrary one. */
   #named(where: string): readonly string[] {
     if (where === 'anywhere') return ['billing-0'];
     return where === 'on each machine' ? [...this.#machines.keys()] : (where.match(/billing-\d/g) ?? []);
   }
 
-  /** Replaces the paths and addresses of real machines by those of these. */
+  /** Maps the manual's paths and addresses to the simulated ones. */
   #here(name: string, text: string): string {
     return text
       .replaceAll(/\/(?=(?:etc|opt|var\/lib)\/billing)/g, `${join(this.#directory, name)}/`)

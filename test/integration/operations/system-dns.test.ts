@@ -10,7 +10,7 @@ const OWN_MACHINE = ['--net', '--mount', 'sh', '-c'];
 const mayUnshare = spawnSync('unshare', [...OWN_MACHINE, 'ip link set lo up']).status === 0;
 
 test.skipIf(!mayUnshare)(
-  'The DNS of the system is asked as it is configured now, with its search domains; a query that fails changes nothing',
+  'DNS discovery follows the current system configuration and search domains, and ignores failed queries',
   async () => {
     const folder = mkdtempSync(join(tmpdir(), 'raftbeat-dns-'));
     try {

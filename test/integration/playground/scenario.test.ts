@@ -10,7 +10,7 @@ function textOf(name: string): string {
 }
 
 describe('a scenario', () => {
-  test.each(names)('%s can be stepped through, and happens as it is written', async (name) => {
+  test.each(names)('%s produces its expected output when stepped through', async (name) => {
     const show = new ScenarioShow(textOf(name));
     while (!show.isAtEnd) {
       await show.step();
@@ -22,7 +22,7 @@ describe('a scenario', () => {
     expect(show.outcomes.map(({ error }) => error).filter((error) => error !== null)).toEqual([]);
   });
 
-  test('that does not happen as it is written says so', async () => {
+  test('flags output that differs from the expected block', async () => {
     const show = new ScenarioShow('# A lie.\npeers a b c\nelect\n----\nb leads at once\n');
     await show.step();
     await show.step();

@@ -22,7 +22,7 @@ const queries = [
   ...dashboard.templating.list.flatMap(({ definition = [] }) => definition),
 ];
 
-/** The metrics that there are, and their labels. */
+/** Returns the exported metric names and their labels. */
 async function exported(): Promise<ReadonlyMap<string, ReadonlySet<string>>> {
   const registry = new Registry();
   exportToPrometheus([telling(LEADER), telling(HOST)], registry);
@@ -32,12 +32,12 @@ async function exported(): Promise<ReadonlyMap<string, ReadonlySet<string>>> {
   );
 }
 
-test('the dashboard asks for metrics that are exported, and for all of them', async () => {
+test('the dashboard queries exactly the exported metrics', async () => {
   const asked = new Set(queries.flatMap((query) => query.match(/raftbeat_\w+/g) ?? []));
   expect([...asked].sort()).toEqual([...(await exported()).keys()].sort());
 });
 
-test('the dashboard distinguishes series by labels that their metrics have', async () => {
+test('the dashboard groups only by labels that exist', async () => {
   const labels = await exported();
   for (const { targets = [] } of dashboard.panels) {
     for (const { expr, legendFormat } of targets) {
@@ -50,19 +50,19 @@ test('the dashboard distinguishes series by labels that their metrics have', asy
   }
 });
 
-test('counters are asked for by how they grow, and gauges as they are', () => {
+test('queries apply rate() or increase() to counters, and never to gauges', () => {
   for (const query of queries)
     for (const [, before = '', metric = ''] of query.matchAll(/(\w+\()?(raftbeat_\w+)/g))
       expect(/^(rate|increase)\($/.test(before), query).toBe(metric.endsWith('_total'));
 });
 
-test('each variable that the queries name is one of the dashboard, or of Grafana', () => {
+test('every query variable is defined', () => {
   const known = [...dashboard.templating.list.map(({ name }) => name), '__rate_interval'];
   for (const query of queries)
     for (const [, name] of query.matchAll(/\$(\w+)/g)) expect(known).toContain(name);
 });
 
-test('no panel lies over another, nor beyond the edge', () => {
+test('panels neither overlap nor exceed the grid', () => {
   const taken = new Map<string, string>();
   for (const { title, gridPos } of dashboard.panels) {
     expect(gridPos.x + gridPos.w).toBeLessThanOrEqual(24);

@@ -9,7 +9,7 @@ afterEach(() => {
   for (const end of subscriptions.splice(0)) end();
 });
 
-/** Everything that is published on the channel of `name` from now on. */
+/** Collects the messages published for the event `name`. */
 function heard(name: string): DiagnosticsMessage[] {
   const messages: DiagnosticsMessage[] = [];
   const listener = (message: unknown): void => void messages.push(message as DiagnosticsMessage);
@@ -18,7 +18,7 @@ function heard(name: string): DiagnosticsMessage[] {
   return messages;
 }
 
-test('each event is published on the channel of its name, with its node', async () => {
+test('publishes each event with its node on the matching channel', async () => {
   const lab = new Lab([A, B, C], { stored: null, durable: true, bootstrap: true });
   const names = [
     'stateChange',
@@ -44,7 +44,7 @@ test('each event is published on the channel of its name, with its node', async 
   }
 });
 
-test('datums of original peers are published, too', async () => {
+test('publishes nacosDatum events', async () => {
   const lab = new Lab([A], { rules: 'nacos' });
   const messages = heard('nacosDatum');
   publishDiagnostics(lab.node(A));
@@ -53,7 +53,7 @@ test('datums of original peers are published, too', async () => {
   expect(messages).toMatchObject([{ event: { datum: { value: { name: 'a' } } } }]);
 });
 
-test('a channel that nobody listens to is not published on', async () => {
+test('skips channels without subscribers', async () => {
   const lab = new Lab([A]);
   const publish = vi.spyOn(channel('raftbeat:makeLeader'), 'publish');
   publishDiagnostics(lab.node(A));
@@ -61,7 +61,7 @@ test('a channel that nobody listens to is not published on', async () => {
   expect(publish).not.toHaveBeenCalled();
 });
 
-test('nothing is published any more once it is ended', async () => {
+test('stops publishing when the returned function is called', async () => {
   const lab = new Lab([A]);
   const messages = heard('makeLeader');
   publishDiagnostics(lab.node(A))();

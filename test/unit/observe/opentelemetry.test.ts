@@ -34,13 +34,13 @@ async function collected(...watched: Parameters<typeof telling>[0][]) {
 
 type Collected = Awaited<ReturnType<typeof collected>>;
 
-/** Returns the numbers of the metric `name`. */
+/** Returns the data points of a metric. */
 function points(all: Collected, name: string) {
   const found = all.find(({ descriptor }) => descriptor.name === `raftbeat.${name}`);
   return found?.dataPoints.map(({ attributes, value }) => ({ ...attributes, value }));
 }
 
-test('a leader has all its numbers, each with the ip of the peer', async () => {
+test("exports a leader's metrics with the raftbeat.ip attribute", async () => {
   const all = await collected(LEADER);
   expect(points(all, 'leader')).toEqual([{ 'raftbeat.ip': 'a:1', value: 1 }]);
   expect(points(all, 'lease.left')).toEqual([{ 'raftbeat.ip': 'a:1', value: 0.425 }]);
@@ -55,14 +55,14 @@ test('a leader has all its numbers, each with the ip of the peer', async () => {
   });
 });
 
-test('a metric without a number is left out', async () => {
+test('omits metrics that do not apply', async () => {
   expect(points(await collected(FOLLOWER), 'round_trip') ?? []).toEqual([]);
   expect(points(await collected(ALONE), 'lease.left') ?? []).toEqual([]);
   expect(points(await collected(HOST), 'leader') ?? []).toEqual([]);
   expect(points(await collected(HOST), 'groups_led')).toEqual([{ 'raftbeat.ip': 'h:1', value: 7 }]);
 });
 
-test('several peers are distinguished by their ips', async () => {
+test('distinguishes nodes by raftbeat.ip', async () => {
   const all = await collected(LEADER, FOLLOWER, HOST);
   expect(points(all, 'running')?.map((point: Record<string, unknown>) => point['raftbeat.ip'])).toEqual([
     'a:1',
@@ -71,7 +71,7 @@ test('several peers are distinguished by their ips', async () => {
   ]);
 });
 
-test('names, units and kinds are as OpenTelemetry wants them', async () => {
+test('names, units and kinds follow OpenTelemetry conventions', async () => {
   const all = await collected(LEADER, HOST);
   expect(all).toHaveLength(31);
   const names = all.map(({ descriptor }) => descriptor.name);
@@ -79,7 +79,7 @@ test('names, units and kinds are as OpenTelemetry wants them', async () => {
     expect(descriptor.name).toMatch(/^raftbeat(\.[a-z]+(_[a-z]+)*){1,2}$/);
     expect(descriptor.unit).toMatch(/^(s|\{[a-z]+\})$/);
     expect(descriptor.description).toMatch(/^[A-Z].*\.$/);
-    // The name of a metric must not be the beginning of another name.
+    // A metric name must not also be a namespace.
     expect(names.filter((name) => name.startsWith(`${descriptor.name}.`))).toEqual([]);
   }
   expect(
@@ -90,7 +90,7 @@ test('names, units and kinds are as OpenTelemetry wants them', async () => {
   });
 });
 
-test('without a meter the global one is used, and gauges are reset after the end', async () => {
+test('defaults to the global meter, and resets gauges when the export stops', async () => {
   const { provider, collect } = collecting();
   metrics.setGlobalMeterProvider(provider);
   let reads = 0;
@@ -101,7 +101,7 @@ test('without a meter the global one is used, and gauges are reset after the end
   expect(reads).toBe(1);
 });
 
-test('the global provider may come later', async () => {
+test('picks up a global provider that is registered later', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   const end = exportToOpenTelemetry(telling(LEADER) as never);
   try {

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { A, H, Lab } from '../node/virtual.js';
 import { ALONE, FOLLOWER, HOST, LEADER, telling } from './watched.js';
 
-/** The text that Prometheus would get, without its comments. */
+/** Returns the scrape output without comment lines. */
 async function scraped(...watched: Parameters<typeof telling>[0][]): Promise<readonly string[]> {
   const registry = new Registry();
   exportToPrometheus(watched.map((each) => telling(each)) as never, registry);
@@ -15,7 +15,7 @@ function lines(text: string): readonly string[] {
   return text.split('\n').filter((line) => line !== '' && !line.startsWith('#'));
 }
 
-test('a leader has all its numbers, with times in seconds and escaped labels', async () => {
+test("exports a leader's metrics with durations in seconds and escaped labels", async () => {
   expect(await scraped(LEADER)).toEqual([
     'raftbeat_running{ip="a:1"} 1',
     'raftbeat_leader{ip="a:1"} 1',
@@ -74,20 +74,20 @@ test('a leader has all its numbers, with times in seconds and escaped labels', a
   ]);
 });
 
-test('a follower has no metrics of the other followers, because it does not ask them', async () => {
+test('a follower exports no per-peer series', async () => {
   const text = await scraped(FOLLOWER);
   expect(text).toContain('raftbeat_leader{ip="b:1"} 0');
   expect(text).toContain('raftbeat_lease_left_seconds{ip="b:1"} 0');
   expect(text.filter((line) => line.includes('peer='))).toEqual([]);
 });
 
-test('a peer that leads alone has no end of its lease', async () => {
+test('a single-node leader exports no lease expiry', async () => {
   const text = await scraped(ALONE);
   expect(text).toContain('raftbeat_leader{ip="a:1"} 1');
   expect(text.filter((line) => line.includes('lease_left'))).toEqual([]);
 });
 
-test('a host has metrics of its groups, and of the hosts that it asks', async () => {
+test('a host exports group counts and per-peer series', async () => {
   const text = await scraped(HOST);
   expect(text).toContain('raftbeat_groups{ip="h:1"} 20');
   expect(text).toContain('raftbeat_groups_led{ip="h:1"} 7');
@@ -95,7 +95,7 @@ test('a host has metrics of its groups, and of the hosts that it asks', async ()
   expect(text.filter((line) => /_(leader|term|datums|writes_total)\{/.test(line))).toEqual([]);
 });
 
-test('several peers share one registry, and are distinguished by their ips', async () => {
+test('nodes that share a registry are distinguished by the ip label', async () => {
   const text = await scraped(LEADER, FOLLOWER, HOST);
   expect(text.filter((line) => line.startsWith('raftbeat_running'))).toEqual([
     'raftbeat_running{ip="a:1"} 1',
@@ -104,7 +104,7 @@ test('several peers share one registry, and are distinguished by their ips', asy
   ]);
 });
 
-test('a number that no longer exists is no longer exported', async () => {
+test('removes series that no longer apply', async () => {
   let metrics = LEADER;
   const registry = new Registry();
   exportToPrometheus({ metrics: () => metrics }, registry);
@@ -113,7 +113,7 @@ test('a number that no longer exists is no longer exported', async () => {
   expect(lines(await registry.metrics()).filter((line) => line.includes('peer='))).toEqual([]);
 });
 
-test('all numbers of one answer are of the same moment', async () => {
+test('one scrape reads one consistent snapshot', async () => {
   let reads = 0;
   const registry = new Registry();
   const metrics = () => ({ ...LEADER, term: ++reads, leaderChanges: reads });
@@ -125,7 +125,7 @@ test('all numbers of one answer are of the same moment', async () => {
   }
 });
 
-test('names and units are as Prometheus wants them', async () => {
+test('names and units follow Prometheus conventions', async () => {
   const registry = new Registry();
   exportToPrometheus([telling(LEADER), telling(HOST)], registry);
   const metrics = await registry.getMetricsAsJSON();
@@ -138,7 +138,7 @@ test('names and units are as Prometheus wants them', async () => {
   }
 });
 
-test('a registry gets its own metrics alone back when they are taken out', async () => {
+test("unregistering leaves the application's metrics in place", async () => {
   const registry = new Registry();
   new Counter({ name: 'mine_total', help: 'Mine.', registers: [registry] });
   const end = exportToPrometheus(telling(LEADER), registry);
@@ -147,7 +147,7 @@ test('a registry gets its own metrics alone back when they are taken out', async
   exportToPrometheus(telling(LEADER), registry)();
 });
 
-test('a node is watched as it runs', async () => {
+test('metrics follow the state of a running node', async () => {
   const lab = new Lab([A]);
   const registry = new Registry();
   exportToPrometheus(lab.node(A), registry);

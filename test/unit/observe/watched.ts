@@ -24,7 +24,7 @@ const COMMON = {
   errors: { LISTENER_FAILED: 4 },
 };
 
-/** The metrics of a leader of three that has lost a follower. */
+/** The leader of a three-node cluster with one follower down. */
 export const LEADER: RaftMetrics = {
   ...COMMON,
   isLeader: true,
@@ -72,7 +72,6 @@ export const LEADER: RaftMetrics = {
   changes: [],
 };
 
-/** The metrics of a follower. */
 export const FOLLOWER: RaftMetrics = {
   ...LEADER,
   ip: 'b:1',
@@ -82,10 +81,9 @@ export const FOLLOWER: RaftMetrics = {
   health: { ...HEALTHY, failuresTolerated: null },
 };
 
-/** The metrics of a peer that leads alone. */
+/** The leader of a single-node cluster. */
 export const ALONE: RaftMetrics = { ...LEADER, leaseLeftMs: null, peers: [] };
 
-/** The metrics of a host of groups. */
 export const HOST: HostMetrics = {
   ...COMMON,
   ip: 'h:1',
@@ -122,7 +120,7 @@ export const HOST: HostMetrics = {
   peers: [{ ip: 'i:1', roundTripMs: 2, smoothedRoundTripMs: 1.5, silentMs: 70, problem: null }],
 };
 
-/** Returns an object with these `metrics`. */
+/** Returns a stub node that reports fixed metrics. */
 export function telling<Metrics>(metrics: Metrics): { metrics(): Metrics } {
   return { metrics: () => metrics };
 }

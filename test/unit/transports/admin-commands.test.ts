@@ -13,8 +13,8 @@ const HANDED_OVER = { successor: 'c:1' };
 describe.each([
   ['http', HttpTransport],
   ['websocket', WebSocketTransport],
-] as const)('An order of an operator to a peer over %s', (_, Transport) => {
-  /** A peer, and what is handed to its node. */
+] as const)('An admin command over %s', (_, Transport) => {
+  /** Starts a transport with a spy receiver. */
   async function serving(options: HttpTransportOptions = {}) {
     const ip = await freeAddress();
     const transport = new Transport(options);
@@ -26,15 +26,15 @@ describe.each([
 
   test.each([
     ['without a secret', {}],
-    ['when remoteOrders is off, also by one who knows the secret', { secret: SECRET, remoteOrders: false }],
-  ])('is refused %s', async (_, options) => {
+    ['when remoteOrders is off, even with the secret', { secret: SECRET, remoteOrders: false }],
+  ])('is rejected %s', async (_, options) => {
     const { ip, receive } = await serving(options);
     for (const order of [RESIGN, PROMOTE])
       expect(await ask(await client(options), ip, order)).toMatchObject({ code: 'UNAUTHORIZED' });
     expect(receive).not.toHaveBeenCalled();
   });
 
-  test('is taken without a secret only when remoteOrders says so', async () => {
+  test('is accepted without a secret if remoteOrders is set', async () => {
     const { ip } = await serving({ remoteOrders: true });
     expect(await post(ip, 'resign', RESIGN)).toMatchObject({ status: 200, body: HANDED_OVER });
   });
@@ -48,7 +48,7 @@ describe.each([
   test.each([
     ['does not sign', undefined],
     ['signs with another secret', 'another secret of some length'],
-  ])('is refused to a sender that %s, even if remoteOrders is on', async (_, secret) => {
+  ])('is rejected if the sender %s, even with remoteOrders', async (_, secret) => {
     const { ip, receive } = await serving({ secret: SECRET, remoteOrders: true });
     if (secret === undefined) expect(await post(ip, 'resign', RESIGN)).toMatchObject({ status: 401 });
     else
@@ -58,14 +58,14 @@ describe.each([
     expect(receive).not.toHaveBeenCalled();
   });
 
-  test('is not a GET, which a page could make', async () => {
+  test('cannot be sent with GET', async () => {
     const { ip, receive } = await serving({ remoteOrders: true });
     expect(await send(ip, '/raft/resign')).toMatchObject({ status: 405 });
     expect(receive).not.toHaveBeenCalled();
   });
 });
 
-test('An order that comes over a websocket is refused without a secret, too', async () => {
+test('An admin command over a WebSocket is rejected without a secret', async () => {
   const receive = vi.fn(async () => HANDED_OVER);
   const [a, b] = [await peer({}, receive), await peer()];
   expect(await b.ask(a.ip, RESIGN)).toMatchObject({ code: 'UNAUTHORIZED' });

@@ -1,4 +1,4 @@
-/** A thread with a node. It reports who leads. */
+/** A worker thread that runs a node and reports the leader. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { RaftNode } from '../../../src/index.js';
 import { BroadcastTransport } from '../../../src/transports/broadcast.js';

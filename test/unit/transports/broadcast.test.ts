@@ -9,7 +9,7 @@ import type { RaftReply } from '../../../src/wire/replies.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from './http-kit.js';
 
-/** A started transport, and how to ask. */
+/** Starts a transport and returns it with a request helper. */
 async function peer(
   ip: string,
   channel?: InstanceType<typeof MessageChannel>['port1'],
@@ -29,14 +29,14 @@ function pair() {
   return { port1, port2 };
 }
 
-/** A program in one text. */
+/** Bundles a program into one string. */
 async function bundled(program: URL): Promise<string> {
   const entryPoints = [fileURLToPath(program)];
   const { outputFiles } = await build({ entryPoints, bundle: true, write: false, platform: 'node' });
   return outputFiles[0]?.text ?? '';
 }
 
-test('Two peers speak over a MessagePort, which stays open', async () => {
+test('works over a MessagePort and leaves it open on stop', async () => {
   const { port1, port2 } = pair();
   const [a, b] = [await peer('a', port1), await peer('b', port2)];
   expect(await a.ask('b')).toEqual(SNAPSHOT);
@@ -45,7 +45,7 @@ test('Two peers speak over a MessagePort, which stays open', async () => {
   await expect.poll(() => a.ask('b').catch(() => null)).toEqual(SNAPSHOT);
 });
 
-test('A peer that stops says so, and requests to it fail at once', async () => {
+test('fails pending requests when the peer stops', async () => {
   const { port1, port2 } = pair();
   let asked = (): void => {};
   const arrived = new Promise<void>((resolve) => {
@@ -62,7 +62,7 @@ test('A peer that stops says so, and requests to it fail at once', async () => {
   expect((await answer).code).toBe('UNREACHABLE');
 });
 
-test('What was asked of a process that was replaced by another of the same name is over', async () => {
+test('fails pending requests when the peer restarts', async () => {
   const { port1, port2 } = pair();
   const a = await peer('a', port1);
   const asked = new Promise<void>((resolve) => {
@@ -76,7 +76,7 @@ test('What was asked of a process that was replaced by another of the same name 
   expect((await first).code).toBe('UNREACHABLE');
 });
 
-test('A peer that says that it is there gets more time to answer, and a silent one is given up', async () => {
+test('keeps a request pending while the peer answers pings, and fails it when they stop', async () => {
   const { port1, port2 } = pair();
   const a = await peer('a', port1);
   let isThere = true;
@@ -103,7 +103,7 @@ test.each([
   { from: 'b', process: '1', to: null, frame: null },
   { from: 'b', process: '1', to: ['c'], frame: { q: 1, m: PEER } },
   { from: 'b', process: '1', to: null, frame: { q: '1', a: null } },
-])('What is no message to a peer is nothing to it: %j', async (message) => {
+])('ignores the malformed or misaddressed message %j', async (message) => {
   const { port1, port2 } = pair();
   const received: unknown[] = [];
   await peer('a', port1, async (request) => {
@@ -119,13 +119,13 @@ test.each([
   expect(received).toEqual([{ ...PEER, id: 2 }]);
 });
 
-test('A channel that cannot carry messages is refused', () => {
+test('rejects a channel without postMessage', () => {
   expect(() => new BroadcastTransport({ channel: {} as never })).toThrow(
     expect.objectContaining({ code: 'BAD_OPTION' }),
   );
 });
 
-test('The threads of a process elect one of them, and another when it ends', async () => {
+test('worker threads elect a leader and fail over when it terminates', async () => {
   const members = ['one', 'two', 'three'];
   const code = await bundled(new URL('broadcast-peer.ts', import.meta.url));
   const threads = new Map(
@@ -147,7 +147,7 @@ test('The threads of a process elect one of them, and another when it ends', asy
   await expect.poll(() => agreed().has(first) || agreed().size > 1).toBe(false);
 });
 
-test('A process that uses the name of a peer gets no answer, and both report it', async () => {
+test('reports a duplicate node id, and notifies the other process instead of serving it', async () => {
   const { port1, port2 } = pair();
   const transport = new BroadcastTransport({ channel: port1 });
   cleanups.push(() => transport.stop());

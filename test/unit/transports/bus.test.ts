@@ -4,10 +4,10 @@ import { type BusListener, BusTransport } from '../../../src/transports/shared/b
 import { heapBytes } from '../../support/heap.js';
 import { answerPeer, cleanups, PEER } from './http-kit.js';
 
-/** How long a look takes to come, and as long again. */
+/** More than two liveness check intervals. */
 const LOOK_MS = 600;
 
-test('A peer that only sends something is not remembered, because anybody on a bus can use any name', async () => {
+test('evicts idle senders, so that arbitrary ids cannot accumulate', async () => {
   let listener: BusListener | null = null;
   let answers = 0;
   const transport = new BusTransport({

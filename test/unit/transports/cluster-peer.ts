@@ -1,4 +1,4 @@
-/** A child process with a node. It reports who leads. */
+/** A child process that runs a node and reports the leader. */
 import { RaftNode } from 'raftbeat';
 import { ClusterTransport } from 'raftbeat/cluster';
 import { endWithParent } from '../../support/parent.js';

@@ -10,7 +10,7 @@ import { compiled } from '../../support/compiled.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from './http-kit.js';
 
-/** The channel of a process that is played by the test, and what it was sent. */
+/** A fake IPC channel that records sent messages. */
 class Port extends EventEmitter implements IpcPort {
   readonly sent: unknown[] = [];
 
@@ -39,7 +39,7 @@ async function peer(hub: ClusterHub, ip: string, receive: Receive = answerPeer) 
   return { transport, ask };
 }
 
-test('A hub passes a message on to those that it is for, as far as it has heard of them', () => {
+test('the hub relays a message only to its known recipients', () => {
   const { ports } = hubOf(3);
   const [a, b, c] = ports as [Port, Port, Port];
   b.says({ from: 'b' });
@@ -48,7 +48,7 @@ test('A hub passes a message on to those that it is for, as far as it has heard 
   expect([a.sent.length, b.sent.length, c.sent.length]).toEqual([1, 1, 1]);
 });
 
-test('A hub reports to all others that a process is gone, once', () => {
+test('the hub announces a process exit exactly once', () => {
   const { ports } = hubOf(2);
   const [a, b] = ports as [Port, Port];
   a.says({ from: 'a', process: '7' });
@@ -61,7 +61,7 @@ test('A hub reports to all others that a process is gone, once', () => {
 });
 
 test.each([null, 'text', {}, { raftbeat: null }, { raftbeat: { from: 'a', to: 'b' } }])(
-  'A hub leaves what is not for it alone: %j',
+  'the hub ignores the foreign message %j',
   (message) => {
     const { ports } = hubOf(2);
     const [a, b] = ports as [Port, Port];
@@ -70,7 +70,7 @@ test.each([null, 'text', {}, { raftbeat: null }, { raftbeat: { from: 'a', to: 'b
   },
 );
 
-test('A process that was added twice hears each message once', () => {
+test('adding a process twice does not duplicate messages', () => {
   const { hub, ports } = hubOf(2);
   const [a, b] = ports as [Port, Port];
   hub.add(a);
@@ -78,7 +78,7 @@ test('A process that was added twice hears each message once', () => {
   expect(b.sent).toHaveLength(1);
 });
 
-test('A process that cannot be sent to harms nobody', () => {
+test('the hub tolerates a channel that fails to send', () => {
   const { hub, ports } = hubOf(1);
   const [a] = ports as [Port];
   const gone = new Port();
@@ -92,7 +92,7 @@ test('A process that cannot be sent to harms nobody', () => {
   expect(last.sent).toHaveLength(1);
 });
 
-test('Open requests to a process, and requests that it held, end at once when it is gone', async () => {
+test('a process exit immediately ends pending and held requests', async () => {
   const { hub, ports } = hubOf(1);
   const [b] = ports as [Port];
   const signals: (AbortSignal | undefined)[] = [];
@@ -110,27 +110,27 @@ test('Open requests to a process, and requests that it held, end at once when it
   expect(signals[0]?.aborted).toBe(true);
 });
 
-test('The end of a process does not affect the one that took its place', async () => {
+test('the exit of an old process does not affect its replacement', async () => {
   const { hub, ports } = hubOf(2);
   const [former, next] = ports as [Port, Port];
   const a = await peer(hub, 'a');
   await vi.waitUntil(() => next.sent.length > 0, PATIENCE_MS);
   former.says({ from: 'b', process: '1' });
   next.says({ from: 'b', process: '2' });
-  await setImmediate(); // Both were heard.
+  await setImmediate(); // Deliver both messages.
   const asked = a.ask('b');
   former.emit('exit');
   next.says({ from: 'b', process: '2', to: ['a'], frame: { a: 0, m: SNAPSHOT } });
   expect(await asked).toEqual(SNAPSHOT);
 });
 
-test('A process without a channel gets an error that says so', () => {
+test('rejects a process without an IPC channel', () => {
   expect(() => new ClusterTransport({ port: new EventEmitter() })).toThrow(
     expect.objectContaining({ code: 'BAD_OPTION' }),
   );
 });
 
-test('The children of a process elect one of them, and another as soon as it is killed', async () => {
+test('child processes elect a leader and fail over as soon as it is killed', async () => {
   const members = ['one', 'two', 'three'];
   const hub = new ClusterHub();
   const program = await compiled(new URL('cluster-peer.ts', import.meta.url));
@@ -154,7 +154,7 @@ test('The children of a process elect one of them, and another as soon as it is 
   await expect.poll(() => known().has(first) || known().size > 1).toBe(false);
 });
 
-test('What is sent to a process that reads nothing is dropped after a second, until it reads again', () => {
+test('drops messages after a second of backpressure, until the process reads again', () => {
   vi.useFakeTimers({ toFake: ['performance'] });
   cleanups.push(() => vi.useRealTimers());
   const { ports } = hubOf(2);

@@ -20,7 +20,7 @@ import {
 } from './http-kit.js';
 import { peer } from './websocket-kit.js';
 
-/** Names are looked up when the test says so. */
+/** Holds DNS lookups until the test releases them. */
 function slowLookups() {
   const { lookup } = dns.promises;
   const answers: (() => void)[] = [];
@@ -40,7 +40,7 @@ function slowLookups() {
   return { asked, answer };
 }
 
-/** A request that is given up once `begun` is done. */
+/** Sends a request and aborts it once `begun` resolves. */
 async function givenUp(transport: Transport, to: string, begun: () => Promise<unknown>): Promise<void> {
   const abort = new AbortController();
   const asked = rejection(transport.request(to, PEER, { signal: abort.signal }));
@@ -55,7 +55,7 @@ describe.each([
   ['http', async () => ({ to: (await serve()).ip, from: await client(byName) })],
   ['websocket', async () => ({ to: (await peer()).ip, from: (await peer(byName)).transport })],
 ])('Over %s', (_, start) => {
-  test('a name is looked up once at a time, however many requests wait, and the next one has the answer', async () => {
+  test('requests share one DNS lookup, which survives their aborts', async () => {
     const { asked, answer } = slowLookups();
     const { to, from } = await start();
     for (let request = 0; request < 20; request++)
@@ -67,7 +67,7 @@ describe.each([
   });
 });
 
-test('Many requests that connect at once are no leak for Node to warn of', async () => {
+test('many concurrent connection attempts cause no max-listeners warning', async () => {
   const warned = vi.fn();
   process.on('warning', warned);
   cleanups.push(() => process.off('warning', warned));
@@ -77,7 +77,7 @@ test('Many requests that connect at once are no leak for Node to warn of', async
   expect(warned).not.toHaveBeenCalled();
 });
 
-test('A connection that takes longer than its request goes to the next one', async () => {
+test('a connection attempt that outlives its request is reused by the next', async () => {
   const server = https.createServer(member());
   const [, port] = (await listening(server)).split(':');
   const waiting: Socket[] = [];

@@ -33,11 +33,11 @@ describe.each([
   ['ClusterTransport', overMedium(() => hub((port) => new ClusterTransport({ port })))],
   ['WebSocketTransport', overTcp(() => new WebSocketTransport())],
   ['WebSocketTransport with a secret', overTcp(() => new WebSocketTransport({ secret }))],
-] as const)('%s keeps the contract', (_, harness) => {
+] as const)('%s satisfies the transport contract', (_, harness) => {
   for (const { name, run } of transportContract(harness, { strict: true })) test(name, run);
 });
 
-/** A transport that works, as the base of faulty ones. */
+/** A correct transport from which the faulty ones derive. */
 class Wrapped implements Transport {
   readonly inner: MemoryTransport;
 
@@ -60,7 +60,7 @@ class Wrapped implements Transport {
 
 const NEVER: Promise<never> = new Promise(() => {});
 
-/** Matches answers to requests by their order, as on a connection without ids. */
+/** Matches replies to requests by order instead of by id. */
 class InOrder extends Wrapped {
   readonly #waiting: { resolve(reply: unknown): void; reject(error: unknown): void }[] = [];
 
@@ -82,7 +82,7 @@ class DeafToAbort extends Wrapped {
   }
 }
 
-/** Gives each request a signal that is `never` or `always` aborted, no matter who has disconnected. */
+/** Passes a disconnect signal that is `never` or `always` aborted. */
 class SignalsNothing extends Wrapped {
   readonly #when: 'never' | 'always';
 
@@ -120,7 +120,7 @@ class Misdelivers extends Wrapped {
   }
 }
 
-/** Changes each value on its way by `change`, which loses something that JSON can contain. */
+/** Corrupts valid JSON values in transit with `change`. */
 function lossy(change: (key: string, value: unknown) => unknown, side: 'request' | 'reply'): Make {
   const pass = <T>(value: T): T => JSON.parse(JSON.stringify(value, change));
   return (network) =>
@@ -167,7 +167,7 @@ class Shares extends Wrapped {
   }
 }
 
-/** Waits for the answer of a peer that is gone. */
+/** Keeps waiting for a reply after the peer has stopped. */
 class WaitsForTheGone extends Wrapped {
   override request(to: string, request: RaftRequest, options: RequestOptions): Promise<unknown> {
     return super
@@ -183,7 +183,7 @@ class NeverStops extends Wrapped {
   }
 }
 
-/** Waits at its stop for all answers, as `server.close()` does. */
+/** Waits for every reply before stopping, as `server.close()` does. */
 class DrainsForever extends Wrapped {
   readonly #answers: Promise<unknown>[] = [];
 
@@ -225,7 +225,7 @@ class StartsOnce extends StopsOnce {
   }
 }
 
-/** Stops only what it receives, or only what it sends. */
+/** Stops only the inbound or only the outbound side. */
 class StopsHalf extends Wrapped {
   readonly #half: 'receiving' | 'sending';
   #isStopped = false;
@@ -254,7 +254,7 @@ class StopsHalf extends Wrapped {
   }
 }
 
-/** Sends even while it does not run, without a name. */
+/** Sends requests even while stopped. */
 class SendsAnyTime extends Wrapped {
   readonly #spare: MemoryTransport;
   static made = 0;
@@ -278,7 +278,7 @@ class Restarts extends Wrapped {
   }
 }
 
-/** Accepts a second start, which adds an address that the stop forgets. */
+/** Accepts a second start, and leaks that address on stop. */
 class StartsTwice extends Wrapped {
   readonly #network: MemoryNetwork;
   #isStarted = false;
@@ -307,7 +307,7 @@ class ThrowsRefusals extends Wrapped {
   }
 }
 
-/** Gives no answer if the receiver rejects. */
+/** Never replies if the receiver rejects. */
 class SwallowsRejections extends Wrapped {
   override start(local: string, receive: Receive): Promise<void> {
     return super.start(local, (request, from) => receive(request, from).catch(() => NEVER));
@@ -331,7 +331,7 @@ class RejectsWithText extends Wrapped {
   }
 }
 
-/** Has a broadcast with the fault `goes`. */
+/** Implements broadcast with the faulty delivery function `goes`. */
 function broadcasting(goes: (to: readonly string[], send: (ip: string, as: string) => void) => void): Make {
   return (network) =>
     new (class extends Wrapped {
@@ -360,48 +360,52 @@ const GONE_TOLD = 'aborts the signal of a held request only when the sender disc
 const ALL = 'broadcast(), if implemented, reaches each peer once and attributes each reply';
 const NO_WAIT = 'stop() does not wait for pending replies';
 
-/** The faults, and the rules that each of them breaks. It may break others, too. */
+/** Each faulty transport, and the rules that it must fail. It may fail others too. */
 const BROKEN: readonly (readonly [what: string, make: Make, rules: readonly string[]])[] = [
   ['answers in the order of the requests', (network) => new InOrder(network), [OWN_REPLY]],
-  ['is deaf to the signal', (network) => new DeafToAbort(network), [ABORT, NO_WAIT]],
-  ['sends what is aborted', (network) => new SendsAborted(network), [ABORTED]],
+  ['ignores the abort signal', (network) => new DeafToAbort(network), [ABORT, NO_WAIT]],
+  ['sends aborted requests', (network) => new SendsAborted(network), [ABORTED]],
   ['delivers to everybody', (network) => new Broadcasts(network), [REACHES]],
   ['delivers to the wrong peer', (network) => new Misdelivers(network), [REACHES]],
   ['loses nulls of the request', lossy(dropsNulls, 'request'), [UNCHANGED]],
   ['loses nulls of the reply', lossy(dropsNulls, 'reply'), [REACHES, UNCHANGED]],
-  ['loses the term of a refusal', lossy(dropsTerm, 'reply'), [UNCHANGED, REFUSAL]],
+  ['loses the term of an error reply', lossy(dropsTerm, 'reply'), [UNCHANGED, REFUSAL]],
   ['rounds fractions of the request', lossy(roundsFractions, 'request'), [UNCHANGED]],
   ['rounds fractions of the reply', lossy(roundsFractions, 'reply'), [UNCHANGED]],
   ['loses precision of the request', lossy(singlePrecision, 'request'), [UNCHANGED]],
   ['loses precision of the reply', lossy(singlePrecision, 'reply'), [UNCHANGED]],
-  ['knows no unicode in the request', lossy(isAscii, 'request'), [UNCHANGED]],
-  ['knows no unicode in the reply', lossy(isAscii, 'reply'), [UNCHANGED]],
+  ['corrupts Unicode in the request', lossy(isAscii, 'request'), [UNCHANGED]],
+  ['corrupts Unicode in the reply', lossy(isAscii, 'reply'), [UNCHANGED]],
   ['shares the request', (network) => new Shares(network, 'request'), [COPY]],
   ['shares the reply', (network) => new Shares(network, 'reply'), [COPY]],
   ['waits for a peer that is gone', (network) => new WaitsForTheGone(network), [GONE, NOTHING, SECOND]],
-  ['never ends its stop', (network) => new NeverStops(network), [IDEMPOTENT, GONE, AGAIN, NO_WAIT]],
+  ['hangs on stop', (network) => new NeverStops(network), [IDEMPOTENT, GONE, AGAIN, NO_WAIT]],
   ['waits for all answers when it stops', (network) => new DrainsForever(network), [NO_WAIT]],
   ['cannot be stopped twice', (network) => new StopsOnce(network), [IDEMPOTENT]],
   ['cannot be started again', (network) => new StartsOnce(network), [AGAIN]],
-  ['goes on receiving after the stop', (network) => new StopsHalf(network, 'sending'), [GONE, NOTHING]],
-  ['leaves requests under way when it stops', (network) => new StopsHalf(network, 'sending'), [STOP_REJECTS]],
-  ['sends while it does not run', (network) => new SendsAnyTime(network), [NOT_RUNNING]],
-  ['takes a second start for a change', (network) => new Restarts(network), [SECOND]],
+  ['keeps receiving after stop', (network) => new StopsHalf(network, 'sending'), [GONE, NOTHING]],
+  ['leaves requests pending when it stops', (network) => new StopsHalf(network, 'sending'), [STOP_REJECTS]],
+  ['sends while stopped', (network) => new SendsAnyTime(network), [NOT_RUNNING]],
+  ['lets a second start replace the first', (network) => new Restarts(network), [SECOND]],
   ['runs twice after a second start', (network) => new StartsTwice(network), [SECOND]],
-  ['rejects when it is refused', (network) => new ThrowsRefusals(network), [REFUSAL]],
-  ['says nothing when the receiver rejects', (network) => new SwallowsRejections(network), [REJECTION]],
-  ['ends when the receiver rejects', (network) => new DiesOfRejections(network), [REJECTION]],
-  ['never tells that an asker is gone', (network) => new SignalsNothing(network, 'never'), [GONE_TOLD]],
-  ['tells that an asker is gone who is not', (network) => new SignalsNothing(network, 'always'), [GONE_TOLD]],
-  ['broadcasts to the first alone', broadcasting(([ip = ''], send) => send(ip, ip)), [ALL]],
-  ['says of all that the last answered', broadcasting((to, send) => to.map((ip) => send(ip, 'c'))), [ALL]],
+  ['turns error replies into rejections', (network) => new ThrowsRefusals(network), [REFUSAL]],
+  ['never replies when the receiver rejects', (network) => new SwallowsRejections(network), [REJECTION]],
+  ['stops when the receiver rejects', (network) => new DiesOfRejections(network), [REJECTION]],
+  ['never signals a disconnect', (network) => new SignalsNothing(network, 'never'), [GONE_TOLD]],
+  ['signals a false disconnect', (network) => new SignalsNothing(network, 'always'), [GONE_TOLD]],
+  ['broadcasts only to the first recipient', broadcasting(([ip = ''], send) => send(ip, ip)), [ALL]],
+  [
+    'attributes every broadcast reply to the last recipient',
+    broadcasting((to, send) => to.map((ip) => send(ip, 'c'))),
+    [ALL],
+  ],
   [
     'mixes up who answered',
     broadcasting((to, send) => to.map((ip, at) => send(ip, to.at(-1 - at) ?? ''))),
     [ALL],
   ],
   ['broadcasts twice', broadcasting((to, send) => [...to, ...to].map((ip) => send(ip, ip))), [ALL]],
-  ['rejects with a text', (network) => new RejectsWithText(network), [GONE]],
+  ['rejects with a string', (network) => new RejectsWithText(network), [GONE]],
 ];
 
 describe('The strict contract rejects a transport that', () => {
@@ -410,13 +414,13 @@ describe('The strict contract rejects a transport that', () => {
   });
 });
 
-/** Entries of `BROKEN` that a node works with. */
+/** The faults in `BROKEN` that a node tolerates. */
 const TOLERATED: ReadonlySet<string> = new Set([
-  'sends what is aborted',
-  'takes a second start for a change',
+  'sends aborted requests',
+  'lets a second start replace the first',
   'runs twice after a second start',
-  'says nothing when the receiver rejects',
-  'ends when the receiver rejects',
+  'never replies when the receiver rejects',
+  'stops when the receiver rejects',
   'broadcasts twice',
 ]);
 
@@ -439,7 +443,7 @@ describe('The default contract', () => {
 });
 
 describe('The contract', () => {
-  test('has no rule that every transport keeps', () => {
+  test('has a faulty transport for every rule', () => {
     const refuted = new Set(BROKEN.flatMap(([, , rules]) => rules));
     const rules = transportContract(
       overMemory((network) => network.transport()),
@@ -448,12 +452,15 @@ describe('The contract', () => {
     expect([...refuted].sort()).toEqual([...rules].sort());
   });
 
-  test('finds nothing in the transport that the broken ones are made from', async () => {
+  test('accepts the correct base transport', async () => {
     expect(await brokenRules((network) => new Wrapped(network))).toEqual([]);
   });
 });
 
-/** Returns the rules that a faulty transport breaks. In memory everything happens at once or never, so no case has to wait. */
+/**
+ * Returns the rules that a transport fails. In-memory delivery is immediate, so no case needs to
+ * wait.
+ */
 async function brokenRules(make: Make, strict = true): Promise<string[]> {
   const { setTimeout: setTimer } = globalThis;
   const impatient = vi.spyOn(globalThis, 'setTimeout');

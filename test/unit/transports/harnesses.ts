@@ -3,7 +3,7 @@ import type { TransportHarness } from '../../../src/testing/transport-contract.j
 import { ClusterHub, type IpcPort } from '../../../src/transports/cluster.js';
 import { freeAddress } from './ports.js';
 
-/** At addresses of their own. */
+/** A harness that gives each transport its own TCP port. */
 export function overTcp(make: () => Transport): TransportHarness {
   return {
     async create(count) {
@@ -14,7 +14,7 @@ export function overTcp(make: () => Transport): TransportHarness {
   };
 }
 
-/** On a medium of their own, that `make` makes. */
+/** A harness whose transports share a fresh medium from `make`. */
 export function overMedium(
   make: () => { newTransport: () => Transport; dispose: () => unknown },
 ): TransportHarness {
@@ -27,7 +27,7 @@ export function overMedium(
   };
 }
 
-/** Each transport on a channel of its own, of one name. */
+/** Gives each transport its own BroadcastChannel, all with the same name. */
 export function channels(over: (channel: InstanceType<typeof BroadcastChannel>) => Transport) {
   const name = `raftbeat-${channelsMade++}`;
   const opened: InstanceType<typeof BroadcastChannel>[] = [];
@@ -40,7 +40,7 @@ export function channels(over: (channel: InstanceType<typeof BroadcastChannel>) 
 }
 let channelsMade = 0;
 
-/** On one hub. */
+/** Connects all transports to one ClusterHub. */
 export function hub(over: (port: IpcPort) => Transport) {
   const hub = new ClusterHub();
   return { newTransport: () => over(hub.ownPort()), dispose: () => {} };

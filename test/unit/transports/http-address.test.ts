@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { answerPeer, ask, cleanups, PEER, post, rejection, SECRET, SNAPSHOT, serve } from './http-kit.js';
 import { freeAddress } from './ports.js';
 
-/** A transport that finds each peer at `at`. */
+/** Starts a client with `at` as its address option. */
 async function asker(at: (ip: string) => string, options = {}): Promise<HttpTransport> {
   const transport = new HttpTransport({ listen: false, address: at, ...options });
   cleanups.push(() => transport.stop());
@@ -16,7 +16,7 @@ test.each([
   ['', {}, 'BAD_REPLY'],
   [' with a secret', { secret: SECRET }, 'UNAUTHORIZED'],
 ])(
-  'A peer at the address of another one%s does not answer for it: its vote would count twice',
+  'a node%s rejects requests addressed to another node, so that its vote cannot count twice',
   async (_, options, code) => {
     const asked: unknown[] = [];
     const { ip } = await serve(options, async (request) => {
@@ -30,7 +30,7 @@ test.each([
   },
 );
 
-test('A name of any letters is an identity, wherever it is', async () => {
+test('node ids may contain any Unicode characters', async () => {
   const name = 'Zürich-节点-\ud800';
   const port = Number((await freeAddress()).split(':')[1]);
   const transport = new HttpTransport({
@@ -42,12 +42,12 @@ test('A name of any letters is an identity, wherever it is', async () => {
   expect(await ask(transport, name)).toEqual(SNAPSHOT);
 });
 
-test('A request that names nobody is answered: it is by hand', async () => {
+test('accepts a request without a recipient header', async () => {
   const { ip } = await serve();
   expect((await post(ip, 'peer', PEER)).status).toBe(200);
 });
 
-test('Bound to ::, a peer is reached over IPv4, and over IPv6 where there is any', async () => {
+test('binding to :: accepts IPv4, and IPv6 where available', async () => {
   const { ip } = await serve({ bind: { host: '::' } });
   const hasIpv6 = Object.values(networkInterfaces()).some((all) =>
     all?.some(({ address }) => address === '::1'),

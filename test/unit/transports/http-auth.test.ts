@@ -33,7 +33,7 @@ interface Parts {
   readonly body: string;
 }
 
-/** All transports were started an hour ago. */
+/** Makes every transport appear to have started an hour ago. */
 function runsForLong(): void {
   vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 3_600_000);
 }
@@ -46,7 +46,7 @@ function hmac(secret: string, head: readonly unknown[], body: string): string {
     .digest('hex');
 }
 
-/** The header that a request to `to` bears, written down once more, apart from what is tested. */
+/** An independent implementation of request signing. */
 function sign(to: string, parts: Partial<Parts> = {}): OutgoingHttpHeaders {
   const nonce = (made++).toString(16).padStart(24, '0');
   const all = {
@@ -67,29 +67,29 @@ function digestOf(header: unknown): string {
   return String(header).split('s=')[1] ?? '';
 }
 
-/** The signature of the reply to the request that bore `header`. */
+/** Signs the reply to the request that carried `header`. */
 function signReply(header: unknown, status: number, body: string, secret: string = SECRET): string {
   return `s=${hmac(secret, ['reply', digestOf(header), status], body)}`;
 }
 
 describe('With a secret', () => {
-  test('members understand each other', async () => {
+  test('nodes that share it can communicate', async () => {
     const { ip } = await serve({ secret: SECRET });
     expect(await ask(await client({ secret: SECRET }), ip)).toEqual(SNAPSHOT);
   });
 
-  test('a request that is signed over method, path, addressee, time, nonce and body is answered', async () => {
+  test('a signature over method, path, recipient, time, nonce and body is accepted', async () => {
     const { ip } = await serve({ secret: SECRET });
     expect(await post(ip, 'peer', PEER, sign(ip))).toMatchObject({ status: 200, body: SNAPSHOT });
   });
 
-  test('a refusal is signed as well, and reaches the asker', async () => {
+  test('error replies are signed and reach the caller', async () => {
     const refusal = { code: 'OUT_OF_DATE', message: 'no', term: 9 } as const;
     const { ip } = await serve({ secret: SECRET }, async () => refusal);
     expect(await ask(await client({ secret: SECRET }), ip)).toEqual(refusal);
   });
 
-  test('the refusal of what only a newer version asks is signed as well', async () => {
+  test('the error for an unknown request type is signed', async () => {
     const { ip } = await serve({ secret: SECRET });
     const answer = await ask(await client({ secret: SECRET }), ip, { type: 'gossip' } as never);
     expect(answer).toEqual({ code: 'UNSUPPORTED', message: 'there is nothing at /raft/gossip' });
@@ -122,7 +122,7 @@ describe('With a secret', () => {
       'with another nonce than was signed',
       (ip) => ({ 'x-raftbeat-auth': String(sign(ip)['x-raftbeat-auth']).replace(/n=0/, 'n=1') }),
     ],
-  ])('a request %s is refused, and nobody receives it', async (_, headers) => {
+  ])('a request %s is rejected before it reaches the node', async (_, headers) => {
     const receive = vi.fn(answerPeer);
     const { ip } = await serve({ secret: SECRET }, receive);
     const answer = await post(ip, 'peer', PEER, headers(ip));
@@ -131,13 +131,13 @@ describe('With a secret', () => {
     expect(receive).not.toHaveBeenCalled();
   });
 
-  test('a body is not even parsed before its signature was verified', async () => {
+  test('the signature is verified before the body is parsed', async () => {
     const { ip } = await serve({ secret: SECRET });
     expect((await post(ip, 'peer', '{')).status).toBe(401);
     expect((await post(ip, 'peer', '{', sign(ip, { body: '{' }))).status).toBe(400);
   });
 
-  test('a request is accepted once', async () => {
+  test('a replayed request is rejected', async () => {
     const receive = vi.fn(answerPeer);
     const { ip } = await serve({ secret: SECRET }, receive);
     const headers = sign(ip);
@@ -149,7 +149,7 @@ describe('With a secret', () => {
     expect(receive).toHaveBeenCalledTimes(1);
   });
 
-  test('a request from the future is accepted once until its time has passed', async () => {
+  test('a future-dated request cannot be replayed while its timestamp is valid', async () => {
     const { ip } = await serve({ secret: SECRET, authWindowMs: 1_000 });
     const start = Date.now();
     const clock = vi.spyOn(Date, 'now');
@@ -171,18 +171,15 @@ describe('With a secret', () => {
     [-1_000, 200],
     [1_000, 200],
     [1_001, 401],
-  ])(
-    'a request that was signed %i ms from now is answered with %i within a window of 1000',
-    async (ms, status) => {
-      const { ip } = await serve({ secret: SECRET, authWindowMs: 1_000 });
-      runsForLong();
-      const now = Date.now();
-      vi.spyOn(Date, 'now').mockReturnValue(now);
-      expect((await post(ip, 'peer', PEER, sign(ip, { time: now + ms }))).status).toBe(status);
-    },
-  );
+  ])('a clock skew of %i ms gets status %i with a 1000 ms window', async (ms, status) => {
+    const { ip } = await serve({ secret: SECRET, authWindowMs: 1_000 });
+    runsForLong();
+    const now = Date.now();
+    vi.spyOn(Date, 'now').mockReturnValue(now);
+    expect((await post(ip, 'peer', PEER, sign(ip, { time: now + ms }))).status).toBe(status);
+  });
 
-  test('the window is 30 s where nothing else is said', async () => {
+  test('the window defaults to 30 s', async () => {
     const { ip } = await serve({ secret: SECRET });
     runsForLong();
     const now = Date.now();
@@ -191,7 +188,7 @@ describe('With a secret', () => {
     expect((await post(ip, 'peer', PEER, sign(ip, { time: now - 30_001 }))).status).toBe(401);
   });
 
-  test('a request that was signed before the start is refused, because it may have been accepted then', async () => {
+  test('a request signed before startup is rejected as a possible replay', async () => {
     const { ip } = await serve({ secret: SECRET });
     const now = Date.now();
     vi.spyOn(Date, 'now').mockReturnValue(now);
@@ -204,7 +201,7 @@ describe('With a secret', () => {
     expect((await post(ip, 'peer', PEER, early)).status).toBe(200);
   });
 
-  test('a member whose clock is wrong learns it from a signed refusal', async () => {
+  test('clock skew is reported in a signed error', async () => {
     const { ip } = await serve({ secret: SECRET, authWindowMs: 1_000 });
     const asker = await client({ secret: SECRET });
     const now = Date.now();
@@ -217,7 +214,7 @@ describe('With a secret', () => {
     });
   });
 
-  test('the reply is signed, bound to the request', async () => {
+  test("the reply's signature is bound to the request", async () => {
     const { ip } = await serve({ secret: SECRET });
     const request = sign(ip);
     const answer = await post(ip, 'peer', PEER, request);
@@ -232,7 +229,7 @@ describe('With a secret', () => {
     ['signed for another request', (_, text) => signReply(sign('b')['x-raftbeat-auth'], 200, text)],
     ['signed with another body', (header) => signReply(header, 200, '{}')],
     ['with the signature of the request', (header) => `s=${digestOf(header)}`],
-  ])('a reply %s is not believed', async (_, make) => {
+  ])('a reply %s is rejected', async (_, make) => {
     const ip = await impostor((req, res) => {
       const text = JSON.stringify(SNAPSHOT);
       const signature = make(req.headers['x-raftbeat-auth'], text);
@@ -245,7 +242,7 @@ describe('With a secret', () => {
     });
   });
 
-  test('a reply with a correct signature is believed, no matter who sent it', async () => {
+  test('a correctly signed reply from an independent implementation is accepted', async () => {
     const ip = await impostor((req, res) => {
       const text = JSON.stringify(SNAPSHOT);
       res.setHeader('x-raftbeat-auth', signReply(req.headers['x-raftbeat-auth'], 200, text));
@@ -254,7 +251,7 @@ describe('With a secret', () => {
     expect(await ask(await client({ secret: SECRET }), ip)).toEqual(SNAPSHOT);
   });
 
-  test('a member without it is refused, and refuses', async () => {
+  test('requests to and from a node without the secret fail', async () => {
     const { ip } = await serve({ secret: SECRET });
     expect(await ask(await client(), ip)).toMatchObject({ code: 'UNAUTHORIZED' });
     const open = await serve();
@@ -262,22 +259,22 @@ describe('With a secret', () => {
     expect(error).toMatchObject({ code: 'UNAUTHORIZED' });
   });
 
-  test('a GET stays open', async () => {
+  test('GET endpoints need no signature', async () => {
     const { ip } = await serve({ secret: SECRET });
     expect((await send(ip, '/raft/peer')).status).toBe(200);
   });
 });
 
-describe('With tls', () => {
+describe('With TLS', () => {
   const mutual: HttpTransportOptions = { tls: { ...member(), requestCert: true } };
 
-  test('members speak https with each other', async () => {
+  test('nodes communicate over HTTPS', async () => {
     const { ip } = await serve({ tls: member() });
     expect(await ask(await client({ tls: { ca: pem('ca.crt') } }), ip)).toEqual(SNAPSHOT);
     expect((await send(ip, '/raft/peer', { ca: pem('ca.crt') })).status).toBe(200);
   });
 
-  test('a server with a certificate of another authority is not believed, nor one that speaks http', async () => {
+  test('servers with an untrusted certificate or plain HTTP are rejected', async () => {
     const stranger = await serve({ tls: { key: pem('stranger.key'), cert: pem('stranger.crt') } });
     const plain = await serve();
     const asker = await client({ tls: { ca: pem('ca.crt') } });
@@ -289,12 +286,12 @@ describe('With tls', () => {
     }
   });
 
-  test('a server of another authority is believed when rejectUnauthorized is false', async () => {
+  test('rejectUnauthorized: false accepts an untrusted server', async () => {
     const { ip } = await serve({ tls: { key: pem('stranger.key'), cert: pem('stranger.crt') } });
     expect(await ask(await client({ tls: { rejectUnauthorized: false } }), ip)).toEqual(SNAPSHOT);
   });
 
-  test('an http client gets no answer, and the server goes on', async () => {
+  test('a plain HTTP client fails without affecting the server', async () => {
     const { ip } = await serve({ tls: member() });
     expect(await rejection(ask(await client(), ip))).toMatchObject({ code: 'UNREACHABLE' });
     const noise = dial(ip);
@@ -304,7 +301,7 @@ describe('With tls', () => {
     expect((await send(ip, '/raft/peer', { ca: pem('ca.crt') })).status).toBe(200);
   });
 
-  test('and requestCert, members know each other by their certificates', async () => {
+  test('and requestCert, trusted client certificates are accepted', async () => {
     const { ip } = await serve(mutual);
     const other = await serve(mutual);
     expect(await ask(other.transport, ip)).toEqual(SNAPSHOT);
@@ -312,7 +309,7 @@ describe('With tls', () => {
     expect((await send(ip, '/raft/peer', known)).status).toBe(200);
   });
 
-  test('and requestCert, a client without a certificate is refused, or with one of another authority', async () => {
+  test('and requestCert, missing and untrusted client certificates are rejected', async () => {
     const receive = vi.fn(answerPeer);
     const { ip } = await serve(mutual, receive);
     const ca = pem('ca.crt');

@@ -14,10 +14,10 @@ function piece(length: number): Buffer {
   return Buffer.alloc(length, 'x');
 }
 
-/** Lets what was pushed be read. */
+/** Lets the stream deliver the pushed chunks. */
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-test('A body is whole, in however many pieces it comes', async () => {
+test('reassembles a body from any number of chunks', async () => {
   const bodies = new Bodies(LIMIT);
   for (const sizes of [[], [LIMIT], [1, 2, 3_000, 1, 6_996], Array.from({ length: 900 }, () => 11)]) {
     const one = message();
@@ -29,7 +29,7 @@ test('A body is whole, in however many pieces it comes', async () => {
   }
 });
 
-test('A body of pieces that cost more than they bring is not read on', async () => {
+test('aborts a body that arrives in too many tiny chunks', async () => {
   const one = message();
   const read = rejection(new Bodies(LIMIT).read(one));
   for (let count = 0; count < 1_100; count++) one.push(piece(1));
@@ -37,7 +37,7 @@ test('A body of pieces that cost more than they bring is not read on', async () 
   expect(one.destroyed).toBe(true);
 });
 
-test('All open bodies together hold no more than eight of the largest; the oldest one makes room', async () => {
+test('evicts the oldest partial body when the total exceeds eight times the limit', async () => {
   const bodies = new Bodies(LIMIT);
   const slow = Array.from({ length: 8 }, message);
   const reads = slow.map((each) => bodies.read(each));

@@ -6,10 +6,9 @@ import { Connections } from '../../../src/transports/http/connections.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { dial, listening, received } from './http-kit.js';
 
-/** For what a busy machine takes long for. */
 const ASK = 'GET / HTTP/1.1\r\nhost: x\r\n\r\n';
 
-/** A server of at most three connections. */
+/** Starts a server limited to three connections. */
 async function small(answer: RequestListener = (_, res) => res.end()) {
   const connections = new Connections(answer, 3);
   const server = createServer(connections.received);
@@ -31,7 +30,7 @@ async function ask(socket: Socket, text = ASK): Promise<void> {
 }
 
 describe('When there are too many connections', () => {
-  test('the one goes whose last request is the longest ago', async () => {
+  test('the least recently used one is closed', async () => {
     const { connected } = await small();
     const first = await connected();
     await ask(first);
@@ -44,7 +43,7 @@ describe('When there are too many connections', () => {
     for (const each of [first, third, fourth]) await ask(each);
   });
 
-  test('upgraded connections and those with an open answer stay, but not those that are slow to send a request', async () => {
+  test('upgraded and busy connections are kept, but those with a partial request are not', async () => {
     const answers: (() => void)[] = [];
     const { connected } = await small((req, res) => {
       if (req.url === '/held') answers.push(() => res.end());
@@ -64,7 +63,7 @@ describe('When there are too many connections', () => {
   });
 });
 
-test('A client that sends many requests ahead of their answers is disconnected', async () => {
+test('A client that pipelines too many requests is disconnected', async () => {
   const answer = vi.fn<RequestListener>((_, res) => res.end());
   const { connected } = await small(answer);
   const socket = await connected();

@@ -10,7 +10,7 @@ import { freeAddresses } from './ports.js';
 
 const HOLD: RaftRequest = { type: 'hold', ip: 'client', wait: true };
 
-/** A receiver that never answers, and the signal that it was given with each request. */
+/** A receiver that never replies, and records each request's signal. */
 function silent() {
   const signals: (AbortSignal | undefined)[] = [];
   const called: (() => void)[] = [];
@@ -26,8 +26,8 @@ function silent() {
   return { receive, next, signals };
 }
 
-describe('The signal of a request to be held', () => {
-  test('is aborted when the asker stops', async () => {
+describe('The disconnect signal of a hold request', () => {
+  test('aborts when the caller stops', async () => {
     const { receive, next } = silent();
     const { ip } = await serve({}, receive);
     const asker = await client();
@@ -39,7 +39,7 @@ describe('The signal of a request to be held', () => {
     expect((await asked).code).toBe('ABORTED');
   });
 
-  test('is aborted when its connection is cut', async () => {
+  test('aborts when the connection is lost', async () => {
     const { receive, next } = silent();
     const { ip } = await serve({}, receive);
     const body = JSON.stringify(HOLD);
@@ -52,7 +52,7 @@ describe('The signal of a request to be held', () => {
     if (!gone.aborted) await once(gone, 'abort');
   });
 
-  test('is not aborted by the answer', async () => {
+  test('does not abort after a normal reply', async () => {
     let gone: AbortSignal | undefined;
     const { ip } = await serve({}, async (_request, _from, signal) => {
       gone = signal;
@@ -63,7 +63,7 @@ describe('The signal of a request to be held', () => {
     expect(gone?.aborted).toBe(false);
   });
 
-  test('is not made for others', async () => {
+  test('is not created for other request types', async () => {
     const { receive, next } = silent();
     const { ip } = await serve({}, receive);
     void rejection(ask(await client(), ip));
@@ -71,7 +71,7 @@ describe('The signal of a request to be held', () => {
   });
 });
 
-test('A leader whose process dies is replaced long before its timeout: its connections end', async () => {
+test('Closed connections trigger failover well before the election timeout', async () => {
   const L = 1_000;
   const clock = new PatientClock();
   const members = await freeAddresses(3);

@@ -30,7 +30,7 @@ export const SNAPSHOT: PeerSnapshot = {
 
 export const answerPeer: Receive = async () => SNAPSHOT;
 
-/** Starts a transport, and stops it after the test. Returns it with the name of its peer, which is its address unless `name` is given. */
+/** Starts a transport for this test. Its node id is `name`, or by default its address. */
 export async function serve(
   options: HttpTransportOptions = {},
   receive: Receive = answerPeer,
@@ -119,7 +119,7 @@ export async function listening(server: TcpServer): Promise<string> {
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-/** Starts a server that answers like a peer, but with whatever `answer` returns. */
+/** Starts a fake peer whose responses come from `answer`. */
 export function impostor(
   answer: (req: http.IncomingMessage, res: http.ServerResponse) => void,
 ): Promise<string> {
@@ -132,7 +132,7 @@ export async function rejection(promise: Promise<unknown>): Promise<RaftError> {
   return outcome.reason;
 }
 
-/** Resolves when the other side has closed the socket, with everything that it sent before. */
+/** Resolves with all received data once the socket closes. */
 export function received(socket: Duplex): Promise<string> {
   let text = '';
   socket.on('data', (chunk) => {
@@ -163,12 +163,12 @@ export function state(leader: string | null): StateReply {
   };
 }
 
-/** Reads a file of the fixtures. */
+/** Reads a PEM fixture. */
 export function pem(name: string): Buffer {
   return readFileSync(new URL(`../../support/fixtures/tls/${name}`, import.meta.url));
 }
 
-/** Returns the certificate of a member, and the authority that signed it. */
+/** Returns a node's key, certificate and CA. */
 export function member(): { ca: Buffer; key: Buffer; cert: Buffer } {
   return { ca: pem('ca.crt'), key: pem('server.key'), cert: pem('server.crt') };
 }

@@ -29,7 +29,7 @@ import {
 } from './http-kit.js';
 import { freeAddress } from './ports.js';
 
-/** A listener of a host application that answers with its name. */
+/** An application listener that responds with `name`. */
 function app(name: string): http.RequestListener {
   return (req, res) => {
     req.resume();
@@ -38,14 +38,14 @@ function app(name: string): http.RequestListener {
 }
 
 describe('The handler', () => {
-  test('is all that a plain server needs', async () => {
+  test('works as the only listener of a plain server', async () => {
     const transport = await client();
     const ip = await listening(http.createServer(transport.handler));
     expect(await askAs({}, ip)).toEqual(SNAPSHOT);
     expect((await send(ip, '/')).status).toBe(404);
   });
 
-  test('gives what is not for it to next, and nothing else', async () => {
+  test('calls next only for requests outside its path', async () => {
     const transport = await client();
     const next = vi.fn();
     const server = http.createServer((req, res) => {
@@ -61,7 +61,7 @@ describe('The handler', () => {
     expect(next.mock.calls).toEqual([['/rafting']]);
   });
 
-  test('answers 503 before the start and after the stop', async () => {
+  test('returns 503 before start and after stop', async () => {
     const transport = new HttpTransport({ listen: false });
     const ip = await listening(http.createServer(transport.handler));
     expect(await post(ip, 'peer', PEER)).toMatchObject({ status: 503, body: { code: 'NOT_RUNNING' } });
@@ -71,7 +71,7 @@ describe('The handler', () => {
     expect(await post(ip, 'peer', PEER)).toMatchObject({ status: 503, body: { code: 'NOT_RUNNING' } });
   });
 
-  test('tells to mount it before a parser that took the body away', async () => {
+  test('explains the mount order if a parser has consumed the body', async () => {
     const receive = vi.fn(answerPeer);
     const transport = new HttpTransport({ listen: false });
     cleanups.push(() => transport.stop());
@@ -93,7 +93,7 @@ describe.each([
   ['', {}],
   [' with a secret', { secret: SECRET }],
 ] as const)('In Express%s the handler', (_, options) => {
-  test('works beside routes, and after express.json()', async () => {
+  test('works alongside routes, and after express.json()', async () => {
     const transport = await client({ ...options, address: (ip) => ip });
     const server = express();
     server.use(express.json(), transport.handler);
@@ -105,7 +105,7 @@ describe.each([
     expect(echo.body).toEqual({ a: 1 });
   });
 
-  test('says so when a greedy parser comes before it', async () => {
+  test('reports a catch-all body parser mounted before it', async () => {
     const transport = await client(options);
     const server = express();
     server.use(express.json({ type: () => true }), transport.handler);
@@ -123,7 +123,7 @@ describe.each([
   });
 });
 
-/** Asks `ip`, at which the peer named 'client' is mounted. */
+/** Sends a request to the node 'client', mounted at `ip`. */
 async function askAs(options: HttpTransportOptions, ip: string): Promise<unknown> {
   return ask(await client({ ...options, address: () => ip }), 'client');
 }
@@ -157,7 +157,7 @@ describe('In Fastify the handler', () => {
     expect(await askAs({}, ip)).toEqual(SNAPSHOT);
   });
 
-  test('is not needed with the option server', async () => {
+  test('is not needed with the server option', async () => {
     const server = fastify();
     cleanups.push(() => server.close());
     server.get('/hello', async () => 'hello');
@@ -168,8 +168,8 @@ describe('In Fastify the handler', () => {
   });
 });
 
-describe('A server that is given', () => {
-  test('may be one that does not listen yet, and is neither made to listen nor closed', async () => {
+describe('A shared server', () => {
+  test('need not be listening, and is never started or closed by the transport', async () => {
     const server = http.createServer(app('theirs'));
     const { transport } = await serve({ server }, answerPeer, 'client');
     expect(server.listening).toBe(false);
@@ -180,7 +180,7 @@ describe('A server that is given', () => {
     expect((await send(ip, '/raft/peer')).text).toBe('theirs');
   });
 
-  test('answers everything else with its own listeners, also those that came later', async () => {
+  test('passes other requests to its own listeners, including those added later', async () => {
     const first = vi.fn((req: http.IncomingMessage) => void req.resume());
     const server = http.createServer(first);
     const ip = await listening(server);
@@ -191,7 +191,7 @@ describe('A server that is given', () => {
     expect(first).toHaveBeenCalledTimes(1);
   });
 
-  test('calls its listeners as before: with itself as this, and once where they said so', async () => {
+  test('preserves `this` and once() for its listeners', async () => {
     const seen: unknown[] = [];
     const server = http.createServer();
     await serve({ server });
@@ -209,14 +209,14 @@ describe('A server that is given', () => {
     expect(await unanswered).toMatchObject({ code: 'ECONNRESET' });
   });
 
-  test('answers 404 to everything else when it has no listeners', async () => {
+  test('returns 404 for other paths if it has no listeners', async () => {
     const server = http.createServer();
     const ip = await listening(server);
     await serve({ server });
     expect((await send(ip, '/')).status).toBe(404);
   });
 
-  test('has its listeners back after the stop, in their order, and no others', async () => {
+  test('has exactly its original listeners after stop', async () => {
     const [first, second, third] = [vi.fn(), vi.fn(), vi.fn()];
     const server = http.createServer(first).on('request', second);
     const names = server.eventNames();
@@ -228,7 +228,7 @@ describe('A server that is given', () => {
     expect(server.listenerCount('newListener')).toBe(0);
   });
 
-  test('does not hold up the stop by a client that does not take its answer', async () => {
+  test('does not let a client that stops reading block shutdown', async () => {
     const server = http.createServer();
     const ip = await listening(server);
     const reply = { code: 'INTERNAL', message: 'x'.repeat(30_000_000) } as const;
@@ -240,7 +240,7 @@ describe('A server that is given', () => {
     expect((await received(deaf)).length).toBeLessThan(reply.message.length);
   });
 
-  test('keeps the connection of a client that gets its answer during a stop, though another one is cut off', async () => {
+  test('closes only stalled connections during shutdown', async () => {
     const server = http.createServer(app('theirs'));
     const ip = await listening(server);
     const events = new EventEmitter();
@@ -263,7 +263,7 @@ describe('A server that is given', () => {
     expect(await received(asking)).toContain('theirs');
   });
 
-  test('serves several transports, which leave it in any order', async () => {
+  test('supports several transports that stop in any order', async () => {
     const server = http.createServer(app('theirs'));
     const ip = await listening(server);
     const [a, b] = [await serve({ server, path: '/a' }), await serve({ server, path: '/b' })];
@@ -277,7 +277,7 @@ describe('A server that is given', () => {
     expect(await texts()).toEqual([theirs, theirs, theirs]);
   });
 
-  test('serves one transport at a path', async () => {
+  test('rejects a second transport at the same path', async () => {
     const server = http.createServer();
     const ip = await listening(server);
     await serve({ server }, async () => SNAPSHOT);
@@ -291,7 +291,7 @@ describe('A server that is given', () => {
     expect((await post(ip, 'peer', PEER)).body).toEqual(SNAPSHOT);
   });
 
-  test('may be an https server, which makes the client speak https', async () => {
+  test('makes outgoing requests use HTTPS if it is an HTTPS server', async () => {
     const server = https.createServer(member(), app('theirs'));
     const ip = await listening(server);
     const { transport } = await serve({ server, tls: { ca: pem('ca.crt') } }, answerPeer, ip);
@@ -304,8 +304,8 @@ describe('A server that is given', () => {
   });
 });
 
-describe('A server of its own', () => {
-  test('rejects the start when the port is taken, and the transport can be started later', async () => {
+describe("The transport's own server", () => {
+  test('fails to start on a port in use, and can start later', async () => {
     const ip = await freeAddress();
     const taken = createTcpServer();
     taken.listen(Number(ip.split(':')[1]), '127.0.0.1');
@@ -320,24 +320,24 @@ describe('A server of its own', () => {
     expect(await ask(transport, ip)).toEqual(SNAPSHOT);
   });
 
-  test.each(['b', 'b:0', ''])("rejects the start at '%s', which is no address", async (ip) => {
+  test.each(['b', 'b:0', ''])("fails to start with the invalid address '%s'", async (ip) => {
     expect(await rejection(new HttpTransport().start(ip, answerPeer))).toMatchObject({ code: 'BAD_OPTION' });
   });
 
-  test('listens where bind says', async () => {
+  test('listens on the bind address', async () => {
     const [host = '', port] = (await freeAddress()).split(':');
     await serve({ bind: { host, port: Number(port) } }, answerPeer, 'client');
     expect(await askAs({}, `${host}:${port}`)).toEqual(SNAPSHOT);
   });
 
-  test('listens at the port of the peer when bind only names a host', async () => {
+  test("uses the node's port if bind has only a host", async () => {
     const ip = await freeAddress();
     const name = `service-b:${ip.split(':')[1]}`;
     await serve({ bind: { host: '127.0.0.1' } }, answerPeer, name);
     expect(await ask(await client({ address: () => ip }), name)).toEqual(SNAPSHOT);
   });
 
-  test('leaves its port when it stops, whatever is connected', async () => {
+  test('releases its port on stop despite open connections', async () => {
     const { transport, ip } = await serve();
     const idle = [dial(ip), dial(ip)];
     await Promise.all(idle.map((socket) => once(socket, 'connect')));
@@ -352,7 +352,7 @@ describe('A server of its own', () => {
     await new Promise((resolve) => next.close(resolve));
   });
 
-  test('leaves its port when it stops, though a client has not shaken hands', async () => {
+  test('releases its port on stop despite an unfinished TLS handshake', async () => {
     const { transport, ip } = await serve({ tls: member() });
     const silent = dial(ip);
     await once(silent, 'connect');
@@ -365,7 +365,7 @@ describe('A server of its own', () => {
     await closed;
   });
 
-  test('lets an answer under way leave when it stops', async () => {
+  test('finishes an in-flight response on stop', async () => {
     const events = new EventEmitter();
     const { transport, ip } = await serve({}, async () => {
       events.emit('arrival');
@@ -381,7 +381,7 @@ describe('A server of its own', () => {
     await stopped;
   });
 
-  test('refuses what it cannot answer soon when it stops', async () => {
+  test('fails requests that outlast the shutdown grace period', async () => {
     const events = new EventEmitter();
     const { transport, ip } = await serve({}, () => {
       events.emit('arrival');
@@ -394,7 +394,7 @@ describe('A server of its own', () => {
     expect(await answer).toMatchObject({ status: 503, body: { code: 'NOT_RUNNING' } });
   });
 
-  test('is gone when the stop comes during the start', async () => {
+  test('ends up closed if stopped during startup', async () => {
     const ip = await freeAddress();
     const transport = new HttpTransport();
     const started = rejection(transport.start(ip, answerPeer));
@@ -403,7 +403,7 @@ describe('A server of its own', () => {
     expect(await rejection(send(ip, '/raft/peer'))).toMatchObject({ code: 'ECONNREFUSED' });
   });
 
-  test('is there when the start comes during the stop', async () => {
+  test('ends up listening if started during shutdown', async () => {
     const { transport, ip } = await serve();
     const stopped = transport.stop();
     await Promise.all([stopped, transport.start(ip, answerPeer)]);
@@ -411,7 +411,7 @@ describe('A server of its own', () => {
   });
 });
 
-describe('An option that is wrong is named', () => {
+describe('The error names the invalid option', () => {
   const server = http.createServer();
   test.each<[string, unknown]>([
     ['path', { path: 'raft' }],

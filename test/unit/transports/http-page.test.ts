@@ -29,14 +29,14 @@ const answerMetrics: Receive = async (request) =>
 
 interface Viewer {
   readonly response: http.IncomingMessage;
-  /** What came until now. */
+  /** The data received so far. */
   text(): string;
-  /** Resolves when `count` events are there. */
+  /** Resolves once `count` events have arrived. */
   events(count: number): Promise<readonly { readonly now: number; readonly metrics: RaftMetrics }[]>;
   readonly ended: Promise<unknown>;
 }
 
-/** Looks at the events of `ip`, as the page does. */
+/** Subscribes to a node's event stream. */
 async function view(ip: string, query = ''): Promise<Viewer> {
   const request = http.get(`http://${ip}/raft/events${query}`, { agent: false });
   cleanups.push(() => request.destroy());
@@ -61,7 +61,7 @@ async function view(ip: string, query = ''): Promise<Viewer> {
 }
 
 describe('The status page', () => {
-  test('is one file that allows nothing from outside, and is kept and framed nowhere', async () => {
+  test('forbids external resources, caching and framing', async () => {
     const { ip } = await serve({}, answerMetrics);
     const { status, headers, text } = await send(ip, '/raft/ui');
     expect(status).toBe(200);
@@ -89,7 +89,7 @@ describe('The status page', () => {
     ).toBeNull();
   });
 
-  test('answers HEAD, and refuses what would change something', async () => {
+  test('supports HEAD and rejects unsafe methods', async () => {
     const { ip } = await serve({}, answerMetrics);
     const head = await send(ip, '/raft/ui', { method: 'HEAD' });
     expect([head.status, head.text]).toEqual([200, '']);
@@ -102,7 +102,7 @@ describe('The status page', () => {
     }
   });
 
-  test('is served by the websocket transport, too', async () => {
+  test('is also served by WebSocketTransport', async () => {
     const ip = await freeAddress();
     const transport = new WebSocketTransport();
     cleanups.push(() => transport.stop());
@@ -112,7 +112,7 @@ describe('The status page', () => {
     expect(event?.metrics).toEqual(LEADER);
   });
 
-  test('works where the handler is mounted, with the token in its query', async () => {
+  test('works through a mounted handler, with the token in the query', async () => {
     const transport = await client({ ui: { token: TOKEN } });
     const app = express();
     app.use('/raft', transport.handler);
@@ -122,12 +122,12 @@ describe('The status page', () => {
   });
 });
 
-describe('Events of the page', () => {
-  // Theirs is the only interval: it rings when a test says so.
+describe('The status event stream', () => {
+  // The stream's timer is the only interval, so tests can advance it in isolation.
   beforeEach(() => void vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] }));
   afterEach(() => void vi.useRealTimers());
 
-  test('bring the metrics, and the time of this host, at once and every half second', async () => {
+  test('sends metrics and server time immediately, then every 500 ms', async () => {
     let term = 6;
     const { ip } = await serve({}, async () => ({ ...LEADER, term: term++ }));
     const before = Date.now();
@@ -148,7 +148,7 @@ describe('Events of the page', () => {
     }
   });
 
-  test('go to all who look from one question, and nothing is asked when nobody looks', async () => {
+  test('shares one snapshot among viewers, and stops polling when there are none', async () => {
     const receive = vi.fn(answerMetrics);
     const { ip } = await serve({}, receive);
     const viewers = [await view(ip), await view(ip)];
@@ -163,14 +163,14 @@ describe('Events of the page', () => {
     await vi.waitUntil(() => vi.getTimerCount() === 0, PATIENCE_MS);
   });
 
-  test('show that this host is there while no answer comes', async () => {
+  test('sends keep-alives while a snapshot is pending', async () => {
     const { ip } = await serve({}, () => new Promise(() => {}));
     const viewer = await view(ip);
     vi.advanceTimersByTime(1_000);
     await vi.waitUntil(() => viewer.text() === ':\n\n:\n\n', PATIENCE_MS);
   });
 
-  test('are not kept for a viewer that does not read them', async () => {
+  test('disconnects a viewer that stops reading', async () => {
     const { ip } = await serve({}, async () => ({ ...LEADER, ip: 'x'.repeat(2 ** 21) }));
     const slow = dial(ip).pause();
     slow.write(`GET /raft/events HTTP/1.1\r\nhost: ${ip}\r\n\r\n`);
@@ -182,13 +182,13 @@ describe('Events of the page', () => {
     await vi.waitUntil(isGone, PATIENCE_MS);
   });
 
-  test('say why there are no metrics', async () => {
+  test('sends the error if reading the metrics fails', async () => {
     const { ip } = await serve({}, () => Promise.reject(new Error('broken')));
     const [event] = await (await view(ip)).events(1);
     expect(event?.metrics).toEqual({ code: 'INTERNAL', message: 'Error: broken' });
   });
 
-  test('go to 32 at a time, and to another one when one of them is gone', async () => {
+  test('allows 32 viewers, and frees a slot on disconnect', async () => {
     const { ip } = await serve({}, answerMetrics);
     const viewers = await Promise.all(Array.from({ length: 32 }, () => view(ip)));
     expect(await send(ip, '/raft/events')).toMatchObject({ status: 503, body: { code: 'BUSY' } });
@@ -196,7 +196,7 @@ describe('Events of the page', () => {
     await vi.waitUntil(async () => (await view(ip)).response.statusCode === 200, PATIENCE_MS);
   });
 
-  test('end when the transport stops, and keep it from nothing', async () => {
+  test('ends cleanly without blocking shutdown', async () => {
     const { ip, transport } = await serve({}, answerMetrics);
     const viewer = await view(ip);
     await viewer.events(1);
@@ -206,17 +206,17 @@ describe('Events of the page', () => {
   });
 });
 
-describe('The people who may see the page', () => {
+describe('Status page access', () => {
   const CASES: readonly (readonly [string, HttpTransportOptions, number])[] = [
     ['everybody, without a secret', {}, 200],
     ['nobody, with a secret', { secret: SECRET }, 404],
     ['nobody, when it is off', { ui: false }, 404],
     ['everybody, when it is on in spite of a secret', { secret: SECRET, ui: true }, 200],
-    ['who knows the token, when there is one', { ui: { token: TOKEN } }, 401],
-    ['who knows the token, with a secret, too', { secret: SECRET, ui: { token: TOKEN } }, 401],
+    ['token holders only, if a token is set', { ui: { token: TOKEN } }, 401],
+    ['token holders only, if a token and a secret are set', { secret: SECRET, ui: { token: TOKEN } }, 401],
   ];
 
-  test.each(CASES)('is %s', async (_, options, status) => {
+  test.each(CASES)('is granted to %s', async (_, options, status) => {
     const { ip } = await serve(options, answerMetrics);
     expect((await send(ip, '/raft/ui')).status).toBe(status);
     if (status === 200) expect((await view(ip)).response.statusCode).toBe(200);
@@ -227,7 +227,7 @@ describe('The people who may see the page', () => {
   const bearer = (token: string) => ({ headers: { authorization: `Bearer ${token}` } });
   const plain = 'a-token-without-blanks';
 
-  test('is who brings the token, in the query or as a bearer', async () => {
+  test('is granted with the token in the query or as a bearer token', async () => {
     const { ip } = await serve({ secret: SECRET, ui: { token: plain } }, answerMetrics);
     expect((await send(ip, `/raft/ui${query(plain)}`)).status).toBe(200);
     expect((await send(ip, '/raft/ui', bearer(plain))).status).toBe(200);
@@ -235,12 +235,12 @@ describe('The people who may see the page', () => {
   });
 
   test.each([
-    ['a wrong one', 'a-token-without-blankz'],
-    ['a part of it', plain.slice(1)],
-    ['more than it', `${plain}s`],
+    ['a wrong token', 'a-token-without-blankz'],
+    ['a truncated token', plain.slice(1)],
+    ['a token with extra characters', `${plain}s`],
     ['the secret', SECRET],
     ['none', ''],
-  ])('is not who brings %s', async (_, token) => {
+  ])('is denied with %s', async (_, token) => {
     const { ip } = await serve({ secret: SECRET, ui: { token: plain } }, answerMetrics);
     const answers = [
       await send(ip, `/raft/ui${query(token)}`),
@@ -256,14 +256,17 @@ describe('The people who may see the page', () => {
     }
   });
 
-  test.each([1, 'yes', {}, { token: 'short' }, { token: 7 }])('is not told by %j', async (ui) => {
-    const error = await rejection(serve({ ui } as unknown as HttpTransportOptions));
-    expect(error).toMatchObject({ code: 'BAD_OPTION' });
-    expect(error.message).toBe('ui: expected true, false, or { token } of at least 16 characters');
-  });
+  test.each([1, 'yes', {}, { token: 'short' }, { token: 7 }])(
+    'cannot be configured with ui: %j',
+    async (ui) => {
+      const error = await rejection(serve({ ui } as unknown as HttpTransportOptions));
+      expect(error).toMatchObject({ code: 'BAD_OPTION' });
+      expect(error.message).toBe('ui: expected true, false, or { token } of at least 16 characters');
+    },
+  );
 });
 
-test('metrics are asked of the page alone, and under no path of their own', async () => {
+test('there is no separate metrics endpoint', async () => {
   const { ip } = await serve({}, answerMetrics);
   expect((await send(ip, '/raft/metrics')).status).toBe(404);
   expect((await post(ip, 'metrics', { type: 'metrics' })).status).toBe(404);

@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { HttpTransport } from '../../../src/transports/http/http.js';
 import { BaseHttpTransport } from '../../../src/transports/http/served.js';
 
-test('A start that fails lets go of what was connected meanwhile', async () => {
+test('a failed start closes connections opened during startup', async () => {
   const client = { request: vi.fn(), close: vi.fn() };
   const inbound = { serve: vi.fn(), close: vi.fn(async () => {}) };
   const server = createServer();

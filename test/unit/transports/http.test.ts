@@ -32,7 +32,7 @@ import { freeAddress } from './ports.js';
 const HOLD: RaftRequest = { type: 'hold', ip: 'client', wait: true };
 
 describe('A request between peers', () => {
-  test('is a POST of the request to path/type, with a media type of its own', async () => {
+  test('is a POST to {path}/{type} with the raftbeat media type', async () => {
     const seen: unknown[] = [];
     const ip = await listening(
       http.createServer(async (req, res) => {
@@ -45,7 +45,7 @@ describe('A request between peers', () => {
     expect(seen).toEqual([['POST', '/deep/raft/peer', TYPE, PEER]]);
   });
 
-  test('is answered with 200, JSON and that media type', async () => {
+  test('gets a 200 response with the raftbeat media type', async () => {
     const { ip } = await serve();
     const { status, headers, body } = await post(ip, 'peer', PEER);
     expect([status, headers['content-type'], body]).toEqual([200, TYPE, SNAPSHOT]);
@@ -63,7 +63,7 @@ describe('A request between peers', () => {
     ['REJOINING', 503],
     ['NOT_RUNNING', 503],
   ] as const)(
-    'that is refused with %s is answered with %i, and the refusal is what the asker gets',
+    'that fails with %s gets status %i, and the caller receives the error reply',
     async (code, status) => {
       const refusal = { code, message: 'no', term: 9 };
       const { ip } = await serve({}, async () => refusal);
@@ -72,12 +72,12 @@ describe('A request between peers', () => {
     },
   );
 
-  test('is refused with a status for every code, known or not', async () => {
+  test('gets status 500 for an unknown error code', async () => {
     const { ip } = await serve({}, async () => ({ code: 'toString' as 'INTERNAL', message: '' }));
     expect((await post(ip, 'peer', PEER)).status).toBe(500);
   });
 
-  test('that is not JSON, or of another type than its path, is refused', async () => {
+  test('is rejected if it is not JSON or its type does not match the path', async () => {
     const { ip } = await serve();
     for (const body of ['{', '', 'null', '"peer"', '[]', '{"type":"beat"}', '{}']) {
       const answer = await post(ip, 'peer', body);
@@ -86,7 +86,7 @@ describe('A request between peers', () => {
   });
 
   test.each(['application/json', 'text/plain', undefined])(
-    'of the media type %s is refused, so that a web page cannot send it',
+    'with media type %s is rejected, so that web pages cannot send it',
     async (type) => {
       const receive = vi.fn(answerPeer);
       const { ip } = await serve({}, receive);
@@ -97,14 +97,14 @@ describe('A request between peers', () => {
     },
   );
 
-  test('names its sender by address and port, for logs', async () => {
+  test('identifies its sender by address and port', async () => {
     const receive = vi.fn(answerPeer);
     const { ip } = await serve({}, receive);
     await ask(await client(), ip);
     expect(receive.mock.calls[0]?.[1]).toMatch(/^127\.0\.0\.1:\d+$/);
   });
 
-  test('may be cut within a character', async () => {
+  test('may be split in the middle of a multibyte character', async () => {
     const receive = vi.fn(answerPeer);
     const { ip } = await serve({}, receive);
     const body = Buffer.from(JSON.stringify({ type: 'peer', name: '节点' }));
@@ -120,7 +120,7 @@ describe('A request between peers', () => {
     expect(receive.mock.calls[0]?.[0]).toEqual({ type: 'peer', name: '节点' });
   });
 
-  test('one after the other use one connection', async () => {
+  test("reuses the previous request's connection", async () => {
     const server = http.createServer();
     const connections = vi.fn();
     server.on('connection', connections);
@@ -131,7 +131,7 @@ describe('A request between peers', () => {
     expect(connections).toHaveBeenCalledTimes(1);
   });
 
-  test('one after the other use one connection also over https, and when they are refused', async () => {
+  test('reuses the connection over HTTPS and after error replies', async () => {
     const server = https.createServer(member());
     const connections = vi.fn();
     server.on('connection', connections);
@@ -142,7 +142,7 @@ describe('A request between peers', () => {
     expect(connections).toHaveBeenCalledTimes(1);
   });
 
-  test('finds its connection alive: the server keeps it for longer than the client', async () => {
+  test("gets a keep-alive timeout longer than the client's", async () => {
     const { ip } = await serve();
     const agent = new http.Agent({ keepAlive: true });
     const { headers } = await send(ip, '/raft/peer', { agent });
@@ -150,7 +150,7 @@ describe('A request between peers', () => {
     expect(headers['keep-alive']).toBe(`timeout=${(2 * CLIENT_IDLE_MS) / 1_000}`);
   });
 
-  test('goes where the option address says', async () => {
+  test('is routed by the address option', async () => {
     const ip = await freeAddress();
     await serve({ address: () => ip }, answerPeer, 'b');
     const asker = await client({ address: (name) => (name === 'b' ? ip : 'nowhere') });
@@ -160,12 +160,12 @@ describe('A request between peers', () => {
 });
 
 describe('A request fails', () => {
-  test('with UNREACHABLE and the cause where nobody listens', async () => {
+  test('with UNREACHABLE and a cause if the connection is refused', async () => {
     const error = await rejection(ask(await client(), await freeAddress()));
     expect(error).toMatchObject({ code: 'UNREACHABLE', cause: { code: 'ECONNREFUSED' } });
   });
 
-  test('with UNREACHABLE when the connection is closed before the answer, or within it', async () => {
+  test('with UNREACHABLE if the connection closes before or during the response', async () => {
     const closed = await listening(createTcpServer((socket) => socket.on('error', () => {}).end()));
     const cut = await impostor((_, res) => {
       res.setHeader('content-type', TYPE).setHeader('content-length', 100);
@@ -182,7 +182,7 @@ describe('A request fails', () => {
   });
 
   test.each(['', 'b', 'b:', 'b:0', 'b:70000', 'b:1/x', 'u@b:1', ':1', 'http://b:1', 'b:1:2'])(
-    "with UNREACHABLE when '%s' is no address",
+    "with UNREACHABLE for the invalid address '%s'",
     async (ip) => {
       expect(await rejection(ask(await client(), ip))).toMatchObject({ code: 'UNREACHABLE' });
     },
@@ -190,16 +190,16 @@ describe('A request fails', () => {
 
   test.each([
     ['text', 'text/plain', '{}'],
-    ['JSON of somebody else', 'application/json', '{}'],
-    ['what is not JSON', TYPE, 'oops'],
+    ['JSON from another application', 'application/json', '{}'],
+    ['invalid JSON', TYPE, 'oops'],
     ['nothing', TYPE, ''],
-  ])('with BAD_REPLY when the answer is %s', async (_, type, text) => {
+  ])('with BAD_REPLY if the response is %s', async (_, type, text) => {
     const ip = await impostor((_, res) => res.setHeader('content-type', type).end(text));
     expect(await rejection(ask(await client(), ip))).toMatchObject({ code: 'BAD_REPLY', ip });
   });
 
   test.each(['content-length', 'transfer-encoding'])(
-    'with BAD_REPLY when the answer is over the limit by its %s, and its connection is closed',
+    'with BAD_REPLY and closes the connection if the response is oversized (%s)',
     async (header) => {
       const closed = new EventEmitter();
       const ip = await impostor((req, res) => {
@@ -215,7 +215,7 @@ describe('A request fails', () => {
     },
   );
 
-  test('with TOO_LARGE before it is sent when it is over the limit', async () => {
+  test('with TOO_LARGE, without being sent, if it is oversized', async () => {
     const receive = vi.fn(answerPeer);
     const { ip } = await serve({}, receive);
     const asker = await client({ bodyLimitBytes: 10 });
@@ -236,7 +236,7 @@ describe('A request fails', () => {
     await closed;
   });
 
-  test('with ABORTED also within the answer', async () => {
+  test('with ABORTED if aborted in the middle of the response', async () => {
     const ip = await impostor((_, res) => {
       res.setHeader('content-type', TYPE).setHeader('content-length', 10).write('{');
     });
@@ -246,7 +246,7 @@ describe('A request fails', () => {
     });
   });
 
-  test('with ABORTED when its transport stops, and no connection is left', async () => {
+  test('with ABORTED when the transport stops, leaving no connection open', async () => {
     const reached = new EventEmitter();
     const ip = await impostor((req) => reached.emit('request', req.socket));
     const asker = await client();
@@ -259,7 +259,7 @@ describe('A request fails', () => {
     await closed;
   });
 
-  test('after the stop, which also closes the connections that were kept', async () => {
+  test('after stop, which also closes idle connections', async () => {
     const server = http.createServer();
     const ip = await listening(server);
     const closed = new Promise((resolve) => server.on('connection', (socket) => socket.on('close', resolve)));
@@ -275,7 +275,7 @@ describe('A request fails', () => {
     expect(await rejection(ask(new HttpTransport(), 'b:1'))).toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('and leaves no listener at a signal that is used for many', async () => {
+  test('without leaking listeners on a shared signal', async () => {
     const { ip } = await serve();
     const asker = await client();
     const { signal } = new AbortController();
@@ -287,7 +287,7 @@ describe('A request fails', () => {
 });
 
 describe('A GET', () => {
-  test.each(['peer', 'leader', 'state'])('of %s is answered with JSON for people', async (type) => {
+  test.each(['peer', 'leader', 'state'])('of %s returns application/json', async (type) => {
     const receive = vi.fn<Receive>(async () => SNAPSHOT);
     const { ip } = await serve({}, receive);
     const { status, headers, body } = await send(ip, `/raft/${type}?verbose`);
@@ -299,18 +299,18 @@ describe('A GET', () => {
   test.each([
     ['b', 200],
     [null, 503],
-  ])('of state when the leader is %s is answered with %i, and the state', async (leader, status) => {
+  ])('of state with leader %s returns %i and the state', async (leader, status) => {
     const { ip } = await serve({}, async () => state(leader));
     const answer = await send(ip, '/raft/state');
     expect([answer.status, answer.body]).toEqual([status, state(leader)]);
   });
 
-  test('of leader is answered with 200 though there is none', async () => {
+  test('of leader returns 200 even if there is no leader', async () => {
     const { ip } = await serve({}, async () => ({ leader: null }));
     expect((await send(ip, '/raft/leader')).status).toBe(200);
   });
 
-  test('that is a HEAD is answered in the same way, without a body', async () => {
+  test('has a HEAD equivalent without a body', async () => {
     const { ip } = await serve({}, async () => state(null));
     const answer = await send(ip, '/raft/state', { method: 'HEAD' });
     expect([answer.status, answer.text]).toEqual([503, '']);
@@ -318,7 +318,7 @@ describe('A GET', () => {
   });
 
   test.each(['/raft', '/raft/', '/raft/nothing', '/raft/peer/', '/raft/toString', '/raft/__proto__'])(
-    'of %s is answered with 404 and JSON, and the connection is kept',
+    'of %s returns a JSON 404 and keeps the connection',
     async (path) => {
       const { ip } = await serve();
       const agent = new http.Agent({ keepAlive: true });
@@ -330,7 +330,7 @@ describe('A GET', () => {
   );
 
   test.each(['/', '/rafting', '/other/raft/peer', '/RAFT/peer'])(
-    'of %s, beside the path, is answered with 404 on its own server',
+    'of %s, outside the prefix, returns 404',
     async (path) => {
       const { ip } = await serve();
       expect((await send(ip, path)).status).toBe(404);
@@ -343,7 +343,7 @@ describe('A GET', () => {
     ['DELETE', 'transfer', 'POST'],
     ['PUT', 'peer', 'GET, HEAD, POST'],
     ['OPTIONS', 'state', 'GET, HEAD, POST'],
-  ])('has no side effects: %s of %s is answered with 405, and %s', async (method, type, allowed) => {
+  ])('has no side effects: %s of %s returns 405 with Allow: %s', async (method, type, allowed) => {
     const receive = vi.fn(answerPeer);
     const { ip } = await serve({}, receive);
     const answer = await send(ip, `/raft/${type}`, { method });
@@ -355,8 +355,8 @@ describe('A GET', () => {
 describe('The server', () => {
   test.each([
     ['an error', () => Promise.reject(new Error('broken')), 'broken'],
-    ['a text', () => Promise.reject('broken'), 'broken'],
-  ])('answers 500 when the receiver rejects with %s, and goes on', async (_, receive, message) => {
+    ['a string', () => Promise.reject('broken'), 'broken'],
+  ])('returns 500 if the receiver rejects with %s, and keeps serving', async (_, receive, message) => {
     const { ip } = await serve({}, vi.fn(answerPeer).mockImplementationOnce(receive as Receive));
     const { status, body } = await post(ip, 'peer', PEER);
     expect([status, body]).toEqual([500, { code: 'INTERNAL', message }]);
@@ -370,14 +370,14 @@ describe('The server', () => {
         throw new Error('broken');
       },
     ],
-    ['answers nothing', async () => undefined],
-    ['answers what is not JSON', async () => ({ value: 1n })],
-  ])('answers 500 when the receiver %s', async (_, receive) => {
+    ['returns nothing', async () => undefined],
+    ['returns an unserializable value', async () => ({ value: 1n })],
+  ])('returns 500 if the receiver %s', async (_, receive) => {
     const { ip } = await serve({}, receive as unknown as Receive);
     expect(await post(ip, 'peer', PEER)).toMatchObject({ status: 500, body: { code: 'INTERNAL' } });
   });
 
-  test('answers 413 to a large body by its length alone, and closes the connection', async () => {
+  test('returns 413 and disconnects if Content-Length exceeds the limit', async () => {
     const receive = vi.fn(answerPeer);
     const { ip } = await serve({ bodyLimitBytes: 100 }, receive);
     const socket = dial(ip);
@@ -390,7 +390,7 @@ describe('The server', () => {
     expect(receive).not.toHaveBeenCalled();
   });
 
-  test('answers 413 as soon as a body without a length is too large, and closes the connection', async () => {
+  test('returns 413 and disconnects as soon as a chunked body exceeds the limit', async () => {
     const { ip } = await serve({ bodyLimitBytes: 100 });
     const socket = dial(ip);
     const chunk = `65\r\n${'x'.repeat(0x65)}\r\n`;
@@ -398,19 +398,19 @@ describe('The server', () => {
     expect(await received(socket)).toMatch(/^HTTP\/1.1 413 /);
   });
 
-  test('takes a body of exactly the limit', async () => {
+  test('accepts a body of exactly the limit', async () => {
     const { ip } = await serve({ bodyLimitBytes: JSON.stringify(PEER).length });
     expect((await post(ip, 'peer', PEER)).status).toBe(200);
   });
 
-  test('closes the connection when it answers without having read the body', async () => {
+  test('closes the connection if it responds without reading the body', async () => {
     const { ip } = await serve();
     const socket = dial(ip);
     socket.write('POST /raft/nothing HTTP/1.1\r\nHost: b\r\nContent-Length: 1000\r\n\r\n');
     expect(await received(socket)).toMatch(/^HTTP\/1.1 404 /);
   });
 
-  test('answers a hundred GET requests at a time, so that peers are heard no matter who else asks', async () => {
+  test('limits concurrent GET requests to 100 and still serves peers', async () => {
     const held: (() => void)[] = [];
     const { ip } = await serve({}, async (request) => {
       if ((request as RaftRequest).type === 'state') await new Promise<void>((resolve) => held.push(resolve));
@@ -425,7 +425,7 @@ describe('The server', () => {
     expect((await send(ip, '/raft/peer')).status).toBe(200);
   });
 
-  test('lets pages in browsers read, and do nothing else, wherever they seem to come from', async () => {
+  test('allows only reads for requests with an Origin header', async () => {
     const receive = vi.fn(answerPeer);
     const { ip } = await serve({}, receive);
     const origin = `http://${ip}`;
@@ -437,7 +437,7 @@ describe('The server', () => {
     expect((await send(ip, '/raft/peer', { headers: { origin } })).status).toBe(200);
   });
 
-  test('is not harmed by noise, nor by clients that leave at any moment', async () => {
+  test('survives garbage input and abrupt disconnects', async () => {
     const receive = vi.fn<Receive>(answerPeer);
     const { ip } = await serve({}, receive);
     const head = `POST /raft/peer HTTP/1.1\r\nHost: b\r\nContent-Type: ${TYPE}\r\nContent-Length: 23\r\n\r\n`;
@@ -456,7 +456,7 @@ describe('The server', () => {
     expect((await post(ip, 'peer', PEER)).status).toBe(200);
   });
 
-  test('forgets a client that left before it was answered', async () => {
+  test('stops tracking a client that disconnects before the response', async () => {
     const arrivals = new EventEmitter();
     const { transport, ip } = await serve({}, () => {
       arrivals.emit('arrival');
@@ -468,14 +468,14 @@ describe('The server', () => {
     await arrival;
     abort.abort();
     await asked;
-    // The stop would wait for an answer that it did not forget.
+    // If the response were still tracked, stop() would start a grace timer.
     await vi.waitFor(async () => expect((await send(ip, '/nothing')).status).toBe(404), PATIENCE_MS);
     const timers = vi.spyOn(globalThis, 'setTimeout');
     await transport.stop();
     expect(timers).not.toHaveBeenCalled();
   });
 
-  test('is not held up in its stop by a client that pipelines and goes away', async () => {
+  test('stops promptly after a pipelining client disconnects', async () => {
     let asked = 0;
     const { transport, ip } = await serve({}, () => {
       asked++;
@@ -488,7 +488,7 @@ describe('The server', () => {
     await transport.stop();
   });
 
-  test('ends a client that is slow to send', async () => {
+  test('times out a slow request with 408', async () => {
     const { ip } = await serve();
     const socket = dial(ip);
     socket.write('POST /raft/peer HTTP/1.1\r\nHost: b\r\nContent-Length: 10\r\n\r\n');

@@ -6,7 +6,7 @@ import { PatientClock } from '../../support/patient-clock.js';
 import { cleanups, rejection } from './http-kit.js';
 import { freeAddresses } from './ports.js';
 
-/** Of three bytes each. */
+/** Each character is three bytes in UTF-8. */
 const characters = (count: number): string => '\u6c49'.repeat(count);
 const bodyLimitBytes = 50_000;
 
@@ -14,7 +14,7 @@ test.each([
   ['http', () => new HttpTransport({ bodyLimitBytes })],
   ['websocket', () => new WebSocketTransport({ bodyLimitBytes })],
 ])(
-  'Over %s a value of more bytes than a request may have is refused, and shorter ones go one by one',
+  '%s rejects a value over the request size limit, and sends large values in separate requests',
   async (_, create) => {
     const clock = new PatientClock();
     const members = await freeAddresses(2);

@@ -1,7 +1,7 @@
 import { MemoryNetwork } from 'raftbeat';
 import { expect, onTestFinished, test, vi } from 'vitest';
 
-test('a transport with many requests under way makes the platform warn of nothing', async () => {
+test('many concurrent requests cause no max-listeners warning', async () => {
   const warnings: unknown[] = [];
   const note = (warning: unknown): void => void warnings.push(warning);
   process.on('warning', note);
@@ -23,7 +23,7 @@ test('a transport with many requests under way makes the platform warn of nothin
   expect(new Set(outcomes.map(({ status }) => status))).toEqual(new Set(['rejected']));
 });
 
-test('any number of requests at once are answered, without a timer that would keep a test from ending', async () => {
+test('serves concurrent requests without starting an interval timer', async () => {
   const setTimer = vi.spyOn(globalThis, 'setInterval');
   onTestFinished(() => setTimer.mockRestore());
   const network = new MemoryNetwork();

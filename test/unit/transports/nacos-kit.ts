@@ -10,7 +10,7 @@ import { parseJson } from '../../../src/wire/parse-json.js';
 
 export const BASE = '/nacos/v1/ns/raft';
 
-/** An exchange as recorded. */
+/** A recorded request and response. */
 export interface Recording {
   readonly name: string;
   readonly at: string;
@@ -29,7 +29,7 @@ export interface Recording {
 }
 
 const root = fileURLToPath(new URL('../../../', import.meta.url));
-/** All recordings in `folder`; none if there is no such folder. */
+/** Loads the recordings in `folder`, if it exists. */
 export function recordingsIn(folder: string): readonly Recording[] {
   if (!existsSync(folder)) return [];
   const files = readdirSync(folder).filter((file) => file.endsWith('.json'));
@@ -42,10 +42,9 @@ export function recordingsIn(folder: string): readonly Recording[] {
 /** The sample in this repository. */
 export const SAMPLE = recordingsIn(join(root, 'test/support/fixtures/nacos-wire'));
 
-/** The end of the path. */
+/** Returns the path without the Nacos prefix. */
 export const endOf = ({ path }: Pick<Recording, 'path'>): string => path.slice(BASE.length + 1);
 
-/** What came in. */
 export function incomingOf({ query, bodyBase64, headers }: Recording): NacosIncoming {
   return {
     query: new URLSearchParams(query ?? ''),
@@ -57,12 +56,12 @@ export function incomingOf({ query, bodyBase64, headers }: Recording): NacosInco
   };
 }
 
-/** The request that a recording is, checked. */
+/** Decodes and validates a recorded request. */
 export async function requestOf(recording: Recording): Promise<RaftRequest> {
   return decodeRequest(await readRequest(recording.method, endOf(recording), incomingOf(recording)));
 }
 
-/** Decodes as `java.net.URLDecoder` does, which the original does to bodies that nobody encoded. */
+/** Mimics `java.net.URLDecoder`, which Nacos applies even to unencoded bodies. */
 export const urlDecode = (text: string): string => decodeURIComponent(text.replaceAll('+', ' '));
 
 export interface Answer {
@@ -71,7 +70,7 @@ export interface Answer {
   readonly text: string;
 }
 
-/** Sends a request by hand. */
+/** Sends a raw HTTP request. */
 export async function send(
   ip: string,
   method: string,

@@ -20,7 +20,7 @@ import {
 
 /** Requests with missing parts, or with a body that is not gzip. */
 const UNREADABLE = ['get-datum-err400-0', 'post-vote-err400-0', 'post-beat-err500-0'];
-/** Requests that raftbeat does not answer. */
+/** Routes that raftbeat does not implement. */
 const UNKNOWN = ['get-nothing-err404-0', 'get-listeners-ok-0'];
 
 const recordings = isAtHand ? recordingsIn(recordingsOf('wire')) : SAMPLE;
@@ -31,7 +31,7 @@ test('loads all available recordings', (context) => {
   expect(recordings.length).toBe(39);
 });
 
-/** Returns a recorded request as one of raftbeat, as far as the decoded form in the recording shows it. */
+/** Builds the expected request from the recording's pre-decoded fields. */
 function saidIn({ method, path, queryDecoded, bodyDecoded, beatDecoded }: Recording): unknown {
   switch (`${method} ${path.slice(BASE.length + 1)}`) {
     case 'POST vote':
@@ -67,7 +67,7 @@ describe('a recorded request', () => {
     recordings
       .filter(({ name }) => UNREADABLE.includes(name))
       .map((recording) => [recording.name, recording] as const),
-  )('%s is refused as BAD_REQUEST', async (_, recording) => {
+  )('%s is rejected with BAD_REQUEST', async (_, recording) => {
     await expect(requestOf(recording)).rejects.toMatchObject({ code: 'BAD_REQUEST' });
   });
 
@@ -80,7 +80,7 @@ describe('a recorded request', () => {
   });
 });
 
-/** Returns the answer as a node reads it. */
+/** Decodes a reply as a node would. */
 function decodeReply(type: RaftRequest['type'], raw: unknown): unknown {
   switch (type) {
     case 'vote':
@@ -99,7 +99,7 @@ function decodeReply(type: RaftRequest['type'], raw: unknown): unknown {
   }
 }
 
-/** Returns a recorded answer as one of raftbeat. */
+/** Builds the expected reply from a recording. */
 function meantBy(request: RaftRequest, recording: Recording): unknown {
   const decoded = recording.responseDecoded;
   switch (request.type) {
@@ -128,7 +128,7 @@ const answerOf = ({ status, responseHeaders, responseBody }: Recording) => ({
   body: responseBody,
 });
 
-describe('a recorded answer', () => {
+describe('a recorded response', () => {
   test.each(
     readable.filter(({ status }) => status === 200).map((recording) => [recording.name, recording] as const),
   )('%s is read field by field', async (_, recording) => {
@@ -144,7 +144,7 @@ describe('a recorded answer', () => {
     ['post-datum-err400-0', 'BAD_REQUEST', 'unknown type publish key: bogus'],
     ['post-datum-commit-err500-0', 'INTERNAL', 'Raft onPut failed'],
     ['delete-datum-commit-err500-0', 'INTERNAL', 'errCode: 101'],
-  ])('%s is the refusal %s', async (name, code, message) => {
+  ])('%s decodes to the error %s', async (name, code, message) => {
     const recording = recordings.find((known) => known.name === name) as Recording;
     const request = await requestOf(recording);
     const reply = readReply(request, answerOf(recording));
@@ -164,8 +164,8 @@ describe('a recorded answer', () => {
 
   test.each([
     ['a publish that came back without a charset', { type: 'nacosRemove', key: 'k' }, 'text/plain', 'ok'],
-    ['what is not JSON', { type: 'peer' }, 'text/html', '<html>'],
-    ['a leader that is no text', { type: 'leader' }, 'application/json', '{"leader":{}}'],
+    ['invalid JSON', { type: 'peer' }, 'text/html', '<html>'],
+    ['a leader that is not a string', { type: 'leader' }, 'application/json', '{"leader":{}}'],
     ['a leader that is not even an object', { type: 'leader' }, 'application/json', '7'],
   ] as const)('is BAD_REPLY if it is malformed: %s', (_, request, type, body) => {
     const thrown = attempt(() => readReply(request, { status: 200, type, body }));
@@ -205,7 +205,7 @@ describe('a recorded answer', () => {
   });
 });
 
-/** Returns how an original peer understands a request, by the rules that the recordings show. */
+/** Decodes a request as Nacos does in the recordings. */
 function asOriginal({ method, path, body }: HttpOutgoing): unknown {
   const [end = '', query = ''] = path.slice(BASE.length + 1).split('?');
   const params = new URLSearchParams(query);
@@ -413,7 +413,7 @@ describe('an incoming request', () => {
   });
 });
 
-/** Returns a few kB that unpack to more than the limit. */
+/** Returns a few kilobytes that decompress to more than the limit. */
 function bomb(): string {
   return gzipSync(Buffer.alloc(1_000_001)).toString('base64');
 }
@@ -427,7 +427,7 @@ function attempt(act: () => unknown): RaftError | null {
   }
 }
 
-/** Returns peers that did not vote as raftbeat describes them. */
+/** Converts a missing vote to raftbeat's representation. */
 function withVotes(reply: RaftReply): RaftReply {
   if (!('peers' in reply) || 'sent' in reply) return reply;
   return { ...reply, peers: reply.peers.map((peer) => ({ ...peer, voteFor: peer.voteFor ?? null })) };

@@ -19,7 +19,7 @@ afterEach(async () => {
 
 const NAMES = ['ip', 'voteFor', 'term', 'leaderDueMs', 'heartbeatDueMs', 'state'];
 
-/** Sends a recorded request as it was recorded. */
+/** Replays a recorded request verbatim. */
 function sendAgain(ip: string, { method, path, query, bodyBase64, headers }: Recording): Promise<Answer> {
   const { host: _, connection: __, 'content-length': ___, ...own } = headers;
   const body = Buffer.from(bodyBase64, 'base64');
@@ -57,7 +57,7 @@ describe('a cluster over NacosTransport', () => {
     return { members, start: startOne };
   }
 
-  test('elects a leader that all follow, and publishes, replaces and removes at any peer', async () => {
+  test('elects a leader, and publishes, replaces and removes keys through any node', async () => {
     const { members, start } = await cluster();
     const nodes = await Promise.all(members.map(start));
     await clock.until(() =>
@@ -125,7 +125,9 @@ describe('a cluster over NacosTransport', () => {
 });
 
 describe('recorded Nacos requests', () => {
-  /** A live peer in the place of the one that was recorded, so slow that nothing happens by itself. */
+  /**
+   * Starts a node with the recorded node's id. Its timeouts are too long to fire during the test.
+   */
   async function place(): Promise<{ readonly ip: string; readonly node: RaftNode }> {
     const ip = await freeAddress();
     const port = Number(ip.split(':')[1]);
@@ -218,7 +220,7 @@ describe('recorded Nacos requests', () => {
     await start({ ip, rules: 'nacos', transport: new NacosTransport() });
     const largest = await send(ip, 'POST', `${BASE}/${path}`, { body: Buffer.alloc(limit, ' ') });
     expect(largest.status).toBe(status);
-    // It is refused before any of it has come.
+    // Content-Length alone triggers the rejection.
     const headers = { 'content-length': String(limit + 1) };
     const { text } = await exchange(ip, [post(`${BASE}/${path}`, headers, '')]);
     expect(text).toMatch(/^HTTP\/1.1 413 /);

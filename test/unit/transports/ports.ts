@@ -1,8 +1,8 @@
 import { createServer, type Server } from 'node:net';
 
 /**
- * Ports below those that systems give to outgoing connections, and apart from those of `raftbeat demo`. Each process takes a
- * block of its own by listening at the first port of it, so that several test runs on one machine cannot collide.
+ * Test ports lie below the ephemeral range and the range of `raftbeat demo`. Each process reserves
+ * a block by listening on its first port, so concurrent test runs cannot collide.
  */
 const FIRST = 10_000;
 const BLOCK = 200;
@@ -11,7 +11,7 @@ const BLOCKS = 50;
 let block: Promise<number> | null = null;
 let used = 0;
 
-/** `127.0.0.1:port` with a port that nobody uses. */
+/** Returns `127.0.0.1:port` with an unused port. */
 export async function freeAddress(): Promise<string> {
   block ??= takeBlock();
   const first = await block;
@@ -31,7 +31,7 @@ export async function freeAddresses(count: number): Promise<string[]> {
   return addresses;
 }
 
-/** The first port of a block that no other process has. It is given back when this process ends. */
+/** Reserves a block until this process exits, and returns its first port. */
 async function takeBlock(): Promise<number> {
   for (let attempt = 0; attempt < BLOCKS; attempt++) {
     const first = FIRST + ((process.pid + attempt) % BLOCKS) * BLOCK;
@@ -43,7 +43,7 @@ async function takeBlock(): Promise<number> {
   throw new Error(`all ports from ${FIRST} to ${FIRST + BLOCKS * BLOCK - 1} are taken by other test runs`);
 }
 
-/** Resolves with null where somebody else listens. */
+/** Resolves with null if the port is in use. */
 function listen(port: number): Promise<Server | null> {
   const server = createServer();
   return new Promise((resolve) => {

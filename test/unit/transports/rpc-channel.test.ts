@@ -11,13 +11,13 @@ function conversation() {
   return { sent, idle, talk };
 }
 
-test('A pending that nobody waits for any more is not asked', async () => {
+test('does not send a request whose signal is already aborted', async () => {
   const { sent, talk } = conversation();
   expect((await rejection(talk.ask(PEER, AbortSignal.abort()))).code).toBe('ABORTED');
   expect(sent).toEqual([]);
 });
 
-test('When the last pending is given up nothing is under way', async () => {
+test('becomes idle when the last pending request is aborted', async () => {
   const { sent, idle, talk } = conversation();
   const abort = new AbortController();
   const asked = rejection(talk.ask(PEER, abort.signal));

@@ -3,11 +3,14 @@ import { connect, createServer, type Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { listening } from './http-kit.js';
 
-/** The sizes of the pieces into which a slow way cuts each chunk, in bytes; each piece comes a little later. */
+/** A slow proxy splits each chunk into pieces of these sizes, and delays each piece. */
 const PIECES = [1, 7, 64, Number.POSITIVE_INFINITY];
 const PIECE_MS = 1;
 
-/** Returns a way to `target` that can delay, change and cut everything. A slow one passes data on in pieces. */
+/**
+ * Starts a TCP proxy to `target` that can stall, inject and drop traffic. With `isSlow`, it
+ * fragments the data.
+ */
 export async function wayTo(target: string, { isSlow = false } = {}) {
   const [host = '', port] = target.split(':');
   const ends = new Set<Socket>();
@@ -18,7 +21,7 @@ export async function wayTo(target: string, { isSlow = false } = {}) {
     /** How many connections were made. */
     connections: 0,
     isHeld: false,
-    /** Loses everything on the present connections, while both ends believe that they are open. */
+    /** Silently drops all traffic on current connections, leaving them half-open. */
     lose: () => {
       for (const end of ends) lost.add(end);
     },
@@ -27,7 +30,7 @@ export async function wayTo(target: string, { isSlow = false } = {}) {
     cut: () => {
       for (const end of ends) end.destroy();
     },
-    /** Inserts data on the way to the target. */
+    /** Injects data into the stream to the target. */
     inject: (data: Buffer) => {
       for (const end of targets) end.write(data);
     },

@@ -10,8 +10,8 @@ function seals() {
   return { dialer: new Seal(KEY, 'dialer'), taker: new Seal(KEY, 'taker') };
 }
 
-describe('A seal', () => {
-  test('opens at the other end, in the order of sending, each way', () => {
+describe('A message signature', () => {
+  test('verifies in sending order, in both directions', () => {
     const { dialer, taker } = seals();
     const texts = ['{"q":1}', '', 'ü🙂'];
     expect(texts.map((text) => taker.open(dialer.close(text)))).toEqual(texts);
@@ -21,14 +21,14 @@ describe('A seal', () => {
   test.each<[string, (sent: readonly string[]) => string]>([
     ['was changed', ([first = '']) => `${first.slice(0, -1)}!`],
     ['was cut short', ([first = '']) => first.slice(0, 20)],
-    ['is out of its order', ([, second = '']) => second],
+    ['is out of order', ([, second = '']) => second],
     ['is empty', () => ''],
-  ])('does not open when the text %s', (_, change) => {
+  ])('is rejected if the message %s', (_, change) => {
     const { dialer, taker } = seals();
     expect(taker.open(change([dialer.close('one'), dialer.close('two')]))).toBeNull();
   });
 
-  test('does not open a second time, nor at the end that sent it, nor with another key', () => {
+  test('is rejected if replayed, reflected to its sender, or checked with another key', () => {
     const { dialer, taker } = seals();
     const sent = dialer.close('one');
     expect(new Seal(KEY, 'dialer').open(sent)).toBeNull();
@@ -39,7 +39,7 @@ describe('A seal', () => {
 });
 
 describe('With a secret', () => {
-  test('peers that share it speak to each other, both ways', async () => {
+  test('nodes that share it communicate in both directions', async () => {
     const [a, b] = [await peer({ secret: SECRET }), await peer({ secret: SECRET })];
     for (let round = 0; round < 3; round++) {
       expect(await a.ask(b.ip)).toEqual(SNAPSHOT);
@@ -49,15 +49,15 @@ describe('With a secret', () => {
 
   test.each([
     ['does not know it', undefined],
-    ['knows another', 'another secret of some length'],
-  ])('a peer that %s is not spoken to', async (_, secret) => {
+    ['has a different secret', 'another secret of some length'],
+  ])('a peer that %s is rejected', async (_, secret) => {
     const b = await peer({ secret: SECRET });
     const a = await peer(secret === undefined ? {} : { secret });
     expect((await rejection(a.ask(b.ip))).code).toBe('UNAUTHORIZED');
     expect((await rejection(b.ask(a.ip))).code).toBe('UNAUTHORIZED');
   });
 
-  test('a call is taken once: who repeats it is refused', async () => {
+  test('a replayed handshake is rejected', async () => {
     const b = await peer({ secret: SECRET });
     const calls: http.IncomingHttpHeaders[] = [];
     const spy = await listening(
@@ -74,14 +74,14 @@ describe('With a secret', () => {
     expect((await dialed(b.ip, headers)).status).toBe(401);
   });
 
-  test('nothing is asked over a call that was repeated, though its taker was started again', async () => {
+  test('a handshake replayed after a restart never receives requests', async () => {
     const b = await peer({ secret: SECRET });
     const { a, way } = await peerBy(b.ip, { secret: SECRET });
     let call = Buffer.alloc(0);
     way.passed = (data) => {
       call = Buffer.concat([call, data]);
     };
-    // Its clock is ahead, so that the call seems to be newer than the start.
+    // Run the dialer's clock ahead, so that the handshake appears newer than the restart.
     vi.spyOn(Date, 'now').mockReturnValueOnce(Date.now() + 5_000);
     await a.ask(b.ip);
     await b.transport.stop();
@@ -95,7 +95,7 @@ describe('With a secret', () => {
     expect(await b.ask(a.ip)).toEqual(SNAPSHOT);
   });
 
-  test('who dialed proves to be there at once, though it has nothing to ask any more', async () => {
+  test('the dialer authenticates immediately, even if its request was aborted', async () => {
     const a = await peer({ secret: SECRET });
     const b = await peer({ secret: SECRET, address: (ip) => (ip === a.ip ? 'nowhere' : ip) });
     const abort = new AbortController();
@@ -105,7 +105,7 @@ describe('With a secret', () => {
     await expect.poll(() => b.ask(a.ip).catch(() => null)).toEqual(SNAPSHOT);
   });
 
-  test('what comes over a connection without its proof ends it, and is not received', async () => {
+  test('an unsigned message is dropped and closes the connection', async () => {
     const received: unknown[] = [];
     const b = await peer({ secret: SECRET }, async (request, from) => {
       received.push(request);
@@ -114,7 +114,7 @@ describe('With a secret', () => {
     const { a, way } = await peerBy(b.ip, { secret: SECRET });
     await a.ask(b.ip);
     const frame = Buffer.from(JSON.stringify({ q: 99, m: PEER }));
-    // A final frame of text with a mask of zeros, as RFC 6455 has it.
+    // An RFC 6455 final text frame with a zero mask.
     way.inject(Buffer.concat([Buffer.from([0x81, 0x80 | frame.length, 0, 0, 0, 0]), frame]));
     await way.ended();
     expect(received).toHaveLength(1);
@@ -122,7 +122,7 @@ describe('With a secret', () => {
 });
 
 describe('Over TLS', () => {
-  test('peers speak to each other when they trust each other, with certificates if asked for', async () => {
+  test('mutual TLS admits only nodes with a trusted certificate', async () => {
     const { ca, key, cert } = member();
     const tls = { ca, key, cert, requestCert: true };
     const [a, b] = [await peer({ tls }), await peer({ tls })];
@@ -132,14 +132,14 @@ describe('Over TLS', () => {
     expect((await rejection(stranger.ask(b.ip))).code).toBe('UNREACHABLE');
   });
 
-  test('a peer whose certificate nobody knows is not spoken to', async () => {
+  test('an untrusted server certificate is rejected', async () => {
     const { key, cert } = member();
     const b = await peer({ tls: { key, cert } });
     const a = await peer({ tls: { key, cert } });
     expect((await rejection(a.ask(b.ip))).code).toBe('UNREACHABLE');
   });
 
-  test('a web socket without TLS is not spoken to', async () => {
+  test('requests to and from a node without TLS fail', async () => {
     const { ca, key, cert } = member();
     const a = await peer({ tls: { ca, key, cert } });
     const b = await peer();

@@ -5,7 +5,7 @@ import { PatientClock } from '../../support/patient-clock.js';
 import { cleanups } from './http-kit.js';
 import { freeAddresses } from './ports.js';
 
-test('Nodes over websockets elect, replicate, hand over, and replace a leader that stops', async () => {
+test('a WebSocket cluster elects a leader, replicates, transfers leadership and fails over', async () => {
   const clock = new PatientClock();
   const members = await freeAddresses(3);
   const nodes = members.map((ip) => {

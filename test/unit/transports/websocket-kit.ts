@@ -11,7 +11,7 @@ import { answerPeer, cleanups, PEER } from './http-kit.js';
 import { freeAddress } from './ports.js';
 import { wayTo } from './way.js';
 
-/** A started transport that is stopped after the test, and its address. */
+/** Starts a transport for this test. */
 export async function peer(options: WebSocketTransportOptions = {}, receive: Receive = answerPeer) {
   const ip = await freeAddress();
   const transport = new WebSocketTransport(options);
@@ -22,19 +22,19 @@ export async function peer(options: WebSocketTransportOptions = {}, receive: Rec
   return { ip, transport, ask };
 }
 
-/** A peer that reaches `target` by a way. */
+/** Starts a transport that reaches `target` through a proxy. */
 export async function peerBy(target: string, options: WebSocketTransportOptions = {}) {
   const way = await wayTo(target);
   const a = await peer({ ...options, address: (ip) => (ip === target ? way.ip : ip) });
   return { a, way };
 }
 
-/** The headers by which a peer introduces itself. */
+/** Builds the handshake headers. */
 export function introduction(to: string, ip = 'stranger'): Record<string, string> {
   return { 'x-raftbeat-ip': ip, 'x-raftbeat-process': '1', 'x-raftbeat-to': encodeURIComponent(to) };
 }
 
-/** A connection by hand, open or refused: then with the status. */
+/** Opens a raw WebSocket. Returns the HTTP status if the upgrade is rejected. */
 export async function dialed(ip: string, headers: Record<string, string>, path = '/raft/link') {
   const socket = new WebSocket(`ws://${ip}${path}`, { headers });
   cleanups.push(() => socket.terminate());

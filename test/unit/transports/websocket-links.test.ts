@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import type { Link } from '../../../src/transports/websocket/link.js';
 import { Links } from '../../../src/transports/websocket/links.js';
 
-test('There are two thousand connections at most, and another one when one of them has ended', () => {
+test('allows 2,000 connections, and frees a slot when one closes', () => {
   const links = new Links('a', () => Promise.reject(), 60_000);
   const some = Array.from(
     { length: 2_000 },
@@ -17,7 +17,7 @@ test('There are two thousand connections at most, and another one when one of th
   expect(links.isFull).toBe(false);
 });
 
-test('Without a connection no timer runs, so that a start that fails leaves none behind', () => {
+test('starts no timer before the first connection, so a failed start leaks none', () => {
   const setTimer = vi.spyOn(globalThis, 'setInterval');
   new Links('a', () => Promise.reject(), 60_000);
   const { length } = setTimer.mock.calls;

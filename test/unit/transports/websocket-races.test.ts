@@ -5,18 +5,18 @@ import { WebSocket, WebSocketServer } from 'ws';
 import { cleanups, listening, PEER, rejection, SNAPSHOT } from './http-kit.js';
 import { dialed, introduction, next, peer } from './websocket-kit.js';
 
-/** Names that come before and after any address; of two connections the one that the lesser name dialed stays. */
+/** Ids that sort before and after any address. The connection dialed by the smaller id wins. */
 const LESSER = '!';
 const GREATER = '~';
 
-/** A peer that takes calls as `ip` and does nothing by itself, and one that knows where it is. */
+/** Starts a fake peer `ip` that the test controls, and a real transport that can reach it. */
 async function handmade(ip: string) {
   const server = http.createServer();
   const taker = new WebSocketServer({ server, autoPong: false });
   taker.on('headers', (lines) => lines.push(`x-raftbeat-ip: ${ip}`, 'x-raftbeat-process: 1'));
   const address = await listening(server);
   const b = await peer({ pingMs: 60_000, address: (to) => (to === ip ? address : to) });
-  /** What `b` asks first, over the connection that it dials. */
+  /** Waits for `b` to dial and send its first request. */
   const called = async () => {
     const [socket] = (await once(taker, 'connection')) as [WebSocket];
     return { socket, question: await next(socket) };
@@ -24,13 +24,13 @@ async function handmade(ip: string) {
   return { b, called, call: () => dialed(b.ip, introduction(b.ip, ip)) };
 }
 
-/** The next message, or that the connection is closed. */
+/** Waits for the next message or the close. */
 function heard(socket: WebSocket): Promise<unknown> {
   return Promise.race([next(socket), once(socket, 'close').then(() => 'closed')]);
 }
 
 describe('When two peers dialed each other', () => {
-  test('who took the better connection leaves the other one to who dialed it, who may not know of it yet', async () => {
+  test('the side that accepted the winning connection does not close the other one', async () => {
     const { b, called, call } = await handmade(LESSER);
     const [{ socket }, asked] = await Promise.all([
       called().then((first) => {
@@ -48,7 +48,7 @@ describe('When two peers dialed each other', () => {
     expect(await heard(socket)).toEqual({ a: 1, m: SNAPSHOT });
   });
 
-  test('who dialed the better connection ends the other one, when both know of it, after what was asked before', async () => {
+  test('the dialer of the winning connection drains and closes the other one after both sides have switched', async () => {
     const { b, called } = await handmade(GREATER);
     void rejection(b.ask(GREATER));
     const { socket } = await called();
@@ -70,7 +70,7 @@ describe('When two peers dialed each other', () => {
   });
 });
 
-test.each([LESSER, GREATER])('Who dials again (%s) has lost its former connection', async (ip) => {
+test.each([LESSER, GREATER])('A second connection from the same peer (%s) replaces the first', async (ip) => {
   const { b, call } = await handmade(ip);
   const [first, second] = [await call(), await call()];
   const asked = b.ask(ip);

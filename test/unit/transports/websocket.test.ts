@@ -64,14 +64,14 @@ async function mounted(receive: Receive = answerPeer) {
 }
 
 describe('A pair of peers', () => {
-  test('carries requests in both directions over one connection, no matter who dialed', async () => {
+  test('shares one connection for both directions', async () => {
     const [a, b] = [await mounted(), await mounted()];
     expect(await a.ask(b.ip)).toEqual(SNAPSHOT);
     expect(await b.ask(a.ip)).toEqual(SNAPSHOT);
     expect([a.upgrades(), b.upgrades()]).toEqual([0, 1]);
   });
 
-  test('that dialed each other at once keeps one connection', async () => {
+  test('keeps one connection after dialing simultaneously', async () => {
     const [a, b] = [await mounted(), await mounted()];
     const countOf = ({ server }: { server: http.Server }): Promise<number> =>
       new Promise((resolve) => server.getConnections((_, count) => resolve(count)));
@@ -80,7 +80,7 @@ describe('A pair of peers', () => {
     expect(a.upgrades() + b.upgrades()).toBeLessThanOrEqual(2);
   });
 
-  test('connects again after the connection was lost', async () => {
+  test('reconnects after losing the connection', async () => {
     const b = await peer();
     const { a, way } = await peerBy(b.ip);
     await a.ask(b.ip);
@@ -89,7 +89,7 @@ describe('A pair of peers', () => {
     expect(way.connections).toBe(2);
   });
 
-  test('speaks over a new connection when one of them was started again', async () => {
+  test('reconnects after one of them restarts', async () => {
     const [a, b] = [await peer(), await peer()];
     await a.ask(b.ip);
     await b.transport.stop();
@@ -101,7 +101,7 @@ describe('A pair of peers', () => {
 });
 
 describe('A request', () => {
-  test('rejects at once when the connection is lost, not only at its deadline', async () => {
+  test('fails immediately when the connection is lost', async () => {
     const { receive, first } = silent();
     const b = await peer({}, receive);
     const { a, way } = await peerBy(b.ip);
@@ -111,7 +111,7 @@ describe('A request', () => {
     expect((await asked).code).toBe('UNREACHABLE');
   });
 
-  test('rejects when the other end is silent, though the connection seems to be open', async () => {
+  test('fails on a half-open connection', async () => {
     const { receive, first } = silent();
     const b = await peer({}, receive);
     const { a, way } = await peerBy(b.ip, { pingMs: 10 });
@@ -121,7 +121,7 @@ describe('A request', () => {
     expect((await asked).code).toBe('UNREACHABLE');
   });
 
-  test('is waited for as long as the other end answers pings', async () => {
+  test('stays pending while the peer answers pings', async () => {
     const { receive, first } = silent();
     const b = await peer({}, receive);
     const a = await peer({ pingMs: 10 });
@@ -130,7 +130,7 @@ describe('A request', () => {
     expect((await asked).code).toBe('ABORTED');
   });
 
-  test('to a peer that cannot be reached does not dial each time', async () => {
+  test('to an unreachable peer backs off between dials', async () => {
     const target = await freeAddress();
     const way = await wayTo(target);
     const a = await peer({ listen: false, address: () => way.ip });
@@ -139,14 +139,14 @@ describe('A request', () => {
     expect(way.connections).toBeLessThan(100);
   });
 
-  test('that waits for a connection is over when nobody waits for it any more', async () => {
+  test('can be aborted while connecting', async () => {
     const deaf = await listening(http.createServer().on('upgrade', () => {}));
     const a = await peer({ listen: false, address: () => deaf });
     const asked = rejection(a.ask('b:1', PEER, AbortSignal.timeout(20)));
     expect((await asked).code).toBe('ABORTED');
   });
 
-  test('to a peer that answers the call a byte at a time rejects when that takes too long', async () => {
+  test('times out if the handshake response trickles in', async () => {
     const calls = createTcpServer();
     const slow = await listening(calls);
     const a = await peer({ listen: false, address: () => slow });
@@ -166,12 +166,12 @@ describe('A request', () => {
     }
   });
 
-  test('to an address that nobody can have is UNREACHABLE', async () => {
+  test('to an invalid address fails with UNREACHABLE', async () => {
     const a = await peer();
     expect((await rejection(a.ask('b%zz:1'))).code).toBe('UNREACHABLE');
   });
 
-  test('that is too large is not sent, and the connection stays', async () => {
+  test('that is oversized fails without closing the connection', async () => {
     const b = await peer();
     const a = await peer({ bodyLimitBytes: 1_000 });
     const large = { ...HOLD, ip: 'ü'.repeat(600) };
@@ -179,7 +179,7 @@ describe('A request', () => {
     expect(await a.ask(b.ip)).toEqual(SNAPSHOT);
   });
 
-  test('that is long is answered, with and without a secret, and so is what follows it at once', async () => {
+  test('that is long is served, as is the next one, with and without a secret', async () => {
     for (const options of [{}, { secret: 'the secret of all members' }]) {
       const { receive, requests } = counting();
       const b = await peer(options, receive);
@@ -196,7 +196,7 @@ describe('A request', () => {
     }
   });
 
-  test('whose answer is too large is refused, and the connection stays', async () => {
+  test('with an oversized reply gets TOO_LARGE without closing the connection', async () => {
     const large = { ...SNAPSHOT, voteFor: 'x'.repeat(1_000) };
     const answers: RaftReply[] = [large, SNAPSHOT];
     const b = await peer({ bodyLimitBytes: 1_000 }, async () => answers.shift() ?? SNAPSHOT);
@@ -205,7 +205,7 @@ describe('A request', () => {
     expect(await a.ask(b.ip)).toEqual(SNAPSHOT);
   });
 
-  test('is refused, however small the limit and long the name of who asks', async () => {
+  test('gets TOO_LARGE even with a tiny limit and a long sender id', async () => {
     const large = { ...SNAPSHOT, voteFor: 'x'.repeat(1_000) };
     const b = await peer({ bodyLimitBytes: 1 }, async () => large);
     const { socket } = await dialed(b.ip, introduction(b.ip, 'x'.repeat(9_000)));
@@ -213,14 +213,14 @@ describe('A request', () => {
     expect(await next(socket)).toMatchObject({ a: Number.MIN_SAFE_INTEGER, m: { code: 'TOO_LARGE' } });
   });
 
-  test('at which the receiver rejects is refused as INTERNAL', async () => {
+  test('gets INTERNAL if the receiver rejects', async () => {
     const b = await peer({}, () => Promise.reject(new Error('broken')));
     const a = await peer();
     expect(await a.ask(b.ip)).toEqual({ code: 'INTERNAL', message: 'Error: broken' });
   });
 });
 
-test('An answer under way when the transport stops still comes, also over a connection that it dialed', async () => {
+test('An in-flight reply is delivered during shutdown, even over an outbound connection', async () => {
   const answers: ((reply: RaftReply) => void)[] = [];
   const a = await peer({}, () => new Promise((resolve) => answers.push(resolve)));
   const b = await peer();
@@ -234,7 +234,7 @@ test('An answer under way when the transport stops still comes, also over a conn
   await stopped;
 });
 
-test('A connection of a peer to itself ends after the answer, and one to another peer is kept', async () => {
+test('A self-connection closes after one reply, but peer connections stay open', async () => {
   const { server, ip, ask, upgrades } = await mounted(async () => {
     for (let turns = 0; turns < 50; turns++) await turn();
     return SNAPSHOT;
@@ -246,7 +246,7 @@ test('A connection of a peer to itself ends after the answer, and one to another
   expect(upgrades()).toBe(2);
 });
 
-describe('The signal of a request to be held', () => {
+describe('The disconnect signal of a hold request', () => {
   test('is aborted when the connection is lost', async () => {
     const { receive, first } = silent();
     const b = await peer({}, receive);
@@ -259,7 +259,7 @@ describe('The signal of a request to be held', () => {
     if (gone?.aborted === false) await once(gone, 'abort');
   });
 
-  test('is aborted when its asker waits no more, and the connection stays', async () => {
+  test('aborts when the caller cancels, without closing the connection', async () => {
     const { receive, first } = silent();
     const b = await peer({}, receive);
     const a = await peer();
@@ -271,7 +271,7 @@ describe('The signal of a request to be held', () => {
     if (gone?.aborted === false) await once(gone, 'abort');
   });
 
-  test('comes with no other request', async () => {
+  test('is not created for other request types', async () => {
     const { receive, first } = silent();
     const b = await peer({}, receive);
     const a = await peer();
@@ -280,21 +280,21 @@ describe('The signal of a request to be held', () => {
   });
 });
 
-describe('A connection is refused', () => {
-  test('to who does not introduce itself, as no web page can', async () => {
+describe('A connection is rejected', () => {
+  test('without valid id headers, which browsers cannot send', async () => {
     const b = await peer();
     expect((await dialed(b.ip, {})).status).toBe(400);
     expect((await dialed(b.ip, { ...introduction(b.ip), 'x-raftbeat-ip': '%' })).status).toBe(400);
   });
 
-  test('to who wants somebody else, and a request to the wrong address rejects', async () => {
+  test('if it is addressed to another node, and the caller gets BAD_REPLY', async () => {
     const b = await peer();
     expect((await dialed(b.ip, introduction('c:1'))).status).toBe(403);
     const a = await peer({ listen: false, address: () => b.ip });
     expect((await rejection(a.ask('c:1'))).code).toBe('BAD_REPLY');
   });
 
-  test('when another peer than the one called answers for it', async () => {
+  test('if the server identifies itself as another node', async () => {
     const server = http.createServer();
     const ip = await listening(server);
     const other = new WebSocketTransport({ listen: false });
@@ -308,34 +308,34 @@ describe('A connection is refused', () => {
     expect((await rejection(a.ask(ip))).code).toBe('BAD_REPLY');
   });
 
-  test('where there is nothing to upgrade to', async () => {
+  test('at any path other than the link endpoint', async () => {
     const b = await peer();
     expect((await dialed(b.ip, introduction(b.ip), '/chat')).status).toBe(400);
     expect((await dialed(b.ip, introduction(b.ip), '/raft/peer')).status).toBe(400);
   });
 
-  test('while the transport does not run', async () => {
+  test('while the transport is not running', async () => {
     const transport = new WebSocketTransport({ listen: false });
     const ip = await listening(http.createServer().on('upgrade', transport.upgrade));
     expect((await dialed(ip, introduction(ip))).status).toBe(503);
   });
 });
 
-describe('A connection ends', () => {
+describe('A connection', () => {
   test.each([
     ['is not JSON', '{'],
-    ['is no object', '7'],
+    ['is not an object', '7'],
     ['is null', 'null'],
     ['is binary', Buffer.from('{}')],
     ['is too large', `{"q":1,"m":"${'x'.repeat(2_000)}"}`],
-  ])('with a message that %s', async (_, message) => {
+  ])('closes on a message that %s', async (_, message) => {
     const b = await peer({ bodyLimitBytes: 1_000 });
     const { socket } = await dialed(b.ip, introduction(b.ip));
     socket.send(message);
     await once(socket, 'close');
   });
 
-  test('and what comes after that message is not received', async () => {
+  test('drops all messages after an invalid one', async () => {
     const { receive, requests } = counting();
     const b = await peer({}, receive);
     const { socket } = await dialed(b.ip, introduction(b.ip));
@@ -345,7 +345,7 @@ describe('A connection ends', () => {
     expect(requests).toEqual([]);
   });
 
-  test('not with a peer that asks nothing and answers nothing, or that answers nobody', async () => {
+  test('stays open on empty frames and unsolicited replies', async () => {
     const b = await peer();
     const { socket } = await dialed(b.ip, introduction(b.ip));
     for (const frame of [{}, { q: 'x' }, { a: 7 }, { x: 7 }, { a: null, m: 1 }])
@@ -354,7 +354,7 @@ describe('A connection ends', () => {
     expect(await next(socket)).toEqual({ a: 1, m: SNAPSHOT });
   });
 
-  test('not when more is asked at a time than a peer asks: that is refused', async () => {
+  test('stays open and replies BUSY to excess or duplicate requests', async () => {
     const { receive } = silent();
     const b = await peer({}, receive);
     const { socket } = await dialed(b.ip, introduction(b.ip));
@@ -364,7 +364,7 @@ describe('A connection ends', () => {
     expect(await next(socket)).toMatchObject({ a: 7, m: { code: 'BUSY' } });
   });
 
-  test('when the other end takes no answers any more', async () => {
+  test('closes when the peer stops reading replies', async () => {
     const large = { ...SNAPSHOT, voteFor: 'x'.repeat(900_000) };
     const b = await peer({}, async () => large);
     const { socket } = await dialed(b.ip, introduction(b.ip));
@@ -377,7 +377,7 @@ describe('A connection ends', () => {
   });
 });
 
-test('Of thousands of messages that come at once a few hundred are handled in a turn, and all in their order', async () => {
+test('A burst of messages is handled in order, a few hundred per event loop turn', async () => {
   let [inTurn, most] = [0, 0];
   const b = await peer({}, async () => {
     most = Math.max(most, ++inTurn);
@@ -397,12 +397,12 @@ test('Of thousands of messages that come at once a few hundred are handled in a 
 });
 
 describe('The server', () => {
-  test('answers the GET requests of people, too', async () => {
+  test('also serves the GET endpoints', async () => {
     const b = await peer({}, async () => state('b'));
     expect(await send(b.ip, '/raft/state')).toMatchObject({ status: 200, body: { leader: 'b' } });
   });
 
-  test('of somebody else keeps what it upgrades, and is left as it was', async () => {
+  test("keeps the application's own upgrade handling when shared", async () => {
     const { server, ip, transport } = await mounted();
     const listener = vi.fn();
     server.on('upgrade', listener);
@@ -418,7 +418,7 @@ describe('The server', () => {
   });
 });
 
-test('Of several transports on one server each takes its own connections, and what is for none is refused', async () => {
+test('Transports that share a server accept only their own upgrades, and unmatched ones are rejected', async () => {
   const server = http.createServer();
   const ip = await listening(server);
   for (const name of ['one', 'two']) {
@@ -431,8 +431,8 @@ test('Of several transports on one server each takes its own connections, and wh
     expect((await dialed(ip, introduction(name), `/${name}/link`)).status).toBe(101);
 });
 
-describe('The option pingMs', () => {
-  test.each([0, 9, 10.5, '10', null])('is refused as %s', (pingMs) => {
+describe('The pingMs option', () => {
+  test.each([0, 9, 10.5, '10', null])('rejects %s', (pingMs) => {
     expect(() => new WebSocketTransport({ pingMs } as never)).toThrow(
       expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringContaining('pingMs') }),
     );
