@@ -2,19 +2,16 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { build } from 'esbuild';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { RaftRequest } from '../../../src/core/messages.js';
-import { BroadcastTransport } from '../../../src/transports/broadcast.js';
+import { BroadcastTransport, type BroadcastTransportChannel } from '../../../src/transports/broadcast.js';
+import type { BusMessage } from '../../../src/transports/shared/bus.js';
 import type { RaftReply } from '../../../src/wire/replies.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from './http-kit.js';
 
 /** Starts a transport and returns it with a request helper. */
-async function peer(
-  ip: string,
-  channel?: InstanceType<typeof MessageChannel>['port1'],
-  receive = answerPeer,
-) {
+async function peer(ip: string, channel?: BroadcastTransportChannel, receive = answerPeer) {
   const transport = new BroadcastTransport(channel === undefined ? {} : { channel });
   cleanups.push(() => transport.stop());
   await transport.start(ip, receive);
@@ -77,18 +74,23 @@ test('fails pending requests when the peer restarts', async () => {
 });
 
 test('keeps a request pending while the peer answers pings, and fails it when they stop', async () => {
-  const { port1, port2 } = pair();
-  const a = await peer('a', port1);
-  let isThere = true;
-  let asked = 0;
-  port2.on('message', ({ frame }) => {
-    if (frame.p === undefined) return;
-    asked++;
-    if (isThere) port2.postMessage({ from: 'b', process: '1', to: ['a'], frame: { h: 1 } });
-    isThere = asked < 2;
-  });
-  expect((await rejection(a.ask('b'))).code).toBe('UNREACHABLE');
-  expect(asked).toBeGreaterThan(2);
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  let isResponsive = true;
+  const pong = { from: 'b', process: '1', to: ['a'], frame: { h: 1 } };
+  const events = new EventTarget();
+  const postMessage = ({ frame }: BusMessage): void => {
+    if (frame.p !== undefined && isResponsive)
+      events.dispatchEvent(new MessageEvent('message', { data: pong }));
+  };
+  const a = await peer('a', Object.assign(events, { postMessage }));
+  const settled = vi.fn();
+  a.ask('b').then(settled, settled);
+  await vi.advanceTimersByTimeAsync(30_000);
+  expect(settled).not.toHaveBeenCalled();
+  isResponsive = false;
+  await vi.advanceTimersByTimeAsync(11_000);
+  expect(settled).toHaveBeenCalledWith(expect.objectContaining({ code: 'UNREACHABLE' }));
 });
 
 test.each([
