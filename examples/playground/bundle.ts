@@ -7,12 +7,12 @@ const HERE = new URL('.', import.meta.url);
 const CASES = new URL('../../test/unit/scenarios/cases/', import.meta.url);
 const STYLE = /<link rel="stylesheet" href="(.*?)">/g;
 
-/** Writes the page to `file`. It is complete: it loads no other file. */
+/** Writes the playground to `file` as a single self-contained page. */
 export async function bundle(file: string): Promise<void> {
   const page = await read('playground.html');
   const styles = await Promise.all([...page.matchAll(STYLE)].map(([, path = '']) => read(path)));
   const script = await bundledScript();
-  // Replace by a function, because a replacement text would give a meaning to signs such as `$&`.
+  // Use replacer functions, because a replacement string would expand patterns such as `$&`.
   const whole = page
     .replaceAll(STYLE, () => `<style>\n${styles.shift()}</style>`)
     .replace('<script src="main.ts"></script>', () => `<script>\n${script}</script>`);
@@ -34,7 +34,7 @@ async function bundledScript(): Promise<string> {
   return outputFiles[0]?.text ?? '';
 }
 
-/** Returns the scenarios of the tests, by name. */
+/** Returns the test suite's scenario files by name. */
 async function scenarios(): Promise<Record<string, string>> {
   const names = (await readdir(CASES)).filter((name) => name.endsWith('.txt')).sort();
   const texts = names.map(async (name) => [name.replace('.txt', ''), await read(name, CASES)]);

@@ -1,18 +1,18 @@
 import { leaderOf, type PeerView, type Picture } from './picture.js';
 import type { Verb } from './run.js';
 
-/** The selected peer `a`, link `a-b`, or number of a message; null selects the current leader. */
+/** The selected node (`a`), link (`a-b`) or message number. Null tracks the current leader. */
 export type Selection = { readonly type: 'peer' | 'link' | 'message'; readonly id: string } | null;
 
-/** An action that is offered for the selection. */
+/** An action available for the selection. */
 export interface Choice {
-  /** Its key, or an empty text if it has none. */
+  /** The keyboard shortcut, or an empty string. */
   readonly key: string;
   readonly label: string;
   readonly verb: Verb;
   readonly target: string;
   readonly isOff: boolean;
-  /** For a switch, whether it is on; otherwise null. */
+  /** The state of a toggle, or null for a plain button. */
   readonly isOn: boolean | null;
 }
 
@@ -34,7 +34,7 @@ function peerChoices({ ip, mode, isStopped, isLeader }: PeerView, { faults }: Pi
   const isDown = mode === 'down';
   return [
     isDown ? choice('k', 'Start', 'start', ip) : choice('k', 'Kill', 'kill', ip),
-    isStopped ? choice('s', 'Continue', 'go', ip) : choice('s', 'Stop', 'stop', ip, isDown),
+    isStopped ? choice('s', 'Resume node', 'go', ip) : choice('s', 'Pause node', 'stop', ip, isDown),
     choice('r', 'Resign', 'resign', ip, !isLeader || isStopped),
     ...faultChoices(ip, faults),
   ];
@@ -43,13 +43,13 @@ function peerChoices({ ip, mode, isStopped, isLeader }: PeerView, { faults }: Pi
 function linkChoices(id: string, { faults }: Picture): readonly Choice[] {
   const [from = '', to = ''] = id.split('-');
   const oneWay = (a: string, b: string): Choice =>
-    toggle('', `Cut ${a} → ${b}`, ['cut', 'join'], `${a}_${b}`, faults.has(`cut:${a}_${b}`));
+    toggle('', `Block ${a} → ${b}`, ['cut', 'join'], `${a}_${b}`, faults.has(`cut:${a}_${b}`));
   return [...faultChoices(id, faults), oneWay(from, to), oneWay(to, from)];
 }
 
 function faultChoices(id: string, faults: ReadonlySet<string>): readonly Choice[] {
   return [
-    toggle('c', 'Cut', ['cut', 'join'], id, faults.has(`cut:${id}`)),
+    toggle('c', 'Partition', ['cut', 'join'], id, faults.has(`cut:${id}`)),
     toggle('d', 'Delay', ['slow', 'fast'], id, faults.has(`slow:${id}`)),
     toggle('x', 'Drop', ['lossy', 'clean'], id, faults.has(`lossy:${id}`)),
   ];

@@ -4,16 +4,16 @@ import { LinkMark, wayBetween } from './link-mark.js';
 import { PeerMark, type Point } from './peer-mark.js';
 import { isUnderWay, type MessageView, type Picture, progressOf } from './picture.js';
 
-/** The area for the peers. Around it there is room for arcs and names. */
+/** The bounds of the node centers. The margin leaves room for arcs and labels. */
 const BOX = { left: 70, right: 330, top: 84, bottom: 350 };
-/** A peer above this line has its state written above it, all others below. */
+/** Nodes above this y coordinate are labeled on top, and the rest underneath. */
 const LOW = 300;
-/** The largest ratio of the height of the circle to its width. */
+/** The maximum height-to-width ratio of the ring. */
 const MAX_HEIGHT = 1.15;
 /** How long a lost message remains visible, in ms. */
 const GONE_MS = 12;
 
-/** Draws the cluster as a circle of peers, with the links between them and the messages under way. */
+/** Draws the cluster as a ring of nodes, with their links and in-flight messages. */
 export class Circle {
   readonly #select: (selection: Selection) => void;
   readonly #links = svg('g');
@@ -84,7 +84,7 @@ export class Circle {
   #drawMessage(message: MessageView, now: number, isSelected: boolean): void {
     const from = this.#points.get(message.from);
     const to = this.#points.get(message.to);
-    // A peer sends a message to itself to find out whether another process has its name.
+    // Skip the probe that a node sends to itself to detect a duplicate id.
     if (from === undefined || to === undefined || from === to) return;
     const mark = this.#messageMarks.get(message.number) ?? this.#addMark(message);
     const { x1, y1, x2, y2 } = wayBetween(from, to);
@@ -115,7 +115,7 @@ export class Circle {
   }
 }
 
-/** Returns `count` places on a circle that fills the area, which may be higher than wide. The first place is at the top. */
+/** Spaces `count` points around an ellipse that fits `BOX`, starting at the top. */
 function placesOf(count: number): readonly Point[] {
   const round = Array.from({ length: count }, (_, at) => (2 * Math.PI * at) / count);
   const points = round.map((angle) => ({ x: Math.sin(angle), y: -Math.cos(angle) }));

@@ -6,30 +6,30 @@ import { Messages } from './messages.js';
 import type { Mode, PeerView, Picture } from './picture.js';
 import { type Action, IPS, type Run, type Verb } from './run.js';
 
-/** L, the library's default, in ms. */
+/** The library's default election timeout. */
 const L = 500;
 const CLOCK_DRIFT = 0.05;
-/** The shortest time that a message takes, in ms. The longest is four times as long. */
+/** The minimum message latency, in ms. The maximum is four times this. */
 const LATENCY_MS = 5;
-/** How long a message is delayed, in ms. */
+/** The latency that the Delay action adds to a message, in ms. */
 const DELAY_MS = 100;
-/** How often to read the state of all peers, in ms. */
+/** How often node states are sampled, in ms. */
 const LOOK_MS = 1;
 
-/** A time during which the state of a peer did not change. */
+/** An interval during which a node's state was constant. */
 export interface Span extends Pick<PeerView, 'mode' | 'isStopped' | 'term'> {
   readonly from: number;
 }
 
-/** A cluster of real nodes in the simulator, with access to everything: the state of each peer, and each message. */
+/** Runs real nodes in the simulator, and exposes their states and messages for drawing. */
 export class Cluster {
   readonly world: World;
-  /** The past states of each peer, the oldest first. */
+  /** Each node's state history, oldest first. */
   readonly spans: ReadonlyMap<string, Span[]>;
   readonly #messages = new Messages();
   readonly #faults: LinkFaults;
   #views: readonly PeerView[] = [];
-  /** For each peer, the term of its last promise to a leader, and when that ends. */
+  /** The term and expiry of each node's latest promise not to elect another leader. */
   readonly #bonds = new Map<string, { readonly until: number; readonly term: number }>();
 
   constructor({ seed, peers }: Run) {
@@ -48,7 +48,7 @@ export class Cluster {
     return this.world.scheduler.now;
   }
 
-  /** A hash of all events so far, in eight digits. */
+  /** An eight-digit hex hash of all events so far. */
   get fingerprint(): string {
     return this.world.timeline.hash;
   }
@@ -69,7 +69,7 @@ export class Cluster {
     return this.world.runUntil(end);
   }
 
-  /** Does the action before anything else happens. */
+  /** Schedules the action at the current virtual time. */
   do({ verb, target }: Action): void {
     this.world.scheduler.after(0, async () => {
       await this.#do(verb, target);
@@ -81,7 +81,8 @@ export class Cluster {
     if (verb === 'drop' || verb === 'delay') {
       const ms = verb === 'drop' ? Number.POSITIVE_INFINITY : DELAY_MS;
       const isPutOff = this.#messages.putOff(Number(target), ms, this.now);
-      if (isPutOff) this.world.timeline.add('', `message ${target} is ${ms === DELAY_MS ? 'late' : 'lost'}`);
+      if (isPutOff)
+        this.world.timeline.add('', `message ${target} ${ms === DELAY_MS ? 'delayed' : 'dropped'}`);
       return undefined;
     }
     const place = this.world.places.find(({ ip }) => ip === target);
@@ -96,21 +97,24 @@ export class Cluster {
     if (verb === 'kill') this.world.crash(place, true);
     if (verb === 'start') return this.world.start(place);
     if (verb === 'stop' && host?.isStalled === false) {
-      this.world.timeline.add(place.ip, 'stands still');
+      this.world.timeline.add(place.ip, 'paused');
       host.stall();
     }
     if (verb === 'go' && host?.isStalled === true) {
-      this.world.timeline.add(place.ip, 'goes on');
+      this.world.timeline.add(place.ip, 'resumed');
       return host.resume();
     }
     if (verb === 'resign' && process !== null) {
-      this.world.timeline.add(place.ip, 'is asked to resign');
+      this.world.timeline.add(place.ip, 'resign() called');
       process.node?.resign().catch(() => {});
     }
     return undefined;
   }
 
-  /** Reads the peers at fixed times, because each call of `isLeader` is part of the run. */
+  /**
+   * Samples at fixed virtual times, not per frame: calling `isLeader` affects the run, which must
+   * be reproducible.
+   */
   #look(): void {
     this.#see();
     this.world.scheduler.after(LOOK_MS, () => this.#look());
@@ -128,7 +132,10 @@ export class Cluster {
     spans.push({ from: this.now, mode, isStopped, term });
   }
 
-  /** Returns the leader that a peer has promised to keep. A newer term ends the promise, because only a handover lets a peer enter one before. */
+  /**
+   * Returns the node's current promise to a leader. A newer term cancels it, because only a
+   * leadership transfer can raise the term before the promise expires.
+   */
   #bondOf(ip: string, term: number): { readonly holder: string; readonly until: number } | null {
     const bond = this.world.watches[0]?.promises.bondOf(ip) ?? null;
     if (bond === null) return null;
@@ -142,7 +149,8 @@ export class Cluster {
     const bond = this.#bondOf(ip, node?.term ?? 0);
     const boundMs = Math.max(0, (bond?.until ?? 0) - this.now);
     const isLeader = node?.isLeader() ?? false;
-    // Each follower reports its leader as its vote, even if it never voted. So only the first count, at the election, is right.
+    // Keep the count from the election. Later, every follower reports the leader as its vote, even
+    // if it never voted.
     const hasWon = node?.state === 'LEADER' && before?.term === node.term && before.mode !== 'candidate';
     const hasLed = hasWon && before.mode !== 'elected';
     return {
@@ -170,7 +178,7 @@ export function votesOf(
   return peers.filter((peer) => peer.voteFor === ip && peer.term === term).length;
 }
 
-/** Returns the mode of a peer that does not lead. */
+/** Returns the mode of a node that holds no lease. */
 export function modeOf({ state }: Pick<RaftNode, 'state'>): Mode {
   if (state === 'LEADER') return 'elected';
   return state === 'CANDIDATE' ? 'candidate' : 'follower';

@@ -1,11 +1,10 @@
-/** Returns the element of the page with this id. @throws Error if there is none of this class */
+/** Looks up an element by id. @throws Error if it is missing or has the wrong type */
 export function part<T extends Element>(id: string, kind: new () => T): T {
   const found = document.getElementById(id);
-  if (!(found instanceof kind)) throw new Error(`the page has no ${kind.name} called ${id}`);
+  if (!(found instanceof kind)) throw new Error(`the page has no ${kind.name} with id ${id}`);
   return found;
 }
 
-/** Returns a new HTML element with these attributes and children. */
 export function html<Name extends keyof HTMLElementTagNameMap>(
   name: Name,
   attributes: Readonly<Record<string, string>> = {},
@@ -17,7 +16,6 @@ export function html<Name extends keyof HTMLElementTagNameMap>(
   return element;
 }
 
-/** Returns a new SVG element. */
 export function svg<Name extends keyof SVGElementTagNameMap>(
   name: Name,
   attributes: Readonly<Record<string, string | number>> = {},
@@ -34,7 +32,10 @@ export function set(element: Element, attributes: Readonly<Record<string, string
   }
 }
 
-/** Writes the text only if it has changed, so that a selection stays, and a screen reader does not read it again. */
+/**
+ * Skips unchanged text, which preserves the selection and avoids repeated screen reader
+ * announcements.
+ */
 export function write(element: Element, text: string): void {
   if (element.textContent !== text) element.textContent = text;
 }

@@ -1,7 +1,10 @@
-/** The function of each key that has no button. */
+/** Handlers for the shortcuts that have no button. */
 export type KeyTable = Readonly<Record<string, () => void>>;
 
-/** Listens for keys, except while somebody types into a field. A key that is not in `table` clicks the button that shows it. */
+/**
+ * Handles shortcuts, except keys that the focused field needs. A key not in `table` clicks the
+ * button with that shortcut.
+ */
 export function listenForKeys(table: KeyTable): void {
   document.addEventListener('keydown', (event) => {
     const { target, key } = event;
@@ -15,7 +18,7 @@ export function listenForKeys(table: KeyTable): void {
     event.preventDefault();
     action();
   });
-  // After a click a button keeps the focus, and the space bar would click it again instead of starting or stopping time.
+  // Blur a clicked button, or Space would press it again instead of toggling playback.
   document.addEventListener('click', ({ target, detail }) => {
     if (detail > 0 && target instanceof Element) target.closest('button')?.blur();
   });

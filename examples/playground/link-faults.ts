@@ -2,7 +2,7 @@ import type { LinkWeather } from '../../src/testing/sim/faults.js';
 import type { SimNetwork } from '../../src/testing/sim/network.js';
 import type { LinkFault } from './picture.js';
 
-/** The fault that each verb begins or ends. */
+/** The fault that each verb injects or clears. */
 const BEGINS: Readonly<Record<string, LinkFault>> = { cut: 'cut', slow: 'slow', lossy: 'lossy' };
 const ENDS: Readonly<Record<string, LinkFault>> = { join: 'cut', fast: 'slow', clean: 'lossy' };
 
@@ -12,7 +12,7 @@ const WEATHERS: Readonly<Record<LinkFault, LinkWeather>> = {
   lossy: { loss: 0.4 },
 };
 
-/** The faults of the links of a cluster. */
+/** Tracks the network faults that the user has injected. */
 export class LinkFaults {
   readonly #network: SimNetwork;
   readonly #ips: readonly string[];
@@ -34,7 +34,7 @@ export class LinkFaults {
     );
   }
 
-  /** Begins or ends a fault. Returns whether that changed anything. */
+  /** Injects or clears a fault. Returns whether anything changed. */
   change(verb: string, target: string): boolean {
     const begun = BEGINS[verb];
     const ended = ENDS[verb];
@@ -45,7 +45,7 @@ export class LinkFaults {
   #begin(fault: LinkFault, target: string): boolean {
     const key = `${fault}:${target}`;
     if (this.#active.has(key)) return false;
-    // A new object each time, because faults that overlap end one by one.
+    // Faults are removed by identity, so overlapping faults need separate objects.
     const weather = { ...WEATHERS[fault] };
     this.#active.set(key, weather);
     for (const [from, to] of this.#ways(target)) this.#network.addWeather(from, to, weather);

@@ -32,7 +32,7 @@ export class LinkMark {
   }
 }
 
-/** Returns the line of one direction. It keeps to the right, and ends at the edges of the peers. */
+/** Returns the line for one direction, offset to the right and clipped at the node outlines. */
 export function wayBetween(from: Point, to: Point): Record<'x1' | 'y1' | 'x2' | 'y2', number> {
   const length = Math.hypot(to.x - from.x, to.y - from.y);
   const dx = (to.x - from.x) / length;

@@ -9,16 +9,16 @@ import { tourText } from './tour.js';
 const LOG_LINES = 60;
 /** The guarantees S1 to S4. */
 const CHECKED =
-  'Checked all the time: a term has one winner at most, two peers never lead at once, no term goes back, nobody votes twice in a term.';
+  'Checked continuously: at most one winner per term, no split brain, terms never ' +
+  'decrease, and one vote per node per term.';
 
-/** The functions of the controls of a run. */
 export interface LiveCommands {
   /** Starts another run. */
   open(run: Pick<Run, 'seed' | 'peers'>): void;
   seek(at: number): void;
 }
 
-/** The seed, size, time line and log of a run. */
+/** The seed and cluster size inputs, the timeline and the event log. */
 export class LiveControls {
   readonly #seed = part('seed', HTMLInputElement);
   readonly #peers = part('peers', HTMLSelectElement);
@@ -44,7 +44,7 @@ export class LiveControls {
     this.#time.addEventListener('input', () => seek(this.#time.valueAsNumber));
   }
 
-  /** Shows the settings of a run that was opened. */
+  /** Updates the inputs to match a newly opened run. */
   opened({ seed, peers }: Run): void {
     this.#seed.value = String(seed);
     this.#peers.value = String(peers);
@@ -61,8 +61,8 @@ export class LiveControls {
     write(
       this.#checks,
       broken === undefined
-        ? `${CHECKED} Fingerprint of the run: ${cluster.fingerprint}`
-        : `The guarantee ${broken.check} is broken: ${broken.what}`,
+        ? `${CHECKED} Run hash: ${cluster.fingerprint}`
+        : `Guarantee ${broken.check} was violated: ${broken.what}`,
     );
     this.#checks.dataset['broken'] = String(broken !== undefined);
     write(this.#tour, tourText(live));
@@ -87,8 +87,7 @@ export class LiveControls {
   }
 }
 
-/** Returns a sentence that names the leader. */
 export function leaderText(picture: Parameters<typeof leaderOf>[0]): string {
   const leader = leaderOf(picture);
-  return leader === null ? 'Nobody leads' : `${leader.ip} leads term ${leader.term}`;
+  return leader === null ? 'No leader' : `${leader.ip} is the leader in term ${leader.term}`;
 }

@@ -4,22 +4,22 @@ import { type Action, type Run, toTenths, type Verb } from './run.js';
 import type { Show } from './show.js';
 
 const BACK_MS = 10;
-/** The longest step, in ms, if nothing happens. */
+/** How far Step advances if no event occurs, in ms. */
 const STEP_MS = 200;
-/** How long to wait for the first leader, in ms. Nearly always the first leader is elected earlier. */
+/** The maximum wait for the first election, in virtual ms. */
 const FIRST_LEADER_MS = 3_000;
 
-/** A run that is being played. To go back in time, it is played again from the start. */
+/** An interactive run. Seeking backward replays it from the start. */
 export class Live implements Show {
-  /** How many virtual ms pass in a real one. */
+  /** The ratio of virtual time to real time. */
   speed = 0.1;
   cluster: Cluster;
   #run: Run;
-  /** The number of actions done so far. */
+  /** The number of actions applied so far. */
   #done = 0;
   /** The latest time that was reached, in ms. */
   #furthest: number;
-  /** Virtual time that is still due, because it was too short for a step. */
+  /** The remainder of virtual time below the 0.1 ms resolution, carried to the next frame. */
   #left = 0;
 
   constructor(run: Run) {
@@ -49,7 +49,10 @@ export class Live implements Show {
     return { ...this.#run, actions: this.actions.slice(0, this.#done), until: this.now };
   }
 
-  /** Goes to the time `at`, in ms. On the way back the picture does not change until that time is reached, because keys refer to what it shows. */
+  /**
+   * Seeks to `at`, in ms. During a replay the old picture stays, so that shortcuts act on what the
+   * user sees.
+   */
   async goTo(at: number): Promise<void> {
     const end = toTenths(Math.max(0, at));
     const isEarlier = end < this.now;
@@ -66,7 +69,7 @@ export class Live implements Show {
     this.#furthest = Math.max(this.#furthest, end);
   }
 
-  /** Does something now, and forgets all later actions of the run. */
+  /** Applies an action now, and discards any recorded later actions. */
   async act(verb: Verb, target: string): Promise<void> {
     this.#run = { ...this.#run, actions: [...this.run.actions, { at: this.now, verb, target }] };
     this.#furthest = this.now;

@@ -13,7 +13,7 @@ import { ScenarioPanel } from './scenario-panel.js';
 import type { Show } from './show.js';
 import { onClick, Transport } from './transport.js';
 
-/** How long after the last change the address is updated, in ms. */
+/** The debounce delay for URL updates, in ms. */
 const LINK_MS = 100;
 /** How long the page confirms that the link was copied, in ms. */
 const COPIED_MS = 2_000;
@@ -91,13 +91,13 @@ function openLink(): void {
   }
   const run = fromHash(location.hash);
   if (run === null && location.hash.length > 1)
-    write(part('notice', HTMLElement), 'This link is damaged: here is a new run instead.');
+    write(part('notice', HTMLElement), 'This link is invalid, so a new run was started.');
   openRun(run ?? NEW_RUN);
 }
 
 /**
- * Updates the address soon, so that reloading or sharing it repeats the run. Browsers allow few changes a second, and a half-done task must not
- * be written.
+ * Stores the run in the URL for reloading and sharing. Debounced because browsers rate-limit
+ * history updates, and queued so that it never captures a half-finished task.
  */
 function keepLink(): void {
   clearTimeout(linkTimer);
@@ -116,18 +116,18 @@ function writeLink(): void {
 function select(chosen: Selection): void {
   selection = chosen;
   if (chosen?.type === 'message') pause();
-  // At once, because the next key refers to the new selection.
+  // Redraw synchronously, because the next shortcut must find the new selection's buttons.
   drawPanel();
   player.redraw();
 }
 
 function act(verb: Verb, target: string): void {
-  // Select the peer, because the next key still refers to it, even if another peer leads by then.
+  // Pin the selection, so that the next shortcut targets the same node even after a failover.
   if (selection === null) select({ type: 'peer', id: target });
   withShow((show) => (show instanceof Live ? show.act(verb, target) : Promise.resolve()));
 }
 
-/** Goes to a time. A slider asks for more times than can be shown, so only the last one counts. */
+/** Coalesces seeks, because the slider fires faster than the run can be replayed. */
 function seek(at: number): void {
   pause();
   const isAsked = soughtAt !== null;
@@ -188,7 +188,7 @@ onClick('copy', () => {
       await navigator.clipboard.writeText(location.href);
       write(text, 'Copied');
     } catch {
-      // Some browsers allow no access to the clipboard.
+      // The browser denied clipboard access.
       part('link', HTMLInputElement).select();
       write(text, 'Selected');
     }

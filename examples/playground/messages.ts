@@ -5,12 +5,12 @@ import type { MessageKind, MessageView } from './picture.js';
 /** How long to keep a message after it was sent, in ms. */
 const KEPT_MS = 4_000;
 
-/** How long a message travels that never arrives, in ms. */
+/** How long a lost message is animated before it disappears, in ms. */
 const LOST_AFTER_MS = 8;
 
 type Seen = { -readonly [Key in keyof MessageView]: MessageView[Key] } & { readonly flight: Flight };
 
-/** The latest messages of a cluster. */
+/** Records recent messages for drawing. */
 export class Messages {
   #seen: Seen[] = [];
 
@@ -31,7 +31,7 @@ export class Messages {
       this.#seen = this.#seen.filter((one) => one.sentAt >= sentAt - KEPT_MS);
   }
 
-  /** Delays a message by `ms`, or forever. Returns false if it is no longer under way. */
+  /** Delays a message by `ms`; Infinity drops it. Returns false if it is no longer in flight. */
   putOff(number: number, ms: number, now: number): boolean {
     const seen = this.#seen.find((one) => one.number === number);
     if (seen === undefined || seen.flight.arrivesAt <= now || seen.lostAt <= now) return false;
@@ -46,12 +46,12 @@ function described(message: RaftRequest | RaftReply | null): {
   readonly kind: MessageKind;
   readonly text: string;
 } {
-  if (message === null) return { kind: 'no', text: 'nobody listens' };
+  if (message === null) return { kind: 'no', text: 'connection refused' };
   if ('type' in message) return describedRequest(message as RaftRequest);
   if ('code' in message) return { kind: 'no', text: message.code };
   if ('granted' in message)
-    return message.granted ? { kind: 'yes', text: 'granted' } : { kind: 'no', text: 'refused' };
-  return 'requestTerm' in message ? { kind: 'yes', text: 'acknowledged' } : { kind: 'other', text: 'answer' };
+    return message.granted ? { kind: 'yes', text: 'granted' } : { kind: 'no', text: 'rejected' };
+  return 'requestTerm' in message ? { kind: 'yes', text: 'acknowledged' } : { kind: 'other', text: 'reply' };
 }
 
 function describedRequest(request: RaftRequest): ReturnType<typeof described> {
@@ -60,7 +60,7 @@ function describedRequest(request: RaftRequest): ReturnType<typeof described> {
     const kind = request.preVote === true ? 'pre-vote' : 'vote';
     return { kind, text: kind + term };
   }
-  if (request.type === 'beat') return { kind: 'beat', text: `beat${term}` };
-  if (request.type === 'transfer') return { kind: 'order', text: `take over after${term}` };
+  if (request.type === 'beat') return { kind: 'beat', text: `heartbeat${term}` };
+  if (request.type === 'transfer') return { kind: 'order', text: `transfer${term}` };
   return { kind: 'other', text: request.type };
 }

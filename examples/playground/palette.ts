@@ -1,7 +1,7 @@
-/** Returns a colour of the page by its name, for drawing on a canvas. */
+/** Looks up a theme color by name, for canvas drawing. */
 export type Palette = (name: string) => string;
 
-/** Returns a palette that reads the colours from the style sheet, once for each colour scheme. */
+/** Reads colors from CSS variables, and caches them until the color scheme changes. */
 export function newPalette(): Palette {
   const known = new Map<string, string>();
   matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => known.clear());

@@ -3,7 +3,7 @@ import { html, part, write } from './dom.js';
 import { isUnderWay, type MessageView, modeText, type PeerView, type Picture } from './picture.js';
 import type { Verb } from './run.js';
 
-/** Shows facts about the selection, and the actions that it offers. */
+/** Shows the selection's details and available actions. */
 export class Panel {
   readonly #title = part('selected', HTMLElement);
   readonly #facts = part('facts', HTMLElement);
@@ -53,7 +53,10 @@ export class Panel {
     if (focused != null) this.#choices.querySelector<HTMLElement>(`[data-choice="${focused}"]`)?.focus();
   }
 
-  /** Lists the links of the peer and, while time stands still, the messages under way, so that they can be selected without a mouse. */
+  /**
+   * Lists the node's links and, while playback is paused, the in-flight messages, for keyboard
+   * access.
+   */
   #drawOthers(peer: PeerView | null, picture: Picture, canAct: boolean, isPlaying: boolean): void {
     const links = canAct && peer !== null ? linksOf(peer.ip, picture) : [];
     const messages = isPlaying ? [] : picture.messages.filter((message) => isUnderWay(message, picture.now));
@@ -83,27 +86,26 @@ function linksOf(ip: string, { peers }: Picture): readonly string[] {
 }
 
 function titleOf(selection: Selection, peer: PeerView | null, message: MessageView | undefined): string {
-  if (selection === null) return peer === null ? 'Nobody leads' : `The leader, ${peer.ip}`;
+  if (selection === null) return peer === null ? 'No leader' : `Leader ${peer.ip}`;
   if (selection.type === 'message')
-    return message === undefined
-      ? 'A message of the past'
-      : `${message.from} → ${message.to}: ${message.text}`;
-  return selection.type === 'peer' ? `Peer ${selection.id}` : `Link ${selection.id.replace('-', ' – ')}`;
+    return message === undefined ? 'Earlier message' : `${message.from} → ${message.to}: ${message.text}`;
+  return selection.type === 'peer' ? `Node ${selection.id}` : `Link ${selection.id.replace('-', ' – ')}`;
 }
 
 function factsOf(peer: PeerView | null, message: MessageView | undefined, picture: Picture): string {
   const { now } = picture;
   if (message !== undefined) {
-    if (message.lostAt <= now) return 'It is lost.';
+    if (message.lostAt <= now) return 'Dropped.';
     const left = message.arrivesAt - now;
-    return left > 0 ? `It arrives in ${left.toFixed(1)} ms.` : 'It has arrived.';
+    return left > 0 ? `Arrives in ${left.toFixed(1)} ms.` : 'Delivered.';
   }
-  if (peer === null) return 'Select a peer, a link or a message.';
+  if (peer === null) return 'Select a node, link or message.';
   const { ip, mode, term, voteFor, leader, leaseLeftMs, boundTo, boundMs } = peer;
-  if (mode === 'down') return 'Its process is gone; its disk remains.';
-  const facts = [modeText(peer, picture), `term ${term}`, `voted for ${voteFor ?? 'nobody'}`];
-  if (leader !== ip) facts.push(`follows ${leader ?? 'nobody'}`);
-  if (leaseLeftMs > 0 && Number.isFinite(leaseLeftMs)) facts.push(`lease for ${leaseLeftMs.toFixed(0)} ms`);
-  if (boundTo !== null) facts.push(`bound to ${boundTo} for ${boundMs.toFixed(0)} ms`);
+  if (mode === 'down') return 'The process is down. Its stored state is intact.';
+  const facts = [modeText(peer, picture), `term ${term}`, `vote: ${voteFor ?? 'none'}`];
+  if (leader !== ip) facts.push(`leader: ${leader ?? 'none'}`);
+  if (leaseLeftMs > 0 && Number.isFinite(leaseLeftMs))
+    facts.push(`lease expires in ${leaseLeftMs.toFixed(0)} ms`);
+  if (boundTo !== null) facts.push(`will not replace ${boundTo} for ${boundMs.toFixed(0)} ms`);
   return facts.join(' · ');
 }

@@ -6,12 +6,12 @@ export interface Point {
   readonly y: number;
 }
 
-/** The radii of a peer, of the arc of its lease, and of the area for clicks. */
+/** The radii of the node, its lease arc and its click target. */
 export const PEER_R = 31;
 const ARC_R = 40;
 const HIT_R = 48;
 
-/** Draws one peer of the circle with its state, and an arc for the rest of its lease or of its promise to a leader. */
+/** Draws a node, with an arc for the time left on its lease or on its promise to the leader. */
 export class PeerMark {
   readonly element: SVGGElement;
   readonly #arc = svg('circle', { class: 'arc', r: ARC_R, pathLength: 100, transform: 'rotate(-90)' });
@@ -20,7 +20,7 @@ export class PeerMark {
   readonly #mode = svg('text', { class: 'mode' });
   readonly #answer = svg('text', { class: 'answer' });
 
-  /** @param isHigh whether to write its state above it, because its links lead down */
+  /** @param isHigh whether to put the label above the node, clear of its links */
   constructor(ip: string, { x, y }: Point, isHigh: boolean, select: () => void) {
     set(this.#mode, { y: isHigh ? -HIT_R - 19 : HIT_R + 13 });
     set(this.#answer, { y: isHigh ? -HIT_R - 6 : HIT_R + 26 });

@@ -1,24 +1,26 @@
 import type { Show } from './show.js';
 
-/** The longest frame, in ms: time does not pass while the tab is hidden. */
+/** Caps the frame duration, in ms, so that time does not jump after the tab was hidden. */
 const MAX_FRAME_MS = 100;
 
-/** The callbacks of a player. */
 export interface PlayerHooks {
   /** Called when the picture may have changed. */
   draw(): void;
-  /** Called when the player has stopped by itself. */
+  /** Called when playback reaches the end. */
   paused(): void;
-  /** Called with the error of a task. */
+  /** Called when a task throws. */
   failed(error: unknown): void;
 }
 
-/** Plays a show, frame by frame. It runs one task at a time, and draws nothing while a task is half done. */
+/**
+ * Drives playback frame by frame. Tasks run one at a time, and nothing is drawn while one is in
+ * progress.
+ */
 export class Player<Shown extends Show> {
   isPlaying = false;
   #show: Shown;
   #work: Promise<void> = Promise.resolve();
-  /** The number of tasks that wait or are under way. */
+  /** The number of queued or running tasks. */
   #works = 0;
   #isAdvancing = false;
   #needsDraw = true;
@@ -35,7 +37,6 @@ export class Player<Shown extends Show> {
     return this.#show;
   }
 
-  /** Switches to another show. */
   open(show: Shown): void {
     this.#show = show;
     this.isPlaying = false;

@@ -1,4 +1,4 @@
-/** The actions on a cluster, as they are named in a link. */
+/** Action names as they appear in shared URLs. `stop` pauses a process and `go` resumes it. */
 export const VERBS = [
   ...(['kill', 'start', 'stop', 'go', 'resign'] as const),
   ...(['cut', 'join', 'slow', 'fast', 'lossy', 'clean'] as const),
@@ -7,38 +7,38 @@ export const VERBS = [
 
 export type Verb = (typeof VERBS)[number];
 
-/** One action of the user. */
+/** A user action. */
 export interface Action {
-  /** The virtual time, in ms, to a tenth. */
+  /** Virtual time in ms, rounded to one decimal place. */
   readonly at: number;
   readonly verb: Verb;
-  /** A peer `a`, both ways of a link `a-b`, one way `a_b`, or the number of a message. */
+  /** A node (`a`), a link (`a-b`), one direction of a link (`a_b`) or a message number. */
   readonly target: string;
 }
 
-/** Everything that a run depends on. Two runs with equal values are the same, event for event. */
+/** All inputs of a run. Equal inputs reproduce exactly the same events. */
 export interface Run {
   readonly seed: number;
   readonly peers: number;
-  /** The oldest first. */
+  /** In chronological order. */
   readonly actions: readonly Action[];
-  /** How far it was played, in ms; null for a new run. */
+  /** The playback position in ms, or null for a new run. */
   readonly until: number | null;
 }
 
 export const SIZES: readonly number[] = [3, 5, 7];
 
-/** The names of the peers in the largest cluster. */
+/** Node ids. Smaller clusters use a prefix of this list. */
 export const IPS: readonly string[] = ['a', 'b', 'c', 'd', 'e', 'f', 'g'];
 
 export const NEW_RUN: Run = { seed: 1, peers: 3, actions: [], until: null };
 
-/** Rounds a virtual time to tenths of a ms, so that a link can hold it exactly. */
+/** Rounds to 0.1 ms, so that a time survives the round trip through a URL. */
 export function toTenths(ms: number): number {
   return Math.round(ms * 10) / 10;
 }
 
-/** Returns the fragment of a link to the run. */
+/** Encodes a run as a URL fragment. */
 export function toHash({ seed, peers, actions, until }: Run): string {
   const parts = [`seed=${seed}`, `peers=${peers}`];
   if (actions.length > 0)
@@ -47,7 +47,7 @@ export function toHash({ seed, peers, actions, until }: Run): string {
   return `#${parts.join('&')}`;
 }
 
-/** Returns the run of a link, or null if the link has none or is damaged. */
+/** Decodes a URL fragment. Returns null if it is not a valid run. */
 export function fromHash(hash: string): Run | null {
   const fields = new Map(
     hash

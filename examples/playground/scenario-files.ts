@@ -1,4 +1,4 @@
-/** The texts of the scenarios of the tests, by name. The build inserts them. */
+/** The test suite's scenario files by name, inlined by the build. */
 declare const SCENARIOS: Readonly<Record<string, string>>;
 
 export const SCENARIO_NAMES: readonly string[] = Object.keys(SCENARIOS);

@@ -2,7 +2,7 @@ import { html, part } from './dom.js';
 import type { Outcome, ScenarioShow } from './scenario.js';
 import { SCENARIO_NAMES, scenarioText } from './scenario-files.js';
 
-/** The list of scenarios, and the text of the open one. */
+/** The scenario picker and the current scenario's script. */
 export class ScenarioPanel {
   readonly #list = part('scenario', HTMLSelectElement);
   readonly #script = part('script', HTMLElement);
@@ -60,7 +60,7 @@ function outcomeParts({ happened, isAsWritten, error }: Outcome, isCurrent: bool
       html(
         'span',
         { class: 'mark', 'data-ok': String(isAsWritten) },
-        isAsWritten ? '✓ as written' : '✗ not as written',
+        isAsWritten ? '✓ as expected' : '✗ unexpected output',
       ),
     );
   if (isCurrent && happened.length > 0) parts.push(html('pre', {}, happened.join('\n')));

@@ -13,7 +13,9 @@ const LINE_MS = 1_000;
 /** The outcome of a line. */
 export interface Outcome {
   readonly happened: readonly string[];
-  /** Whether everything since the last outcome happened as written; null if a later line decides that. */
+  /**
+   * Whether the output so far matches the expected block. Null if no such block follows this line.
+   */
   readonly isAsWritten: boolean | null;
   readonly error: string | null;
 }
@@ -78,7 +80,7 @@ export class ScenarioShow implements Show {
     return this.goTo(0);
   }
 
-  /** Goes to the state after so many commands. */
+  /** Replays the first `commands` commands. */
   async goTo(commands: number): Promise<void> {
     this.#scenario = new Scenario();
     this.#outcomes = [];
@@ -128,7 +130,7 @@ function viewOf(ip: string, process: Process | undefined): PeerView {
   };
 }
 
-/** A message that is held stays half way. */
+/** A held message is drawn halfway along its link. */
 function messageOf(
   { at, from, to, kind, isAnswer, text }: Mail,
   number: number,

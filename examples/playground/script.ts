@@ -1,8 +1,11 @@
-/** A command of a scenario, or a line that controls its output. */
+/** A command or comment in a scenario file. */
 export interface ScriptLine {
   readonly text: string;
   readonly isNote: boolean;
-  /** The expected events of this line and of those before it since the last such list; null if they follow a later line. */
+  /**
+   * The expected output of all commands since the previous `----` block, or null if no block
+   * follows this line.
+   */
   readonly expected: readonly string[] | null;
 }
 

@@ -6,7 +6,7 @@ import type { Action } from './run.js';
 const ROW = 34;
 const TOP = 22;
 const LEFT = 30;
-/** The length of the visible time in ms, and the place of the present in it. */
+/** The width of the visible window in ms, and the position of the current time within it. */
 const WINDOW_MS = 1_800;
 const NOW_SHARE = 0.96;
 

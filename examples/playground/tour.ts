@@ -2,21 +2,26 @@ import type { Live } from './live.js';
 import { leaderOf } from './picture.js';
 import type { Action } from './run.js';
 
-/** Returns what to do or to watch next, in five steps. The step depends only on the run, because a link or the slider can lead into the middle. */
+/**
+ * Returns the current tour step. It is derived from the run alone, because a link or the slider can
+ * jump to any point.
+ */
 export function tourText(live: Live): string {
   const { picture, run } = live;
   const stop = run.actions.findLast((action) => stopsLeader(action, live));
   const stopped = picture.peers.find(({ ip }) => ip === stop?.target);
   if (stopped === undefined || stopped.mode === 'down' || (stopped.isLeader && !stopped.isStopped))
-    return 'Tour, 1 of 5: Stop the leader. Its process will stand still.';
+    return 'Tour, 1 of 5: Press Pause node to freeze the leader, as a long GC pause would.';
   const { ip, isLeader, isStopped } = stopped;
   if (isLeader)
-    return `Tour, 2 of 5: Watch the lease of ${ip} end, the green arc. Nobody else can lead before.`;
-  if (!isStopped)
-    return `Tour, 5 of 5: Read isLeader() false at ${ip}. It never said otherwise since its lease ended.`;
+    return `Tour, 2 of 5: Watch ${ip}'s lease (green arc) expire. No other node can lead until it ` + 'does.';
+  if (!isStopped) return `Tour, 5 of 5: isLeader() is false on ${ip}, and has been since its lease expired.`;
   const leader = leaderOf(picture);
-  if (leader === null) return 'Tour, 3 of 5: See who asks for votes now, and how many it gets.';
-  return `Tour, 4 of 5: ${leader.ip} leads, by ${leader.votes} of ${picture.peers.length} votes. Wake ${ip}: press Continue.`;
+  if (leader === null) return 'Tour, 3 of 5: Watch a follower start an election and collect votes.';
+  return (
+    `Tour, 4 of 5: ${leader.ip} won with ${leader.votes} of ${picture.peers.length} votes. ` +
+    `Press Resume node to wake ${ip}.`
+  );
 }
 
 function stopsLeader({ verb, target, at }: Action, { cluster }: Live): boolean {

@@ -4,7 +4,6 @@ import { listenForKeys } from './keys.js';
 import { IPS } from './run.js';
 import type { Show } from './show.js';
 
-/** The functions of the buttons and keys for time. */
 export interface TransportCommands {
   toggle(): void;
   /** Pauses, and then runs `work`. */
@@ -37,7 +36,7 @@ export class Transport {
     });
   }
 
-  /** How many virtual ms pass in a real one. */
+  /** The ratio of virtual time to real time. */
   get speed(): number {
     return Number(this.#speed.value);
   }

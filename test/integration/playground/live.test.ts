@@ -23,7 +23,7 @@ async function leadersUntil(live: Live, end: number): Promise<string[]> {
 }
 
 describe('a run', () => {
-  test('is the same however it is played: at once, in pieces, back and forth, and from its link', async () => {
+  test('is identical when played at once, in steps, after seeking, or from its URL', async () => {
     const { live, leader } = await led();
     await live.act('stop', leader);
     await live.goTo(live.now + 900);
@@ -49,7 +49,7 @@ describe('a run', () => {
     expect(otherwise.cluster.fingerprint).not.toBe(fingerprint);
   });
 
-  test('shows the later moment until the earlier one is reached, so that a key can mean what it shows', async () => {
+  test('keeps the current picture until a backward seek completes', async () => {
     const { live } = await led();
     await live.goTo(900);
     const { peers } = live.picture;
@@ -59,7 +59,7 @@ describe('a run', () => {
     expect(live.now).toBe(450);
   });
 
-  test('forgets what came later when something else is done', async () => {
+  test('discards later actions when a new action is applied', async () => {
     const live = new Live({ ...NEW_RUN, actions: [{ at: 900, verb: 'kill', target: 'a' }], until: 2_000 });
     await live.goTo(500);
     await live.act('kill', 'b');
@@ -68,7 +68,7 @@ describe('a run', () => {
     expect(live.picture.peers.map(({ mode }) => mode === 'down')).toEqual([false, true, false]);
   });
 
-  test('steps to the next thing that happens, and back', async () => {
+  test('steps forward to the next event, and back', async () => {
     const { live } = await led();
     const { now } = live;
     const { fingerprint } = live.cluster;
@@ -82,8 +82,8 @@ describe('a run', () => {
   });
 });
 
-describe('what is done to it', () => {
-  test('a stopped leader shows that its lease is over before another one leads (S2)', async () => {
+describe('user actions', () => {
+  test("a paused leader's lease expires before a new leader is elected (S2)", async () => {
     const { live, leader } = await led();
     await live.act('stop', leader);
     const leaders = await leadersUntil(live, live.now + 2_000);
@@ -95,7 +95,7 @@ describe('what is done to it', () => {
     expect(live.cluster.world.violations).toEqual([]);
   });
 
-  test('the arcs say so beforehand: each of a majority is bound for longer than the lease lasts', async () => {
+  test("a quorum's promise arcs outlast the leader's lease arc", async () => {
     const { live, leader } = await led();
     await live.act('stop', leader);
     for (let looks = 0; looks < 300; looks++) {
@@ -108,7 +108,7 @@ describe('what is done to it', () => {
     }
   });
 
-  test('a peer that is killed is down until it is started', async () => {
+  test('a killed node stays down until restarted', async () => {
     const { live, leader } = await led();
     const modeOfIt = (): string | undefined => live.picture.peers.find(({ ip }) => ip === leader)?.mode;
     await live.act('kill', leader);
@@ -120,7 +120,7 @@ describe('what is done to it', () => {
     expect(modeOfIt()).toBe('follower');
   });
 
-  test('a leader that is cut off leads no more, and follows when it is joined', async () => {
+  test('a partitioned leader is replaced, and becomes a follower when the partition heals', async () => {
     const { live, leader } = await led(5);
     await live.act('cut', leader);
     await live.goTo(live.now + 2_000);
@@ -132,7 +132,7 @@ describe('what is done to it', () => {
     expect(live.picture.peers.map((peer) => peer.leader)).toEqual(Array(5).fill(next));
   });
 
-  test('after a resignation another peer leads without a timeout', async () => {
+  test('resigning fails over without an election timeout', async () => {
     const { live, leader } = await led();
     await live.act('resign', leader);
     await live.goTo(live.now + 200);
@@ -140,7 +140,7 @@ describe('what is done to it', () => {
     expect(leaderOf(live.picture)).not.toBeNull();
   });
 
-  test('the arcs end when the leader hands over: whoever is in the next term is no longer bound to it', async () => {
+  test('a leadership transfer clears the promise arcs of nodes in the new term', async () => {
     const { live, leader } = await led();
     await live.act('resign', leader);
     const isNext = (): boolean => live.picture.peers.some(({ mode }) => mode === 'candidate');
@@ -153,7 +153,7 @@ describe('what is done to it', () => {
     }
   });
 
-  test('votes are counted in the candidate, and in the leader only those that it won by', async () => {
+  test("a candidate's vote count grows, and freezes when it wins", async () => {
     const { live, leader } = await led(5);
     await live.act('kill', leader);
     const seen: PeerView[] = [];
@@ -168,7 +168,7 @@ describe('what is done to it', () => {
     expect(votesAs('elected')).toEqual(votesAs('leads'));
   });
 
-  test('of faults that overlap each ends by itself', async () => {
+  test('overlapping faults are cleared independently', async () => {
     const { live } = await led();
     for (const verb of ['cut', 'slow', 'lossy'] as const) {
       await live.act(verb, 'a');
@@ -192,7 +192,7 @@ describe('what is done to it', () => {
     expect(carried.every(({ lostAt }) => Number.isFinite(lostAt))).toBe(true);
   });
 
-  test('a way that is slow by two faults stays so when one of them ends', async () => {
+  test('a link with two latency faults stays slow when one is cleared', async () => {
     const { live, leader } = await led();
     const [one = '', other = ''] = ['a', 'b', 'c'].filter((ip) => ip !== leader);
     await live.act('slow', leader);

@@ -10,14 +10,17 @@ import { fromHash, NEW_RUN } from '../../../examples/playground/run.js';
 import { runExample } from '../../support/runs.js';
 import { closeBrowser, openPage, PATIENCE_MS } from '../browser/chromium.js';
 
-/** Only so that a test fails at all, and a browser can be installed: nothing here depends on how long anything takes. */
+/**
+ * Generous limits that only catch hangs and allow for a browser install. No assertion depends on
+ * timing.
+ */
 const PATIENT = { timeout: PATIENCE_MS };
 const INSTALLS = { timeout: 600_000 };
 const PHONE = { width: 390, height: 844 };
 
 let url = '';
 
-/** As a stranger would. */
+/** Builds the page with the documented command. */
 beforeAll(async () => {
   await using run = runExample('playground/build.ts');
   expect(await run.ends(), run.output).toBe(0);
@@ -28,25 +31,25 @@ const pages: Page[] = [];
 afterEach(() => Promise.all(pages.splice(0).map((page) => page.close())));
 afterAll(closeBrowser);
 
-/** The page, with what it complained about. */
+/** Opens the page and collects its errors. */
 async function open(
   hash = '',
   viewport?: typeof PHONE,
   reducedMotion: 'reduce' | 'no-preference' = 'no-preference',
-): Promise<{ page: Page; complaints: string[] }> {
+): Promise<{ page: Page; errors: string[] }> {
   const page = await openPage('about:blank', viewport);
   pages.push(page);
   await page.emulateMedia({ reducedMotion });
-  const complaints: string[] = [];
-  page.on('pageerror', (error) => complaints.push(String(error)));
+  const errors: string[] = [];
+  page.on('pageerror', (error) => errors.push(String(error)));
   page.on('console', (message) => {
-    if (message.type() === 'error') complaints.push(message.text());
+    if (message.type() === 'error') errors.push(message.text());
   });
   await page.goto(url + hash);
-  return { page, complaints };
+  return { page, errors };
 }
 
-/** Eight digits over all that happened, once it stands still at the moment that its address names. */
+/** Waits until playback is paused at the time in the URL, then returns the run hash. */
 async function fingerprint(page: Page): Promise<string> {
   const shown = async (): Promise<string> =>
     `${await page.locator('#play-text').innerText()} at ${await page.locator('#now').innerText()}`;
@@ -58,7 +61,7 @@ async function fingerprint(page: Page): Promise<string> {
   return /[0-9a-f]{8}$/.exec(text)?.[0] ?? text;
 }
 
-/** The run of the address of the page, played here. */
+/** Replays the page's URL in Node and returns the run hash. */
 async function playedHere(page: Page): Promise<string> {
   const run = fromHash(new URL(page.url()).hash) ?? NEW_RUN;
   const live = new Live(run);
@@ -68,16 +71,16 @@ async function playedHere(page: Page): Promise<string> {
 
 describe('the playground in Chromium', INSTALLS, () => {
   test('opens from the file system, elects, and shows one leader with its lease', async () => {
-    const { page, complaints } = await open();
+    const { page, errors } = await open();
     const leader = page.locator('.peer[data-leads="true"]');
     await leader.waitFor();
     expect(await leader.count()).toBe(1);
-    expect(await page.locator('#leader').innerText()).toMatch(/^[abc] leads term 1$/);
+    expect(await page.locator('#leader').innerText()).toMatch(/^[abc] is the leader in term 1$/);
     expect(await leader.locator('.answer').innerHTML()).toBe('isLeader() true');
     expect(await leader.locator('.arc.lease').count()).toBe(1);
-    expect(await page.locator('#checks').innerText()).toMatch(/two peers never lead at once/);
+    expect(await page.locator('#checks').innerText()).toMatch(/no split brain/);
     await page.locator('.message').first().waitFor({ state: 'attached' });
-    expect(complaints).toEqual([]);
+    expect(errors).toEqual([]);
   });
 
   test('opens from a static host', async () => {
@@ -93,7 +96,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     server.close();
   });
 
-  test('a stopped leader keeps its lease until it runs out, and only then another leads', async () => {
+  test('a paused leader is replaced only after its lease expires', async () => {
     const { page } = await open();
     await page.locator('.peer[data-leads="true"]').waitFor();
     await page.locator('#speed').selectOption('1');
@@ -103,10 +106,10 @@ describe('the playground in Chromium', INSTALLS, () => {
     const next = page.locator('.peer[data-leads="true"][data-stopped="false"]');
     await next.waitFor();
     expect(await stopped.getAttribute('data-leads')).toBe('false');
-    expect(await page.locator('#checks').innerText()).toMatch(/^Checked all the time/);
+    expect(await page.locator('#checks').innerText()).toMatch(/^Checked continuously/);
   });
 
-  test('what is treated stays selected until Esc, though another peer leads: S stops the leader, and wakes it', async () => {
+  test('a paused leader stays selected across a failover, so S resumes it and Esc selects the new leader', async () => {
     const { page } = await open();
     await page.locator('.peer[data-leads="true"]').waitFor();
     const first = (await page.locator('#leader').innerText()).charAt(0);
@@ -114,26 +117,26 @@ describe('the playground in Chromium', INSTALLS, () => {
     await page.keyboard.press('s');
     await page.locator('.peer[data-stopped="true"]').waitFor();
     await page.locator('.peer[data-leads="true"][data-stopped="false"]').waitFor();
-    expect(await page.locator('#selected').innerText()).toBe(`Peer ${first}`);
+    expect(await page.locator('#selected').innerText()).toBe(`Node ${first}`);
     await page.keyboard.press('s');
     await expect.poll(() => page.locator('.peer[data-stopped="true"]').count(), PATIENT).toBe(0);
     await page.keyboard.press('Escape');
-    await expect.poll(() => page.locator('#selected').innerText(), PATIENT).toMatch(/^The leader, /);
-    expect(await page.locator('#selected').innerText()).not.toBe(`The leader, ${first}`);
+    await expect.poll(() => page.locator('#selected').innerText(), PATIENT).toMatch(/^Leader /);
+    expect(await page.locator('#selected').innerText()).not.toBe(`Leader ${first}`);
   });
 
-  test('the tour leads from a stopped leader over the end of its lease and the votes to its awakening', async () => {
+  test('the tour covers pause, lease expiry, election and resume', async () => {
     const { page } = await open();
     const reads = (text: RegExp) => page.locator('#tour', { hasText: text }).waitFor();
-    await reads(/1 of 5: Stop the leader/);
+    await reads(/1 of 5: .*Pause node/);
     const first = (await page.locator('#leader').innerText()).charAt(0);
-    await page.getByRole('button', { name: 'Stop', exact: true }).click();
-    await reads(new RegExp(`2 of 5: Watch the lease of ${first} end`));
+    await page.getByRole('button', { name: 'Pause node', exact: true }).click();
+    await reads(new RegExp(`2 of 5: .* ${first}'s lease`));
     await page.locator('#speed').selectOption('0.25');
-    await reads(/3 of 5: See who asks for votes/);
-    await reads(new RegExp(`4 of 5: [abc] leads, by [23] of 3 votes. Wake ${first}`));
-    await page.getByRole('button', { name: 'Continue', exact: true }).click();
-    await reads(new RegExp(`5 of 5: Read isLeader\\(\\) false at ${first}`));
+    await reads(/3 of 5: .*votes/);
+    await reads(new RegExp(`4 of 5: [abc] .* [23] of 3 votes.* wake ${first}`));
+    await page.getByRole('button', { name: 'Resume node', exact: true }).click();
+    await reads(new RegExp(`5 of 5: .* false on ${first}`));
     const peer = page.getByRole('button', { name: new RegExp(`^${first}: .* isLeader\\(\\) false$`) });
     expect(await peer.count()).toBe(1);
   });
@@ -145,20 +148,20 @@ describe('the playground in Chromium', INSTALLS, () => {
     await page.locator('.mode', { hasText: /^candidate, 1 of 3 votes$/ }).waitFor();
   });
 
-  test('a link opens at its moment, and stands still, with the peer selected that was treated last', async () => {
+  test("a link opens paused at its saved time, with the last action's node selected", async () => {
     const { page } = await open('#seed=1&actions=900:stop:b,950:cut:a-c&until=60000');
     await expect.poll(() => page.locator('#now').innerText(), PATIENT).toBe('60.000 s');
     expect(await page.locator('#play-text').innerText()).toBe('Play');
     const { page: other } = await open('#seed=1&actions=900:stop:b&until=950');
-    await expect.poll(() => other.locator('#selected').innerText(), PATIENT).toBe('Peer b');
+    await expect.poll(() => other.locator('#selected').innerText(), PATIENT).toBe('Node b');
   });
 
-  test('keys work after the time was dragged, except for those that move the slider', async () => {
+  test("shortcuts work while the slider has focus, except for the slider's own keys", async () => {
     const { page } = await open('#seed=1&until=900');
     await fingerprint(page);
     await page.locator('#time').click();
     await page.keyboard.press('2');
-    await expect.poll(() => page.locator('#selected').innerText(), PATIENT).toBe('Peer b');
+    await expect.poll(() => page.locator('#selected').innerText(), PATIENT).toBe('Node b');
     await page.keyboard.press('s');
     await page.locator('.peer[data-stopped="true"]').waitFor();
     const now = Number.parseFloat(await page.locator('#now').innerText());
@@ -166,10 +169,10 @@ describe('the playground in Chromium', INSTALLS, () => {
     await expect.poll(() => page.locator('#now').innerText(), PATIENT).toBe(`${(now - 0.0001).toFixed(3)} s`);
   });
 
-  test('names its buttons by what they do, and shows in forced colours which one is pressed, and what a colour means', async () => {
+  test('buttons have accessible names, and toggles and legend stay distinct in forced-colors mode', async () => {
     const { page } = await open();
     await page.locator('.peer[data-leads="true"]').waitFor();
-    for (const name of ['Kill', 'Stop', 'New seed', 'Copy'])
+    for (const name of ['Kill', 'Pause node', 'New seed', 'Copy'])
       expect(await page.getByRole('button', { name, exact: true }).count(), name).toBe(1);
     await page.emulateMedia({ forcedColors: 'active' });
     const colour = (selector: string, pseudo = ''): Promise<unknown> =>
@@ -180,7 +183,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     );
   });
 
-  test('a link repeats a run: in another page, and in Node, event for event', async () => {
+  test('a link reproduces a run exactly, in another tab and in Node', async () => {
     const { page } = await open('#seed=5&peers=5&until=600');
     await page.locator('#speed').selectOption('1');
     await fingerprint(page);
@@ -193,7 +196,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     await expect.poll(() => page.locator('#now').innerText(), PATIENT).not.toBe('0.600 s');
     await page.keyboard.press(' ');
     const here = await fingerprint(page);
-    const { page: other, complaints } = await open(new URL(page.url()).hash);
+    const { page: other, errors } = await open(new URL(page.url()).hash);
     await other.locator('#speed').selectOption('1');
     expect(await fingerprint(other)).toBe(here);
     expect(await other.locator('#now').innerText()).toBe(await page.locator('#now').innerText());
@@ -204,10 +207,10 @@ describe('the playground in Chromium', INSTALLS, () => {
       'slow',
       'lossy',
     ]);
-    expect(complaints).toEqual([]);
+    expect(errors).toEqual([]);
   });
 
-  test('each key does what the page says of it', async () => {
+  test('every documented keyboard shortcut works', async () => {
     const { page } = await open('#seed=1&until=900');
     await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
     await fingerprint(page);
@@ -225,9 +228,9 @@ describe('the playground in Chromium', INSTALLS, () => {
       .poll(actions, PATIENT)
       .toEqual([`resign ${leader}`, 'kill a', 'stop b', 'cut b', 'slow c', 'lossy c']);
     await press('1');
-    await expect.poll(text('#selected'), PATIENT).toBe('Peer a');
+    await expect.poll(text('#selected'), PATIENT).toBe('Node a');
     await page.keyboard.press('Escape');
-    await expect.poll(text('#selected'), PATIENT).toMatch(/^The leader|^Nobody leads/);
+    await expect.poll(text('#selected'), PATIENT).toMatch(/^Leader |^No leader/);
     const speed = page.locator('#speed');
     const before = await speed.inputValue();
     await press('+');
@@ -244,7 +247,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     await expect.poll(() => page.locator('#seed').inputValue(), PATIENT).not.toBe('1');
   });
 
-  test('time can be dragged back: the run is played anew', async () => {
+  test('dragging the slider back replays the run', async () => {
     const { page } = await open('#seed=2&until=900');
     await page.locator('#speed').selectOption('1');
     const first = await fingerprint(page);
@@ -255,7 +258,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     await expect.poll(() => fingerprint(page), PATIENT).toBe(first);
   });
 
-  test('a message under way can be dropped, when time stands still', async () => {
+  test('an in-flight message can be dropped while playback is paused', async () => {
     const live = new Live({ ...NEW_RUN, seed: 2 });
     await live.goTo(700);
     const isQuiet = ({ messages, now }: Picture) => !messages.some((message) => isUnderWay(message, now));
@@ -266,12 +269,12 @@ describe('the playground in Chromium', INSTALLS, () => {
     const message = page.locator('#others button', { hasText: '→' }).first();
     await message.click();
     await page.keyboard.press('x');
-    await expect.poll(() => page.locator('#facts').innerText(), PATIENT).toBe('It is lost.');
+    await expect.poll(() => page.locator('#facts').innerText(), PATIENT).toBe('Dropped.');
     await expect.poll(async () => (await playedHere(page)) === (await fingerprint(page)), PATIENT).toBe(true);
     expect(fromHash(new URL(page.url()).hash)?.actions).toMatchObject([{ verb: 'drop' }]);
   });
 
-  test('stands still at first for people who prefer less motion', async () => {
+  test('starts paused with prefers-reduced-motion', async () => {
     const { page } = await open('#seed=1', undefined, 'reduce');
     await page.locator('.peer[data-leads="true"]').waitFor();
     const now = await page.locator('#now').innerText();
@@ -280,26 +283,26 @@ describe('the playground in Chromium', INSTALLS, () => {
     expect(await page.locator('#play-text').innerText()).toBe('Play');
   });
 
-  test('says when a link is damaged', async () => {
+  test('reports an invalid link', async () => {
     const { page } = await open('#seed=1&actions=never');
-    expect(await page.locator('#notice').innerText()).toMatch(/^This link is damaged/);
+    expect(await page.locator('#notice').innerText()).toMatch(/link is invalid/);
     await page.locator('.peer[data-leads="true"]').waitFor();
   });
 
-  test('steps through a scenario of the tests, and one from a file', async () => {
-    const { page, complaints } = await open();
+  test('steps through a built-in scenario and an uploaded one', async () => {
+    const { page, errors } = await open();
     await page.getByRole('button', { name: 'Scenarios' }).click();
     await page.locator('#scenario').selectOption('election-of-three');
     await page.keyboard.press('ArrowRight');
     await page.locator('#script .mark').first().waitFor();
-    expect(await page.locator('#script .mark').first().innerText()).toBe('✓ as written');
+    expect(await page.locator('#script .mark').first().innerText()).toBe('✓ as expected');
     const buffer = Buffer.from('# Mine.\npeers a b\nelect\n');
     await page.locator('#scenario-file').setInputFiles({ name: 'mine.txt', mimeType: 'text/plain', buffer });
     await expect.poll(() => page.locator('.peer').count(), PATIENT).toBe(2);
     await page.keyboard.press('ArrowRight');
     await page.locator('.peer[data-leads="true"]').waitFor();
     expect(await page.locator('#script .note').innerText()).toBe('Mine.');
-    expect(complaints).toEqual([]);
+    expect(errors).toEqual([]);
   });
 
   test.each([3, 7])('fits a phone with %i peers, in both views', async (peers) => {
@@ -313,7 +316,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     const [card, field] = await Promise.all(
       ['.scenarios', '#scenario-file'].map((each) => page.locator(each).boundingBox()),
     );
-    if (!card || !field) throw new Error('something is not to be seen');
+    if (!card || !field) throw new Error('the scenario card or file input is not visible');
     expect(field.x + field.width).toBeLessThan(card.x + card.width);
   });
 });

@@ -13,18 +13,18 @@ const RUN: Run = {
   until: 3_000,
 };
 
-describe('the link of a run', () => {
-  test.each([NEW_RUN, RUN, { ...RUN, until: null }])('holds all of it', (run) => {
+describe('the URL fragment', () => {
+  test.each([NEW_RUN, RUN, { ...RUN, until: null }])('round-trips a run', (run) => {
     expect(fromHash(toHash(run))).toEqual(run);
   });
 
-  test('is text that needs no escapes', () => {
+  test('needs no percent-encoding', () => {
     const hash = '#seed=7&peers=5&actions=700:stop:a,700:cut:b-c,901.5:lossy:d_e,1200.1:drop:412&until=3000';
     expect(toHash(RUN)).toBe(hash);
     expect(new URL(`file:///page.html${hash}`).hash).toBe(hash);
   });
 
-  test('holds three peers where it does not say how many', () => {
+  test('defaults to three nodes', () => {
     expect(fromHash('#seed=3')).toEqual({ ...NEW_RUN, seed: 3 });
   });
 
@@ -49,7 +49,7 @@ describe('the link of a run', () => {
     '#seed=1&actions=5:eat:a',
     '#seed=1&actions=5.25:kill:a',
     '#seed=1&actions=9:kill:a,5:start:a',
-  ])('%s holds none', (hash) => {
+  ])('%s is rejected', (hash) => {
     expect(fromHash(hash)).toBeNull();
   });
 });

@@ -29,7 +29,7 @@ describe('a scenario', () => {
     expect(show.outcomes.map(({ isAsWritten }) => isAsWritten)).toEqual([null, null, false]);
   });
 
-  test('ends at a line that cannot be understood', async () => {
+  test('stops at an unknown command', async () => {
     const show = new ScenarioShow('peers a b c\ndance a\nelect\n');
     await show.step();
     await show.step();
@@ -39,7 +39,7 @@ describe('a scenario', () => {
     expect(show.outcomes).toHaveLength(2);
   });
 
-  test('shows who leads, with its lease, who is stopped or down, what is under way, and what is cut', async () => {
+  test('shows the leader, its lease, down nodes, in-flight messages and partitions', async () => {
     const lines = ['peers a b c priority a=2', 'elect a', 'hold b->a', 'cut a->c', 'run 150', 'kill c'];
     const show = new ScenarioShow(`${lines.join('\n')}\n`);
     for (const _ of lines) await show.step();
@@ -54,7 +54,7 @@ describe('a scenario', () => {
     expect([picture.hasFault('cut', 'a', 'c'), picture.hasFault('cut', 'c', 'a')]).toEqual([true, false]);
   });
 
-  test('goes a command back, and to any other', async () => {
+  test('steps back and seeks to any command', async () => {
     const show = new ScenarioShow('peers a b c\n# A note.\nelect\nkill a\n');
     for (let commands = 0; commands < 3; commands++) await show.step();
     expect(show.isAtEnd).toBe(true);
