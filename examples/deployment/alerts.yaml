@@ -1,35 +1,35 @@
-# Alerting rules for Prometheus, for the members that it scrapes as the job `billing`.
+# Prometheus alerting rules for a cluster scraped as the job `billing`.
 groups:
   - name: raftbeat
     rules:
-      # While all members are down there is nothing to add up: that counts as 0.
+      # sum() returns no series when every node is down, so fall back to 0.
       - alert: NoLeader
         expr: (sum(raftbeat_leader{job="billing"}) or vector(0)) != 1
         for: 1m
         annotations:
-          summary: Not exactly one member leads
+          summary: The cluster does not have exactly one leader
 
       - alert: LeaderChanges
         expr: increase(raftbeat_leader_changes_total{job="billing"}[10m]) > 3
         annotations:
-          summary: 'The leader changes often: leaderTimeoutMs is short for the pauses and round trips there are'
+          summary: 'Frequent leader changes: check for process pauses and network latency, or raise leaderTimeoutMs'
 
       - alert: MemberSilent
         expr: raftbeat_peer_silence_seconds{job="billing"} > 5
         for: 1m
         annotations:
-          summary: '{{ $labels.peer }} does not answer the leader'
+          summary: '{{ $labels.peer }} is not responding to the leader'
 
       - alert: MemberWithoutVote
         expr: raftbeat_learning{job="billing"} == 1
         annotations:
-          summary: '{{ $labels.ip }} lost its data and does not vote: the cluster tolerates one failure fewer'
+          summary: '{{ $labels.ip }} lost its data and cannot vote, which reduces fault tolerance'
 
       - alert: MemberStopped
         expr: raftbeat_running{job="billing"} == 0
         for: 1m
         annotations:
-          summary: 'The node of {{ $labels.ip }} has stopped, and its process lives on'
+          summary: 'Node {{ $labels.ip }} has stopped, but its process is still running'
 
       - alert: MemberFailed
         expr: increase(raftbeat_errors_total{job="billing"}[10m]) > 0

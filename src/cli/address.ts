@@ -1,16 +1,16 @@
 import { bad } from './command.js';
 
 export interface Address {
-  /** As the user wrote it. */
+  /** The argument as typed. */
   readonly url: string;
   readonly endpoint: string;
-  /** The beginning of the paths of its requests. */
+  /** The transport's path prefix. */
   readonly path: string;
   readonly isTls: boolean;
 }
 
 /**
- * Reads the URL of a peer: `host:port`, perhaps with a scheme, and with the path of its transport.
+ * Parses a node's URL: `host:port`, with an optional scheme and path.
  *
  * @throws RaftError `BAD_OPTION`
  */
@@ -18,7 +18,7 @@ export function readAddress(url: string): Address {
   const { protocol, hostname, port, pathname, username, password, search, hash } = parse(url);
   const isTls = protocol === 'https:';
   if (username + password + search + hash !== '')
-    throw bad(`'${url}': expected only a scheme, a host, a port and a path`);
+    throw bad(`invalid URL '${url}': credentials, query strings and fragments are not supported`);
   const path = pathname.replace(/\/+$/, '');
   return {
     url,
@@ -30,8 +30,8 @@ export function readAddress(url: string): Address {
 
 function parse(url: string): URL {
   const whole = url.includes('://') ? url : `http://${url}`;
-  // A URL takes a mere number for an IP address: 7500 would be 0.0.29.76.
+  // The URL parser treats a bare number as an IPv4 address: 7500 would become 0.0.29.76.
   const isNumber = /^https?:\/\/\d+(?:[:/]|$)/i.test(whole);
   if (/^https?:/i.test(whole) && !isNumber && URL.canParse(whole)) return new URL(whole);
-  throw bad(`'${url}': expected a URL such as http://127.0.0.1:7001`);
+  throw bad(`invalid URL '${url}': expected a URL such as http://127.0.0.1:7001`);
 }

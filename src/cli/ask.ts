@@ -10,7 +10,10 @@ import { type ReportedHealth, readHealth } from '../wire/voting-status.js';
 import type { Address } from './address.js';
 import type { Asking } from './options.js';
 
-/** All codes with which a peer can answer an order. Besides refusals there are failures of another peer that it had to ask. */
+/**
+ * The error codes that an admin command can return, including failures of the node's own requests
+ * to its peers.
+ */
 const FAILURES: ReadonlySet<string> = new Set([
   ...REFUSALS,
   'TIMEOUT',
@@ -19,12 +22,12 @@ const FAILURES: ReadonlySet<string> = new Set([
   'ABORTED',
 ]);
 
-/** Asks a peer for its state. @throws RaftError with the reason why there is no answer */
+/** Fetches and decodes a node's state. @throws RaftError if the request fails */
 export async function askState(address: Address, asking: Asking): Promise<View> {
   return readView(await fetchState(address, asking));
 }
 
-/** Returns the undecoded `state` reply of a node or host. @throws RaftError with the reason why there is none */
+/** Returns the undecoded `state` reply of a node or host. @throws RaftError if the request fails */
 export async function fetchState(address: Address, asking: Asking): Promise<unknown> {
   const exchange = new RawHttpClient(reaching(address, asking));
   const request = { method: 'GET', path: `${address.path}/state`, headers: {}, body: Buffer.alloc(0) };
@@ -38,7 +41,10 @@ export async function fetchState(address: Address, asking: Asking): Promise<unkn
   }
 }
 
-/** Orders the peer `ip` to do something; resolves with its answer. @throws RaftError with the reason why it was not done */
+/**
+ * Sends an admin command to the node `ip` and returns its reply. @throws RaftError if the command
+ * fails
+ */
 export async function giveOrder(
   address: Address,
   asking: Asking,
@@ -71,7 +77,7 @@ async function inTime<T>(
     return await ask(signal);
   } catch (cause) {
     if (!signal.aborted) throw cause;
-    throw new RaftError('TIMEOUT', `${url} did not answer within ${timeoutMs} ms`, { cause });
+    throw new RaftError('TIMEOUT', `${url} did not respond within ${timeoutMs} ms`, { cause });
   }
 }
 
@@ -79,30 +85,30 @@ function parse(status: number, body: Buffer): unknown {
   try {
     return JSON.parse(body.toString());
   } catch (cause) {
-    throw new RaftError('BAD_REPLY', `something other than raftbeat answers there: status ${status}`, {
+    throw new RaftError('BAD_REPLY', `the server is not a raftbeat node: status ${status}`, {
       cause,
     });
   }
 }
 
-/** A peer's answer to `state`. An older version does not say whether it votes, or how the cluster is. */
+/** A node's `state` reply. Older versions omit `votes` and `health`. */
 export interface View
   extends Omit<StateReply, 'peers' | 'votes' | 'members' | 'health'>,
     Partial<Pick<StateReply, 'votes'>> {
-  /** The ips of all members, as it knows them. */
+  /** The member ids known to that node. */
   readonly members: readonly string[];
   readonly health?: ReportedHealth;
 }
 
 const MAX_MEMBERS = 1_000;
 
-/** Reads the answer to `state`. @throws RaftError the refusal, `UNSUPPORTED`, or `BAD_REPLY` */
+/** Decodes a `state` reply. @throws RaftError the node's own error, `UNSUPPORTED` or `BAD_REPLY` */
 export function readView(raw: unknown): View {
   const fields = replyFields(raw);
   if (fields.has('groups'))
     throw new RaftError(
       'UNSUPPORTED',
-      'it is a host of groups, and each group has its own leader; check it with `raftbeat state --voters`',
+      'this is a RaftHost, where each group has its own leader; check it with `raftbeat ' + 'state --voters`',
     );
   return {
     ip: fields.ip('ip'),

@@ -2,28 +2,28 @@ import { RaftError } from '../core/errors.js';
 
 export interface Command {
   readonly usage: string;
-  /** Its effect, in one line. */
+  /** One line for the command list. */
   readonly summary: string;
   readonly details: string;
   /**
-   * Runs the command; resolves with the exit code.
+   * Runs the command and resolves with the exit code.
    *
-   * @throws an error that {@link isUsage} recognizes if it was called wrongly, or a RaftError with the reason why it failed
+   * @throws a usage error (see {@link isUsageError}), or a RaftError if the command fails
    */
   readonly run: (args: readonly string[]) => Promise<number>;
 }
 
-/** The error of a command that was called wrongly. */
+/** Creates an error that makes the CLI exit with code 2. */
 export function bad(message: string): RaftError {
   return new RaftError('BAD_OPTION', message);
 }
 
-/** Returns a text without control characters, so that a stranger's text cannot control the terminal. */
+/** Strips control characters, so that untrusted text cannot inject terminal escape sequences. */
 export function plain(text: string): string {
   return text.replaceAll(/\p{Cc}+/gu, ' ');
 }
 
-/** Whether a command was called wrongly, as the command itself or `parseArgs` found. */
+/** Recognizes both our own usage errors and those from `parseArgs`. */
 export function isUsage(error: unknown): error is Error {
   if (error instanceof RaftError) return error.code === 'BAD_OPTION';
   return error instanceof Error && 'code' in error && String(error.code).startsWith('ERR_PARSE_ARGS');

@@ -8,17 +8,17 @@ import { openScreen } from './demo/screen.js';
 import { EMULATES_SIGNALS } from './demo/signals.js';
 
 /**
- * Three processes elect a leader over HTTP, each with a store in a file. The leader works. In the middle of its work it gets SIGTERM, the
- * next one is killed, and the third one is paused. The demo checks that no two of them ever work at the same time.
+ * Runs a three-process cluster over HTTP with file stores. Successive leaders receive SIGTERM,
+ * SIGKILL and SIGSTOP in the middle of a job step, and the demo checks that each failover is safe.
  */
 export const demo: Command = {
   usage: 'demo',
   summary:
-    'Shows three processes that elect a leader. One leader is asked to end, the next is killed, the third is paused.',
-  details: `It takes 15 seconds, listens on free ports of 127.0.0.1, and leaves nothing behind.
+    'Runs a local three-node cluster and shows failover after a graceful shutdown, a crash and a pause.',
+  details: `The demo takes about 15 seconds, uses free ports on 127.0.0.1, and removes its temporary files.
 
-Exit codes: 0: every step of the work began under a valid lease, and SIGTERM interrupted none; 1: not so, or something
-else went wrong.`,
+Exit codes: 0: every job step started under a valid lease, and SIGTERM interrupted none; 1: a check failed or an
+error occurred.`,
   run: async (args) => {
     parseArgs({ args: [...args], options: {} });
     const cluster = new Cluster(await freeAddresses(3));
@@ -44,16 +44,16 @@ else went wrong.`,
   },
 };
 
-/** The pause between two scenes, for the people who watch. */
+/** Slows the demo down enough to follow. */
 const PAUSE_MS = 1_000;
-/** About three times as long as a lease. */
+/** About three lease durations. */
 const STOPPED_MS = 1_500;
 
 /** What happens to each leader in the middle of a step of its job. */
 const SCENES = [
-  ['SIGTERM', 'is asked to end, as at a deploy: SIGTERM'],
-  ['SIGKILL', 'is killed: kill -9'],
-  ['SIGSTOP', 'is paused: SIGSTOP'],
+  ['SIGTERM', 'receives SIGTERM (graceful shutdown)'],
+  ['SIGKILL', 'receives SIGKILL (crash)'],
+  ['SIGSTOP', 'receives SIGSTOP (pause)'],
 ] as const;
 
 async function tell(cluster: Cluster): Promise<void> {
@@ -61,36 +61,37 @@ async function tell(cluster: Cluster): Promise<void> {
   const say = openScreen(cluster);
   cluster.changed = say;
   if (EMULATES_SIGNALS) say('Signals are emulated on Windows: SIGSTOP blocks the event loop instead.');
-  const start = (member: Member): void => say(`${member.ip} starts, pid ${cluster.start(member)}`);
+  const start = (member: Member): void => say(`${member.ip} started, pid ${cluster.start(member)}`);
   for (const member of members) start(member);
   const first = await cluster.until('a leader', () => ledger.steps[0]);
-  say(`${first.ip} leads, and works`);
-  // Their stores were empty at the start. One of them may only end after all three know a leader.
-  await cluster.until('all to know the leader', () =>
+  say(`${first.ip} is the leader and runs the job`);
+  // The stores start empty, so the cluster tolerates a failure only after every node has seen a
+  // leader.
+  await cluster.until('every node to see the leader', () =>
     members.every(({ report }) => typeof report?.leader === 'string'),
   );
   await cluster.pause(PAUSE_MS);
 
   for (const [signal, what] of SCENES) {
     const { member, fencingToken } = await cluster.strike(signal);
-    say(`${member.ip} ${what}, in the middle of a step`);
+    say(`${member.ip} ${what} in the middle of a step`);
     const next = await cluster.until('the next leader', () =>
       ledger.steps.find((step) => step.fencingToken > fencingToken),
     );
-    say(`${next.ip} leads, and works`);
+    say(`${next.ip} is the leader and runs the job`);
     if (signal === 'SIGSTOP') {
       await cluster.pause(STOPPED_MS);
-      await cluster.until('a result of the next leader', () => ledger.acceptedToken > fencingToken);
-      say(`${member.ip} goes on: SIGCONT`);
+      await cluster.until("the new leader's first write", () => ledger.acceptedToken > fencingToken);
+      say(`${member.ip} receives SIGCONT (resume)`);
       cluster.resume(member);
-      await cluster.until('the late result', () => ledger.openStepOf(member.ip) === undefined);
+      await cluster.until('the stale write', () => ledger.openStepOf(member.ip) === undefined);
     } else {
       await cluster.pause(PAUSE_MS);
-      await cluster.until(`the end of ${member.ip}`, () => member.process === null);
+      await cluster.until(`${member.ip} to exit`, () => member.process === null);
       start(member);
     }
-    await cluster.until(`${member.ip} to follow`, () => follows(member));
-    say(`${member.ip} follows`);
+    await cluster.until(`${member.ip} to become a follower`, () => follows(member));
+    say(`${member.ip} is a follower`);
     await cluster.pause(PAUSE_MS);
   }
 }

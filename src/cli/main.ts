@@ -24,7 +24,7 @@ async function main([name = '', ...args]: readonly string[]): Promise<number> {
   if (isHelp(name)) return say(HELP);
   if (name === '--version') return say(`${version()}\n`);
   const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
-  if (command === undefined) throw bad(name === '' ? 'expected a command' : `there is no command '${name}'`);
+  if (command === undefined) throw bad(name === '' ? 'expected a command' : `unknown command '${name}'`);
   const { usage, summary, details } = command;
   if (args.some(isHelp)) return say(`raftbeat ${usage}\n\n${summary}\n\n${details}\n`);
   return command.run(args);
@@ -50,6 +50,6 @@ function failed(error: unknown): number {
   return isUsage(error) ? 2 : 1;
 }
 
-// The reader of the output has closed it, as `head` does.
+// The pipe was closed, for example by `head`.
 process.stdout.on('error', () => process.exit(1));
 process.exitCode = await main(process.argv.slice(2)).catch(failed);

@@ -18,12 +18,12 @@ import {
 import { tableOf } from './table.js';
 
 const CHANGES = {
-  add: { action: 'addPeer', done: 'is a member now, and receives all data; promote it to give it a vote' },
-  promote: { action: 'promote', done: 'votes now' },
-  remove: { action: 'removePeer', done: 'is no longer a member; stop it' },
+  add: { action: 'addPeer', done: 'was added as an observer; promote it to make it a voter' },
+  promote: { action: 'promote', done: 'is now a voter' },
+  remove: { action: 'removePeer', done: 'was removed; you can now stop it' },
 } as const satisfies Readonly<Record<string, { action: MembersRequest['action']; done: string }>>;
 
-/** Refusals after which nothing has changed, and a later attempt may succeed. */
+/** Transient errors that guarantee the change was not applied. */
 const PASSING: ReadonlySet<string> = new Set(['BUSY', 'NO_LEADER', 'NOT_LEADER']);
 const POLL_MS = 200;
 
@@ -39,22 +39,25 @@ const OPTIONS = {
 export const members: Command = {
   usage: 'members URL',
   summary: 'Lists the members, or adds, promotes or removes one in a cluster with a registry.',
-  details: `URL is the address of any member, as for \`raftbeat state\`. ${SECRET_HELP}
+  details: `URL is the address of any member, as for \`raftbeat state\`.
+${SECRET_HELP}
 
   --list            list the members with their roles and priorities; needs neither a secret nor a registry
-  --add IP          add a running peer as an observer, which receives all data
-  --promote IP      give an observer a vote, once it has nearly all data
-  --remove IP       remove a peer, whether it runs or not
+  --add IP          add a running node as an observer, which replicates the data but does not vote
+  --promote IP      make an observer a voter once it has caught up
+  --remove IP       remove a member; it need not be running
 ${SECRET_FILE_HELP}
 ${ASKING_HELP}
 
-If a peer is still starting or catching up, or there is no leader, the command tries again until --timeout is over.
+Changes are retried until --timeout while a node is starting or catching up, or there is no leader.
 
-Exit codes: 0: the members were listed or the change is committed; 1: it failed, or the outcome is unknown; 2: the command was called wrongly.`,
+Exit codes: 0: the members were listed or the change was committed; 1: the command failed or its outcome is unknown;
+2: usage error.`,
   run: async (args) => {
     const { values, positionals } = parseArgs({ args: [...args], options: OPTIONS, allowPositionals: true });
     const [url, more] = positionals;
-    if (url === undefined || more !== undefined) throw bad('members: expected one URL, that of any member');
+    if (url === undefined || more !== undefined)
+      throw bad("members: expected one URL (any member's address)");
     if (values.list) {
       if (values.add ?? values.promote ?? values.remove)
         throw bad('members: --list cannot be combined with a change');
@@ -92,12 +95,12 @@ async function change(
 ): Promise<void> {
   const end = performance.now() + asking.timeoutMs;
   const always = (): boolean => true;
-  // The member may still be starting, and a question may be repeated after any failure.
+  // The node may still be starting. A read is safe to retry after any error.
   const { ip } = await until(end, always, () => askState(address, asking));
   await until(end, changedNothing, () => giveOrder(address, asking, ip, order));
 }
 
-/** Repeats `act` until it succeeds, as long as its errors may pass. */
+/** Retries `act` on retryable errors until the deadline `end`. */
 async function until<T>(
   end: number,
   mayPass: (error: unknown) => boolean,
@@ -113,10 +116,11 @@ async function until<T>(
   }
 }
 
-/** Whether it is certain that nothing has changed, and a later attempt may succeed. */
+/** Whether the error is transient and the change was definitely not applied. */
 function changedNothing(error: unknown): boolean {
   if (!(error instanceof RaftError)) return false;
-  // An error without an ip comes from a member that was reached, but could not reach the peer to be added.
+  // Without an `ip`, the error came from the member itself, which could not reach the node being
+  // added.
   return PASSING.has(error.code) || (error.code === 'UNREACHABLE' && error.ip === undefined);
 }
 
@@ -125,7 +129,8 @@ function readChange(values: Partial<Record<keyof typeof CHANGES, string[]>>) {
   const [change, more] = names.flatMap((name) => (values[name] ?? []).map((ip) => ({ name, ip })));
   if (change === undefined || more !== undefined)
     throw bad(
-      'members: expected one of --add, --promote and --remove, once, because members change one at a time; or --list',
+      'members: expected --list or exactly one of --add, --promote and --remove; ' +
+        'membership changes one node at a time',
     );
   return change;
 }

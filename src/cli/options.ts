@@ -4,7 +4,7 @@ import { MAX_MS } from '../core/timing.js';
 import { readSecretFile, readSecrets } from '../env/parse.js';
 import { bad } from './command.js';
 
-/** The options of all commands that ask peers, for `parseArgs`. */
+/** The `parseArgs` options shared by all commands that contact a node. */
 export const ASKING = {
   json: { type: 'boolean', default: false },
   timeout: { type: 'string', default: '10000' },
@@ -14,9 +14,10 @@ export const ASKING = {
 } as const;
 
 export const ASKING_HELP = `  --json            print JSON
-  --timeout MS      how long to wait for an answer, in ms, from 1 (default: 10000)
-  --ca FILE         with https: the authority that signed the certificates of the peers
-  --cert FILE, --key FILE    with https: your own certificate, if the peers ask for one`;
+  --timeout MS      request timeout in milliseconds (default: 10000)
+  --ca FILE         CA certificate for verifying nodes over HTTPS
+  --cert FILE       client certificate for mutual TLS
+  --key FILE        private key of the client certificate`;
 
 export interface Asking {
   readonly timeoutMs: number;
@@ -29,7 +30,7 @@ export interface Asking {
 export function readAsking({ timeout, ca, cert, key }: Readonly<Record<string, unknown>>): Asking {
   const timeoutMs = Number(timeout);
   if (!Number.isSafeInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > MAX_MS)
-    throw bad(`--timeout: expected an integer from 1 to ${MAX_MS}, got '${timeout}'`);
+    throw bad(`--timeout must be an integer from 1 to ${MAX_MS}, got '${timeout}'`);
   const files = Object.entries({ ca, cert, key }).filter(([, path]) => path !== undefined);
   return {
     timeoutMs,
@@ -37,7 +38,7 @@ export function readAsking({ timeout, ca, cert, key }: Readonly<Record<string, u
   };
 }
 
-/** Reads the file of the option `name`. @throws RaftError `BAD_OPTION` */
+/** Reads the file passed to `--<name>`. @throws RaftError `BAD_OPTION` */
 export function read(name: string, path: string): string {
   try {
     return readFileSync(path, 'utf8');
@@ -46,13 +47,12 @@ export function read(name: string, path: string): string {
   }
 }
 
-/** The help text about who may give orders, and that of the option `--secret-file`. */
 export const SECRET_HELP =
-  'It obeys only if you have the secret of the\nmembers, or if its transport has `remoteOrders: true`.';
+  "Admin commands require the cluster's secret or, if it has none, the transport option `remoteOrders: true`.";
 export const SECRET_FILE_HELP = `  --secret-file FILE    a file with the cluster's secret (default: the environment variable RAFTBEAT_SECRETS, a JSON array
                     whose first secret signs; else RAFTBEAT_SECRET; else RAFTBEAT_SECRET_FILE)`;
 
-/** Reads the options of a command that gives orders to peers. @throws RaftError `BAD_OPTION` */
+/** Reads the client options and the secret for an admin command. @throws RaftError `BAD_OPTION` */
 export function readOrdering(values: Readonly<Record<string, unknown>>): Asking {
   return { ...readAsking(values), secret: readSecret(values['secret-file'] as string | undefined) };
 }

@@ -10,30 +10,34 @@ import { bad, type Command } from './command.js';
 
 export const recover: Command = {
   usage: 'recover IP PATH',
-  summary: 'Recovers a cluster that lost its majority for good, from the store of one peer.',
-  details: `IP is the name of that peer, and PATH the path of its FileStore or FileGroupStore. Stop the peer first. Do this on one peer
-only, and make sure that none of the lost ones runs, or ever will with its old store: they could elect a leader of their own.
+  summary: "Recovers a cluster that has permanently lost its quorum, using one surviving node's store.",
+  details: `IP is the surviving node's id. PATH is the path of its FileStore or FileGroupStore. Stop the node first.
 
-With a registry this peer is then the only member: start it, and add others by \`raftbeat members\`. Without one, start it together
-with all that are to be members. Data that only the lost peers had is lost. A group that only they knew begins again, with fencing
-tokens from 1. All other fencing tokens continue from the time of day in ms.
+Run this on one node only. The lost nodes must be stopped and must never restart with their old stores: they could
+elect their own leader (split brain).
+
+With a registry, the recovered node becomes the only member. Start it, then add nodes with \`raftbeat members\`.
+Without a registry, start it together with all the new members.
+
+Data held only by the lost nodes cannot be recovered. Fencing tokens continue from the current Unix time in
+milliseconds, except in groups unknown to this node, where they restart at 1.
 
   --json            print JSON
 
-Exit codes: 0: the store is recovered; 1: it is not; 2: the command was called wrongly.`,
+Exit codes: 0: the store was recovered; 1: recovery failed; 2: usage error.`,
   run: async (args) => {
     const options = { json: { type: 'boolean', default: false } } as const;
     const { values, positionals } = parseArgs({ args: [...args], options, allowPositionals: true });
     const [ip, given, more] = positionals;
     if (ip === undefined || given === undefined || more !== undefined)
-      throw bad('recover: expected an ip, and the path of its store');
+      throw bad('recover: expected a node id and the path of its store');
     const path = resolveStorePath(given);
     const hasGroups = statOf(path).isDirectory();
     const file = hasGroups ? new FileGroupStore(path).path : path;
     const owner = statOf(file);
     const recovered = hasGroups ? recoveredGroups(ip, path) : recoveredPeer(ip, path);
     const [text, result] = await recovered.finally(() => giveBack(file, owner));
-    console.log(values.json ? JSON.stringify({ ip, ...result }) : `${ip} goes on ${text}`);
+    console.log(values.json ? JSON.stringify({ ip, ...result }) : `recovered ${ip} ${text}`);
     return 0;
   },
 };
@@ -43,9 +47,9 @@ type Recovered = readonly [text: string, result: object];
 async function recoveredPeer(ip: string, path: string): Promise<Recovered> {
   const { state, base } = await recoverCluster(new FileStore(path), ip);
   const { term } = state;
-  if (base === undefined) return [`from term ${term}`, { term, keys: null }];
+  if (base === undefined) return [`at term ${term}`, { term, keys: null }];
   const keys = [...base.datums.keys()].filter((key) => key !== MEMBERS_KEY).length;
-  return [`from term ${term}, alone, with ${keys} keys`, { term, keys }];
+  return [`at term ${term} as the only member, with ${keys} keys`, { term, keys }];
 }
 
 async function recoveredGroups(ip: string, path: string): Promise<Recovered> {
@@ -61,7 +65,10 @@ function statOf(path: string): Stats {
   }
 }
 
-/** Gives files that root wrote back to the user of the service. It does not follow links, because that user may have created them. */
+/**
+ * When run as root, returns the store's files to the service user. Does not follow symlinks, which
+ * that user could have planted.
+ */
 function giveBack(path: string, { uid, gid }: Stats): void {
   if (process.geteuid?.() !== 0) return;
   const own = (name: string): boolean => name === basename(path) || name.startsWith(`${basename(path)}.`);

@@ -7,7 +7,7 @@ import { ASKING, ASKING_HELP, readOrdering, SECRET_FILE_HELP, SECRET_HELP } from
 
 const OPTIONS = { ...ASKING, to: { type: 'string' }, 'secret-file': { type: 'string' } } as const;
 
-/** Refusals of a leader that goes on leading. */
+/** Errors that guarantee the command did not make the leader step down. */
 const KEPT: ReadonlySet<string> = new Set([
   'BAD_REQUEST',
   'BAD_TARGET',
@@ -19,25 +19,29 @@ const KEPT: ReadonlySet<string> = new Set([
 
 export const resign: Command = {
   usage: 'resign URL',
-  summary: 'Makes the leader hand over to another peer.',
-  details: `URL is the address of the leader, as for \`raftbeat state\`. ${SECRET_HELP}
+  summary: 'Transfers leadership to another node.',
+  details: `URL is the leader's address, as for \`raftbeat state\`.
+${SECRET_HELP}
 
-  --to IP           the peer that takes over (default: the leader chooses)
+  --to IP           the successor (default: chosen by the leader)
 ${SECRET_FILE_HELP}
 ${ASKING_HELP}
 
-Exit codes: 0: another peer accepted to lead; 1: none did; 2: the command was called wrongly.`,
+Exit codes: 0: a successor accepted the transfer; 1: the transfer failed or its outcome is unknown; 2: usage error.`,
   run: async (args) => {
     const { values, positionals } = parseArgs({ args: [...args], options: OPTIONS, allowPositionals: true });
     const asking = readOrdering(values);
     const [url, more] = positionals;
-    if (url === undefined || more !== undefined) throw bad('resign: expected one URL, that of the leader');
+    if (url === undefined || more !== undefined) throw bad("resign: expected one URL (the leader's address)");
     const address = readAddress(url);
     const { ip, isLeader, leader, term } = await askState(address, asking);
-    if (!isLeader) throw new RaftError('NOT_LEADER', `${ip} does not lead: ${leader ?? 'nobody'} does`);
+    if (!isLeader)
+      throw new RaftError('NOT_LEADER', `${ip} is not the leader (current leader: ${leader ?? 'none'})`);
     const order = { type: 'resign', ...(values.to === undefined ? {} : { to: values.to }) } as const;
     const to = await handOver(address, asking, ip, order);
-    console.log(values.json ? JSON.stringify({ from: ip, term, to }) : `${ip} gave up, and ${to} takes over`);
+    console.log(
+      values.json ? JSON.stringify({ from: ip, term, to }) : `${ip} resigned; ${to} is taking over`,
+    );
     return 0;
   },
 };
@@ -47,7 +51,8 @@ async function handOver(...order: Parameters<typeof giveOrder>): Promise<string>
     return (await giveOrder(...order)).ip('successor');
   } catch (cause) {
     if (!(cause instanceof RaftError) || KEPT.has(cause.code)) throw cause;
-    const what = `${cause.message}; it may have given up all the same, and then another one is elected`;
+    const what =
+      `${cause.message}; the leader may have stepped down anyway, in which case an election ` + 'follows';
     throw new RaftError(cause.code, what, { cause });
   }
 }

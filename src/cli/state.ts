@@ -51,17 +51,20 @@ export type Finding = { readonly url: string; readonly status?: VotingStatus } &
   | { readonly view: null; readonly problem: string }
 );
 
-/** Whether peers agree on one leader. */
+/** Whether the nodes agree on one leader. */
 export interface Agreement {
-  /** The leader; null if no peer knows one, or if they name different ones. */
+  /** Null if no node reports a leader, or if they disagree. */
   readonly leader: { readonly ip: string; readonly term: number } | null;
-  /** The reasons why they do not agree; empty if they do. */
+  /** Empty if the nodes agree. */
   readonly problems: readonly string[];
-  /** The state of the cluster, as its leader says, or else the first peer that answered; null if none says. */
+  /**
+   * Cluster health according to the leader, or else the first node that responded. Null if not
+   * reported.
+   */
   readonly health: ReportedHealth | null;
 }
 
-/** Judges the findings: all peers must answer, and name the same leader of the same term. */
+/** Checks that every node responded and reports the same leader and term. */
 export function agreementOf(findings: readonly Finding[]): Agreement {
   const views = findings.flatMap(({ view }) => view ?? []);
   const ledViews = views.filter(({ leader }) => leader !== null);
@@ -72,7 +75,7 @@ export function agreementOf(findings: readonly Finding[]): Agreement {
   const leader = named.size === 1 && only !== undefined ? { ip: String(only.leader), term: only.term } : null;
   const problems = [
     ...findings.flatMap((it) => (it.view === null ? `${it.url}: ${it.problem}` : [])),
-    ...(named.size > 1 ? [`they disagree on the leader: ${[...named.values()].join(', ')}`] : []),
+    ...(named.size > 1 ? [`nodes disagree on the leader: ${[...named.values()].join(', ')}`] : []),
     ...views.filter((view) => view.leader === null).map(unled),
   ];
   const health = (views.find(({ isLeader }) => isLeader) ?? views[0])?.health ?? null;
@@ -80,7 +83,7 @@ export function agreementOf(findings: readonly Finding[]): Agreement {
 }
 
 function unled({ ip, rejoining }: View): string {
-  return `${ip} knows no leader${rejoining ? ': its store is empty, and it waits for others' : ''}`;
+  return `${ip} has no leader${rejoining ? ': its store is empty and it is waiting for its peers' : ''}`;
 }
 
 /** Like `agreementOf`, but ignores observers and requires every voter to be able to vote. */
@@ -157,7 +160,7 @@ function print(findings: readonly Finding[], { leader, problems, health }: Agree
   process.stdout.write(tableOf([HEAD, ...findings.map(rowOf)]));
   for (const problem of problems) console.error(plain(problem));
   if (health !== null) console.log(plain(health.text));
-  else if (leader !== null) console.log(`${leader.ip} leads in term ${leader.term}`);
+  else if (leader !== null) console.log(`${leader.ip} is the leader in term ${leader.term}`);
 }
 
 function roleOf({ state, rejoining, votes }: View): string {

@@ -20,31 +20,36 @@ const OPTIONS = {
 
 export const witness: Command = {
   usage: 'witness IP',
-  summary: 'Runs a member that votes and never leads, as the third one beside two servers.',
-  details: `IP is the host and port where the other members reach it. With a witness either of two servers may fail, and the other one leads.
-Without it nobody leads when one of them fails. Run it on a third machine, which may be small. The servers list it as
-{ ip: IP, priority: 0 }. It speaks http, and keeps no data: a cluster with a registry needs a third server instead.
+  summary: 'Runs a tiebreaker for a two-server cluster: a member that votes but never becomes leader.',
+  details: `IP is the witness's host:port, as the other members reach it.
 
-  --members IP,...  all members, the witness included
-  --data DIR        where to keep its vote; this directory must survive restarts
-  --bind HOST       where to listen (default: the host of IP)
-  --preset NAME     the preset of the servers: lan, wan or service (default: lan)
+Two servers alone lose their quorum when either one fails. A witness on a third machine, which can be small, lets
+the cluster tolerate one failure. List it in the servers' members as { ip: IP, priority: 0 }.
+
+The witness uses the HTTP transport and stores no registry data. A cluster with a registry needs a third server.
+
+  --members IP,...  all members, including the witness
+  --data DIR        directory for its term and vote; must persist across restarts
+  --bind HOST       address to listen on (default: the host in IP)
+  --preset NAME     timing preset, which must match the servers: lan, wan or service (default: lan)
 ${SECRET_FILE_HELP}
 
-Exit codes: 0: a signal ended it; 1: it failed; 2: the command was called wrongly.`,
+Exit codes: 0: stopped by a signal; 1: the witness failed; 2: usage error.`,
   run: async (args) => {
     const { values, positionals } = parseArgs({ args: [...args], options: OPTIONS, allowPositionals: true });
     const [ip, more] = positionals;
-    if (ip === undefined || more !== undefined) throw bad('witness: expected one IP, that of the witness');
+    if (ip === undefined || more !== undefined)
+      throw bad("witness: expected one IP (the witness's own host:port)");
     const { data, bind } = values;
     const others = parseMembers('--members', values.members ?? '').filter(
       (member) => !isSameIp(idOf(member), ip),
     );
-    if (others.length < 2) throw bad('--members: expected at least two others beside the witness');
-    if (data === undefined) throw bad('--data: expected a directory');
+    if (others.length < 2) throw bad('--members must list at least two members besides the witness');
+    if (data === undefined)
+      throw bad('--data is required: the witness needs a directory to persist its vote');
     const { preset } = values;
     if (preset !== 'lan' && preset !== 'wan' && preset !== 'service')
-      throw bad(`--preset: expected lan, wan or service, got '${preset}'`);
+      throw bad(`--preset must be lan, wan or service, got '${preset}'`);
     const secret = readSecret(values['secret-file']);
     warnOfEmptySecrets(secret !== undefined);
     const http = new HttpTransport({
@@ -60,11 +65,14 @@ Exit codes: 0: a signal ended it; 1: it failed; 2: the command was called wrongl
       preset,
       stopOnSignals: true,
     });
-    raft.on('makeLeader', ({ leader, term }) => console.log(plain(`${leader.ip} leads term ${term}`)));
+    raft.on('makeLeader', ({ leader, term }) =>
+      console.log(plain(`${leader.ip} is the leader in term ${term}`)),
+    );
     raft.on('error', ({ code, message }) => console.error(plain(`${code} ${message}`)));
     await raft.start();
-    console.log(`${ip} votes`);
-    // It never leads, so this lasts until the node stops, and throws if that is because of a failure.
+    console.log(`${ip} votes as a witness`);
+    // The job never runs. This waits until the node stops, and throws if it stopped because of a
+    // failure.
     await raft.whileLeader(() => {}, { signal: registry.signal });
     await raft.stop();
     if (registry.signal.aborted) throw new RaftError('UNSUPPORTED', HAS_REGISTRY);
@@ -84,9 +92,12 @@ function warnOfEmptySecrets(hasSecret: boolean): void {
   }
 }
 
-const HAS_REGISTRY = 'the members have a registry: run a third server in place of the witness';
+const HAS_REGISTRY = 'a witness cannot join a cluster with a registry; run a third server instead';
 
-/** Refuses requests of a cluster with a registry. A witness has no data, so it would also vote for a leader that lacks some. */
+/**
+ * Rejects traffic from a cluster with a registry. Having no data, a witness could elect a leader
+ * that lacks committed writes.
+ */
 function withoutRegistry(transport: Transport, found: () => void): Transport {
   return {
     start: (local, receive, failed, warn) => {

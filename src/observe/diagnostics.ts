@@ -6,7 +6,7 @@ import type { RaftNode, RaftNodeEvents } from '../node/node.js';
 /** A message on a channel. Use `DiagnosticsMessage<Replica>` for a replica's events. */
 export interface DiagnosticsMessage<Node = RaftNode> {
   readonly node: Node;
-  /** The argument of the event's listeners. */
+  /** The event payload. */
   readonly event: unknown;
 }
 
@@ -27,10 +27,11 @@ const NAMES: Readonly<Record<keyof RaftNodeEvents, true>> = {
 };
 
 /**
- * Publishes each event of `node` on the channel `raftbeat:<event>` of `node:diagnostics_channel`, so that a tool can watch a process without
- * access to its nodes. A channel without subscribers costs almost nothing.
+ * Publishes every event of `node` on the `node:diagnostics_channel` channel `raftbeat:<event>`, so
+ * that monitoring tools can subscribe without a reference to the node. The overhead without
+ * subscribers is negligible.
  *
- * @returns a function that ends this
+ * @returns a function that stops publishing
  */
 export function publishDiagnostics(node: DiagnosticsSource): () => void {
   const ends = Object.keys(NAMES).map((name) => publish(node, name as keyof RaftNodeEvents));

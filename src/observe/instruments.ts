@@ -6,7 +6,7 @@ export interface Watched {
   metrics(): RaftMetrics | HostMetrics;
 }
 
-/** The labels that distinguish the numbers of one metric. The label `ip`, of the node itself, is added to them. */
+/** Per-metric labels. Exporters also add `ip`, the local node's id. */
 type Label = 'peer' | 'type' | 'outcome' | 'code' | 'schedule';
 
 interface Sample {
@@ -17,11 +17,11 @@ interface Sample {
 type Read = (metrics: RaftMetrics | HostMetrics) => readonly Sample[];
 
 export interface Instrument {
-  /** Without the prefix `raftbeat`, and with a dot between a thing and its property. */
+  /** The dotted OpenTelemetry name, without the `raftbeat` prefix. */
   readonly name: string;
-  /** A counter never decreases while the process lives. */
+  /** Counters are monotonic for the life of the process. */
   readonly kind: 'counter' | 'gauge';
-  /** By UCUM: `s` means seconds, and names of counted things are in braces. */
+  /** A UCUM unit: `s` for seconds, or an annotation in braces for counts. */
   readonly unit: string;
   readonly help: string;
   readonly labels: readonly Label[];
@@ -44,12 +44,17 @@ const gauge = instrument('gauge');
 const counter = instrument('counter');
 
 export const INSTRUMENTS: readonly Instrument[] = [
-  gauge('running', '{peer}', 'Whether this node or host runs: 1 or 0', field('isRunning')),
-  gauge('leader', '{leader}', 'Whether this peer leads, by its lease: 1 or 0', field('isLeader')),
+  gauge('running', '{peer}', 'Whether this node or host is running (1) or not (0)', field('isRunning')),
+  gauge(
+    'leader',
+    '{leader}',
+    'Whether this node is the leader and holds a valid lease (1) or not (0)',
+    field('isLeader'),
+  ),
   gauge(
     'leader_known',
     '{leader}',
-    'Whether a leader is known (on a host, in every group): 1 or 0',
+    'Whether a leader is known (1) or not (0); on a host, 1 requires a leader in every group',
     (metrics) => [
       { labels: {}, value: Number(isNode(metrics) ? metrics.leader !== null : metrics.leaderless === 0) },
     ],
@@ -58,86 +63,91 @@ export const INSTRUMENTS: readonly Instrument[] = [
     ...gauge(
       'failures_tolerated',
       '{failure}',
-      'Further voter failures that the cluster tolerates; followers do not know',
+      'Additional voter failures the cluster can tolerate; not reported by followers',
       ({ health }) => sampleOf(health, 'failuresTolerated'),
     ),
     absentValue: -1,
   },
-  gauge('term', '{term}', 'The term of this peer', field('term')),
-  gauge('lease.left', 's', 'Time left of the lease of this leader; 0 without a lease', field('leaseLeftMs')),
-  gauge('rejoining', '{peer}', 'Whether this peer recovers from an empty store: 1 or 0', field('rejoining')),
-  gauge('learning', '{peer}', 'Whether this peer lost its data, and has no vote: 1 or 0', field('learning')),
-  gauge('groups', '{group}', 'Groups that this host takes part in', field('groups')),
-  gauge('groups_led', '{group}', 'Groups that this host leads', field('leads')),
-  counter('leader_changes', '{change}', 'Leaders that were announced', field('leaderChanges')),
-  counter('elections.begun', '{election}', 'Elections that this peer began', field('electionsBegun')),
-  counter('elections.won', '{election}', 'Elections that this peer won', field('electionsWon')),
+  gauge('term', '{term}', 'Current election term', field('term')),
+  gauge('lease.left', 's', 'Time remaining on the leader lease; 0 without a lease', field('leaseLeftMs')),
+  gauge(
+    'rejoining',
+    '{peer}',
+    'Whether this node is rejoining with an empty store (1) or not (0)',
+    field('rejoining'),
+  ),
+  gauge(
+    'learning',
+    '{peer}',
+    'Whether this node is excluded from voting after data loss (1) or not (0)',
+    field('learning'),
+  ),
+  gauge('groups', '{group}', 'Number of groups on this host', field('groups')),
+  gauge('groups_led', '{group}', 'Number of groups led by this host', field('leads')),
+  counter('leader_changes', '{change}', 'Leader changes observed', field('leaderChanges')),
+  counter('elections.begun', '{election}', 'Elections started by this node', field('electionsBegun')),
+  counter('elections.won', '{election}', 'Elections won by this node', field('electionsWon')),
   counter(
     'leaderships.lost',
     '{leadership}',
-    'Leaderships of this peer that ended',
+    'Times this node lost or gave up leadership',
     field('leadershipsLost'),
   ),
   counter(
     'requests.sent',
     '{request}',
-    'Requests to other peers, by outcome',
+    'Requests sent to peers, by type and outcome',
     ofRequests('sent', { answered: 0, refused: 0, timedOut: 0, failed: 0 }),
     ['type', 'outcome'],
   ),
   counter(
     'requests.received',
     '{request}',
-    'Requests from other peers, by outcome',
+    'Requests received from peers, by type and outcome',
     ofRequests('received', { answered: 0, refused: 0 }),
     ['type', 'outcome'],
   ),
   gauge(
     'round_trip',
     's',
-    'Time from a beat of this leader to its answer, smoothed',
+    'Smoothed heartbeat round-trip time to a follower',
     ofFollowers('smoothedRoundTripMs'),
     ['peer'],
   ),
-  gauge('peer.silence', 's', 'Time since a follower last answered this leader', ofFollowers('silentMs'), [
+  gauge('peer.silence', 's', 'Time since a follower last responded to this leader', ofFollowers('silentMs'), [
     'peer',
   ]),
-  gauge('peer.behind', '{batch}', 'Batches of this leader that a follower lacks', behind, ['peer']),
-  gauge('revision', '{batch}', 'The newest committed batch in the registry of this peer', (metrics) =>
+  gauge('peer.behind', '{batch}', 'Replication lag of a follower, in batches', behind, ['peer']),
+  gauge('revision', '{batch}', 'Sequence number of the last committed registry batch', (metrics) =>
     isNode(metrics) ? sampleOf(metrics.committed, 'seq') : [],
   ),
-  gauge('datums', '{datum}', 'Keys in the registry of this peer', field('datums')),
+  gauge('datums', '{datum}', 'Number of keys in the local registry', field('datums')),
   counter(
     'writes',
     '{write}',
-    'Writes called on this peer, by outcome',
+    'Registry writes issued on this node, by outcome',
     ofCalls('writes', ['ok', 'BUSY', 'CONFLICT', 'NO_LEADER', 'OUTCOME_UNKNOWN', 'TOO_LARGE']),
     ['outcome'],
   ),
   counter(
     'reads',
     '{read}',
-    'Linearizable reads called on this peer, by outcome',
+    'Linearizable reads issued on this node, by outcome',
     ofCalls('reads', ['ok', 'NO_LEADER', 'TIMEOUT', 'UNREACHABLE']),
     ['outcome'],
   ),
-  gauge(
-    'calls.waiting',
-    '{call}',
-    'Writes and reads on this leader that have no outcome yet',
-    field('callsWaiting'),
-  ),
+  gauge('calls.waiting', '{call}', 'Registry reads and writes pending on this leader', field('callsWaiting')),
   gauge(
     'queue.length',
     '{request}',
-    'Requests and answers that wait for their turn, or for a save',
+    'Requests and replies waiting to be processed or for a store write',
     field('queueLength'),
   ),
-  counter('saves', '{save}', 'Saves of the store', ({ saves }) => sampleOf(saves, 'count')),
-  counter('save.time', 's', 'Time that the saves of the store took', ({ saves }) =>
-    sampleOf(saves, 'totalMs'),
+  counter('saves', '{save}', 'Number of store writes', ({ saves }) => sampleOf(saves, 'count')),
+  counter('save.time', 's', 'Total time spent in store writes', ({ saves }) => sampleOf(saves, 'totalMs')),
+  gauge('save.longest', 's', 'Duration of the slowest store write', ({ saves }) =>
+    sampleOf(saves, 'longestMs'),
   ),
-  gauge('save.longest', 's', 'Time that the longest save took', ({ saves }) => sampleOf(saves, 'longestMs')),
   counter('errors', '{error}', 'Error events, by code', ({ errors }) => byName('code', errors, ERRORS), [
     'code',
   ]),
@@ -167,13 +177,16 @@ function instrument(kind: Instrument['kind']) {
   ): Instrument => ({ name, kind, unit, help, labels, read });
 }
 
-/** The fields of `Metrics` that are one number each. */
+/** The names of the scalar fields of `Metrics`. */
 type Plain<Metrics> = {
   [Name in keyof Metrics]: Metrics[Name] extends number | boolean | null ? Name : never;
 }[keyof Metrics] &
   string;
 
-/** A field as one number, if there is one: true is 1, and ms become seconds, as exporters expect. */
+/**
+ * Converts a field to a sample, or to none if it is absent. Booleans become 0 or 1, and
+ * milliseconds become seconds.
+ */
 function sampleOf<Metrics>(
   metrics: Metrics,
   name: Plain<Metrics>,
@@ -183,12 +196,14 @@ function sampleOf<Metrics>(
   return value === null ? [] : [{ labels, value: Number(value) / (name.endsWith('Ms') ? 1_000 : 1) }];
 }
 
-/** Some fields are those of nodes alone, or of hosts. */
+/** Reads a field that may exist only on nodes or only on hosts. */
 function field(name: Plain<RaftMetrics> | Plain<HostMetrics>): Read {
   return (metrics) => sampleOf(metrics as RaftMetrics & HostMetrics, name);
 }
 
-/** A metric of each follower. Only a leader has it, because others do not ask their peers. */
+/**
+ * A per-follower metric. Only the leader reports it, because only the leader contacts every peer.
+ */
 function ofFollowers(name: Plain<LinkMetrics>): Read {
   return (metrics) => {
     if (isNode(metrics) ? !metrics.isLeader : metrics.leads === 0) return [];
@@ -209,14 +224,14 @@ function behind(metrics: RaftMetrics | HostMetrics): readonly Sample[] {
   );
 }
 
-/** Counts the calls on a node by their outcome. The counters of `outcomes` exist from the start. */
+/** Counts registry calls by outcome. The listed `outcomes` are initialized to 0. */
 function ofCalls(kind: 'writes' | 'reads', outcomes: readonly (RaftErrorCode | 'ok')[]): Read {
   return (metrics) => (isNode(metrics) ? byName('outcome', metrics[kind], outcomes) : []);
 }
 
 /**
- * Returns a counter for each name, which becomes its label. Those of `names` exist from the start, at 0, because Prometheus sees no increase
- * in a counter that begins at 1.
+ * Returns one labeled sample per name. The listed `names` are initialized to 0, because
+ * Prometheus's `increase()` misses the first event of a series that starts at 1.
  */
 function byName<Name extends string>(
   label: Label,
@@ -227,7 +242,7 @@ function byName<Name extends string>(
   return Object.entries(all).map(([name, value = 0]) => ({ labels: { [label]: name }, value }));
 }
 
-/** Counts requests by their type and outcome; `none` are the counts of a type that had no request yet. */
+/** Counts requests by type and outcome. `none` holds the initial counts for the common types. */
 function ofRequests(kind: 'sent' | 'received', none: Readonly<Record<string, 0>>): Read {
   return (metrics) => {
     const usual = isNode(metrics) ? { beat: none, vote: none } : { beats: none, groups: none };
@@ -244,7 +259,6 @@ function isNode(metrics: RaftMetrics | HostMetrics): metrics is RaftMetrics {
   return 'isLeader' in metrics;
 }
 
-/** `timed_out` for `timedOut`. */
 function wordsOf(name: string): string {
   return name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 }

@@ -11,18 +11,20 @@ import { INSTRUMENTS, type Instrument, type Watched } from './instruments.js';
 
 export type { Watched } from './instruments.js';
 
-/** How often to look for a global meter provider while there is none, in ms. */
+/** How often to poll until a global meter provider is registered, in ms. */
 const LOOK_MS = 1_000;
 
 /**
- * Exports the metrics of `watched` to OpenTelemetry as `raftbeat.leader` and so on, with UCUM units and the attribute `raftbeat.ip`. Needs the
- * package `@opentelemetry/api`. The metrics are read when the meter collects them, and cost nothing otherwise.
+ * Exports metrics to OpenTelemetry under names such as `raftbeat.leader`, with UCUM units and a
+ * `raftbeat.ip` attribute. Requires `@opentelemetry/api`. Values are read only at collection time.
  *
- * The SDK cannot remove a series, so a gauge that no longer applies reports 0; `raftbeat.failures_tolerated` reports -1.
+ * The SDK cannot remove a series, so a gauge that no longer applies reports 0;
+ * `raftbeat.failures_tolerated` reports -1.
  *
- * @param watched one or more nodes and hosts
- * @param meter by default the meter `raftbeat` of the global provider, as soon as there is one
- * @returns a function that ends this
+ * @param watched one or more nodes or hosts
+ * @param meter defaults to the global provider's `raftbeat` meter; the provider may be registered
+ * later
+ * @returns a function that stops exporting
  */
 export function exportToOpenTelemetry(watched: Watched | readonly Watched[], meter?: Meter): () => void {
   if (meter !== undefined) return observed(watched, meter);

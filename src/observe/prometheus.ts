@@ -10,13 +10,13 @@ export type { Watched } from './instruments.js';
 export type PrometheusRegistry = Pick<Registry, 'registerMetric' | 'removeSingleMetric'>;
 
 /**
- * Registers the metrics of `watched` with a registry of `prom-client`, which you have to install. Names follow the conventions of Prometheus:
- * `raftbeat_...`, in seconds, and `_total` for counters. Each metric has the label `ip`. They are read when somebody asks the registry for
- * them, and cost nothing otherwise.
+ * Registers metrics with a Prometheus registry. Requires `prom-client`. Names start with
+ * `raftbeat_`, durations are in seconds, counters end in `_total`, and every series has an `ip`
+ * label. Values are read only at scrape time.
  *
- * @param watched all nodes and hosts for this registry, in one call
- * @returns a function that removes the metrics from the registry
- * @throws Error of prom-client if the registry already has metrics of these names
+ * @param watched every node and host to export; call this function once per registry
+ * @returns a function that unregisters the metrics
+ * @throws Error from prom-client if the metrics are already registered
  */
 export function exportToPrometheus(
   watched: Watched | readonly Watched[],
@@ -61,7 +61,7 @@ function nameOf({ name, unit, kind }: Instrument): string {
   return parts.join('_');
 }
 
-/** Reads once for each answer, so that all its metrics are of the same moment. */
+/** Caches `read` until the next microtask, so that one scrape sees a consistent snapshot. */
 function oncePerTurn<T>(read: () => T): () => T {
   let kept: { readonly value: T } | null = null;
   return () => {

@@ -4,29 +4,30 @@ import { checkOption } from '../core/errors.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
 
-/** The options of a {@link BroadcastTransport}. */
+/** Options for {@link BroadcastTransport}. */
 export interface BroadcastTransportOptions {
   /**
-   * The channel for all messages: a `BroadcastChannel`, or a `MessagePort`. A port connects two peers, or one peer and a hub that passes
-   * each message on to all others. The transport does not close it.
+   * The `BroadcastChannel` or `MessagePort` that carries all messages. A port connects either two
+   * nodes, or one node and a hub that relays each message to all other nodes. The transport never
+   * closes a channel that you pass in.
    *
-   * @default a `BroadcastChannel` named `raftbeat`, opened at the start and closed at the stop
+   * @default a `BroadcastChannel` named `raftbeat`, opened on start and closed on stop
    */
   readonly channel?: BroadcastTransportChannel;
 }
 
-/** The part of `BroadcastChannel` and `MessagePort` that is used here, in browsers and in Node. */
+/** The subset of `BroadcastChannel` and `MessagePort` that the transport needs. */
 export interface BroadcastTransportChannel {
   postMessage(message: unknown): void;
   addEventListener(type: 'message', listener: (event: object) => void): void;
   removeEventListener(type: 'message', listener: (event: object) => void): void;
-  /** A `MessagePort` receives nothing before this call. */
+  /** A `MessagePort` delivers no messages until this is called. */
   start?(): void;
 }
 
 /**
- * Carries requests between the threads of a process, or the tabs of a browser. A peer can have any name. If a thread or a tab ends, the
- * others notice that only by its silence.
+ * A transport for worker threads or browser tabs. Node ids need not be addresses. There is no
+ * disconnect event, so a terminated thread or closed tab is detected only by timeout.
  */
 export class BroadcastTransport extends BusTransport {
   /** @throws RaftError `BAD_OPTION` */

@@ -5,7 +5,7 @@ import { checkOption } from '../core/errors.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import { type Bus, type BusListener, type BusMessage, BusTransport, isBusMessage } from './shared/bus.js';
 
-/** The part of a `ChildProcess`, a `Worker` of `node:cluster`, or `process` that is used here. */
+/** The subset of `ChildProcess`, `cluster.Worker` or `process` that the transport needs. */
 export interface IpcPort {
   send?(message: object, done?: (error: Error | null) => void): unknown;
   on(event: 'message', listener: (message: unknown) => void): unknown;
@@ -13,18 +13,18 @@ export interface IpcPort {
   off(event: 'message', listener: (message: unknown) => void): unknown;
 }
 
-/** How long a process may read nothing, in ms, before further messages to it are dropped. */
+/** How long an IPC channel may stay full before further messages are dropped, in ms. */
 const STUCK_MS = 1_000;
 
-/** Wraps a message between processes, because others may use the same channel. */
+/** Distinguishes our messages from the application's own on the same IPC channel. */
 interface Wrapped {
   readonly raftbeat: BusMessage;
 }
 
-/** The options of a {@link ClusterTransport}. */
+/** Options for {@link ClusterTransport}. */
 export interface ClusterTransportOptions {
   /**
-   * The channel to the process with the {@link ClusterHub}.
+   * The IPC channel to the process that runs the {@link ClusterHub}.
    *
    * @default `process`, the channel to the parent
    */
@@ -32,18 +32,20 @@ export interface ClusterTransportOptions {
 }
 
 /**
- * Carries requests between the processes of `node:cluster`, or between the children of one process. They go to the parent, where a
- * {@link ClusterHub} passes them on. A peer can have any name, as long as no other has the same. The others notice at once when a process
- * ends, as `releaseOnDisconnect` requires. The danger: while the parent is blocked, no peer hears from any other.
+ * A transport for `node:cluster` workers or forked child processes. A {@link ClusterHub} in the
+ * parent relays their messages. Node ids must be unique but need not be addresses. Process exits
+ * are detected immediately, so `releaseOnDisconnect` is supported.
+ *
+ * All traffic stalls while the parent's event loop is blocked.
  */
 export class ClusterTransport extends BusTransport {
-  /** @throws RaftError `BAD_OPTION` if there is no channel to a parent */
+  /** @throws RaftError `BAD_OPTION` if this process has no IPC channel */
   constructor({ port = process, ...unknown }: ClusterTransportOptions = {}) {
     checkUnknownOptions('ClusterTransport', unknown);
     checkOption(
       'port',
       typeof port?.send === 'function',
-      'a channel; start this process by fork() or node:cluster',
+      'an IPC channel (start this process with fork() or node:cluster)',
     );
     super(new PortBus(port), true);
   }
@@ -73,11 +75,14 @@ class PortBus implements Bus {
   }
 }
 
-/** Passes messages on between the processes that were added. Create one of these in the parent. */
+/**
+ * Relays messages between processes that use {@link ClusterTransport}. Create one hub in the
+ * parent.
+ */
 export class ClusterHub {
   readonly #ports = new Map<IpcPort, Outlet>();
 
-  /** Adds a process, until it ends. */
+  /** Registers a child process. It is removed automatically when it exits or disconnects. */
   add(port: IpcPort): void {
     if (this.#ports.has(port)) return;
     this.#ports.set(port, new Outlet(port));
@@ -113,7 +118,7 @@ export class ClusterHub {
   }
 }
 
-/** One end of a channel within a process. */
+/** One end of an in-process channel. */
 class OwnPort extends EventEmitter implements IpcPort {
   other: OwnPort | null = null;
 
@@ -129,12 +134,15 @@ function isWrapped(message: unknown): message is Wrapped {
   );
 }
 
-/** Sends messages to a process, and stops queueing them if it reads nothing, for example because it is paused. */
+/**
+ * Sends to one process. Drops messages once it stops reading, so a paused process cannot grow the
+ * queue forever.
+ */
 class Outlet {
-  /** The peers in that process, with their process numbers. */
+  /** Maps the id of each node in that process to its incarnation id. */
   readonly peers: Map<string, string> = new Map();
   readonly #port: IpcPort;
-  /** When the queue of the channel became too long, in ms of `performance.now()`. */
+  /** When the channel began to report backpressure, as a `performance.now()` time. */
   #fullSince = Infinity;
 
   constructor(port: IpcPort) {
@@ -147,7 +155,7 @@ class Outlet {
     const taken = (): void => {
       this.#fullSince = Infinity;
     };
-    // If the process has ended, the message is lost.
+    // Sending to an exited process can throw. Treat that as message loss.
     try {
       if (this.#port.send?.({ raftbeat }, taken) === false) this.#fullSince = Math.min(this.#fullSince, now);
     } catch {}

@@ -3,7 +3,7 @@ import type { RaftRequest } from '../core/messages.js';
 import { keyOf } from '../core/spelling.js';
 import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../runtime/transport.js';
 
-/** A network within one process, for tests. */
+/** An in-process network for tests. */
 export class MemoryNetwork {
   readonly #receivers = new Map<string, Receive>();
 
@@ -27,7 +27,7 @@ export class MemoryNetwork {
   /** @internal */
   receiver(ip: string): Receive {
     const receive = this.#receivers.get(keyOf(ip));
-    if (receive === undefined) throw new RaftError('UNREACHABLE', `nobody listens at ${ip}`, { ip });
+    if (receive === undefined) throw new RaftError('UNREACHABLE', `no node is listening at ${ip}`, { ip });
     return receive;
   }
 }
@@ -35,11 +35,14 @@ export class MemoryNetwork {
 interface Running {
   readonly ip: string;
   readonly stopped: AbortController;
-  /** End the requests under way. They do not listen to `stopped`, because platforms warn of a signal with many listeners. */
+  /**
+   * One abort callback per in-flight request. Listening to `stopped` instead would trigger the
+   * max-listeners warning.
+   */
   readonly ends: Set<() => void>;
 }
 
-/** Carries requests within one process, as copies. Create it by `MemoryNetwork.transport`. */
+/** An in-process transport that clones every message. Create one with `MemoryNetwork.transport`. */
 export class MemoryTransport implements Transport {
   /** @internal */
   readonly inProcess = true;
@@ -50,10 +53,12 @@ export class MemoryTransport implements Transport {
     this.#network = network;
   }
 
-  /** @throws RaftError `INVALID_STATE` if it is in use, `DUPLICATE_PEER` if another transport has this ip */
+  /**
+   * @throws RaftError `INVALID_STATE` if already started; `DUPLICATE_PEER` if the node id is taken
+   */
   async start(local: string, receive: Receive): Promise<void> {
     if (this.#running !== null)
-      throw new RaftError('INVALID_STATE', 'this transport is in use: give each node its own');
+      throw new RaftError('INVALID_STATE', 'transport is already in use; create one per node');
     this.#network.attach(local, receive);
     this.#running = { ip: local, stopped: new AbortController(), ends: new Set() };
   }
@@ -63,7 +68,7 @@ export class MemoryTransport implements Transport {
     return this.#carry(to, request, signal);
   }
 
-  /** Does not report peers that cannot be reached, since most media would not notice them. Cannot be aborted. */
+  /** Ignores unreachable peers, as most real broadcast media do. Cannot be aborted. */
   broadcast(to: readonly string[], request: RaftRequest, { answered }: BroadcastOptions): void {
     for (const ip of to) {
       this.#carry(ip, request, null).then(
@@ -83,7 +88,7 @@ export class MemoryTransport implements Transport {
   }
 
   async #carry(to: string, request: RaftRequest, signal: AbortSignal | null): Promise<unknown> {
-    if (this.#running === null) throw new RaftError('NOT_RUNNING', 'the transport does not run');
+    if (this.#running === null) throw new RaftError('NOT_RUNNING', 'transport is not running');
     const { ip, stopped, ends } = this.#running;
     if (signal?.aborted === true) throw aborted(to);
     const receive = this.#network.receiver(to);

@@ -6,24 +6,26 @@ import { parsed } from '../wire/parse-json.js';
 import { soleRecipient, subscribed, wellFormed } from './shared/broker.js';
 import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
 
-/** The options of a {@link NatsTransport}. */
+/** Options for {@link NatsTransport}. */
 export interface NatsTransportOptions {
   /**
-   * A connection to NATS, such as that of `@nats-io/transport-node`. The transport does not close it. Connect with
-   * `maxReconnectAttempts: -1`. Otherwise the client gives up after ten attempts, and this peer is cut off until somebody restarts it.
+   * A NATS connection, for example from `@nats-io/transport-node`. The transport never closes it.
+   *
+   * Connect with `maxReconnectAttempts: -1`. By default the client stops reconnecting after ten
+   * attempts, which isolates the node until it is restarted.
    */
   readonly connection: NatsTransportConnection;
 
   /**
-   * The beginning of all subjects: the same for all members, and another one for each cluster. Two clusters whose members have the same
-   * names disturb each other on one subject.
+   * The subject prefix. Must be the same on every node and unique to the cluster: clusters that
+   * share a prefix and node ids interfere with each other.
    *
    * @default 'raftbeat'
    */
   readonly subject?: string;
 }
 
-/** The part of a `NatsConnection` that is used here. */
+/** The subset of `NatsConnection` that the transport needs. */
 export interface NatsTransportConnection {
   readonly info?: { readonly max_payload: number } | undefined;
   publish(subject: string, payload: string, options?: { reply: string }): void;
@@ -32,26 +34,30 @@ export interface NatsTransportConnection {
     options: { callback(error: Error | null, message: NatsTransportMessage): void },
   ): { unsubscribe(): void };
   flush(): Promise<void>;
-  /** Events of the connection until it is closed for good. An `error` says what the server refuses. */
+  /**
+   * Yields status events, including permission errors, until the connection is permanently closed.
+   */
   status?(): AsyncIterable<{ readonly type: string; readonly error?: Error }>;
 }
 
-/** The part of a message of NATS that is used here. */
+/** The subset of a NATS message that the transport needs. */
 export interface NatsTransportMessage {
   readonly subject: string;
   string(): string;
 }
 
 /**
- * Carries requests over NATS. A peer can have any name. Each beat is published once for all members. If nobody listens under a peer's
- * name, the sender learns so at once. The danger: anybody who may publish to these subjects can act as a member. Restrict that by the
- * accounts of the broker.
+ * A transport over NATS. Node ids need not be addresses. Each heartbeat is published once for the
+ * whole cluster, and a request to a peer that is not subscribed fails immediately.
+ *
+ * Anyone who can publish to these subjects can act as a cluster member, so restrict them with NATS
+ * accounts.
  */
 export class NatsTransport extends BusTransport {
   /** @throws RaftError `BAD_OPTION` */
   constructor({ connection, subject = 'raftbeat', ...unknown }: NatsTransportOptions) {
     checkUnknownOptions('NatsTransport', unknown);
-    checkOption('connection', typeof connection?.publish === 'function', 'a connection to NATS');
+    checkOption('connection', typeof connection?.publish === 'function', 'a NATS connection');
     const isSubject = typeof subject === 'string' && /^[^\s.*>]+(\.[^\s.*>]+)*$/.test(subject);
     checkOption('subject', isSubject, 'a subject without wildcards', subject);
     super(new NatsBus(connection, subject));
@@ -100,7 +106,7 @@ class NatsBus implements Bus {
     const text = JSON.stringify(message);
     const sole = soleRecipient(message);
     if (Buffer.byteLength(text) > (this.#connection.info?.max_payload ?? Infinity))
-      throw new RaftError('TOO_LARGE', 'the message is larger than what the broker accepts');
+      throw new RaftError('TOO_LARGE', "message exceeds the NATS server's max_payload");
     try {
       if (sole === null) this.#connection.publish(`${this.#subject}.all`, text);
       else this.#sendTo(sole, text);
@@ -115,7 +121,7 @@ class NatsBus implements Bus {
     this.#subscriptions = [];
   }
 
-  /** Reports refusals of the server while this peer runs, and the end of the connection. */
+  /** Reports server errors about our subjects, and permanent loss of the connection. */
   async #watch(failed: BusListener['failed']): Promise<void> {
     const subscriptions = this.#subscriptions;
     const fail = (what: string, cause?: Error): void => {
@@ -124,11 +130,14 @@ class NatsBus implements Bus {
     if (this.#connection.status === undefined) return;
     for await (const { type, error } of this.#connection.status())
       if (type === 'error' && error?.message.includes(`"${this.#subject}.`))
-        fail(`NATS refuses what this peer needs: ${error.message}`, error);
-    fail('the connection to NATS is closed for good: connect with maxReconnectAttempts: -1');
+        fail(`NATS rejected an operation on a raftbeat subject: ${error.message}`, error);
+    fail('the NATS connection is permanently closed; connect with maxReconnectAttempts: -1');
   }
 
-  /** Sends a message to one peer. If nobody listens, the broker answers to the subject `reply`. */
+  /**
+   * Sends to one peer. If it is not subscribed, NATS sends a "no responders" status to the reply
+   * subject.
+   */
   #sendTo(ip: string, text: string): void {
     const token = tokenOf(ip);
     const reply = `${this.#subject}.unheard.${this.#local}.${token}`;
@@ -141,12 +150,12 @@ class NatsBus implements Bus {
   }
 }
 
-/** Returns a name as one token of a subject, which must not contain dots, spaces or wildcards. */
+/** Encodes a node id as a subject token, which cannot contain dots, spaces or wildcards. */
 function tokenOf(ip: string): string {
   return encodeURIComponent(wellFormed(ip)).replace(/[.*]/g, (it) => (it === '.' ? '%2E' : '%2A'));
 }
 
-/** Returns the name that a token stands for, or null if it stands for none. */
+/** Decodes a subject token. Returns null if it is malformed. */
 function ipOf(token: string): string | null {
   try {
     return decodeURIComponent(token);

@@ -9,43 +9,47 @@ import { parsed } from '../wire/parse-json.js';
 import { soleRecipient, subscribed, wellFormed } from './shared/broker.js';
 import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
 
-/** How often a peer publishes a message to itself, in ms, and how many of them in a row may be lost before it reconnects. */
+/**
+ * How often a node publishes a probe to itself, in ms. It reconnects after `MAX_LOST_ECHOES`
+ * consecutive losses.
+ */
 const ECHO_MS = 500;
 const MAX_LOST_ECHOES = 3;
-/** How long to wait for the first of these messages, in ms. */
+/** How long startup waits for the first probe, in ms. */
 const WAY_MS = 3_000;
 
-/** The options of a {@link RedisTransport}. */
+/** Options for {@link RedisTransport}. */
 export interface RedisTransportOptions {
   /**
-   * The client of `ioredis` that publishes, to a single server or a Redis Cluster. Others may use it, too. It is never closed.
-   * Give it a `socketTimeout`, so that it notices a connection that died silently.
+   * The `ioredis` client used for publishing, connected to a single server or a Redis Cluster. It
+   * can be shared, and the transport never closes it. Set its `socketTimeout` so that it detects
+   * half-open connections.
    */
   readonly client: RedisTransportClient;
 
   /**
-   * The client that subscribes, such as `client.duplicate()`; for this transport alone. The transport does not close it, but makes it
-   * reconnect when it no longer receives anything.
+   * A dedicated client for subscribing, such as `client.duplicate()`. The transport never closes
+   * it, but forces a reconnect if it stops receiving messages.
    */
   readonly subscriber: RedisTransportSubscriber;
 
   /**
-   * The beginning of the names of all channels: the same for all members, and another one for each cluster. Two clusters whose
-   * members have the same names disturb each other on one channel.
+   * The channel prefix. Must be the same on every node and unique to the cluster: clusters that
+   * share a prefix and node ids interfere with each other.
    *
    * @default 'raftbeat'
    */
   readonly channel?: string;
 }
 
-/** The part of a client of `ioredis` that publishes. */
+/** The subset of an `ioredis` client needed for publishing. */
 export interface RedisTransportClient {
   readonly status: string;
   publish(channel: string, message: string): Promise<number>;
   call?(command: string): Promise<unknown>;
 }
 
-/** The part of a client of `ioredis` that subscribes. */
+/** The subset of an `ioredis` client needed for subscribing. */
 export interface RedisTransportSubscriber {
   readonly status?: string;
   disconnect?(reconnect?: boolean): void;
@@ -56,18 +60,21 @@ export interface RedisTransportSubscriber {
 }
 
 /**
- * Carries requests over Redis, by publish and subscribe. A peer can have any name. Each beat is published once for all members. If nobody
- * listens under a peer's name, the sender learns so at once. Redis stores nothing, so it may lose its data. The danger: anybody who may
- * publish to these channels can act as a member. Restrict that by the users of the server.
+ * A transport over Redis pub/sub. Node ids need not be addresses. Each heartbeat is published once
+ * for the whole cluster. On a single server, a request to a peer that is not subscribed fails
+ * immediately. Nothing is stored in Redis, so it needs no persistence.
+ *
+ * Anyone who can publish to these channels can act as a cluster member, so restrict them with Redis
+ * ACLs.
  */
 export class RedisTransport extends BusTransport {
   /** @throws RaftError `BAD_OPTION` */
   constructor({ client, subscriber, channel = 'raftbeat', ...unknown }: RedisTransportOptions) {
     checkUnknownOptions('RedisTransport', unknown);
-    checkOption('client', typeof client?.publish === 'function', 'a client of ioredis');
+    checkOption('client', typeof client?.publish === 'function', 'an ioredis client');
     const isOther = typeof subscriber?.subscribe === 'function' && (subscriber as unknown) !== client;
-    checkOption('subscriber', isOther, 'another client of ioredis');
-    checkOption('channel', typeof channel === 'string' && channel !== '', 'a name', channel);
+    checkOption('subscriber', isOther, 'a separate ioredis client, such as client.duplicate()');
+    checkOption('channel', typeof channel === 'string' && channel !== '', 'a non-empty string', channel);
     super(new RedisBus(client, subscriber, channel));
   }
 }
@@ -87,7 +94,7 @@ function noEcho(cause: unknown): RaftError {
     return new RaftError('BAD_OPTION', `client cannot publish: ${reasonOf(cause)}`, { cause });
   return new RaftError(
     'BAD_OPTION',
-    'subscriber: expected to receive what client publishes, got nothing; connect both to the same server',
+    'subscriber did not receive the test message that client published; connect both to ' + 'the same server',
   );
 }
 
@@ -95,17 +102,20 @@ class RedisBus implements Bus {
   readonly #client: RedisTransportClient;
   readonly #subscriber: RedisTransportSubscriber;
   readonly #channel: string;
-  /** The message that this peer publishes to itself, to check that it still receives anything. */
+  /** The probe that this node publishes to itself to verify its subscription. */
   readonly #echo = randomUUID();
   #channels: readonly string[] = [];
   #unheard: (ip: string) => void = () => {};
   #listen: (channel: string, message: string) => void = () => {};
   #isEchoed = false;
-  /** How many of these messages in a row were published and not received. */
+  /** Consecutive probes that were published but not received. */
   #lostEchoes = 0;
   #echoes: NodeJS.Timeout | undefined;
   #failed: BusListener['failed'] = () => {};
-  /** Whether the server knows all subscribers. It does not know those at other servers of a cluster, or at a replica. */
+  /**
+   * Whether PUBLISH counts every subscriber. It misses those on replicas and other Redis Cluster
+   * nodes.
+   */
   #countsAll = false;
 
   constructor(client: RedisTransportClient, subscriber: RedisTransportSubscriber, channel: string) {
@@ -145,7 +155,7 @@ class RedisBus implements Bus {
   async close(): Promise<void> {
     clearInterval(this.#echoes);
     this.#subscriber.off('message', this.#listen);
-    // Do not wait: the broker may not answer.
+    // Not awaited, so that an unresponsive broker cannot block shutdown.
     this.#subscriber.unsubscribe(...this.#channels).catch(() => {});
   }
 
@@ -157,7 +167,7 @@ class RedisBus implements Bus {
   async #findWay(): Promise<void> {
     const server = JSON.stringify((await this.#client.call?.('HELLO').catch(() => null)) ?? null);
     if (/"role"[,:]"replica"/.test(server))
-      throw new RaftError('BAD_OPTION', 'client: expected one of the primary server, got one of a replica');
+      throw new RaftError('BAD_OPTION', 'client must be connected to the Redis primary, not a replica');
     this.#isEchoed = false;
     let count = 0;
     let publishError: unknown;
@@ -173,13 +183,16 @@ class RedisBus implements Bus {
     this.#countsAll = count > 0 && !/"mode"[,:]"cluster"/.test(server);
   }
 
-  /** Reconnects the subscriber if it receives nothing: it would not notice for hours that its connection has died. */
+  /**
+   * Reconnects a subscriber that misses its probes. It only reads, so a half-open connection could
+   * go unnoticed for hours.
+   */
   async #checkHearing(): Promise<void> {
     const { status = 'ready' } = this.#subscriber;
     if (status === 'end' || this.#client.status === 'end') {
       clearInterval(this.#echoes);
       this.#failed(
-        new RaftError('UNREACHABLE', 'a client of Redis is closed for good: see its retryStrategy'),
+        new RaftError('UNREACHABLE', 'a Redis client is permanently closed; check its retryStrategy'),
       );
     }
     if (this.#isEchoed || status !== 'ready') this.#lostEchoes = 0;
@@ -195,7 +208,10 @@ class RedisBus implements Bus {
     );
   }
 
-  /** Returns whether anybody may have received it. Without a connection the message is dropped: later it would be out of date. */
+  /**
+   * Returns whether the message may have been delivered. Bypasses the offline queue, which would
+   * deliver stale messages.
+   */
   async #publish(channel: string, text: string): Promise<boolean> {
     if (this.#client.status !== 'ready') return false;
     const count = await this.#client.publish(channel, text).catch(() => null);

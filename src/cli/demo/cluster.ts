@@ -13,35 +13,35 @@ const PEER = fileURLToPath(new URL('demo/peer.js', import.meta.url));
 const PATIENCE_MS = 30_000;
 const POLL_MS = 10;
 
-/** A message from a process of the demo to its parent. */
+/** An IPC message from a demo node to the parent. */
 export type Message =
-  /** The state of its peer, after each change. */
+  /** Sent after every state change. */
   | { readonly type: 'report'; readonly state: PeerState; readonly leader: string | null }
   | { readonly type: 'begins'; readonly at: number; readonly fencingToken: number }
-  /** The step is done, and its result is written. */
+  /** The step finished and writes its result. */
   | { readonly type: 'writes'; readonly at: number }
-  /** It gives itself a signal in the middle of a step. */
+  /** The process is about to signal itself in the middle of a step. */
   | ({ readonly type: 'strikes' } & Strike)
-  /** It runs again after a SIGSTOP: whether its first statement still saw a lease. */
+  /** The process resumed after SIGSTOP. `isLeader` is the result of its first lease check. */
   | { readonly type: 'wakes'; readonly isLeader: boolean };
 
-/** One member of the cluster. It has one process at a time. */
+/** A cluster member, across restarts of its process. */
 export interface Member {
   readonly ip: string;
-  /** Null if none runs. */
+  /** Null while the member is down. */
   process: ChildProcess | null;
-  /** The signal that its process got from the demo. */
+  /** The signal injected into the current process. */
   struckBy: Strike['signal'] | null;
   report: Extract<Message, { readonly type: 'report' }> | null;
 }
 
-/** A member whose process got a signal in the middle of a step, and the fencing token of that step. */
+/** The member that received a signal, and the fencing token of the affected step. */
 interface Struck {
   readonly member: Member;
   readonly fencingToken: number;
 }
 
-/** The processes of the demo, the store that they write to, and the directory of their votes. */
+/** Manages the demo's child processes, their data directory and the ledger they write to. */
 export class Cluster {
   readonly members: readonly Member[];
   readonly ledger: Ledger = new Ledger();
@@ -49,7 +49,7 @@ export class Cluster {
   changed: () => void = () => {};
   readonly #directory = mkdtempSync(join(tmpdir(), 'raftbeat-'));
   #failure: Error | null = null;
-  /** The signal for the next leader in the middle of a step. */
+  /** The signal to inject during the next job step. */
   #signal: Strike['signal'] | null = null;
   #struck: Struck | undefined;
 
@@ -59,18 +59,21 @@ export class Cluster {
     this.members = ips.map((ip) => ({ ip, process: null, struckBy: null, report: null }));
   }
 
-  /** Makes the present and all later calls of `until` fail. */
+  /** Makes current and future `until` calls throw. */
   fail(error: Error): void {
     this.#failure ??= error;
   }
 
-  /** Waits until `look` finds something. @throws Error if a process ended that should not, or if it takes too long */
+  /**
+   * Polls until `probe` returns a value. @throws Error on timeout, or if a process exits
+   * unexpectedly
+   */
   async until<T>(what: string, look: () => T | undefined | false): Promise<T> {
     for (const end = performance.now() + PATIENCE_MS; ; await delay(POLL_MS)) {
       if (this.#failure !== null) throw this.#failure;
       const found = look();
       if (found !== undefined && found !== false) return found;
-      if (performance.now() > end) throw new Error(`waited in vain for ${what}`);
+      if (performance.now() > end) throw new Error(`timed out waiting for ${what}`);
     }
   }
 
@@ -91,13 +94,13 @@ export class Cluster {
       member.process = null;
       this.ledger.ended(ip);
       if (!exitedBy(member.struckBy, code, signal))
-        this.fail(new Error(`the process of ${ip} ended unexpectedly: ${signal ?? `exit code ${code}`}`));
+        this.fail(new Error(`node ${ip} exited unexpectedly: ${signal ?? `exit code ${code}`}`));
       this.changed();
     });
     return process.pid;
   }
 
-  /** Gives `signal` to the leader in the middle of a step of its job. */
+  /** Makes the leader signal itself in the middle of a job step. */
   strike(signal: Strike['signal']): Promise<Struck> {
     this.#signal = signal;
     this.#struck = undefined;
@@ -127,7 +130,7 @@ export class Cluster {
         break;
       case 'begins':
         this.ledger.begins(ip, message.fencingToken, message.at);
-        if (this.#signal !== null) process?.send(this.#signal, () => {}); // it may have ended by now
+        if (this.#signal !== null) process?.send(this.#signal, () => {}); // It may have exited already.
         break;
       case 'writes':
         this.ledger.writes(ip, message.at);

@@ -1,28 +1,34 @@
-/** A step of the job. All times are ms of one clock that all processes share. */
+/** One job step. Times are in ms on a clock shared by all processes. */
 export interface Step {
   readonly ip: string;
   readonly fencingToken: number;
   readonly begin: number;
-  /** When its result was written, if it was. */
+  /** When the result was written, or null if it was not. */
   end: number | null;
-  /** `refused`: its result came after one of a later leader. `cut`: its process ended before the step did. */
+  /** `refused`: the write was fenced off by a newer leader. `cut`: the process exited mid-step. */
   outcome: 'begun' | 'done' | 'refused' | 'cut';
 }
 
-/** A leader got a signal in the middle of a step. */
+/** A signal delivered to a leader in the middle of a step. */
 export interface Strike {
   readonly at: number;
   readonly fencingToken: number;
   readonly signal: 'SIGTERM' | 'SIGKILL' | 'SIGSTOP';
 }
 
-/** The store that the leaders write to. Like a database should, it refuses a fencing token that is lower than an accepted one. */
+/**
+ * Stands in for a database with fencing: it rejects writes whose token is below the highest one
+ * accepted.
+ */
 export class Ledger {
-  /** In the order in which the parent heard of them. */
+  /** In order of arrival at the parent. */
   readonly steps: Step[] = [];
   readonly strikes: Strike[] = [];
   acceptedToken = 0;
-  /** Whether the paused process believed that it was still the leader when it woke up; true until it reports otherwise. */
+  /**
+   * Whether the paused process still saw itself as leader on resuming. Starts true, so a missing
+   * report fails the demo.
+   */
   wokeAsLeader = true;
 
   begins(ip: string, fencingToken: number, begin: number): void {
@@ -47,17 +53,17 @@ export class Ledger {
   }
 }
 
-/** The right outcome of the step in which the signal comes. */
+/** The correct outcome of the step during which each signal arrives. */
 const EXPECTED = { SIGTERM: 'done', SIGKILL: 'cut', SIGSTOP: 'refused' } as const;
 
 const OUTCOMES = {
-  begun: 'the step did not end',
-  done: 'the step was finished',
-  cut: 'the step was cut',
-  refused: 'the late write of the step was refused',
+  begun: 'the step never finished',
+  done: 'the step completed',
+  cut: 'the step was interrupted',
+  refused: 'the stale write was rejected',
 } as const;
 
-/** Returns the lines to print at the end, and the promises that were broken. */
+/** Returns the final summary and any violated guarantees. */
 export function judge({ steps, strikes, wokeAsLeader }: Pick<Ledger, 'steps' | 'strikes' | 'wokeAsLeader'>): {
   readonly summary: readonly string[];
   readonly faults: readonly string[];
@@ -68,24 +74,25 @@ export function judge({ steps, strikes, wokeAsLeader }: Pick<Ledger, 'steps' | '
   for (const { signal, at, fencingToken } of strikes) {
     const last = inOrder.findLast((step) => step.fencingToken === fencingToken);
     const next = inOrder.find((step) => step.fencingToken > fencingToken);
-    if (last === undefined || next === undefined) throw new Error(`nobody worked before or after ${signal}`);
+    if (last === undefined || next === undefined)
+      throw new Error(`no job step ran before or after ${signal}`);
     const outcome = OUTCOMES[last.outcome];
     summary.push(`${signal} -> next leader ${inMs(next.begin - at).padStart(8)}   ${outcome}`);
     if (last.outcome !== EXPECTED[signal]) faults.push(`after ${signal} ${outcome}`);
     const overlapMs = (last.end ?? 0) - next.begin;
     if (signal === 'SIGTERM' && overlapMs > 0)
-      faults.push(`after SIGTERM two processes worked at the same time, for ${inMs(overlapMs)}`);
+      faults.push(`after SIGTERM two jobs overlapped for ${inMs(overlapMs)}`);
   }
-  // Later leaders have higher fencing tokens.
+  // A step that starts after one with a higher fencing token cannot have held the lease.
   const late = inOrder.filter((step, at) =>
     inOrder.slice(0, at).some((former) => former.fencingToken > step.fencingToken),
   );
   summary.push(
-    `after SIGCONT its first statement ${wokeAsLeader ? 'took the lease for valid' : 'knew that the lease was gone'}`,
-    `${steps.length} steps, ${late.length} of them begun without the lease`,
+    `after SIGCONT the old leader ${wokeAsLeader ? 'did not notice' : 'saw immediately'} that its lease had expired`,
+    `${steps.length} steps, ${late.length} started without a lease`,
   );
-  if (late.length > 0) faults.push(`${late.length} steps were begun without the lease`);
-  if (wokeAsLeader) faults.push('after SIGCONT a process took itself for the leader');
+  if (late.length > 0) faults.push(`steps started without a lease: ${late.length}`);
+  if (wokeAsLeader) faults.push('after SIGCONT the old leader still reported leadership');
   return { summary, faults };
 }
 

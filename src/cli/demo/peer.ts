@@ -1,4 +1,7 @@
-/** One process of the demo. It works while it leads, and reports to its parent when each step begins and what it writes. */
+/**
+ * A demo node. It runs a job while it is the leader, and reports each step's start and write to the
+ * parent.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 import { RaftNode } from '../../node/node.js';
 import { FileStore } from '../../stores/file/file.js';
@@ -8,7 +11,10 @@ import type { Strike } from './ledger.js';
 import { raise } from './signals.js';
 
 const STEP_MS = 100;
-/** How much longer the step with a signal takes: long enough for another process to lead, if that one did not wait. */
+/**
+ * Extends the signaled step, so that a shutdown that did not wait for the job would show up as an
+ * overlap.
+ */
 const LONG_STEP_MS = 400;
 
 const [ip = '', members = '', file = ''] = process.argv.slice(2);
@@ -19,30 +25,30 @@ const raft = new RaftNode({
   store: new FileStore(file),
   stopOnSignals: ['SIGTERM'],
 });
-/** The signal that this process has to give itself in the middle of a step. */
+/** The signal that the parent asked this process to raise mid-step. */
 let order: Strike['signal'] | null = null;
 
-/** Returns ms of CLOCK_MONOTONIC. All processes of a machine share that clock, so their times can be compared. */
+/** Reads CLOCK_MONOTONIC, in ms. It is system-wide, so times are comparable across processes. */
 function now(): number {
   return Number(process.hrtime.bigint()) / 1e6;
 }
 
-/** Sends a message; resolves when it has left this process, so that it arrives even if the process is killed. */
+/** Resolves once the message is flushed, so that a SIGKILL afterwards cannot lose it. */
 function tell(message: Message): Promise<void> {
   return new Promise((resolve) => process.send?.(message, undefined, undefined, () => resolve()));
 }
 
 process.on('disconnect', () => process.exit());
-// The parent may have ended while this process was starting.
+// The parent may have exited while this process was starting.
 if (!process.connected) process.exit();
-process.on('SIGINT', () => {}); // Ctrl+C reaches all processes of a terminal, but the parent decides what to do.
+process.on('SIGINT', () => {}); // Ctrl+C reaches the whole process group; the parent handles it.
 process.on('message', (signal: Strike['signal']) => {
   order = signal;
 });
 
 for (const event of ['stateChange', 'leaderLost', 'makeLeader'] as const)
   raft.on(event, () => void tell({ type: 'report', state: raft.state, leader: raft.leader?.ip ?? null }));
-raft.on('warning', () => {}); // on a busy machine: that nobody leads yet, which the parent waits for anyway
+raft.on('warning', () => {}); // NO_LEADER is expected on a busy machine, and the parent has its own timeout.
 raft.on('error', (error) => {
   console.error(`${ip}: ${error.message}`);
   process.exit(1);
@@ -51,7 +57,7 @@ await raft.start();
 
 await raft.whileLeader(async ({ signal: leadership, fencingToken }) => {
   order = null;
-  // Read the clock before the signal, so that a step never seems to begin later than it was allowed.
+  // Read the clock before checking the lease, so that the recorded start always falls within it.
   for (let at = now(); !leadership.aborted; at = now()) {
     await tell({ type: 'begins', at, fencingToken });
     await delay(STEP_MS / 2);
@@ -59,8 +65,8 @@ await raft.whileLeader(async ({ signal: leadership, fencingToken }) => {
       const signal: Strike['signal'] = order;
       await tell({ type: 'strikes', at: now(), fencingToken, signal });
       raise(signal, file);
-      // SIGSTOP pauses the process inside that call. When it continues here, no timer and no message has had its turn, so only the clock can
-      // show that its leadership is over.
+      // SIGSTOP pauses the process inside `raise`. On resuming, no timer or message has been
+      // handled yet, so only a clock check can detect that the lease has expired.
       const isLeader = !leadership.aborted || raft.isLeader();
       if (signal === 'SIGSTOP') await tell({ type: 'wakes', isLeader });
       await delay(LONG_STEP_MS);

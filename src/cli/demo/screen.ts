@@ -2,13 +2,13 @@ import { styleText } from 'node:util';
 import type { Cluster, Member } from './cluster.js';
 import type { Step } from './ledger.js';
 
-const HEAD = `${'ip'.padEnd(17)}${'state'.padEnd(11)}steps: ■ done, □ begun, × cut or refused`;
+const HEAD = `${'ip'.padEnd(17)}${'state'.padEnd(11)}steps: ■ done, □ running, × killed or rejected`;
 const STEPS_AT = 30;
 const MARKS = { begun: '□', done: '■', refused: '×', cut: '×' } as const;
 
 /**
- * Returns a function that prints a line of the story. In a terminal it also draws the members and their steps below the story, each time that
- * it is called.
+ * Returns a function that prints a log line. On a TTY, each call also redraws the table of members
+ * and steps below the log.
  */
 export function openScreen({ members, ledger }: Cluster): (line?: string) => void {
   let rowsDrawn = 0;
@@ -19,8 +19,8 @@ export function openScreen({ members, ledger }: Cluster): (line?: string) => voi
       process.stdout.write(story);
       return;
     }
-    // A line must not wrap: it would take two rows, and the table would not be erased completely.
-    const width = process.stdout.columns || 80; // some terminals do not know
+    // Truncate rows, because a wrapped row would not be erased completely on the next redraw.
+    const width = process.stdout.columns || 80; // Some terminals report 0.
     const steps = ledger.steps.slice(-Math.max(1, width - STEPS_AT));
     const head = styleText('dim', `  ${HEAD}`.slice(0, width));
     const table = ['', head, ...members.map((member) => rowOf(member, steps, width)), ''];
@@ -30,15 +30,15 @@ export function openScreen({ members, ledger }: Cluster): (line?: string) => voi
   };
 }
 
-/** Each step has its own column, so that the picture shows who worked when. */
+/** One column per step, so that the rows form a timeline. */
 function rowOf(member: Member, steps: readonly Step[], width: number): string {
   const state = stateOf(member);
   const marks = steps.map(({ ip, outcome }) => (ip === member.ip ? MARKS[outcome] : ' ')).join('');
-  const color = state === 'LEADER' ? 'green' : state === 'ended' || state === 'paused' ? 'red' : 'reset';
+  const color = state === 'LEADER' ? 'green' : state === 'exited' || state === 'paused' ? 'red' : 'reset';
   return styleText(color, `  ${member.ip.padEnd(17)}${state.padEnd(11)}${marks}`.slice(0, width));
 }
 
 function stateOf({ process, struckBy, report }: Member): string {
-  if (process === null) return 'ended';
-  return struckBy === 'SIGSTOP' ? 'paused' : (report?.state ?? 'starts');
+  if (process === null) return 'exited';
+  return struckBy === 'SIGSTOP' ? 'paused' : (report?.state ?? 'starting');
 }

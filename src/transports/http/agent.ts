@@ -6,11 +6,17 @@ import type { ConnectionOptions } from 'node:tls';
 import { connect } from '../shared/connect.js';
 import type { Endpoint } from './wire.js';
 
-/** How long to keep a connection that had no request yet, in ms. A Node server closes it after five seconds. */
+/**
+ * How long to keep a connection that has never been used, in ms. Our server closes it after five
+ * seconds.
+ */
 const UNUSED_MS = 4_000;
 
 export interface PeerRequestOptions extends Omit<RequestOptions, keyof Endpoint>, Endpoint {
-  /** Aborted when the request is given up, so that its connection is free for another one. */
+  /**
+   * Aborts when the caller abandons the request, which lets another request adopt its connection
+   * attempt.
+   */
   readonly requestSignal: AbortSignal;
 }
 
@@ -22,19 +28,20 @@ interface Attempt {
 }
 
 /**
- * Keeps connections for later requests. A connection attempt continues when its request is given up, and the next request to the
- * same place uses it. Otherwise no request would ever be answered where connecting takes longer than the time limit of a request.
+ * A keep-alive agent whose connection attempts outlive aborted requests: the next request to the
+ * same endpoint adopts the attempt. Otherwise a peer would be unreachable whenever connecting (slow
+ * DNS, for example) takes longer than the request timeout.
  */
 export class PeerAgent extends Agent {
   readonly #tls: ConnectionOptions | null;
   readonly #attempts = new Set<Attempt>();
   readonly #destroyed = new AbortController();
 
-  /** @param idleMs how long an unused connection is kept */
+  /** @param idleMs the keep-alive timeout */
   constructor(tls: ConnectionOptions | null, idleMs: number) {
     super({ keepAlive: true, timeout: idleMs, scheduling: 'lifo' });
     this.#tls = tls;
-    // Each attempt listens: without this, Node warns of a leak when there are more than ten.
+    // Every attempt adds a listener, and Node would warn about a leak at the eleventh.
     setMaxListeners(0, this.#destroyed.signal);
   }
 

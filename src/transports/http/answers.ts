@@ -7,7 +7,7 @@ import { AUTH_HEADER } from './auth.js';
 import { Bodies } from './bodies.js';
 import { CONTENT_TYPE, statusOf } from './wire.js';
 
-/** How long to wait for open answers when the transport stops, in ms. */
+/** How long shutdown waits for in-flight responses, in ms. */
 const GRACE_MS = 250;
 
 export interface HttpReply {
@@ -16,19 +16,20 @@ export interface HttpReply {
   readonly body: Buffer | string;
 }
 
-/** Writes a refusal in the form that clients expect. */
+/** Encodes an error in the wire format that clients expect. */
 type WriteRefusal = (error: RaftError) => HttpReply;
 
-/** Signs an answer. */
 type Sign = (status: number, body: Buffer | string) => string;
 
-/** Answers the requests below one path, no matter which server received them. */
+/** Serves the requests under one path prefix, independently of which server received them. */
 export abstract class BaseHandler {
   protected readonly bodies: Bodies;
-  /** Sign the answers to requests that were found to be signed. */
+  /** Only authenticated requests have a signer, and therefore get a signed response. */
   protected readonly signers: WeakMap<ServerResponse, Sign> = new WeakMap();
   readonly #refusal: WriteRefusal;
-  /** The last answer on each connection. All earlier ones leave before it. */
+  /**
+   * The latest response on each connection. HTTP/1.1 responses are ordered, so it finishes last.
+   */
   readonly #last = new Map<Socket, ServerResponse>();
 
   constructor(bodyLimitBytes: number, writeRefusal: WriteRefusal = refusal) {
@@ -37,8 +38,10 @@ export abstract class BaseHandler {
   }
 
   /**
-   * Returns the answer to a request, or null if it was written to `res` already; `type` is the part of its path below that of the transport.
-   * An error that it throws is sent as the answer.
+   * Returns the response, or null after writing to `res` directly. A thrown error becomes an error
+   * response.
+   *
+   * @param type the request path without the transport's prefix
    */
   protected abstract answer(
     req: IncomingMessage,
@@ -47,16 +50,17 @@ export abstract class BaseHandler {
   ): HttpReply | null | Promise<HttpReply | null>;
 
   async serve(req: IncomingMessage, res: ServerResponse, type: string): Promise<void> {
-    // The client may disconnect at any time, and that harms nobody else.
+    // A client that disconnects mid-request must not crash the process.
     req.on('error', ignore);
     res.on('error', ignore);
     const { socket } = req;
     if (!this.#last.has(socket)) socket.once('close', () => this.#last.delete(socket));
     this.#last.set(socket, res);
     try {
-      // Browsers add this header by themselves. Without the check, a page that seems to come from this server could send any request.
+      // Browsers always send Origin on these methods. Rejecting it stops a page that appears to be
+      // same-origin (DNS rebinding) from acting as a peer.
       if (req.headers.origin !== undefined && req.method !== 'GET' && req.method !== 'HEAD')
-        throw new RaftError('UNAUTHORIZED', 'no web page may do this');
+        throw new RaftError('UNAUTHORIZED', 'requests with an Origin header must use GET or HEAD');
       const reply = await this.answer(req, res, type);
       if (reply !== null) send(res, reply, this.signers.get(res));
     } catch (error) {
@@ -64,15 +68,16 @@ export abstract class BaseHandler {
     }
   }
 
-  /** Waits a little for open answers, and refuses the rest; resolves when nothing is left. */
+  /** Drains in-flight requests, and fails those that outlast the grace period. */
   async close(): Promise<void> {
     const open = [...this.#last].filter(([, res]) => !res.writableFinished);
     if (open.length === 0) return;
-    const stopped = new RaftError('NOT_RUNNING', 'this peer stops');
+    const stopped = new RaftError('NOT_RUNNING', 'node is shutting down');
     const refuse = (): void => {
       for (const [, res] of open) this.#refuse(res, stopped);
     };
-    // Some clients do not read their answers, or wait for an earlier one.
+    // Even the error response can stall, if the client does not read or an earlier response is
+    // pending.
     const cut = (): void => {
       for (const [socket, res] of open) if (!res.writableFinished) socket.destroy();
     };
@@ -92,7 +97,7 @@ export abstract class BaseHandler {
   }
 }
 
-/** Sends an answer, unless the client has one already, or is gone. */
+/** Writes a response, unless one was already sent or the client has disconnected. */
 export function send(res: ServerResponse, { status, type, body }: HttpReply, sign?: Sign): void {
   if (res.headersSent || res.destroyed) return;
   const headers: OutgoingHttpHeaders = {
@@ -101,7 +106,7 @@ export function send(res: ServerResponse, { status, type, body }: HttpReply, sig
     'content-length': Buffer.byteLength(body),
   };
   if (sign !== undefined) headers[AUTH_HEADER] = sign(status, body);
-  // The rest of a body would have to be read before the connection could serve another request.
+  // Reusing the connection would require reading the rest of the body first.
   if (!res.req.complete && hasBody(res.req)) headers.connection = 'close';
   res.writeHead(status, headers).end(body);
 }
@@ -118,7 +123,7 @@ export function nameOf({ remoteAddress, remotePort }: Socket): string {
 
 type Refusal = Pick<ErrorReply, 'code' | 'message'>;
 
-/** @param status by default that of the refusal which the reply may be */
+/** @param status defaults to 200, or for an error reply to the status of its code */
 export function written(
   reply: RaftReply,
   status: number = 'code' in reply ? statusOf(reply.code) : 200,
@@ -131,17 +136,17 @@ export function refusal({ code, message }: Refusal): HttpReply {
   return written({ code, message });
 }
 
-/** Answers a request, or leaves it to `next`. */
+/** Connect-style middleware: handles the request or calls `next`. */
 export type RequestHandler = (
   req: IncomingMessage,
   res: ServerResponse,
   next?: (error?: unknown) => void,
 ) => void;
 
-/** Accepts a connection that asks for an upgrade, or returns false if it is for somebody else. */
+/** Handles an HTTP `upgrade` event. Returns false if the request is not for this transport. */
 export type UpgradeHandler = (req: IncomingMessage, socket: Duplex, head: Buffer) => boolean;
 
-/** Refuses an upgrade with a reason, and ends the connection. */
+/** Rejects an upgrade with an HTTP error response and closes the connection. */
 export function refuseUpgrade(socket: Duplex, reply: Refusal): void {
   const { status, type, body } = refusal(reply);
   const head = [

@@ -1,18 +1,20 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { RaftError } from '../../core/errors.js';
 
-/** The header with the signature of a request, or of its reply. */
+/** Carries the signature of a request or reply. */
 export const AUTH_HEADER = 'x-raftbeat-auth';
 
 export interface Signable {
   readonly method: string;
   readonly path: string;
-  /** The peer that it is for. Otherwise a request that was overheard on its way to one member could be sent to another. */
+  /**
+   * The recipient. Signing it prevents a captured request from being replayed to a different node.
+   */
   readonly to: string;
   readonly body: Buffer | string;
 }
 
-/** The header of a signed request, and the part of it that the reply depends on. */
+/** A request's auth header, and the digest to which the reply's signature is bound. */
 export interface Signature {
   readonly header: string;
   readonly digest: string;
@@ -27,10 +29,12 @@ export interface Verified {
 }
 
 /**
- * Signs and verifies with shared secrets: the first one signs requests, and any of them verifies.
- * Each request is accepted only once: it contains the time and a random number, and its
- * signature is remembered as long as its time would be accepted. Requests from before the start are refused, because nobody remembers whether
- * they came then.
+ * HMAC authentication with shared secrets. Requests are signed with the first secret and verified
+ * against all of them.
+ *
+ * To prevent replays, each request carries a timestamp and a nonce, and its digest is cached for as
+ * long as the timestamp is valid. The cache does not survive a restart, so requests signed before
+ * startup are rejected.
  */
 export class HttpAuth {
   readonly #secrets: readonly string[];
@@ -67,9 +71,10 @@ export class HttpAuth {
   }
 
   /**
-   * Accepts a verified request, once.
+   * Checks a verified request for freshness and records it in the replay cache.
    *
-   * @throws RaftError `UNAUTHORIZED` if it is too old, from the future, from before the start, or was accepted before
+   * @throws RaftError `UNAUTHORIZED` if it is outside the time window, predates startup, or is a
+   * replay
    */
   admit(verified: Pick<Verified, 'digest' | 'timeMs'>): void {
     const now = Date.now();
@@ -77,21 +82,22 @@ export class HttpAuth {
     if (awayMs > this.#windowMs) {
       throw new RaftError(
         'UNAUTHORIZED',
-        `signed ${awayMs} ms away from the time of this peer, and at most ${this.#windowMs} are allowed: correct the clocks`,
+        `request timestamp differs from this node's clock by ${awayMs} ms (authWindowMs is ` +
+          `${this.#windowMs}); synchronize the clocks`,
       );
     }
-    // Both times are rounded down to whole ms.
+    // Allow 1 ms, because both wall-clock times are truncated.
     if (now - verified.timeMs > performance.now() - this.#madeAt + 1)
-      throw new RaftError('UNAUTHORIZED', 'signed before this peer was started');
+      throw new RaftError('UNAUTHORIZED', 'request was signed before this node started');
     this.#turn(now);
     const trace = traceOf(verified.digest);
     if (this.#seen.has(trace) || this.#seenBefore.has(trace)) {
-      throw new RaftError('UNAUTHORIZED', 'this request was received before');
+      throw new RaftError('UNAUTHORIZED', 'request is a replay: its signature was already used');
     }
     this.#seen.add(trace);
   }
 
-  /** Signs the reply to the request with the digest `requestDigest`. */
+  /** Signs a reply, binding it to its request. */
   signReply(
     requestDigest: string,
     status: number,
@@ -101,20 +107,22 @@ export class HttpAuth {
     return `s=${hmac(secret, ['reply', requestDigest, status], body)}`;
   }
 
-  /** Whether a reply comes from somebody who knows the secret, and belongs to this request. */
+  /** Whether a reply is authentic and belongs to the given request. */
   verifyReply(requestDigest: string, status: number, body: Buffer, header: string): boolean {
     return isSame(header, this.signReply(requestDigest, status, body));
   }
 
-  /** Returns a key for everything that follows a signed request on the same connection. Never use a `salt` twice. */
+  /**
+   * Derives a session key for the connection that a signed request opened. Never reuse a `salt`.
+   */
   keyFor(requestDigest: string, salt: string, secret: string = this.#signingSecret): Buffer {
     const head = JSON.stringify(['key', requestDigest, salt]);
     return createHmac('sha256', secret).update(head).digest();
   }
 
   /**
-   * A request may come up to a window before its time, and be repeated until a window after it. So each generation of signatures is filled for
-   * two windows, and then kept for two more.
+   * Rotates the replay cache. A timestamp is valid for one window on either side, so each
+   * generation is filled for two windows and retained for two more.
    */
   #turn(now: number): void {
     const ageMs = Math.abs(now - this.#turnedAt);
@@ -134,12 +142,12 @@ function hmac(secret: string, head: readonly unknown[], body: Buffer | string): 
   return createHmac('sha256', secret).update(line).update(body).digest('hex');
 }
 
-/** Returns 16 bytes of a digest to remember a request by, so that the header with its digest can be released. */
+/** Copies 16 bytes of the digest. A substring would keep the whole header in memory. */
 function traceOf(digest: string): string {
   return Buffer.from(digest.slice(0, 32), 'hex').toString('latin1');
 }
 
-/** Compares two texts in a time that does not reveal where they differ. */
+/** Compares two strings in constant time. */
 export function isSame(a: string, b: string): boolean {
   const [left, right] = [Buffer.from(a), Buffer.from(b)];
   return left.length === right.length && timingSafeEqual(left, right);

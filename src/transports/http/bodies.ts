@@ -4,43 +4,50 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { RaftError } from '../../core/errors.js';
 import { isShort, parseJsonInTurns } from '../../wire/parse-json.js';
 
-/** How much memory all bodies that are being read may take together, and those that wait to be parsed, as a multiple of the largest one. */
+/**
+ * The memory budget, as a multiple of the body limit. Reading and the parse queue each get this
+ * much.
+ */
 const MAX_TOGETHER = 8;
-/** How many pieces a body may have, however short it is. For each further piece it must have so many bytes. */
+/** A body may arrive in this many chunks, plus one for every `MIN_CHUNK_BYTES` of its length. */
 const MAX_PIECES = 1_000;
 const MIN_PIECE_BYTES = 256;
-/** The smallest buffer for a body that comes in pieces, in bytes. */
+/** The initial buffer size for a body with several chunks. */
 const MIN_ROOM_BYTES = 1_024;
 
-/** A body that is being read. */
+/** A partially received body. */
 interface Body {
-  /** One buffer for all pieces. By itself, each piece would take a hundred bytes more, however small it is. */
+  /**
+   * Chunks are copied into one buffer, because each retained chunk costs about 100 bytes of
+   * overhead.
+   */
   bytes: Buffer;
   length: number;
   pieces: number;
   readonly giveUp: (reason: RaftError) => void;
 }
 
-/** Reads bodies and parses them, with a limit for each, and one for all of them together. */
+/** Reads and parses HTTP bodies within a per-body limit and a shared memory budget. */
 export class Bodies {
   readonly #limitBytes: number;
-  /** The bodies that are being read, the oldest first. */
+  /** Oldest first, which is also the eviction order. */
   readonly #underWay = new Set<Body>();
   #heldBytes = 0;
-  /** The length of the long texts that wait to be parsed, and the last of them. */
+  /** The total length of the bodies queued for parsing. */
   #waiting = 0;
   #last: Promise<unknown> = Promise.resolve();
 
-  /** @param limitBytes the size of the largest body */
+  /** @param limitBytes the maximum size of one body */
   constructor(limitBytes: number) {
     this.#limitBytes = limitBytes;
   }
 
   /**
-   * Reads a whole body, and stops as soon as it is known to be too large.
+   * Reads a complete body. Fails as soon as it is known to exceed the limit.
    *
-   * @param limitBytes the limit of this body; at most that of all
-   * @throws RaftError `TOO_LARGE`; `UNREACHABLE` if the other side disconnects; `BUSY` if others need the memory
+   * @param limitBytes must not exceed the constructor's limit
+   * @throws RaftError `TOO_LARGE`; `UNREACHABLE` on disconnect; `BUSY` if the body is evicted to
+   * free memory
    */
   read(message: IncomingMessage, limitBytes: number = this.#limitBytes): Promise<Buffer> {
     return new Promise((resolve, reject) => {
@@ -54,11 +61,11 @@ export class Bodies {
       const tooLarge = (): void =>
         over(new RaftError('TOO_LARGE', `the body is larger than ${limitBytes} bytes`));
       const lose = (cause?: Error): void =>
-        over(new RaftError('UNREACHABLE', 'the connection was lost within the body', { cause }));
+        over(new RaftError('UNREACHABLE', 'connection closed before the body was complete', { cause }));
       const add = (chunk: Buffer): void => {
         if (body.length + chunk.length > limitBytes) tooLarge();
         else if (++body.pieces > MAX_PIECES + body.length / MIN_PIECE_BYTES)
-          message.destroy(new RaftError('BAD_REQUEST', 'the body comes in too many pieces'));
+          message.destroy(new RaftError('BAD_REQUEST', 'the body is split into too many chunks'));
         else {
           this.#heldBytes -= body.bytes.length;
           body.bytes = body.length === 0 ? chunk : joined(body, chunk, limitBytes);
@@ -77,9 +84,10 @@ export class Bodies {
   }
 
   /**
-   * Parses the body of a request. Long ones take turns, each in small parts, and are dropped if the client disconnects: it returns a promise then.
+   * Parses a request body. Short bodies are parsed synchronously. Long ones return a promise: they
+   * are parsed incrementally, one at a time, and abandoned if the client disconnects.
    *
-   * @throws SyntaxError if it is not JSON, or costs too much; RaftError `BUSY`, `UNREACHABLE`
+   * @throws SyntaxError if the JSON is invalid or too complex; RaftError `BUSY`, `UNREACHABLE`
    */
   parse(text: string, client: Socket): unknown {
     if (isShort(text)) return JSON.parse(text);
@@ -94,7 +102,7 @@ export class Bodies {
   }
 }
 
-/** Returns a buffer with a further piece at the end of a body. It has room for more, so that few pieces need a new one. */
+/** Appends a chunk, doubling the buffer when it is full. */
 function joined({ bytes, length }: Body, chunk: Buffer, limitBytes: number): Buffer {
   const needed = length + chunk.length;
   const size = Math.min(limitBytes, Math.max(MIN_ROOM_BYTES, needed, 2 * bytes.length));

@@ -24,7 +24,7 @@ export function foreignReply(to: string, response: IncomingMessage): RaftError {
   if (GATEWAY_ERRORS.has(statusCode))
     return unreachable(to, new Error(`a proxy or server in front of it returned status ${statusCode}`));
   const details = `status ${statusCode}, content-type '${mediaType(response)}'`;
-  return new RaftError('BAD_REPLY', `something other than raftbeat answers at ${to}: ${details}`, { ip: to });
+  return new RaftError('BAD_REPLY', `the server at ${to} is not a raftbeat node: ${details}`, { ip: to });
 }
 
 /**

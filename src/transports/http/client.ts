@@ -12,15 +12,15 @@ import { type Permit, RequestLimiter } from './request-limiter.js';
 import { asHeader, CONTENT_TYPE, MISDIRECTED, mediaType, parseEndpoint, TO_HEADER } from './wire.js';
 
 /**
- * How long to keep an unused connection, in ms: longer than any sensible heartbeat, and half as long as our servers keep it. The client must always
- * close it first. If the server did, a request could arrive just then and be lost. It could not be sent again either, because nobody would know
- * whether it was handled.
+ * The client's keep-alive timeout, in ms: longer than any sensible heartbeat interval, and half the
+ * server's timeout. If the server closed first, a request could race with the close, and it would
+ * be unsafe to retry because it might already have been handled.
  */
 export const CLIENT_IDLE_MS = 30_000;
 
 export type RawHttpClientOptions = Pick<HttpSettings, 'address' | 'bodyLimitBytes' | 'tls'>;
 
-/** A request to send. It gets a `content-length`. */
+/** An outgoing request. The client adds `content-length`. */
 export interface HttpOutgoing {
   readonly method: string;
   readonly path: string;
@@ -36,12 +36,12 @@ export interface HttpIncoming {
   readonly body: Buffer;
 }
 
-/** Sends requests and waits for their answers, over connections that it keeps. */
+/** An HTTP client with keep-alive connections and a per-peer limit on overdue requests. */
 export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientOptions> {
   protected readonly options: Options;
   readonly #agent: PeerAgent;
   readonly #bodies: Bodies;
-  /** End the requests under way. */
+  /** One callback per in-flight request, which fails it. */
   readonly #outstanding = new Set<(reason: RaftError) => void>();
   readonly #limiters = new Map<string, RequestLimiter>();
   #isClosed = false;
@@ -53,15 +53,21 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
   }
 
   /**
-   * Sends a request to the peer `to`, once. An abort rejects at once, but the connection stays open for the late reply and is then reused.
+   * Sends a request without retrying. An abort rejects immediately, but the connection stays open
+   * for the late reply and is then reused.
    *
-   * @throws RaftError `ABORTED`, `UNREACHABLE`, `BAD_REPLY` (the answer is too large), `TOO_LARGE`
+   * @throws RaftError `ABORTED`, `UNREACHABLE`, `BAD_REPLY` (oversized response), `TOO_LARGE`
    */
   async send(to: string, outgoing: HttpOutgoing, signal: AbortSignal): Promise<HttpIncoming> {
     if (signal.aborted) throw aborted(to, signal.reason);
     const length = Buffer.byteLength(outgoing.body);
     if (length > this.options.bodyLimitBytes)
-      throw new RaftError('TOO_LARGE', `a request to ${to} of ${length} bytes is too large`, { ip: to });
+      throw new RaftError(
+        'TOO_LARGE',
+        `request to ${to} is too large: ${length} bytes, but bodyLimitBytes is ` +
+          `${this.options.bodyLimitBytes}`,
+        { ip: to },
+      );
     const permit = await this.#limiterFor(to).acquire(signal);
     let request: http.ClientRequest;
     try {
@@ -132,7 +138,8 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
     if (this.#isClosed) throw stopped();
     if (signal.aborted) throw aborted(to, signal.reason);
     const endpoint = parseEndpoint(this.options.address(to));
-    if (endpoint === null) throw new RaftError('UNREACHABLE', `${to} has no address host:port`, { ip: to });
+    if (endpoint === null)
+      throw new RaftError('UNREACHABLE', `the address of ${to} is not a valid host:port`, { ip: to });
     const { host, port } = endpoint;
     const all = { ...headers, 'content-length': Buffer.byteLength(body) };
     const options: PeerRequestOptions = {
@@ -155,9 +162,10 @@ type HttpClientOptions = RawHttpClientOptions & Pick<HttpSettings, 'auth' | 'pat
 /** Sends requests as JSON, signed if there is a secret. */
 export class HttpClient extends RawHttpClient<HttpClientOptions> {
   /**
-   * Sends `request` to the peer `to`, once.
+   * Sends a request without retrying.
    *
-   * @throws RaftError `ABORTED`, `UNREACHABLE`, `BAD_REPLY`, `UNAUTHORIZED` (the reply is not signed), `TOO_LARGE`
+   * @throws RaftError `ABORTED`, `UNREACHABLE`, `BAD_REPLY`, `UNAUTHORIZED` (unsigned reply),
+   * `TOO_LARGE`
    */
   async request(to: string, request: RaftRequest, signal: AbortSignal): Promise<unknown> {
     const body = JSON.stringify(request);
@@ -170,7 +178,7 @@ export class HttpClient extends RawHttpClient<HttpClientOptions> {
     if (mediaType(answer.message) !== CONTENT_TYPE) throw foreignReply(to, answer.message);
     if (signature !== null) this.#verify(to, answer, signature);
     if (answer.status === MISDIRECTED)
-      throw new RaftError('BAD_REPLY', `another peer answers at the address of ${to}`, { ip: to });
+      throw new RaftError('BAD_REPLY', `a different node is listening at the address of ${to}`, { ip: to });
     return parse(to, answer.body);
   }
 
@@ -185,6 +193,6 @@ function parse(to: string, body: Buffer): unknown {
   try {
     return parseJson(body.toString());
   } catch (cause) {
-    throw new RaftError('BAD_REPLY', `the answer of ${to} is not JSON`, { ip: to, cause });
+    throw new RaftError('BAD_REPLY', `the reply from ${to} is not JSON`, { ip: to, cause });
   }
 }

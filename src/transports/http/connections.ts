@@ -2,39 +2,38 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import type { Socket } from 'node:net';
 import { nameOf } from './answers.js';
 
-/** The most connections: more than there are peers, and fewer than the files that a process may open, because a store needs some, too. */
+/** More than any cluster needs, but low enough to leave file descriptors for the store. */
 export const MAX_CONNECTIONS = 2_000;
-/** How many requests a client may send before the answer to an earlier one. A peer sends one at a time. */
+/** The limit on pipelined requests per connection. Peers never pipeline. */
 const MAX_AHEAD = 16;
 
 interface Connection {
   readonly socket: Socket;
   answer: ServerResponse | null;
-  /** How many of its requests came before the answer to the previous one. */
+  /** Consecutive requests that arrived before the previous response had finished. */
   ahead: number;
   isUpgraded: boolean;
 }
 
 /**
- * The connections of a server. If there are too many, it closes the one whose last request is the oldest. So nobody can keep peers out by
- * connections that do nothing.
+ * Tracks a server's connections. At the limit it closes the least recently used one, so idle
+ * connections cannot lock out peers.
  */
 export class Connections {
   readonly #handler: RequestListener;
   readonly #max: number;
   /**
-   * By the address that they come from, because over TLS the socket of a request is not that of its connection. In the order of their last
-   * requests.
+   * In LRU order. Keyed by remote address, because with TLS a request's socket is not the socket of
+   * the `connection` event.
    */
   readonly #all = new Map<string, Connection>();
 
-  /** @param handler answers the requests */
   constructor(handler: RequestListener, max: number = MAX_CONNECTIONS) {
     this.#handler = handler;
     this.#max = max;
   }
 
-  /** Adds a new connection, even before its handshake. */
+  /** Called on TCP accept, so connections that stall in the TLS handshake count too. */
   add(socket: Socket): void {
     const name = nameOf(socket);
     this.#all.get(name)?.socket.destroy();
@@ -45,7 +44,7 @@ export class Connections {
     if (this.#all.size > this.#max) this.#makeRoom();
   }
 
-  /** Has a request answered. A client that sends many at once, and waits for no answer, is disconnected. */
+  /** Passes a request to the handler, or disconnects a client that pipelines too many. */
   readonly received: RequestListener = (req, answer) => {
     const name = nameOf(req.socket);
     const connection = this.#all.get(name);
@@ -58,11 +57,12 @@ export class Connections {
       if (connection.ahead <= MAX_AHEAD) return this.#handler(req, answer);
       connection.socket.destroy();
     }
-    // Thousands may have come at once. For each that is open when the connection ends, Node would record a stack.
+    // Thousands may be pipelined, and Node would capture a stack trace for each one still open at
+    // the close.
     req.destroy();
   };
 
-  /** Marks a connection as upgraded, so that it is not closed for others. */
+  /** Exempts an upgraded connection from eviction. */
   upgraded({ socket }: IncomingMessage): void {
     const connection = this.#all.get(nameOf(socket));
     if (connection !== undefined) connection.isUpgraded = true;
@@ -82,7 +82,7 @@ export class Connections {
   }
 }
 
-/** Whether it was upgraded, or a complete request is being answered over it. */
+/** A partial request does not count, or slow clients could occupy every connection. */
 function isInUse({ answer, isUpgraded }: Connection): boolean {
   return isUpgraded || (answer?.req.complete === true && !answer.writableEnded);
 }

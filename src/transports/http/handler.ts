@@ -8,7 +8,10 @@ import type { HttpSettings } from './options.js';
 import { PAGE_METHODS, StatusPage } from './page.js';
 import { asHeader, CONTENT_TYPE, METHODS, MISDIRECTED, mediaType, TO_HEADER, textIn } from './wire.js';
 
-/** The most `GET` requests that are answered at a time. Anybody may send them, and they wait in the same queue as those of peers. */
+/**
+ * The limit on concurrent `GET` requests, which are unauthenticated but share a queue with peer
+ * traffic.
+ */
 const MAX_GETS = 100;
 
 /** The load balancer check. HAProxy sends `OPTIONS` by default. */
@@ -20,10 +23,10 @@ export interface HttpHandlerOptions extends Pick<HttpSettings, 'auth' | 'bodyLim
   readonly receive: Receive;
 }
 
-/** Answers peers, people and health checks. */
+/** Serves peer RPCs, the read-only endpoints and the status page. */
 export class HttpHandler extends BaseHandler {
   readonly #options: HttpHandlerOptions;
-  /** The name of this peer, as most senders write it. */
+  /** The encoded local id, cached so that most requests need only a string comparison. */
   readonly #localHeader: string;
   readonly #page: StatusPage | null;
   #gets = 0;
@@ -52,18 +55,24 @@ export class HttpHandler extends BaseHandler {
     if (allowed === undefined) return this.#refuseUnknown(req, res, type);
     if (!allowed.includes(method)) {
       res.setHeader('allow', allowed.join(', '));
-      return written({ code: 'BAD_REQUEST', message: `${type} takes ${allowed.join(', ')}` }, 405);
+      return written(
+        { code: 'BAD_REQUEST', message: `method not allowed: ${type} accepts ${allowed.join(', ')}` },
+        405,
+      );
     }
     if (type === LEADER_CHECK) return this.#checkLeader(req);
     if (method === 'POST') return this.#post(req, res, type);
     return page === null ? this.#get(req, type) : page.answer(req, res, type);
   }
 
-  /** A newer peer may ask for something that does not exist here. If there is a secret, it believes only a signed answer. */
+  /**
+   * A newer peer may send an unknown request type. Verify it anyway, because the peer trusts only a
+   * signed 404.
+   */
   async #refuseUnknown(req: IncomingMessage, res: ServerResponse, type: string): Promise<HttpReply> {
     const { auth, path } = this.#options;
     if (auth !== null && req.method === 'POST') this.#verify(auth, res, type, await this.bodies.read(req));
-    return written({ code: 'UNSUPPORTED', message: `there is nothing at ${path}/${type}` }, 404);
+    return written({ code: 'UNSUPPORTED', message: `no such endpoint: ${path}/${type}` }, 404);
   }
 
   /** Needs no secret, so it reveals only one bit. It reads the metrics because, unlike `state`, they never wait behind a slow disk write. */
@@ -74,7 +83,8 @@ export class HttpHandler extends BaseHandler {
   }
 
   async #get(req: IncomingMessage, type: string): Promise<HttpReply> {
-    if (this.#gets >= MAX_GETS) throw new RaftError('BUSY', `${MAX_GETS} other requests are being answered`);
+    if (this.#gets >= MAX_GETS)
+      throw new RaftError('BUSY', `too many concurrent GET requests (limit ${MAX_GETS})`);
     this.#gets++;
     try {
       const reply = await this.#options.receive({ type }, nameOf(req.socket));
@@ -88,15 +98,18 @@ export class HttpHandler extends BaseHandler {
   async #post(req: IncomingMessage, res: ServerResponse, type: string): Promise<HttpReply> {
     const { local, auth, receive } = this.#options;
     if (req.readableDidRead)
-      throw new RaftError('INTERNAL', 'the body was read already: mount raftbeat before any body parser');
+      throw new RaftError(
+        'INTERNAL',
+        'the request body was already consumed; mount raftbeat before any body parser',
+      );
     const body = await this.bodies.read(req);
     if (auth !== null) this.#verify(auth, res, type, body);
     if (this.#addresseeOf(req) === null) {
-      const message = `this is ${local}, and not ${req.headers[TO_HEADER]}`;
+      const message = `request is addressed to ${req.headers[TO_HEADER]}, but this node is ${local}`;
       return written({ code: 'UNKNOWN_PEER', message }, MISDIRECTED);
     }
     if (mediaType(req) !== CONTENT_TYPE)
-      return written({ code: 'BAD_REQUEST', message: `content-type: expected ${CONTENT_TYPE}` }, 415);
+      return written({ code: 'BAD_REQUEST', message: `content-type must be ${CONTENT_TYPE}` }, 415);
     let request: unknown;
     try {
       request = await this.bodies.parse(body.toString(), req.socket);
@@ -105,26 +118,33 @@ export class HttpHandler extends BaseHandler {
       throw new RaftError('BAD_REQUEST', `the body is not JSON: ${textOf(cause)}`, { cause });
     }
     if (Object(request).type !== type)
-      throw new RaftError('BAD_REQUEST', `type: expected '${type}' as in the path`);
-    // Signals are expensive, and only this kind of request needs one.
+      throw new RaftError('BAD_REQUEST', `request type must be '${type}' to match the path`);
+    // An AbortSignal is expensive to create, and only `hold` needs one.
     const gone = type === 'hold' ? goneOf(res) : undefined;
     return written(await receive(request, nameOf(req.socket), gone));
   }
 
-  /** @throws RaftError `UNAUTHORIZED` if the request is not signed with the secret, or was accepted before */
+  /** @throws RaftError `UNAUTHORIZED` if the signature is invalid, expired or replayed */
   #verify(auth: HttpAuth, res: ServerResponse, type: string, body: Buffer): void {
     const { path, local } = this.#options;
     const to = this.#addresseeOf(res.req) ?? local;
     const header = String(res.req.headers[AUTH_HEADER] ?? '');
     const verified = auth.verify({ method: 'POST', path: `${path}/${type}`, to, body }, header);
     if (verified === null)
-      throw new RaftError('UNAUTHORIZED', 'the request is not signed with the secret, or not for this peer');
-    // The client has proven that it knows the secret. Sign the answer, even if it is a refusal, so that the client can trust it.
+      throw new RaftError(
+        'UNAUTHORIZED',
+        'the request is not signed with the secret, or was signed for another node',
+      );
+    // Set the signer before the replay check, so that the client can trust a clock skew or replay
+    // error.
     this.signers.set(res, (status, reply) => auth.signReply(verified.digest, status, reply, verified.secret));
     auth.admit(verified);
   }
 
-  /** Returns the local peer's name as the sender has written it, or null if the request is for another peer. */
+  /**
+   * Returns the local id in the sender's spelling, or null if the request is addressed to another
+   * node.
+   */
   #addresseeOf({ headers }: IncomingMessage): string | null {
     const { local } = this.#options;
     const header = headers[TO_HEADER];
@@ -134,7 +154,7 @@ export class HttpHandler extends BaseHandler {
   }
 }
 
-/** Returns a signal that is aborted if the client disconnects before its answer. */
+/** Returns a signal that aborts if the client disconnects before the response is sent. */
 function goneOf(res: ServerResponse): AbortSignal {
   const aborter = new AbortController();
   const end = (): void => {

@@ -9,13 +9,16 @@ import { BaseHttpTransport, type HttpParts } from './served.js';
 export type { HttpTlsOptions, HttpTransportOptions } from './options.js';
 
 /**
- * Carries requests over HTTP/1.1, as `POST {path}/{type}` with a JSON body, over connections that are kept. The danger: without a `secret` anybody
- * who reaches the port can act as a member.
+ * A transport that sends JSON over HTTP/1.1 keep-alive connections, as `POST {path}/{type}`.
+ * Without a `secret` or mutual TLS, anyone who can reach the port can act as a cluster member.
  *
- * `GET {path}/peer`, `/leader` and `/state` are for people and health checks. `/state` has the status 503 while no leader is known. `{path}/ui`
- * is the status page. `POST {path}/resign` makes the leader hand over; see `remoteOrders`.
- *
- * `GET {path}/is-leader` is for load balancers: it returns 200 while this node holds the lease and 503 otherwise, and needs no secret.
+ * It also serves these endpoints under `path`:
+ * - `GET /peer`, `/leader` and `/state`, for operators and health checks. `/state` returns 503
+ *   while no leader is known.
+ * - `GET /is-leader`, for load balancers: 200 while this node holds the lease, otherwise 503. It
+ *   needs no secret.
+ * - `GET /ui`, the status page.
+ * - `POST /resign` and `/members`, the admin commands; see `remoteOrders`.
  */
 export class HttpTransport extends BaseHttpTransport {
   protected override assemble(local: string, receive: Receive, settings: HttpSettings): HttpParts {

@@ -7,47 +7,50 @@ import { HttpAuth } from './auth.js';
 
 export const BODY_LIMIT_BYTES = 1_048_576;
 
-/** The options of an `HttpTransport`. */
+/** Options for `HttpTransport`. */
 export interface HttpTransportOptions {
   /**
-   * The beginning of the paths of all requests, as clients see it. Set the same on all members.
+   * The URL path prefix of all endpoints, as clients see it. Must be the same on every node.
    *
    * @default '/raft'
    */
   readonly path?: string;
 
   /**
-   * A server to use, whether it listens already or not. The transport answers what is below `path`, leaves everything else to the server's own
-   * listeners, and never closes the server. Set its `keepAliveTimeout` (5 s in Node) above `heartbeatMs`, so that connections last from beat
-   * to beat.
+   * An existing server to share; it need not be listening yet. The transport wraps the server's
+   * `emit` to intercept requests under `path`, passes all others to your listeners, and never
+   * closes the server. Keep its `keepAliveTimeout` (5 s by default) above `heartbeatMs`, so that
+   * connections stay open between heartbeats.
    *
-   * @default a server of its own
+   * @default the transport creates its own server
    */
   readonly server?: Server | TlsServer;
 
   /**
-   * Whether to listen with a server of its own. With `false` and no `server`, only requests that you pass to `transport.handler` are answered.
+   * Whether the transport creates its own server. With `false` and no `server`, you must route
+   * requests to `transport.handler` yourself.
    *
    * @default true, or false with `server`
    */
   readonly listen?: boolean;
 
   /**
-   * Where its own server listens, if that is not the address of this peer: in a container, or with a port mapping.
+   * The address to listen on, when it differs from the advertised address, as in a container or
+   * behind a port mapping. Applies only to the transport's own server.
    *
-   * @default the address of this peer
+   * @default this node's address
    */
   readonly bind?: {
-    /** An address of this machine. `::` means all of them, IPv4 included. */
+    /** A local address. `::` listens on all interfaces, including IPv4. */
     readonly host?: string;
     /** An integer from 1 to 65535. */
     readonly port?: number;
   };
 
   /**
-   * Returns where to reach a peer, as `host:port` or `[v6]:port`. Needed if the names of peers are not their addresses.
+   * Maps a node id to its `host:port` or `[v6]:port`. Required if node ids are not addresses.
    *
-   * @default the name itself
+   * @default the id itself
    */
   readonly address?: (ip: string) => string;
 
@@ -66,43 +69,45 @@ export interface HttpTransportOptions {
   readonly secret?: string | readonly string[];
 
   /**
-   * Whether to accept the orders of an operator: `POST {path}/resign` (`npx raftbeat resign`) and `POST {path}/members`
-   * (`npx raftbeat members`). With a `secret` they must be signed. Without one anybody who reaches the port can give them, so use
-   * `tls.requestCert` then.
+   * Whether to accept admin commands: `POST {path}/resign` (`npx raftbeat resign`) and
+   * `POST {path}/members` (`npx raftbeat members`). With a `secret`, they must be signed. Without
+   * one, anyone who can reach the port can send them, so require client certificates with
+   * `tls.requestCert`.
    *
-   * @default true with `secret`, else false
+   * @default true with `secret`, otherwise false
    */
   readonly remoteOrders?: boolean;
 
   /**
-   * Whether `GET {path}/ui` shows a status page about this peer and everything that it knows of the others. With a `token` of at least 16
-   * characters, only for requests that contain it, as `Authorization: Bearer ...` or `?token=...`.
+   * Whether to serve the status page at `GET {path}/ui`. To restrict access, pass a `token` of at
+   * least 16 characters; clients then send it as `Authorization: Bearer ...` or `?token=...`.
    *
    * @default true without a `secret`, false with one
    */
   readonly ui?: boolean | { readonly token: string };
 
   /**
-   * How far the time of a signed request may be from the local clock, in ms: an integer from 1. A member whose clock is further off than this
-   * cannot take part.
+   * The maximum difference between a signed request's timestamp and the local clock, in ms. A
+   * positive integer. A node whose clock skew exceeds it cannot communicate with its peers.
    *
    * @default 30_000
    */
   readonly authWindowMs?: number;
 
   /**
-   * The largest body to send or to accept, in bytes: an integer from 1.
+   * The maximum size of a request or response body, in bytes. A positive integer.
    *
    * @default 1_048_576
    */
   readonly bodyLimitBytes?: number;
 
   /**
-   * Uses https, with this key and certificate both as a server and as a client. `ca` checks the certificates of other members; by default the
-   * authorities that Node knows do. With `requestCert` only clients with such a certificate are answered (mTLS), even to `GET`. With `server`,
-   * or without `listen`, all this concerns only the requests that this peer sends.
+   * Enables HTTPS. The node presents this certificate both as a server and as a client, and
+   * verifies its peers against `ca`, or Node's default CAs. `requestCert` enables mutual TLS for
+   * every endpoint, including `GET`. With `server` or `listen: false`, these options apply only to
+   * outgoing requests.
    *
-   * @default http, or https if `server` is an https server
+   * @default plain HTTP, unless `server` is an HTTPS server
    */
   readonly tls?: HttpTlsOptions;
 }
@@ -110,35 +115,36 @@ export interface HttpTransportOptions {
 /** Options for `node:tls`. */
 export interface HttpTlsOptions extends SecureContextOptions {
   /**
-   * Whether to ask clients for a certificate. It needs a `ca`, because anybody can get a certificate of the authorities that Node knows.
+   * Whether to require client certificates. Requires `ca`, because anyone can obtain a certificate
+   * from a public CA.
    *
    * @default false
    */
   readonly requestCert?: boolean;
 
   /**
-   * Whether to refuse a client or a server whose certificate no known authority has signed.
+   * Whether to reject clients and servers whose certificate cannot be verified.
    *
    * @default true
    */
   readonly rejectUnauthorized?: boolean;
 
   /**
-   * The name that the certificates of all other members must have.
+   * The host name to verify in every peer's certificate.
    *
-   * @default the host of each member
+   * @default each peer's host
    */
   readonly servername?: string;
 }
 
-/** The options of a transport, with their defaults. */
+/** Transport options with defaults applied. */
 export interface HttpSettings {
   readonly path: string;
   readonly auth: HttpAuth | null;
   readonly bodyLimitBytes: number;
   readonly address: (ip: string) => string;
   readonly tls: HttpTlsOptions | null;
-  /** Who may see the status page: with a token those who know it, otherwise everybody. Null: there is no page. */
+  /** Null disables the status page. A null token makes it public. */
   readonly ui: { readonly token: string | null } | null;
 }
 
@@ -155,7 +161,7 @@ export function settingsOf(options: HttpTransportOptions): HttpSettings {
   };
 }
 
-/** Returns the secret without the end of a line, which a file may have added. */
+/** Strips trailing newlines, which secret files usually have. */
 export function withoutLineEnd(secret: string): string {
   return secret.replace(/[\r\n]+$/, '');
 }
@@ -167,31 +173,36 @@ export function validate(options: HttpTransportOptions): void {
   const { host, port, ...unknownOfBind } = bind ?? {};
   checkUnknownOptions('transport', unknown, { secret, tls, remoteOrders });
   checkUnknownOptions('bind', unknownOfBind);
-  expect('path', path, isPath, "a path such as '/raft', without a slash at its end");
+  expect('path', path, isPath, "a path such as '/raft', without a trailing slash");
   expect('address', address, (it) => typeof it === 'function', 'a function');
-  expect('secret', secret, isSecret, 'at least 16 characters, or a non-empty list of such strings', false);
-  expect('remoteOrders', remoteOrders, (it) => typeof it === 'boolean', 'a boolean');
-  expect('ui', ui, isUi, 'true, false, or { token } of at least 16 characters', false);
-  expect('authWindowMs', authWindowMs, isInteger(1), 'an integer from 1');
-  expect('bodyLimitBytes', bodyLimitBytes, isInteger(1), 'an integer from 1');
-  expect('bind.port', port, isInteger(1, 65_535), 'an integer from 1 to 65535');
-  expect('bind.host', host, (it) => typeof it === 'string' && it !== '', 'a host');
   expect(
-    'server',
-    server,
-    (it) => typeof it?.listeners === 'function',
-    'a server of node:http or node:https',
+    'secret',
+    secret,
+    isSecret,
+    'a string of at least 16 characters, or a non-empty list of such strings',
+    false,
   );
+  expect('remoteOrders', remoteOrders, (it) => typeof it === 'boolean', 'a boolean');
+  expect('ui', ui, isUi, 'a boolean or { token }, where the token has at least 16 characters', false);
+  expect('authWindowMs', authWindowMs, isInteger(1), 'a positive integer');
+  expect('bodyLimitBytes', bodyLimitBytes, isInteger(1), 'a positive integer');
+  expect('bind.port', port, isInteger(1, 65_535), 'an integer from 1 to 65535');
+  expect('bind.host', host, (it) => typeof it === 'string' && it !== '', 'a host name or IP address');
+  expect('server', server, (it) => typeof it?.listeners === 'function', 'an http.Server or https.Server');
   expect('listen', listen, (it) => typeof it === 'boolean', 'a boolean');
   const isOwn = listen ?? server === undefined;
-  checkOption('listen', !isOwn || server === undefined, 'false, as a server is given');
-  checkOption('bind', isOwn || bind === undefined, 'none, as the transport has no server of its own');
+  checkOption('listen', !isOwn || server === undefined, 'false when the server option is set');
+  checkOption('bind', isOwn || bind === undefined, 'undefined when server is set or listen is false');
   expect('tls', tls, (it) => typeof it === 'object' && it !== null, 'an object');
   const isWhole =
     tls === undefined || tls.pfx !== undefined || (tls.key !== undefined && tls.cert !== undefined);
-  checkOption('tls', !isOwn || isWhole, 'a key and a cert, as the transport listens');
+  checkOption(
+    'tls',
+    !isOwn || isWhole,
+    'an object with key and cert (or pfx) when the transport runs its own server',
+  );
   const isClosed = tls?.requestCert !== true || tls.ca !== undefined || tls.pfx !== undefined;
-  checkOption('tls.ca', isClosed, 'the authority of the members, as requestCert asks for their certificates');
+  checkOption('tls.ca', isClosed, "the cluster's CA certificate when requestCert is true");
 }
 
 function isPath(path: string): boolean {

@@ -17,7 +17,7 @@ export const PAGE_METHODS: Readonly<Record<string, readonly string[]>> = {
   events: ['GET'],
 };
 
-/** The status page: one file that loads nothing from elsewhere, and the events that update it. */
+/** Serves the self-contained status page and the server-sent events that update it. */
 export class StatusPage {
   readonly #receive: Receive;
   readonly #token: string | null;
@@ -25,17 +25,20 @@ export class StatusPage {
   #timer: NodeJS.Timeout | null = null;
   #isAsking = false;
 
-  /** @param token the token that viewers need; null if they need none */
+  /** @param token the access token, or null for a public page */
   constructor(receive: Receive, token: string | null) {
     this.#receive = receive;
     this.#token = token;
   }
 
-  /** Answers a request for `ui`, or begins to write `events`. @throws RaftError `UNAUTHORIZED`, `BUSY` */
+  /**
+   * Returns the page for `ui`, or starts the stream for `events`. @throws RaftError `UNAUTHORIZED`,
+   * `BUSY`
+   */
   answer(req: IncomingMessage, res: ServerResponse, type: string): HttpReply | null {
     if (this.#token !== null && !isSame(tokenOf(req), this.#token)) {
       res.setHeader('www-authenticate', 'Bearer realm="raftbeat"');
-      throw new RaftError('UNAUTHORIZED', 'open this page with its token: ?token=...');
+      throw new RaftError('UNAUTHORIZED', 'missing or invalid status page token; add ?token=... to the URL');
     }
     if (type === 'events') return this.#addViewer(res);
     const html = statusPage();
@@ -50,7 +53,7 @@ export class StatusPage {
 
   #addViewer(viewer: ServerResponse): null {
     if (this.#viewers.size >= MAX_VIEWERS)
-      throw new RaftError('BUSY', `this page has ${MAX_VIEWERS} viewers already`);
+      throw new RaftError('BUSY', `too many status page viewers (limit ${MAX_VIEWERS})`);
     viewer.writeHead(200, { ...HEADERS, 'content-type': 'text/event-stream' }).flushHeaders();
     this.#viewers.add(viewer);
     viewer.once('close', () => {
@@ -67,7 +70,10 @@ export class StatusPage {
     this.#timer = null;
   }
 
-  /** Sends one snapshot to all viewers. While that is late, a comment shows that this side still runs. */
+  /**
+   * Sends a snapshot to all viewers, or a keep-alive comment if the previous snapshot is still
+   * pending.
+   */
   async #tellNews(): Promise<void> {
     if (this.#isAsking) return this.#tell(':\n\n');
     this.#isAsking = true;
@@ -84,7 +90,10 @@ export class StatusPage {
   }
 }
 
-/** The page must not be cached, framed or taken for another type, and its address must not appear in a referrer. */
+/**
+ * Disables caching, framing and MIME sniffing, and keeps a token in the URL out of the Referer
+ * header.
+ */
 const HEADERS = {
   'cache-control': 'no-store',
   'referrer-policy': 'no-referrer',
@@ -94,7 +103,10 @@ const HEADERS = {
   'cross-origin-resource-policy': 'same-origin',
 };
 
-/** Allows the page only this very script and style, and events from its own server. */
+/**
+ * Builds a Content-Security-Policy that allows only the page's inline script and style, and
+ * same-origin events.
+ */
 function policyOf(html: string): string {
   return [
     "default-src 'none'",

@@ -6,7 +6,7 @@ export const THROTTLE_AT = 4;
 export const PROBE_MS = 1_000;
 /** How long an overdue request stays open before its connection is presumed dead, in ms. */
 export const OVERDUE_MS = 10_000;
-/** The most overdue requests per peer. Only a burst that times out together reaches it. */
+/** The limit on overdue requests per peer. Only a burst that times out together reaches it. */
 export const MAX_OVERDUE = 16;
 
 /** Permission to keep one request open. */

@@ -21,12 +21,12 @@ export interface HttpParts {
   /** Overrides Node's limit on URL plus headers, in bytes. */
   readonly maxHeaderSize?: number;
   readonly client: {
-    /** Asks the peer `to`, once. */
+    /** Sends a request without retrying. */
     request(to: string, request: RaftRequest, signal: AbortSignal): Promise<unknown>;
     close(): void;
   };
   readonly inbound: {
-    /** Answers a request; `type` is the part of its path below that of the transport. */
+    /** Serves a request. `type` is its path without the transport's prefix. */
     serve(req: IncomingMessage, res: ServerResponse, type: string): Promise<void>;
     /** Accepts an upgrade at `{path}/link`. */
     readonly upgrade?: (...args: Parameters<UpgradeHandler>) => void;
@@ -39,7 +39,7 @@ interface Running extends HttpParts {
   readonly warn: (warning: RaftWarning) => void;
 }
 
-/** The common part of all transports over HTTP. It starts, stops, and recognizes the requests that are for it. */
+/** The lifecycle and request routing shared by all HTTP-based transports. */
 export abstract class BaseHttpTransport implements Transport {
   protected readonly path: string;
   readonly maxRequestBytes: number;
@@ -48,7 +48,7 @@ export abstract class BaseHttpTransport implements Transport {
   protected readonly supportsSecret: boolean = true;
   #hasWarnedOfExposure = false;
   #running: Running | null = null;
-  /** Resolves when the last start or stop has ended. They take turns, because the port is free only after the stop. */
+  /** Serializes starts and stops: a restart must wait until the port is released. */
   #turn: Promise<void> = Promise.resolve();
 
   /** @throws RaftError `BAD_OPTION` naming the option */
@@ -60,22 +60,24 @@ export abstract class BaseHttpTransport implements Transport {
   }
 
   /**
-   * Answers the requests below `path`. All others go to `next`, or get 404 without it. Mount it before anything that reads bodies:
-   * `app.use(transport.handler)` in Express, `createServer(transport.handler)` for a plain server, and
-   * `transport.handler(request.raw, reply.raw, done)` in an `onRequest` hook of Fastify. It needs no `this`.
+   * Middleware that serves requests under `path` and passes all others to `next`, or returns 404 if
+   * there is no `next`. It is already bound. Mount it before any body parser:
+   * - Express: `app.use(transport.handler)`
+   * - Fastify: `transport.handler(request.raw, reply.raw, done)` in an `onRequest` hook
+   * - `node:http`: `createServer(transport.handler)`
    */
   readonly handler: RequestHandler = (req, res, next) => {
     const type = this.#typeOf(req);
     if (type !== null) this.#checkConnection(req);
     if (type === null && next !== undefined) next();
     else if (type === null) {
-      const message = `there is nothing here except ${this.path}`;
+      const message = `not found; raftbeat is mounted at ${this.path}`;
       send(res, written({ code: 'BAD_REQUEST', message }, 404));
     } else if (this.#running === null) send(res, written(NOT_RUNNING));
     else void this.#running.inbound.serve(req, res, type);
   };
 
-  /** @internal Accepts upgrades at `link` below the path. */
+  /** @internal Accepts upgrades at `{path}/link`. */
   protected readonly takeLink: UpgradeHandler = (req, socket, head) => {
     if (this.#typeOf(req) !== 'link') return false;
     this.#checkConnection(req);
@@ -85,26 +87,30 @@ export abstract class BaseHttpTransport implements Transport {
   };
 
   /**
-   * @throws RaftError `UNREACHABLE` with its `cause`; `ABORTED` if `signal` was aborted, or the transport stopped; `BAD_REPLY` if something
-   *   other than this peer answers, or too much; `UNAUTHORIZED` if the peers have different secrets; `TOO_LARGE` if the request is too large;
-   *   `UNSUPPORTED` if the other peer cannot know such requests; `NOT_RUNNING`
+   * Sends a request to a peer without retrying.
+   *
+   * @throws RaftError `UNREACHABLE`, with a `cause`; `ABORTED` if `signal` aborts or the transport
+   * stops; `BAD_REPLY` if the response is oversized or not from that peer; `UNAUTHORIZED` if the
+   * secrets differ; `TOO_LARGE` if the request is oversized; `UNSUPPORTED` if the peer's protocol
+   * lacks this request type; `NOT_RUNNING`
    */
   request(to: string, request: RaftRequest, options: RequestOptions): Promise<unknown> {
     if (this.#running === null)
-      return Promise.reject(new RaftError('NOT_RUNNING', 'the transport does not run'));
+      return Promise.reject(new RaftError('NOT_RUNNING', 'transport is not running'));
     return this.#running.client.request(to, request, options.signal);
   }
 
-  /** @throws RaftError `BAD_OPTION` with what to write instead, if no peer can be reached at `ip` */
+  /** @throws RaftError `BAD_OPTION` if `ip` is not `host:port` and there is no `address` option */
   checkPeer(ip: string): void {
     if (this.#options.address === undefined) checkEndpoint('members', ip);
   }
 
   /**
-   * Starts to serve. It can be started again after `stop`.
+   * Starts serving requests. A stopped transport can be restarted.
    *
-   * @throws RaftError `UNREACHABLE` with its `cause` if it cannot listen; `DUPLICATE_PEER` if another transport is mounted at this `path` of the
-   *   `server`; `INVALID_STATE` if it is in use; `BAD_OPTION` if `local` is not an address; `ABORTED` if it was stopped meanwhile
+   * @throws RaftError `UNREACHABLE`, with a `cause`, if it cannot listen; `DUPLICATE_PEER` if
+   * another transport uses the same `server` and `path`; `INVALID_STATE` if already started;
+   * `BAD_OPTION` if `local` is not an address; `ABORTED` if stopped during startup
    */
   async start(
     local: string,
@@ -113,7 +119,7 @@ export abstract class BaseHttpTransport implements Transport {
     warn: (warning: RaftWarning) => void = () => {},
   ): Promise<void> {
     if (this.#running !== null)
-      throw new RaftError('INVALID_STATE', 'this transport is in use: give each node its own');
+      throw new RaftError('INVALID_STATE', 'transport is already in use; create one per node');
     const { secret, remoteOrders = secret !== undefined } = this.#options;
     const settings = settingsOf(this.#options);
     const parts = this.assemble(local, remoteOrders ? receive : withoutOrders(receive), settings, warn);
@@ -139,11 +145,10 @@ export abstract class BaseHttpTransport implements Transport {
       }
       throw error;
     }
-    if (this.#running !== running)
-      throw new RaftError('ABORTED', 'the transport was stopped while it started');
+    if (this.#running !== running) throw new RaftError('ABORTED', 'transport was stopped during startup');
   }
 
-  /** Stops, after open answers had a quarter of a second to leave; resolves when the port is free. */
+  /** Gives in-flight responses 250 ms to finish, then stops. Resolves once the port is released. */
   stop(): Promise<void> {
     const running = this.#running;
     this.#running = null;
@@ -175,9 +180,11 @@ export abstract class BaseHttpTransport implements Transport {
     this.#running.warn(noAuthentication(address, this.supportsSecret));
   }
 
-  /** Returns the part of the path below that of the transport, or null if the request is for somebody else. */
+  /**
+   * Returns the request path without the transport's prefix, or null if the prefix does not match.
+   */
   #typeOf(req: IncomingMessage & { originalUrl?: string }): string | null {
-    // Express removes the prefix at which a handler is mounted from the url.
+    // Express strips the mount path from `url`.
     const [pathname = ''] = (req.originalUrl ?? req.url ?? '').split('?', 1);
     if (pathname === this.path) return '';
     return pathname.startsWith(`${this.path}/`) ? pathname.slice(this.path.length + 1) : null;
@@ -190,4 +197,4 @@ async function shutDown({ listener, client, inbound }: Running): Promise<void> {
   await (listener?.close(answered) ?? answered);
 }
 
-const NOT_RUNNING: ErrorReply = { code: 'NOT_RUNNING', message: 'this peer does not run' };
+const NOT_RUNNING: ErrorReply = { code: 'NOT_RUNNING', message: 'node is not running' };

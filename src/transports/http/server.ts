@@ -8,28 +8,33 @@ import { Connections } from './connections.js';
 import type { HttpTransportOptions } from './options.js';
 import { checkEndpoint, type Endpoint, parseEndpoint } from './wire.js';
 
-/** How long a client may take to send a request, or for a handshake, in ms. A beat has only a few hundred bytes. */
+/**
+ * The timeout for receiving a request or completing a TLS handshake, in ms. A heartbeat is only a
+ * few hundred bytes.
+ */
 const SLOW_CLIENT_MS = 5_000;
 
 export interface HttpListener {
   open(): Promise<void>;
-  /** Takes no more requests, and closes everything once all are `answered`; resolves when the port is free. */
+  /**
+   * Stops accepting requests and closes connections after `answered`. Resolves once the port is
+   * released.
+   */
   close(answered: Promise<void>): Promise<void>;
 }
 
-/** The requests below a path, and what answers them. */
+/** A path prefix and its handlers. */
 interface Mounted {
   /** The limit on URL plus headers, in bytes, if the transport creates the server. */
   readonly maxHeaderSize?: number | undefined;
   readonly path: string;
   readonly handler: RequestHandler;
-  /** Accepts connections that are upgraded. */
   readonly upgrade: UpgradeHandler | undefined;
   /** Called once the server has an address. */
   readonly onListening: (server: Server | TlsServer) => void;
 }
 
-/** Returns the server for these options, or null if requests come only through a handler that is mounted elsewhere. */
+/** Returns null if the application routes requests to the handler itself. */
 export function listenerFor(
   { server, listen = server === undefined, bind, tls }: HttpTransportOptions,
   local: string,
@@ -78,13 +83,15 @@ class OwnServer implements HttpListener {
   open(): Promise<void> {
     const { host, port } = this.#endpoint;
     return new Promise((resolve, reject) => {
-      // Keep this listener: a later error means that one connection could not be accepted, and peers ask again.
+      // The listener stays attached. A later error is just a failed accept, and the peer will
+      // reconnect.
       this.#server.on('error', (cause) => {
-        reject(new RaftError('UNREACHABLE', `cannot listen at ${host}:${port}: ${cause.message}`, { cause }));
+        reject(new RaftError('UNREACHABLE', `cannot listen on ${host}:${port}: ${cause.message}`, { cause }));
       });
-      // Without a host Node listens at `::`, or at all IPv4 addresses if the system has no IPv6.
+      // Omitting the host also binds `::`, but falls back to 0.0.0.0 on a system without IPv6.
       const at = host === '::' ? { port } : { host, port };
-      // Exclusive, because the workers of a node:cluster would otherwise share the port, and only one of them is this peer.
+      // Without `exclusive`, node:cluster workers would share the port and receive each other's
+      // requests.
       this.#server.listen({ ...at, exclusive: true }, resolve);
     });
   }
@@ -97,7 +104,7 @@ class OwnServer implements HttpListener {
   }
 }
 
-/** Puts `mounted` on somebody else's server, before its own request listeners. */
+/** Mounts the transport on the application's server, ahead of its request listeners. */
 function mount(server: Server | TlsServer, mounted: Mounted): HttpListener {
   const shared = sharedServers.get(server) ?? new SharedServer(server);
   sharedServers.set(server, shared);
@@ -116,7 +123,7 @@ function mount(server: Server | TlsServer, mounted: Mounted): HttpListener {
   };
 }
 
-const UNKNOWN_UPGRADE = { code: 'BAD_REQUEST', message: 'there is nothing to upgrade to' } as const;
+const UNKNOWN_UPGRADE = { code: 'BAD_REQUEST', message: 'no WebSocket endpoint at this path' } as const;
 
 /** One wrapper per server, because several transports may be mounted on it and removed in any order. */
 const sharedServers = new WeakMap<Server | TlsServer, SharedServer>();
@@ -140,7 +147,7 @@ class SharedServer {
       if (event === 'upgrade' && this.#takeUpgrade(args as Parameters<UpgradeHandler>)) return true;
       if (event !== 'request' || this.#mounted.size === 0) return emit(event, ...args);
       const [req, res] = args as Parameters<RequestListener>;
-      // Each transport is asked in turn. What is for none of them goes to the server's own listeners.
+      // Chain the transports as middleware, ending with the application's listeners.
       let next = server.listenerCount(event) > 0 ? (): void => void emit(event, ...args) : undefined;
       for (const { handler } of this.#mounted.values()) {
         const then = next;
@@ -154,7 +161,7 @@ class SharedServer {
   add(mounted: Mounted): void {
     const { path } = mounted;
     if (this.#mounted.has(path)) {
-      throw new RaftError('DUPLICATE_PEER', `another transport is mounted at ${path} of this server`);
+      throw new RaftError('DUPLICATE_PEER', `another transport is already mounted at ${path} on this server`);
     }
     this.#mounted.set(path, mounted);
     this.#listenForUpgrades();
@@ -169,7 +176,10 @@ class SharedServer {
     return [...this.#mounted.values()].some(({ upgrade }) => upgrade?.(...args));
   }
 
-  /** Without a listener for upgrades, a server answers such requests like any other. */
+  /**
+   * Node emits `upgrade` only if there is a listener. Otherwise it treats upgrades as ordinary
+   * requests.
+   */
   #listenForUpgrades(): void {
     this.#server.off('upgrade', this.#onUpgrade);
     const takesAny = [...this.#mounted.values()].some(({ upgrade }) => upgrade !== undefined);

@@ -4,15 +4,19 @@ import { RaftError, type RaftErrorCode } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 
 /**
- * The type of all bodies between peers. It is not `application/json`, so that the body parsers of your application leave them alone: the
- * signature covers their bytes. And a web page cannot send this type to another origin without a preflight request, which nobody answers.
+ * The media type of peer traffic. It differs from `application/json` so that the application's body
+ * parsers skip it, because the signature covers the raw bytes. It also forces a CORS preflight,
+ * which always fails.
  */
 export const CONTENT_TYPE = 'application/vnd.raftbeat+json';
 
-/** The peer that a request is for. Its address may belong to another peer by now, whose vote must not count twice. */
+/**
+ * The intended recipient. If its address has been reassigned to another node, that node's vote must
+ * not count twice.
+ */
 export const TO_HEADER = 'x-raftbeat-to';
 
-/** The status of an answer by another peer than the request was for (RFC 9110, section 15.5.20). */
+/** The status for a request that reached the wrong node (RFC 9110, section 15.5.20). */
 export const MISDIRECTED = 421;
 
 export function asHeader(ip: string): string {
@@ -30,7 +34,9 @@ export function textIn(headers: IncomingHttpHeaders, name: string): string | nul
   }
 }
 
-/** The HTTP methods of each kind of request. `GET` is for people and health checks, and changes nothing. */
+/**
+ * The allowed methods per request type. `GET` is read-only and serves operators and health checks.
+ */
 export const METHODS: Readonly<Record<Exclude<RaftRequest['type'], 'metrics'>, readonly string[]>> = {
   vote: ['POST'],
   beat: ['POST'],
@@ -55,7 +61,7 @@ export const METHODS: Readonly<Record<Exclude<RaftRequest['type'], 'metrics'>, r
   nacosRemove: ['POST'],
 };
 
-/** The status of each code. All others have 500. */
+/** Unlisted error codes map to 500. */
 const STATUSES: Readonly<Partial<Record<string, number>>> = {
   BAD_REQUEST: 400,
   BAD_TARGET: 400,
@@ -80,18 +86,20 @@ const STATUSES: Readonly<Partial<Record<string, number>>> = {
   UNSUPPORTED: 400,
 } satisfies Partial<Record<RaftErrorCode, number>>;
 
-/** Returns the HTTP status of a refusal. It is for proxies and people, because peers read the code. */
+/**
+ * Maps an error code to an HTTP status for proxies and operators. Peers read the code in the body.
+ */
 export function statusOf(code: string): number {
   return (Object.hasOwn(STATUSES, code) && STATUSES[code]) || 500;
 }
 
-/** Returns the media type of a message without parameters, or an empty text. */
+/** Returns the Content-Type without parameters, or an empty string if there is none. */
 export function mediaType(message: IncomingMessage): string {
   return (message.headers['content-type'] ?? '').split(';', 1)[0]?.trim().toLowerCase() ?? '';
 }
 
 export interface Endpoint {
-  /** A name or an address; an IPv6 address without brackets. */
+  /** A host name or IP address. IPv6 addresses have no brackets. */
   readonly host: string;
   readonly port: number;
 }
@@ -101,7 +109,7 @@ export function isLoopback(host: string): boolean {
   return /^(?:localhost|::1|(?:::ffff:)?127(?:\.\d+){3})$/i.test(host);
 }
 
-/** Reads `host:port`, with or without brackets around an IPv6 address. Returns null for anything else. */
+/** Parses `host:port`, or returns null. Brackets around an IPv6 address are optional. */
 export function parseEndpoint(address: string): Endpoint | null {
   const match = /^(?:\[([\da-f:.]+)\]|([^\s/?#@[\]]+)):(\d{1,5})$/i.exec(address);
   const host = match?.[1] ?? match?.[2] ?? ':';
@@ -110,7 +118,7 @@ export function parseEndpoint(address: string): Endpoint | null {
   return isHost && port >= 1 && port <= 65_535 ? { host, port } : null;
 }
 
-/** @throws RaftError `BAD_OPTION` with what to write in `option`, unless `address` has the right form */
+/** @throws RaftError `BAD_OPTION`, with a suggested correction, unless `address` is `host:port` */
 export function checkEndpoint(option: string, address: string): void {
   if (parseEndpoint(address) !== null) return;
   const host = address.replace(/^\w+:\/+/, '').replace(/[/?#].*$/, '');
@@ -119,6 +127,7 @@ export function checkEndpoint(option: string, address: string): void {
   );
   throw new RaftError(
     'BAD_OPTION',
-    `${option}: expected host:port with a port from 1 to 65535, got '${address}'; write '${meant ?? '10.0.0.1:7001'}', for example, or give the transport the option address`,
+    `${option} must use host:port with a port from 1 to 65535, got '${address}'; try ` +
+      `'${meant ?? '10.0.0.1:7001'}', or set the transport's address option`,
   );
 }

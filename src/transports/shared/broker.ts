@@ -2,23 +2,26 @@ import { RaftError } from '../../core/errors.js';
 import { reasonOf } from '../../runtime/reason.js';
 import type { BusMessage } from './bus.js';
 
-/** How long to wait for the broker at the start, in ms. */
+/** How long startup waits for the broker, in ms. */
 const SUBSCRIBE_TIMEOUT_MS = 5_000;
 
-/** Returns the peer that a message is for, or null if it is for several. Those messages go to the channel that all peers listen to. */
+/**
+ * Returns the recipient of a unicast message, or null if the message belongs on the broadcast
+ * channel.
+ */
 export function soleRecipient({ to }: BusMessage): string | null {
   return to?.length === 1 ? (to[0] ?? null) : null;
 }
 
-/** Returns `ip` as it arrives after a conversion to UTF-8. */
+/** Replaces lone surrogates, as a round trip through UTF-8 does. */
 export function wellFormed(ip: string): string {
   return Buffer.from(ip).toString();
 }
 
 /**
- * Subscribes, and waits until the broker has confirmed that. If it fails, calls `undo`.
+ * Subscribes and waits for the broker's confirmation. Calls `undo` on failure.
  *
- * @throws RaftError `UNREACHABLE` if the broker refuses, or does not answer for 5 s; or any RaftError of `subscribe`
+ * @throws RaftError `UNREACHABLE` on rejection or timeout; a RaftError from `subscribe` is rethrown
  */
 export async function subscribed(
   subscribe: () => Promise<unknown>,
@@ -27,7 +30,7 @@ export async function subscribed(
   let timer: ReturnType<typeof setTimeout> | undefined;
   const late = new Promise<never>((_, reject) => {
     timer = setTimeout(
-      () => reject(new Error(`silent for ${SUBSCRIBE_TIMEOUT_MS} ms`)),
+      () => reject(new Error(`timed out after ${SUBSCRIBE_TIMEOUT_MS} ms`)),
       SUBSCRIBE_TIMEOUT_MS,
     );
   });
@@ -36,7 +39,7 @@ export async function subscribed(
   } catch (cause) {
     await undo();
     if (cause instanceof RaftError) throw cause;
-    const what = `the broker does not confirm the subscription: ${reasonOf(cause)}`;
+    const what = `the broker did not confirm the subscription: ${reasonOf(cause)}`;
     throw new RaftError('UNREACHABLE', what, { cause });
   } finally {
     clearTimeout(timer);

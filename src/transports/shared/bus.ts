@@ -4,43 +4,49 @@ import { isSameIp, keyOf } from '../../core/spelling.js';
 import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../../runtime/transport.js';
 import { type Frame, RpcChannel, stopped } from './rpc-channel.js';
 
-/** How often to check that the peers that were asked are still there, in ms. */
+/** How often to check the liveness of peers with pending requests, in ms. */
 const LIVENESS_CHECK_MS = 250;
-/** After how many silent checks the requests to a peer fail. A peer known to be running may just be busy, so it gets ten seconds. */
+/**
+ * Requests fail after this many silent checks. A peer known to be running may just be busy, so it
+ * gets ten seconds.
+ */
 const MAX_SILENT_CHECKS = 2;
 const MAX_SILENT_CHECKS_IF_ALIVE = 40;
 
 export interface BusMessage {
   readonly from: string;
-  /** A random number of its process, so that others notice a restart. */
+  /** The sender's incarnation id: random for each start, so that peers can detect a restart. */
   readonly process: string;
-  /** The peers that it is for; null: all. */
+  /** The recipients, or null for all nodes. */
   readonly to: readonly string[] | null;
   /**
-   * A request, a reply, or the end of a request. `p` asks whether the receiver is there, `h` says that the sender is, and `end` says that
-   * the sender is gone.
+   * An RPC frame or a control frame: `p` is a ping, `h` a hello or pong, and `end` means that the
+   * sender is gone.
    */
   readonly frame: Frame & { readonly p?: 1; readonly h?: 1; readonly end?: 1 };
 }
 
 export interface BusListener {
-  /** Must be called with each message, whether it is for this peer or for others. */
+  /** Call for every incoming message. The transport filters by recipient. */
   heard(message: unknown): void;
-  /** Must be called if nobody listens for messages to `ip`, but not within `send`. */
+  /** Call when a message to `ip` was undeliverable, but never synchronously from `send`. */
   unheard(ip: string): void;
-  /** Must be called with a problem that somebody has to solve before the bus works again. */
+  /** Call for a failure that needs an operator's attention. */
   failed(error: RaftError): void;
 }
 
-/** Carries messages to all peers that listen, or at least to those that they are for. It may lose messages. */
+/**
+ * A best-effort message bus. It may drop messages, or deliver them to more nodes than their
+ * recipients.
+ */
 export interface Bus {
-  /** The longest message, in bytes. @default no limit */
+  /** The maximum message size, in bytes. @default no limit */
   readonly maxMessageBytes?: number | undefined;
-  /** Starts to listen for messages to `local`, or to everybody. */
+  /** Subscribes to broadcasts and to messages addressed to `local`. */
   open(local: string, listener: BusListener): Promise<void>;
-  /** Sends a copy of the message, if it can. @throws RaftError `TOO_LARGE` */
+  /** Sends a copy of the message, with no delivery guarantee. @throws RaftError `TOO_LARGE` */
   send(message: BusMessage): void;
-  /** Stops listening; resolves when all messages are on their way. */
+  /** Unsubscribes. Resolves once all outgoing messages have been handed off. */
   close(): Promise<void>;
 }
 
@@ -49,31 +55,33 @@ interface Running {
   readonly process: string;
   readonly receive: Receive;
   readonly failed: (error: RaftError) => void;
-  /** Whether it was reported that another process has the name of this peer. */
   hasReportedDuplicate: boolean;
   readonly peers: Map<string, BusPeer>;
-  /** How other peers spell their own names: over a broker only that spelling reaches them. */
+  /** Each peer's own spelling of its id. Broker channel names must match exactly. */
   readonly names: Map<string, string>;
   /** The peers in `names` that have sent a message and have not announced their shutdown. */
   readonly alive: Set<string>;
-  /** The listeners for answers to what was published. */
+  /** Reply callbacks of pending broadcasts, by request id. */
   readonly published: Map<number, (from: string, reply: unknown) => void>;
   readonly livenessTimer: ReturnType<typeof setInterval>;
 }
 
-/** Carries requests over a medium that can only send messages. */
+/** Implements request/reply on top of a one-way message bus. */
 export class BusTransport implements Transport {
   readonly #bus: Bus;
   readonly #detectsDisconnect: boolean;
   #running: Running | null = null;
-  /** Resolves when the last start or stop has ended, so that they do not overlap. */
+  /** Serializes starts and stops. */
   #turn: Promise<void> = Promise.resolve();
-  /** Published requests have numbers below 0. */
+  /** Broadcast ids are negative, so they never collide with unicast ids. */
   #lastPublished = 0;
-  /** The process numbers of all starts: messages of an earlier start may still arrive. */
+  /**
+   * All incarnation ids of this transport. A late message from before a restart must not look like
+   * a duplicate node.
+   */
   readonly #processes = new Set<string>();
 
-  /** @param detectsDisconnect whether the bus sends `end` for a peer whose process has ended */
+  /** @param detectsDisconnect whether the bus sends `end` when a peer's process exits */
   constructor(bus: Bus, detectsDisconnect = false) {
     this.#bus = bus;
     this.#detectsDisconnect = detectsDisconnect;
@@ -84,12 +92,14 @@ export class BusTransport implements Transport {
   }
 
   /**
-   * @param failed also called with `DUPLICATE_PEER`, if another process has the name `local`
-   * @throws RaftError `INVALID_STATE` if it is in use, `ABORTED` if it was stopped meanwhile, or an error of the bus
+   * @param failed receives bus failures, and `DUPLICATE_PEER` if another process uses the id
+   * `local`
+   * @throws RaftError `INVALID_STATE` if already started; `ABORTED` if stopped during startup; any
+   * error from opening the bus
    */
   async start(local: string, receive: Receive, failed: (error: RaftError) => void = () => {}): Promise<void> {
     if (this.#running !== null)
-      throw new RaftError('INVALID_STATE', 'this transport is in use: give each node its own');
+      throw new RaftError('INVALID_STATE', 'transport is already in use; create one per node');
     const process = String(crypto.getRandomValues(new Uint32Array(2)));
     const livenessTimer = setInterval(() => this.#checkLiveness(), LIVENESS_CHECK_MS);
     const running: Running = {
@@ -120,17 +130,16 @@ export class BusTransport implements Transport {
       rejectPending(running);
       throw error;
     }
-    if (this.#running !== running)
-      throw new RaftError('ABORTED', 'the transport was stopped while it started');
+    if (this.#running !== running) throw new RaftError('ABORTED', 'transport was stopped during startup');
     this.#send(running, null, { h: 1 });
   }
 
   /**
-   * @throws RaftError `UNREACHABLE` if the peer is not there, or was restarted; `ABORTED` (by `signal`, or because the transport
-   *   stopped); `TOO_LARGE`; `NOT_RUNNING`
+   * @throws RaftError `UNREACHABLE` if the peer is down or restarts; `ABORTED` if `signal` aborts
+   * or the transport stops; `TOO_LARGE`; `NOT_RUNNING`
    */
   async request(to: string, request: RaftRequest, options: RequestOptions): Promise<unknown> {
-    if (this.#running === null) throw new RaftError('NOT_RUNNING', 'the transport does not run');
+    if (this.#running === null) throw new RaftError('NOT_RUNNING', 'transport is not running');
     const { names } = this.#running;
     if (!names.has(keyOf(to))) names.set(keyOf(to), to);
     return this.#peer(this.#running, to).ask(request, options.signal);
@@ -169,7 +178,7 @@ export class BusTransport implements Transport {
       ip,
       receive: running.receive,
       detectsDisconnect: this.#detectsDisconnect,
-      // Do not answer after the stop.
+      // Drop replies that complete after shutdown.
       send: (frame) =>
         this.#running === running && this.#send(running, [running.names.get(key) ?? ip], frame),
     });
@@ -198,17 +207,22 @@ export class BusTransport implements Transport {
     else peer.received(frame);
   }
 
-  /** Reports once that another process has the same name. Also answers that process, so that it reports it, too. */
+  /**
+   * Reports a duplicate node id once, and sends a hello so that the other process detects it too.
+   */
   #reportDuplicate(running: Running): void {
     if (running.hasReportedDuplicate) return;
     running.hasReportedDuplicate = true;
     const { local: ip, failed } = running;
     this.#send(running, [ip], { h: 1 });
-    const remedy = 'give each member a name of its own, and each cluster its own channel or subject';
-    failed(new RaftError('DUPLICATE_PEER', `another process uses the name ${ip}: ${remedy}`, { ip }));
+    const remedy = 'give each node a unique id, and each cluster its own channel or subject';
+    failed(new RaftError('DUPLICATE_PEER', `another process uses the node id ${ip}; ${remedy}`, { ip }));
   }
 
-  /** Forgets peers with whom nothing is under way, because anybody on the bus can use any name. */
+  /**
+   * Also evicts idle peers. Sender ids are unauthenticated, so the map could otherwise grow without
+   * bound.
+   */
   #checkLiveness(): void {
     if (this.#running === null) return;
     const { peers, names, alive } = this.#running;
@@ -234,20 +248,23 @@ function rejectPending({ livenessTimer, peers }: Running): void {
   for (const peer of peers.values()) peer.end(stopped());
 }
 
-/** The requests and replies of another peer, and whether it is still there. */
+/** The RPC channel to one peer, with liveness tracking. */
 class BusPeer extends RpcChannel {
   #process: string | null = null;
-  /** How many checks have passed since it sent something. */
+  /** Liveness checks since the peer's last message. */
   #silentChecks = 0;
 
-  /** It sent something. If that comes from a new process, requests to the former one will not be answered. */
+  /**
+   * Records a message from the peer. A new incarnation id fails the requests sent before its
+   * restart.
+   */
   heard(process: string): void {
     this.#silentChecks = 0;
     if (this.#process !== null && this.#process !== process) this.ended(this.#process);
     this.#process = process;
   }
 
-  /** The process with this number has ended; another one may have taken its place. */
+  /** Handles the exit of an incarnation, unless a newer one has already replaced it. */
   ended(process: string): void {
     if (this.#process === null || this.#process === process) this.end(unreachable(this.ip));
   }
@@ -278,5 +295,5 @@ export function isBusMessage(message: unknown): message is BusMessage {
 }
 
 function unreachable(ip: string): RaftError {
-  return new RaftError('UNREACHABLE', `${ip} does not run, or was restarted`, { ip });
+  return new RaftError('UNREACHABLE', `${ip} is not running or has restarted`, { ip });
 }

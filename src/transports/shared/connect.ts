@@ -10,9 +10,9 @@ const CONNECT_MS = 1_000;
 export const HANDSHAKE_MS = 5_000;
 
 /**
- * Connects to a peer, over TLS if `secure` has options for it. The lookup of its name has no time limit.
+ * Opens a TCP connection, or a TLS connection if `secure` is set. The DNS lookup has no timeout.
  *
- * @throws Error of the step that failed
+ * @throws the underlying DNS, TCP or TLS error
  */
 export async function connect(
   { host, port }: Endpoint,
@@ -30,7 +30,7 @@ export async function connect(
   const to = { host, port, lookup, noDelay: true, keepAlive: true };
   const servername = net.isIP(host) === 0 ? host : '';
   const socket = secure === null ? net.connect(to) : tls.connect({ servername, ...secure, ...to });
-  // This listener stays: an error that occurs while no request uses the socket must not end the process.
+  // Never removed: an error on an idle socket must not crash the process.
   socket.on('error', () => {});
   let cancelTimeout = destroyAfter(socket, CONNECT_MS);
   const restartTimeout = (ms: number): void => {
@@ -54,7 +54,7 @@ export async function connect(
 function destroyAfter(socket: net.Socket, ms: number): () => void {
   let immediate: NodeJS.Immediate | undefined;
   const timer = setTimeout(() => {
-    immediate = setImmediate(() => socket.destroy(new Error(`no answer within ${ms} ms`)));
+    immediate = setImmediate(() => socket.destroy(new Error(`timed out after ${ms} ms`)));
   }, ms);
   return () => {
     clearTimeout(timer);

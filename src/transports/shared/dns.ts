@@ -2,17 +2,17 @@ import type { LookupAddress } from 'node:dns';
 import { lookup, Resolver } from 'node:dns/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 
-/** How long to wait for a lookup of the system before asking the DNS directly, in ms. */
+/** How long to wait for the system resolver before also querying DNS directly, in ms. */
 const SLOW_LOOKUP_MS = 1_000;
 
 const pendingLookups = new Map<string, Promise<readonly LookupAddress[]>>();
 
 /**
- * Looks up the addresses of a host. The system runs only two lookups of a process at a time, and a lookup that no DNS server
- * answers takes ten seconds or more. Therefore each name has one lookup at a time, and the DNS is also asked directly for a name
- * that waits behind others.
+ * Resolves a host name. By default libuv runs only two `getaddrinfo` calls at a time, and an
+ * unanswered one takes ten seconds or more. To keep one dead name from blocking the others,
+ * concurrent lookups of a name are shared, and a slow lookup is raced against a direct DNS query.
  *
- * @throws Error of the system
+ * @throws the system resolver's error
  */
 export function addressesOf(host: string): Promise<readonly LookupAddress[]> {
   const known = pendingLookups.get(host);

@@ -3,10 +3,13 @@ import type { RaftRequest } from '../../core/messages.js';
 import type { Receive } from '../../runtime/transport.js';
 import type { RaftReply } from '../../wire/replies.js';
 
-/** The most requests of the other side that are handled at a time. A peer has only a few under way. */
+/** The limit on concurrent inbound requests per channel. A well-behaved peer needs only a few. */
 const MAX_INBOUND = 1_000;
 
-/** One of three: `q` is the number of a request, `a` that of its reply, and `x` that of a request whose sender no longer waits. */
+/**
+ * A request (`q`), reply (`a`) or cancellation (`x`). That field holds the request id, and `m` the
+ * payload.
+ */
 export interface Frame {
   readonly q?: number;
   readonly a?: number;
@@ -17,9 +20,12 @@ export interface Frame {
 export interface RpcChannelOptions {
   readonly ip: string;
   readonly receive: Receive;
-  /** Sends a frame, if it can. Throws if the frame is too large; refusals that are made here must always fit. */
+  /**
+   * Sends a frame, best effort. Throws if it is too large. The channel's own error replies must
+   * always fit.
+   */
   readonly send: (frame: Frame) => void;
-  /** Whether `end` is called when the other side is gone. */
+  /** Whether the owner calls `end` when the peer disconnects. */
   readonly detectsDisconnect: boolean;
 }
 
@@ -30,13 +36,13 @@ interface PendingRequest {
   readonly abort: () => void;
 }
 
-/** Requests and replies between two peers, over a medium that can only send messages. */
+/** Matches requests with replies between two nodes, over a one-way message medium. */
 export class RpcChannel {
-  /** Called when no request is under way any more, in either direction. */
+  /** Called when the last in-flight request in either direction completes. */
   onIdle: (() => void) | null = null;
   readonly #options: RpcChannelOptions;
   readonly #pending = new Map<number, PendingRequest>();
-  /** The requests that are handled here. Their controllers are aborted when the other side is gone. */
+  /** Inbound requests in progress. Their controllers abort on cancellation or disconnect. */
   readonly #inbound = new Map<number, AbortController | null>();
   #nextId = 0;
 
@@ -57,9 +63,10 @@ export class RpcChannel {
   }
 
   /**
-   * Asks the other side, once.
+   * Sends a request without retrying.
    *
-   * @throws RaftError `ABORTED` if `signal` is aborted, the error of `send`, or that of `rejectPending` or `end`
+   * @throws RaftError `ABORTED` if `signal` aborts; any error thrown by `send` or passed to
+   * `rejectPending` or `end`
    */
   ask(request: RaftRequest, signal: AbortSignal): Promise<unknown> {
     return new Promise((resolve, reject) => {
@@ -77,7 +84,7 @@ export class RpcChannel {
     });
   }
 
-  /** Handles a frame of the other side, and ignores anything else. */
+  /** Handles an incoming frame. Malformed frames are ignored. */
   received({ q, a, x, m }: { readonly [K in keyof Frame]: unknown }): void {
     if (isId(q)) this.#serve(q, m);
     else if (isId(a)) {
@@ -90,14 +97,13 @@ export class RpcChannel {
     for (const id of this.#pending.keys()) this.#takePending(id)?.reject(error);
   }
 
-  /** The other side is gone, and receives no more replies. */
+  /** Handles a disconnect: aborts inbound requests and rejects outbound ones. */
   end(error: RaftError): void {
     for (const gone of this.#inbound.values()) gone?.abort();
     this.#inbound.clear();
     this.rejectPending(error);
   }
 
-  /** Nobody waits for the answer to this request any more. */
   #takePending(id: number): PendingRequest | undefined {
     const pending = this.#pending.get(id);
     this.#pending.delete(id);
@@ -108,11 +114,11 @@ export class RpcChannel {
   #serve(id: number, request: unknown): void {
     const { ip, receive, send, detectsDisconnect } = this.#options;
     if (this.#inbound.size >= MAX_INBOUND || this.#inbound.has(id)) {
-      const message = `this request, or ${MAX_INBOUND} others, are under way already`;
+      const message = `duplicate request id, or too many concurrent requests (limit ${MAX_INBOUND})`;
       send({ a: id, m: { code: 'BUSY', message } });
       return;
     }
-    // Signals are expensive, and only this kind of request needs one.
+    // An AbortSignal is expensive to create, and only `hold` needs one.
     const gone = detectsDisconnect && Object(request).type === 'hold' ? new AbortController() : null;
     this.#inbound.set(id, gone);
     receive(request, ip, gone?.signal).then(
@@ -126,7 +132,7 @@ export class RpcChannel {
     try {
       this.#options.send({ a: id, m: reply });
     } catch {
-      this.#options.send({ a: id, m: { code: 'TOO_LARGE', message: 'the answer is too large' } });
+      this.#options.send({ a: id, m: { code: 'TOO_LARGE', message: 'the reply is too large' } });
     }
     this.#notifyIfIdle();
   }
@@ -140,12 +146,10 @@ function isId(id: unknown): id is number {
   return Number.isSafeInteger(id);
 }
 
-/** The error of a request to `ip` that nobody waits for any more. */
 export function aborted(ip: string, cause: unknown): RaftError {
   return new RaftError('ABORTED', `the request to ${ip} was aborted`, { ip, cause });
 }
 
-/** The error of all requests under way when their transport stops. */
 export function stopped(): RaftError {
   return new RaftError('ABORTED', 'the transport was stopped');
 }

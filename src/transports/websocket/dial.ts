@@ -15,14 +15,16 @@ import { wsLimits } from './ws-limits.js';
 export interface LinkingOptions extends Pick<HttpSettings, 'address' | 'tls'> {
   readonly path: string;
   readonly handshake: Handshake;
-  /** The largest message, in bytes. */
+  /** The maximum message size, in bytes. */
   readonly maxPayload: number;
 }
 
 /**
- * Connects to the peer `to`. Calls `connected` as soon as the connection is open, and resolves with its result.
+ * Opens a WebSocket to a peer. Calls `connected` synchronously on open, and resolves with its
+ * result.
  *
- * @throws RaftError `UNREACHABLE`, `ABORTED`, `BAD_REPLY` (something other than this peer answers), `UNAUTHORIZED`
+ * @throws RaftError `UNREACHABLE`, `ABORTED`, `BAD_REPLY` (the server is not that peer),
+ * `UNAUTHORIZED`
  */
 export async function dial<T>(
   to: string,
@@ -32,7 +34,8 @@ export async function dial<T>(
 ): Promise<T> {
   const host = address(to);
   const endpoint = parseEndpoint(host);
-  if (endpoint === null) throw new RaftError('UNREACHABLE', `${to} has no address host:port`, { ip: to });
+  if (endpoint === null)
+    throw new RaftError('UNREACHABLE', `the address of ${to} is not a valid host:port`, { ip: to });
   const connection = await connect(endpoint, tls, signal).catch((cause: Error) => {
     throw signal.aborted ? aborted(to, signal.reason) : unreachable(to, cause);
   });
@@ -47,7 +50,7 @@ export async function dial<T>(
     };
     const abort = (): void => fail(aborted(to, signal.reason));
     signal.addEventListener('abort', abort, { once: true });
-    const slow = new Error(`no answer within ${HANDSHAKE_MS} ms`);
+    const slow = new Error(`handshake timed out after ${HANDSHAKE_MS} ms`);
     const late = setTimeout(() => fail(unreachable(to, slow)), HANDSHAKE_MS);
     const settled = (): void => {
       signal.removeEventListener('abort', abort);
@@ -89,7 +92,7 @@ function overConnection(connection: Duplex, create: () => WebSocket): WebSocket 
   }
 }
 
-/** Accepts a connection, or refuses it with the reason. */
+/** Accepts an incoming WebSocket, or rejects it with an HTTP error response. */
 export function take(
   { handshake, maxPayload }: LinkingOptions,
   [req, socket, head]: Parameters<UpgradeHandler>,
@@ -97,7 +100,7 @@ export function take(
 ): void {
   try {
     const introduced = handshake.take(req);
-    // One for each connection, because the headers of each answer are its own.
+    // One server object per connection, because each handshake has its own response headers.
     const server = new WebSocketServer({
       noServer: true,
       clientTracking: false,
@@ -121,7 +124,12 @@ function refused(to: string, response: IncomingMessage): RaftError {
     });
   if (statusCode === 503)
     return new RaftError('UNREACHABLE', `${to} is not running or has too many connections`, { ip: to });
-  return new RaftError('BAD_REPLY', `something other than this peer answers at ${to}: status ${statusCode}`, {
-    ip: to,
-  });
+  return new RaftError(
+    'BAD_REPLY',
+    `the server at ${to} rejected the WebSocket handshake with status ${statusCode}; check ` +
+      'its node id, path and transport',
+    {
+      ip: to,
+    },
+  );
 }

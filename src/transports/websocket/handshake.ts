@@ -6,13 +6,13 @@ import { asHeader, TO_HEADER, textIn } from '../http/wire.js';
 import type { LinkPeer } from './link.js';
 import { Seal } from './seal.js';
 
-/** The name of the sender. Browsers cannot send these headers, so no web page can act as a peer. */
+/** The sender's id. Browsers cannot set WebSocket headers, so a web page cannot act as a peer. */
 const IP_HEADER = 'x-raftbeat-ip';
 const PROCESS_HEADER = 'x-raftbeat-process';
-/** The status in the signature of the answer: the connection was accepted. */
+/** The status covered by the response's signature. */
 const TAKEN_STATUS = 101;
 
-/** The peer at the other end. Its name is proven only if there is a secret. */
+/** The remote peer's identity, which is authenticated only if there is a secret. */
 export interface Introduced {
   readonly peer: LinkPeer;
   /** Signs all further messages; null without a secret. */
@@ -22,14 +22,18 @@ export interface Introduced {
 export interface Call {
   readonly headers: Readonly<Record<string, string>>;
   /**
-   * Reads the answer.
+   * Verifies the handshake response.
    *
-   * @throws RaftError `BAD_REPLY` if something other than this peer answers; `UNAUTHORIZED` if the answer is not signed
+   * @throws RaftError `BAD_REPLY` if the server is not the expected peer; `UNAUTHORIZED` if the
+   * signature is invalid
    */
   taken(answer: IncomingMessage): Introduced;
 }
 
-/** How two peers introduce themselves when one connects to the other. */
+/**
+ * Exchanges node ids in the upgrade request and response. With a secret, also derives the session
+ * key.
+ */
 export class Handshake {
   readonly #path: string;
   readonly #local: LinkPeer;
@@ -51,18 +55,19 @@ export class Handshake {
   }
 
   /**
-   * Accepts a connection. Returns who asks for it, and the headers of the answer.
+   * Verifies an upgrade request. Returns the caller's identity and the response headers.
    *
-   * @throws RaftError `BAD_REQUEST` if the sender is no peer; `UNAUTHORIZED` if it does not know the secret, or uses a signature for the
-   *   second time; `UNKNOWN_PEER` if it wants to reach another peer
+   * @throws RaftError `BAD_REQUEST` if the id headers are missing; `UNAUTHORIZED` if the signature
+   * is invalid or replayed; `UNKNOWN_PEER` if the request is addressed to another node
    */
   take(request: IncomingMessage): Introduced & { readonly headers: Readonly<Record<string, string>> } {
     const peer = introducedBy(request.headers);
     const to = textIn(request.headers, TO_HEADER);
     if (peer === null || to === null)
-      throw new RaftError('BAD_REQUEST', 'the names of both peers are missing');
+      throw new RaftError('BAD_REQUEST', 'handshake is missing the sender or recipient header');
     const { ip } = this.#local;
-    if (!isSameIp(to, ip)) throw new RaftError('UNKNOWN_PEER', `this is ${ip}, and not ${to}`, { ip });
+    if (!isSameIp(to, ip))
+      throw new RaftError('UNKNOWN_PEER', `request is addressed to ${to}, but this node is ${ip}`, { ip });
     const headers = introducing(this.#local);
     if (this.#auth === null) return { peer, seal: null, headers };
     const given = String(request.headers[AUTH_HEADER] ?? '');
@@ -82,11 +87,13 @@ export class Handshake {
   #taken(to: string, { headers }: IncomingMessage, digest: string | null): Introduced {
     const peer = introducedBy(headers);
     if (peer === null || !isSameIp(peer.ip, to))
-      throw new RaftError('BAD_REPLY', `something other than this peer answers for ${to}`, { ip: to });
+      throw new RaftError('BAD_REPLY', `the server at ${to} did not identify itself as that node`, {
+        ip: to,
+      });
     if (this.#auth === null || digest === null) return { peer, seal: null };
     const given = String(headers[AUTH_HEADER] ?? '');
     if (!this.#auth.verifyReply(digest, TAKEN_STATUS, bytesOf(peer), given))
-      throw new RaftError('UNAUTHORIZED', `the answer of ${to} is not signed with the secret`, { ip: to });
+      throw new RaftError('UNAUTHORIZED', `the reply from ${to} is not signed with the secret`, { ip: to });
     return { peer, seal: new Seal(this.#auth.keyFor(digest, peer.process), 'dialer') };
   }
 }

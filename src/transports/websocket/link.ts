@@ -10,23 +10,26 @@ import { type Frame, RpcChannel } from '../shared/rpc-channel.js';
 import type { MessageBudget } from './message-budget.js';
 import type { Seal } from './seal.js';
 
-/** How much the other end may leave unread, as a multiple of the largest message. If it is more, that end has stopped reading. */
+/**
+ * The send buffer limit, as a multiple of the message limit. Beyond it, the peer is assumed to have
+ * stopped reading.
+ */
 const MAX_UNTAKEN = 4;
-/** The most bytes that a frame and its seal add to a message. */
+/** The maximum overhead of the frame envelope and signature. */
 export const FRAME_BYTES = 128;
-/** How many messages to handle in a row. Then other peers, timers and the rest of the process have their turn. */
+/** How many messages to handle before yielding to the event loop. */
 const MAX_AT_ONCE = 250;
-/** How long a close waits for open replies, and then for the other end to close, in ms. */
+/** How long shutdown waits for in-flight replies, and again for the closing handshake, in ms. */
 const GRACE_MS = 250;
-/** The first frame of the end that dialed. It is empty, but its signature proves that this end knows the secret. */
+/** The dialer's first frame. It is empty, but its signature proves knowledge of the secret. */
 const NOTHING: Frame = {};
-/** Reasons to close a connection, by RFC 6455, section 7.4.1. */
+/** Close codes from RFC 6455, section 7.4.1. */
 const GOING_AWAY = 1001;
 const PROTOCOL_ERROR = 1002;
 
 export interface LinkPeer {
   readonly ip: string;
-  /** A random number of its process, so that others notice a restart. */
+  /** The incarnation id: random for each start, so that peers can detect a restart. */
   readonly process: string;
 }
 
@@ -34,28 +37,31 @@ export interface LinkOptions {
   readonly peer: LinkPeer;
   readonly isDialed: boolean;
   readonly bodyLimitBytes: number;
-  /** The connection that carries the WebSocket. */
+  /** The underlying TCP or TLS socket. */
   readonly stream: Duplex;
   readonly budget: MessageBudget;
   readonly seal: Seal | null;
   readonly receive: Receive;
 }
 
-/** A connection between two peers, for requests in both directions. */
+/** One WebSocket between two nodes, carrying requests in both directions. */
 export class Link extends RpcChannel {
   readonly peer: LinkPeer;
   readonly isDialed: boolean;
-  /** Whether the other end has proven that it knows the secret, if there is one. */
+  /** Always true if there is no secret. */
   isProven: boolean;
   onEnd: () => void = () => {};
-  /** Called when the other end has proven that it knows the secret. Its first request alone proves nothing: it may be a repeated one. */
+  /**
+   * Called on the first validly signed frame. The upgrade request is not enough, because it could
+   * be a replay.
+   */
   onProven: () => void = () => {};
   readonly #socket: WebSocket;
   readonly #options: LinkOptions;
-  /** How many checks have passed since anything came. */
+  /** Liveness checks since the last message or pong. */
   #silentChecks = 0;
   #heardAtOnce = 0;
-  /** Handles messages that were read, but came after those. */
+  /** Handlers deferred to a later event loop turn because the batch was full. */
   readonly #waiting: (() => void)[] = [];
   /** Long messages that wait to be parsed. The first may be in progress. */
   readonly #unparsed: string[] = [];
@@ -95,21 +101,24 @@ export class Link extends RpcChannel {
   }
 
   /**
-   * Asks the other end, once.
+   * Sends a request without retrying.
    *
-   * @throws RaftError `UNREACHABLE` if the connection ends before the answer; `ABORTED`; `TOO_LARGE`
+   * @throws RaftError `UNREACHABLE` if the connection closes before the reply; `ABORTED`;
+   * `TOO_LARGE`
    */
   override ask(request: RaftRequest, signal: AbortSignal): Promise<unknown> {
     if (!this.isOpen) throw unreachable(this.peer.ip);
     return super.ask(request, signal);
   }
 
-  /** Closes it as soon as nothing is under way, because both ends use another connection now. */
+  /** Closes a superseded connection once its in-flight requests have finished. */
   retire(): void {
     this.whenCaughtUp(() => this.#endWhenIdle());
   }
 
-  /** Calls `then` when each end has received everything that the other one has sent so far. */
+  /**
+   * Calls `then` after a ping round trip, which flushes all earlier messages in both directions.
+   */
   whenCaughtUp(then: () => void): void {
     const mark = String(++this.#marks);
     const caughtUp = (bearing: Buffer): void => {
@@ -120,7 +129,10 @@ export class Link extends RpcChannel {
     this.#socket.on('pong', caughtUp).ping(mark);
   }
 
-  /** Waits a little for open replies, then closes the connection; resolves when it is gone. */
+  /**
+   * Drains in-flight requests for the grace period, then closes. Resolves once the socket is
+   * closed.
+   */
   async close(): Promise<void> {
     if (this.#socket.readyState === this.#socket.CLOSED) return;
     const gone = new Promise<void>((resolve) => this.#socket.once('close', () => resolve()));
@@ -160,7 +172,7 @@ export class Link extends RpcChannel {
     this.#socket.on('ping', onControlFrame).on('pong', onControlFrame);
   }
 
-  /** Calls `handle` now, or after the messages that came before. */
+  /** Runs `handle` now if the batch has room, and otherwise queues it in arrival order. */
   #inTurn(handle: () => void): void {
     if (this.#heardAtOnce === MAX_AT_ONCE) {
       this.#waiting.push(handle);
@@ -180,16 +192,16 @@ export class Link extends RpcChannel {
     });
   }
 
-  /** Reads on when everything that was read is handled, or will be in this turn. */
+  /** Resumes reading unless there is still a backlog. */
   #readOn(): void {
     if (this.#unparsed.length > 0 || this.#heardAtOnce === MAX_AT_ONCE) return;
     this.#socket.resume();
-    // The end may have waited for these messages only.
+    // A pending close may have been waiting for this backlog.
     this.onIdle?.();
   }
 
   #hear(data: RawData, isBinary: boolean): void {
-    // While the connection closes, nothing can be answered. After an error, a message may be missing.
+    // A closing connection cannot reply, and after a protocol error the stream may have a gap.
     if (!this.isOpen) return;
     this.#silentChecks = 0;
     const { seal } = this.#options;
@@ -252,7 +264,7 @@ export class Link extends RpcChannel {
     budget.charge(this, bytes);
   }
 
-  /** Pings the other end if it was silent for two checks, and ends the connection if it stays silent until the next one. */
+  /** Pings the peer after two silent checks, and terminates the connection after three. */
   checkLiveness(): void {
     // A paused connection cannot receive a pong.
     if (this.#unparsed.length > 0) return;

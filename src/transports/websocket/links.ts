@@ -3,11 +3,11 @@ import { isSameIp, keyOf } from '../../core/spelling.js';
 import { aborted, stopped } from '../shared/rpc-channel.js';
 import type { Link } from './link.js';
 
-/** How long to wait before dialing a peer again that could not be reached, in ms: at first, and at most. */
+/** The initial and maximum reconnect backoff, in ms. */
 const FIRST_PAUSE_MS = 20;
 const MOST_PAUSE_MS = 250;
 
-/** The most connections: more than there are peers. Without a secret anybody can open some. */
+/** More than any cluster needs. Without a secret, any client can open connections. */
 const MAX_LINKS = 2_000;
 
 export type Dial = (to: string, signal: AbortSignal) => Promise<Link>;
@@ -16,24 +16,24 @@ interface Absent {
   readonly waiting: Set<{ resolve(link: Link): void; reject(error: unknown): void }>;
   isDialed: boolean;
   failures: number;
-  /** When it may be dialed again, in ms of `performance.now()`, and why it could not be reached. */
+  /** The earliest `performance.now()` time to redial. Until then, requests fail with `cause`. */
   pauseEnds: number;
   cause: unknown;
 }
 
-/** The connections of one peer: one to each other peer, no matter which of the two dialed. */
+/** Maintains one connection per peer, regardless of which side dialed. */
 export class Links {
   readonly #local: string;
   readonly #dial: Dial;
   readonly #open = new Map<string, Link>();
   readonly #absent = new Map<string, Absent>();
-  /** All connections that have not ended, including those that were replaced. */
+  /** Includes superseded and not yet authenticated connections. */
   readonly #all = new Set<Link>();
   readonly #stopped = new AbortController();
   readonly #pingMs: number;
   #livenessTimer: NodeJS.Timeout | undefined;
 
-  /** @param pingMs how often to check that the other ends are still there, in ms */
+  /** @param pingMs the interval between liveness checks */
   constructor(local: string, dial: Dial, pingMs: number) {
     this.#local = local;
     this.#dial = dial;
@@ -41,26 +41,25 @@ export class Links {
   }
 
   /**
-   * Asks the peer `to`, over the present connection or a new one.
+   * Sends a request, connecting first if necessary.
    *
-   * @throws RaftError `ABORTED`, `UNREACHABLE`, `TOO_LARGE`, or the error of `dial`
+   * @throws RaftError `ABORTED`, `UNREACHABLE`, `TOO_LARGE`, or any error from `dial`
    */
   async request(to: string, request: RaftRequest, signal: AbortSignal): Promise<unknown> {
     const link = this.#openTo(to) ?? (await this.#connected(to, signal));
     return link.ask(request, signal);
   }
 
-  /** Whether there are too many connections to accept another one. */
   get isFull(): boolean {
     return this.#all.size >= MAX_LINKS;
   }
 
-  /** Adds a new connection. It is used as soon as the other end has proven who it is. */
+  /** Registers a connection. It carries requests only after the peer has authenticated. */
   add(link: Link): void {
     const look = (): void => {
       for (const each of this.#all) each.checkLiveness();
     };
-    // After a pause of this process, first read what came meanwhile. Otherwise the other ends would be given up.
+    // Handle pending I/O first, or a pause of this process would make healthy peers look dead.
     this.#livenessTimer ??= setInterval(() => setImmediate(look), this.#pingMs).unref();
     this.#all.add(link);
     link.onEnd = () => {
@@ -79,20 +78,20 @@ export class Links {
     if (isBetter) this.#open.set(keyOf(ip), link);
     const better = isBetter ? link : former;
     const other = isBetter ? former : link;
-    // From then on the other end sends no requests over the other connection.
+    // After one round trip, the peer has switched to the preferred connection too.
     if (other !== null && letsGo(better, other)) better.whenCaughtUp(() => other.retire());
     for (const { resolve } of this.#absent.get(keyOf(ip))?.waiting ?? []) resolve(better);
     this.#absent.delete(keyOf(ip));
   }
 
-  /** Rejects all requests, those under way and those to come. */
+  /** Rejects pending requests and stops dialing. */
   close(): void {
     this.#stopped.abort();
     for (const link of this.#all) link.rejectPending(stopped());
     for (const { waiting } of this.#absent.values()) for (const { reject } of waiting) reject(stopped());
   }
 
-  /** Waits a little for open replies; resolves when every connection has ended. */
+  /** Drains and closes every connection. */
   async end(): Promise<void> {
     clearInterval(this.#livenessTimer);
     await Promise.all([...this.#all].map((link) => link.close()));
@@ -104,9 +103,11 @@ export class Links {
   }
 
   /**
-   * Whether `link` replaces `former`. Both ends must keep the same one. Of two connections between the same processes, that is the one
-   * which the peer with the smaller ip dialed. If the same end dialed twice, it has lost the former one. If two processes have the same
-   * ip, the one at the address of that ip counts, else the one that came last.
+   * Whether `link` replaces `former`. Both ends must reach the same decision:
+   * - If both sides dialed, the connection dialed by the smaller id wins.
+   * - If one side dialed twice, it has lost the older connection, so the newer one wins.
+   * - If two processes claim one id, the process listening at that id's address wins; otherwise the
+   *   latest does.
    */
   #isBetter(link: Link, former: Link): boolean {
     if (link.peer.process !== former.peer.process) return link.isDialed || !former.isDialed;
@@ -135,7 +136,7 @@ export class Links {
       const link = await this.#dial(to, this.#stopped.signal);
       if (this.#stopped.signal.aborted) link.cut();
       else this.add(link);
-      // A peer asks itself only to find out whether another process has its ip. That takes one answer.
+      // A node dials its own id only to detect a duplicate, which needs a single reply.
       if (isSameIp(to, this.#local)) link.retire();
     } catch (error) {
       absent.isDialed = false;
@@ -148,8 +149,9 @@ export class Links {
 }
 
 /**
- * Whether this end closes `other`. Between the same two processes, that is up to the end that dialed `better`, because it can find out
- * when both ends use that one. A connection that another process dialed is left to that process.
+ * Whether this end is responsible for closing `other`. Between the same two processes, the dialer
+ * of `better` is, because it can tell when both ends have switched. Otherwise the dialer of `other`
+ * is.
  */
 function letsGo(better: Link, other: Link): boolean {
   return better.peer.process === other.peer.process ? better.isDialed : other.isDialed;
@@ -159,7 +161,7 @@ function newAbsent(): Absent {
   return { waiting: new Set(), isDialed: false, failures: 0, pauseEnds: 0, cause: null };
 }
 
-/** The pause grows with each failure, and is partly random, so that peers that lost the same one do not all dial at once. */
+/** Exponential backoff with jitter, so that nodes do not all redial a failed peer at once. */
 function pauseAfter(failures: number): number {
   return Math.min(FIRST_PAUSE_MS * 2 ** failures, MOST_PAUSE_MS) * (0.5 + Math.random() / 2);
 }

@@ -4,12 +4,14 @@ import { isSame } from '../http/auth.js';
 /** The length of a signature, in characters. */
 const PROOF_LENGTH = 43;
 
-/** The two ends of a connection: the one that dialed, and the one that accepted. */
+/**
+ * The dialing and the accepting end. These strings are signed, so they are part of the wire format.
+ */
 export type LinkEnd = 'dialer' | 'taker';
 
 /**
- * Signs each text on one connection. A signature proves that a member sent this text, to this end, and in this order. So a text that was
- * changed, repeated, left out or inserted on the way is noticed.
+ * Signs and verifies the messages of one connection. The HMAC covers the direction and a sequence
+ * number, so modified, replayed, dropped and injected messages are all detected.
  */
 export class Seal {
   readonly #key: Buffer;
@@ -22,12 +24,12 @@ export class Seal {
     this.#end = end;
   }
 
-  /** Returns the next text to send, with its signature. */
+  /** Prefixes the next outgoing message with its signature. */
   close(text: string): string {
     return `${this.#proofOf(this.#end, this.#sent++, text)}${text}`;
   }
 
-  /** Returns the text of a received message, or null if it is not what the other end sent next. */
+  /** Returns the payload, or null if the signature is invalid or out of sequence. */
   open(sealed: string): string | null {
     const text = sealed.slice(PROOF_LENGTH);
     const from = this.#end === 'dialer' ? 'taker' : 'dialer';

@@ -20,14 +20,15 @@ import { warnIfWsIsOutdated } from './ws-limits.js';
 
 export type { HttpTlsOptions, HttpTransportOptions } from '../http/options.js';
 
-/** Room for the refusal of a message that is too large, in bytes. */
+/** The lower bound on the message limit, so that a `TOO_LARGE` reply always fits. */
 const LEAST_LIMIT_BYTES = 128;
 
-/** The options of a {@link WebSocketTransport}: those of `HttpTransport`, and `pingMs`. */
+/** Options for {@link WebSocketTransport}: all `HttpTransport` options, plus `pingMs`. */
 export interface WebSocketTransportOptions extends HttpTransportOptions {
   /**
-   * How often to check that the other end of a connection is still there, in ms: an integer from 10. If it was silent for two checks, it
-   * is pinged. If it stays silent until the next one, the connection ends. Values above Node's timer limit (about 24.8 days) are capped.
+   * The interval between liveness checks, in ms. An integer of at least 10. A peer is pinged after
+   * two silent checks and disconnected after three. Values above Node's timer limit (about 24.8
+   * days) are capped.
    *
    * @default 1_000
    */
@@ -35,24 +36,25 @@ export interface WebSocketTransportOptions extends HttpTransportOptions {
 }
 
 /**
- * Carries requests over WebSockets. Each pair of peers has one connection at `{path}/link`, for requests in both directions. It needs the
- * package `ws`. The others notice at once when a connection ends, as `releaseOnDisconnect` requires, and the next request opens a new one.
- * People and health checks can use the same URLs as with `HttpTransport`.
+ * A transport that keeps one WebSocket per pair of nodes, at `{path}/link`. Requires the `ws`
+ * package. A closed connection is detected immediately, so `releaseOnDisconnect` is supported; the
+ * next request reconnects. It serves the same HTTP endpoints as `HttpTransport`.
  *
- * With a `secret` each end proves that it knows it, and signs each message. Without one, anybody who reaches the port can act as a member.
+ * With a `secret`, both ends authenticate and sign every message. Without a secret or mutual TLS,
+ * anyone who can reach the port can act as a cluster member.
  */
 export class WebSocketTransport extends BaseHttpTransport {
   readonly #pingMs: number;
   /**
-   * Accepts a connection to `{path}/link`, or returns false. For a server that the transport does not know:
-   * `server.on('upgrade', transport.upgrade)`.
+   * Accepts a WebSocket upgrade at `{path}/link`, and returns false for any other path. Use it when
+   * you mount the transport yourself: `server.on('upgrade', transport.upgrade)`.
    */
   readonly upgrade: UpgradeHandler = this.takeLink;
 
   /** @throws RaftError `BAD_OPTION` naming the option */
   constructor({ pingMs = 1_000, ...options }: WebSocketTransportOptions = {}) {
     super(options);
-    checkOption('pingMs', Number.isSafeInteger(pingMs) && pingMs >= 10, 'an integer from 10', pingMs);
+    checkOption('pingMs', Number.isSafeInteger(pingMs) && pingMs >= 10, 'an integer of at least 10', pingMs);
     this.#pingMs = Math.min(pingMs, MAX_MS);
   }
 
@@ -82,8 +84,7 @@ export class WebSocketTransport extends BaseHttpTransport {
       inbound: {
         serve: (req, res, type) => http.serve(req, res, type),
         upgrade: (...asked) => {
-          if (links.isFull)
-            refuseUpgrade(asked[1], { code: 'BUSY', message: 'there are too many connections' });
+          if (links.isFull) refuseUpgrade(asked[1], { code: 'BUSY', message: 'too many connections' });
           else take(linking, asked, (...taken) => links.add(linkOf(false, ...taken)));
         },
         close: async () => void (await Promise.all([http.close(), links.end()])),

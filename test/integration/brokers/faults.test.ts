@@ -54,7 +54,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
     await transportOf(client, clientOf(address)).start('a', answerPeer, failed);
     client.disconnect();
     await vi.waitFor(() => expect(failed).toHaveBeenCalledTimes(1), PATIENCE_MS);
-    expect(failed.mock.calls[0]?.[0].message).toContain('closed for good');
+    expect(failed.mock.calls[0]?.[0].message).toContain('permanently closed');
   });
 
   test('rejects a client on a replica, and a subscriber on an unrelated server', async () => {
@@ -63,7 +63,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
     const startOf = (client: Server, subscriber: Server) =>
       rejection(transportOf(clientOf(client.address), clientOf(subscriber.address)).start('a', answerPeer));
     expect((await startOf(replica, replica)).message).toContain('replica');
-    expect((await startOf(primary, other)).message).toContain('expected to receive what client publishes');
+    expect((await startOf(primary, other)).message).toContain('same server');
   });
 
   test.each(['replica', 'cluster'])(

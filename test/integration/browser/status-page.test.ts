@@ -25,7 +25,7 @@ async function serve(metrics: unknown, options: HttpTransportOptions = {}): Prom
 }
 
 /**
- * Starts three nodes and waits for a leader. The timeout is long because launching a browser stalls
+ * Starts three nodes and waiting for a leader. The timeout is long because launching a browser stalls
  * this process.
  */
 async function cluster(options: Partial<RaftNodeOptions> = {}) {
@@ -51,7 +51,7 @@ async function cluster(options: Partial<RaftNodeOptions> = {}) {
 /** Opens a node's status page, and records errors and cross-origin requests. */
 async function look(ip: string, query = ''): Promise<{ readonly page: Page; readonly faults: string[] }> {
   const page = await openPage('about:blank');
-  ends.push(() => page.context().close());
+  ends.push(() => page.context().cshowDisconnected());
   const faults: string[] = [];
   page.on('console', (message) => message.type() === 'error' && faults.push(message.text()));
   page.on('pageerror', (error) => faults.push(error.message));
@@ -82,22 +82,22 @@ describe('The status page', () => {
     expect(await texts(page, '#health')).toEqual([expect.stringContaining('3 of 3 voters')]);
     expect(await texts(page, '#tiles .card:has-text("Failures tolerated") b')).toEqual(['1']);
     expect(await texts(page, '#peers .ip')).toEqual([
-      `${leader.ip} this peer`,
+      `${leader.ip} this node`,
       ...leader.peers.map(({ ip }) => ip).filter((ip) => ip !== leader.ip),
     ]);
-    expect(await texts(page, '#peers .badge')).toEqual(['leads', 'follows', 'follows']);
+    expect(await texts(page, '#peers .badge')).toEqual(['leader', 'follower', 'follower']);
     expect(await texts(page, '#changes li span:last-child')).toEqual([
-      `${leader.ip} leads in term ${leader.term}`,
+      `${leader.ip} became leader in term ${leader.term}`,
     ]);
-    expect(await page.title()).toBe(`${leader.ip} leads · raftbeat`);
+    expect(await page.title()).toBe(`${leader.ip} · leader · raftbeat`);
     const follower = await look(followers[0].ip);
     await until(follower.page, '#leader', new RegExp(`^${leader.ip}$`));
-    expect(await texts(follower.page, '#lease-left')).toEqual(['known to the leader alone']);
+    expect(await texts(follower.page, '#lease-left')).toEqual(['see the leader’s page']);
     expect(await texts(follower.page, '#peers .badge')).toEqual(
       followers[0].peers
         .map(({ ip }) => ip)
         .toSorted((a, b) => Number(b === followers[0].ip) - Number(a === followers[0].ip))
-        .map((ip) => (ip === followers[0].ip ? 'follows' : ip === leader.ip ? 'leads' : 'voter')),
+        .map((ip) => (ip === followers[0].ip ? 'follower' : ip === leader.ip ? 'leader' : 'voter')),
     );
     expect(await follower.page.locator('#leader a').getAttribute('href')).toBe(`http://${leader.ip}/raft/ui`);
     expect([...faults, ...follower.faults]).toEqual([]);
@@ -111,9 +111,9 @@ describe('The status page', () => {
     await until(page, '#leader', /:\d+$/, leader.ip);
     const [ip = ''] = await texts(page, '#leader');
     const [first = ''] = await texts(page, '#changes li span:last-child');
-    expect(first).toMatch(new RegExp(`^${ip} leads in term \\d+$`));
+    expect(first).toMatch(new RegExp(`^${ip} became leader in term \\d+$`));
     const ofLeader = await look(ip);
-    await until(ofLeader.page, '#peers', /no answer/);
+    await until(ofLeader.page, '#peers', /not responding/);
     expect((await texts(ofLeader.page, '#health'))[0]).toContain(`${leader.ip} has not responded since`);
     expect(await texts(ofLeader.page, '#peers tr:has(.bad) .ip')).toEqual([leader.ip]);
   });
@@ -126,7 +126,7 @@ describe('The status page', () => {
     const { page } = await look(ip);
     await until(page, '#link-text', /^live$/);
     await node.stop();
-    await until(page, '#banner', /^This peer does not answer; trying again\. The page shows the state at /);
+    await until(page, '#banner', /^Connection lost; reconnecting\. The page shows the state at /);
     expect(await page.locator('#banner').isVisible()).toBe(true);
     await node.start();
     await until(page, '#link-text', /^live$/);
@@ -148,7 +148,7 @@ describe('The status page', () => {
     const { page, faults } = await look(ip);
     await until(page, '#leader', /img/);
     expect(await texts(page, 'h1, #leader')).toEqual([name, name]);
-    expect(await texts(page, '#changes li span:last-child')).toEqual([`${name} leads in term 6`]);
+    expect(await texts(page, '#changes li span:last-child')).toEqual([`${name} became leader in term 6`]);
     expect(await page.locator('img').count()).toBe(0);
     expect(faults).toEqual([]);
   });
@@ -165,12 +165,12 @@ describe('The status page', () => {
       peers: [b, { ...c, ip: 'c:1' }],
     });
     const { page } = await look(ip);
-    await until(page, '#leader', /^Nobody leads$/);
+    await until(page, '#leader', /^No leader$/);
     expect(await texts(page, '#state, #peers .badge')).toEqual([
-      'waits for a leader',
-      'waits',
+      'waiting for a leader',
+      'waiting',
       'voter',
-      'no answer',
+      'not responding',
     ]);
     expect(await texts(page, '#since')).toEqual(['Term 6']);
   });

@@ -33,14 +33,14 @@ describe('Nodes do not agree', () => {
   test('when none has a leader', () => {
     expect(agreementOf([answer('a', null), answer('b', null, 3, true)])).toEqual({
       leader: null,
-      problems: ['a knows no leader', 'b knows no leader: its store is empty, and it waits for others'],
+      problems: ['a has no leader', expect.stringMatching(/^b has no leader.*store is empty/)],
       health: null,
     });
   });
 
   test('when one has no leader', () => {
     const { leader, problems } = agreementOf([answer('a', 'a'), answer('b', null, 2)]);
-    expect([leader, problems]).toEqual([{ ip: 'a', term: 3 }, ['b knows no leader']]);
+    expect([leader, problems]).toEqual([{ ip: 'a', term: 3 }, ['b has no leader']]);
   });
 
   test.each([
@@ -50,7 +50,7 @@ describe('Nodes do not agree', () => {
     const { leader, problems } = agreementOf([answer('a', 'a'), other]);
     expect(leader).toBeNull();
     expect(problems).toEqual([
-      expect.stringMatching(/^they disagree on the leader: a in term 3, . in term \d$/),
+      expect.stringMatching(/^nodes disagree on the leader: a in term 3, . in term \d$/),
     ]);
   });
 });

@@ -21,21 +21,23 @@ test('the demo shows three safe failovers and cleans up', async () => {
   expect(await demo.ends(), demo.output).toBe(0);
 
   const story = demo.lines.map((line) => line.replace(/^ *[\d.]+ s {2}127\.0\.0\.1:\d+ |pid \d+$/g, ''));
+  const leader = expect.stringContaining('is the leader');
+  const follower = expect.stringContaining('is a follower');
   expect(story.slice(0, -6)).toEqual([
-    ...['starts, ', 'starts, ', 'starts, ', 'leads, and works'],
-    'is asked to end, as at a deploy: SIGTERM, in the middle of a step',
-    ...['leads, and works', 'starts, ', 'follows'],
-    'is killed: kill -9, in the middle of a step',
-    ...['leads, and works', 'starts, ', 'follows'],
-    'is paused: SIGSTOP, in the middle of a step',
-    ...['leads, and works', 'goes on: SIGCONT', 'follows'],
+    ...['started, ', 'started, ', 'started, ', leader],
+    expect.stringContaining('SIGTERM'),
+    ...[leader, 'started, ', follower],
+    expect.stringContaining('SIGKILL'),
+    ...[leader, 'started, ', follower],
+    expect.stringContaining('SIGSTOP'),
+    ...[leader, expect.stringContaining('SIGCONT'), follower],
   ]);
   expect(demo.lines.slice(-6)).toEqual([
-    expect.stringMatching(/^SIGTERM -> next leader +\d+ ms {3}the step was finished$/),
-    expect.stringMatching(/^SIGKILL -> next leader +\d+ ms {3}the step was cut$/),
-    expect.stringMatching(/^SIGSTOP -> next leader +\d+ ms {3}the late write of the step was refused$/),
-    'after SIGCONT its first statement knew that the lease was gone',
-    expect.stringMatching(/^\d+ steps, 0 of them begun without the lease$/),
+    expect.stringMatching(/^SIGTERM -> next leader +\d+ ms {3}the step completed$/),
+    expect.stringMatching(/^SIGKILL -> next leader +\d+ ms {3}the step was interrupted$/),
+    expect.stringMatching(/^SIGSTOP -> next leader +\d+ ms {3}the stale write was rejected$/),
+    expect.stringMatching(/SIGCONT.* saw .*expired/),
+    expect.stringMatching(/^\d+ steps, 0 started without a lease$/),
     'ok',
   ]);
   expect(new Set(pidsOf(demo)).size).toBe(5);
@@ -55,9 +57,9 @@ test('the demo passes with the signal behavior of Windows', async () => {
 });
 
 test.each([
-  ['SIGINT', 'while one of its processes is stopped', / is paused: SIGSTOP/, 130],
-  ['SIGINT', 'while its processes start', /(pid \d+[\s\S]*){3}/, 130],
-  ['SIGTERM', 'while all is well', / leads/, 143],
+  ['SIGINT', 'while a node is paused', /SIGSTOP/, 130],
+  ['SIGINT', 'during startup', /(pid \d+[\s\S]*){3}/, 130],
+  ['SIGTERM', 'during normal operation', / is the leader/, 143],
 ] as const)('on %s %s, the demo exits and cleans up', async (signal, _, when, exitCode) => {
   await using demo = runDemo();
   await demo.says(when);
@@ -68,17 +70,17 @@ test.each([
 
 test('the demo fails and cleans up when a node dies unexpectedly', async () => {
   await using demo = runDemo();
-  await demo.says(/ leads/);
+  await demo.says(/ is the leader/);
   const [victim = Number.NaN] = pidsOf(demo);
   process.kill(victim, 'SIGKILL');
   expect(await demo.ends(), demo.output).toBe(1);
-  expect(demo.lines.at(-1)).toMatch(/^NOT OK: the process of 127\.0\.0\.1:\d+ ended unexpectedly: SIGKILL$/);
+  expect(demo.lines.at(-1)).toMatch(/^NOT OK: .*127\.0\.0\.1:\d+ .*SIGKILL$/);
   await expectNothingLeft(demo);
 });
 
 test('the nodes exit when the demo is killed', async () => {
   await using demo = runDemo();
-  await demo.says(/ leads/);
+  await demo.says(/ is the leader/);
   demo.signal('SIGKILL');
   expect(await demo.ends()).toBe(null);
   await until(

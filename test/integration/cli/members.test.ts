@@ -19,7 +19,7 @@ test('members adds, promotes and removes a node through any member', async () =>
 
   expect(await change('--add', ip)).toEqual({
     code: 0,
-    stdout: `${ip} is a member now, and receives all data; promote it to give it a vote\n`,
+    stdout: expect.stringMatching(`^${ip} .*observer.*promote`),
     stderr: '',
   });
   expect(told()).toMatchObject({ observer: true });

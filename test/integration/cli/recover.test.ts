@@ -26,7 +26,7 @@ test('recover prints the term and the number of surviving keys', async () => {
   const before = Date.now();
   const told = await raftbeat(['recover', 'a', path]);
   expect([told.code, told.stderr]).toEqual([0, '']);
-  const [, term] = /^a goes on from term (\d+), alone, with 2 keys\n$/.exec(told.stdout) ?? [];
+  const [, term] = /^recovered a at term (\d+) .*only member.* 2 keys\n$/.exec(told.stdout) ?? [];
   expect(Number(term)).toBeGreaterThanOrEqual(before);
   const { stdout } = await raftbeat(['recover', 'a', path, '--json']);
   expect(JSON.parse(stdout)).toEqual({
@@ -39,7 +39,7 @@ test('recover prints the term and the number of surviving keys', async () => {
 test('recover changes only the term if there is no registry', async () => {
   const path = await used();
   const { stdout } = await raftbeat(['recover', 'a', path]);
-  expect(stdout).toMatch(/^a goes on from term \d+\n$/);
+  expect(stdout).toMatch(/^recovered a at term \d+\n$/);
   expect(readdirSync(join(path, '..'))).toEqual(['raft']);
 });
 
@@ -52,7 +52,7 @@ test('recover accepts a FileGroupStore directory', async () => {
   await store.open('a');
   await store.save(new Map(['x', 'y'].map((name) => [name, { term: 1, voteFor: 'b', promisedMs: 0 }])));
   await store.close();
-  expect((await raftbeat(['recover', 'a', directory])).stdout).toBe('a goes on with 2 groups\n');
+  expect((await raftbeat(['recover', 'a', directory])).stdout).toBe('recovered a with 2 groups\n');
   const { stdout } = await raftbeat(['recover', 'a', directory, '--json']);
   expect(JSON.parse(stdout)).toEqual({ ip: 'a', groups: 2 });
   expect((await store.open('a')).get('y')).toMatchObject({ voteFor: 'a', promisedMs: 0 });

@@ -19,7 +19,7 @@ test('resign transfers leadership, using the secret from the environment', async
   const { term } = leader;
   const { code, stdout, stderr } = await raftbeat(['resign', `http://${leader.ip}`], KNOWN);
   expect([code, stderr]).toEqual([0, '']);
-  const [, to] = /^\S+ gave up, and (\S+) takes over\n$/.exec(stdout) ?? [];
+  const [, to] = /^\S+ resigned; (\S+) /.exec(stdout) ?? [];
   const next = followers.find(({ ip }) => ip === to);
   expect(next).toBeDefined();
   await next?.waitForLeader();
@@ -66,14 +66,14 @@ test('resign on a follower fails and names the leader', async () => {
   const { leader, followers } = await cluster({ secret: SECRET });
   const { code, stderr } = await raftbeat(['resign', followers[0].ip], KNOWN);
   expect(code).toBe(1);
-  expect(stderr).toBe(`raftbeat: ${followers[0].ip} does not lead: ${leader.ip} does\n`);
+  expect(stderr).toMatch(new RegExp(`${followers[0].ip} is not the leader.*${leader.ip}`));
 });
 
 test('resign to a non-member fails, and the leader is unchanged', async () => {
   const { leader } = await cluster({ secret: SECRET });
   const { code, stderr } = await raftbeat(['resign', leader.ip, '--to', 'nobody:1'], KNOWN);
   expect(code).toBe(1);
-  expect(stderr).not.toContain('may have given up');
+  expect(stderr).not.toContain('may have stepped down');
   expect(leader.isLeader()).toBe(true);
 });
 
@@ -82,5 +82,5 @@ test('resign warns that the leader may have stepped down if the transfer fails',
   await followers[0].stop();
   const { code, stderr } = await raftbeat(['resign', leader.ip, '--to', followers[0].ip], KNOWN);
   expect(code).toBe(1);
-  expect(stderr).toContain('it may have given up all the same');
+  expect(stderr).toContain('may have stepped down');
 });

@@ -80,7 +80,7 @@ test('state exits with 1 when there is no leader', async () => {
   await lost;
   const { code, stdout, stderr } = await raftbeat(['state', leader.ip]);
   expect(code).toBe(1);
-  expect(stderr).toContain(`${leader.ip} knows no leader\n`);
+  expect(stderr).toContain(`${leader.ip} has no leader\n`);
   expect(stdout).toMatch(/ yes\n/);
   expect(stdout).toMatch(/No quorum: 1 of 3 .*raftbeat recover/);
 });
@@ -89,7 +89,7 @@ test('state exits with 1 when nodes report different leaders', async () => {
   const ips = [await single(), await single()];
   const { code, stderr } = await raftbeat(['state', ...ips]);
   expect(code).toBe(1);
-  expect(stderr).toMatch(/^they disagree on the leader: /);
+  expect(stderr).toMatch(/^nodes disagree on the leader: /);
 });
 
 test('state --json prints the report as JSON', async () => {
@@ -141,7 +141,7 @@ test('state supports HTTPS and client certificates', async () => {
 test.each<[string, string, Parameters<typeof createServer>[1]]>([
   [
     'a server that is not raftbeat',
-    'other than raftbeat answers there: status 404',
+    'not a raftbeat node: status 404',
     (_, res) => res.writeHead(404).end('<html>'),
   ],
   ['JSON from another application', 'reply.ip: expected', (_, res) => res.end('{"status":"ok"}')],
@@ -162,7 +162,7 @@ test('state strips terminal escape sequences from replies', async () => {
 test('state gives up after --timeout', async () => {
   const { code, stderr } = await raftbeat(['state', '--timeout', '300', await server(() => {})]);
   expect(code).toBe(1);
-  expect(stderr).toContain('did not answer within 300 ms');
+  expect(stderr).toContain('within 300 ms');
 });
 
 test('state explains that a RaftHost has no single leader', async () => {
@@ -176,5 +176,5 @@ test('state explains that a RaftHost has no single leader', async () => {
   cleanups.push(() => host.stop());
   await host.start();
   const { code, stderr } = await raftbeat(['state', ip]);
-  expect([code, stderr]).toEqual([1, expect.stringContaining('a host of groups')]);
+  expect([code, stderr]).toEqual([1, expect.stringContaining('RaftHost')]);
 });

@@ -32,8 +32,8 @@ test('--version prints the version of the package', async () => {
 
 test.each([
   [[], 'expected a command'],
-  [['stat'], "no command 'stat'"],
-  [['toString'], "no command 'toString'"],
+  [['stat'], "unknown command 'stat'"],
+  [['toString'], "unknown command 'toString'"],
   [['demo', 'twice'], "'twice'"],
   [['state'], 'expected the URL of a member'],
   [['state', '--jsn', 'a:1'], "'--jsn'"],
@@ -48,9 +48,9 @@ test.each([
   [['members'], 'expected one URL'],
   [['members', 'a:1'], 'one of --add, --promote and --remove'],
   [['members', 'a:1', '--add', 'b:1', '--remove', 'c:1'], 'one of --add, --promote and --remove'],
-  [['members', 'a:1', '--add', 'b:1', '--add', 'c:1'], 'one of --add, --promote and --remove, once'],
+  [['members', 'a:1', '--add', 'b:1', '--add', 'c:1'], 'exactly one of --add'],
   [['members', 'a:1', '--add'], '--add'],
-  [['recover', 'a:1'], 'expected an ip, and the path of its store'],
+  [['recover', 'a:1'], 'node id and the path of its store'],
   [['recover', 'a:1', '/nothing/there'], 'ENOENT'],
   [['witness'], 'expected one IP'],
   [['witness', 'a:1', '--members', 'a:1,b:1'], '--members'],

@@ -43,7 +43,7 @@ test('with a witness, the cluster survives the loss of either server', async () 
   await again.says(new RegExp(`${b} is now the leader`));
   second.signal('SIGKILL');
   await again.says(new RegExp(`${a} is now the leader`));
-  expect(voter.output).not.toContain(`${witness} leads`);
+  expect(voter.output).not.toContain(`${witness} is the leader`);
 });
 
 test('a witness rejects a cluster with a registry', async () => {
@@ -61,5 +61,5 @@ test('a witness rejects a cluster with a registry', async () => {
   cleanups.push(() => Promise.all(nodes.map((node) => node.stop())));
   await Promise.all(nodes.map((node) => node.start()));
   const { code, stderr } = await raftbeat(args, { RAFTBEAT_SECRET: SECRET });
-  expect([code, stderr]).toEqual([1, expect.stringContaining('have a registry')]);
+  expect([code, stderr]).toEqual([1, expect.stringContaining('with a registry')]);
 });

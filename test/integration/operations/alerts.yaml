@@ -2,7 +2,7 @@ rule_files:
   - ../../../examples/deployment/alerts.yaml
 evaluation_interval: 15s
 tests:
-  - name: One of two leads until both are down
+  - name: NoLeader fires when every node is down
     interval: 15s
     input_series:
       - series: 'raftbeat_leader{job="billing", ip="a"}'
@@ -13,9 +13,9 @@ tests:
       - { eval_time: 5m, alertname: NoLeader, exp_alerts: [] }
       - eval_time: 7m
         alertname: NoLeader
-        exp_alerts: [{ exp_annotations: { summary: Not exactly one member leads } }]
+        exp_alerts: [{ exp_annotations: { summary: The cluster does not have exactly one leader } }]
 
-  - name: The first error of a member
+  - name: MemberFailed fires on the first error
     interval: 15s
     input_series:
       - series: 'raftbeat_errors_total{job="billing", ip="a", code="JOB_FAILED"}'

@@ -22,7 +22,7 @@ test.each([
   const make = (options = {}) =>
     new RaftNode({ ip: OWN, members: [OWN, member], transport: new HttpTransport(options) });
   expect(make).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }));
-  expect(make).toThrow(`got '${member}'; write ${better}`);
+  expect(make).toThrow(`got '${member}'; try ${better}`);
   expect(() => make({ address: () => OWN })).not.toThrow();
 });
 

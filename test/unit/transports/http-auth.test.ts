@@ -92,7 +92,7 @@ describe('With a secret', () => {
   test('the error for an unknown request type is signed', async () => {
     const { ip } = await serve({ secret: SECRET });
     const answer = await ask(await client({ secret: SECRET }), ip, { type: 'gossip' } as never);
-    expect(answer).toEqual({ code: 'UNSUPPORTED', message: 'there is nothing at /raft/gossip' });
+    expect(answer).toEqual({ code: 'UNSUPPORTED', message: expect.stringContaining('/raft/gossip') });
     expect((await post(ip, 'gossip', {})).status).toBe(401);
   });
 
@@ -195,7 +195,7 @@ describe('With a secret', () => {
     const early = sign(ip, { time: now - 20_000 });
     expect(await post(ip, 'peer', PEER, early)).toMatchObject({
       status: 401,
-      body: { message: 'signed before this peer was started' },
+      body: { message: expect.stringContaining('signed before') },
     });
     runsForLong();
     expect((await post(ip, 'peer', PEER, early)).status).toBe(200);
@@ -210,7 +210,7 @@ describe('With a secret', () => {
       .mockReturnValue(now);
     expect(await ask(asker, ip)).toEqual({
       code: 'UNAUTHORIZED',
-      message: expect.stringMatching(/^signed 60000 ms/),
+      message: expect.stringMatching(/clock.* 60000 ms/),
     });
   });
 

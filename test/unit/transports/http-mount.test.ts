@@ -314,7 +314,7 @@ describe("The transport's own server", () => {
     cleanups.push(() => transport.stop());
     const error = await rejection(transport.start(ip, answerPeer));
     expect(error).toMatchObject({ code: 'UNREACHABLE', cause: { code: 'EADDRINUSE' } });
-    expect(error.message).toContain(`cannot listen at ${ip}`);
+    expect(error.message).toContain(`cannot listen on ${ip}`);
     await new Promise((resolve) => taken.close(resolve));
     await transport.start(ip, answerPeer);
     expect(await ask(transport, ip)).toEqual(SNAPSHOT);

@@ -261,7 +261,7 @@ describe('Status page access', () => {
     async (ui) => {
       const error = await rejection(serve({ ui } as unknown as HttpTransportOptions));
       expect(error).toMatchObject({ code: 'BAD_OPTION' });
-      expect(error.message).toBe('ui: expected true, false, or { token } of at least 16 characters');
+      expect(error.message).toMatch(/^ui\b.*at least 16 characters$/);
     },
   );
 });

@@ -12,7 +12,9 @@ test('a failed start closes connections opened during startup', async () => {
   }
   const lucky = new HttpTransport({ server });
   await lucky.start('a:1', vi.fn());
-  await expect(new Unlucky({ server }).start('b:1', vi.fn())).rejects.toThrow('is mounted');
+  await expect(new Unlucky({ server }).start('b:1', vi.fn())).rejects.toMatchObject({
+    code: 'DUPLICATE_PEER',
+  });
   await lucky.stop();
   expect(client.close).toHaveBeenCalledOnce();
   expect(inbound.close).toHaveBeenCalledOnce();

@@ -92,7 +92,7 @@ describe('A request between peers', () => {
       const { ip } = await serve({}, receive);
       const headers = type === undefined ? {} : { 'content-type': type };
       const answer = await send(ip, '/raft/peer', { method: 'POST', headers, body: JSON.stringify(PEER) });
-      expect([answer.status, answer.body.message]).toEqual([415, `content-type: expected ${TYPE}`]);
+      expect([answer.status, answer.body.message]).toEqual([415, expect.stringContaining(TYPE)]);
       expect(receive).not.toHaveBeenCalled();
     },
   );

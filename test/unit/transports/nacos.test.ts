@@ -207,7 +207,7 @@ describe('recorded Nacos requests', () => {
     const { ip } = await place();
     const path = `${BASE}/vote?vote=${encodeURIComponent(JSON.stringify({ ip: 'b:1', term: 99 }))}`;
     const answer = await send(ip, 'POST', path, { headers: { origin: 'http://elsewhere' } });
-    expect(answer).toMatchObject({ status: 403, text: 'no web page may do this' });
+    expect(answer).toMatchObject({ status: 403, text: expect.stringContaining('Origin') });
   });
 
   test.each([
