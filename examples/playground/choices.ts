@@ -11,7 +11,7 @@ export interface Choice {
   readonly label: string;
   readonly verb: Verb;
   readonly target: string;
-  readonly isOff: boolean;
+  readonly isDisabled: boolean;
   /** The state of a toggle, or null for a plain button. */
   readonly isOn: boolean | null;
 }
@@ -30,12 +30,12 @@ export function selectedPeer(selection: Selection, picture: Picture): PeerView |
   return picture.peers.find(({ ip }) => selection.type === 'peer' && ip === selection.id) ?? null;
 }
 
-function peerChoices({ ip, mode, isStopped, isLeader }: PeerView, { faults }: Picture): readonly Choice[] {
+function peerChoices({ ip, mode, isPaused, isLeader }: PeerView, { faults }: Picture): readonly Choice[] {
   const isDown = mode === 'down';
   return [
     isDown ? choice('k', 'Start', 'start', ip) : choice('k', 'Kill', 'kill', ip),
-    isStopped ? choice('s', 'Resume node', 'go', ip) : choice('s', 'Pause node', 'stop', ip, isDown),
-    choice('r', 'Resign', 'resign', ip, !isLeader || isStopped),
+    isPaused ? choice('s', 'Resume node', 'go', ip) : choice('s', 'Pause node', 'stop', ip, isDown),
+    choice('r', 'Resign', 'resign', ip, !isLeader || isPaused),
     ...faultChoices(ip, faults),
   ];
 }
@@ -65,6 +65,6 @@ function toggle(
   return { ...choice(key, label, isOn ? end : begin, target), isOn };
 }
 
-function choice(key: string, label: string, verb: Verb, target: string, isOff = false): Choice {
-  return { key, label, verb, target, isOff, isOn: null };
+function choice(key: string, label: string, verb: Verb, target: string, isDisabled = false): Choice {
+  return { key, label, verb, target, isDisabled, isOn: null };
 }

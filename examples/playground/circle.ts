@@ -1,8 +1,8 @@
 import type { Selection } from './choices.js';
 import { set, svg } from './dom.js';
-import { LinkMark, wayBetween } from './link-mark.js';
+import { LinkMark, lineBetween } from './link-mark.js';
 import { PeerMark, type Point } from './peer-mark.js';
-import { isUnderWay, type MessageView, type Picture, progressOf } from './picture.js';
+import { isInFlight, type MessageView, type Picture, progressOf } from './picture.js';
 
 /** The bounds of the node centers. The margin leaves room for arcs and labels. */
 const BOX = { left: 70, right: 330, top: 84, bottom: 350 };
@@ -65,7 +65,7 @@ export class Circle {
   #drawMessages(picture: Picture, selection: Selection): void {
     const { now } = picture;
     const seen = picture.messages.filter(
-      (message) => isUnderWay(message, now) || (message.lostAt <= now && now < message.lostAt + GONE_MS),
+      (message) => isInFlight(message, now) || (message.lostAt <= now && now < message.lostAt + GONE_MS),
     );
     const numbers = new Set(seen.map(({ number }) => number));
     for (const [number, mark] of this.#messageMarks) {
@@ -87,7 +87,7 @@ export class Circle {
     // Skip the probe that a node sends to itself to detect a duplicate id.
     if (from === undefined || to === undefined || from === to) return;
     const mark = this.#messageMarks.get(message.number) ?? this.#addMark(message);
-    const { x1, y1, x2, y2 } = wayBetween(from, to);
+    const { x1, y1, x2, y2 } = lineBetween(from, to);
     const share = progressOf(message, Math.min(now, message.lostAt));
     const x = (x1 + (x2 - x1) * share).toFixed(1);
     const y = (y1 + (y2 - y1) * share).toFixed(1);

@@ -14,10 +14,10 @@ const LATENCY_MS = 5;
 /** The latency that the Delay action adds to a message, in ms. */
 const DELAY_MS = 100;
 /** How often node states are sampled, in ms. */
-const LOOK_MS = 1;
+const SAMPLE_MS = 1;
 
 /** An interval during which a node's state was constant. */
-export interface Span extends Pick<PeerView, 'mode' | 'isStopped' | 'term'> {
+export interface Span extends Pick<PeerView, 'mode' | 'isPaused' | 'term'> {
   readonly from: number;
 }
 
@@ -41,7 +41,7 @@ export class Cluster {
     const { scheduler, places } = this.world;
     for (const place of places)
       scheduler.after(place.random.between(0, LATENCY_MS), () => this.world.start(place));
-    this.#look();
+    this.#sampleRepeatedly();
   }
 
   get now(): number {
@@ -73,25 +73,25 @@ export class Cluster {
   do({ verb, target }: Action): void {
     this.world.scheduler.after(0, async () => {
       await this.#do(verb, target);
-      this.#see();
+      this.#sample();
     });
   }
 
   #do(verb: Verb, target: string): Promise<void> | undefined {
     if (verb === 'drop' || verb === 'delay') {
       const ms = verb === 'drop' ? Number.POSITIVE_INFINITY : DELAY_MS;
-      const isPutOff = this.#messages.putOff(Number(target), ms, this.now);
-      if (isPutOff)
+      const isDelayed = this.#messages.delay(Number(target), ms, this.now);
+      if (isDelayed)
         this.world.timeline.add('', `message ${target} ${ms === DELAY_MS ? 'delayed' : 'dropped'}`);
       return undefined;
     }
     const place = this.world.places.find(({ ip }) => ip === target);
-    const follows = place === undefined ? undefined : this.#treat(verb, place);
+    const follows = place === undefined ? undefined : this.#applyToNode(verb, place);
     if (this.#faults.change(verb, target)) this.world.timeline.add(target, `links: ${verb}`);
     return follows;
   }
 
-  #treat(verb: Verb, place: Place): Promise<void> | undefined {
+  #applyToNode(verb: Verb, place: Place): Promise<void> | undefined {
     const { process } = place;
     const host = process?.host;
     if (verb === 'kill') this.world.crash(place, true);
@@ -115,21 +115,21 @@ export class Cluster {
    * Samples at fixed virtual times, not per frame: calling `isLeader` affects the run, which must
    * be reproducible.
    */
-  #look(): void {
-    this.#see();
-    this.world.scheduler.after(LOOK_MS, () => this.#look());
+  #sampleRepeatedly(): void {
+    this.#sample();
+    this.world.scheduler.after(SAMPLE_MS, () => this.#sampleRepeatedly());
   }
 
-  #see(): void {
+  #sample(): void {
     this.#views = this.world.places.map((place) => this.#viewOf(place));
     for (const view of this.#views) this.#note(view);
   }
 
-  #note({ ip, mode, isStopped, term }: PeerView): void {
+  #note({ ip, mode, isPaused, term }: PeerView): void {
     const spans = this.spans.get(ip) ?? [];
     const last = spans.at(-1);
-    if (last?.mode === mode && last.isStopped === isStopped && last.term === term) return;
-    spans.push({ from: this.now, mode, isStopped, term });
+    if (last?.mode === mode && last.isPaused === isPaused && last.term === term) return;
+    spans.push({ from: this.now, mode, isPaused, term });
   }
 
   /**
@@ -156,7 +156,7 @@ export class Cluster {
     return {
       ip,
       mode: node === null ? 'down' : isLeader ? 'leads' : hasLed ? 'expired' : modeOf(node),
-      isStopped: process?.host.isStalled ?? false,
+      isPaused: process?.host.isStalled ?? false,
       term: node?.term ?? 0,
       voteFor: node?.peers.find((peer) => peer.ip === ip)?.voteFor ?? null,
       votes: node === null ? 0 : hasWon ? before.votes : votesOf(ip, node),

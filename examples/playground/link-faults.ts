@@ -48,7 +48,7 @@ export class LinkFaults {
     // Faults are removed by identity, so overlapping faults need separate objects.
     const weather = { ...WEATHERS[fault] };
     this.#active.set(key, weather);
-    for (const [from, to] of this.#ways(target)) this.#network.addWeather(from, to, weather);
+    for (const [from, to] of this.#directions(target)) this.#network.addWeather(from, to, weather);
     return true;
   }
 
@@ -57,11 +57,11 @@ export class LinkFaults {
     const weather = this.#active.get(key);
     if (weather === undefined) return false;
     this.#active.delete(key);
-    for (const [from, to] of this.#ways(target)) this.#network.removeWeather(from, to, weather);
+    for (const [from, to] of this.#directions(target)) this.#network.removeWeather(from, to, weather);
     return true;
   }
 
-  #ways(target: string): readonly (readonly [string, string])[] {
+  #directions(target: string): readonly (readonly [string, string])[] {
     const [one = '', other] = target.split(/[-_]/);
     if (other === undefined)
       return this.#ips.filter((ip) => ip !== one).flatMap((ip) => [[one, ip] as const, [ip, one] as const]);

@@ -10,30 +10,34 @@ const FAULTS: readonly LinkFault[] = ['cut', 'lossy', 'slow'];
 /** Draws the two directions of a link as two lines. */
 export class LinkMark {
   readonly element: SVGGElement;
-  readonly #ways: readonly { readonly from: string; readonly to: string; readonly line: SVGLineElement }[];
+  readonly #directions: readonly {
+    readonly from: string;
+    readonly to: string;
+    readonly line: SVGLineElement;
+  }[];
 
   constructor(ips: readonly [string, string], points: readonly [Point, Point], select: () => void) {
     const [one, other] = ips;
     const [a, b] = points;
     this.element = svg('g', { class: 'link' });
-    this.#ways = [
-      { from: one, to: other, line: svg('line', wayBetween(a, b)) },
-      { from: other, to: one, line: svg('line', wayBetween(b, a)) },
+    this.#directions = [
+      { from: one, to: other, line: svg('line', lineBetween(a, b)) },
+      { from: other, to: one, line: svg('line', lineBetween(b, a)) },
     ];
     const hit = svg('line', { class: 'hit', x1: a.x, y1: a.y, x2: b.x, y2: b.y });
-    this.element.append(...this.#ways.map(({ line }) => line), hit);
+    this.element.append(...this.#directions.map(({ line }) => line), hit);
     this.element.addEventListener('click', select);
   }
 
   draw(picture: Picture, isSelected: boolean): void {
     set(this.element, { 'data-selected': String(isSelected) });
-    for (const { from, to, line } of this.#ways)
+    for (const { from, to, line } of this.#directions)
       set(line, { class: FAULTS.find((fault) => picture.hasFault(fault, from, to)) ?? 'fair' });
   }
 }
 
 /** Returns the line for one direction, offset to the right and clipped at the node outlines. */
-export function wayBetween(from: Point, to: Point): Record<'x1' | 'y1' | 'x2' | 'y2', number> {
+export function lineBetween(from: Point, to: Point): Record<'x1' | 'y1' | 'x2' | 'y2', number> {
   const length = Math.hypot(to.x - from.x, to.y - from.y);
   const dx = (to.x - from.x) / length;
   const dy = (to.y - from.y) / length;

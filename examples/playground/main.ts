@@ -33,7 +33,7 @@ const panel = new Panel(act, select);
 const live = new LiveControls(newPalette(), { open: (run) => openRun({ ...NEW_RUN, ...run }), seek });
 const transport = new Transport({
   toggle,
-  still: (work) => {
+  pauseAndRun: (work) => {
     pause();
     withShow(work);
   },
@@ -53,8 +53,8 @@ function openRun(run: Run): void {
   show.speed = transport.speed;
   open(show);
   live.opened(run);
-  const treated = run.actions.at(-1)?.target;
-  if (treated !== undefined && IPS.includes(treated)) select({ type: 'peer', id: treated });
+  const lastTarget = run.actions.at(-1)?.target;
+  if (lastTarget !== undefined && IPS.includes(lastTarget)) select({ type: 'peer', id: lastTarget });
   void player.do(async () => {
     if (run.until === null) {
       await show.goToFirstLeader();

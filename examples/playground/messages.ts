@@ -32,7 +32,7 @@ export class Messages {
   }
 
   /** Delays a message by `ms`; Infinity drops it. Returns false if it is no longer in flight. */
-  putOff(number: number, ms: number, now: number): boolean {
+  delay(number: number, ms: number, now: number): boolean {
     const seen = this.#seen.find((one) => one.number === number);
     if (seen === undefined || seen.flight.arrivesAt <= now || seen.lostAt <= now) return false;
     if (ms === Number.POSITIVE_INFINITY) seen.lostAt = now;

@@ -1,6 +1,6 @@
 import { type Choice, choicesFor, type Selection, selectedPeer } from './choices.js';
 import { html, part, write } from './dom.js';
-import { isUnderWay, type MessageView, modeText, type PeerView, type Picture } from './picture.js';
+import { isInFlight, type MessageView, modeText, type PeerView, type Picture } from './picture.js';
 import type { Verb } from './run.js';
 
 /** Shows the selection's details and available actions. */
@@ -27,7 +27,7 @@ export class Panel {
     write(this.#title, titleOf(selection, peer, message));
     write(this.#facts, factsOf(peer, message, picture));
     const choices = canAct ? choicesFor(selection, picture) : [];
-    this.#drawChoices(message === undefined || isUnderWay(message, picture.now) ? choices : choices.map(off));
+    this.#drawChoices(message === undefined || isInFlight(message, picture.now) ? choices : choices.map(off));
     this.#drawOthers(peer, picture, canAct, isPlaying);
   }
 
@@ -38,13 +38,13 @@ export class Panel {
     const focused = document.activeElement?.getAttribute('data-choice');
     this.#choices.replaceChildren(
       ...choices.map((choice, at) => {
-        const { key, label, verb, target, isOff, isOn } = choice;
+        const { key, label, verb, target, isDisabled, isOn } = choice;
         const button = html('button', { type: 'button', 'data-choice': String(at) }, label);
         if (key !== '') {
           button.setAttribute('aria-keyshortcuts', key);
           button.append(' ', html('kbd', { 'aria-hidden': 'true' }, key.toUpperCase()));
         }
-        button.disabled = isOff;
+        button.disabled = isDisabled;
         if (isOn !== null) button.setAttribute('aria-pressed', String(isOn));
         button.addEventListener('click', () => this.#act(verb, target));
         return button;
@@ -59,7 +59,7 @@ export class Panel {
    */
   #drawOthers(peer: PeerView | null, picture: Picture, canAct: boolean, isPlaying: boolean): void {
     const links = canAct && peer !== null ? linksOf(peer.ip, picture) : [];
-    const messages = isPlaying ? [] : picture.messages.filter((message) => isUnderWay(message, picture.now));
+    const messages = isPlaying ? [] : picture.messages.filter((message) => isInFlight(message, picture.now));
     const shown = JSON.stringify([links, messages.map(({ number }) => number)]);
     if (shown === this.#shownOthers) return;
     this.#shownOthers = shown;
@@ -78,7 +78,7 @@ export class Panel {
 }
 
 function off(choice: Choice): Choice {
-  return { ...choice, isOff: true };
+  return { ...choice, isDisabled: true };
 }
 
 function linksOf(ip: string, { peers }: Picture): readonly string[] {

@@ -50,13 +50,13 @@ export class PeerMark {
 
   draw(peer: PeerView, picture: Picture, isSelected: boolean): void {
     const { leaseMs, leaderTimeoutMs } = picture;
-    const { ip, mode, term, isStopped, isLeader, leaseLeftMs, boundMs } = peer;
+    const { ip, mode, term, isPaused, isLeader, leaseLeftMs, boundMs } = peer;
     const text = modeText(peer, picture);
     const share = leaseLeftMs > 0 ? leaseLeftMs / leaseMs : boundMs / leaderTimeoutMs;
     const arc = mode === 'down' && boundMs === 0 ? 0 : Math.min(100, share * 100);
     set(this.element, {
       'data-mode': mode,
-      'data-stopped': String(isStopped),
+      'data-stopped': String(isPaused),
       'data-leads': String(isLeader),
       'aria-pressed': String(isSelected),
       'aria-label': `${ip}: ${text}, term ${term}, isLeader() ${isLeader}`,

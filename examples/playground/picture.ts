@@ -9,7 +9,7 @@ export interface PeerView {
   readonly ip: string;
   readonly mode: Mode;
   /** Whether the process is paused, as by SIGSTOP. */
-  readonly isStopped: boolean;
+  readonly isPaused: boolean;
   readonly term: number;
   readonly voteFor: string | null;
   /** Votes received in the current term, including its own. */
@@ -54,7 +54,7 @@ export interface Picture {
   hasFault(fault: LinkFault, from: string, to: string): boolean;
 }
 
-export function isUnderWay({ sentAt, arrivesAt, lostAt }: MessageView, now: number): boolean {
+export function isInFlight({ sentAt, arrivesAt, lostAt }: MessageView, now: number): boolean {
   return sentAt <= now && now < Math.min(arrivesAt, lostAt);
 }
 
@@ -69,8 +69,8 @@ export function leaderOf({ peers }: Picture): PeerView | null {
 }
 
 /** Formats a node's role and vote count. */
-export function modeText({ mode, votes, isStopped }: PeerView, { peers }: Picture): string {
-  const name = mode === 'expired' ? 'lease expired' : mode;
-  if (isStopped) return `${name}, paused`;
+export function modeText({ mode, votes, isPaused }: PeerView, { peers }: Picture): string {
+  const name = mode === 'expired' ? 'lease expired' : mode === 'leads' ? 'leader' : mode;
+  if (isPaused) return `${name}, paused`;
   return mode === 'expired' || votes === 0 ? name : `${name}, ${votes} of ${peers.length} votes`;
 }

@@ -21,7 +21,7 @@ export class Player<Shown extends Show> {
   #show: Shown;
   #work: Promise<void> = Promise.resolve();
   /** The number of queued or running tasks. */
-  #works = 0;
+  #pendingTasks = 0;
   #isAdvancing = false;
   #needsDraw = true;
   #lastAt = 0;
@@ -49,12 +49,12 @@ export class Player<Shown extends Show> {
 
   /** Runs a task after all earlier ones. */
   do(work: () => Promise<void>): Promise<void> {
-    this.#works++;
+    this.#pendingTasks++;
     this.#work = this.#work
       .then(work)
       .catch((error: unknown) => this.#hooks.failed(error))
       .then(() => {
-        this.#works--;
+        this.#pendingTasks--;
         this.redraw();
       });
     return this.#work;
@@ -63,7 +63,7 @@ export class Player<Shown extends Show> {
   readonly #frame = (at: number): void => {
     const ms = Math.min(MAX_FRAME_MS, at - this.#lastAt);
     this.#lastAt = at;
-    if (this.#needsDraw && this.#works === 0) {
+    if (this.#needsDraw && this.#pendingTasks === 0) {
       this.#needsDraw = false;
       this.#hooks.draw();
     }

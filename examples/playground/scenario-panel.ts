@@ -52,15 +52,18 @@ export class ScenarioPanel {
   }
 }
 
-function outcomeParts({ happened, isAsWritten, error }: Outcome, isCurrent: boolean): readonly HTMLElement[] {
+function outcomeParts(
+  { happened, isAsExpected, error }: Outcome,
+  isCurrent: boolean,
+): readonly HTMLElement[] {
   if (error !== null) return [html('p', { class: 'mark', 'data-ok': 'false' }, error)];
   const parts: HTMLElement[] = [];
-  if (isAsWritten !== null)
+  if (isAsExpected !== null)
     parts.push(
       html(
         'span',
-        { class: 'mark', 'data-ok': String(isAsWritten) },
-        isAsWritten ? '✓ as expected' : '✗ unexpected output',
+        { class: 'mark', 'data-ok': String(isAsExpected) },
+        isAsExpected ? '✓ as expected' : '✗ unexpected output',
       ),
     );
   if (isCurrent && happened.length > 0) parts.push(html('pre', {}, happened.join('\n')));

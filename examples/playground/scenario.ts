@@ -16,7 +16,7 @@ export interface Outcome {
   /**
    * Whether the output so far matches the expected block. Null if no such block follows this line.
    */
-  readonly isAsWritten: boolean | null;
+  readonly isAsExpected: boolean | null;
   readonly error: string | null;
 }
 
@@ -91,21 +91,21 @@ export class ScenarioShow implements Show {
 
   #skipNotes(): void {
     while (this.lines[this.#outcomes.length]?.isNote === true)
-      this.#outcomes.push({ happened: [], isAsWritten: null, error: null });
+      this.#outcomes.push({ happened: [], isAsExpected: null, error: null });
   }
 
   #do({ text, expected }: ScriptLine): Outcome {
     try {
       const happened = this.#scenario.run(text);
       this.#happened.push(...happened);
-      if (expected === null) return { happened, isAsWritten: null, error: null };
+      if (expected === null) return { happened, isAsExpected: null, error: null };
       const all = this.#happened.length === 0 ? ['ok'] : this.#happened;
       this.#happened = [];
-      return { happened, isAsWritten: all.join('\n') === expected.join('\n'), error: null };
+      return { happened, isAsExpected: all.join('\n') === expected.join('\n'), error: null };
     } catch (error) {
       return {
         happened: [],
-        isAsWritten: null,
+        isAsExpected: null,
         error: error instanceof Error ? error.message : String(error),
       };
     }
@@ -117,7 +117,7 @@ function viewOf(ip: string, process: Process | undefined): PeerView {
   return {
     ip,
     mode: self === undefined ? 'down' : process?.leads === true ? 'leads' : modeOf(self),
-    isStopped: process?.isStalled ?? false,
+    isPaused: process?.isStalled ?? false,
     term: self?.term ?? 0,
     voteFor: self?.voteFor ?? null,
     votes:

@@ -94,7 +94,7 @@ export class Timeline {
 
   #drawSpan(
     pen: CanvasRenderingContext2D,
-    { mode, isStopped }: Span,
+    { mode, isPaused }: Span,
     from: number,
     to: number,
     y: number,
@@ -107,7 +107,7 @@ export class Timeline {
     }
     pen.fillStyle = this.#palette(mode);
     pen.fillRect(from, y - height / 2, to - from, height);
-    if (!isStopped) return;
+    if (!isPaused) return;
     pen.fillStyle = this.#palette('panel');
     for (let x = from + 2; x < to; x += 6) pen.fillRect(x, y - height / 2, 3, height);
   }

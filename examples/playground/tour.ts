@@ -8,14 +8,14 @@ import type { Action } from './run.js';
  */
 export function tourText(live: Live): string {
   const { picture, run } = live;
-  const stop = run.actions.findLast((action) => stopsLeader(action, live));
+  const stop = run.actions.findLast((action) => pausesLeader(action, live));
   const stopped = picture.peers.find(({ ip }) => ip === stop?.target);
-  if (stopped === undefined || stopped.mode === 'down' || (stopped.isLeader && !stopped.isStopped))
+  if (stopped === undefined || stopped.mode === 'down' || (stopped.isLeader && !stopped.isPaused))
     return 'Tour, 1 of 5: Press Pause node to freeze the leader, as a long GC pause would.';
-  const { ip, isLeader, isStopped } = stopped;
+  const { ip, isLeader, isPaused } = stopped;
   if (isLeader)
-    return `Tour, 2 of 5: Watch ${ip}'s lease (green arc) expire. No other node can lead until it ` + 'does.';
-  if (!isStopped) return `Tour, 5 of 5: isLeader() is false on ${ip}, and has been since its lease expired.`;
+    return `Tour, 2 of 5: Watch ${ip}'s lease (green arc) expire. No other node can lead until it does.`;
+  if (!isPaused) return `Tour, 5 of 5: isLeader() is false on ${ip}, and has been since its lease expired.`;
   const leader = leaderOf(picture);
   if (leader === null) return 'Tour, 3 of 5: Watch a follower start an election and collect votes.';
   return (
@@ -24,6 +24,6 @@ export function tourText(live: Live): string {
   );
 }
 
-function stopsLeader({ verb, target, at }: Action, { cluster }: Live): boolean {
+function pausesLeader({ verb, target, at }: Action, { cluster }: Live): boolean {
   return verb === 'stop' && cluster.spans.get(target)?.findLast(({ from }) => from <= at)?.mode === 'leads';
 }

@@ -7,7 +7,7 @@ import type { Show } from './show.js';
 export interface TransportCommands {
   toggle(): void;
   /** Pauses, and then runs `work`. */
-  still(work: (show: Show) => Promise<void>): void;
+  pauseAndRun(work: (show: Show) => Promise<void>): void;
   speed(speed: number): void;
   select(selection: Selection): void;
 }
@@ -17,11 +17,11 @@ export class Transport {
   readonly #speed = part('speed', HTMLSelectElement);
   readonly #playText = part('play-text', HTMLElement);
 
-  constructor({ toggle, still, speed, select }: TransportCommands) {
+  constructor({ toggle, pauseAndRun, speed, select }: TransportCommands) {
     onClick('play', toggle);
-    onClick('step', () => still((show) => show.step()));
-    onClick('back', () => still((show) => show.back()));
-    onClick('restart', () => still((show) => show.restart()));
+    onClick('step', () => pauseAndRun((show) => show.step()));
+    onClick('back', () => pauseAndRun((show) => show.back()));
+    onClick('restart', () => pauseAndRun((show) => show.restart()));
     this.#speed.addEventListener('change', () => speed(this.speed));
     const click = (id: string) => () => part(id, HTMLButtonElement).click();
     listenForKeys({

@@ -1,4 +1,4 @@
-import { bad } from './command.js';
+import { usageError } from './command.js';
 
 export interface Address {
   /** The argument as typed. */
@@ -18,7 +18,7 @@ export function readAddress(url: string): Address {
   const { protocol, hostname, port, pathname, username, password, search, hash } = parse(url);
   const isTls = protocol === 'https:';
   if (username + password + search + hash !== '')
-    throw bad(`invalid URL '${url}': credentials, query strings and fragments are not supported`);
+    throw usageError(`invalid URL '${url}': credentials, query strings and fragments are not supported`);
   const path = pathname.replace(/\/+$/, '');
   return {
     url,
@@ -33,5 +33,5 @@ function parse(url: string): URL {
   // The URL parser treats a bare number as an IPv4 address: 7500 would become 0.0.29.76.
   const isNumber = /^https?:\/\/\d+(?:[:/]|$)/i.test(whole);
   if (/^https?:/i.test(whole) && !isNumber && URL.canParse(whole)) return new URL(whole);
-  throw bad(`invalid URL '${url}': expected a URL such as http://127.0.0.1:7001`);
+  throw usageError(`invalid URL '${url}': expected a URL such as http://127.0.0.1:7001`);
 }

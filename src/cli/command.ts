@@ -14,17 +14,17 @@ export interface Command {
 }
 
 /** Creates an error that makes the CLI exit with code 2. */
-export function bad(message: string): RaftError {
+export function usageError(message: string): RaftError {
   return new RaftError('BAD_OPTION', message);
 }
 
 /** Strips control characters, so that untrusted text cannot inject terminal escape sequences. */
-export function plain(text: string): string {
+export function sanitize(text: string): string {
   return text.replaceAll(/\p{Cc}+/gu, ' ');
 }
 
 /** Recognizes both our own usage errors and those from `parseArgs`. */
-export function isUsage(error: unknown): error is Error {
+export function isUsageError(error: unknown): error is Error {
   if (error instanceof RaftError) return error.code === 'BAD_OPTION';
   return error instanceof Error && 'code' in error && String(error.code).startsWith('ERR_PARSE_ARGS');
 }

@@ -29,7 +29,7 @@ error occurred.`,
         cluster.fail(new Error(signal));
       });
     try {
-      await tell(cluster);
+      await runScenes(cluster);
       const { summary, faults } = judge(cluster.ledger);
       for (const line of ['', ...summary, ...faults.map((fault) => `NOT OK: ${fault}`)]) console.log(line);
       if (faults.length > 0) return 1;
@@ -56,7 +56,7 @@ const SCENES = [
   ['SIGSTOP', 'receives SIGSTOP (pause)'],
 ] as const;
 
-async function tell(cluster: Cluster): Promise<void> {
+async function runScenes(cluster: Cluster): Promise<void> {
   const { members, ledger } = cluster;
   const say = openScreen(cluster);
   cluster.changed = say;
@@ -73,7 +73,7 @@ async function tell(cluster: Cluster): Promise<void> {
   await cluster.pause(PAUSE_MS);
 
   for (const [signal, what] of SCENES) {
-    const { member, fencingToken } = await cluster.strike(signal);
+    const { member, fencingToken } = await cluster.inject(signal);
     say(`${member.ip} ${what} in the middle of a step`);
     const next = await cluster.until('the next leader', () =>
       ledger.steps.find((step) => step.fencingToken > fencingToken),

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 import { readFileSync } from 'node:fs';
 import { textOf } from '../core/errors.js';
-import { bad, type Command, isUsage, plain } from './command.js';
+import { type Command, isUsageError, sanitize, usageError } from './command.js';
 import { demo } from './demo.js';
 import { members } from './members.js';
 import { recover } from './recover.js';
@@ -24,7 +24,8 @@ async function main([name = '', ...args]: readonly string[]): Promise<number> {
   if (isHelp(name)) return say(HELP);
   if (name === '--version') return say(`${version()}\n`);
   const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
-  if (command === undefined) throw bad(name === '' ? 'expected a command' : `unknown command '${name}'`);
+  if (command === undefined)
+    throw usageError(name === '' ? 'expected a command' : `unknown command '${name}'`);
   const { usage, summary, details } = command;
   if (args.some(isHelp)) return say(`raftbeat ${usage}\n\n${summary}\n\n${details}\n`);
   return command.run(args);
@@ -45,9 +46,9 @@ function version(): string {
 
 function failed(error: unknown): number {
   const message = error instanceof Error ? error.message : textOf(error);
-  const hint = isUsage(error) ? '\nSee raftbeat --help.' : '';
-  console.error(`raftbeat: ${plain(message)}${hint}`);
-  return isUsage(error) ? 2 : 1;
+  const hint = isUsageError(error) ? '\nSee raftbeat --help.' : '';
+  console.error(`raftbeat: ${sanitize(message)}${hint}`);
+  return isUsageError(error) ? 2 : 1;
 }
 
 // The pipe was closed, for example by `head`.

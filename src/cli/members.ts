@@ -4,14 +4,14 @@ import { RaftError } from '../core/errors.js';
 import type { MembersRequest } from '../core/messages.js';
 import { decodeVotingStatus } from '../wire/voting-status.js';
 import { type Address, readAddress } from './address.js';
-import { askState, fetchState, giveOrder } from './ask.js';
-import { bad, type Command } from './command.js';
+import { fetchState, fetchView, sendAdminCommand } from './client.js';
+import { type Command, usageError } from './command.js';
 import {
-  ASKING,
-  ASKING_HELP,
-  type Asking,
-  readAsking,
-  readOrdering,
+  CLIENT_FLAGS,
+  CLIENT_HELP,
+  type ClientOptions,
+  readAdminOptions,
+  readClientOptions,
   SECRET_FILE_HELP,
   SECRET_HELP,
 } from './options.js';
@@ -24,11 +24,11 @@ const CHANGES = {
 } as const satisfies Readonly<Record<string, { action: MembersRequest['action']; done: string }>>;
 
 /** Transient errors that guarantee the change was not applied. */
-const PASSING: ReadonlySet<string> = new Set(['BUSY', 'NO_LEADER', 'NOT_LEADER']);
+const RETRYABLE: ReadonlySet<string> = new Set(['BUSY', 'NO_LEADER', 'NOT_LEADER']);
 const POLL_MS = 200;
 
 const OPTIONS = {
-  ...ASKING,
+  ...CLIENT_FLAGS,
   'secret-file': { type: 'string' },
   list: { type: 'boolean', default: false },
   add: { type: 'string', multiple: true },
@@ -47,7 +47,7 @@ ${SECRET_HELP}
   --promote IP      make an observer a voter once it has caught up
   --remove IP       remove a member; it need not be running
 ${SECRET_FILE_HELP}
-${ASKING_HELP}
+${CLIENT_HELP}
 
 Changes are retried until --timeout while a node is starting or catching up, or there is no leader.
 
@@ -57,24 +57,24 @@ Exit codes: 0: the members were listed or the change was committed; 1: the comma
     const { values, positionals } = parseArgs({ args: [...args], options: OPTIONS, allowPositionals: true });
     const [url, more] = positionals;
     if (url === undefined || more !== undefined)
-      throw bad("members: expected one URL (any member's address)");
+      throw usageError("members: expected one URL (any member's address)");
     if (values.list) {
       if (values.add ?? values.promote ?? values.remove)
-        throw bad('members: --list cannot be combined with a change');
-      await list(readAddress(url), readAsking(values), values.json);
+        throw usageError('members: --list cannot be combined with a change');
+      await list(readAddress(url), readClientOptions(values), values.json);
       return 0;
     }
-    const asking = readOrdering(values);
+    const clientOptions = readAdminOptions(values);
     const { name, ip } = readChange(values);
     const { action, done } = CHANGES[name];
-    await change(readAddress(url), asking, { type: 'members', action, ip });
+    await change(readAddress(url), clientOptions, { type: 'members', action, ip });
     console.log(values.json ? JSON.stringify({ [name]: ip }) : `${ip} ${done}`);
     return 0;
   },
 };
 
-async function list(address: Address, asking: Asking, asJson: boolean): Promise<void> {
-  const status = decodeVotingStatus(await fetchState(address, asking));
+async function list(address: Address, clientOptions: ClientOptions, asJson: boolean): Promise<void> {
+  const status = decodeVotingStatus(await fetchState(address, clientOptions));
   // Older versions report ids without roles.
   const members = status.members ?? status.memberIds?.map((ip) => ({ ip, priority: null, observer: null }));
   if (members === undefined)
@@ -90,45 +90,45 @@ async function list(address: Address, asking: Asking, asJson: boolean): Promise<
 
 async function change(
   address: Address,
-  asking: Asking,
-  order: MembersRequest & { readonly type: 'members' },
+  clientOptions: ClientOptions,
+  command: MembersRequest & { readonly type: 'members' },
 ): Promise<void> {
-  const end = performance.now() + asking.timeoutMs;
+  const end = performance.now() + clientOptions.timeoutMs;
   const always = (): boolean => true;
   // The node may still be starting. A read is safe to retry after any error.
-  const { ip } = await until(end, always, () => askState(address, asking));
-  await until(end, changedNothing, () => giveOrder(address, asking, ip, order));
+  const { ip } = await retryUntil(end, always, () => fetchView(address, clientOptions));
+  await retryUntil(end, isSafeToRetry, () => sendAdminCommand(address, clientOptions, ip, command));
 }
 
 /** Retries `act` on retryable errors until the deadline `end`. */
-async function until<T>(
+async function retryUntil<T>(
   end: number,
-  mayPass: (error: unknown) => boolean,
+  isRetryable: (error: unknown) => boolean,
   act: () => Promise<T>,
 ): Promise<T> {
   for (;;) {
     try {
       return await act();
     } catch (error) {
-      if (!mayPass(error) || performance.now() > end) throw error;
+      if (!isRetryable(error) || performance.now() > end) throw error;
       await delay(POLL_MS);
     }
   }
 }
 
 /** Whether the error is transient and the change was definitely not applied. */
-function changedNothing(error: unknown): boolean {
+function isSafeToRetry(error: unknown): boolean {
   if (!(error instanceof RaftError)) return false;
   // Without an `ip`, the error came from the member itself, which could not reach the node being
   // added.
-  return PASSING.has(error.code) || (error.code === 'UNREACHABLE' && error.ip === undefined);
+  return RETRYABLE.has(error.code) || (error.code === 'UNREACHABLE' && error.ip === undefined);
 }
 
 function readChange(values: Partial<Record<keyof typeof CHANGES, string[]>>) {
   const names = Object.keys(CHANGES) as (keyof typeof CHANGES)[];
   const [change, more] = names.flatMap((name) => (values[name] ?? []).map((ip) => ({ name, ip })));
   if (change === undefined || more !== undefined)
-    throw bad(
+    throw usageError(
       'members: expected --list or exactly one of --add, --promote and --remove; ' +
         'membership changes one node at a time',
     );

@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs';
 import type { SecureContextOptions } from 'node:tls';
 import { MAX_MS } from '../core/timing.js';
 import { readSecretFile, readSecrets } from '../env/parse.js';
-import { bad } from './command.js';
+import { usageError } from './command.js';
 
 /** The `parseArgs` options shared by all commands that contact a node. */
-export const ASKING = {
+export const CLIENT_FLAGS = {
   json: { type: 'boolean', default: false },
   timeout: { type: 'string', default: '10000' },
   ca: { type: 'string' },
@@ -13,13 +13,13 @@ export const ASKING = {
   key: { type: 'string' },
 } as const;
 
-export const ASKING_HELP = `  --json            print JSON
+export const CLIENT_HELP = `  --json            print JSON
   --timeout MS      request timeout in milliseconds (default: 10000)
   --ca FILE         CA certificate for verifying nodes over HTTPS
   --cert FILE       client certificate for mutual TLS
   --key FILE        private key of the client certificate`;
 
-export interface Asking {
+export interface ClientOptions {
   readonly timeoutMs: number;
   readonly tls: SecureContextOptions;
   /** The first one signs admin commands. */
@@ -27,10 +27,15 @@ export interface Asking {
 }
 
 /** @throws RaftError `BAD_OPTION` */
-export function readAsking({ timeout, ca, cert, key }: Readonly<Record<string, unknown>>): Asking {
+export function readClientOptions({
+  timeout,
+  ca,
+  cert,
+  key,
+}: Readonly<Record<string, unknown>>): ClientOptions {
   const timeoutMs = Number(timeout);
   if (!Number.isSafeInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > MAX_MS)
-    throw bad(`--timeout must be an integer from 1 to ${MAX_MS}, got '${timeout}'`);
+    throw usageError(`--timeout must be an integer from 1 to ${MAX_MS}, got '${timeout}'`);
   const files = Object.entries({ ca, cert, key }).filter(([, path]) => path !== undefined);
   return {
     timeoutMs,
@@ -43,7 +48,7 @@ export function read(name: string, path: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch (cause) {
-    throw bad(`--${name}: ${(cause as Error).message}`);
+    throw usageError(`--${name}: ${(cause as Error).message}`);
   }
 }
 
@@ -53,8 +58,8 @@ export const SECRET_FILE_HELP = `  --secret-file FILE    a file with the cluster
                     whose first secret signs; else RAFTBEAT_SECRET; else RAFTBEAT_SECRET_FILE)`;
 
 /** Reads the client options and the secret for an admin command. @throws RaftError `BAD_OPTION` */
-export function readOrdering(values: Readonly<Record<string, unknown>>): Asking {
-  return { ...readAsking(values), secret: readSecret(values['secret-file'] as string | undefined) };
+export function readAdminOptions(values: Readonly<Record<string, unknown>>): ClientOptions {
+  return { ...readClientOptions(values), secret: readSecret(values['secret-file'] as string | undefined) };
 }
 
 /**

@@ -6,7 +6,7 @@ import { recoverGroups } from '../host/recover-groups.js';
 import { FileGroupStore, FileStore } from '../stores/file/file.js';
 import { resolveStorePath } from '../stores/paths.js';
 import { recoverCluster } from '../stores/recover.js';
-import { bad, type Command } from './command.js';
+import { type Command, usageError } from './command.js';
 
 export const recover: Command = {
   usage: 'recover IP PATH',
@@ -30,13 +30,13 @@ Exit codes: 0: the store was recovered; 1: recovery failed; 2: usage error.`,
     const { values, positionals } = parseArgs({ args: [...args], options, allowPositionals: true });
     const [ip, given, more] = positionals;
     if (ip === undefined || given === undefined || more !== undefined)
-      throw bad('recover: expected a node id and the path of its store');
+      throw usageError('recover: expected a node id and the path of its store');
     const path = resolveStorePath(given);
     const hasGroups = statOf(path).isDirectory();
     const file = hasGroups ? new FileGroupStore(path).path : path;
     const owner = statOf(file);
     const recovered = hasGroups ? recoveredGroups(ip, path) : recoveredPeer(ip, path);
-    const [text, result] = await recovered.finally(() => giveBack(file, owner));
+    const [text, result] = await recovered.finally(() => restoreOwner(file, owner));
     console.log(values.json ? JSON.stringify({ ip, ...result }) : `recovered ${ip} ${text}`);
     return 0;
   },
@@ -61,7 +61,7 @@ function statOf(path: string): Stats {
   try {
     return statSync(path);
   } catch (cause) {
-    throw bad(`recover: ${(cause as Error).message}`);
+    throw usageError(`recover: ${(cause as Error).message}`);
   }
 }
 
@@ -69,7 +69,7 @@ function statOf(path: string): Stats {
  * When run as root, returns the store's files to the service user. Does not follow symlinks, which
  * that user could have planted.
  */
-function giveBack(path: string, { uid, gid }: Stats): void {
+function restoreOwner(path: string, { uid, gid }: Stats): void {
   if (process.geteuid?.() !== 0) return;
   const own = (name: string): boolean => name === basename(path) || name.startsWith(`${basename(path)}.`);
   for (const name of readdirSync(dirname(path)).filter(own)) lchownSync(join(dirname(path), name), uid, gid);

@@ -1,14 +1,14 @@
 import { parseArgs } from 'node:util';
 import { RaftError } from '../core/errors.js';
 import { readAddress } from './address.js';
-import { askState, giveOrder } from './ask.js';
-import { bad, type Command } from './command.js';
-import { ASKING, ASKING_HELP, readOrdering, SECRET_FILE_HELP, SECRET_HELP } from './options.js';
+import { fetchView, sendAdminCommand } from './client.js';
+import { type Command, usageError } from './command.js';
+import { CLIENT_FLAGS, CLIENT_HELP, readAdminOptions, SECRET_FILE_HELP, SECRET_HELP } from './options.js';
 
-const OPTIONS = { ...ASKING, to: { type: 'string' }, 'secret-file': { type: 'string' } } as const;
+const OPTIONS = { ...CLIENT_FLAGS, to: { type: 'string' }, 'secret-file': { type: 'string' } } as const;
 
 /** Errors that guarantee the command did not make the leader step down. */
-const KEPT: ReadonlySet<string> = new Set([
+const NO_EFFECT_CODES: ReadonlySet<string> = new Set([
   'BAD_REQUEST',
   'BAD_TARGET',
   'NOT_LEADER',
@@ -25,20 +25,21 @@ ${SECRET_HELP}
 
   --to IP           the successor (default: chosen by the leader)
 ${SECRET_FILE_HELP}
-${ASKING_HELP}
+${CLIENT_HELP}
 
 Exit codes: 0: a successor accepted the transfer; 1: the transfer failed or its outcome is unknown; 2: usage error.`,
   run: async (args) => {
     const { values, positionals } = parseArgs({ args: [...args], options: OPTIONS, allowPositionals: true });
-    const asking = readOrdering(values);
+    const clientOptions = readAdminOptions(values);
     const [url, more] = positionals;
-    if (url === undefined || more !== undefined) throw bad("resign: expected one URL (the leader's address)");
+    if (url === undefined || more !== undefined)
+      throw usageError("resign: expected one URL (the leader's address)");
     const address = readAddress(url);
-    const { ip, isLeader, leader, term } = await askState(address, asking);
+    const { ip, isLeader, leader, term } = await fetchView(address, clientOptions);
     if (!isLeader)
       throw new RaftError('NOT_LEADER', `${ip} is not the leader (current leader: ${leader ?? 'none'})`);
-    const order = { type: 'resign', ...(values.to === undefined ? {} : { to: values.to }) } as const;
-    const to = await handOver(address, asking, ip, order);
+    const command = { type: 'resign', ...(values.to === undefined ? {} : { to: values.to }) } as const;
+    const to = await handOver(address, clientOptions, ip, command);
     console.log(
       values.json ? JSON.stringify({ from: ip, term, to }) : `${ip} resigned; ${to} is taking over`,
     );
@@ -46,13 +47,12 @@ Exit codes: 0: a successor accepted the transfer; 1: the transfer failed or its 
   },
 };
 
-async function handOver(...order: Parameters<typeof giveOrder>): Promise<string> {
+async function handOver(...command: Parameters<typeof sendAdminCommand>): Promise<string> {
   try {
-    return (await giveOrder(...order)).ip('successor');
+    return (await sendAdminCommand(...command)).ip('successor');
   } catch (cause) {
-    if (!(cause instanceof RaftError) || KEPT.has(cause.code)) throw cause;
-    const what =
-      `${cause.message}; the leader may have stepped down anyway, in which case an election ` + 'follows';
+    if (!(cause instanceof RaftError) || NO_EFFECT_CODES.has(cause.code)) throw cause;
+    const what = `${cause.message}; the leader may have stepped down anyway, in which case an election follows`;
     throw new RaftError(cause.code, what, { cause });
   }
 }

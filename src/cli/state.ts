@@ -4,14 +4,14 @@ import { keyOf } from '../core/spelling.js';
 import { parseEndpoint } from '../transports/http/wire.js';
 import { decodeVotingStatus, type ReportedHealth, type VotingStatus } from '../wire/voting-status.js';
 import { type Address, readAddress } from './address.js';
-import { fetchState, readView, type View } from './ask.js';
-import { bad, type Command, plain } from './command.js';
-import { ASKING, ASKING_HELP, type Asking, readAsking } from './options.js';
+import { fetchState, readView, type View } from './client.js';
+import { type Command, sanitize, usageError } from './command.js';
+import { CLIENT_FLAGS, CLIENT_HELP, type ClientOptions, readClientOptions } from './options.js';
 import { tableOf } from './table.js';
 import { voterProblems, votersOf } from './voters.js';
 
 const OPTIONS = {
-  ...ASKING,
+  ...CLIENT_FLAGS,
   voters: { type: 'boolean', default: false },
   local: { type: 'boolean', default: false },
 } as const;
@@ -25,17 +25,19 @@ and the transport's path if it is not /raft. The other members are queried too i
   --voters          the deploy gate: succeed only when there is a leader and every voter can vote and has finished its startup
                     wait; also works for hosts of groups
   --local           query and judge only the given URLs: succeed if they respond and agree on a leader
-${ASKING_HELP}
+${CLIENT_HELP}
 
 Exit codes: 0: all members respond and agree on one leader, or the flag's condition holds; 1: otherwise; 2: usage error.`,
   run: async (args) => {
     const { values, positionals } = parseArgs({ args: [...args], options: OPTIONS, allowPositionals: true });
-    const asking = readAsking(values);
+    const clientOptions = readClientOptions(values);
     const addresses = positionals.flatMap((text) => text.match(/[^\s,]+/g) ?? []).map(readAddress);
-    if (addresses.length === 0) throw bad('state: expected the URL of a member');
-    if (values.voters && values.local) throw bad('state: --voters and --local cannot be combined');
-    const given = await Promise.all(addresses.map((address) => find(address, asking)));
-    const findings = values.local ? given : [...given, ...(await findOthers(addresses, given, asking))];
+    if (addresses.length === 0) throw usageError('state: expected the URL of a member');
+    if (values.voters && values.local) throw usageError('state: --voters and --local cannot be combined');
+    const given = await Promise.all(addresses.map((address) => find(address, clientOptions)));
+    const findings = values.local
+      ? given
+      : [...given, ...(await findOthers(addresses, given, clientOptions))];
     const agreement = values.voters ? agreementOfVoters(findings) : agreementOf(findings);
     const ok =
       agreement.problems.length === 0 && (values.local || values.voters || allRespond(agreement.health));
@@ -76,13 +78,13 @@ export function agreementOf(findings: readonly Finding[]): Agreement {
   const problems = [
     ...findings.flatMap((it) => (it.view === null ? `${it.url}: ${it.problem}` : [])),
     ...(named.size > 1 ? [`nodes disagree on the leader: ${[...named.values()].join(', ')}`] : []),
-    ...views.filter((view) => view.leader === null).map(unled),
+    ...views.filter((view) => view.leader === null).map(noLeaderProblem),
   ];
   const health = (views.find(({ isLeader }) => isLeader) ?? views[0])?.health ?? null;
   return { leader, problems, health };
 }
 
-function unled({ ip, rejoining }: View): string {
+function noLeaderProblem({ ip, rejoining }: View): string {
   return `${ip} has no leader${rejoining ? ': its store is empty and it is waiting for its peers' : ''}`;
 }
 
@@ -110,7 +112,7 @@ function allRespond(health: ReportedHealth | null): boolean {
 async function findOthers(
   addresses: readonly Address[],
   given: readonly Finding[],
-  asking: Asking,
+  clientOptions: ClientOptions,
 ): Promise<readonly Finding[]> {
   const first = given.findIndex(({ status }) => status?.memberIds);
   const address = addresses[first];
@@ -123,13 +125,13 @@ async function findOthers(
   const others = (given[first]?.status?.memberIds ?? []).filter(
     (ip) => !queried.has(keyOf(ip)) && parseEndpoint(ip) !== null,
   );
-  return Promise.all(others.map((ip) => find({ ...address, url: ip, endpoint: ip }, asking)));
+  return Promise.all(others.map((ip) => find({ ...address, url: ip, endpoint: ip }, clientOptions)));
 }
 
-async function find(address: Address, asking: Asking): Promise<Finding> {
+async function find(address: Address, clientOptions: ClientOptions): Promise<Finding> {
   let known: Pick<Finding, 'url' | 'status'> = { url: address.url };
   try {
-    const reply = await fetchState(address, asking);
+    const reply = await fetchState(address, clientOptions);
     const status = decodeVotingStatus(reply);
     if (status.isHost) known = { ...known, status };
     return { ...known, status, view: readView(reply) };
@@ -158,8 +160,8 @@ const HEAD = ['peer', 'role', 'term', 'leader', 'lease left', 'revision', 'reach
 
 function print(findings: readonly Finding[], { leader, problems, health }: Agreement): void {
   process.stdout.write(tableOf([HEAD, ...findings.map(rowOf)]));
-  for (const problem of problems) console.error(plain(problem));
-  if (health !== null) console.log(plain(health.text));
+  for (const problem of problems) console.error(sanitize(problem));
+  if (health !== null) console.log(sanitize(health.text));
   else if (leader !== null) console.log(`${leader.ip} is the leader in term ${leader.term}`);
 }
 

@@ -7,7 +7,7 @@ import { RaftNode } from '../node/node.js';
 import type { Receive, Transport } from '../runtime/transport.js';
 import { FileStore } from '../stores/file/file.js';
 import { HttpTransport } from '../transports/http/http.js';
-import { bad, type Command, plain } from './command.js';
+import { type Command, sanitize, usageError } from './command.js';
 import { readSecret, SECRET_FILE_HELP } from './options.js';
 
 const OPTIONS = {
@@ -39,17 +39,17 @@ Exit codes: 0: stopped by a signal; 1: the witness failed; 2: usage error.`,
     const { values, positionals } = parseArgs({ args: [...args], options: OPTIONS, allowPositionals: true });
     const [ip, more] = positionals;
     if (ip === undefined || more !== undefined)
-      throw bad("witness: expected one IP (the witness's own host:port)");
+      throw usageError("witness: expected one IP (the witness's own host:port)");
     const { data, bind } = values;
     const others = parseMembers('--members', values.members ?? '').filter(
       (member) => !isSameIp(idOf(member), ip),
     );
-    if (others.length < 2) throw bad('--members must list at least two members besides the witness');
+    if (others.length < 2) throw usageError('--members must list at least two members besides the witness');
     if (data === undefined)
-      throw bad('--data is required: the witness needs a directory to persist its vote');
+      throw usageError('--data is required: the witness needs a directory to persist its vote');
     const { preset } = values;
     if (preset !== 'lan' && preset !== 'wan' && preset !== 'service')
-      throw bad(`--preset must be lan, wan or service, got '${preset}'`);
+      throw usageError(`--preset must be lan, wan or service, got '${preset}'`);
     const secret = readSecret(values['secret-file']);
     warnOfEmptySecrets(secret !== undefined);
     const http = new HttpTransport({
@@ -66,9 +66,9 @@ Exit codes: 0: stopped by a signal; 1: the witness failed; 2: usage error.`,
       stopOnSignals: true,
     });
     raft.on('makeLeader', ({ leader, term }) =>
-      console.log(plain(`${leader.ip} is the leader in term ${term}`)),
+      console.log(sanitize(`${leader.ip} is the leader in term ${term}`)),
     );
-    raft.on('error', ({ code, message }) => console.error(plain(`${code} ${message}`)));
+    raft.on('error', ({ code, message }) => console.error(sanitize(`${code} ${message}`)));
     await raft.start();
     console.log(`${ip} votes as a witness`);
     // The job never runs. This waits until the node stops, and throws if it stopped because of a

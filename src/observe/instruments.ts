@@ -178,7 +178,7 @@ function instrument(kind: Instrument['kind']) {
 }
 
 /** The names of the scalar fields of `Metrics`. */
-type Plain<Metrics> = {
+type ScalarField<Metrics> = {
   [Name in keyof Metrics]: Metrics[Name] extends number | boolean | null ? Name : never;
 }[keyof Metrics] &
   string;
@@ -189,7 +189,7 @@ type Plain<Metrics> = {
  */
 function sampleOf<Metrics>(
   metrics: Metrics,
-  name: Plain<Metrics>,
+  name: ScalarField<Metrics>,
   labels: Sample['labels'] = {},
 ): readonly Sample[] {
   const value = (metrics[name] ?? null) as number | boolean | null;
@@ -197,14 +197,14 @@ function sampleOf<Metrics>(
 }
 
 /** Reads a field that may exist only on nodes or only on hosts. */
-function field(name: Plain<RaftMetrics> | Plain<HostMetrics>): Read {
+function field(name: ScalarField<RaftMetrics> | ScalarField<HostMetrics>): Read {
   return (metrics) => sampleOf(metrics as RaftMetrics & HostMetrics, name);
 }
 
 /**
  * A per-follower metric. Only the leader reports it, because only the leader contacts every peer.
  */
-function ofFollowers(name: Plain<LinkMetrics>): Read {
+function ofFollowers(name: ScalarField<LinkMetrics>): Read {
   return (metrics) => {
     if (isNode(metrics) ? !metrics.isLeader : metrics.leads === 0) return [];
     return metrics.peers.flatMap((peer: LinkMetrics) => sampleOf(peer, name, { peer: peer.ip }));
@@ -248,7 +248,7 @@ function ofRequests(kind: 'sent' | 'received', none: Readonly<Record<string, 0>>
     const usual = isNode(metrics) ? { beat: none, vote: none } : { beats: none, groups: none };
     return Object.entries({ ...usual, ...metrics[kind] }).flatMap(([type, outcomes]) =>
       Object.entries(outcomes).map(([outcome, value]) => ({
-        labels: { type, outcome: wordsOf(outcome) },
+        labels: { type, outcome: snakeCase(outcome) },
         value,
       })),
     );
@@ -259,6 +259,6 @@ function isNode(metrics: RaftMetrics | HostMetrics): metrics is RaftMetrics {
   return 'isLeader' in metrics;
 }
 
-function wordsOf(name: string): string {
+function snakeCase(name: string): string {
   return name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 }

@@ -12,7 +12,7 @@ import { INSTRUMENTS, type Instrument, type Watched } from './instruments.js';
 export type { Watched } from './instruments.js';
 
 /** How often to poll until a global meter provider is registered, in ms. */
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
 /**
  * Exports metrics to OpenTelemetry under names such as `raftbeat.leader`, with UCUM units and a
@@ -27,16 +27,16 @@ const LOOK_MS = 1_000;
  * @returns a function that stops exporting
  */
 export function exportToOpenTelemetry(watched: Watched | readonly Watched[], meter?: Meter): () => void {
-  if (meter !== undefined) return observed(watched, meter);
-  let end = (): void => clearInterval(looking);
-  const look = (): void => {
+  if (meter !== undefined) return register(watched, meter);
+  let end = (): void => clearInterval(pollTimer);
+  const poll = (): void => {
     const found = metrics.getMeter('raftbeat');
     if (found === createNoopMeter()) return;
     end();
-    end = observed(watched, found);
+    end = register(watched, found);
   };
-  const looking = setInterval(look, LOOK_MS).unref();
-  look();
+  const pollTimer = setInterval(poll, POLL_MS).unref();
+  poll();
   return () => end();
 }
 
@@ -46,7 +46,7 @@ interface Point {
   readonly attributes: Record<string, string>;
 }
 
-function observed(watched: Watched | readonly Watched[], meter: Meter): () => void {
+function register(watched: Watched | readonly Watched[], meter: Meter): () => void {
   const observables = new Map(INSTRUMENTS.map((instrument) => [instrument, create(instrument, meter)]));
   // With cumulative temporality the SDK repeats the last value of a series forever, so a series that ends is reset once.
   let resets = new Map<string, Point>();

@@ -48,9 +48,9 @@ class ChannelBus implements Bus {
     this.#given = given;
   }
 
-  async open(_local: string, { heard }: BusListener): Promise<void> {
+  async open(_local: string, { onMessage }: BusListener): Promise<void> {
     const channel: BroadcastTransportChannel = this.#given ?? new BroadcastChannel('raftbeat');
-    this.#listen = (event) => heard('data' in event ? event.data : null);
+    this.#listen = (event) => onMessage('data' in event ? event.data : null);
     channel.addEventListener('message', this.#listen);
     channel.start?.();
     this.#channel = channel;

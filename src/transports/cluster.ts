@@ -53,21 +53,21 @@ export class ClusterTransport extends BusTransport {
 
 class PortBus implements Bus {
   readonly #port: IpcPort;
-  readonly #outlet: Outlet;
+  readonly #sender: IpcSender;
   #listen: (message: unknown) => void = () => {};
 
   constructor(port: IpcPort) {
     this.#port = port;
-    this.#outlet = new Outlet(port);
+    this.#sender = new IpcSender(port);
   }
 
-  async open(_local: string, { heard }: BusListener): Promise<void> {
-    this.#listen = (message) => isWrapped(message) && heard(message.raftbeat);
+  async open(_local: string, { onMessage }: BusListener): Promise<void> {
+    this.#listen = (message) => isWrapped(message) && onMessage(message.raftbeat);
     this.#port.on('message', this.#listen);
   }
 
   send(message: BusMessage): void {
-    this.#outlet.send(message);
+    this.#sender.send(message);
   }
 
   async close(): Promise<void> {
@@ -80,14 +80,14 @@ class PortBus implements Bus {
  * parent.
  */
 export class ClusterHub {
-  readonly #ports = new Map<IpcPort, Outlet>();
+  readonly #ports = new Map<IpcPort, IpcSender>();
 
   /** Registers a child process. It is removed automatically when it exits or disconnects. */
   add(port: IpcPort): void {
     if (this.#ports.has(port)) return;
-    this.#ports.set(port, new Outlet(port));
+    this.#ports.set(port, new IpcSender(port));
     port.on('message', (message) => {
-      if (isWrapped(message)) this.#pass(port, message.raftbeat);
+      if (isWrapped(message)) this.#relay(port, message.raftbeat);
     });
     port.on('disconnect', () => this.#remove(port));
     port.on('exit', () => this.#remove(port));
@@ -102,11 +102,11 @@ export class ClusterHub {
     return here;
   }
 
-  #pass(port: IpcPort, message: BusMessage): void {
+  #relay(port: IpcPort, message: BusMessage): void {
     this.#ports.get(port)?.peers.set(message.from, message.process);
-    for (const [other, outlet] of this.#ports) {
-      const isFor = message.to === null || message.to.some((ip) => outlet.peers.has(ip));
-      if (other !== port && isFor) outlet.send(message);
+    for (const [other, sender] of this.#ports) {
+      const isFor = message.to === null || message.to.some((ip) => sender.peers.has(ip));
+      if (other !== port && isFor) sender.send(message);
     }
   }
 
@@ -114,7 +114,7 @@ export class ClusterHub {
     const { peers = [] } = this.#ports.get(port) ?? {};
     this.#ports.delete(port);
     for (const [from, process] of peers)
-      for (const outlet of this.#ports.values()) outlet.send({ from, process, to: null, frame: { end: 1 } });
+      for (const sender of this.#ports.values()) sender.send({ from, process, to: null, frame: { end: 1 } });
   }
 }
 
@@ -138,7 +138,7 @@ function isWrapped(message: unknown): message is Wrapped {
  * Sends to one process. Drops messages once it stops reading, so a paused process cannot grow the
  * queue forever.
  */
-class Outlet {
+class IpcSender {
   /** Maps the id of each node in that process to its incarnation id. */
   readonly peers: Map<string, string> = new Map();
   readonly #port: IpcPort;
@@ -152,12 +152,13 @@ class Outlet {
   send(raftbeat: BusMessage): void {
     const now = performance.now();
     if (now - this.#fullSince > STUCK_MS) return;
-    const taken = (): void => {
+    const onFlushed = (): void => {
       this.#fullSince = Infinity;
     };
     // Sending to an exited process can throw. Treat that as message loss.
     try {
-      if (this.#port.send?.({ raftbeat }, taken) === false) this.#fullSince = Math.min(this.#fullSince, now);
+      if (this.#port.send?.({ raftbeat }, onFlushed) === false)
+        this.#fullSince = Math.min(this.#fullSince, now);
     } catch {}
   }
 }

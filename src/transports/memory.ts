@@ -39,7 +39,7 @@ interface Running {
    * One abort callback per in-flight request. Listening to `stopped` instead would trigger the
    * max-listeners warning.
    */
-  readonly ends: Set<() => void>;
+  readonly aborts: Set<() => void>;
 }
 
 /** An in-process transport that clones every message. Create one with `MemoryNetwork.transport`. */
@@ -60,18 +60,18 @@ export class MemoryTransport implements Transport {
     if (this.#running !== null)
       throw new RaftError('INVALID_STATE', 'transport is already in use; create one per node');
     this.#network.attach(local, receive);
-    this.#running = { ip: local, stopped: new AbortController(), ends: new Set() };
+    this.#running = { ip: local, stopped: new AbortController(), aborts: new Set() };
   }
 
   /** @throws RaftError `UNREACHABLE`, `ABORTED` (by `signal`, or because the transport stopped), `NOT_RUNNING` */
   async request(to: string, request: RaftRequest, { signal }: RequestOptions): Promise<unknown> {
-    return this.#carry(to, request, signal);
+    return this.#deliver(to, request, signal);
   }
 
   /** Ignores unreachable peers, as most real broadcast media do. Cannot be aborted. */
   broadcast(to: readonly string[], request: RaftRequest, { answered }: BroadcastOptions): void {
     for (const ip of to) {
-      this.#carry(ip, request, null).then(
+      this.#deliver(ip, request, null).then(
         (reply) => answered(ip, reply),
         () => {},
       );
@@ -80,29 +80,29 @@ export class MemoryTransport implements Transport {
 
   async stop(): Promise<void> {
     if (this.#running === null) return;
-    const { ip, stopped, ends } = this.#running;
+    const { ip, stopped, aborts } = this.#running;
     this.#running = null;
     this.#network.detach(ip);
     stopped.abort();
-    for (const end of ends) end();
+    for (const abort of aborts) abort();
   }
 
-  async #carry(to: string, request: RaftRequest, signal: AbortSignal | null): Promise<unknown> {
+  async #deliver(to: string, request: RaftRequest, signal: AbortSignal | null): Promise<unknown> {
     if (this.#running === null) throw new RaftError('NOT_RUNNING', 'transport is not running');
-    const { ip, stopped, ends } = this.#running;
+    const { ip, stopped, aborts } = this.#running;
     if (signal?.aborted === true) throw aborted(to);
     const receive = this.#network.receiver(to);
     return new Promise((resolve, reject) => {
-      const end = (): void => {
+      const abort = (): void => {
         forget();
         reject(aborted(to));
       };
       const forget = (): void => {
-        ends.delete(end);
-        signal?.removeEventListener('abort', end);
+        aborts.delete(abort);
+        signal?.removeEventListener('abort', abort);
       };
-      ends.add(end);
-      signal?.addEventListener('abort', end);
+      aborts.add(abort);
+      signal?.addEventListener('abort', abort);
       receive(structuredClone(request), ip, stopped.signal)
         .then((reply) => structuredClone(reply))
         .finally(forget)

@@ -3,7 +3,7 @@
 import { checkOption, RaftError } from '../core/errors.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import { parsed } from '../wire/parse-json.js';
-import { soleRecipient, subscribed, wellFormed } from './shared/broker.js';
+import { soleRecipient, subscribeWithTimeout, wellFormed } from './shared/broker.js';
 import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
 
 /** Options for {@link NatsTransport}. */
@@ -68,7 +68,7 @@ class NatsBus implements Bus {
   readonly #connection: NatsTransportConnection;
   readonly #subject: string;
   #local = '';
-  #unheard: (ip: string) => void = () => {};
+  #onUndeliverable: (ip: string) => void = () => {};
   #subscriptions: readonly { unsubscribe(): void }[] = [];
 
   constructor(connection: NatsTransportConnection, subject: string) {
@@ -80,25 +80,25 @@ class NatsBus implements Bus {
     return this.#connection.info?.max_payload;
   }
 
-  async open(local: string, { heard, unheard, failed }: BusListener): Promise<void> {
+  async open(local: string, { onMessage, onUndeliverable, failed }: BusListener): Promise<void> {
     this.#local = tokenOf(local);
-    this.#unheard = unheard;
-    const hear = (message: NatsTransportMessage): void => heard(parsed(message.string()));
-    const refusals: Error[] = [];
-    const listenTo = (subject: string, listen: typeof hear): { unsubscribe(): void } =>
+    this.#onUndeliverable = onUndeliverable;
+    const deliver = (message: NatsTransportMessage): void => onMessage(parsed(message.string()));
+    const errors: Error[] = [];
+    const listenTo = (subject: string, listen: typeof deliver): { unsubscribe(): void } =>
       this.#connection.subscribe(`${this.#subject}.${subject}`, {
-        callback: (error, message) => void (error === null ? listen(message) : refusals.push(error)),
+        callback: (error, message) => void (error === null ? listen(message) : errors.push(error)),
       });
     const subscribe = async (): Promise<void> => {
       this.#subscriptions = [
-        listenTo('all', hear),
-        listenTo(`to.${this.#local}`, hear),
-        listenTo(`unheard.${this.#local}.*`, ({ subject }) => this.#isUnheard(subject)),
+        listenTo('all', deliver),
+        listenTo(`to.${this.#local}`, deliver),
+        listenTo(`unheard.${this.#local}.*`, ({ subject }) => this.#onNoResponders(subject)),
       ];
       await this.#connection.flush();
-      if (refusals[0] !== undefined) throw refusals[0];
+      if (errors[0] !== undefined) throw errors[0];
     };
-    await subscribed(subscribe, () => this.close());
+    await subscribeWithTimeout(subscribe, () => this.close());
     void this.#watch(failed);
   }
 
@@ -112,7 +112,7 @@ class NatsBus implements Bus {
       else this.#sendTo(sole, text);
     } catch {
       // The connection was closed.
-      if (sole !== null) queueMicrotask(() => this.#unheard(sole));
+      if (sole !== null) queueMicrotask(() => this.#onUndeliverable(sole));
     }
   }
 
@@ -144,9 +144,9 @@ class NatsBus implements Bus {
     this.#connection.publish(`${this.#subject}.to.${token}`, text, { reply });
   }
 
-  #isUnheard(subject: string): void {
+  #onNoResponders(subject: string): void {
     const ip = ipOf(subject.slice(subject.lastIndexOf('.') + 1));
-    if (ip !== null) this.#unheard(ip);
+    if (ip !== null) this.#onUndeliverable(ip);
   }
 }
 

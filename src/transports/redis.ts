@@ -6,7 +6,7 @@ import { checkOption, RaftError } from '../core/errors.js';
 import { reasonOf } from '../runtime/reason.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import { parsed } from '../wire/parse-json.js';
-import { soleRecipient, subscribed, wellFormed } from './shared/broker.js';
+import { soleRecipient, subscribeWithTimeout, wellFormed } from './shared/broker.js';
 import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
 
 /**
@@ -16,7 +16,7 @@ import { type Bus, type BusListener, type BusMessage, BusTransport } from './sha
 const ECHO_MS = 500;
 const MAX_LOST_ECHOES = 3;
 /** How long startup waits for the first probe, in ms. */
-const WAY_MS = 3_000;
+const FIRST_ECHO_MS = 3_000;
 
 /** Options for {@link RedisTransport}. */
 export interface RedisTransportOptions {
@@ -105,7 +105,7 @@ class RedisBus implements Bus {
   /** The probe that this node publishes to itself to verify its subscription. */
   readonly #echo = randomUUID();
   #channels: readonly string[] = [];
-  #unheard: (ip: string) => void = () => {};
+  #onUndeliverable: (ip: string) => void = () => {};
   #listen: (channel: string, message: string) => void = () => {};
   #isEchoed = false;
   /** Consecutive probes that were published but not received. */
@@ -124,32 +124,32 @@ class RedisBus implements Bus {
     this.#channel = channel;
   }
 
-  async open(local: string, { heard, unheard, failed }: BusListener): Promise<void> {
+  async open(local: string, { onMessage, onUndeliverable, failed }: BusListener): Promise<void> {
     rejectNodeRedis('client', this.#client);
     rejectNodeRedis('subscriber', this.#subscriber);
-    this.#unheard = unheard;
+    this.#onUndeliverable = onUndeliverable;
     this.#failed = failed;
     this.#channels = [this.#channelOf(local), `${this.#channel}:all`];
     this.#listen = (channel, message) => {
       if (message === this.#echo) this.#isEchoed = true;
-      else if (this.#channels.includes(channel)) heard(parsed(message));
+      else if (this.#channels.includes(channel)) onMessage(parsed(message));
     };
     this.#subscriber.on('message', this.#listen);
-    await subscribed(
+    await subscribeWithTimeout(
       async () => {
         await this.#subscriber.subscribe(...this.#channels);
-        await this.#findWay();
+        await this.#verifyDelivery();
       },
       () => this.close(),
     );
-    this.#echoes = setInterval(() => void this.#checkHearing(), ECHO_MS);
+    this.#echoes = setInterval(() => void this.#checkSubscription(), ECHO_MS);
   }
 
   send(message: BusMessage): void {
     const text = JSON.stringify(message);
     const sole = soleRecipient(message);
     const published = this.#publish(sole === null ? `${this.#channel}:all` : this.#channelOf(sole), text);
-    if (sole !== null) void published.then((isHeard) => isHeard || this.#unheard(sole));
+    if (sole !== null) void published.then((isDelivered) => isDelivered || this.#onUndeliverable(sole));
   }
 
   async close(): Promise<void> {
@@ -164,14 +164,14 @@ class RedisBus implements Bus {
   }
 
   /** Checks that published messages reach the subscribers. @throws RaftError `BAD_OPTION` if they do not */
-  async #findWay(): Promise<void> {
+  async #verifyDelivery(): Promise<void> {
     const server = JSON.stringify((await this.#client.call?.('HELLO').catch(() => null)) ?? null);
     if (/"role"[,:]"replica"/.test(server))
       throw new RaftError('BAD_OPTION', 'client must be connected to the Redis primary, not a replica');
     this.#isEchoed = false;
     let count = 0;
     let publishError: unknown;
-    for (const end = performance.now() + WAY_MS; !this.#isEchoed; await delay(10)) {
+    for (const end = performance.now() + FIRST_ECHO_MS; !this.#isEchoed; await delay(10)) {
       if (performance.now() > end) throw noEcho(publishError);
       try {
         count = await this.#client.publish(this.#channels[0] ?? '', this.#echo);
@@ -187,7 +187,7 @@ class RedisBus implements Bus {
    * Reconnects a subscriber that misses its probes. It only reads, so a half-open connection could
    * go unnoticed for hours.
    */
-  async #checkHearing(): Promise<void> {
+  async #checkSubscription(): Promise<void> {
     const { status = 'ready' } = this.#subscriber;
     if (status === 'end' || this.#client.status === 'end') {
       clearInterval(this.#echoes);

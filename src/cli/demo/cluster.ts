@@ -6,11 +6,11 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { PeerState } from '../../core/peer.js';
-import { Ledger, type Strike } from './ledger.js';
+import { type Injection, Ledger } from './ledger.js';
 import { exitedBy, resume } from './signals.js';
 
 const PEER = fileURLToPath(new URL('demo/peer.js', import.meta.url));
-const PATIENCE_MS = 30_000;
+const TIMEOUT_MS = 30_000;
 const POLL_MS = 10;
 
 /** An IPC message from a demo node to the parent. */
@@ -21,7 +21,7 @@ export type Message =
   /** The step finished and writes its result. */
   | { readonly type: 'writes'; readonly at: number }
   /** The process is about to signal itself in the middle of a step. */
-  | ({ readonly type: 'strikes' } & Strike)
+  | ({ readonly type: 'injects' } & Injection)
   /** The process resumed after SIGSTOP. `isLeader` is the result of its first lease check. */
   | { readonly type: 'wakes'; readonly isLeader: boolean };
 
@@ -31,12 +31,12 @@ export interface Member {
   /** Null while the member is down. */
   process: ChildProcess | null;
   /** The signal injected into the current process. */
-  struckBy: Strike['signal'] | null;
+  injectedSignal: Injection['signal'] | null;
   report: Extract<Message, { readonly type: 'report' }> | null;
 }
 
 /** The member that received a signal, and the fencing token of the affected step. */
-interface Struck {
+interface Target {
   readonly member: Member;
   readonly fencingToken: number;
 }
@@ -50,13 +50,13 @@ export class Cluster {
   readonly #directory = mkdtempSync(join(tmpdir(), 'raftbeat-'));
   #failure: Error | null = null;
   /** The signal to inject during the next job step. */
-  #signal: Strike['signal'] | null = null;
-  #struck: Struck | undefined;
+  #signal: Injection['signal'] | null = null;
+  #target: Target | undefined;
 
   constructor(ips: readonly string[]) {
     // Clean up even if the demo ends unexpectedly.
     process.once('exit', () => this.#removeAll());
-    this.members = ips.map((ip) => ({ ip, process: null, struckBy: null, report: null }));
+    this.members = ips.map((ip) => ({ ip, process: null, injectedSignal: null, report: null }));
   }
 
   /** Makes current and future `until` calls throw. */
@@ -68,10 +68,10 @@ export class Cluster {
    * Polls until `probe` returns a value. @throws Error on timeout, or if a process exits
    * unexpectedly
    */
-  async until<T>(what: string, look: () => T | undefined | false): Promise<T> {
-    for (const end = performance.now() + PATIENCE_MS; ; await delay(POLL_MS)) {
+  async until<T>(what: string, probe: () => T | undefined | false): Promise<T> {
+    for (const end = performance.now() + TIMEOUT_MS; ; await delay(POLL_MS)) {
       if (this.#failure !== null) throw this.#failure;
-      const found = look();
+      const found = probe();
       if (found !== undefined && found !== false) return found;
       if (performance.now() > end) throw new Error(`timed out waiting for ${what}`);
     }
@@ -86,14 +86,14 @@ export class Cluster {
     const { ip } = member;
     const ips = this.members.map((each) => each.ip).join(',');
     const process = fork(PEER, [ip, ips, this.#storePath(ip)]);
-    Object.assign(member, { process, struckBy: null, report: null });
-    process.on('message', (message: Message) => this.#heard(member, message));
+    Object.assign(member, { process, injectedSignal: null, report: null });
+    process.on('message', (message: Message) => this.#onMessage(member, message));
     process.once('error', (error) => this.fail(error));
     // Unlike `exit`, this event comes after the last message.
     process.once('close', (code, signal) => {
       member.process = null;
       this.ledger.ended(ip);
-      if (!exitedBy(member.struckBy, code, signal))
+      if (!exitedBy(member.injectedSignal, code, signal))
         this.fail(new Error(`node ${ip} exited unexpectedly: ${signal ?? `exit code ${code}`}`));
       this.changed();
     });
@@ -101,10 +101,10 @@ export class Cluster {
   }
 
   /** Makes the leader signal itself in the middle of a job step. */
-  strike(signal: Strike['signal']): Promise<Struck> {
+  inject(signal: Injection['signal']): Promise<Target> {
     this.#signal = signal;
-    this.#struck = undefined;
-    return this.until('a leader in the middle of a step', () => this.#struck);
+    this.#target = undefined;
+    return this.until('a leader in the middle of a step', () => this.#target);
   }
 
   /** Resumes a paused member. */
@@ -122,7 +122,7 @@ export class Cluster {
     this.#removeAll();
   }
 
-  #heard(member: Member, message: Message): void {
+  #onMessage(member: Member, message: Message): void {
     const { ip, process } = member;
     switch (message.type) {
       case 'report':
@@ -135,15 +135,15 @@ export class Cluster {
       case 'writes':
         this.ledger.writes(ip, message.at);
         break;
-      case 'strikes':
+      case 'injects':
         this.#signal = null;
-        this.#struck = { member, fencingToken: message.fencingToken };
-        this.ledger.strikes.push(message);
-        member.struckBy = message.signal;
+        this.#target = { member, fencingToken: message.fencingToken };
+        this.ledger.injections.push(message);
+        member.injectedSignal = message.signal;
         break;
       case 'wakes':
         this.ledger.wokeAsLeader = message.isLeader;
-        member.struckBy = null;
+        member.injectedSignal = null;
     }
     this.changed();
   }

@@ -10,7 +10,7 @@ export interface Step {
 }
 
 /** A signal delivered to a leader in the middle of a step. */
-export interface Strike {
+export interface Injection {
   readonly at: number;
   readonly fencingToken: number;
   readonly signal: 'SIGTERM' | 'SIGKILL' | 'SIGSTOP';
@@ -23,7 +23,7 @@ export interface Strike {
 export class Ledger {
   /** In order of arrival at the parent. */
   readonly steps: Step[] = [];
-  readonly strikes: Strike[] = [];
+  readonly injections: Injection[] = [];
   acceptedToken = 0;
   /**
    * Whether the paused process still saw itself as leader on resuming. Starts true, so a missing
@@ -64,14 +64,18 @@ const OUTCOMES = {
 } as const;
 
 /** Returns the final summary and any violated guarantees. */
-export function judge({ steps, strikes, wokeAsLeader }: Pick<Ledger, 'steps' | 'strikes' | 'wokeAsLeader'>): {
+export function judge({
+  steps,
+  injections,
+  wokeAsLeader,
+}: Pick<Ledger, 'steps' | 'injections' | 'wokeAsLeader'>): {
   readonly summary: readonly string[];
   readonly faults: readonly string[];
 } {
   const inOrder = steps.toSorted((one, other) => one.begin - other.begin);
   const summary: string[] = [];
   const faults: string[] = [];
-  for (const { signal, at, fencingToken } of strikes) {
+  for (const { signal, at, fencingToken } of injections) {
     const last = inOrder.findLast((step) => step.fencingToken === fencingToken);
     const next = inOrder.find((step) => step.fencingToken > fencingToken);
     if (last === undefined || next === undefined)

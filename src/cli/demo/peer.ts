@@ -7,7 +7,7 @@ import { RaftNode } from '../../node/node.js';
 import { FileStore } from '../../stores/file/file.js';
 import { HttpTransport } from '../../transports/http/http.js';
 import type { Message } from './cluster.js';
-import type { Strike } from './ledger.js';
+import type { Injection } from './ledger.js';
 import { raise } from './signals.js';
 
 const STEP_MS = 100;
@@ -26,7 +26,7 @@ const raft = new RaftNode({
   stopOnSignals: ['SIGTERM'],
 });
 /** The signal that the parent asked this process to raise mid-step. */
-let order: Strike['signal'] | null = null;
+let pendingSignal: Injection['signal'] | null = null;
 
 /** Reads CLOCK_MONOTONIC, in ms. It is system-wide, so times are comparable across processes. */
 function now(): number {
@@ -34,7 +34,7 @@ function now(): number {
 }
 
 /** Resolves once the message is flushed, so that a SIGKILL afterwards cannot lose it. */
-function tell(message: Message): Promise<void> {
+function report(message: Message): Promise<void> {
   return new Promise((resolve) => process.send?.(message, undefined, undefined, () => resolve()));
 }
 
@@ -42,12 +42,12 @@ process.on('disconnect', () => process.exit());
 // The parent may have exited while this process was starting.
 if (!process.connected) process.exit();
 process.on('SIGINT', () => {}); // Ctrl+C reaches the whole process group; the parent handles it.
-process.on('message', (signal: Strike['signal']) => {
-  order = signal;
+process.on('message', (signal: Injection['signal']) => {
+  pendingSignal = signal;
 });
 
 for (const event of ['stateChange', 'leaderLost', 'makeLeader'] as const)
-  raft.on(event, () => void tell({ type: 'report', state: raft.state, leader: raft.leader?.ip ?? null }));
+  raft.on(event, () => void report({ type: 'report', state: raft.state, leader: raft.leader?.ip ?? null }));
 raft.on('warning', () => {}); // NO_LEADER is expected on a busy machine, and the parent has its own timeout.
 raft.on('error', (error) => {
   console.error(`${ip}: ${error.message}`);
@@ -56,23 +56,23 @@ raft.on('error', (error) => {
 await raft.start();
 
 await raft.whileLeader(async ({ signal: leadership, fencingToken }) => {
-  order = null;
+  pendingSignal = null;
   // Read the clock before checking the lease, so that the recorded start always falls within it.
   for (let at = now(); !leadership.aborted; at = now()) {
-    await tell({ type: 'begins', at, fencingToken });
+    await report({ type: 'begins', at, fencingToken });
     await delay(STEP_MS / 2);
-    if (order !== null && !leadership.aborted) {
-      const signal: Strike['signal'] = order;
-      await tell({ type: 'strikes', at: now(), fencingToken, signal });
+    if (pendingSignal !== null && !leadership.aborted) {
+      const signal: Injection['signal'] = pendingSignal;
+      await report({ type: 'injects', at: now(), fencingToken, signal });
       raise(signal, file);
       // SIGSTOP pauses the process inside `raise`. On resuming, no timer or message has been
       // handled yet, so only a clock check can detect that the lease has expired.
       const isLeader = !leadership.aborted || raft.isLeader();
-      if (signal === 'SIGSTOP') await tell({ type: 'wakes', isLeader });
+      if (signal === 'SIGSTOP') await report({ type: 'wakes', isLeader });
       await delay(LONG_STEP_MS);
-      order = null;
+      pendingSignal = null;
     }
     await delay(STEP_MS / 2);
-    await tell({ type: 'writes', at: now() });
+    await report({ type: 'writes', at: now() });
   }
 });

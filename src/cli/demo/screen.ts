@@ -38,7 +38,7 @@ function rowOf(member: Member, steps: readonly Step[], width: number): string {
   return styleText(color, `  ${member.ip.padEnd(17)}${state.padEnd(11)}${marks}`.slice(0, width));
 }
 
-function stateOf({ process, struckBy, report }: Member): string {
+function stateOf({ process, injectedSignal, report }: Member): string {
   if (process === null) return 'exited';
-  return struckBy === 'SIGSTOP' ? 'paused' : (report?.state ?? 'starting');
+  return injectedSignal === 'SIGSTOP' ? 'paused' : (report?.state ?? 'starting');
 }

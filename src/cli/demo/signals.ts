@@ -2,13 +2,13 @@
 import type { ChildProcess } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { detached } from '../../runtime/async-context.js';
-import type { Strike } from './ledger.js';
+import type { Injection } from './ledger.js';
 
 export const EMULATES_SIGNALS: boolean = process.platform === 'win32';
 const POLL_MS = 10;
 
 /** Sends `signal` to this process. For SIGSTOP, returns once the parent has called {@link resume} with the same store path. */
-export function raise(signal: Strike['signal'], storePath: string): void {
+export function raise(signal: Injection['signal'], storePath: string): void {
   if (!EMULATES_SIGNALS || signal === 'SIGKILL') process.kill(process.pid, signal);
   // A real signal arrives outside the job's async context, so that the shutdown waits for the job.
   else if (signal === 'SIGTERM') setImmediate(() => detached(() => process.emit(signal, signal)));
@@ -25,7 +25,7 @@ export function resume(child: ChildProcess, storePath: string): void {
 
 /** Whether a process exited because it raised `raised`. Windows reports that as exit code 1, without a signal. */
 export function exitedBy(
-  raised: Strike['signal'] | null,
+  raised: Injection['signal'] | null,
   code: number | null,
   signal: string | null,
 ): boolean {

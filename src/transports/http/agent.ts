@@ -21,7 +21,7 @@ export interface PeerRequestOptions extends Omit<RequestOptions, keyof Endpoint>
 }
 
 interface Attempt {
-  readonly place: string;
+  readonly endpointKey: string;
   socket: Socket | null;
   requestSignal: AbortSignal;
   connected: (error: Error | null, socket: Duplex) => void;
@@ -50,14 +50,14 @@ export class PeerAgent extends Agent {
     connected: Attempt['connected'] = () => {},
   ): undefined {
     const { host, port, requestSignal } = options;
-    const place = this.getName({ host, port });
-    const left = [...this.#attempts].find(
-      (attempt) => attempt.place === place && attempt.requestSignal.aborted,
+    const endpointKey = this.getName({ host, port });
+    const abandoned = [...this.#attempts].find(
+      (attempt) => attempt.endpointKey === endpointKey && attempt.requestSignal.aborted,
     );
-    const attempt = left ?? { place, socket: null, requestSignal, connected };
+    const attempt = abandoned ?? { endpointKey, socket: null, requestSignal, connected };
     Object.assign(attempt, { requestSignal, connected });
-    if (left === undefined) void this.#connect(attempt, { host, port });
-    else if (left.socket !== null) this.#handOver(left, left.socket);
+    if (abandoned === undefined) void this.#connect(attempt, { host, port });
+    else if (abandoned.socket !== null) this.#handOver(abandoned, abandoned.socket);
   }
 
   override destroy(): void {

@@ -40,10 +40,10 @@ export class HttpAuth {
   readonly #secrets: readonly string[];
   readonly #signingSecret: string;
   readonly #windowMs: number;
-  readonly #madeAt = performance.now();
+  readonly #createdAt = performance.now();
   #seen = new Set<string>();
   #seenBefore = new Set<string>();
-  #turnedAt = 0;
+  #rotatedAt = 0;
 
   constructor(secrets: string | readonly string[], windowMs: number) {
     this.#secrets = [secrets].flat();
@@ -66,7 +66,9 @@ export class HttpAuth {
   verify(request: Signable, header: string): Verified | null {
     const [, time, nonce, digest] = /^t=(\d{1,16}),n=([\da-f]{24}),s=([\da-f]{64})$/.exec(header) ?? [];
     if (time === undefined || nonce === undefined || digest === undefined) return null;
-    const secret = this.#secrets.find((each) => isSame(digest, digestOf(each, request, time, nonce)));
+    const secret = this.#secrets.find((each) =>
+      constantTimeEqual(digest, digestOf(each, request, time, nonce)),
+    );
     return secret === undefined ? null : { digest, timeMs: Number(time), secret };
   }
 
@@ -78,23 +80,23 @@ export class HttpAuth {
    */
   admit(verified: Pick<Verified, 'digest' | 'timeMs'>): void {
     const now = Date.now();
-    const awayMs = Math.abs(now - verified.timeMs);
-    if (awayMs > this.#windowMs) {
+    const skewMs = Math.abs(now - verified.timeMs);
+    if (skewMs > this.#windowMs) {
       throw new RaftError(
         'UNAUTHORIZED',
-        `request timestamp differs from this node's clock by ${awayMs} ms (authWindowMs is ` +
+        `request timestamp differs from this node's clock by ${skewMs} ms (authWindowMs is ` +
           `${this.#windowMs}); synchronize the clocks`,
       );
     }
     // Allow 1 ms, because both wall-clock times are truncated.
-    if (now - verified.timeMs > performance.now() - this.#madeAt + 1)
+    if (now - verified.timeMs > performance.now() - this.#createdAt + 1)
       throw new RaftError('UNAUTHORIZED', 'request was signed before this node started');
-    this.#turn(now);
-    const trace = traceOf(verified.digest);
-    if (this.#seen.has(trace) || this.#seenBefore.has(trace)) {
+    this.#rotateCache(now);
+    const cacheKey = cacheKeyOf(verified.digest);
+    if (this.#seen.has(cacheKey) || this.#seenBefore.has(cacheKey)) {
       throw new RaftError('UNAUTHORIZED', 'request is a replay: its signature was already used');
     }
-    this.#seen.add(trace);
+    this.#seen.add(cacheKey);
   }
 
   /** Signs a reply, binding it to its request. */
@@ -109,7 +111,7 @@ export class HttpAuth {
 
   /** Whether a reply is authentic and belongs to the given request. */
   verifyReply(requestDigest: string, status: number, body: Buffer, header: string): boolean {
-    return isSame(header, this.signReply(requestDigest, status, body));
+    return constantTimeEqual(header, this.signReply(requestDigest, status, body));
   }
 
   /**
@@ -124,12 +126,12 @@ export class HttpAuth {
    * Rotates the replay cache. A timestamp is valid for one window on either side, so each
    * generation is filled for two windows and retained for two more.
    */
-  #turn(now: number): void {
-    const ageMs = Math.abs(now - this.#turnedAt);
+  #rotateCache(now: number): void {
+    const ageMs = Math.abs(now - this.#rotatedAt);
     if (ageMs <= 2 * this.#windowMs) return;
     this.#seenBefore = ageMs <= 4 * this.#windowMs ? this.#seen : new Set();
     this.#seen = new Set();
-    this.#turnedAt = now;
+    this.#rotatedAt = now;
   }
 }
 
@@ -143,12 +145,12 @@ function hmac(secret: string, head: readonly unknown[], body: Buffer | string): 
 }
 
 /** Copies 16 bytes of the digest. A substring would keep the whole header in memory. */
-function traceOf(digest: string): string {
+function cacheKeyOf(digest: string): string {
   return Buffer.from(digest.slice(0, 32), 'hex').toString('latin1');
 }
 
 /** Compares two strings in constant time. */
-export function isSame(a: string, b: string): boolean {
+export function constantTimeEqual(a: string, b: string): boolean {
   const [left, right] = [Buffer.from(a), Buffer.from(b)];
   return left.length === right.length && timingSafeEqual(left, right);
 }

@@ -8,12 +8,12 @@ import { isShort, parseJsonInTurns } from '../../wire/parse-json.js';
  * The memory budget, as a multiple of the body limit. Reading and the parse queue each get this
  * much.
  */
-const MAX_TOGETHER = 8;
+const BUDGET_BODIES = 8;
 /** A body may arrive in this many chunks, plus one for every `MIN_CHUNK_BYTES` of its length. */
-const MAX_PIECES = 1_000;
-const MIN_PIECE_BYTES = 256;
+const MAX_CHUNKS = 1_000;
+const MIN_CHUNK_BYTES = 256;
 /** The initial buffer size for a body with several chunks. */
-const MIN_ROOM_BYTES = 1_024;
+const MIN_BUFFER_BYTES = 1_024;
 
 /** A partially received body. */
 interface Body {
@@ -23,19 +23,19 @@ interface Body {
    */
   bytes: Buffer;
   length: number;
-  pieces: number;
-  readonly giveUp: (reason: RaftError) => void;
+  chunks: number;
+  readonly abort: (reason: RaftError) => void;
 }
 
 /** Reads and parses HTTP bodies within a per-body limit and a shared memory budget. */
-export class Bodies {
+export class BodyReader {
   readonly #limitBytes: number;
   /** Oldest first, which is also the eviction order. */
-  readonly #underWay = new Set<Body>();
+  readonly #reading = new Set<Body>();
   #heldBytes = 0;
   /** The total length of the bodies queued for parsing. */
-  #waiting = 0;
-  #last: Promise<unknown> = Promise.resolve();
+  #queuedLength = 0;
+  #lastParse: Promise<unknown> = Promise.resolve();
 
   /** @param limitBytes the maximum size of one body */
   constructor(limitBytes: number) {
@@ -51,35 +51,35 @@ export class Bodies {
    */
   read(message: IncomingMessage, limitBytes: number = this.#limitBytes): Promise<Buffer> {
     return new Promise((resolve, reject) => {
-      const over = (error?: RaftError): void => {
-        message.off('data', add).off('close', lose).pause();
-        if (this.#underWay.delete(body)) this.#heldBytes -= body.bytes.length;
+      const finish = (error?: RaftError): void => {
+        message.off('data', add).off('close', onDisconnect).pause();
+        if (this.#reading.delete(body)) this.#heldBytes -= body.bytes.length;
         if (error === undefined) resolve(body.bytes.subarray(0, body.length));
         else reject(error);
       };
-      const body: Body = { bytes: NOTHING, length: 0, pieces: 0, giveUp: over };
+      const body: Body = { bytes: EMPTY, length: 0, chunks: 0, abort: finish };
       const tooLarge = (): void =>
-        over(new RaftError('TOO_LARGE', `the body is larger than ${limitBytes} bytes`));
-      const lose = (cause?: Error): void =>
-        over(new RaftError('UNREACHABLE', 'connection closed before the body was complete', { cause }));
+        finish(new RaftError('TOO_LARGE', `the body is larger than ${limitBytes} bytes`));
+      const onDisconnect = (cause?: Error): void =>
+        finish(new RaftError('UNREACHABLE', 'connection closed before the body was complete', { cause }));
       const add = (chunk: Buffer): void => {
         if (body.length + chunk.length > limitBytes) tooLarge();
-        else if (++body.pieces > MAX_PIECES + body.length / MIN_PIECE_BYTES)
+        else if (++body.chunks > MAX_CHUNKS + body.length / MIN_CHUNK_BYTES)
           message.destroy(new RaftError('BAD_REQUEST', 'the body is split into too many chunks'));
         else {
           this.#heldBytes -= body.bytes.length;
-          body.bytes = body.length === 0 ? chunk : joined(body, chunk, limitBytes);
+          body.bytes = body.length === 0 ? chunk : appendChunk(body, chunk, limitBytes);
           body.length += chunk.length;
           this.#heldBytes += body.bytes.length;
         }
-        if (this.#heldBytes <= MAX_TOGETHER * this.#limitBytes) return;
-        const [oldest] = this.#underWay;
-        oldest?.giveUp(new RaftError('BUSY', 'too many large bodies are being received'));
+        if (this.#heldBytes <= BUDGET_BODIES * this.#limitBytes) return;
+        const [oldest] = this.#reading;
+        oldest?.abort(new RaftError('BUSY', 'too many large bodies are being received'));
       };
-      this.#underWay.add(body);
-      message.on('error', lose).on('close', lose);
+      this.#reading.add(body);
+      message.on('error', onDisconnect).on('close', onDisconnect);
       if (Number(message.headers['content-length'] ?? 0) > limitBytes) tooLarge();
-      else message.on('data', add).on('end', over);
+      else message.on('data', add).on('end', finish);
     });
   }
 
@@ -91,30 +91,30 @@ export class Bodies {
    */
   parse(text: string, client: Socket): unknown {
     if (isShort(text)) return JSON.parse(text);
-    if (this.#waiting + text.length > MAX_TOGETHER * this.#limitBytes)
+    if (this.#queuedLength + text.length > BUDGET_BODIES * this.#limitBytes)
       throw new RaftError('BUSY', 'too many long bodies are waiting to be parsed');
-    this.#waiting += text.length;
-    const parsed = this.#last.then(() => parseJsonInTurns(text, () => turnOf(client)));
-    this.#last = parsed.catch(() => {});
+    this.#queuedLength += text.length;
+    const parsed = this.#lastParse.then(() => parseJsonInTurns(text, () => yieldWhileConnected(client)));
+    this.#lastParse = parsed.catch(() => {});
     return parsed.finally(() => {
-      this.#waiting -= text.length;
+      this.#queuedLength -= text.length;
     });
   }
 }
 
 /** Appends a chunk, doubling the buffer when it is full. */
-function joined({ bytes, length }: Body, chunk: Buffer, limitBytes: number): Buffer {
+function appendChunk({ bytes, length }: Body, chunk: Buffer, limitBytes: number): Buffer {
   const needed = length + chunk.length;
-  const size = Math.min(limitBytes, Math.max(MIN_ROOM_BYTES, needed, 2 * bytes.length));
-  const room = needed <= bytes.length ? bytes : Buffer.allocUnsafeSlow(size);
-  if (room !== bytes) bytes.copy(room, 0, 0, length);
-  chunk.copy(room, length);
-  return room;
+  const size = Math.min(limitBytes, Math.max(MIN_BUFFER_BYTES, needed, 2 * bytes.length));
+  const buffer = needed <= bytes.length ? bytes : Buffer.allocUnsafeSlow(size);
+  if (buffer !== bytes) bytes.copy(buffer, 0, 0, length);
+  chunk.copy(buffer, length);
+  return buffer;
 }
 
-async function turnOf(client: Socket): Promise<void> {
+async function yieldWhileConnected(client: Socket): Promise<void> {
   await turn();
   if (client.destroyed) throw new RaftError('UNREACHABLE', 'the client has disconnected');
 }
 
-const NOTHING = Buffer.alloc(0);
+const EMPTY = Buffer.alloc(0);

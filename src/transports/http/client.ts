@@ -5,11 +5,11 @@ import { parseJson } from '../../wire/parse-json.js';
 import { aborted, stopped } from '../shared/rpc-channel.js';
 import { PeerAgent, type PeerRequestOptions } from './agent.js';
 import { AUTH_HEADER, type Signature } from './auth.js';
-import { Bodies } from './bodies.js';
+import { BodyReader } from './bodies.js';
 import { foreignReply, unreachable, unreadableReply, unsignedReply } from './client-errors.js';
 import type { HttpSettings } from './options.js';
 import { type Permit, RequestLimiter } from './request-limiter.js';
-import { asHeader, CONTENT_TYPE, MISDIRECTED, mediaType, parseEndpoint, TO_HEADER } from './wire.js';
+import { CONTENT_TYPE, encodeHeader, MISDIRECTED, mediaType, parseEndpoint, TO_HEADER } from './wire.js';
 
 /**
  * The client's keep-alive timeout, in ms: longer than any sensible heartbeat interval, and half the
@@ -40,7 +40,7 @@ export interface HttpIncoming {
 export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientOptions> {
   protected readonly options: Options;
   readonly #agent: PeerAgent;
-  readonly #bodies: Bodies;
+  readonly #bodies: BodyReader;
   /** One callback per in-flight request, which fails it. */
   readonly #outstanding = new Set<(reason: RaftError) => void>();
   readonly #limiters = new Map<string, RequestLimiter>();
@@ -48,7 +48,7 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
 
   constructor(options: Options) {
     this.options = options;
-    this.#bodies = new Bodies(options.bodyLimitBytes);
+    this.#bodies = new BodyReader(options.bodyLimitBytes);
     this.#agent = new PeerAgent(options.tls, CLIENT_IDLE_MS);
   }
 
@@ -171,7 +171,7 @@ export class HttpClient extends RawHttpClient<HttpClientOptions> {
     const body = JSON.stringify(request);
     const path = `${this.options.path}/${request.type}`;
     const signature = this.options.auth?.sign({ method: 'POST', path, to, body }) ?? null;
-    const headers: http.OutgoingHttpHeaders = { 'content-type': CONTENT_TYPE, [TO_HEADER]: asHeader(to) };
+    const headers: http.OutgoingHttpHeaders = { 'content-type': CONTENT_TYPE, [TO_HEADER]: encodeHeader(to) };
     if (signature !== null) headers[AUTH_HEADER] = signature.header;
     const closeOnAbort = request.type === 'hold';
     const answer = await this.send(to, { method: 'POST', path, headers, body, closeOnAbort }, signal);

@@ -1,17 +1,17 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { nameOf } from './answers.js';
+import { remoteAddressOf } from './base-handler.js';
 
 /** More than any cluster needs, but low enough to leave file descriptors for the store. */
 export const MAX_CONNECTIONS = 2_000;
 /** The limit on pipelined requests per connection. Peers never pipeline. */
-const MAX_AHEAD = 16;
+const MAX_PIPELINED = 16;
 
 interface Connection {
   readonly socket: Socket;
-  answer: ServerResponse | null;
+  response: ServerResponse | null;
   /** Consecutive requests that arrived before the previous response had finished. */
-  ahead: number;
+  pipelined: number;
   isUpgraded: boolean;
 }
 
@@ -19,7 +19,7 @@ interface Connection {
  * Tracks a server's connections. At the limit it closes the least recently used one, so idle
  * connections cannot lock out peers.
  */
-export class Connections {
+export class ConnectionTracker {
   readonly #handler: RequestListener;
   readonly #max: number;
   /**
@@ -35,26 +35,26 @@ export class Connections {
 
   /** Called on TCP accept, so connections that stall in the TLS handshake count too. */
   add(socket: Socket): void {
-    const name = nameOf(socket);
+    const name = remoteAddressOf(socket);
     this.#all.get(name)?.socket.destroy();
-    this.#all.set(name, { socket, answer: null, ahead: 0, isUpgraded: false });
+    this.#all.set(name, { socket, response: null, pipelined: 0, isUpgraded: false });
     socket.once('close', () => {
       if (this.#all.get(name)?.socket === socket) this.#all.delete(name);
     });
-    if (this.#all.size > this.#max) this.#makeRoom();
+    if (this.#all.size > this.#max) this.#evictOldestIdle();
   }
 
   /** Passes a request to the handler, or disconnects a client that pipelines too many. */
-  readonly received: RequestListener = (req, answer) => {
-    const name = nameOf(req.socket);
+  readonly received: RequestListener = (req, response) => {
+    const name = remoteAddressOf(req.socket);
     const connection = this.#all.get(name);
     if (connection !== undefined && !connection.socket.destroyed) {
-      const isAhead = connection.answer?.writableFinished === false;
-      connection.ahead = isAhead ? connection.ahead + 1 : 0;
-      connection.answer = answer;
+      const isPipelined = connection.response?.writableFinished === false;
+      connection.pipelined = isPipelined ? connection.pipelined + 1 : 0;
+      connection.response = response;
       this.#all.delete(name);
       this.#all.set(name, connection);
-      if (connection.ahead <= MAX_AHEAD) return this.#handler(req, answer);
+      if (connection.pipelined <= MAX_PIPELINED) return this.#handler(req, response);
       connection.socket.destroy();
     }
     // Thousands may be pipelined, and Node would capture a stack trace for each one still open at
@@ -64,7 +64,7 @@ export class Connections {
 
   /** Exempts an upgraded connection from eviction. */
   upgraded({ socket }: IncomingMessage): void {
-    const connection = this.#all.get(nameOf(socket));
+    const connection = this.#all.get(remoteAddressOf(socket));
     if (connection !== undefined) connection.isUpgraded = true;
   }
 
@@ -72,7 +72,7 @@ export class Connections {
     for (const { socket } of this.#all.values()) socket.destroy();
   }
 
-  #makeRoom(): void {
+  #evictOldestIdle(): void {
     for (const [name, connection] of this.#all) {
       if (isInUse(connection)) continue;
       this.#all.delete(name);
@@ -83,6 +83,6 @@ export class Connections {
 }
 
 /** A partial request does not count, or slow clients could occupy every connection. */
-function isInUse({ answer, isUpgraded }: Connection): boolean {
-  return isUpgraded || (answer?.req.complete === true && !answer.writableEnded);
+function isInUse({ response, isUpgraded }: Connection): boolean {
+  return isUpgraded || (response?.req.complete === true && !response.writableEnded);
 }

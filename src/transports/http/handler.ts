@@ -2,11 +2,19 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { RaftError, textOf } from '../../core/errors.js';
 import { isSameIp } from '../../core/spelling.js';
 import type { Receive } from '../../runtime/transport.js';
-import { BaseHandler, type HttpReply, nameOf, written } from './answers.js';
 import { AUTH_HEADER, type HttpAuth } from './auth.js';
+import { BaseHandler, type HttpReply, jsonResponse, remoteAddressOf } from './base-handler.js';
 import type { HttpSettings } from './options.js';
 import { PAGE_METHODS, StatusPage } from './page.js';
-import { asHeader, CONTENT_TYPE, METHODS, MISDIRECTED, mediaType, TO_HEADER, textIn } from './wire.js';
+import {
+  CONTENT_TYPE,
+  decodeHeader,
+  encodeHeader,
+  METHODS,
+  MISDIRECTED,
+  mediaType,
+  TO_HEADER,
+} from './wire.js';
 
 /**
  * The limit on concurrent `GET` requests, which are unauthenticated but share a queue with peer
@@ -29,12 +37,12 @@ export class HttpHandler extends BaseHandler {
   /** The encoded local id, cached so that most requests need only a string comparison. */
   readonly #localHeader: string;
   readonly #page: StatusPage | null;
-  #gets = 0;
+  #activeGets = 0;
 
   constructor(options: HttpHandlerOptions) {
     super(options.bodyLimitBytes);
     this.#options = options;
-    this.#localHeader = asHeader(options.local);
+    this.#localHeader = encodeHeader(options.local);
     this.#page = options.ui === null ? null : new StatusPage(options.receive, options.ui.token);
   }
 
@@ -52,10 +60,10 @@ export class HttpHandler extends BaseHandler {
     const page = Object.hasOwn(PAGE_METHODS, type) ? this.#page : null;
     const all: Readonly<Record<string, readonly string[]>> = page === null ? ROUTES : PAGE_METHODS;
     const allowed = Object.hasOwn(all, type) ? all[type] : undefined;
-    if (allowed === undefined) return this.#refuseUnknown(req, res, type);
+    if (allowed === undefined) return this.#rejectUnknown(req, res, type);
     if (!allowed.includes(method)) {
       res.setHeader('allow', allowed.join(', '));
-      return written(
+      return jsonResponse(
         { code: 'BAD_REQUEST', message: `method not allowed: ${type} accepts ${allowed.join(', ')}` },
         405,
       );
@@ -69,29 +77,29 @@ export class HttpHandler extends BaseHandler {
    * A newer peer may send an unknown request type. Verify it anyway, because the peer trusts only a
    * signed 404.
    */
-  async #refuseUnknown(req: IncomingMessage, res: ServerResponse, type: string): Promise<HttpReply> {
+  async #rejectUnknown(req: IncomingMessage, res: ServerResponse, type: string): Promise<HttpReply> {
     const { auth, path } = this.#options;
     if (auth !== null && req.method === 'POST') this.#verify(auth, res, type, await this.bodies.read(req));
-    return written({ code: 'UNSUPPORTED', message: `no such endpoint: ${path}/${type}` }, 404);
+    return jsonResponse({ code: 'UNSUPPORTED', message: `no such endpoint: ${path}/${type}` }, 404);
   }
 
   /** Needs no secret, so it reveals only one bit. It reads the metrics because, unlike `state`, they never wait behind a slow disk write. */
   async #checkLeader(req: IncomingMessage): Promise<HttpReply> {
-    const reply = await this.#options.receive({ type: 'metrics' }, nameOf(req.socket));
+    const reply = await this.#options.receive({ type: 'metrics' }, remoteAddressOf(req.socket));
     const isLeader = 'isLeader' in reply && reply.isLeader;
     return { status: isLeader ? 200 : 503, type: 'application/json', body: JSON.stringify({ isLeader }) };
   }
 
   async #get(req: IncomingMessage, type: string): Promise<HttpReply> {
-    if (this.#gets >= MAX_GETS)
+    if (this.#activeGets >= MAX_GETS)
       throw new RaftError('BUSY', `too many concurrent GET requests (limit ${MAX_GETS})`);
-    this.#gets++;
+    this.#activeGets++;
     try {
-      const reply = await this.#options.receive({ type }, nameOf(req.socket));
+      const reply = await this.#options.receive({ type }, remoteAddressOf(req.socket));
       const lacksLeader = type === 'state' && 'leader' in reply && reply.leader === null;
-      return written(reply, lacksLeader ? 503 : undefined, 'application/json');
+      return jsonResponse(reply, lacksLeader ? 503 : undefined, 'application/json');
     } finally {
-      this.#gets--;
+      this.#activeGets--;
     }
   }
 
@@ -104,12 +112,12 @@ export class HttpHandler extends BaseHandler {
       );
     const body = await this.bodies.read(req);
     if (auth !== null) this.#verify(auth, res, type, body);
-    if (this.#addresseeOf(req) === null) {
+    if (this.#recipientOf(req) === null) {
       const message = `request is addressed to ${req.headers[TO_HEADER]}, but this node is ${local}`;
-      return written({ code: 'UNKNOWN_PEER', message }, MISDIRECTED);
+      return jsonResponse({ code: 'UNKNOWN_PEER', message }, MISDIRECTED);
     }
     if (mediaType(req) !== CONTENT_TYPE)
-      return written({ code: 'BAD_REQUEST', message: `content-type must be ${CONTENT_TYPE}` }, 415);
+      return jsonResponse({ code: 'BAD_REQUEST', message: `content-type must be ${CONTENT_TYPE}` }, 415);
     let request: unknown;
     try {
       request = await this.bodies.parse(body.toString(), req.socket);
@@ -120,14 +128,14 @@ export class HttpHandler extends BaseHandler {
     if (Object(request).type !== type)
       throw new RaftError('BAD_REQUEST', `request type must be '${type}' to match the path`);
     // An AbortSignal is expensive to create, and only `hold` needs one.
-    const gone = type === 'hold' ? goneOf(res) : undefined;
-    return written(await receive(request, nameOf(req.socket), gone));
+    const gone = type === 'hold' ? disconnectSignal(res) : undefined;
+    return jsonResponse(await receive(request, remoteAddressOf(req.socket), gone));
   }
 
   /** @throws RaftError `UNAUTHORIZED` if the signature is invalid, expired or replayed */
   #verify(auth: HttpAuth, res: ServerResponse, type: string, body: Buffer): void {
     const { path, local } = this.#options;
-    const to = this.#addresseeOf(res.req) ?? local;
+    const to = this.#recipientOf(res.req) ?? local;
     const header = String(res.req.headers[AUTH_HEADER] ?? '');
     const verified = auth.verify({ method: 'POST', path: `${path}/${type}`, to, body }, header);
     if (verified === null)
@@ -145,17 +153,17 @@ export class HttpHandler extends BaseHandler {
    * Returns the local id in the sender's spelling, or null if the request is addressed to another
    * node.
    */
-  #addresseeOf({ headers }: IncomingMessage): string | null {
+  #recipientOf({ headers }: IncomingMessage): string | null {
     const { local } = this.#options;
     const header = headers[TO_HEADER];
     if (header === undefined || header === this.#localHeader) return local;
-    const to = textIn(headers, TO_HEADER);
+    const to = decodeHeader(headers, TO_HEADER);
     return to !== null && isSameIp(to, local) ? to : null;
   }
 }
 
 /** Returns a signal that aborts if the client disconnects before the response is sent. */
-function goneOf(res: ServerResponse): AbortSignal {
+function disconnectSignal(res: ServerResponse): AbortSignal {
   const aborter = new AbortController();
   const end = (): void => {
     if (!res.writableFinished) aborter.abort();

@@ -1,10 +1,10 @@
 /** @module raftbeat/http */
 
 import type { Receive } from '../../runtime/transport.js';
+import { BaseHttpTransport, type HttpParts } from './base-transport.js';
 import { HttpClient } from './client.js';
 import { HttpHandler } from './handler.js';
 import type { HttpSettings } from './options.js';
-import { BaseHttpTransport, type HttpParts } from './served.js';
 
 export type { HttpTlsOptions, HttpTransportOptions } from './options.js';
 
@@ -25,4 +25,4 @@ export class HttpTransport extends BaseHttpTransport {
     return { client: new HttpClient(settings), inbound: new HttpHandler({ ...settings, local, receive }) };
   }
 }
-export type { RequestHandler } from './answers.js';
+export type { RequestHandler } from './base-handler.js';

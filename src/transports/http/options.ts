@@ -194,15 +194,15 @@ export function validate(options: HttpTransportOptions): void {
   checkOption('listen', !isOwn || server === undefined, 'false when the server option is set');
   checkOption('bind', isOwn || bind === undefined, 'undefined when server is set or listen is false');
   expect('tls', tls, (it) => typeof it === 'object' && it !== null, 'an object');
-  const isWhole =
+  const hasKeyPair =
     tls === undefined || tls.pfx !== undefined || (tls.key !== undefined && tls.cert !== undefined);
   checkOption(
     'tls',
-    !isOwn || isWhole,
+    !isOwn || hasKeyPair,
     'an object with key and cert (or pfx) when the transport runs its own server',
   );
-  const isClosed = tls?.requestCert !== true || tls.ca !== undefined || tls.pfx !== undefined;
-  checkOption('tls.ca', isClosed, "the cluster's CA certificate when requestCert is true");
+  const hasRequiredCa = tls?.requestCert !== true || tls.ca !== undefined || tls.pfx !== undefined;
+  checkOption('tls.ca', hasRequiredCa, "the cluster's CA certificate when requestCert is true");
 }
 
 function isPath(path: string): boolean {
@@ -221,16 +221,16 @@ function isUi(ui: NonNullable<HttpTransportOptions['ui']>): boolean {
   return typeof ui?.token === 'string' && ui.token.length >= 16;
 }
 
-function isInteger(least: number, most: number = Number.MAX_SAFE_INTEGER): (value: number) => boolean {
-  return (value) => Number.isSafeInteger(value) && value >= least && value <= most;
+function isInteger(min: number, max: number = Number.MAX_SAFE_INTEGER): (value: number) => boolean {
+  return (value) => Number.isSafeInteger(value) && value >= min && value <= max;
 }
 
 function expect<T>(
   name: string,
   value: T | undefined,
-  isRight: (value: T) => boolean,
+  isValid: (value: T) => boolean,
   what: string,
   isShown = true,
 ): void {
-  checkOption(name, value === undefined || isRight(value), what, ...(isShown ? [value] : []));
+  checkOption(name, value === undefined || isValid(value), what, ...(isShown ? [value] : []));
 }

@@ -4,10 +4,10 @@ import { RaftError } from '../../core/errors.js';
 import { statusPage } from '../../observe/status-page.js';
 import type { Receive } from '../../runtime/transport.js';
 import { errorReply } from '../../wire/error-reply.js';
-import type { HttpReply } from './answers.js';
-import { isSame } from './auth.js';
+import { constantTimeEqual } from './auth.js';
+import type { HttpReply } from './base-handler.js';
 
-const NEWS_MS = 500;
+const UPDATE_MS = 500;
 const MAX_VIEWERS = 32;
 /** A viewer with more than this many unread bytes is disconnected. */
 const MAX_WAITING_BYTES = 262_144;
@@ -23,7 +23,7 @@ export class StatusPage {
   readonly #token: string | null;
   readonly #viewers = new Set<ServerResponse>();
   #timer: NodeJS.Timeout | null = null;
-  #isAsking = false;
+  #isFetching = false;
 
   /** @param token the access token, or null for a public page */
   constructor(receive: Receive, token: string | null) {
@@ -36,7 +36,7 @@ export class StatusPage {
    * `BUSY`
    */
   answer(req: IncomingMessage, res: ServerResponse, type: string): HttpReply | null {
-    if (this.#token !== null && !isSame(tokenOf(req), this.#token)) {
+    if (this.#token !== null && !constantTimeEqual(tokenOf(req), this.#token)) {
       res.setHeader('www-authenticate', 'Bearer realm="raftbeat"');
       throw new RaftError('UNAUTHORIZED', 'missing or invalid status page token; add ?token=... to the URL');
     }
@@ -47,7 +47,7 @@ export class StatusPage {
   }
 
   close(): void {
-    this.#stopNews();
+    this.#stopUpdates();
     for (const viewer of this.#viewers) viewer.end();
   }
 
@@ -58,14 +58,14 @@ export class StatusPage {
     this.#viewers.add(viewer);
     viewer.once('close', () => {
       this.#viewers.delete(viewer);
-      if (this.#viewers.size === 0) this.#stopNews();
+      if (this.#viewers.size === 0) this.#stopUpdates();
     });
-    this.#timer ??= setInterval(() => void this.#tellNews(), NEWS_MS);
-    void this.#tellNews();
+    this.#timer ??= setInterval(() => void this.#sendUpdate(), UPDATE_MS);
+    void this.#sendUpdate();
     return null;
   }
 
-  #stopNews(): void {
+  #stopUpdates(): void {
     if (this.#timer !== null) clearInterval(this.#timer);
     this.#timer = null;
   }
@@ -74,15 +74,15 @@ export class StatusPage {
    * Sends a snapshot to all viewers, or a keep-alive comment if the previous snapshot is still
    * pending.
    */
-  async #tellNews(): Promise<void> {
-    if (this.#isAsking) return this.#tell(':\n\n');
-    this.#isAsking = true;
+  async #sendUpdate(): Promise<void> {
+    if (this.#isFetching) return this.#broadcast(':\n\n');
+    this.#isFetching = true;
     const metrics = await this.#receive({ type: 'metrics' }, 'the status page').catch(errorReply);
-    this.#isAsking = false;
-    this.#tell(`data: ${JSON.stringify({ now: Date.now(), metrics })}\n\n`);
+    this.#isFetching = false;
+    this.#broadcast(`data: ${JSON.stringify({ now: Date.now(), metrics })}\n\n`);
   }
 
-  #tell(text: string): void {
+  #broadcast(text: string): void {
     for (const viewer of this.#viewers) {
       if (viewer.writableLength > MAX_WAITING_BYTES) viewer.destroy();
       else viewer.write(text);

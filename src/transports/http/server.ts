@@ -2,9 +2,9 @@ import { createServer as createHttpServer, type RequestListener, type Server } f
 import { createServer as createHttpsServer, type Server as TlsServer } from 'node:https';
 import type { TlsOptions } from 'node:tls';
 import { RaftError } from '../../core/errors.js';
-import { type RequestHandler, refuseUpgrade, type UpgradeHandler } from './answers.js';
+import { type RequestHandler, rejectUpgrade, type UpgradeHandler } from './base-handler.js';
 import { CLIENT_IDLE_MS } from './client.js';
-import { Connections } from './connections.js';
+import { ConnectionTracker } from './connections.js';
 import type { HttpTransportOptions } from './options.js';
 import { checkEndpoint, type Endpoint, parseEndpoint } from './wire.js';
 
@@ -17,10 +17,10 @@ const SLOW_CLIENT_MS = 5_000;
 export interface HttpListener {
   open(): Promise<void>;
   /**
-   * Stops accepting requests and closes connections after `answered`. Resolves once the port is
+   * Stops accepting requests and closes connections after `drained`. Resolves once the port is
    * released.
    */
-  close(answered: Promise<void>): Promise<void>;
+  close(drained: Promise<void>): Promise<void>;
 }
 
 /** A path prefix and its handlers. */
@@ -50,7 +50,7 @@ export function listenerFor(
 class OwnServer implements HttpListener {
   readonly #endpoint: Endpoint;
   readonly #server: Server | TlsServer;
-  readonly #connections: Connections;
+  readonly #connections: ConnectionTracker;
 
   constructor(
     endpoint: Endpoint,
@@ -65,7 +65,7 @@ class OwnServer implements HttpListener {
       connectionsCheckingInterval: 1_000,
       keepAliveTimeout: 2 * CLIENT_IDLE_MS,
     };
-    this.#connections = new Connections(handler);
+    this.#connections = new ConnectionTracker(handler);
     const { received } = this.#connections;
     this.#server =
       tls === null
@@ -76,7 +76,7 @@ class OwnServer implements HttpListener {
     if (upgrade === undefined) return;
     this.#server.on('upgrade', (...args: Parameters<UpgradeHandler>) => {
       this.#connections.upgraded(args[0]);
-      if (!upgrade(...args)) refuseUpgrade(args[1], UNKNOWN_UPGRADE);
+      if (!upgrade(...args)) rejectUpgrade(args[1], UNKNOWN_UPGRADE);
     });
   }
 
@@ -96,9 +96,9 @@ class OwnServer implements HttpListener {
     });
   }
 
-  async close(answered: Promise<void>): Promise<void> {
+  async close(drained: Promise<void>): Promise<void> {
     const closed = new Promise((resolve) => this.#server.close(resolve));
-    await answered;
+    await drained;
     this.#connections.close();
     await closed;
   }
@@ -115,10 +115,10 @@ function mount(server: Server | TlsServer, mounted: Mounted): HttpListener {
       if (server.listening) onListening();
       else server.once('listening', onListening);
     },
-    close: (answered) => {
+    close: (drained) => {
       server.off('listening', onListening);
       shared.remove(mounted);
-      return answered;
+      return drained;
     },
   };
 }
@@ -133,7 +133,7 @@ class SharedServer {
   readonly #mounted = new Map<string, Mounted>();
   /** Receives the upgrades that no transport took, and rejects them unless the application listens for upgrades too. */
   readonly #onUpgrade = (...[, socket]: Parameters<UpgradeHandler>): void => {
-    if (this.#server.listenerCount('upgrade') === 1) refuseUpgrade(socket, UNKNOWN_UPGRADE);
+    if (this.#server.listenerCount('upgrade') === 1) rejectUpgrade(socket, UNKNOWN_UPGRADE);
   };
 
   /**

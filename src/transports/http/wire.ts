@@ -19,12 +19,12 @@ export const TO_HEADER = 'x-raftbeat-to';
 /** The status for a request that reached the wrong node (RFC 9110, section 15.5.20). */
 export const MISDIRECTED = 421;
 
-export function asHeader(ip: string): string {
+export function encodeHeader(ip: string): string {
   return encodeURIComponent(Buffer.from(ip).toString());
 }
 
 /** Decodes a header that `asHeader` wrote. Returns null if it is missing or malformed. */
-export function textIn(headers: IncomingHttpHeaders, name: string): string | null {
+export function decodeHeader(headers: IncomingHttpHeaders, name: string): string | null {
   const header = headers[name];
   if (typeof header !== 'string' || header === '') return null;
   try {

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { RaftRequest } from '../../core/messages.js';
 import type { Receive } from '../../runtime/transport.js';
 import type { RaftReply } from '../../wire/replies.js';
-import { BaseHandler, type HttpReply, nameOf } from '../http/answers.js';
+import { BaseHandler, type HttpReply, remoteAddressOf } from '../http/base-handler.js';
 import { mediaType } from '../http/wire.js';
 import { writeRefusal, writeReply } from './replies.js';
 import { FORWARDED_HEADER, methodsOf, readRequest } from './requests.js';
@@ -43,7 +43,7 @@ export class NacosHandler extends BaseHandler {
       return { ...writeRefusal({ code: 'BAD_REQUEST', message }), status };
     }
     const request = await readRequest(method, path, await this.#incoming(req, path));
-    const reply: RaftReply = await this.#options.receive(request, nameOf(req.socket));
+    const reply: RaftReply = await this.#options.receive(request, remoteAddressOf(req.socket));
     return writeReply((request as RaftRequest).type, reply);
   }
 

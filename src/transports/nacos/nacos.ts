@@ -2,9 +2,9 @@
 
 import { RaftError } from '../../core/errors.js';
 import type { Receive } from '../../runtime/transport.js';
+import { BaseHttpTransport, type HttpParts } from '../http/base-transport.js';
 import { RawHttpClient } from '../http/client.js';
 import type { HttpSettings, HttpTransportOptions } from '../http/options.js';
-import { BaseHttpTransport, type HttpParts } from '../http/served.js';
 import { NacosHandler } from './handler.js';
 import { readReply } from './replies.js';
 import { writeRequest } from './requests.js';

@@ -4,7 +4,7 @@ import type { NacosDatumsReply } from '../../core/nacos/messages.js';
 import type { PeerSnapshot } from '../../core/peer.js';
 import { parseJson } from '../../wire/parse-json.js';
 import type { LeaderReply, RaftReply, StateReply } from '../../wire/replies.js';
-import type { HttpReply } from '../http/answers.js';
+import type { HttpReply } from '../http/base-handler.js';
 import { peerFields, wirePeer } from './json.js';
 
 const JSON_TYPE = 'application/json;charset=UTF-8';

@@ -23,7 +23,7 @@ export function wellFormed(ip: string): string {
  *
  * @throws RaftError `UNREACHABLE` on rejection or timeout; a RaftError from `subscribe` is rethrown
  */
-export async function subscribed(
+export async function subscribeWithTimeout(
   subscribe: () => Promise<unknown>,
   undo: () => Promise<void>,
 ): Promise<void> {

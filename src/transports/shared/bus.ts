@@ -28,9 +28,9 @@ export interface BusMessage {
 
 export interface BusListener {
   /** Call for every incoming message. The transport filters by recipient. */
-  heard(message: unknown): void;
+  onMessage(message: unknown): void;
   /** Call when a message to `ip` was undeliverable, but never synchronously from `send`. */
-  unheard(ip: string): void;
+  onUndeliverable(ip: string): void;
   /** Call for a failure that needs an operator's attention. */
   failed(error: RaftError): void;
 }
@@ -72,9 +72,9 @@ export class BusTransport implements Transport {
   readonly #detectsDisconnect: boolean;
   #running: Running | null = null;
   /** Serializes starts and stops. */
-  #turn: Promise<void> = Promise.resolve();
+  #lifecycle: Promise<void> = Promise.resolve();
   /** Broadcast ids are negative, so they never collide with unicast ids. */
-  #lastPublished = 0;
+  #lastBroadcastId = 0;
   /**
    * All incarnation ids of this transport. A late message from before a restart must not look like
    * a duplicate node.
@@ -117,12 +117,12 @@ export class BusTransport implements Transport {
     this.#running = running;
     this.#processes.add(process);
     const listener = {
-      heard: (message: unknown) => this.#received(message),
-      unheard: (ip: string) => running.peers.get(keyOf(ip))?.unheard(),
+      onMessage: (message: unknown) => this.#received(message),
+      onUndeliverable: (ip: string) => running.peers.get(keyOf(ip))?.onUndeliverable(),
       failed: (error: RaftError) => this.#running === running && failed(error),
     };
-    const opened = this.#turn.then(() => this.#bus.open(local, listener));
-    this.#turn = opened.catch(() => {});
+    const opened = this.#lifecycle.then(() => this.#bus.open(local, listener));
+    this.#lifecycle = opened.catch(() => {});
     try {
       await opened;
     } catch (error) {
@@ -148,7 +148,7 @@ export class BusTransport implements Transport {
   broadcast(to: readonly string[], request: RaftRequest, { signal, answered }: BroadcastOptions): void {
     const running = this.#running;
     if (running === null || signal.aborted) return;
-    const id = --this.#lastPublished;
+    const id = --this.#lastBroadcastId;
     running.published.set(id, (from, reply) => answered(to.find((ip) => isSameIp(ip, from)) ?? from, reply));
     signal.addEventListener('abort', () => running.published.delete(id), { once: true });
     this.#send(running, to, { q: id, m: request });
@@ -157,13 +157,13 @@ export class BusTransport implements Transport {
   stop(): Promise<void> {
     const running = this.#running;
     this.#running = null;
-    if (running === null) return this.#turn;
-    this.#turn = this.#turn.then(() => {
+    if (running === null) return this.#lifecycle;
+    this.#lifecycle = this.#lifecycle.then(() => {
       rejectPending(running);
       this.#send(running, null, { end: 1 });
       return this.#bus.close();
     });
-    return this.#turn;
+    return this.#lifecycle;
   }
 
   #send({ local, process }: Running, to: readonly string[] | null, frame: BusMessage['frame']): void {
@@ -196,11 +196,11 @@ export class BusTransport implements Transport {
     trackSender(running, message);
     const peer = this.#peer(running, from);
     if (frame.end !== undefined) peer.ended(process);
-    else this.#heard(running, peer, message);
+    else this.#dispatch(running, peer, message);
   }
 
-  #heard(running: Running, peer: BusPeer, { from, process, frame }: BusMessage): void {
-    peer.heard(process);
+  #dispatch(running: Running, peer: BusPeer, { from, process, frame }: BusMessage): void {
+    peer.onMessage(process);
     const answered = frame.a === undefined ? undefined : running.published.get(frame.a);
     if (frame.p !== undefined) this.#send(running, [from], { h: 1 });
     else if (answered !== undefined) answered(from, frame.m);
@@ -258,7 +258,7 @@ class BusPeer extends RpcChannel {
    * Records a message from the peer. A new incarnation id fails the requests sent before its
    * restart.
    */
-  heard(process: string): void {
+  onMessage(process: string): void {
     this.#silentChecks = 0;
     if (this.#process !== null && this.#process !== process) this.ended(this.#process);
     this.#process = process;
@@ -269,14 +269,15 @@ class BusPeer extends RpcChannel {
     if (this.#process === null || this.#process === process) this.end(unreachable(this.ip));
   }
 
-  unheard(): void {
+  onUndeliverable(): void {
     this.rejectPending(unreachable(this.ip));
   }
 
   /** Fails the pending requests of a peer that has been silent for too long. Returns whether to ping it. */
   checkLiveness(isAlive: boolean): boolean {
     this.#silentChecks = this.isWaiting ? this.#silentChecks + 1 : 0;
-    if (this.#silentChecks > (isAlive ? MAX_SILENT_CHECKS_IF_ALIVE : MAX_SILENT_CHECKS)) this.unheard();
+    if (this.#silentChecks > (isAlive ? MAX_SILENT_CHECKS_IF_ALIVE : MAX_SILENT_CHECKS))
+      this.onUndeliverable();
     return this.isWaiting && this.#silentChecks % 2 === 0;
   }
 }

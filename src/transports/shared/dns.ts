@@ -17,21 +17,21 @@ const pendingLookups = new Map<string, Promise<readonly LookupAddress[]>>();
 export function addressesOf(host: string): Promise<readonly LookupAddress[]> {
   const known = pendingLookups.get(host);
   if (known !== undefined) return known;
-  const asked = lookup(host, { all: true });
-  const found = Promise.any([asked, queryDnsIfSlow(host, asked)]).catch(() => asked);
+  const systemLookup = lookup(host, { all: true });
+  const found = Promise.any([systemLookup, queryDnsIfSlow(host, systemLookup)]).catch(() => systemLookup);
   pendingLookups.set(host, found);
-  asked.catch(() => {}).finally(() => pendingLookups.delete(host));
+  systemLookup.catch(() => {}).finally(() => pendingLookups.delete(host));
   return found;
 }
 
 async function queryDnsIfSlow(
   host: string,
-  asked: Promise<readonly LookupAddress[]>,
+  systemLookup: Promise<readonly LookupAddress[]>,
 ): Promise<readonly LookupAddress[]> {
-  const found = await Promise.race([asked, delay(SLOW_LOOKUP_MS, null, { ref: false })]);
+  const found = await Promise.race([systemLookup, delay(SLOW_LOOKUP_MS, null, { ref: false })]);
   if (found !== null) return found;
   const resolver = new Resolver({ timeout: SLOW_LOOKUP_MS, tries: 2 });
-  const four = resolver.resolve4(host).then((all) => all.map((address) => ({ address, family: 4 })));
-  const six = resolver.resolve6(host).then((all) => all.map((address) => ({ address, family: 6 })));
-  return Promise.any([four, six]);
+  const ipv4 = resolver.resolve4(host).then((all) => all.map((address) => ({ address, family: 4 })));
+  const ipv6 = resolver.resolve6(host).then((all) => all.map((address) => ({ address, family: 6 })));
+  return Promise.any([ipv4, ipv6]);
 }

@@ -2,14 +2,14 @@ import http, { type IncomingMessage } from 'node:http';
 import type { createConnection as createSocket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { RaftError, textOf } from '../../core/errors.js';
-import { refuseUpgrade, type UpgradeHandler } from '../http/answers.js';
+import { rejectUpgrade, type UpgradeHandler } from '../http/base-handler.js';
 import { foreignReply, unreachable } from '../http/client-errors.js';
 import type { HttpSettings } from '../http/options.js';
 import { CONTENT_TYPE, mediaType, parseEndpoint } from '../http/wire.js';
 import { connect, HANDSHAKE_MS } from '../shared/connect.js';
 import { aborted } from '../shared/rpc-channel.js';
 import { WebSocket, WebSocketServer } from '../ws.js';
-import type { Handshake, Introduced } from './handshake.js';
+import type { Handshake, PeerIdentity } from './handshake.js';
 import { wsLimits } from './ws-limits.js';
 
 export interface LinkingOptions extends Pick<HttpSettings, 'address' | 'tls'> {
@@ -30,7 +30,7 @@ export async function dial<T>(
   to: string,
   { path, handshake, address, tls, maxPayload }: LinkingOptions,
   signal: AbortSignal,
-  connected: (introduced: Introduced, socket: WebSocket, stream: Duplex) => T,
+  connected: (identity: PeerIdentity, socket: WebSocket, stream: Duplex) => T,
 ): Promise<T> {
   const host = address(to);
   const endpoint = parseEndpoint(host);
@@ -39,7 +39,7 @@ export async function dial<T>(
   const connection = await connect(endpoint, tls, signal).catch((cause: Error) => {
     throw signal.aborted ? aborted(to, signal.reason) : unreachable(to, cause);
   });
-  const { headers, taken } = handshake.call(to);
+  const { headers, complete } = handshake.call(to);
   const createConnection = (() => connection) as typeof createSocket;
   const options = { createConnection, headers: { ...headers, host }, ...wsLimits(maxPayload) };
   return new Promise((resolve, reject) => {
@@ -61,10 +61,10 @@ export async function dial<T>(
     socket.once('close', settled);
     socket.once('upgrade', (answer) => {
       try {
-        const introduced = taken(answer);
+        const identity = complete(answer);
         socket.once('open', () => {
           settled();
-          resolve(connected(introduced, socket, connection));
+          resolve(connected(identity, socket, connection));
         });
       } catch (error) {
         fail(error as RaftError);
@@ -93,13 +93,13 @@ function overConnection(connection: Duplex, create: () => WebSocket): WebSocket 
 }
 
 /** Accepts an incoming WebSocket, or rejects it with an HTTP error response. */
-export function take(
+export function accept(
   { handshake, maxPayload }: LinkingOptions,
   [req, socket, head]: Parameters<UpgradeHandler>,
-  connected: (introduced: Introduced, socket: WebSocket, stream: Duplex) => void,
+  connected: (identity: PeerIdentity, socket: WebSocket, stream: Duplex) => void,
 ): void {
   try {
-    const introduced = handshake.take(req);
+    const identity = handshake.accept(req);
     // One server object per connection, because each handshake has its own response headers.
     const server = new WebSocketServer({
       noServer: true,
@@ -107,11 +107,11 @@ export function take(
       ...wsLimits(maxPayload),
     });
     server.on('headers', (lines: string[]) => {
-      for (const [name, value] of Object.entries(introduced.headers)) lines.push(`${name}: ${value}`);
+      for (const [name, value] of Object.entries(identity.headers)) lines.push(`${name}: ${value}`);
     });
-    server.handleUpgrade(req, socket, head, (taken) => connected(introduced, taken, socket));
+    server.handleUpgrade(req, socket, head, (accepted) => connected(identity, accepted, socket));
   } catch (error) {
-    refuseUpgrade(socket, error instanceof RaftError ? error : { code: 'INTERNAL', message: textOf(error) });
+    rejectUpgrade(socket, error instanceof RaftError ? error : { code: 'INTERNAL', message: textOf(error) });
   }
 }
 

@@ -8,21 +8,21 @@ import { isShort, parsed, parseJsonInTurns } from '../../wire/parse-json.js';
 import { unreachable } from '../http/client-errors.js';
 import { type Frame, RpcChannel } from '../shared/rpc-channel.js';
 import type { MessageBudget } from './message-budget.js';
-import type { Seal } from './seal.js';
+import type { MessageSigner } from './message-signer.js';
 
 /**
  * The send buffer limit, as a multiple of the message limit. Beyond it, the peer is assumed to have
  * stopped reading.
  */
-const MAX_UNTAKEN = 4;
+const MAX_UNSENT = 4;
 /** The maximum overhead of the frame envelope and signature. */
 export const FRAME_BYTES = 128;
 /** How many messages to handle before yielding to the event loop. */
-const MAX_AT_ONCE = 250;
+const BATCH_SIZE = 250;
 /** How long shutdown waits for in-flight replies, and again for the closing handshake, in ms. */
 const GRACE_MS = 250;
 /** The dialer's first frame. It is empty, but its signature proves knowledge of the secret. */
-const NOTHING: Frame = {};
+const AUTH_FRAME: Frame = {};
 /** Close codes from RFC 6455, section 7.4.1. */
 const GOING_AWAY = 1001;
 const PROTOCOL_ERROR = 1002;
@@ -40,7 +40,7 @@ export interface LinkOptions {
   /** The underlying TCP or TLS socket. */
   readonly stream: Duplex;
   readonly budget: MessageBudget;
-  readonly seal: Seal | null;
+  readonly signer: MessageSigner | null;
   readonly receive: Receive;
 }
 
@@ -49,18 +49,18 @@ export class Link extends RpcChannel {
   readonly peer: LinkPeer;
   readonly isDialed: boolean;
   /** Always true if there is no secret. */
-  isProven: boolean;
+  isAuthenticated: boolean;
   onEnd: () => void = () => {};
   /**
    * Called on the first validly signed frame. The upgrade request is not enough, because it could
    * be a replay.
    */
-  onProven: () => void = () => {};
+  onAuthenticated: () => void = () => {};
   readonly #socket: WebSocket;
   readonly #options: LinkOptions;
   /** Liveness checks since the last message or pong. */
   #silentChecks = 0;
-  #heardAtOnce = 0;
+  #handledInBatch = 0;
   /** Handlers deferred to a later event loop turn because the batch was full. */
   readonly #waiting: (() => void)[] = [];
   /** Long messages that wait to be parsed. The first may be in progress. */
@@ -74,10 +74,10 @@ export class Link extends RpcChannel {
     this.#options = options;
     this.peer = peer;
     this.isDialed = options.isDialed;
-    this.isProven = options.isDialed || options.seal === null;
+    this.isAuthenticated = options.isDialed || options.signer === null;
     options.budget.add(this);
     this.#meterIncoming();
-    socket.on('message', (data, isBinary) => this.#inTurn(() => this.#hear(data, isBinary)));
+    socket.on('message', (data, isBinary) => this.#runInOrder(() => this.#onMessage(data, isBinary)));
     socket.on('pong', () => {
       this.#silentChecks = 0;
     });
@@ -93,7 +93,7 @@ export class Link extends RpcChannel {
       this.end(unreachable(peer.ip, cause ?? new Error(`the WebSocket was closed with code ${code}`)));
       this.onEnd();
     });
-    if (options.isDialed && options.seal !== null) this.#send(NOTHING);
+    if (options.isDialed && options.signer !== null) this.#send(AUTH_FRAME);
   }
 
   get isOpen(): boolean {
@@ -121,10 +121,10 @@ export class Link extends RpcChannel {
    */
   whenCaughtUp(then: () => void): void {
     const mark = String(++this.#marks);
-    const caughtUp = (bearing: Buffer): void => {
-      if (bearing.toString() !== mark) return;
+    const caughtUp = (payload: Buffer): void => {
+      if (payload.toString() !== mark) return;
       this.#socket.off('pong', caughtUp);
-      this.#inTurn(then);
+      this.#runInOrder(then);
     };
     this.#socket.on('pong', caughtUp).ping(mark);
   }
@@ -138,14 +138,14 @@ export class Link extends RpcChannel {
     const gone = new Promise<void>((resolve) => this.#socket.once('close', () => resolve()));
     const timers = [
       setTimeout(() => this.#socket.close(GOING_AWAY), GRACE_MS),
-      setTimeout(() => this.cut(), 2 * GRACE_MS),
+      setTimeout(() => this.terminate(), 2 * GRACE_MS),
     ];
     this.#endWhenIdle();
     await gone;
     for (const timer of timers) clearTimeout(timer);
   }
 
-  cut(): void {
+  terminate(): void {
     this.#dropBuffers();
     this.#socket.terminate();
   }
@@ -173,41 +173,41 @@ export class Link extends RpcChannel {
   }
 
   /** Runs `handle` now if the batch has room, and otherwise queues it in arrival order. */
-  #inTurn(handle: () => void): void {
-    if (this.#heardAtOnce === MAX_AT_ONCE) {
+  #runInOrder(handle: () => void): void {
+    if (this.#handledInBatch === BATCH_SIZE) {
       this.#waiting.push(handle);
       return;
     }
-    this.#heardAtOnce++;
-    if (this.#heardAtOnce === MAX_AT_ONCE) this.#pause();
+    this.#handledInBatch++;
+    if (this.#handledInBatch === BATCH_SIZE) this.#pause();
     handle();
   }
 
   #pause(): void {
     this.#socket.pause();
     setImmediate(() => {
-      this.#heardAtOnce = 0;
-      for (const handle of this.#waiting.splice(0)) this.#inTurn(handle);
-      this.#readOn();
+      this.#handledInBatch = 0;
+      for (const handle of this.#waiting.splice(0)) this.#runInOrder(handle);
+      this.#resumeReading();
     });
   }
 
   /** Resumes reading unless there is still a backlog. */
-  #readOn(): void {
-    if (this.#unparsed.length > 0 || this.#heardAtOnce === MAX_AT_ONCE) return;
+  #resumeReading(): void {
+    if (this.#unparsed.length > 0 || this.#handledInBatch === BATCH_SIZE) return;
     this.#socket.resume();
     // A pending close may have been waiting for this backlog.
     this.onIdle?.();
   }
 
-  #hear(data: RawData, isBinary: boolean): void {
+  #onMessage(data: RawData, isBinary: boolean): void {
     // A closing connection cannot reply, and after a protocol error the stream may have a gap.
     if (!this.isOpen) return;
     this.#silentChecks = 0;
-    const { seal } = this.#options;
-    const text = seal === null ? data.toString() : seal.open(data.toString());
+    const { signer } = this.#options;
+    const text = signer === null ? data.toString() : signer.verify(data.toString());
     if (text === null || isBinary) this.#socket.close(PROTOCOL_ERROR);
-    else if (isShort(text)) this.#take(parsed(text));
+    else if (isShort(text)) this.#handleFrame(parsed(text));
     else this.#enqueueLong(text);
   }
 
@@ -226,32 +226,32 @@ export class Link extends RpcChannel {
     const frame = await parseJsonInTurns(text, turn).catch(() => null);
     this.#unparsed.shift();
     this.#options.budget.charge(this, -heapBytesOf(text));
-    if (this.isOpen) this.#take(frame);
-    this.#readOn();
+    if (this.isOpen) this.#handleFrame(frame);
+    this.#resumeReading();
   }
 
-  #take(frame: unknown): void {
+  #handleFrame(frame: unknown): void {
     if (typeof frame !== 'object' || frame === null) {
       this.#socket.close(PROTOCOL_ERROR);
       return;
     }
-    if (!this.isProven) {
-      this.isProven = true;
-      this.onProven();
+    if (!this.isAuthenticated) {
+      this.isAuthenticated = true;
+      this.onAuthenticated();
     }
     this.received(frame);
   }
 
   #send(frame: Frame): void {
-    const { seal, bodyLimitBytes, peer } = this.#options;
+    const { signer, bodyLimitBytes, peer } = this.#options;
     const text = JSON.stringify(frame);
     if (Buffer.byteLength(text) > bodyLimitBytes + FRAME_BYTES / 2) {
       const what = `a message to ${peer.ip} is larger than ${bodyLimitBytes} bytes`;
       throw new RaftError('TOO_LARGE', what, { ip: peer.ip });
     }
     if (!this.isOpen) return;
-    const message = seal === null ? text : seal.close(text);
-    if (this.#socket.bufferedAmount > MAX_UNTAKEN * bodyLimitBytes) this.cut();
+    const message = signer === null ? text : signer.sign(text);
+    if (this.#socket.bufferedAmount > MAX_UNSENT * bodyLimitBytes) this.terminate();
     else if (frame.a === undefined) this.#socket.send(message);
     else this.#sendReply(message);
   }
@@ -269,7 +269,7 @@ export class Link extends RpcChannel {
     // A paused connection cannot receive a pong.
     if (this.#unparsed.length > 0) return;
     this.#silentChecks++;
-    if (this.#silentChecks > 2) this.cut();
+    if (this.#silentChecks > 2) this.terminate();
     else if (this.#silentChecks === 2 && this.isOpen) this.#socket.ping();
   }
 

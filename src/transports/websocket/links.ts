@@ -4,20 +4,20 @@ import { aborted, stopped } from '../shared/rpc-channel.js';
 import type { Link } from './link.js';
 
 /** The initial and maximum reconnect backoff, in ms. */
-const FIRST_PAUSE_MS = 20;
-const MOST_PAUSE_MS = 250;
+const MIN_BACKOFF_MS = 20;
+const MAX_BACKOFF_MS = 250;
 
 /** More than any cluster needs. Without a secret, any client can open connections. */
 const MAX_LINKS = 2_000;
 
 export type Dial = (to: string, signal: AbortSignal) => Promise<Link>;
 
-interface Absent {
+interface DialState {
   readonly waiting: Set<{ resolve(link: Link): void; reject(error: unknown): void }>;
   isDialed: boolean;
   failures: number;
   /** The earliest `performance.now()` time to redial. Until then, requests fail with `cause`. */
-  pauseEnds: number;
+  retryAt: number;
   cause: unknown;
 }
 
@@ -26,7 +26,7 @@ export class Links {
   readonly #local: string;
   readonly #dial: Dial;
   readonly #open = new Map<string, Link>();
-  readonly #absent = new Map<string, Absent>();
+  readonly #dialStates = new Map<string, DialState>();
   /** Includes superseded and not yet authenticated connections. */
   readonly #all = new Set<Link>();
   readonly #stopped = new AbortController();
@@ -56,19 +56,19 @@ export class Links {
 
   /** Registers a connection. It carries requests only after the peer has authenticated. */
   add(link: Link): void {
-    const look = (): void => {
+    const checkAll = (): void => {
       for (const each of this.#all) each.checkLiveness();
     };
     // Handle pending I/O first, or a pause of this process would make healthy peers look dead.
-    this.#livenessTimer ??= setInterval(() => setImmediate(look), this.#pingMs).unref();
+    this.#livenessTimer ??= setInterval(() => setImmediate(checkAll), this.#pingMs).unref();
     this.#all.add(link);
     link.onEnd = () => {
       this.#all.delete(link);
       const key = keyOf(link.peer.ip);
       if (this.#open.get(key) === link) this.#open.delete(key);
     };
-    if (link.isProven) this.#use(link);
-    else link.onProven = () => this.#use(link);
+    if (link.isAuthenticated) this.#use(link);
+    else link.onAuthenticated = () => this.#use(link);
   }
 
   #use(link: Link): void {
@@ -79,16 +79,16 @@ export class Links {
     const better = isBetter ? link : former;
     const other = isBetter ? former : link;
     // After one round trip, the peer has switched to the preferred connection too.
-    if (other !== null && letsGo(better, other)) better.whenCaughtUp(() => other.retire());
-    for (const { resolve } of this.#absent.get(keyOf(ip))?.waiting ?? []) resolve(better);
-    this.#absent.delete(keyOf(ip));
+    if (other !== null && shouldClose(better, other)) better.whenCaughtUp(() => other.retire());
+    for (const { resolve } of this.#dialStates.get(keyOf(ip))?.waiting ?? []) resolve(better);
+    this.#dialStates.delete(keyOf(ip));
   }
 
   /** Rejects pending requests and stops dialing. */
   close(): void {
     this.#stopped.abort();
     for (const link of this.#all) link.rejectPending(stopped());
-    for (const { waiting } of this.#absent.values()) for (const { reject } of waiting) reject(stopped());
+    for (const { waiting } of this.#dialStates.values()) for (const { reject } of waiting) reject(stopped());
   }
 
   /** Drains and closes every connection. */
@@ -117,33 +117,33 @@ export class Links {
   async #connected(to: string, signal: AbortSignal): Promise<Link> {
     if (this.#stopped.signal.aborted) throw stopped();
     if (signal.aborted) throw aborted(to, signal.reason);
-    const absent = this.#absent.get(keyOf(to)) ?? newAbsent();
-    this.#absent.set(keyOf(to), absent);
-    if (!absent.isDialed && absent.pauseEnds > performance.now()) throw absent.cause;
-    if (!absent.isDialed) void this.#call(to, absent);
+    const dialState = this.#dialStates.get(keyOf(to)) ?? newDialState();
+    this.#dialStates.set(keyOf(to), dialState);
+    if (!dialState.isDialed && dialState.retryAt > performance.now()) throw dialState.cause;
+    if (!dialState.isDialed) void this.#attemptDial(to, dialState);
     let abort = (): void => {};
     const found = new Promise<Link>((resolve, reject) => {
       abort = () => reject(aborted(to, signal.reason));
       signal.addEventListener('abort', abort, { once: true });
-      absent.waiting.add({ resolve, reject });
+      dialState.waiting.add({ resolve, reject });
     });
     return found.finally(() => signal.removeEventListener('abort', abort));
   }
 
-  async #call(to: string, absent: Absent): Promise<void> {
-    absent.isDialed = true;
+  async #attemptDial(to: string, dialState: DialState): Promise<void> {
+    dialState.isDialed = true;
     try {
       const link = await this.#dial(to, this.#stopped.signal);
-      if (this.#stopped.signal.aborted) link.cut();
+      if (this.#stopped.signal.aborted) link.terminate();
       else this.add(link);
       // A node dials its own id only to detect a duplicate, which needs a single reply.
       if (isSameIp(to, this.#local)) link.retire();
     } catch (error) {
-      absent.isDialed = false;
-      absent.cause = error;
-      absent.pauseEnds = performance.now() + pauseAfter(absent.failures++);
-      for (const { reject } of absent.waiting) reject(error);
-      absent.waiting.clear();
+      dialState.isDialed = false;
+      dialState.cause = error;
+      dialState.retryAt = performance.now() + backoffMs(dialState.failures++);
+      for (const { reject } of dialState.waiting) reject(error);
+      dialState.waiting.clear();
     }
   }
 }
@@ -153,15 +153,15 @@ export class Links {
  * of `better` is, because it can tell when both ends have switched. Otherwise the dialer of `other`
  * is.
  */
-function letsGo(better: Link, other: Link): boolean {
+function shouldClose(better: Link, other: Link): boolean {
   return better.peer.process === other.peer.process ? better.isDialed : other.isDialed;
 }
 
-function newAbsent(): Absent {
-  return { waiting: new Set(), isDialed: false, failures: 0, pauseEnds: 0, cause: null };
+function newDialState(): DialState {
+  return { waiting: new Set(), isDialed: false, failures: 0, retryAt: 0, cause: null };
 }
 
 /** Exponential backoff with jitter, so that nodes do not all redial a failed peer at once. */
-function pauseAfter(failures: number): number {
-  return Math.min(FIRST_PAUSE_MS * 2 ** failures, MOST_PAUSE_MS) * (0.5 + Math.random() / 2);
+function backoffMs(failures: number): number {
+  return Math.min(MIN_BACKOFF_MS * 2 ** failures, MAX_BACKOFF_MS) * (0.5 + Math.random() / 2);
 }

@@ -6,7 +6,7 @@ const MIN_BUDGET_BYTES = 4 * 1_048_576;
 /** A connection that buffers messages. */
 export interface BudgetHolder {
   /** Terminates the connection and drops its buffers. */
-  cut(): void;
+  terminate(): void;
 }
 
 /**
@@ -43,7 +43,7 @@ export class MessageBudget {
     // One is enough: the largest share is at least as large as this charge.
     const [largest] = [...this.#held].reduce((most, each) => (each[1] > most[1] ? each : most));
     this.remove(largest);
-    largest.cut();
+    largest.terminate();
   }
 
   /** Runs `parse` after all earlier ones. Parsed JSON can be many times larger than its source, so long messages are parsed one at a time. */

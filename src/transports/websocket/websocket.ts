@@ -7,12 +7,12 @@ import { checkOption } from '../../core/errors.js';
 import { MAX_MS } from '../../core/timing.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import type { Receive } from '../../runtime/transport.js';
-import { refuseUpgrade, type UpgradeHandler } from '../http/answers.js';
+import { rejectUpgrade, type UpgradeHandler } from '../http/base-handler.js';
+import { BaseHttpTransport, type HttpParts } from '../http/base-transport.js';
 import { HttpHandler } from '../http/handler.js';
 import type { HttpSettings, HttpTransportOptions } from '../http/options.js';
-import { BaseHttpTransport, type HttpParts } from '../http/served.js';
-import { dial, take } from './dial.js';
-import { Handshake, type Introduced } from './handshake.js';
+import { accept, dial } from './dial.js';
+import { Handshake, type PeerIdentity } from './handshake.js';
 import { FRAME_BYTES, Link } from './link.js';
 import { Links } from './links.js';
 import { MessageBudget } from './message-budget.js';
@@ -21,7 +21,7 @@ import { warnIfWsIsOutdated } from './ws-limits.js';
 export type { HttpTlsOptions, HttpTransportOptions } from '../http/options.js';
 
 /** The lower bound on the message limit, so that a `TOO_LARGE` reply always fits. */
-const LEAST_LIMIT_BYTES = 128;
+const MIN_LIMIT_BYTES = 128;
 
 /** Options for {@link WebSocketTransport}: all `HttpTransport` options, plus `pingMs`. */
 export interface WebSocketTransportOptions extends HttpTransportOptions {
@@ -49,7 +49,7 @@ export class WebSocketTransport extends BaseHttpTransport {
    * Accepts a WebSocket upgrade at `{path}/link`, and returns false for any other path. Use it when
    * you mount the transport yourself: `server.on('upgrade', transport.upgrade)`.
    */
-  readonly upgrade: UpgradeHandler = this.takeLink;
+  readonly upgrade: UpgradeHandler = this.handleUpgrade;
 
   /** @throws RaftError `BAD_OPTION` naming the option */
   constructor({ pingMs = 1_000, ...options }: WebSocketTransportOptions = {}) {
@@ -65,13 +65,17 @@ export class WebSocketTransport extends BaseHttpTransport {
     warn: (warning: RaftWarning) => void,
   ): HttpParts {
     warnIfWsIsOutdated(warn);
-    const bodyLimitBytes = Math.max(settings.bodyLimitBytes, LEAST_LIMIT_BYTES);
+    const bodyLimitBytes = Math.max(settings.bodyLimitBytes, MIN_LIMIT_BYTES);
     const path = `${settings.path}/link`;
     const process = randomBytes(8).toString('hex');
     const handshake = new Handshake(path, { ip: local, process }, settings.auth);
     const budget = new MessageBudget(bodyLimitBytes);
-    const linkOf = (isDialed: boolean, { peer, seal }: Introduced, socket: WebSocket, stream: Duplex): Link =>
-      new Link(socket, { peer, stream, budget, seal, isDialed, bodyLimitBytes, receive });
+    const linkOf = (
+      isDialed: boolean,
+      { peer, signer }: PeerIdentity,
+      socket: WebSocket,
+      stream: Duplex,
+    ): Link => new Link(socket, { peer, stream, budget, signer, isDialed, bodyLimitBytes, receive });
     const linking = { ...settings, path, handshake, maxPayload: bodyLimitBytes + FRAME_BYTES };
     const links = new Links(
       local,
@@ -83,13 +87,13 @@ export class WebSocketTransport extends BaseHttpTransport {
       client: links,
       inbound: {
         serve: (req, res, type) => http.serve(req, res, type),
-        upgrade: (...asked) => {
-          if (links.isFull) refuseUpgrade(asked[1], { code: 'BUSY', message: 'too many connections' });
-          else take(linking, asked, (...taken) => links.add(linkOf(false, ...taken)));
+        upgrade: (...args) => {
+          if (links.isFull) rejectUpgrade(args[1], { code: 'BUSY', message: 'too many connections' });
+          else accept(linking, args, (...accepted) => links.add(linkOf(false, ...accepted)));
         },
         close: async () => void (await Promise.all([http.close(), links.end()])),
       },
     };
   }
 }
-export type { UpgradeHandler } from '../http/answers.js';
+export type { UpgradeHandler } from '../http/base-handler.js';

@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vite
 import type { Receive } from '../../../src/runtime/transport.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../unit/transports/http-kit.js';
-import { wayTo } from '../../unit/transports/way.js';
+import { proxyTo } from '../../unit/transports/proxy.js';
 import { MEDIUMS, type Medium } from './mediums.js';
 import { Server } from './server.js';
 
@@ -14,7 +14,7 @@ for (const medium of MEDIUMS)
   describe.skipIf(!medium.isThere)(`The transport over ${medium.name}`, () => rules(medium));
 
 /** The tests shared by all brokers. */
-function rules({ program, newClient, shout }: Medium): void {
+function rules({ program, newClient, publishRaw }: Medium): void {
   let broker: Server;
 
   beforeAll(async () => {
@@ -30,7 +30,7 @@ function rules({ program, newClient, shout }: Medium): void {
       const ips = ['one', 'zwei 2.*>', '\ud83d\ude00'].slice(0, count);
       const cluster = `contract-${clusters++}`;
       const clients = await Promise.all(
-        ips.map(async () => newClient((await wayTo(broker.address, { isSlow })).ip, cluster)),
+        ips.map(async () => newClient((await proxyTo(broker.address, { isSlow })).ip, cluster)),
       );
       return {
         ips,
@@ -43,17 +43,17 @@ function rules({ program, newClient, shout }: Medium): void {
 
   /** Starts a transport that reaches the broker through its own proxy. */
   async function peer(ip: string, cluster: string, receive: Receive = answerPeer) {
-    const way = await wayTo(broker.address);
-    const { transport, close } = await newClient(way.ip, cluster);
+    const proxy = await proxyTo(broker.address);
+    const { transport, close } = await newClient(proxy.ip, cluster);
     cleanups.push(async () => {
-      way.isHeld = false;
+      proxy.isHeld = false;
       await transport.stop();
       await close();
     });
     await transport.start(ip, receive);
     const ask = (to: string, signal = AbortSignal.timeout(PATIENCE_MS)) =>
       transport.request(to, PEER, { signal });
-    return { transport, ask, way };
+    return { transport, ask, proxy };
   }
 
   async function pair(receive?: Receive) {
@@ -78,8 +78,8 @@ function rules({ program, newClient, shout }: Medium): void {
   test('reconnects after the broker connection is closed', async () => {
     const { a, b } = await pair();
     expect(await a.ask('b')).toEqual(SNAPSHOT);
-    for (const { way } of [a, b]) {
-      way.cut();
+    for (const { proxy } of [a, b]) {
+      proxy.cut();
       await vi.waitFor(
         async () => expect(await a.ask('b', AbortSignal.timeout(200))).toEqual(SNAPSHOT),
         20_000,
@@ -93,9 +93,9 @@ function rules({ program, newClient, shout }: Medium): void {
 
   test('fails requests while the broker connection is stalled, then recovers', async () => {
     const { a, b } = await pair();
-    b.way.isHeld = true;
+    b.proxy.isHeld = true;
     expect((await rejection(a.ask('b'))).code).toBe('UNREACHABLE');
-    b.way.isHeld = false;
+    b.proxy.isHeld = false;
     await vi.waitFor(
       async () => expect(await a.ask('b', AbortSignal.timeout(200))).toEqual(SNAPSHOT),
       20_000,
@@ -103,19 +103,19 @@ function rules({ program, newClient, shout }: Medium): void {
   });
 
   test('fails the start and pending requests if the subscription is not confirmed, and can start again', async () => {
-    const way = await wayTo(broker.address);
-    const { transport, close } = await newClient(way.ip, `start-${clusters++}`);
+    const proxy = await proxyTo(broker.address);
+    const { transport, close } = await newClient(proxy.ip, `start-${clusters++}`);
     cleanups.push(async () => {
       await transport.stop();
       await close();
     });
-    way.isHeld = true;
+    proxy.isHeld = true;
     const started = rejection(transport.start('a', answerPeer));
     const asked = rejection(transport.request('b', PEER, { signal: new AbortController().signal }));
     expect((await started).code).toBe('UNREACHABLE');
     expect(['ABORTED', 'UNREACHABLE']).toContain((await asked).code);
-    way.isHeld = false;
-    way.cut();
+    proxy.isHeld = false;
+    proxy.cut();
     await vi.waitFor(() => transport.start('a', answerPeer), PATIENCE_MS);
     expect((await rejection(transport.request('b', PEER, { signal: AbortSignal.timeout(9_000) }))).code).toBe(
       'UNREACHABLE',
@@ -124,7 +124,7 @@ function rules({ program, newClient, shout }: Medium): void {
 
   test('stops without waiting for an unresponsive broker', async () => {
     const { a } = await pair(() => new Promise(() => {}));
-    a.way.isHeld = true;
+    a.proxy.isHeld = true;
     const asked = rejection(a.ask('b'));
     await a.transport.stop();
     expect((await asked).code).toBe('ABORTED');
@@ -150,7 +150,7 @@ function rules({ program, newClient, shout }: Medium): void {
   test('ignores foreign messages on its channel', async () => {
     const { a, cluster } = await pair();
     for (const text of ['', '{', 'null', '7', '[]', '{"from":"b"}', JSON.stringify({ from: 'b', to: 7 })])
-      await shout(broker.address, cluster, text);
+      await publishRaw(broker.address, cluster, text);
     expect(await a.ask('b')).toEqual(SNAPSHOT);
   });
 
@@ -170,9 +170,9 @@ function rules({ program, newClient, shout }: Medium): void {
     async function cluster() {
       const name = `cluster-${clusters++}`;
       const members = ['one', 'two', 'three'];
-      const ways = await Promise.all(members.map(() => wayTo(broker.address)));
+      const proxies = await Promise.all(members.map(() => proxyTo(broker.address)));
       for (const [at, ip] of members.entries()) {
-        const { transport, close } = await newClient(ways[at]?.ip ?? '', name);
+        const { transport, close } = await newClient(proxies[at]?.ip ?? '', name);
         const node = new RaftNode({ ip, members, transport, registry: true, preset: 'lan' });
         node.on('makeLeader', () => {
           if (nodes.filter((each) => each.isLeader()).length > 1) overlaps++;
@@ -185,7 +185,7 @@ function rules({ program, newClient, shout }: Medium): void {
         });
       }
       await Promise.all(nodes.map((node) => node.start()));
-      return { ways };
+      return { proxies };
     }
 
     const leader = () =>
@@ -196,18 +196,18 @@ function rules({ program, newClient, shout }: Medium): void {
       });
 
     test('replaces a leader partitioned from the broker, which later rejoins', async () => {
-      const { ways } = await cluster();
+      const { proxies } = await cluster();
       const first = await leader();
       await first.publish('key', 'one');
-      const way = ways[nodes.indexOf(first)];
-      if (way === undefined) throw new Error('no way');
-      way.isHeld = true;
+      const proxy = proxies[nodes.indexOf(first)];
+      if (proxy === undefined) throw new Error('no way');
+      proxy.isHeld = true;
       await vi.waitUntil(() => !first.isLeader(), PATIENCE_MS);
       const second = await leader();
       expect(second).not.toBe(first);
       await second.publish('key', 'two');
-      way.isHeld = false;
-      way.cut();
+      proxy.isHeld = false;
+      proxy.cut();
       await agreed();
       await expect.poll(async () => (await first.readDatum('key'))?.value).toBe('two');
       expect(overlaps).toBe(0);

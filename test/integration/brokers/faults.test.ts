@@ -11,7 +11,7 @@ import { isInstalled } from '../../support/debian.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../unit/transports/http-kit.js';
 import { freeAddress } from '../../unit/transports/ports.js';
-import { wayTo } from '../../unit/transports/way.js';
+import { proxyTo } from '../../unit/transports/proxy.js';
 import { NATS, type Program, REDIS, Server } from './server.js';
 
 /** Starts a server that is stopped after the test. */
@@ -37,14 +37,14 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
 
   test('reconnects a subscriber whose connection is half-open', async () => {
     const { address } = await serverOf(REDIS);
-    const way = await wayTo(address);
+    const proxy = await proxyTo(address);
     const a = transportOf(clientOf(address), clientOf(address));
-    const b = transportOf(clientOf(address), clientOf(way.ip));
+    const b = transportOf(clientOf(address), clientOf(proxy.ip));
     await Promise.all([a.start('a', answerPeer), b.start('b', answerPeer)]);
-    way.lose();
+    proxy.lose();
     const ask = () => a.request('b', PEER, { signal: AbortSignal.timeout(200) });
     await vi.waitFor(async () => expect(await ask()).toEqual(SNAPSHOT), PATIENCE_MS);
-    expect(way.connections).toBe(2);
+    expect(proxy.connections).toBe(2);
   });
 
   test('reports a permanently closed client', async () => {

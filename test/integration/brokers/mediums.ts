@@ -20,7 +20,7 @@ export interface Medium {
   /** Creates a transport with its own client, using `cluster` as the prefix. */
   newClient(address: string, cluster: string): Promise<Client>;
   /** Publishes a raw string on the cluster's broadcast channel. */
-  shout(address: string, cluster: string, text: string): Promise<void>;
+  publishRaw(address: string, cluster: string, text: string): Promise<void>;
 }
 
 async function newNatsClient(address: string, cluster: string): Promise<Client> {
@@ -56,7 +56,7 @@ export const MEDIUMS: readonly Medium[] = [
     program: NATS,
     isThere: await isInstalled('nats-server'),
     newClient: newNatsClient,
-    shout: async (servers, cluster, text) => {
+    publishRaw: async (servers, cluster, text) => {
       const connection = await connect({ servers });
       connection.publish(`${cluster}.all`, text);
       await connection.drain();
@@ -67,7 +67,7 @@ export const MEDIUMS: readonly Medium[] = [
     program: REDIS,
     isThere: await isInstalled('redis-server'),
     newClient: newRedisClient,
-    shout: async (address, cluster, text) => {
+    publishRaw: async (address, cluster, text) => {
       const client = new Redis(`redis://${address}`);
       await client.publish(`${cluster}:all`, text);
       client.disconnect();

@@ -51,7 +51,7 @@ async function cluster(options: Partial<RaftNodeOptions> = {}) {
 /** Opens a node's status page, and records errors and cross-origin requests. */
 async function look(ip: string, query = ''): Promise<{ readonly page: Page; readonly faults: string[] }> {
   const page = await openPage('about:blank');
-  ends.push(() => page.context().cshowDisconnected());
+  ends.push(() => page.context().close());
   const faults: string[] = [];
   page.on('console', (message) => message.type() === 'error' && faults.push(message.text()));
   page.on('pageerror', (error) => faults.push(error.message));

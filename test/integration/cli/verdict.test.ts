@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import { judge, Ledger, type Step, type Strike } from '../../../src/cli/demo/ledger.js';
+import { type Injection, judge, Ledger, type Step } from '../../../src/cli/demo/ledger.js';
 
 function step(fencingToken: number, begin: number, changes: Partial<Step> = {}): Step {
   return { ip: `${fencingToken}:1`, fencingToken, begin, end: begin + 100, outcome: 'done', ...changes };
 }
 
-function strike(signal: Strike['signal'], fencingToken: number, at: number): Strike {
+function inject(signal: Injection['signal'], fencingToken: number, at: number): Injection {
   return { signal, fencingToken, at };
 }
 
@@ -20,7 +20,7 @@ const STEPS = [
 
 const GOOD = {
   steps: STEPS,
-  strikes: [strike('SIGTERM', 1, 50), strike('SIGKILL', 2, 262), strike('SIGSTOP', 3, 950)],
+  injections: [inject('SIGTERM', 1, 50), inject('SIGKILL', 2, 262), inject('SIGSTOP', 3, 950)],
   wokeAsLeader: false,
 };
 

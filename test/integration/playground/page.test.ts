@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import type { Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { Live } from '../../../examples/playground/live.js';
-import { isUnderWay, type Picture } from '../../../examples/playground/picture.js';
+import { isInFlight, type Picture } from '../../../examples/playground/picture.js';
 import { fromHash, NEW_RUN } from '../../../examples/playground/run.js';
 import { runExample } from '../../support/runs.js';
 import { closeBrowser, openPage, PATIENCE_MS } from '../browser/chromium.js';
@@ -261,7 +261,7 @@ describe('the playground in Chromium', INSTALLS, () => {
   test('an in-flight message can be dropped while playback is paused', async () => {
     const live = new Live({ ...NEW_RUN, seed: 2 });
     await live.goTo(700);
-    const isQuiet = ({ messages, now }: Picture) => !messages.some((message) => isUnderWay(message, now));
+    const isQuiet = ({ messages, now }: Picture) => !messages.some((message) => isInFlight(message, now));
     while (isQuiet(live.picture)) await live.goTo(live.now + 1);
     const { page } = await open(`#seed=2&until=${live.now}`);
     await page.locator('#speed').selectOption('1');

@@ -16,7 +16,7 @@ describe('a scenario', () => {
       await show.step();
       expect(show.picture.peers.length).toBeGreaterThan(0);
     }
-    const answers = show.outcomes.map(({ isAsWritten }) => isAsWritten).filter((answer) => answer !== null);
+    const answers = show.outcomes.map(({ isAsExpected }) => isAsExpected).filter((answer) => answer !== null);
     expect(answers.length).toBeGreaterThan(0);
     expect(answers).not.toContain(false);
     expect(show.outcomes.map(({ error }) => error).filter((error) => error !== null)).toEqual([]);
@@ -26,7 +26,7 @@ describe('a scenario', () => {
     const show = new ScenarioShow('# A lie.\npeers a b c\nelect\n----\nb leads at once\n');
     await show.step();
     await show.step();
-    expect(show.outcomes.map(({ isAsWritten }) => isAsWritten)).toEqual([null, null, false]);
+    expect(show.outcomes.map(({ isAsExpected }) => isAsExpected)).toEqual([null, null, false]);
   });
 
   test('stops at an unknown command', async () => {

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { afterEach, describe, expect, test } from 'vitest';
 import { HttpAuth } from '../../../src/transports/http/auth.js';
 import { Handshake } from '../../../src/transports/websocket/handshake.js';
-import { Seal } from '../../../src/transports/websocket/seal.js';
+import { MessageSigner } from '../../../src/transports/websocket/message-signer.js';
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
 import { cleanups, listening, PEER, SNAPSHOT } from '../../unit/transports/http-kit.js';
 import { introduction, peer } from '../../unit/transports/websocket-kit.js';
@@ -174,7 +174,7 @@ function tampered(
     case 'unseal':
       return instead(one.slice(43));
     case 'reseal':
-      return instead(new Seal(Buffer.alloc(32), 'dialer').close(one.slice(43)));
+      return instead(new MessageSigner(Buffer.alloc(32), 'dialer').sign(one.slice(43)));
     case 'reflect':
       return instead(back);
   }
@@ -191,15 +191,15 @@ test(`delivers signed messages only if they were not tampered with, seed ${FUZZ.
   const attack = async (count: number, all: readonly Tampering[]): Promise<void> => {
     const name = `m${members++}`;
     const auth = new HttpAuth(SECRET, 30_000);
-    const { headers, taken } = new Handshake('/raft/link', { ip: name, process: '1' }, auth).call(ip);
+    const { headers, complete } = new Handshake('/raft/link', { ip: name, process: '1' }, auth).call(ip);
     const connection = await called(ip, headers);
     const answer = await connection.until((read) => ({ headers: headersIn(read) }));
-    const { seal } = taken(answer as http.IncomingMessage);
-    await connection.send([message(seal?.close('{"q":-1,"m":{"id":-1}}') ?? '')]);
+    const { signer } = complete(answer as http.IncomingMessage);
+    await connection.send([message(signer?.sign('{"q":-1,"m":{"id":-1}}') ?? '')]);
     const back = (await connection.until((read) => textsIn(read)[0] ?? null)) ?? '';
     const answered = ask(name);
     const frames = Array.from({ length: count }, (_, id) => JSON.stringify({ q: id, m: { id } }));
-    const sealed = frames.map((frame) => seal?.close(frame) ?? '');
+    const sealed = frames.map((frame) => signer?.sign(frame) ?? '');
     const sent = all.reduce<readonly string[]>(
       (texts, one) => (texts.length > 0 ? tampered(texts, one, back) : texts),
       sealed,

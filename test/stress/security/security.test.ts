@@ -4,7 +4,7 @@ import { describe, expect, test, vi } from 'vitest';
 import type { Receive, Transport } from '../../../src/runtime/transport.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { answerPeer, cleanups, dial, PEER, received, SNAPSHOT } from '../../unit/transports/http-kit.js';
-import { wayTo } from '../../unit/transports/way.js';
+import { proxyTo } from '../../unit/transports/proxy.js';
 import { prototypes } from '../fuzz/hostile.js';
 import { forged, forgedAsOriginal } from './forged.js';
 import { GROUNDS, type Ground, type Sides } from './grounds.js';
@@ -95,7 +95,7 @@ async function overheard(ground: Ground, sides: Sides) {
       return SNAPSHOT;
     };
   const [, target, other] = ips;
-  const way = await wayTo(target);
+  const way = await proxyTo(target);
   way.passed = (data) => bytes.push(data);
   const asker = await sides.newMember((ip) => (ip === target ? way.ip : ip));
   const taker = await started(await sides.newMember(), target, receiveAs(target));

@@ -21,14 +21,14 @@ test('evicts idle senders, so that arbitrary ids cannot accumulate', async () =>
   });
   cleanups.push(() => transport.stop());
   await transport.start('a', answerPeer);
-  const shout = async (count: number): Promise<void> => {
+  const publishRaw = async (count: number): Promise<void> => {
     for (let at = 0; at < count; at++)
-      listener?.heard({ from: `nobody ${at}`, process: '1', to: null, frame: { q: 1, m: PEER } });
+      listener?.onMessage({ from: `nobody ${at}`, process: '1', to: null, frame: { q: 1, m: PEER } });
     await delay(LOOK_MS);
   };
-  await shout(100);
+  await publishRaw(100);
   const before = heapBytes();
-  await shout(20_000);
+  await publishRaw(20_000);
   expect(answers).toBeGreaterThan(20_000);
   expect(heapBytes() - before).toBeLessThan(4_000_000);
 });

@@ -5,7 +5,7 @@ import { answerPeer, ask, cleanups, PEER, post, rejection, SECRET, SNAPSHOT, ser
 import { freeAddress } from './ports.js';
 
 /** Starts a client with `at` as its address option. */
-async function asker(at: (ip: string) => string, options = {}): Promise<HttpTransport> {
+async function caller(at: (ip: string) => string, options = {}): Promise<HttpTransport> {
   const transport = new HttpTransport({ listen: false, address: at, ...options });
   cleanups.push(() => transport.stop());
   await transport.start('client', answerPeer);
@@ -23,7 +23,7 @@ test.each([
       asked.push(request);
       return SNAPSHOT;
     });
-    const transport = await asker(() => ip, options);
+    const transport = await caller(() => ip, options);
     expect((await rejection(ask(transport, 'another'))).code).toBe(code);
     expect(asked).toEqual([]);
     expect(await ask(transport, ip)).toEqual(SNAPSHOT);
@@ -53,5 +53,5 @@ test('binding to :: accepts IPv4, and IPv6 where available', async () => {
     all?.some(({ address }) => address === '::1'),
   );
   for (const host of hasIpv6 ? ['127.0.0.1', '[::1]'] : ['127.0.0.1'])
-    expect(await ask(await asker(() => ip.replace('127.0.0.1', host)), ip)).toEqual(SNAPSHOT);
+    expect(await ask(await caller(() => ip.replace('127.0.0.1', host)), ip)).toEqual(SNAPSHOT);
 });

@@ -203,12 +203,12 @@ describe('With a secret', () => {
 
   test('clock skew is reported in a signed error', async () => {
     const { ip } = await serve({ secret: SECRET, authWindowMs: 1_000 });
-    const asker = await client({ secret: SECRET });
+    const caller = await client({ secret: SECRET });
     const now = Date.now();
     vi.spyOn(Date, 'now')
       .mockReturnValueOnce(now - 60_000)
       .mockReturnValue(now);
-    expect(await ask(asker, ip)).toEqual({
+    expect(await ask(caller, ip)).toEqual({
       code: 'UNAUTHORIZED',
       message: expect.stringMatching(/clock.* 60000 ms/),
     });
@@ -277,9 +277,9 @@ describe('With TLS', () => {
   test('servers with an untrusted certificate or plain HTTP are rejected', async () => {
     const stranger = await serve({ tls: { key: pem('stranger.key'), cert: pem('stranger.crt') } });
     const plain = await serve();
-    const asker = await client({ tls: { ca: pem('ca.crt') } });
+    const caller = await client({ tls: { ca: pem('ca.crt') } });
     for (const { ip } of [stranger, plain]) {
-      expect(await rejection(ask(asker, ip))).toMatchObject({
+      expect(await rejection(ask(caller, ip))).toMatchObject({
         code: 'UNREACHABLE',
         cause: expect.any(Error),
       });

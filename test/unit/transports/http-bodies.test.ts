@@ -1,7 +1,7 @@
 import { IncomingMessage } from 'node:http';
 import { Socket } from 'node:net';
 import { expect, test } from 'vitest';
-import { Bodies } from '../../../src/transports/http/bodies.js';
+import { BodyReader } from '../../../src/transports/http/bodies.js';
 import { rejection } from './http-kit.js';
 
 const LIMIT = 10_000;
@@ -18,7 +18,7 @@ function piece(length: number): Buffer {
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
 test('reassembles a body from any number of chunks', async () => {
-  const bodies = new Bodies(LIMIT);
+  const bodies = new BodyReader(LIMIT);
   for (const sizes of [[], [LIMIT], [1, 2, 3_000, 1, 6_996], Array.from({ length: 900 }, () => 11)]) {
     const one = message();
     const read = bodies.read(one);
@@ -31,14 +31,14 @@ test('reassembles a body from any number of chunks', async () => {
 
 test('aborts a body that arrives in too many tiny chunks', async () => {
   const one = message();
-  const read = rejection(new Bodies(LIMIT).read(one));
+  const read = rejection(new BodyReader(LIMIT).read(one));
   for (let count = 0; count < 1_100; count++) one.push(piece(1));
   expect((await read).code).toBe('UNREACHABLE');
   expect(one.destroyed).toBe(true);
 });
 
 test('evicts the oldest partial body when the total exceeds eight times the limit', async () => {
-  const bodies = new Bodies(LIMIT);
+  const bodies = new BodyReader(LIMIT);
   const slow = Array.from({ length: 8 }, message);
   const reads = slow.map((each) => bodies.read(each));
   const longest = rejection(reads[0] as Promise<Buffer>);

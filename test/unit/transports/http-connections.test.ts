@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { Socket } from 'node:net';
 import { describe, expect, test, vi } from 'vitest';
-import { Connections } from '../../../src/transports/http/connections.js';
+import { ConnectionTracker } from '../../../src/transports/http/connections.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { dial, listening, received } from './http-kit.js';
 
@@ -10,7 +10,7 @@ const ASK = 'GET / HTTP/1.1\r\nhost: x\r\n\r\n';
 
 /** Starts a server limited to three connections. */
 async function small(answer: RequestListener = (_, res) => res.end()) {
-  const connections = new Connections(answer, 3);
+  const connections = new ConnectionTracker(answer, 3);
   const server = createServer(connections.received);
   server.on('connection', (socket) => connections.add(socket));
   server.on('upgrade', (req) => connections.upgraded(req));

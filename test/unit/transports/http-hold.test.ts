@@ -30,11 +30,11 @@ describe('The disconnect signal of a hold request', () => {
   test('aborts when the caller stops', async () => {
     const { receive, next } = silent();
     const { ip } = await serve({}, receive);
-    const asker = await client();
-    const asked = rejection(ask(asker, ip, HOLD));
+    const caller = await client();
+    const asked = rejection(ask(caller, ip, HOLD));
     const gone = await next();
     expect(gone.aborted).toBe(false);
-    await asker.stop();
+    await caller.stop();
     if (!gone.aborted) await once(gone, 'abort');
     expect((await asked).code).toBe('ABORTED');
   });

@@ -1,7 +1,7 @@
 import { createServer } from 'node:http';
 import { expect, test, vi } from 'vitest';
+import { BaseHttpTransport } from '../../../src/transports/http/base-transport.js';
 import { HttpTransport } from '../../../src/transports/http/http.js';
-import { BaseHttpTransport } from '../../../src/transports/http/served.js';
 
 test('a failed start closes connections opened during startup', async () => {
   const client = { request: vi.fn(), close: vi.fn() };

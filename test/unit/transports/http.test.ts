@@ -126,8 +126,8 @@ describe('A request between peers', () => {
     server.on('connection', connections);
     const ip = await listening(server);
     await serve({ server }, answerPeer, ip);
-    const asker = await client();
-    for (let count = 0; count < 20; count++) await ask(asker, ip);
+    const caller = await client();
+    for (let count = 0; count < 20; count++) await ask(caller, ip);
     expect(connections).toHaveBeenCalledTimes(1);
   });
 
@@ -137,8 +137,8 @@ describe('A request between peers', () => {
     server.on('connection', connections);
     const ip = await listening(server);
     await serve({ server }, async () => ({ code: 'REJOINING', message: '' }), ip);
-    const asker = await client({ tls: { ca: pem('ca.crt') } });
-    for (let count = 0; count < 20; count++) await ask(asker, ip);
+    const caller = await client({ tls: { ca: pem('ca.crt') } });
+    for (let count = 0; count < 20; count++) await ask(caller, ip);
     expect(connections).toHaveBeenCalledTimes(1);
   });
 
@@ -153,9 +153,9 @@ describe('A request between peers', () => {
   test('is routed by the address option', async () => {
     const ip = await freeAddress();
     await serve({ address: () => ip }, answerPeer, 'b');
-    const asker = await client({ address: (name) => (name === 'b' ? ip : 'nowhere') });
-    expect(await ask(asker, 'b')).toEqual(SNAPSHOT);
-    expect(await rejection(ask(asker, 'c'))).toMatchObject({ code: 'UNREACHABLE', ip: 'c' });
+    const caller = await client({ address: (name) => (name === 'b' ? ip : 'nowhere') });
+    expect(await ask(caller, 'b')).toEqual(SNAPSHOT);
+    expect(await rejection(ask(caller, 'c'))).toMatchObject({ code: 'UNREACHABLE', ip: 'c' });
   });
 });
 
@@ -171,9 +171,9 @@ describe('A request fails', () => {
       res.setHeader('content-type', TYPE).setHeader('content-length', 100);
       res.write('{', () => res.destroy());
     });
-    const asker = await client();
+    const caller = await client();
     for (const ip of [closed, cut]) {
-      expect(await rejection(ask(asker, ip))).toMatchObject({
+      expect(await rejection(ask(caller, ip))).toMatchObject({
         code: 'UNREACHABLE',
         ip,
         cause: expect.any(Error),
@@ -218,8 +218,8 @@ describe('A request fails', () => {
   test('with TOO_LARGE, without being sent, if it is oversized', async () => {
     const receive = vi.fn(answerPeer);
     const { ip } = await serve({}, receive);
-    const asker = await client({ bodyLimitBytes: 10 });
-    expect(await rejection(ask(asker, ip))).toMatchObject({ code: 'TOO_LARGE' });
+    const caller = await client({ bodyLimitBytes: 10 });
+    expect(await rejection(ask(caller, ip))).toMatchObject({ code: 'TOO_LARGE' });
     expect(receive).not.toHaveBeenCalled();
   });
 
@@ -249,12 +249,12 @@ describe('A request fails', () => {
   test('with ABORTED when the transport stops, leaving no connection open', async () => {
     const reached = new EventEmitter();
     const ip = await impostor((req) => reached.emit('request', req.socket));
-    const asker = await client();
+    const caller = await client();
     const arrival = once(reached, 'request');
-    const asked = rejection(ask(asker, ip));
+    const asked = rejection(ask(caller, ip));
     const [socket] = await arrival;
     const closed = once(socket, 'close');
-    await asker.stop();
+    await caller.stop();
     expect(await asked).toMatchObject({ code: 'ABORTED' });
     await closed;
   });
@@ -264,11 +264,11 @@ describe('A request fails', () => {
     const ip = await listening(server);
     const closed = new Promise((resolve) => server.on('connection', (socket) => socket.on('close', resolve)));
     await serve({ server }, answerPeer, ip);
-    const asker = await client();
-    await ask(asker, ip);
-    await asker.stop();
+    const caller = await client();
+    await ask(caller, ip);
+    await caller.stop();
     await closed;
-    expect(await rejection(ask(asker, ip))).toMatchObject({ code: 'NOT_RUNNING' });
+    expect(await rejection(ask(caller, ip))).toMatchObject({ code: 'NOT_RUNNING' });
   });
 
   test('with NOT_RUNNING before the start', async () => {
@@ -277,10 +277,10 @@ describe('A request fails', () => {
 
   test('without leaking listeners on a shared signal', async () => {
     const { ip } = await serve();
-    const asker = await client();
+    const caller = await client();
     const { signal } = new AbortController();
     const [add, remove] = [vi.spyOn(signal, 'addEventListener'), vi.spyOn(signal, 'removeEventListener')];
-    for (const to of [ip, 'b', ip]) await asker.request(to, PEER, { signal }).catch(() => {});
+    for (const to of [ip, 'b', ip]) await caller.request(to, PEER, { signal }).catch(() => {});
     expect(remove.mock.calls.length).toBe(add.mock.calls.length);
     expect(add).toHaveBeenCalled();
   });

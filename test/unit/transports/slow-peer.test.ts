@@ -131,7 +131,7 @@ test('a bus transport waits for a busy peer, but not forever', async () => {
   cleanups.push(() => transport.stop());
   await transport.start('a', answerPeer);
   const deliver = (frame: BusMessage['frame']) =>
-    open.mock.calls[0]?.[1].heard({ from: 'b', process: '1', to: null, frame });
+    open.mock.calls[0]?.[1].onMessage({ from: 'b', process: '1', to: null, frame });
   const [reply, failure] = [ask(transport, 'b'), rejection(ask(transport, 'b'))];
   deliver({ h: 1 });
   vi.advanceTimersByTime(4_000);

@@ -1,21 +1,21 @@
 import * as http from 'node:http';
 import { describe, expect, test, vi } from 'vitest';
-import { Seal } from '../../../src/transports/websocket/seal.js';
+import { MessageSigner } from '../../../src/transports/websocket/message-signer.js';
 import { answerPeer, listening, member, PEER, rejection, SECRET, SNAPSHOT } from './http-kit.js';
-import { dialed, introduction, peer, peerBy } from './websocket-kit.js';
+import { dialed, introduction, peer, peerViaProxy } from './websocket-kit.js';
 
 const KEY = Buffer.alloc(32, 7);
 
 function seals() {
-  return { dialer: new Seal(KEY, 'dialer'), taker: new Seal(KEY, 'taker') };
+  return { dialer: new MessageSigner(KEY, 'dialer'), taker: new MessageSigner(KEY, 'taker') };
 }
 
 describe('A message signature', () => {
   test('verifies in sending order, in both directions', () => {
     const { dialer, taker } = seals();
     const texts = ['{"q":1}', '', 'ü🙂'];
-    expect(texts.map((text) => taker.open(dialer.close(text)))).toEqual(texts);
-    expect(texts.map((text) => dialer.open(taker.close(text)))).toEqual(texts);
+    expect(texts.map((text) => taker.verify(dialer.sign(text)))).toEqual(texts);
+    expect(texts.map((text) => dialer.verify(taker.sign(text)))).toEqual(texts);
   });
 
   test.each<[string, (sent: readonly string[]) => string]>([
@@ -25,16 +25,16 @@ describe('A message signature', () => {
     ['is empty', () => ''],
   ])('is rejected if the message %s', (_, change) => {
     const { dialer, taker } = seals();
-    expect(taker.open(change([dialer.close('one'), dialer.close('two')]))).toBeNull();
+    expect(taker.verify(change([dialer.sign('one'), dialer.sign('two')]))).toBeNull();
   });
 
   test('is rejected if replayed, reflected to its sender, or checked with another key', () => {
     const { dialer, taker } = seals();
-    const sent = dialer.close('one');
-    expect(new Seal(KEY, 'dialer').open(sent)).toBeNull();
-    expect(new Seal(Buffer.alloc(32, 8), 'taker').open(sent)).toBeNull();
-    expect(taker.open(sent)).toBe('one');
-    expect(taker.open(sent)).toBeNull();
+    const sent = dialer.sign('one');
+    expect(new MessageSigner(KEY, 'dialer').verify(sent)).toBeNull();
+    expect(new MessageSigner(Buffer.alloc(32, 8), 'taker').verify(sent)).toBeNull();
+    expect(taker.verify(sent)).toBe('one');
+    expect(taker.verify(sent)).toBeNull();
   });
 });
 
@@ -76,9 +76,9 @@ describe('With a secret', () => {
 
   test('a handshake replayed after a restart never receives requests', async () => {
     const b = await peer({ secret: SECRET });
-    const { a, way } = await peerBy(b.ip, { secret: SECRET });
+    const { a, proxy } = await peerViaProxy(b.ip, { secret: SECRET });
     let call = Buffer.alloc(0);
-    way.passed = (data) => {
+    proxy.passed = (data) => {
       call = Buffer.concat([call, data]);
     };
     // Run the dialer's clock ahead, so that the handshake appears newer than the restart.
@@ -111,12 +111,12 @@ describe('With a secret', () => {
       received.push(request);
       return answerPeer(request, from);
     });
-    const { a, way } = await peerBy(b.ip, { secret: SECRET });
+    const { a, proxy } = await peerViaProxy(b.ip, { secret: SECRET });
     await a.ask(b.ip);
     const frame = Buffer.from(JSON.stringify({ q: 99, m: PEER }));
     // An RFC 6455 final text frame with a zero mask.
-    way.inject(Buffer.concat([Buffer.from([0x81, 0x80 | frame.length, 0, 0, 0, 0]), frame]));
-    await way.ended();
+    proxy.inject(Buffer.concat([Buffer.from([0x81, 0x80 | frame.length, 0, 0, 0, 0]), frame]));
+    await proxy.ended();
     expect(received).toHaveLength(1);
   });
 });

@@ -10,17 +10,17 @@ const LONG = 'x'.repeat(69_000);
 
 test('the budget terminates only the largest holder, and ignores its later refunds', () => {
   const budget = new MessageBudget(MIB);
-  const [small, large] = [{ cut: vi.fn() }, { cut: vi.fn() }];
+  const [small, large] = [{ terminate: vi.fn() }, { terminate: vi.fn() }];
   budget.add(small);
   budget.add(large);
   budget.charge(large, 64 * MIB);
-  expect(large.cut).not.toHaveBeenCalled();
+  expect(large.terminate).not.toHaveBeenCalled();
   budget.charge(small, MIB);
-  expect(large.cut).toHaveBeenCalledOnce();
-  expect(small.cut).not.toHaveBeenCalled();
+  expect(large.terminate).toHaveBeenCalledOnce();
+  expect(small.terminate).not.toHaveBeenCalled();
   budget.charge(large, -64 * MIB);
   budget.charge(small, 64 * MIB);
-  expect(small.cut).toHaveBeenCalledOnce();
+  expect(small.terminate).toHaveBeenCalledOnce();
 });
 
 test.each([

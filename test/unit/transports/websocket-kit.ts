@@ -9,7 +9,7 @@ import {
 import { PATIENCE_MS } from '../../support/patience.js';
 import { answerPeer, cleanups, PEER } from './http-kit.js';
 import { freeAddress } from './ports.js';
-import { wayTo } from './way.js';
+import { proxyTo } from './proxy.js';
 
 /** Starts a transport for this test. */
 export async function peer(options: WebSocketTransportOptions = {}, receive: Receive = answerPeer) {
@@ -23,10 +23,10 @@ export async function peer(options: WebSocketTransportOptions = {}, receive: Rec
 }
 
 /** Starts a transport that reaches `target` through a proxy. */
-export async function peerBy(target: string, options: WebSocketTransportOptions = {}) {
-  const way = await wayTo(target);
-  const a = await peer({ ...options, address: (ip) => (ip === target ? way.ip : ip) });
-  return { a, way };
+export async function peerViaProxy(target: string, options: WebSocketTransportOptions = {}) {
+  const proxy = await proxyTo(target);
+  const a = await peer({ ...options, address: (ip) => (ip === target ? proxy.ip : ip) });
+  return { a, proxy };
 }
 
 /** Builds the handshake headers. */

@@ -6,7 +6,7 @@ test('allows 2,000 connections, and frees a slot when one closes', () => {
   const links = new Links('a', () => Promise.reject(), 60_000);
   const some = Array.from(
     { length: 2_000 },
-    () => ({ isProven: false, peer: { ip: 'b' } }) as unknown as Link,
+    () => ({ isAuthenticated: false, peer: { ip: 'b' } }) as unknown as Link,
   );
   for (const link of some) {
     expect(links.isFull).toBe(false);

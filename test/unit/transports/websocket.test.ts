@@ -11,8 +11,8 @@ import type { RaftReply } from '../../../src/wire/replies.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { answerPeer, cleanups, listening, PEER, rejection, SNAPSHOT, send, state } from './http-kit.js';
 import { freeAddress } from './ports.js';
-import { wayTo } from './way.js';
-import { dialed, introduction, next, peer, peerBy } from './websocket-kit.js';
+import { proxyTo } from './proxy.js';
+import { dialed, introduction, next, peer, peerViaProxy } from './websocket-kit.js';
 
 const HOLD: RaftRequest = { type: 'hold', ip: 'client', wait: true };
 
@@ -82,11 +82,11 @@ describe('A pair of peers', () => {
 
   test('reconnects after losing the connection', async () => {
     const b = await peer();
-    const { a, way } = await peerBy(b.ip);
+    const { a, proxy } = await peerViaProxy(b.ip);
     await a.ask(b.ip);
-    way.cut();
+    proxy.cut();
     await expect.poll(() => a.ask(b.ip).catch(() => null)).toEqual(SNAPSHOT);
-    expect(way.connections).toBe(2);
+    expect(proxy.connections).toBe(2);
   });
 
   test('reconnects after one of them restarts', async () => {
@@ -104,20 +104,20 @@ describe('A request', () => {
   test('fails immediately when the connection is lost', async () => {
     const { receive, first } = silent();
     const b = await peer({}, receive);
-    const { a, way } = await peerBy(b.ip);
+    const { a, proxy } = await peerViaProxy(b.ip);
     const asked = rejection(a.ask(b.ip));
     await first();
-    way.cut();
+    proxy.cut();
     expect((await asked).code).toBe('UNREACHABLE');
   });
 
   test('fails on a half-open connection', async () => {
     const { receive, first } = silent();
     const b = await peer({}, receive);
-    const { a, way } = await peerBy(b.ip, { pingMs: 10 });
+    const { a, proxy } = await peerViaProxy(b.ip, { pingMs: 10 });
     const asked = rejection(a.ask(b.ip));
     await first();
-    way.isHeld = true;
+    proxy.isHeld = true;
     expect((await asked).code).toBe('UNREACHABLE');
   });
 
@@ -132,11 +132,11 @@ describe('A request', () => {
 
   test('to an unreachable peer backs off between dials', async () => {
     const target = await freeAddress();
-    const way = await wayTo(target);
-    const a = await peer({ listen: false, address: () => way.ip });
+    const proxy = await proxyTo(target);
+    const a = await peer({ listen: false, address: () => proxy.ip });
     for (let asked = 0; asked < 200; asked++)
       expect((await rejection(a.ask(target))).code).toBe('UNREACHABLE');
-    expect(way.connections).toBeLessThan(100);
+    expect(proxy.connections).toBeLessThan(100);
   });
 
   test('can be aborted while connecting', async () => {
@@ -250,11 +250,11 @@ describe('The disconnect signal of a hold request', () => {
   test('is aborted when the connection is lost', async () => {
     const { receive, first } = silent();
     const b = await peer({}, receive);
-    const { a, way } = await peerBy(b.ip);
+    const { a, proxy } = await peerViaProxy(b.ip);
     const asked = rejection(a.ask(b.ip, HOLD));
     const { gone } = await first();
     expect(gone?.aborted).toBe(false);
-    way.cut();
+    proxy.cut();
     await asked;
     if (gone?.aborted === false) await once(gone, 'abort');
   });

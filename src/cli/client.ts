@@ -8,7 +8,7 @@ import type { Fields } from '../wire/fields.js';
 import type { StateReply } from '../wire/replies.js';
 import { type ReportedHealth, readHealth } from '../wire/voting-status.js';
 import type { Address } from './address.js';
-import type { Asking } from './options.js';
+import type { ClientOptions } from './options.js';
 
 /**
  * The error codes that an admin command can return, including failures of the node's own requests
@@ -23,21 +23,21 @@ const FAILURES: ReadonlySet<string> = new Set([
 ]);
 
 /** Fetches and decodes a node's state. @throws RaftError if the request fails */
-export async function askState(address: Address, asking: Asking): Promise<View> {
-  return readView(await fetchState(address, asking));
+export async function fetchView(address: Address, clientOptions: ClientOptions): Promise<View> {
+  return readView(await fetchState(address, clientOptions));
 }
 
 /** Returns the undecoded `state` reply of a node or host. @throws RaftError if the request fails */
-export async function fetchState(address: Address, asking: Asking): Promise<unknown> {
-  const exchange = new RawHttpClient(reaching(address, asking));
+export async function fetchState(address: Address, clientOptions: ClientOptions): Promise<unknown> {
+  const client = new RawHttpClient(httpOptions(address, clientOptions));
   const request = { method: 'GET', path: `${address.path}/state`, headers: {}, body: Buffer.alloc(0) };
   try {
-    const { status, body } = await inTime(address, asking, (signal) =>
-      exchange.send(address.url, request, signal),
+    const { status, body } = await withTimeout(address, clientOptions, (signal) =>
+      client.send(address.url, request, signal),
     );
     return parse(status, body);
   } finally {
-    exchange.close();
+    client.close();
   }
 }
 
@@ -45,31 +45,31 @@ export async function fetchState(address: Address, asking: Asking): Promise<unkn
  * Sends an admin command to the node `ip` and returns its reply. @throws RaftError if the command
  * fails
  */
-export async function giveOrder(
+export async function sendAdminCommand(
   address: Address,
-  asking: Asking,
+  clientOptions: ClientOptions,
   ip: string,
-  order: Extract<RaftRequest, { readonly type: 'resign' | 'members' }>,
+  command: Extract<RaftRequest, { readonly type: 'resign' | 'members' }>,
 ): Promise<Fields> {
-  const { secret } = asking;
+  const { secret } = clientOptions;
   const { auth } = settingsOf(secret === undefined ? {} : { secret });
-  const client = new HttpClient({ ...reaching(address, asking), path: address.path, auth });
+  const client = new HttpClient({ ...httpOptions(address, clientOptions), path: address.path, auth });
   try {
-    const reply = await inTime(address, asking, (signal) => client.request(ip, order, signal));
+    const reply = await withTimeout(address, clientOptions, (signal) => client.request(ip, command, signal));
     return replyFields(reply, FAILURES);
   } finally {
     client.close();
   }
 }
 
-function reaching({ endpoint, isTls }: Address, { tls }: Asking): RawHttpClientOptions {
+function httpOptions({ endpoint, isTls }: Address, { tls }: ClientOptions): RawHttpClientOptions {
   const { bodyLimitBytes } = settingsOf({});
   return { address: () => endpoint, bodyLimitBytes, tls: isTls ? tls : null };
 }
 
-async function inTime<T>(
+async function withTimeout<T>(
   { url }: Address,
-  { timeoutMs }: Asking,
+  { timeoutMs }: ClientOptions,
   ask: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const signal = AbortSignal.timeout(timeoutMs);

@@ -4,7 +4,7 @@ import type { Duplex } from 'node:stream';
 import { type ErrorReply, RaftError } from '../../core/errors.js';
 import type { RaftReply } from '../../wire/replies.js';
 import { AUTH_HEADER } from './auth.js';
-import { Bodies } from './bodies.js';
+import { BodyReader } from './bodies.js';
 import { CONTENT_TYPE, statusOf } from './wire.js';
 
 /** How long shutdown waits for in-flight responses, in ms. */
@@ -17,24 +17,24 @@ export interface HttpReply {
 }
 
 /** Encodes an error in the wire format that clients expect. */
-type WriteRefusal = (error: RaftError) => HttpReply;
+type ErrorEncoder = (error: RaftError) => HttpReply;
 
 type Sign = (status: number, body: Buffer | string) => string;
 
 /** Serves the requests under one path prefix, independently of which server received them. */
 export abstract class BaseHandler {
-  protected readonly bodies: Bodies;
+  protected readonly bodies: BodyReader;
   /** Only authenticated requests have a signer, and therefore get a signed response. */
   protected readonly signers: WeakMap<ServerResponse, Sign> = new WeakMap();
-  readonly #refusal: WriteRefusal;
+  readonly #encodeError: ErrorEncoder;
   /**
    * The latest response on each connection. HTTP/1.1 responses are ordered, so it finishes last.
    */
-  readonly #last = new Map<Socket, ServerResponse>();
+  readonly #lastResponses = new Map<Socket, ServerResponse>();
 
-  constructor(bodyLimitBytes: number, writeRefusal: WriteRefusal = refusal) {
-    this.bodies = new Bodies(bodyLimitBytes);
-    this.#refusal = writeRefusal;
+  constructor(bodyLimitBytes: number, encodeError: ErrorEncoder = errorResponse) {
+    this.bodies = new BodyReader(bodyLimitBytes);
+    this.#encodeError = encodeError;
   }
 
   /**
@@ -54,8 +54,8 @@ export abstract class BaseHandler {
     req.on('error', ignore);
     res.on('error', ignore);
     const { socket } = req;
-    if (!this.#last.has(socket)) socket.once('close', () => this.#last.delete(socket));
-    this.#last.set(socket, res);
+    if (!this.#lastResponses.has(socket)) socket.once('close', () => this.#lastResponses.delete(socket));
+    this.#lastResponses.set(socket, res);
     try {
       // Browsers always send Origin on these methods. Rejecting it stops a page that appears to be
       // same-origin (DNS rebinding) from acting as a peer.
@@ -64,35 +64,35 @@ export abstract class BaseHandler {
       const reply = await this.answer(req, res, type);
       if (reply !== null) send(res, reply, this.signers.get(res));
     } catch (error) {
-      this.#refuse(res, error);
+      this.#sendError(res, error);
     }
   }
 
   /** Drains in-flight requests, and fails those that outlast the grace period. */
   async close(): Promise<void> {
-    const open = [...this.#last].filter(([, res]) => !res.writableFinished);
+    const open = [...this.#lastResponses].filter(([, res]) => !res.writableFinished);
     if (open.length === 0) return;
     const stopped = new RaftError('NOT_RUNNING', 'node is shutting down');
-    const refuse = (): void => {
-      for (const [, res] of open) this.#refuse(res, stopped);
+    const failPending = (): void => {
+      for (const [, res] of open) this.#sendError(res, stopped);
     };
     // Even the error response can stall, if the client does not read or an earlier response is
     // pending.
-    const cut = (): void => {
+    const destroyStalled = (): void => {
       for (const [socket, res] of open) if (!res.writableFinished) socket.destroy();
     };
-    const timers = [setTimeout(refuse, GRACE_MS), setTimeout(cut, 2 * GRACE_MS)];
-    const over = ([socket, res]: [Socket, ServerResponse]): Promise<void> =>
+    const timers = [setTimeout(failPending, GRACE_MS), setTimeout(destroyStalled, 2 * GRACE_MS)];
+    const closed = ([socket, res]: [Socket, ServerResponse]): Promise<void> =>
       new Promise((resolve) => {
         for (const each of [socket, res]) each.once('close', resolve);
       });
-    await Promise.all(open.map(over));
+    await Promise.all(open.map(closed));
     for (const timer of timers) clearTimeout(timer);
   }
 
-  #refuse(res: ServerResponse, error: unknown): void {
+  #sendError(res: ServerResponse, error: unknown): void {
     const why = error instanceof Error ? error.message : String(error);
-    const reply = this.#refusal(error instanceof RaftError ? error : new RaftError('INTERNAL', why));
+    const reply = this.#encodeError(error instanceof RaftError ? error : new RaftError('INTERNAL', why));
     send(res, reply, this.signers.get(res));
   }
 }
@@ -117,14 +117,14 @@ function hasBody({ headers }: IncomingMessage): boolean {
   return 'transfer-encoding' in headers || Number(headers['content-length'] ?? 0) > 0;
 }
 
-export function nameOf({ remoteAddress, remotePort }: Socket): string {
+export function remoteAddressOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress}:${remotePort}`;
 }
 
-type Refusal = Pick<ErrorReply, 'code' | 'message'>;
+type ErrorFields = Pick<ErrorReply, 'code' | 'message'>;
 
 /** @param status defaults to 200, or for an error reply to the status of its code */
-export function written(
+export function jsonResponse(
   reply: RaftReply,
   status: number = 'code' in reply ? statusOf(reply.code) : 200,
   type: string = CONTENT_TYPE,
@@ -132,8 +132,8 @@ export function written(
   return { status, type, body: JSON.stringify(reply) };
 }
 
-export function refusal({ code, message }: Refusal): HttpReply {
-  return written({ code, message });
+export function errorResponse({ code, message }: ErrorFields): HttpReply {
+  return jsonResponse({ code, message });
 }
 
 /** Connect-style middleware: handles the request or calls `next`. */
@@ -147,8 +147,8 @@ export type RequestHandler = (
 export type UpgradeHandler = (req: IncomingMessage, socket: Duplex, head: Buffer) => boolean;
 
 /** Rejects an upgrade with an HTTP error response and closes the connection. */
-export function refuseUpgrade(socket: Duplex, reply: Refusal): void {
-  const { status, type, body } = refusal(reply);
+export function rejectUpgrade(socket: Duplex, reply: ErrorFields): void {
+  const { status, type, body } = errorResponse(reply);
   const head = [
     `HTTP/1.1 ${status} ${reply.code}`,
     'connection: close',

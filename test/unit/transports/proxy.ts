@@ -11,12 +11,12 @@ const PIECE_MS = 1;
  * Starts a TCP proxy to `target` that can stall, inject and drop traffic. With `isSlow`, it
  * fragments the data.
  */
-export async function wayTo(target: string, { isSlow = false } = {}) {
+export async function proxyTo(target: string, { isSlow = false } = {}) {
   const [host = '', port] = target.split(':');
   const ends = new Set<Socket>();
   const targets = new Set<Socket>();
   const lost = new Set<Socket>();
-  const way = {
+  const proxy = {
     ip: '',
     /** How many connections were made. */
     connections: 0,
@@ -38,21 +38,21 @@ export async function wayTo(target: string, { isSlow = false } = {}) {
     ended: () => Promise.all([...targets].map((end) => end.closed || once(end, 'close'))),
   };
   const server = createServer((near) => {
-    way.connections++;
+    proxy.connections++;
     const far = connect(Number(port), host);
     targets.add(far);
     const pass = (from: Socket, to: Socket): void => {
       ends.add(from);
       const write = isSlow ? slowly(to) : (data: Buffer) => to.write(data);
-      from.on('data', (data) => way.isHeld || lost.has(from) || write(data));
+      from.on('data', (data) => proxy.isHeld || lost.has(from) || write(data));
       from.on('error', () => {}).on('close', () => to.destroy());
     };
-    near.on('data', (data) => way.passed(data));
+    near.on('data', (data) => proxy.passed(data));
     pass(near, far);
     pass(far, near);
   });
-  way.ip = await listening(server);
-  return way;
+  proxy.ip = await listening(server);
+  return proxy;
 }
 
 function slowly(to: Socket): (data: Buffer) => void {

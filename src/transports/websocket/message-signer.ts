@@ -1,8 +1,8 @@
 import { createHmac } from 'node:crypto';
-import { isSame } from '../http/auth.js';
+import { constantTimeEqual } from '../http/auth.js';
 
 /** The length of a signature, in characters. */
-const PROOF_LENGTH = 43;
+const SIGNATURE_LENGTH = 43;
 
 /**
  * The dialing and the accepting end. These strings are signed, so they are part of the wire format.
@@ -13,11 +13,11 @@ export type LinkEnd = 'dialer' | 'taker';
  * Signs and verifies the messages of one connection. The HMAC covers the direction and a sequence
  * number, so modified, replayed, dropped and injected messages are all detected.
  */
-export class Seal {
+export class MessageSigner {
   readonly #key: Buffer;
   readonly #end: LinkEnd;
   #sent = 0;
-  #opened = 0;
+  #received = 0;
 
   constructor(key: Buffer, end: LinkEnd) {
     this.#key = key;
@@ -25,19 +25,22 @@ export class Seal {
   }
 
   /** Prefixes the next outgoing message with its signature. */
-  close(text: string): string {
-    return `${this.#proofOf(this.#end, this.#sent++, text)}${text}`;
+  sign(text: string): string {
+    return `${this.#signatureOf(this.#end, this.#sent++, text)}${text}`;
   }
 
   /** Returns the payload, or null if the signature is invalid or out of sequence. */
-  open(sealed: string): string | null {
-    const text = sealed.slice(PROOF_LENGTH);
+  verify(signed: string): string | null {
+    const text = signed.slice(SIGNATURE_LENGTH);
     const from = this.#end === 'dialer' ? 'taker' : 'dialer';
-    const isProven = isSame(sealed.slice(0, PROOF_LENGTH), this.#proofOf(from, this.#opened++, text));
-    return isProven ? text : null;
+    const isAuthenticated = constantTimeEqual(
+      signed.slice(0, SIGNATURE_LENGTH),
+      this.#signatureOf(from, this.#received++, text),
+    );
+    return isAuthenticated ? text : null;
   }
 
-  #proofOf(from: LinkEnd, number: number, text: string): string {
+  #signatureOf(from: LinkEnd, number: number, text: string): string {
     return createHmac('sha256', this.#key).update(`${from} ${number}\n${text}`).digest('base64url');
   }
 }

@@ -4,7 +4,13 @@ import type { RaftRequest } from '../../core/messages.js';
 import { withoutOrders } from '../../node/controller.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import type { Receive, RequestOptions, Transport } from '../../runtime/transport.js';
-import { type RequestHandler, refuseUpgrade, send, type UpgradeHandler, written } from './answers.js';
+import {
+  jsonResponse,
+  type RequestHandler,
+  rejectUpgrade,
+  send,
+  type UpgradeHandler,
+} from './base-handler.js';
 import { exposedAddressOfServer, exposedAddressOfSocket, noAuthentication } from './exposure.js';
 import {
   BODY_LIMIT_BYTES,
@@ -49,7 +55,7 @@ export abstract class BaseHttpTransport implements Transport {
   #hasWarnedOfExposure = false;
   #running: Running | null = null;
   /** Serializes starts and stops: a restart must wait until the port is released. */
-  #turn: Promise<void> = Promise.resolve();
+  #lifecycle: Promise<void> = Promise.resolve();
 
   /** @throws RaftError `BAD_OPTION` naming the option */
   constructor(options: HttpTransportOptions = {}) {
@@ -72,16 +78,16 @@ export abstract class BaseHttpTransport implements Transport {
     if (type === null && next !== undefined) next();
     else if (type === null) {
       const message = `not found; raftbeat is mounted at ${this.path}`;
-      send(res, written({ code: 'BAD_REQUEST', message }, 404));
-    } else if (this.#running === null) send(res, written(NOT_RUNNING));
+      send(res, jsonResponse({ code: 'BAD_REQUEST', message }, 404));
+    } else if (this.#running === null) send(res, jsonResponse(NOT_RUNNING));
     else void this.#running.inbound.serve(req, res, type);
   };
 
   /** @internal Accepts upgrades at `{path}/link`. */
-  protected readonly takeLink: UpgradeHandler = (req, socket, head) => {
+  protected readonly handleUpgrade: UpgradeHandler = (req, socket, head) => {
     if (this.#typeOf(req) !== 'link') return false;
     this.#checkConnection(req);
-    if (this.#running === null) refuseUpgrade(socket, NOT_RUNNING);
+    if (this.#running === null) rejectUpgrade(socket, NOT_RUNNING);
     else this.#running.inbound.upgrade?.(req, socket, head);
     return true;
   };
@@ -123,7 +129,7 @@ export abstract class BaseHttpTransport implements Transport {
     const { secret, remoteOrders = secret !== undefined } = this.#options;
     const settings = settingsOf(this.#options);
     const parts = this.assemble(local, remoteOrders ? receive : withoutOrders(receive), settings, warn);
-    const upgrade = parts.inbound.upgrade === undefined ? undefined : this.takeLink;
+    const upgrade = parts.inbound.upgrade === undefined ? undefined : this.handleUpgrade;
     const onListening = (server: Server): void => this.#warnIfExposed(exposedAddressOfServer(server));
     const { maxHeaderSize } = parts;
     const mounted = { path: this.path, handler: this.handler, upgrade, onListening, maxHeaderSize };
@@ -133,8 +139,8 @@ export abstract class BaseHttpTransport implements Transport {
       listener: listenerFor(this.#options, settings.address(local), mounted),
     };
     this.#running = running;
-    const opened = this.#turn.then(() => running.listener?.open());
-    this.#turn = opened.catch(() => {});
+    const opened = this.#lifecycle.then(() => running.listener?.open());
+    this.#lifecycle = opened.catch(() => {});
     try {
       await opened;
     } catch (error) {
@@ -152,8 +158,8 @@ export abstract class BaseHttpTransport implements Transport {
   stop(): Promise<void> {
     const running = this.#running;
     this.#running = null;
-    if (running !== null) this.#turn = this.#turn.then(() => shutDown(running));
-    return this.#turn;
+    if (running !== null) this.#lifecycle = this.#lifecycle.then(() => shutDown(running));
+    return this.#lifecycle;
   }
 
   /** @internal */
@@ -193,8 +199,8 @@ export abstract class BaseHttpTransport implements Transport {
 
 async function shutDown({ listener, client, inbound }: Running): Promise<void> {
   client.close();
-  const answered = inbound.close();
-  await (listener?.close(answered) ?? answered);
+  const drained = inbound.close();
+  await (listener?.close(drained) ?? drained);
 }
 
 const NOT_RUNNING: ErrorReply = { code: 'NOT_RUNNING', message: 'node is not running' };
