@@ -3,7 +3,7 @@ import type { Vote } from './messages.js';
 import type { PeerSnapshot } from './peer.js';
 import type { Revision } from './revision.js';
 import { adoptTerm, type Core, promisedForMs, refusal, reported } from './state.js';
-import { isNews, mayEverCampaign, standings } from './voting-rights.js';
+import { isNewerMemberList, mayEverCampaign, standings } from './voting-rights.js';
 
 // Admission checks, which `core.ts` applies to each message before a role handles it.
 
@@ -20,12 +20,12 @@ export function checkSender(core: Core, ip: string, membersRevision?: Revision):
   const isUnlisted = !core.peers.isListed(ip);
   const isAdmitted =
     (isUnlisted || !core.peers.isSelfListed) &&
-    (isNews(core, membersRevision) || standings(core, ip).length > 0);
+    (isNewerMemberList(core, membersRevision) || standings(core, ip).length > 0);
   if (isAdmitted) core.peers.admit(ip);
   if (isUnlisted && !core.peers.contains(ip)) throw unknownPeer(core, ip);
   core.peers.local();
   if (ip === core.self.ip && !core.peers.isNacos)
-    throw reported(core, 'DUPLICATE_PEER', `another process uses the ip of this peer: ${ip}`);
+    throw reported(core, 'DUPLICATE_PEER', `duplicate node id: another process is running as ${ip}`);
   return isUnlisted && isAdmitted;
 }
 
@@ -45,8 +45,8 @@ export function checkCandidate(core: Core, { peer, preVote, membersRevision }: V
   const isAdmitted = checkSender(core, ip, membersRevision);
   // The term of a pre-vote may never start.
   checkRejoined(core, preVote === true ? null : peer);
-  if (!isAdmitted && !core.peers.isVoter(ip) && !isNews(core, membersRevision))
-    throw refusal(core, 'NOT_A_VOTER', `${ip} does not vote`);
+  if (!isAdmitted && !core.peers.isVoter(ip) && !isNewerMemberList(core, membersRevision))
+    throw refusal(core, 'NOT_A_VOTER', `${ip} is not a voter`);
 }
 
 function unknownPeer(core: Core, ip: string): RaftError {
@@ -57,7 +57,7 @@ function unknownPeer(core: Core, ip: string): RaftError {
 export function checkRejoined(core: Core, sender: PeerSnapshot | null): void {
   if (core.state.rejoin === null) return;
   if (sender !== null) core.state.rejoin.noteTerm(sender);
-  const message = `${core.self.ip} recovers from an empty store and takes part in nothing yet`;
+  const message = `${core.self.ip} is still recovering from an empty store`;
   throw refusal(core, 'REJOINING', message);
 }
 
@@ -65,22 +65,22 @@ export function checkRejoined(core: Core, sender: PeerSnapshot | null): void {
 export function checkSingleLeader(core: Core, { ip, term }: PeerSnapshot): void {
   const known = core.peers.lastLeader;
   if (known?.term !== term || known.ip === ip) return;
-  const message = `two leaders in term ${term}: ${known.ip} and ${ip}; a store of a voter was lost or altered`;
+  const message = `two leaders in term ${term}: ${known.ip} and ${ip}; a voter's store was lost or modified`;
   throw reported(core, 'CONFLICTING_LEADER', message);
 }
 
 export function checkTransfer(core: Core, peer: PeerSnapshot): void {
   const { term, state } = core.self;
   const leader = core.peers.lastLeader;
-  const isLeaders = leader === null || leader.term !== term || leader.ip === peer.ip;
-  const isAble = core.state.now >= core.state.awayUntil && mayEverCampaign(core);
-  if (peer.term === term && state !== 'LEADER' && isLeaders && isAble) return;
-  const message = `${core.self.ip} does not take over from ${peer.ip} after term ${peer.term}`;
+  const isFromLeader = leader === null || leader.term !== term || leader.ip === peer.ip;
+  const isEligible = core.state.now >= core.state.awayUntil && mayEverCampaign(core);
+  if (peer.term === term && state !== 'LEADER' && isFromLeader && isEligible) return;
+  const message = `${core.self.ip} rejected a leadership transfer from ${peer.ip} in term ${peer.term}`;
   throw refusal(core, 'REFUSED_TRANSFER', message);
 }
 
 /** Whether a reply from `from` counts. If its term is higher, this node adopts that term and becomes a follower. */
-export function listensTo(core: Core, from: string, reply: { readonly term: number }): boolean {
+export function admitReply(core: Core, from: string, reply: { readonly term: number }): boolean {
   if (!core.peers.contains(from) || core.state.rejoin !== null) return false;
   if (reply.term > core.self.term && !core.peers.isNacos) adoptTerm(core, reply.term);
   return true;

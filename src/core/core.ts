@@ -1,7 +1,7 @@
 import * as admission from './admission.js';
 import * as candidate from './candidate.js';
 import { RAFTBEAT_ELECTIONS } from './elections.js';
-import { answeredEmpty, askAsEmpty, roleOf, tickRejoin } from './empty-store.js';
+import { onRejoinReply, queryLeaderForRejoin, roleOf, tickRejoin } from './empty-store.js';
 import { assert, type RaftError } from './errors.js';
 import * as follower from './follower.js';
 import { enter, exit, exitWithReply, input, invalidTime } from './frame.js';
@@ -131,7 +131,9 @@ export class RaftCore implements Core {
     return this.self.state === 'LEADER' ? (this.registry?.progressOf(this.peers.spelled(ip)) ?? null) : null;
   }
 
-  /** The latest time to call `tick`, in ms of the caller's clock; minus infinity before the first input. */
+  /**
+   * The time by which `tick` must be called, in milliseconds on the caller's clock; -Infinity before the first input.
+   */
   nextDeadline(): number {
     if (this.state.now === -Infinity) return -Infinity;
     if (this.state.rejoin !== null) return this.state.rejoin.due;
@@ -143,7 +145,7 @@ export class RaftCore implements Core {
    * lease, because the other nodes may have elected a new leader in the meantime.
    */
   wallClockGained(ms: number): void {
-    assert(ms >= 0, 'a wall clock gains at least nothing');
+    assert(ms >= 0, 'wallClockGained requires ms >= 0');
     ageLease(this, ms);
   }
 
@@ -158,7 +160,7 @@ export class RaftCore implements Core {
   /**
    * Handles a vote or pre-vote request.
    *
-   * @returns this peer's own state, and whether the vote was granted
+   * @returns this node's state, and whether the vote was granted
    * @throws RaftError `UNKNOWN_PEER`, `DUPLICATE_PEER`, `NOT_A_VOTER`, `REJOINING`
    */
   receivedVote(asked: Vote, now: number): VoteReply {
@@ -189,7 +191,7 @@ export class RaftCore implements Core {
     enter(this, now);
     try {
       admission.checkBeatSender(this, remote.ip, heartbeat.data?.membersRevision);
-      if (heartbeat.data !== undefined) askAsEmpty(this, remote.ip);
+      if (heartbeat.data !== undefined) queryLeaderForRejoin(this, remote.ip);
       admission.checkRejoined(this, remote);
 
       if (remote.state !== 'LEADER')
@@ -212,7 +214,7 @@ export class RaftCore implements Core {
   /**
    * Handles a leadership transfer by starting an election immediately.
    *
-   * @returns this peer's own state: it is a candidate now
+   * @returns this node's state as a candidate
    * @throws RaftError `REFUSED_TRANSFER`, `UNKNOWN_PEER`, `DUPLICATE_PEER`, `REJOINING`
    */
   receivedTransfer(order: Transfer, now: number): PeerSnapshot {
@@ -229,7 +231,10 @@ export class RaftCore implements Core {
     }
   }
 
-  /** Returns this peer's state for another peer. If that peer recovers from an empty store, it sends an `id` and names itself as `sender`. */
+  /**
+   * Returns this node's state. A peer recovering from an empty store passes its recovery `id`, and its node id as
+   * `sender`.
+   */
   getPeer(now: number, id?: number, sender?: string): PeerReply {
     this.#checkQueryTime(now);
     saveForReply(this);
@@ -251,7 +256,7 @@ export class RaftCore implements Core {
   receivedVoteReply(from: string, reply: VoteReply, now: number): void {
     const sender = this.peers.spelled(from);
     enter(this, now);
-    if (admission.listensTo(this, sender, reply)) candidate.onVoteReply(this, sender, reply);
+    if (admission.admitReply(this, sender, reply)) candidate.onVoteReply(this, sender, reply);
     exit(this);
   }
 
@@ -259,7 +264,7 @@ export class RaftCore implements Core {
   receivedBeatReply(from: string, reply: BeatReply, now: number): void {
     const sender = this.peers.spelled(from);
     enter(this, now);
-    if (admission.listensTo(this, sender, reply)) leader.onHeartbeatReply(this, sender, reply);
+    if (admission.admitReply(this, sender, reply)) leader.onHeartbeatReply(this, sender, reply);
     exit(this);
   }
 
@@ -280,8 +285,8 @@ export class RaftCore implements Core {
   receivedPeer(from: string, reply: PeerReply, now: number): void {
     const sender = this.peers.spelled(from);
     enter(this, now);
-    if (this.state.rejoin !== null) answeredEmpty(this, this.state.rejoin, sender, reply);
-    else if (admission.listensTo(this, sender, reply)) this.peers.receivedPeer(sender, reply);
+    if (this.state.rejoin !== null) onRejoinReply(this, this.state.rejoin, sender, reply);
+    else if (admission.admitReply(this, sender, reply)) this.peers.receivedPeer(sender, reply);
     exit(this);
   }
 
@@ -294,7 +299,7 @@ export class RaftCore implements Core {
     else (this.registry ?? this.nacosDatums)?.failed(target, request, error);
     // A peer that does not know this node may belong to another cluster, whose terms are unrelated.
     if (error.term !== undefined && error.code !== 'UNKNOWN_PEER')
-      admission.listensTo(this, target, { term: error.term });
+      admission.admitReply(this, target, { term: error.term });
     exit(this);
   }
 
@@ -337,7 +342,7 @@ export class RaftCore implements Core {
       if (this.self.state === 'LEADER') registry.write(writes, this.self.term);
       else registry.refuse(writes);
       leader.sendData(this, false);
-      leader.askForReads(this);
+      leader.startReadRound(this);
     });
   }
 
@@ -360,7 +365,7 @@ export class RaftCore implements Core {
       // Recent acknowledgements may not form a quorum of the new membership.
       leader.checkLease(this);
       leader.sendData(this, false);
-      leader.askForReads(this);
+      leader.startReadRound(this);
     });
   }
 
@@ -380,7 +385,7 @@ export class RaftCore implements Core {
   read(id: number, key: string, now: number): void {
     this.#asLeader(now, (registry) => {
       registry.read(id, key);
-      leader.askForReads(this);
+      leader.startReadRound(this);
     });
   }
 
@@ -400,7 +405,7 @@ export class RaftCore implements Core {
   }
 
   /**
-   * One page of this leader's keys, for a follower that catches up.
+   * Returns one page of the leader's key list for a follower that is catching up.
    *
    * @throws RaftError `NOT_LEADER`, `GONE`, `UNSUPPORTED`
    */
@@ -409,7 +414,7 @@ export class RaftCore implements Core {
   }
 
   /**
-   * The values of listed keys, for a follower that catches up.
+   * Returns the values of `keys` in snapshot `at` for a follower that is catching up.
    *
    * @throws RaftError `NOT_LEADER`, `GONE`, `UNSUPPORTED`
    */
@@ -436,18 +441,18 @@ export class RaftCore implements Core {
   /**
    * Steps down and transfers leadership to `to`, by default the most up-to-date voter.
    *
-   * @returns the ip of that voter
-   * @throws RaftError as `successor`; nothing changes then
+   * @returns the target's node id
+   * @throws RaftError in the same cases as `successor`, without stepping down
    */
   resign(now: number, to?: string): string {
     return input(this, now, () => leader.handOver(this, this.successor(to)));
   }
 
   /**
-   * The voter that would take over if this node resigned now.
+   * The voter that would become the leader if this node resigned now.
    *
-   * @throws RaftError `NOT_LEADER`; `BAD_TARGET` if `to` is this peer, unknown, an observer or of priority 0, or if there is no
-   * other voter; `UNSUPPORTED` under the rules of Nacos
+   * @throws RaftError `NOT_LEADER`; `BAD_TARGET` unless the target is another voter with a priority above 0;
+   * `UNSUPPORTED` under the Nacos rules
    */
   successor(to?: string): string {
     leader.checkLeads(this);
@@ -486,7 +491,7 @@ export class RaftCore implements Core {
 
   #data(): Registry {
     if (this.registry !== null) return this.registry;
-    throw refusal(this, 'UNSUPPORTED', `${this.self.ip} keeps no data: it has no registry`);
+    throw refusal(this, 'UNSUPPORTED', `the registry is not enabled on ${this.self.ip}`);
   }
 
   #asLeader<T>(now: number, answer: (registry: Registry) => T): T {

@@ -1,7 +1,7 @@
 import { becomeFollower, nextDue, tickFollower } from './follower.js';
 import { beat } from './leader.js';
 import type { Vote, VoteReply } from './messages.js';
-import { type Core, type Elections, standAfterPromise } from './state.js';
+import { type Core, type Elections, scheduleCampaign } from './state.js';
 import { answerPreVote, answerVote } from './voter.js';
 import { applyMembers } from './voting-rights.js';
 
@@ -14,7 +14,7 @@ export const RAFTBEAT_ELECTIONS: Elections = {
     rejoin?.start(now);
     // A promise made before the restart may still back a leader's lease (D15).
     if (!core.peers.isAlone) promise.until = now + Math.max(core.timing.leaderTimeoutMs, durable.promisedMs);
-    standAfterPromise(core);
+    scheduleCampaign(core);
   },
 
   tick(core: Core): void {

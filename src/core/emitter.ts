@@ -36,7 +36,7 @@ export class Emitter<Events extends { error: (error: RaftError) => void }> exten
   #call(name: unknown, { fn, context }: Registration, args: readonly unknown[]): void {
     const onFailure = (cause: unknown): void => {
       if (name === 'error') return; // Reporting it would recurse.
-      const message = `a listener of ${String(name)} failed: ${textOf(cause)}`;
+      const message = `${String(name)} listener failed: ${textOf(cause)}`;
       const error = new RaftError('LISTENER_FAILED', message, { cause });
       (this.emit as unknown as (name: 'error', error: RaftError) => boolean).call(this, 'error', error);
     };

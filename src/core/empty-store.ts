@@ -2,11 +2,11 @@ import type { PeerReply } from './messages.js';
 import type { Rejoin } from './rejoin.js';
 import { type Core, save } from './state.js';
 
-// A peer that finds its store empty may have voted or promised something and forgotten it. So it asks the others before it
-// takes part (section 3, empty store).
+// A node with an empty store may have forgotten votes and promises, so it queries its peers before it participates
+// (section 3, empty store).
 
-/** Also asks a leader that beats to this peer: the members in its options may all be gone. */
-export function askAsEmpty(core: Core, leader: string): void {
+/** Queries the sender of a heartbeat, because all the configured members may have been replaced since. */
+export function queryLeaderForRejoin(core: Core, leader: string): void {
   if (core.state.rejoin === null || core.registry === null) return;
   core.peers.output({ type: 'fetchPeer', from: leader, id: core.state.rejoin.id });
 }
@@ -18,13 +18,13 @@ export function tickRejoin(core: Core, rejoin: Rejoin): void {
       core.peers.output({ type: 'fetchPeer', from, id: rejoin.id });
 }
 
-/** Takes the state that another peer reports, which may be the last one that is needed. */
-export function answeredEmpty(core: Core, rejoin: Rejoin, from: string, reply: PeerReply): void {
+/** Records a peer's state, and completes recovery if enough peers have now replied. */
+export function onRejoinReply(core: Core, rejoin: Rejoin, from: string, reply: PeerReply): void {
   rejoin.answered(from, reply);
   if (rejoin.recovers(core.state.now)) recover(core, rejoin);
 }
 
-/** Adopts the highest term that the others know, with its vote there spent, because it may have voted in it. */
+/** Adopts the highest known term. This node may already have voted in it, so its vote is marked as used. */
 function recover(core: Core, rejoin: Rejoin): void {
   core.state.rejoin = null;
   core.state.founders = rejoin.founders;

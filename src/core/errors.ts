@@ -1,22 +1,28 @@
 /**
- * What went wrong. Codes are stable; messages may be reworded.
+ * Identifies the cause of a `RaftError`. Codes are stable; messages may change between releases.
  *
- * A peer refused a request: `UNKNOWN_PEER` (the sender is not a member), `UNKNOWN_GROUP` (that host is not in the group),
- * `DUPLICATE_PEER` (another process uses this ip), `NOT_A_VOTER`, `GONE` (the list for catching up is no longer kept),
- * `INVALID_STATE` (a beat of a peer that does not lead), `OUT_OF_DATE` (an old term), `CONFLICTING_LEADER` (two leaders in one
- * term), `REJOINING` (it recovers from an empty store), `REFUSED_TRANSFER`, `BAD_REQUEST` (names the field), `BUSY`,
- * `TOO_LARGE`, `UNAUTHORIZED`.
+ * A peer rejected a request:
+ * - `UNKNOWN_PEER`, `NOT_A_VOTER`: the sender is not a member, or not a voter.
+ * - `UNKNOWN_GROUP`: the host has not joined the group.
+ * - `DUPLICATE_PEER`: two processes use the same node id.
+ * - `GONE`: the snapshot requested for a catch-up has been released.
+ * - `INVALID_STATE`, `OUT_OF_DATE`: the heartbeat received from a non-leader, or from an older term.
+ * - `CONFLICTING_LEADER`: one term has two leaders.
+ * - `REJOINING`: the peer is recovering from an empty store.
+ * - `REFUSED_TRANSFER`, `BAD_REQUEST`, `BUSY`, `TOO_LARGE`, `UNAUTHORIZED`.
  *
- * A write or read failed: `NO_LEADER`, `BUSY` and `TOO_LARGE` (nothing was written), `CONFLICT` (the condition was false;
- * nothing was written), `OUTCOME_UNKNOWN` (it may still be written, completely).
+ * A registry operation failed:
+ * - `NO_LEADER`, `BUSY`, `TOO_LARGE`: nothing was written.
+ * - `CONFLICT`: a compare-and-swap failed, and nothing was written.
+ * - `OUTCOME_UNKNOWN`: the write may still commit.
  *
- * A call failed: `BAD_OPTION`, `NOT_LEADER`, `BAD_TARGET`, `UNSUPPORTED`, `NOT_RUNNING`, `ABORTED`.
- *
- * Something else failed: `UNREACHABLE`, `TIMEOUT`, `BAD_REPLY`, `STORE_CORRUPT`, `STORE_IN_USE`, `STORE_MISMATCH`,
- * `STORE_TOO_NEW`, `STORE_FAILED`, `LISTENER_FAILED`, `JOB_FAILED` (the job of `whileLeader` threw), and `INTERNAL` (a bug of
- * this library: please report it).
- *
- * Schedules report `JOB_FAILED` for a failed attempt, and `SCHEDULE_STATE_FAILED` if their state cannot be read or written.
+ * Other failures:
+ * - API calls: `BAD_OPTION`, `NOT_LEADER`, `BAD_TARGET`, `UNSUPPORTED`, `NOT_RUNNING`, `ABORTED`.
+ * - Network: `UNREACHABLE`, `TIMEOUT`, `BAD_REPLY`.
+ * - Storage: `STORE_CORRUPT`, `STORE_IN_USE`, `STORE_MISMATCH`, `STORE_TOO_NEW`, `STORE_FAILED`.
+ * - `LISTENER_FAILED`, `JOB_FAILED`: a listener, a `whileLeader` job or a scheduled run threw.
+ * - `SCHEDULE_STATE_FAILED`: a schedule's state could not be read or written.
+ * - `INTERNAL`: an invariant was violated, usually by a bug in raftbeat. Please report it.
  */
 export type RaftErrorCode =
   | 'ABORTED'
@@ -57,15 +63,15 @@ export type RaftErrorCode =
 
 /** Details of a `RaftError`. */
 export interface RaftErrorDetails {
-  /** The term of the peer that raised the error. A leader that sees a higher one steps down (D1). */
+  /** The term of the node that raised the error. A leader steps down if it is higher than its own (D1). */
   readonly term?: number | undefined;
-  /** The peer that the error is about. */
+  /** The id of the node concerned. */
   readonly ip?: string | undefined;
-  /** What caused it. */
+  /** The underlying error. */
   readonly cause?: unknown;
 }
 
-/** The one error class of this library. */
+/** The class of all raftbeat errors. Use `code` to tell them apart. */
 export class RaftError extends Error {
   override readonly name = 'RaftError';
   readonly code: RaftErrorCode;
@@ -80,42 +86,42 @@ export class RaftError extends Error {
   }
 }
 
-/** `cause` as text, even if it is not an `Error` or cannot be converted. */
+/** Converts any thrown value to a string, without throwing. */
 export function textOf(cause: unknown, convert: (cause: unknown) => string = String): string {
   try {
     return convert(cause);
   } catch {
-    return 'something that cannot be shown';
+    return 'an unprintable value';
   }
 }
 
 export function shortText(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value.slice(0, 50));
-  if (typeof value === 'object' && value !== null) return Array.isArray(value) ? 'a list' : 'an object';
+  if (typeof value === 'object' && value !== null) return Array.isArray(value) ? 'an array' : 'an object';
   return String(value);
 }
 
 /**
- * Throws unless the option `isRight`. All errors about options have this form: `port: expected an integer from 1 to 65535, got 0`.
- * Leave out `came` if it may be a secret.
+ * Validates an option, with a message such as `port: expected an integer from 1 to 65535, got 0`.
  *
+ * @param received the value to quote in the message; omit it for secrets
  * @throws RaftError `BAD_OPTION`
  */
-export function checkOption(name: string, isRight: boolean, expected: string, ...came: unknown[]): void {
-  if (isRight) return;
-  const [value] = came;
+export function checkOption(name: string, isValid: boolean, expected: string, ...received: unknown[]): void {
+  if (isValid) return;
+  const [value] = received;
   const hasJson = typeof value === 'string' || typeof value === 'object';
   const shown = typeof value === 'function' ? 'a function' : textOf(value, hasJson ? JSON.stringify : String);
-  const instead = came.length === 0 ? '' : `, got ${shown.slice(0, 200)}`;
+  const instead = received.length === 0 ? '' : `, got ${shown.slice(0, 200)}`;
   throw new RaftError('BAD_OPTION', `${name}: expected ${expected}${instead}`);
 }
 
-/** Throws `INTERNAL` if `condition` is false, which only a bug of this library can cause. */
+/** Checks an invariant, and throws `INTERNAL` if it is violated. */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new RaftError('INTERNAL', `assertion failed: ${message}`);
 }
 
-/** A refusal. */
+/** The wire form of a rejected request. */
 export interface ErrorReply {
   readonly code: RaftErrorCode;
   readonly message: string;

@@ -2,9 +2,9 @@ import type { RaftError } from './errors.js';
 import type { PeerSnapshot, PeerState } from './peer.js';
 
 abstract class LeaderEvent {
-  /** The leader that the event is about. */
+  /** The leader that was elected or lost. */
   readonly leader: PeerSnapshot;
-  /** This peer at that moment. */
+  /** The local node's state at the time of the event. */
   readonly local: PeerSnapshot;
 
   constructor(leader: PeerSnapshot, local: PeerSnapshot) {
@@ -18,16 +18,19 @@ abstract class LeaderEvent {
   }
 }
 
-/** This peer has a new leader, which may be itself. */
+/** Emitted when this node learns of a new leader, including itself. */
 export class MakeLeaderEvent extends LeaderEvent {}
 
-/** This peer won an election. It does not lead yet: wait for `MakeLeaderEvent`, which comes with its first lease. */
+/**
+ * Emitted when this node wins an election. It must not act as the leader until `MakeLeaderEvent` signals its first
+ * lease.
+ */
 export class LeaderElectFinishedEvent extends LeaderEvent {}
 
-/** The leader that `MakeLeaderEvent` announced is lost. */
+/** Emitted when the leader announced by the last `MakeLeaderEvent` is lost. */
 export class LeaderLostEvent extends LeaderEvent {}
 
-/** This peer changed its role or, as a candidate, began another election. */
+/** Emitted when this node changes role, or starts another election as a candidate. */
 export class StateChangeEvent {
   readonly from: PeerState;
   readonly to: PeerState;
@@ -40,16 +43,16 @@ export class StateChangeEvent {
   }
 }
 
-/** The events and their arguments. They are emitted in this order, when the state is complete. */
+/** Election events. They are emitted in this order, after the state has been fully updated. */
 export interface RaftEvents {
-  /** The local peer's state changed. */
+  /** This node's role changed. */
   stateChange: (event: StateChangeEvent) => void;
-  /** The announced leader is gone; a new one may follow at once. */
+  /** The leader was lost. `makeLeader` may follow immediately. */
   leaderLost: (event: LeaderLostEvent) => void;
-  /** The local peer won an election. */
+  /** This node won an election, but does not hold a lease yet. */
   leaderElectFinished: (event: LeaderElectFinishedEvent) => void;
-  /** There is a new leader, which may be the local peer. */
+  /** There is a new leader, possibly this node. */
   makeLeader: (event: MakeLeaderEvent) => void;
-  /** Something that an operator should look at: two leaders in one term, or a listener that threw. */
+  /** A problem needs an operator's attention, such as two leaders in one term or a listener that threw. */
   error: (error: RaftError) => void;
 }

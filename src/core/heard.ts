@@ -67,7 +67,7 @@ export class Heard {
     this.membership = membership;
   }
 
-  /** With `freshDues` the state is made here, so that the random numbers are drawn in a fixed order. */
+  /** With `freshDues`, state is created eagerly so that random numbers are drawn in a deterministic order. */
   #lastHeard(ip: string): RaftPeer | null {
     const place = this.membership.placeOf(ip);
     const heard = place === undefined ? this.#unlisted?.get(keyOf(ip)) : this.#members[place];

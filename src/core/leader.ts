@@ -9,7 +9,7 @@ import {
   refusal,
   send,
   snapshot,
-  standAfterPromise,
+  scheduleCampaign,
 } from './state.js';
 import { applyMembers, isRemoved, needed, replyCounts } from './voting-rights.js';
 
@@ -69,7 +69,7 @@ export function onHeartbeatReply(core: Core, from: string, reply: BeatReply): vo
   leadOnceLeased(core);
   advanceMembers(core, from, reply);
   if (data !== undefined) sendData(core, false);
-  askForReads(core);
+  startReadRound(core);
 }
 
 /** Takes the next step in readmitting a voter that lost its store (section 4, readmission). */
@@ -84,7 +84,7 @@ function advanceMembers(core: Core, from: string, { learner, sentAt = -Infinity 
 }
 
 /** Starts a heartbeat round for pending reads. Reads that arrive during a round share the next one. */
-export function askForReads(core: Core): void {
+export function startReadRound(core: Core): void {
   const { lease, now } = core.state;
   const needs = core.registry?.needsBeat(lease.majoritySentAt, lease.timeOf(now)) === true;
   if (needs && core.self.state === 'LEADER') beat(core);
@@ -119,18 +119,18 @@ export function checkLease(core: Core): void {
 
 /** A leader that never gained a lease backs off for two election timeouts, so that another node can win. */
 function leaseEnded(core: Core): void {
-  if (!core.state.lease.isGained) makeWay(core);
+  if (!core.state.lease.isGained) backOff(core);
   stepDown(core);
 }
 
-function makeWay(core: Core): void {
+function backOff(core: Core): void {
   core.state.noCampaignBefore = core.state.now + 2 * core.timing.leaderTimeoutMs;
 }
 
 function stepDown(core: Core): void {
   core.peers.become('FOLLOWER');
   core.peers.loseLeader();
-  standAfterPromise(core);
+  scheduleCampaign(core);
 }
 
 /** Steps down, transferring leadership if possible. Used when this node is removed or its job fails. */
@@ -144,23 +144,23 @@ export function retire(core: Core): void {
 export function handOver(core: Core, target: string): string {
   const peer = snapshot(core);
   stepDown(core);
-  makeWay(core);
+  backOff(core);
   send(core, [target], { type: 'transfer', peer });
   return target;
 }
 
 export function checkLeads(core: Core, term: number = core.self.term): void {
   if (core.self.state !== 'LEADER' || core.self.term !== term)
-    throw refusal(core, 'NOT_LEADER', `${core.self.ip} does not lead`);
+    throw refusal(core, 'NOT_LEADER', `${core.self.ip} is not the leader`);
 }
 
 /** The voter that takes over if this leader resigns. @throws RaftError `BAD_TARGET`, `UNSUPPORTED` */
 export function successor(core: Core, to?: string): string {
-  if (core.peers.isNacos) throw refusal(core, 'UNSUPPORTED', 'original peers know no transfer of leadership');
+  if (core.peers.isNacos) throw refusal(core, 'UNSUPPORTED', 'the Nacos rules do not support leadership transfer');
   const target = bestTarget(core, to);
   if (target !== undefined) return target;
-  const wanted = to === undefined ? 'exists' : `is ${to}`;
-  throw refusal(core, 'BAD_TARGET', `no other voter of priority above 0 ${wanted}`);
+  const problem = to === undefined ? 'there is no other' : `${to} is not another`;
+  throw refusal(core, 'BAD_TARGET', `cannot transfer leadership: ${problem} voter with priority > 0`);
 }
 
 /** The possible successors that keep up with the heartbeats, best first. */

@@ -3,39 +3,42 @@ import { keyOf } from './spelling.js';
 
 /** One member of the cluster. */
 export interface Member {
-  /** Any text of 1 to 300 characters without blanks that the transport can reach, usually `host:port`. */
+  /**
+   * The node id: an address or name that the transport can reach, usually `host:port`. 1 to 300 characters, without
+   * whitespace.
+   */
   readonly ip: string;
-  /** From 0 to 1000, an integer. The highest stands for election first; 0 votes, and never leads. @default 1 */
+  /**
+   * Election priority, an integer from 0 to 1000. Higher priorities campaign first; a node with 0 votes but never
+   * leads. @default 1
+   */
   readonly priority?: number;
-  /** An observer receives beats and events, and neither votes nor leads. @default false */
+  /** Whether this is a non-voting member, which receives heartbeats and events but never leads. @default false */
   readonly observer?: boolean;
 }
 
-/** The members as one peer sees them. */
+/** The member list relative to one node. */
 export interface Standpoint {
-  /** The entry of the peer itself; null if it is not a member. */
+  /** The node's own entry, or null if it is not a member. */
   readonly self: Required<Member> | null;
-  /** The ips of all other members. */
+  /** The ids of all other members. */
   readonly others: readonly string[];
-  /** The ips of all other voters. */
+  /** The ids of all other voters. */
   readonly otherVoters: readonly string[];
 }
 
-/**
- * The members of the cluster. A `Membership` never changes, so many peer sets can share one, and its lists are computed only
- * once (`RaftPeerSetOptions.members`).
- */
+/** An immutable member list. Many peer sets can share one through `RaftPeerSetOptions.members`. */
 export class Membership {
   /** All members, with the defaults filled in. */
   readonly members: readonly Required<Member>[];
-  /** The ips of all members. */
+  /** The ids of all members. */
   readonly ips: readonly string[];
-  /** All members that vote. */
+  /** The voting members. */
   readonly voters: readonly Required<Member>[];
   readonly #places: ReadonlyMap<string, number>;
   readonly #standpoints = new Map<string, Standpoint>();
 
-  /** @internal Use `of`: this checks nothing. */
+  /** @internal Skips validation; use `of` for untrusted input. */
   constructor(members: readonly Required<Member>[]) {
     this.members = members;
     this.ips = members.map(({ ip }) => ip);
@@ -43,12 +46,12 @@ export class Membership {
     this.#places = new Map([...this.ips.map(keyOf), ...this.ips].map((ip, at) => [ip, at % this.ips.length]));
   }
 
-  /** @throws RaftError `BAD_OPTION` for an invalid or repeated member */
+  /** Validates a member list. @throws RaftError `BAD_OPTION` for an invalid or duplicate member */
   static of(members: readonly (string | Member)[]): Membership {
     return new Membership(checkMembers(members));
   }
 
-  /** The position of `ip` among the members, however it is spelled. */
+  /** The index of `ip` in the member list. Any spelling of the id matches. */
   placeOf(ip: string): number | undefined {
     return this.#places.get(ip) ?? this.#places.get(keyOf(ip));
   }
@@ -59,7 +62,7 @@ export class Membership {
     return place === undefined ? null : (this.members[place] as Required<Member>);
   }
 
-  /** The members from the view of `ip`, which need not be one. */
+  /** The member list relative to `ip`, which does not have to be a member. */
   seenBy(ip: string): Standpoint {
     let standpoint = this.#standpoints.get(ip);
     if (standpoint === undefined) {
@@ -78,10 +81,10 @@ export class Membership {
 export const MAX_PRIORITY = 1_000;
 
 function checkMembers(given: readonly (string | Member)[]): readonly Required<Member>[] {
-  checkOption('members', Array.isArray(given), 'an array of ips');
+  checkOption('members', Array.isArray(given), 'an array of node ids');
   const members = given.map((member, at) => checkMember(`members[${at}]`, member));
   const ips = members.map(({ ip }) => ip);
-  checkOption('members', new Set(ips.map(keyOf)).size === ips.length, 'each one once', ips);
+  checkOption('members', new Set(ips.map(keyOf)).size === ips.length, 'unique node ids', ips);
   return members;
 }
 
@@ -98,14 +101,14 @@ export function checkMember(name: string, given: string | Member): Required<Memb
   return { ip: checkIp(`${name}.ip`, ip), priority, observer };
 }
 
-/** The longest ip, in characters: enough for a host name, a port and a path. */
+/** The maximum length of a node id, which allows for a host name, a port and a path. */
 export const MAX_IP_LENGTH = 300;
 
 /** @throws RaftError `BAD_OPTION` naming `name` */
 export function checkIp(name: string, ip: unknown): string {
   const isIp =
     typeof ip === 'string' && ip.length > 0 && ip.length <= MAX_IP_LENGTH && !/[\s\p{Cc}]/u.test(ip);
-  const expected = `a text such as 'host:port' of 1 to ${MAX_IP_LENGTH} characters without blanks`;
+  const expected = `a node id such as 'host:port' (1 to ${MAX_IP_LENGTH} characters, no whitespace)`;
   checkOption(name, isIp, expected, ip);
   return ip as string;
 }

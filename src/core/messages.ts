@@ -15,70 +15,70 @@ export type Draft<Message> = { -readonly [Name in keyof Message]: Message[Name] 
 
 /** A request for a vote, or for a pre-vote (section 3). */
 export interface Vote {
-  /** The candidate. In a pre-vote its `term` is the one that it would enter. */
+  /** The candidate. In a pre-vote, `term` is the proposed next term. */
   readonly peer: PeerSnapshot;
-  /** Whether this only asks if the vote would be granted. */
+  /** Marks a pre-vote, which asks whether the vote would be granted and changes no state. */
   readonly preVote?: boolean;
-  /** The round of a pre-vote; the reply repeats it. */
+  /** The pre-vote round, echoed in the reply. */
   readonly round?: number;
-  /** Whether the leader ordered this election. Then promises to it do not count. */
+  /** Marks an election started by a leadership transfer, which overrides the voters' promises. */
   readonly transfer?: boolean;
-  /** How fresh the candidate's data is; `{ term: 0, seq: 0 }` when absent. */
+  /** The candidate's latest revision. Defaults to `{ term: 0, seq: 0 }`. */
   readonly revision?: Revision;
-  /** The batch that last changed the members, as far as the candidate knows. */
+  /** The revision of the candidate's member list. */
   readonly membersRevision?: Revision;
 }
 
-/** A key that the leader holds, and the number of its newest change. */
+/** A key and its version on the leader. */
 export interface DatumKey {
   readonly key: string;
   readonly timestamp: number;
 }
 
-/** A leader's beat (section 1). */
+/** A heartbeat (section 1). */
 export interface Beat {
   /** The leader. */
   readonly peer: PeerSnapshot;
-  /** The keys that the leader holds. */
+  /** The leader's keys under the Nacos rules; otherwise empty. */
   readonly datums: readonly DatumKey[];
-  /** The leader's own L in ms; the follower promises for at least as long. */
+  /** The leader's election timeout in milliseconds. The follower's promise lasts at least this long. */
   readonly leaderTimeoutMs?: number;
-  /** When it was sent, in ms of the leader's clock. The reply repeats it, and the lease is counted from it. */
+  /** The send time in milliseconds on the leader's clock. The reply echoes it, and the lease is measured from it. */
   readonly sentAt?: number;
-  /** Absent without a registry, and with `sendBeatOnly`. */
+  /** Replication data. Omitted without a registry, and from idle heartbeats with `sendBeatOnly`. */
   readonly data?: BeatData;
 }
 
-/** The order of a leader that resigned: start an election now (section 3, transfer). */
+/** A resigning leader's request that the receiver campaign immediately (section 3, transfer). */
 export interface Transfer {
-  /** The former leader; its `term` is the term in which it led. */
+  /** The sender's state just before it stepped down. */
   readonly peer: PeerSnapshot;
 }
 
-/** The reply to a vote request: the state of the peer that answers, as in Nacos, and whether it granted the vote. */
+/** The voter's state, as in Nacos, and whether it granted the vote. */
 export interface VoteReply extends PeerSnapshot, StoreIdentity {
   readonly granted: boolean;
-  /** The round of the pre-vote that this answers. */
+  /** The request's pre-vote round. */
   readonly round?: number;
-  /** For how many more ms a promise or a lease forbids the vote. */
+  /** Milliseconds left on the promise or lease that blocked the vote. */
   readonly promiseMs?: number;
 }
 
-/** The reply to a beat: the state of the peer that answers, as in Nacos, and which beat it acknowledges. */
+/** A heartbeat acknowledgement. As in Nacos, it includes the follower's state. */
 export interface BeatReply extends PeerSnapshot, StoreIdentity {
-  /** The term of the beat. */
+  /** The heartbeat's term. */
   readonly requestTerm: number;
-  /** `sentAt` of the beat. */
+  /** The heartbeat's `sentAt`. */
   readonly sentAt?: number;
-  /** The answer to the data of the beat. */
+  /** Replication progress, if the heartbeat carried `data`. */
   readonly data?: BeatDataReply;
 }
 
-/** A follower asks its leader to leave this request open. When it ends, each knows that the other may be gone (D17). */
+/** A long poll from a follower to its leader, which lets both detect a disconnect (D17). */
 export interface HoldRequest {
   /** The follower. */
   readonly ip: string;
-  /** False: answer at once; this only asks whether the receiver would leave it open. */
+  /** If false, the request is a probe: the receiver replies immediately instead of holding it open. */
   readonly wait: boolean;
 }
 
@@ -88,65 +88,64 @@ export interface LedGroup {
   readonly term: number;
 }
 
-/** One beat for all groups that a host leads. Their list has a version, and only changes since an earlier version are sent. */
+/** A coalesced heartbeat for all the groups that a host leads. The group list is versioned and sent as a delta. */
 export interface Beats {
-  /** The leader of them all. */
+  /** The sending host. */
   readonly ip: string;
-  /** Identifies the list, whose versions begin at 0: each process has one of its own, and may begin another one. */
+  /** The id of the group list. Each process has its own and may start a new one, with versions counting from 0. */
   readonly process: number;
-  /** L of the sender, in ms. */
+  /** The sender's election timeout in milliseconds. */
   readonly leaderTimeoutMs: number;
-  /** When it was sent, in ms of the sender's clock; the reply repeats it. */
+  /** The send time in milliseconds on the sender's clock, echoed in the reply. */
   readonly sentAt: number;
-  /** The version to which the changes apply; 0 if this is a complete new list. */
+  /** The version that the delta applies to, or 0 for a full list. */
   readonly since: number;
   readonly version: number;
-  /** The groups that the sender leads now, and did not at `since`, or in another term. */
+  /** Groups added to the list, or re-elected in another term, after version `since`. */
   readonly led: readonly LedGroup[];
-  /** The groups that it no longer leads. */
+  /** Groups that the sender no longer leads. */
   readonly unled: readonly string[];
 }
 
-/** The requests between peers of one group, except beats. */
+/** A request within one group. Heartbeats are sent separately, as `Beats`. */
 export type GroupRequest = Extract<RaftRequest, { readonly type: 'vote' | 'transfer' | 'peer' }>;
 
-/** Requests of many groups, from one host to another. */
+/** A batch of group requests from one host to another. */
 export interface GroupRequests {
   readonly requests: readonly { readonly group: string; readonly request: GroupRequest }[];
 }
 
-/** The reply to a request of the type `peer`: the state of the peer that answers, as in Nacos. */
+/** The reply to a `peer` request. As in Nacos, it holds the responder's state. */
 export interface PeerReply extends PeerSnapshot, StoreIdentity {
   /** The id of the request, if it had one. */
   readonly id?: number;
   /**
-   * Whether this peer is still recovering from an empty store. Also true, until the first election, if it began a new cluster
-   * together with the process that asks.
+   * Whether the responder is recovering from an empty store. For a co-founder, it stays true until the first election.
    */
   readonly empty?: boolean;
-  /** The id that this peer sends with its own questions while it recovers. */
+  /** The responder's own recovery id, while it is recovering. */
   readonly rejoinId?: number;
-  /** Whether this peer began a new cluster together with the process that asks, even if that was long ago. */
+  /** Whether the responder and the requesting process founded the cluster together. */
   readonly founder?: boolean;
   /** The role of the request's `sender` in this node's member list. Version 0.2.0 omits it. */
   readonly senderRole?: 'voter' | 'observer' | 'unlisted';
-  /** The longest promise in ms that this peer ever made, or asks of others (its L). */
+  /** The responder's longest promise or its election timeout, whichever is greater, in milliseconds. */
   readonly promisedMs?: number;
 }
 
-/** Asks a leader to hand over. Operators send it, not peers. */
+/** An admin command that asks the leader to transfer leadership. */
 export interface ResignRequest {
-  /** The ip of the next leader; if absent, the leader chooses it. */
+  /** The successor's node id. By default, the leader chooses. */
   readonly to?: string;
 }
 
-/** Asks for a change of the members. Operators send it, not peers. `action` is the method of the node to call. */
+/** An admin command that changes the membership. `action` names the `RaftNode` method to call. */
 export interface MembersRequest {
   readonly action: 'addPeer' | 'promote' | 'removePeer';
   readonly ip: string;
 }
 
-/** All requests of peers and operators. */
+/** Any protocol request or admin command. */
 export type RaftRequest =
   | ({ readonly type: 'vote' } & Vote)
   | ({ readonly type: 'beat' } & Beat)

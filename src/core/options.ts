@@ -10,48 +10,65 @@ import type { Timing } from './timing.js';
 
 /** Options of `RaftCore`. */
 export interface RaftCoreOptions {
-  /** The members, and the rules in force. */
+  /** The peer set, which defines the members and the protocol rules. */
   readonly peers: RaftPeerSet;
-  /** Returns a random number from 0 to below 1. The core uses no other source of chance. */
+  /** Returns a random number in [0, 1). This is the core's only source of randomness. */
   readonly random: () => number;
-  /** Times that differ from the defaults. */
+  /** Overrides for the default timing. */
   readonly timing?: Partial<Timing>;
   /**
-   * The state from the store; null if the store was empty. Then this peer first asks the others what it may have forgotten.
-   * @default an intact store of term 0
+   * The state loaded from the store. Pass null for an empty store, so that the node recovers its term from its peers
+   * before voting.
+   *
+   * @default an intact store at term 0
    */
   readonly stored?: StoredState | null;
   /**
-   * Set it only for a new cluster: a majority of peers with empty stores may then begin, unless one of the others still has a
-   * store that is not empty. @default false
+   * Lets a quorum of nodes with empty stores start a cluster, unless a peer reports existing state. Enable it only for
+   * the first start.
+   *
+   * @default false
    */
   readonly bootstrap?: boolean;
   /**
-   * How many others a peer with an empty store waits for: enough to know everything it may have forgotten, or all.
+   * Which peers must reply before a node with an empty store recovers: enough to overlap every quorum (`majority`), or
+   * all of them (`strict`).
+   *
    * @default 'majority'
    */
   readonly rejoin?: 'majority' | 'strict';
   /**
-   * Whether followers elect a new leader as soon as their connections to the old one are lost, instead of waiting for L (D17).
-   * The danger: if a majority loses its connections while the leader is alive, two peers can lead for up to one lease. Only
-   * fencing tokens protect your data then. @default false
+   * Starts failover as soon as followers lose their connection to the leader, without waiting for the election timeout
+   * (D17).
+   *
+   * If a quorum disconnects from a live leader, split brain can last for up to one lease. Protect your data with
+   * fencing tokens.
+   *
+   * @default false
    */
   readonly releaseOnDisconnect?: boolean;
   /**
-   * The name of this core's group, if a host runs many groups. Each group then prefers another peer as its leader, and the host
-   * sends the beats of all groups together. @default none
+   * The group name, when a host runs many cores. It varies the campaign order to spread leaders across hosts, and
+   * leaves periodic heartbeats to the host.
+   *
+   * @default none
    */
   readonly group?: string;
-  /** How fresh this peer's data is, if you keep data of your own. Votes compare it. @default { term: 0, seq: 0 } */
+  /**
+   * The revision of data that you replicate yourself. Candidates with an older revision are denied votes. @default {
+   * term: 0, seq: 0 }
+   */
   readonly revision?: Revision;
   /**
-   * Creates the replicated registry: `(host) => new Registry(host)`. It is a function so that a program which only elects
-   * leaders need not load it. @default none: this peer keeps no data
+   * Enables the registry, a replicated key-value store: `(host) => new Registry(host)`. Using a factory keeps the
+   * registry out of bundles that only need elections.
+   *
+   * @default no registry
    */
   readonly registry?: ((host: RegistryHost) => Registry) | undefined;
   /**
-   * Creates the data store of Nacos: `(host) => new NacosDatums(host)`. Required under the rules of Nacos, where peers delete
-   * all data that the leader's beats do not name; not allowed under those of raftbeat.
+   * Creates the Nacos data store: `(host) => new NacosDatums(host)`. The Nacos rules require it, because followers
+   * delete every key that a heartbeat omits. The default rules do not allow it.
    */
   readonly nacosDatums?: ((host: NacosHost) => NacosDatums) | undefined;
 }
@@ -66,10 +83,10 @@ export function checkCoreOptions(options: RaftCoreOptions): void {
     'a function that returns a random number in [0, 1)',
     random,
   );
-  const isOurs = registry !== undefined || releaseOnDisconnect === true;
-  checkOption('rules', !(peers.isNacos && isOurs), "'raftbeat' with registry or releaseOnDisconnect");
-  const isRight = peers.isNacos === (nacosDatums !== undefined);
-  checkOption('nacosDatums', isRight, "a function with the rules 'nacos', and only there");
+  const needsDefaultRules = registry !== undefined || releaseOnDisconnect === true;
+  checkOption('rules', !(peers.isNacos && needsDefaultRules), "'raftbeat' when using registry or releaseOnDisconnect");
+  const matchesRules = peers.isNacos === (nacosDatums !== undefined);
+  checkOption('nacosDatums', matchesRules, "a function if rules is 'nacos', otherwise undefined");
 }
 
 export function newRegistry(core: Core, { registry, releaseOnDisconnect }: RaftCoreOptions): Registry | null {

@@ -5,17 +5,19 @@ import type { DataChanges } from './registry/datum.js';
 import type { DatumChange } from './registry/datums.js';
 import type { ReadReply, WriteReply } from './registry/messages.js';
 
-/** The state that a peer must never forget, or two leaders are possible. */
+/** The election state that must survive a restart to prevent split brain. */
 export interface StoredState {
   readonly term: number;
   readonly voteFor: string | null;
-  /** The longest time in ms for which this peer ever promised to elect nobody else. After a start it waits that long. */
+  /**
+   * The longest promise this node has made, in milliseconds. After a restart it waits at least this long before voting.
+   */
   readonly promisedMs: number;
-  /** A random id, present while this peer only learns, because it found its store empty in a cluster that holds data. */
+  /** A random store id, set while this node is a learner because it lost its store in a cluster that holds data. */
   readonly learner?: number;
 }
 
-/** Save `state`, and `data` with it, to disk, then call `RaftCore.saved(state, now, data)`. */
+/** Persist `state` and `data`, then call `RaftCore.saved(state, now, data)`. */
 export interface SaveOutput {
   readonly type: 'save';
   readonly state: StoredState;
@@ -23,7 +25,8 @@ export interface SaveOutput {
 }
 
 /**
- * Send `request` to each of `to`. Pass each answer to the matching method of `RaftCore`, and each failure to `requestFailed`.
+ * Send `request` to every node in `to`. Pass replies to the matching `RaftCore` method, and failures to
+ * `requestFailed`.
  */
 export interface SendOutput {
   readonly type: 'send';
@@ -31,21 +34,21 @@ export interface SendOutput {
   readonly request: RaftRequest;
 }
 
-/** Ask `from` for its own state (`getPeer`). Pass the answer to `receivedPeer`, and a failure to `requestFailed`. */
+/** Call `getPeer` on the node `from`. Pass the reply to `receivedPeer`, or the failure to `requestFailed`. */
 export interface FetchPeerOutput {
   readonly type: 'fetchPeer';
   readonly from: string;
-  /** Present if this peer recovers from an empty store. Pass it to the peer's `getPeer`, with this node's id as `sender`. */
+  /** Set during recovery from an empty store. Pass it to the peer's `getPeer`, with this node's id as `sender`. */
   readonly id?: number;
 }
 
-/** All batches up to `seq` are committed: the store may merge them. Nothing waits for that. */
+/** The store may compact the committed batches up to `seq` into its snapshot. Later outputs need not wait for this. */
 export interface FoldOutput {
   readonly type: 'fold';
   readonly seq: number;
 }
 
-/** Return `result` to the caller of the write or read `id`. */
+/** Complete the write or read identified by `id` with `result`. */
 export interface AnswerOutput {
   readonly type: 'answer';
   readonly id: number;
@@ -58,7 +61,7 @@ export interface ChangesOutput {
   readonly changes: readonly DatumChange[];
 }
 
-/** Under the rules of Nacos: `key` changed, or was removed (null). Notify listeners, and store it if `isStored`. */
+/** Nacos rules only: notify listeners that `key` was set or removed (null), and persist the change if `isStored`. */
 export interface NacosDatumOutput {
   readonly type: 'nacosDatum';
   readonly key: string;
@@ -66,25 +69,26 @@ export interface NacosDatumOutput {
   readonly isStored: boolean;
 }
 
-/** Under the rules of Nacos: a publication has reached a majority (`error` is null), or has not in time. */
+/** Nacos rules only: a publish reached a quorum (`error` is null) or timed out. */
 export interface NacosWrittenOutput {
   readonly type: 'nacosWritten';
   readonly write: number;
   readonly error: RaftError | null;
 }
 
-/** Under the rules of Nacos: warn the operator that this peer cannot get data that its leader holds. */
+/** Nacos rules only: warn the operator that this node cannot fetch some of the leader's data. */
 export interface NacosLacksOutput {
   readonly type: 'nacosLacks';
   readonly message: string;
 }
 
 /**
- * The work that the caller must do for the core, in this order, also across inputs.
+ * A side effect that the driver performs for the core. Execute outputs in order, including across inputs.
  *
- * After a `save`, wait until it is on disk before you carry out the outputs behind it, and before you send the reply or refusal
- * of the call that caused it. Otherwise a peer that crashes can vote twice in one term (D4). If a save fails, discard the rest
- * and stop the peer. A call with a reply queues another save while one is running, so that this reply waits, too.
+ * A `save` must be durable before you execute later outputs or send the input's reply or rejection. Otherwise a node
+ * that crashes can vote twice in one term (D4). If a save fails, discard the remaining outputs and stop the node.
+ *
+ * While a save is pending, every input that replies queues another save, so the same rule delays its reply.
  */
 export type Output =
   | SaveOutput

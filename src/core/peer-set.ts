@@ -186,10 +186,10 @@ export class RaftPeerSet extends Pending {
    * Replaces the member list; remaining members keep their state. Allowed only before the core starts, because nodes with
    * different lists could each elect a leader.
    *
-   * @throws RaftError `BAD_OPTION`, or `UNSUPPORTED` after the start; the members stay as they were
+   * @throws RaftError `BAD_OPTION`, or `UNSUPPORTED` after the start; the list is then unchanged
    */
   changePeers(ips: readonly (string | Member)[]): void {
-    if (this.#isFixed) throw new RaftError('UNSUPPORTED', 'members are fixed once the core has started');
+    if (this.#isFixed) throw new RaftError('UNSUPPORTED', 'cannot call changePeers after the core has started');
     this.#setMembers(Membership.of(ips));
     if (this.state.leader !== null && !this.contains(this.state.leader.ip)) this.loseLeader();
   }

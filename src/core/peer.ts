@@ -1,22 +1,22 @@
-/** The role of a peer. */
+/** A node's role. */
 export type PeerState = 'FOLLOWER' | 'CANDIDATE' | 'LEADER';
 
-/** The state of a peer as messages carry it: the same JSON as in Nacos. */
+/** A node's state as sent in messages, in the same JSON format as Nacos. */
 export interface PeerSnapshot {
-  /** The identity, `host:port`, or any other name that the transport knows. */
+  /** The node id: `host:port`, or another name that the transport can reach. */
   readonly ip: string;
   readonly state: PeerState;
-  /** The number of elections that this peer knows of: an integer from 0 to 2^53 - 1. */
+  /** The current election term, an integer from 0 to 2^53 - 1. */
   readonly term: number;
-  /** The ip that it voted for in that term. */
+  /** The node it voted for in this term, or null. */
   readonly voteFor: string | null;
-  /** Ms until it starts an election. */
+  /** Milliseconds until its election timer expires. */
   readonly leaderDueMs: number;
-  /** Ms until it sends the next beat, if it leads. */
+  /** Milliseconds until its next heartbeat, if it is the leader. */
   readonly heartbeatDueMs: number;
 }
 
-/** One member of the cluster, as this process knows it. */
+/** The last known state of a cluster member. */
 export class RaftPeer implements PeerSnapshot {
   readonly ip: string;
   state: PeerState = 'FOLLOWER';
@@ -34,7 +34,7 @@ export class RaftPeer implements PeerSnapshot {
     return new RaftPeer(snapshot.ip).assign(snapshot);
   }
 
-  /** Copies everything but the ip. */
+  /** Copies every field except `ip` from `snapshot`. */
   assign(snapshot: PeerSnapshot): this {
     this.state = snapshot.state;
     this.term = snapshot.term;
@@ -44,12 +44,12 @@ export class RaftPeer implements PeerSnapshot {
     return this;
   }
 
-  /** Whether both are the same member. */
+  /** Whether `other` has the same node id. */
   equals(other: PeerSnapshot): boolean {
     return this.ip === other.ip;
   }
 
-  /** A copy, which does not change with this peer. */
+  /** Returns a copy of the current state. */
   snapshot(): PeerSnapshot {
     return {
       ip: this.ip,

@@ -32,12 +32,12 @@ export class Pending extends Emitter<RaftEvents> {
     this.queue(() => this.emit('error', error));
   }
 
-  /** Holds events back until the matching `release`, when the state is complete. */
+  /** Defers events until the matching `release`. Calls may be nested. */
   hold(): void {
     this.#holds++;
   }
 
-  /** Ends a `hold`. The outermost one emits the events that waited, and those that their listeners cause. */
+  /** Ends a `hold`. The outermost call emits the deferred events, including any that listeners cause. */
   release(): void {
     if (this.#holds === 1 && this.#events !== null) {
       for (const emit of this.#events) emit();
@@ -46,7 +46,7 @@ export class Pending extends Emitter<RaftEvents> {
     this.#holds--;
   }
 
-  /** Emits an event as soon as the state is complete. */
+  /** Emits an event now, or defers it during a `hold`. */
   protected queue(emit: () => void): void {
     this.#events ??= [];
     this.#events.push(emit);

@@ -29,7 +29,7 @@ export function rankOf(
 }
 
 /** Attempts before backoff starts: two pre-votes and two elections. */
-const USUAL_TRIES = 4;
+const TRIES_BEFORE_BACKOFF = 4;
 
 /** Decides when this node campaigns: in rank order (D16), or at random under the Nacos rules. */
 export class ElectionTimeouts {
@@ -76,7 +76,7 @@ export class ElectionTimeouts {
   retryAfter(now: number): number {
     const { requestTimeoutMs, leaderTimeoutMs, randomMs } = this.#timing;
     const tripMs = Math.min(
-      requestTimeoutMs * 2 ** Math.max(0, ++this.#tries - USUAL_TRIES),
+      requestTimeoutMs * 2 ** Math.max(0, ++this.#tries - TRIES_BEFORE_BACKOFF),
       leaderTimeoutMs / 2,
     );
     return now + tripMs + this.random() * Math.max(randomMs, tripMs);
@@ -103,7 +103,7 @@ function comesBefore(a: Ranked, b: Ranked, lastLeader: string | null, election: 
   return byHash === 0 ? a.ip < b.ip : byHash < 0;
 }
 
-/** FNV-1a with a final mix. Without the mix, ips that differ in one digit would be in the same order in every term. */
+/** FNV-1a with a final mix. Without the mix, ids that differ in one digit would be in the same order in every term. */
 export function hash(text: string): number {
   let value = 0x811c9dc5;
   for (let at = 0; at < text.length; at++) value = Math.imul(value ^ text.charCodeAt(at), 0x01000193);

@@ -8,9 +8,9 @@ export interface RejoinRules {
   readonly timing: Timing;
   readonly random: () => number;
   readonly rejoin?: 'majority' | 'strict';
-  /** Whether the operator says that this is a new cluster. */
+  /** Whether the operator has declared this a new cluster. */
   readonly bootstrap?: boolean;
-  /** Present if the cluster may hold data. Then this peer may only learn, unless it is sure that there was none to lose. */
+  /** Set if the cluster has a registry. The node then recovers as a learner, unless it cannot have lost any data. */
   readonly registry?: unknown;
 }
 
@@ -21,22 +21,21 @@ export interface RejoinState {
   unlistedBy: readonly string[];
   /** The highest term seen from a member, in an answer or in a rejected request. */
   seenTerm: number;
-  /** An answer that shows that the cluster is not new. With a registry, this peer can then only learn. */
+  /** With a registry, a reply proving that the cluster is not new. It makes this node a learner. */
   witness: PeerReply | null;
   startedAt: number;
   askDue: number;
 }
 
 /**
- * The recovery of a peer with an empty store. It cannot know how it voted or what it promised, so it takes part in nothing
- * until it has heard enough of the others (section 3, empty store).
+ * Collects peers' state until a node with an empty store can safely participate again (section 3, empty store).
  *
- * It first waits for L, until no old message is on its way. Otherwise: c asks a and b for their votes in term 5, a votes for c
- * and loses its store. b answers a's question before c's request arrives, so a does not learn of term 5, and votes for b in it.
- * Now b and c both win term 5.
+ * It waits one election timeout before asking, so that messages in flight drain. Counterexample: c campaigns in term 5,
+ * and a votes for it and loses its store. If a queries b before c's request reaches b, it never learns of term 5 and
+ * can vote for b. Both b and c then win that term.
  */
 export class Rejoin {
-  /** A random id of this start. Answers to an earlier process of this ip do not count. */
+  /** Random for each start, so that replies meant for an earlier process are ignored. */
   readonly id: number;
   readonly #rules: RejoinRules;
   readonly state: RejoinState = {
@@ -59,12 +58,12 @@ export class Rejoin {
     this.state.askDue = peers.isAlone ? now : now + timing.leaderTimeoutMs;
   }
 
-  /** When to ask, or to recover, next. */
+  /** The time of the next query, or of recovery if enough peers have replied. */
   get due(): number {
     return this.#suffices() ? this.#recoverDue() : this.state.askDue;
   }
 
-  /** The peers to ask at `now`: all that have not yet answered from a store that holds something. */
+  /** The voters to query at `now`. A voter is queried repeatedly until it reports a non-empty store. */
   questions(now: number): readonly string[] {
     if (now < this.due) return [];
     this.state.askDue = now + this.#rules.timing.requestTimeoutMs;
@@ -119,23 +118,22 @@ export class Rejoin {
   }
 
   /**
-   * Whether this peer may only learn after its recovery, because its cluster may hold data that it lost (section 4, members).
-   * It is sure that there was none if all others were empty as well, or if they began the cluster together with this very
-   * process.
+   * Whether this node must become a learner because it may have lost data (section 4, members). That is ruled out only
+   * if its peers were also empty, or founded the cluster with this process.
    */
   get learnsOnly(): boolean {
     const { peers, registry } = this.#rules;
     return registry !== undefined && (this.state.witness !== null || peers.voters.length === 0);
   }
 
-  /** The ids of the others that were empty as well. */
+  /** The recovery ids of the peers that were also empty. */
   get founders(): readonly number[] {
     return this.#replies().flatMap(({ rejoinId }) => rejoinId ?? []);
   }
 
   /**
-   * The wait after a start is normally read from the store, which is empty. A leader with a larger L may rely on a promise that
-   * this peer has forgotten. At least one of the peers that answered made the same promise, and so knows how long it is.
+   * A leader with a longer election timeout may rely on a promise that this node has forgotten. At least one responder
+   * made the same promise, so waiting for the longest reported one is safe.
    */
   #recoverDue(): number {
     const { peers, timing } = this.#rules;
@@ -145,10 +143,10 @@ export class Rejoin {
   }
 
   #suffices(): boolean {
-    return this.#areEnough() || this.#isNew();
+    return this.#areEnough() || this.#canBootstrap();
   }
 
-  /** Whether the peers that answered know everything that this peer may have forgotten. */
+  /** Whether the responders overlap every quorum that this node may have been part of. */
   #areEnough(): boolean {
     const { peers, rejoin } = this.#rules;
     if (this.state.answers.size === peers.otherVoters.length) return true;
@@ -157,15 +155,14 @@ export class Rejoin {
   }
 
   /**
-   * Whether to begin a new cluster, as the operator says. That may be outdated, for example after a restart with the same
-   * options, so one answer from a store that holds something is enough to refute it. So is one from a peer with another
-   * member list.
+   * Whether `bootstrap` applies. The option may have been left on by mistake, so a single peer can veto it by reporting
+   * a non-empty store or a different member list.
    */
-  #isNew(): boolean {
+  #canBootstrap(): boolean {
     const { peers, rejoin, bootstrap } = this.#rules;
-    const isTaken =
+    const mayBootstrap =
       bootstrap === true && rejoin !== 'strict' && this.areAllEmpty && this.state.unlistedBy.length === 0;
-    return isTaken && this.state.answers.size + 1 >= peers.majorityCount();
+    return mayBootstrap && this.state.answers.size + 1 >= peers.majorityCount();
   }
 
   #replies(): readonly PeerReply[] {

@@ -1,12 +1,12 @@
-/** How fresh a peer's data is, like a log position in Raft. Votes compare it: first the term, then the seq. */
+/** A position in the replicated log. Revisions are ordered by `term`, then by `seq`. */
 export interface Revision {
-  /** Integer from 0 to 2^53 - 1. */
+  /** The term of the leader that wrote the entry, an integer from 0 to 2^53 - 1. */
   readonly term: number;
-  /** Integer from 0 to 2^53 - 1. */
+  /** The entry's sequence number, an integer from 0 to 2^53 - 1. */
   readonly seq: number;
 }
 
-/** The revision of a peer that holds no data. */
+/** The revision of an empty log. */
 export const NO_REVISION: Revision = { term: 0, seq: 0 };
 
 /** Less than 0 if `a` is older than `b`, 0 if they are equal, more than 0 if `a` is newer. */

@@ -1,27 +1,32 @@
 /**
- * The differences from Nacos that are switched off together, for a cluster shared with original Nacos 1.x peers (section 5). The
- * numbers are those of section 2; D2, D4, D6, D9, D14 and D18 are always on.
+ * The fixes that must be disabled, all together, in a cluster with Nacos 1.x servers (section 5). Rule ids refer to
+ * section 2. D2, D4, D6, D9, D14 and D18 always apply.
  */
 export interface Rules {
-  /** D1: a peer adopts a higher term from any reply, and from a beat that it accepts. */
+  /** D1: a node adopts a higher term from any reply or accepted heartbeat. */
   readonly adoptsHigherTerms: boolean;
   /** D3: a leader needs a lease, and steps down when it ends. */
   readonly leases: boolean;
-  /** D5: each term has one leader, and a beat never changes a vote that was given. */
+  /** D5: each term has one leader, and a heartbeat never overwrites a vote. */
   readonly oneLeaderPerTerm: boolean;
-  /** D7: a peer that has not voted in its term can still do so, and refusing a vote changes nothing. */
+  /** D7: a node can grant an unused vote in its current term, and a denial changes nothing. */
   readonly grantsUnspentVotes: boolean;
-  /** D8: a leader that is elected again in a new term counts as a new leader. */
+  /** D8: re-election in a new term counts as a leader change. */
   readonly termsTellLeadersApart: boolean;
-  /** D10, D15: pre-votes, promises, the wait after a start, and the recovery from an empty store. */
+  /** D10, D15: pre-votes, promises, the start-up wait and empty-store recovery. */
   readonly promises: boolean;
-  /** D11 to D13: revisions show how fresh data is. When off, beats name every key, and each publication raises the term. */
+  /**
+   * D11 to D13: revisions track data freshness. Otherwise heartbeats list every key, and every write raises the term.
+   */
   readonly revisions: boolean;
-  /** D16: followers stand for election one after the other, not at random times. */
+  /** D16: followers campaign in rank order instead of at random. */
   readonly rankedTimeouts: boolean;
 }
 
-/** `raftbeat`: at most one leader at a time. `nacos`: works with original Nacos peers, and guarantees no more than they do. */
+/**
+ * `raftbeat` guarantees at most one leader at a time. `nacos` interoperates with Nacos servers, and allows split brain
+ * as they do.
+ */
 export type RulesName = 'raftbeat' | 'nacos';
 
 export const RULES: Readonly<Record<RulesName, Rules>> = { raftbeat: all(true), nacos: all(false) };

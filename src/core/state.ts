@@ -41,11 +41,11 @@ export interface CoreState {
   roundNumber: number;
   /** Set during recovery from an empty store. */
   rejoin: Rejoin | null;
-  /** The ids of the processes that began a new cluster together with this one. */
+  /** The recovery ids of the processes that founded the cluster with this one. */
   founders: readonly number[];
-  /** The term in which they began it: 0, unless they remembered a term from nodes that have since lost their stores. */
+  /** The term at founding: 0, unless the founders had seen a term from nodes that have since lost their stores. */
   foundingTerm: number;
-  /** The list of members in force, as the registry stores it. */
+  /** The current member list, as encoded in the registry. */
   membersValue: string | null;
 
   // ---- Volatile, leader only
@@ -64,7 +64,7 @@ export interface PreVoteRound {
   readonly grants: Set<string>;
 }
 
-/** @param durable the state from the store; if absent, that of an intact store of term 0 */
+/** @param durable the stored state; by default, an intact store at term 0 */
 export function newCoreState(
   roundNumber: number,
   durable: StoredState = { term: 0, voteFor: null, promisedMs: 0 },
@@ -137,7 +137,7 @@ export interface Elections {
   becomeFollower(core: Core, beat: Beat): void;
 }
 
-/** Sets lease time ahead of the clock by `ms` more. */
+/** Advances lease time by `ms` relative to the clock. */
 export function ageLease(core: Core, ms: number): void {
   core.state.aheadMs += ms;
   if (core.state.lease !== NO_LEASE) core.state.lease.age(ms);
@@ -198,11 +198,11 @@ export function newestOf(core: Core): Revision {
 export function adoptTerm(core: Core, term: number): void {
   core.state.round = null;
   core.peers.adopt(term);
-  standAfterPromise(core);
+  scheduleCampaign(core);
 }
 
 /** Schedules the next campaign for when the promise expires. */
-export function standAfterPromise(core: Core): void {
+export function scheduleCampaign(core: Core): void {
   core.state.electionDue = core.timeouts.after(Math.max(core.state.now, core.state.promise.until));
 }
 
@@ -232,8 +232,8 @@ export function save(core: Core, promisedMs: number = core.state.saving.promised
   );
   const state = { term, voteFor, promisedMs: Math.max(promisedMs, last.promisedMs) };
   core.state.saving = learner === undefined ? state : { ...state, learner };
-  // After its first election a cluster is no longer new, and its founders can be forgotten. Not with a registry: a founder that
-  // is still recovering must be able to learn that there was no data that it could have lost.
+  // The founders are irrelevant after the first election, except with a registry: a founder that is still recovering
+  // needs confirmation that it has not lost any data.
   if (term > core.state.foundingTerm && core.registry === null) core.state.founders = NOBODY;
   queueSave(core, data);
 }
@@ -260,7 +260,7 @@ export function assertOwnVoteSaved(core: Core): void {
   );
 }
 
-/** `ms` as a message carries it: a whole number, as in Nacos, from 0 to `MAX_MS`. */
+/** Rounds and clamps a remaining time for the wire, where Nacos expects a non-negative integer. */
 export function left(ms: number): number {
   return Math.round(Math.min(Math.max(ms, 0), MAX_MS));
 }

@@ -1,35 +1,49 @@
 import { checkOption } from './errors.js';
 
-/** The times of the protocol, in ms (section 3, times). */
+/** The protocol's timing parameters (section 3, times). */
 export interface Timing {
-  /** H: how often a leader sends a beat, in ms. More than 0. @default leaderTimeoutMs / 5 */
+  /**
+   * The heartbeat interval in milliseconds. Must be positive, and two intervals plus `requestTimeoutMs` must fit within
+   * the lease. @default leaderTimeoutMs / 5
+   */
   readonly heartbeatMs: number;
-  /** L: after how many ms without a beat a follower may elect another leader. At least 10. @default 500 */
+  /**
+   * The election timeout: how many milliseconds a follower waits without a heartbeat before failover can start. At
+   * least 10. @default 500
+   */
   readonly leaderTimeoutMs: number;
-  /** R: the most random ms to add before a lost election is tried again. At least 0. @default leaderTimeoutMs / 5 */
+  /** The maximum jitter added before retrying an election, in milliseconds. At least 0. @default leaderTimeoutMs / 5 */
   readonly randomMs: number;
   /**
-   * After how many ms the next follower stands for election if the one before it did not win; allow a few round trips. At least
-   * 0. @default requestTimeoutMs
+   * The delay between successive followers' campaigns, in milliseconds. At least 0; allow a few round trips to avoid
+   * split votes.
+   *
+   * @default requestTimeoutMs
    */
   readonly staggerMs: number;
-  /** The longest round trip, in ms. Above 0, at most a tenth of `leaderTimeoutMs`. @default leaderTimeoutMs / 10 */
+  /**
+   * The longest expected round trip, in milliseconds. It paces retries and is not a deadline: requests time out after
+   * one lease duration. Must be positive and at most a tenth of `leaderTimeoutMs`.
+   *
+   * @default leaderTimeoutMs / 10
+   */
   readonly requestTimeoutMs: number;
   /**
-   * How far a clock may run too fast or too slow, as a fraction: 0.05 is 5 %. If a clock is worse, two peers can lead at once.
-   * From 0 to below 0.5. @default 0.05
+   * The maximum error in any node's clock rate, as a fraction from 0 to 0.499. A clock that drifts more than this can
+   * cause split brain.
+   *
+   * @default 0.05
    */
   readonly clockDrift: number;
 }
 
-/** `leaderTimeoutMs` of the preset `lan`. */
+/** The same value as in the `lan` preset. */
 const DEFAULT_LEADER_TIMEOUT_MS = 500;
 
 /**
- * Fills in the defaults, and checks each time and whether they fit together. The result is frozen; passing it in again returns
- * it as it is.
+ * Applies defaults and validates the timing. The result is frozen, and resolving it again returns the same object.
  *
- * @throws RaftError `BAD_OPTION` naming the option
+ * @throws RaftError `BAD_OPTION` naming the invalid option
  */
 export function resolveTiming(given: Partial<Timing> = {}): Timing {
   if (RESOLVED.has(given)) return given as Timing;
@@ -50,8 +64,8 @@ export function resolveTiming(given: Partial<Timing> = {}): Timing {
 }
 
 /**
- * How many ms a lease runs, from the sending of an acknowledged beat: L(1 - rho)/(1 + rho), where rho is `clockDrift`. It is
- * shorter than L, so that it ends before any follower's promise even if the clocks drift apart.
+ * The lease duration in milliseconds, measured from when an acknowledged heartbeat was sent. It is the election timeout
+ * reduced for `clockDrift`, so a slow leader's lease still expires before a fast follower's promise.
  */
 export function leaseMs(timing: Timing): number {
   return (timing.leaderTimeoutMs * (1 - timing.clockDrift)) / (1 + timing.clockDrift);
@@ -63,13 +77,13 @@ function checkTogether(timing: Timing): void {
   const isShort = requestTimeoutMs <= leaderTimeoutMs / 10 || requestTimeoutMs * 10 <= leaderTimeoutMs;
   const tenth = `at most a tenth of leaderTimeoutMs (${leaderTimeoutMs})`;
   checkOption('requestTimeoutMs', isShort, tenth, requestTimeoutMs);
-  // A lease must outlast two beats and a request.
+  // The lease must survive one lost heartbeat: two intervals plus a round trip.
   const most = (leaseMs(timing) - requestTimeoutMs) / 2;
   const fitting = `less than ${Math.floor(most)} with this leaderTimeoutMs and clockDrift`;
   checkOption('heartbeatMs', heartbeatMs < most, fitting, heartbeatMs);
 }
 
-/** The longest time in ms that a timer can wait, and that a message may carry: 2^31 - 1. */
+/** The maximum duration for timers and message fields, in milliseconds: 2^31 - 1. */
 export const MAX_MS = 2_147_483_647;
 
 function inRange(name: keyof Timing, value: unknown, min: number, max: number = MAX_MS): void {

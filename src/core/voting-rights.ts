@@ -4,9 +4,9 @@ import type { StoreIdentity } from './registry/messages.js';
 import { compareRevisions, NO_REVISION, type Revision } from './revision.js';
 import { type Core, save } from './state.js';
 
-// Who votes and who may lead, even while a change of the members is not committed.
+// Decides which nodes may vote and campaign, including during an uncommitted membership change.
 
-/** Whether this peer votes, by the newest list of members that it knows. */
+/** Whether this node is a voter in its latest member list, and not a learner. */
 export function votes(core: Core): boolean {
   return core.state.learner === undefined && core.peers.isVoter(core.self.ip);
 }
@@ -21,58 +21,58 @@ export function replyCounts(core: Core, ip: string, reply: StoreIdentity): boole
   return core.registry?.binding.counts(ip, reply) ?? reply.learner === undefined;
 }
 
-/** Whether the sender of `membersRevision` knows a newer list of members than this peer. */
-export function isNews(core: Core, membersRevision: Revision = NO_REVISION): boolean {
+/** Whether `membersRevision` is newer than the local member list. */
+export function isNewerMemberList(core: Core, membersRevision: Revision = NO_REVISION): boolean {
   const known = core.registry?.datums.membersRevision;
   return known !== undefined && compareRevisions(membersRevision, known) > 0;
 }
 
-/** The entries of `ip` in the lists of members that this peer holds while a change is not committed. */
+/** The entries for `ip` in every member list that could still apply. Empty unless a change is pending. */
 export function standings(core: Core, ip: string): readonly StoredMember[] {
   return core.registry?.datums.standings(ip) ?? [];
 }
 
 /**
- * This peer's entry before an open change that removes it, if it voted then. It may be the only one with all the data, so it
- * can still stand for election, but does not count itself.
+ * This node's voter entry from before its pending removal. It may be the only node with the full log, so it can still
+ * campaign, although its own vote does not count.
  */
-function leavingFrom(core: Core): StoredMember | undefined {
+function formerVoterEntry(core: Core): StoredMember | undefined {
   if (core.state.learner !== undefined) return undefined;
   return standings(core, core.self.ip).find(({ observer }) => !observer);
 }
 
 /**
- * Whether this peer votes, by its own list or by a newer one of the candidate. A new voter may not have heard yet that it is
- * one, and without its vote there may be no majority.
+ * Whether this node may vote, trusting a candidate with a newer member list. A promoted node may be needed for a quorum
+ * before it has learned of its promotion.
  */
 export function mayVote(core: Core, { membersRevision }: Vote): boolean {
   if (core.state.learner !== undefined) return false;
-  return votes(core) || isNews(core, membersRevision) || leavingFrom(core) !== undefined;
+  return votes(core) || isNewerMemberList(core, membersRevision) || formerVoterEntry(core) !== undefined;
 }
 
-/** Whether this peer may lead at all: it must be a voter, and its priority above 0. */
+/** Whether this node is eligible for leadership: a voter with a priority above 0. */
 export function mayEverCampaign(core: Core): boolean {
   const { ip, term } = core.self;
-  const priority = (votes(core) ? core.peers.member(ip) : leavingFrom(core))?.priority ?? 0;
+  const priority = (votes(core) ? core.peers.member(ip) : formerVoterEntry(core))?.priority ?? 0;
   return priority > 0 && term < Number.MAX_SAFE_INTEGER;
 }
 
-/** Whether this peer is no longer a voter, and that change is committed. */
+/** Whether this node's removal from the voters is committed. */
 export function isRemoved(core: Core): boolean {
   const isOpen = core.registry?.datums.isChangingMembers === true;
   return !isOpen && !core.peers.isVoter(core.self.ip);
 }
 
 /**
- * How many other voters must acknowledge a leader's beats. A leader that removes itself does not count itself. Under the rules
- * of Nacos there are no leases: no answer is needed.
+ * How many other voters must acknowledge a heartbeat for the lease. A leader that is removing itself does not count
+ * toward the quorum. The Nacos rules have no lease, so they need none.
  */
 export function needed(core: Core): number {
   if (core.peers.isNacos) return 0;
   return core.peers.majorityCount() - (core.peers.isVoter(core.self.ip) ? 1 : 0);
 }
 
-/** Puts the newest list of members into force, committed or not (section 4, members). */
+/** Activates the latest member list, even if it is uncommitted (section 4, members). */
 export function applyMembers(core: Core): void {
   const { registry } = core;
   const value = registry?.datums.members?.value;

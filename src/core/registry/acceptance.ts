@@ -4,9 +4,9 @@ import type { Datums } from './datums.js';
 import type { BeatData } from './messages.js';
 
 /**
- * Appends a leader's batches to a follower's data, and removes batches that contradict them (section 4, acceptance).
+ * Appends the leader's batches to a follower's log, truncating it at the first conflict (section 4, acceptance).
  *
- * @returns up to where the follower now has the same data as the leader; null if it does not have `prev`
+ * @returns the last revision known to match the leader's log, or null if the follower lacks `prev`
  */
 export function accept(
   datums: Datums,
@@ -18,7 +18,7 @@ export function accept(
   const atBase = batches.find(({ revision }) => revision.seq === base.seq);
   assert(
     !isBehind || atBase === undefined || sameRevision(atBase.revision, base),
-    `what is committed is the same everywhere: ${base.term}/${base.seq}`,
+    `a committed batch must match the leader's: ${base.term}/${base.seq}`,
   );
   if (!datums.holds(from)) return null;
   let match = from;

@@ -4,24 +4,24 @@ import type { Base, StoredDatum } from './datum.js';
 import type { Datums } from './datums.js';
 import type { DatumsReply, KeysReply, ListedKey } from './messages.js';
 
-/** How many values to ask for at once: at first, and at most. What a reply can carry shows in those before it. */
+/** The initial and maximum number of values per request. The size adapts to how many values fit in earlier replies. */
 const FIRST_BATCH = 50;
 const MAX_BATCH = 1_000;
-/** How many characters of keys to put into one request. */
+/** The target total key length per request, in characters. */
 const MAX_KEYS_SIZE = 2 ** 18;
-/** How many requests of a catch-up may be open at once. */
+/** The maximum number of requests in flight. */
 const MAX_OPEN = 4;
 
 /**
- * Fetches all data from the leader, for a follower that is too far behind for the leader's history (section 4, catching up):
- * first the list of keys, then the values that it lacks. Its own data stays as it is until everything has arrived.
+ * Downloads the leader's snapshot when a follower has fallen behind the retained history (section 4, catching up). It
+ * fetches the key list and then the missing values, leaving local data untouched until the snapshot is complete.
  */
 export class CatchUp {
   readonly term: number;
   readonly leader: string;
   readonly #datums: Datums;
   #batch = FIRST_BATCH;
-  /** Values from earlier catch-ups. They can be used again, because a key and a revision always mean the same value. */
+  /** Values from abandoned attempts. They are reusable because a key and revision identify a value uniquely. */
   readonly fetched: ReadonlyMap<string, StoredDatum>;
   at: Revision | null = null;
   stampFloor = 0;
@@ -39,19 +39,19 @@ export class CatchUp {
     this.fetched = fetched;
   }
 
-  /** The requests to send next. Pass each answer to one of the methods below. */
+  /** The next requests to send. Report each result through `receivedKeys`, `receivedDatums` or `failed`. */
   questions(): readonly RaftRequest[] {
     if (this.listed < this.total) return this.isListing ? [] : [this.#askForKeys()];
     const requests: RaftRequest[] = [];
     while (this.at !== null && this.missing.length > 0 && this.open.size < MAX_OPEN) {
-      const keys = this.missing.splice(-this.#countOfNext());
+      const keys = this.missing.splice(-this.#nextRequestSize());
       this.open.add(keys);
       requests.push({ type: 'datums', at: this.at, keys });
     }
     return requests;
   }
 
-  /** Takes a page of the key list. Ignores one that was not asked for, or of another base. */
+  /** Handles a page of keys, ignoring unsolicited pages and pages of another snapshot. */
   receivedKeys(from: number, { at, stampFloor, keys, total }: KeysReply): void {
     if (!this.isListing || from !== this.listed) return;
     if (this.at !== null && !sameRevision(at, this.at)) return;
@@ -63,7 +63,7 @@ export class CatchUp {
     for (const key of keys) this.#need(key);
   }
 
-  /** Takes values. Those that are still missing will be asked for again. */
+  /** Stages the received values, and requeues any that the reply omitted. */
   receivedDatums(asked: readonly ListedKey[], { at, datums }: DatumsReply): void {
     if (!this.#close(asked) || this.at === null || !sameRevision(at, this.at)) return;
     const isFull = datums.length < asked.length;
@@ -82,7 +82,7 @@ export class CatchUp {
     if (request.type === 'datums' && this.#close(request.keys)) this.missing.push(...request.keys);
   }
 
-  /** The complete data, once every listed key has arrived; null until then. */
+  /** The downloaded snapshot, or null while it is incomplete. */
   whole(): Base | null {
     if (this.at === null || this.staged.size < this.total) return null;
     return { revision: this.at, stampFloor: this.stampFloor, datums: this.staged };
@@ -93,8 +93,8 @@ export class CatchUp {
     return new Map([...this.fetched, ...this.staged]);
   }
 
-  /** How many of the missing keys go into the next request. */
-  #countOfNext(): number {
+  /** The number of keys for the next request. */
+  #nextRequestSize(): number {
     let count = 0;
     for (let size = 0; count < this.#batch && size < MAX_KEYS_SIZE; count++)
       size += this.missing.at(-1 - count)?.key.length ?? 0;

@@ -1,42 +1,42 @@
 import type { Revision } from '../revision.js';
 
-/** A committed key and value, as they are stored and sent. */
+/** A committed key-value pair, in its storage and wire format. */
 export interface StoredDatum {
   readonly key: string;
   /** The value as JSON text. */
   readonly value: string;
-  /** Grows with each write of the key, from 1, and is never used twice, even after the key was removed. */
+  /** The key's version, a positive integer. It increases with every write and is never reused, even after a removal. */
   readonly timestamp: number;
   /** The batch that set it. */
   readonly revision: Revision;
 }
 
-/** One change of one key. It holds the result, so that followers compute nothing. */
+/** A write or removal of one key. It holds the final value and timestamp, so followers compute nothing. */
 export interface Op {
   readonly key: string;
   /** The new value as JSON text; null removes the key. */
   readonly value: string | null;
-  /** The timestamp of the new value, or of the one that was removed. */
+  /** The timestamp of the value being written or removed. */
   readonly timestamp: number;
 }
 
-/** Changes that are committed together, at most one for each key: a log entry in Raft. A new leader's first is empty. */
+/** A log entry: changes that commit atomically, at most one per key. */
 export interface Batch {
-  /** The term of its leader, and its position: one more than that of the batch before. */
+  /** The batch's position in the log. Sequence numbers are consecutive. */
   readonly revision: Revision;
   readonly ops: readonly Op[];
 }
 
-/** Everything that is committed up to `revision`. */
+/** A snapshot of the committed data at `revision`. */
 export interface Base {
   readonly revision: Revision;
-  /** New keys start above this timestamp, so that a key that was removed and set again never repeats one. */
+  /** New keys start above this timestamp, so a re-created key never reuses one. */
   readonly stampFloor: number;
-  /** By key, in no particular order. A large store returns a subclass of `Map`, which `structuredClone` sees as empty: copy it with `new Map(datums)`. */
+  /** The datums by key, in no particular order. */
   readonly datums: ReadonlyMap<string, StoredDatum>;
 }
 
-/** The datum after `op` is committed with the batch `revision`; null if it removes the key. */
+/** The datum that results from applying `op` at `revision`, or null for a removal. */
 export function datumAfter({ key, value, timestamp }: Op, revision: Revision): StoredDatum | null {
   return value === null ? null : { key, value, timestamp, revision };
 }
@@ -46,19 +46,21 @@ export function floorAfter(stampFloor: number, { value, timestamp }: Op): number
   return value === null ? Math.max(stampFloor, timestamp) : stampFloor;
 }
 
-/** The data in a store: a base, which may be behind, and the batches after it, without gaps. */
+/**
+ * A store's registry data: a snapshot, which may lag behind the latest commit, and the contiguous log that follows it.
+ */
 export interface StoredData {
   readonly base: Base;
   readonly tail: readonly Batch[];
 }
 
-/** What one save changes, in this order. It must be atomic. */
+/** The changes in one save. The store must apply them atomically, in the order listed. */
 export interface DataChanges {
-  /** Replaces the base, and removes the whole tail. */
+  /** Replaces the snapshot and clears the log. */
   readonly base?: Base;
-  /** Removes the batches of the tail from this seq on. */
+  /** Truncates the log from this sequence number, inclusive. */
   readonly cutFrom?: number;
-  /** Appends these batches to the tail. */
+  /** Appends these batches to the log. */
   readonly append?: readonly Batch[];
 }
 

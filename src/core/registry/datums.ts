@@ -14,21 +14,21 @@ import {
 import { decodeMembers, MEMBERS_KEY, type StoredMember } from './members.js';
 import { Snapshot } from './snapshot.js';
 
-/** The change of one key by a commit, or by a catch-up. */
+/** A change to one key, caused by a commit or a catch-up. */
 export interface DatumChange {
   readonly key: string;
   /** The new datum; null if the key was removed. */
   readonly datum: StoredDatum | null;
-  /** The batch that changed it. If a catch-up removed the key, the revision of the data that was fetched. */
+  /** The revision of the change. For a key removed by a catch-up, this is the snapshot's revision. */
   readonly revision: Revision;
 }
 
-/** About how many characters a batch takes on the wire. */
+/** The approximate wire size of a batch, in characters. */
 export function sizeOf({ ops }: Batch): number {
   return ops.reduce((size, op) => size + sizeOfOp(op), OP_OVERHEAD);
 }
 
-/** About how many characters an op takes on the wire. */
+/** The approximate wire size of an op, in characters. */
 export function sizeOfOp({ key, value }: Pick<Op, 'key' | 'value'>): number {
   return key.length + (value?.length ?? 0) + OP_OVERHEAD;
 }
@@ -41,35 +41,34 @@ function sizeOfAll(datums: ReadonlyMap<string, StoredDatum>): number {
   return size;
 }
 
-/** How many times `maxHistorySize` the history may reach while a follower catches up. */
-const KEPT_TIMES = 4;
+/** During a catch-up, the history may grow to this multiple of `maxHistorySize`. */
+const CATCH_UP_HISTORY_FACTOR = 4;
 
-/** The state of `Datums`: the log and the state machine of the paper. All but `changes` is also on disk. */
+/** The in-memory log and state machine, in Raft terms. */
 export interface DatumsState {
-  /** The base: everything that is committed, as far as this peer knows. */
+  /** The snapshot: the result of applying every batch known to be committed. */
   datums: Map<string, StoredDatum>;
   base: Revision;
   stampFloor: number;
-  /** The history (committed), then the tail (not yet committed). The batch of seq s is at index s - since.seq - 1. */
+  /** The log: committed history, then the uncommitted tail. Sequence number s is at index `s - since.seq - 1`. */
   batches: Batch[];
   since: Revision;
   historySize: number;
   tailSize: number;
-  /** For each key in the tail, its newest op. */
+  /** The latest uncommitted op for each key. */
   readonly tailOps: Map<string, { readonly op: Op; readonly revision: Revision }>;
-  /** New keys start above this timestamp, which includes the removals in the tail. */
+  /** `stampFloor`, including uncommitted removals. */
   tailFloor: number;
   pinned: Snapshot | null;
-  /** What has changed since the last save. */
+  /** Changes not yet queued for saving. */
   changes: { base?: Base; cutFrom?: number; append?: Batch[] } | null;
 }
 
 /**
- * The data of one peer (section 4). The base is everything committed, like a snapshot in Raft. The tail behind it holds batches
- * that are not yet committed. The history keeps the newest committed batches, for followers that are behind. History and tail
- * together have no gaps.
+ * One node's registry data (section 4): a snapshot of committed state (the base) and a contiguous log. The log holds
+ * recent committed batches for lagging followers (the history), followed by uncommitted batches (the tail).
  *
- * `Registry` calls it. It knows nothing of terms and leaders, and never saves: `takeChanges` returns what to save.
+ * It is unaware of elections and performs no I/O. `takeChanges` returns the changes to persist.
  */
 export class Datums {
   /** @internal */
@@ -78,8 +77,8 @@ export class Datums {
   #size: number;
 
   /**
-   * @param maxHistorySize how many characters of folded batches are kept
-   * @param ownSize the size of `base`, if its very map may be changed, instead of a copy
+   * @param maxHistorySize the amount of committed history to retain, in characters
+   * @param ownSize the precomputed size of `base`. Passing it transfers ownership of the map, which is otherwise copied
    */
   constructor({ base, tail }: StoredData, maxHistorySize: number, ownSize?: number) {
     this.#size = ownSize ?? sizeOfAll(base.datums);
@@ -100,7 +99,7 @@ export class Datums {
     for (const batch of tail) this.#push(batch);
   }
 
-  /** The revision of the base: everything up to it is committed. */
+  /** The latest committed revision. */
   get base(): Revision {
     return this.state.base;
   }
@@ -115,17 +114,17 @@ export class Datums {
     return this.state.since;
   }
 
-  /** New keys start above this timestamp, which includes the removals in the tail. */
+  /** The highest timestamp of any removed value, including uncommitted removals. New keys start above it. */
   get stampFloor(): number {
     return this.state.tailFloor;
   }
 
-  /** About how many characters are in the tail. */
+  /** The approximate size of the uncommitted batches, in characters. */
   get tailSize(): number {
     return this.state.tailSize;
   }
 
-  /** About how many characters all committed data has. */
+  /** The approximate size of the committed data, in characters. */
   get size(): number {
     return this.#size;
   }
@@ -140,12 +139,12 @@ export class Datums {
     return this.state.datums;
   }
 
-  /** The current base. It is not a copy, and changes with the next commit. */
+  /** A live view of the committed data. The next commit mutates its map. */
   view(): Base {
     return { revision: this.state.base, stampFloor: this.state.stampFloor, datums: this.state.datums };
   }
 
-  /** Takes a snapshot of the base, and drops the one before. It is valid until `unpin` or `replace`. */
+  /** Pins a point-in-time snapshot, replacing any previous one. It stays valid until `unpin` or `replace`. */
   pin(): Snapshot {
     this.state.pinned = new Snapshot(this.state.base, this.state.stampFloor, this.state.datums);
     return this.state.pinned;
@@ -156,7 +155,7 @@ export class Datums {
     this.state.pinned = null;
   }
 
-  /** The value of `key` if the whole tail is committed, or null. */
+  /** The latest value of `key`, including uncommitted writes, or null. */
   newest(key: string): Pick<StoredDatum, 'value' | 'timestamp'> | null {
     const waiting = this.state.tailOps.get(key);
     if (waiting === undefined) return this.get(key);
@@ -164,29 +163,29 @@ export class Datums {
     return value === null ? null : { value, timestamp };
   }
 
-  /** The newest list of members, committed or not, and its batch; null if there is none. */
+  /** The latest encoded member list and its revision, even if uncommitted, or null. */
   get members(): { readonly value: string; readonly revision: Revision } | null {
     const waiting = this.state.tailOps.get(MEMBERS_KEY);
     if (waiting !== undefined) return { value: waiting.op.value ?? '[]', revision: waiting.revision };
     return this.get(MEMBERS_KEY);
   }
 
-  /** The newest list of members, decoded. */
+  /** The latest member list, decoded. */
   get memberList(): readonly StoredMember[] {
     return decodeMembers(this.members?.value ?? '[]');
   }
 
-  /** The batch that last changed the members. */
+  /** The revision of the latest member list. */
   get membersRevision(): Revision {
     return this.members?.revision ?? NO_REVISION;
   }
 
-  /** Whether a change of the members is not committed yet. */
+  /** Whether a membership change is uncommitted. */
   get isChangingMembers(): boolean {
     return this.state.tailOps.has(MEMBERS_KEY);
   }
 
-  /** The committed list of members, and those in the tail, each of which may still be lost. */
+  /** The committed member list, followed by any uncommitted ones. */
   get memberLists(): readonly string[] {
     const tail = this.state.batches.slice(this.state.base.seq - this.state.since.seq);
     const waiting = tail.flatMap(({ ops }) => ops).filter(({ key }) => key === MEMBERS_KEY);
@@ -194,21 +193,21 @@ export class Datums {
   }
 
   /**
-   * The entries of `ip` in all lists of members while a change is not committed; none at other times. The leader that made the
-   * change may be gone, and the change with it. Then a peer that it removed is still a member, and may be needed for a majority.
+   * The entries for `ip` in `memberLists`, or none unless a change is pending. An uncommitted removal can be lost with
+   * its leader, so the removed node may still be needed for a quorum.
    */
   standings(ip: string): readonly StoredMember[] {
     if (!this.isChangingMembers) return [];
     return this.memberLists.flatMap((list) => findMember(decodeMembers(list), ip) ?? []);
   }
 
-  /** The revision at `seq`, if history or tail contain it. */
+  /** The revision at `seq`, if the log covers it. */
   at(seq: number): Revision | undefined {
     if (seq === this.state.since.seq) return this.state.since;
     return this.state.batches[seq - this.state.since.seq - 1]?.revision;
   }
 
-  /** Whether history or tail contain this very batch. */
+  /** Whether the log contains `revision`, matching both term and sequence number. */
   holds(revision: Revision): boolean {
     const held = this.at(revision.seq);
     return held !== undefined && sameRevision(held, revision);
@@ -225,16 +224,16 @@ export class Datums {
     return this.state.batches.slice(from, to);
   }
 
-  /** Appends a batch to the tail. */
+  /** Appends an uncommitted batch. */
   append(batch: Batch): void {
     assert(batch.revision.seq === this.last.seq + 1, 'batches have no gaps');
     this.#push(batch);
     this.#changed().append = [...(this.state.changes?.append ?? []), batch];
   }
 
-  /** Removes the batches of the tail from `seq` on. */
+  /** Truncates the log from `seq`, inclusive. Committed batches cannot be truncated. */
   cut(seq: number): void {
-    assert(seq > this.state.base.seq, `what is committed is never cut: ${seq}, ${this.state.base.seq}`);
+    assert(seq > this.state.base.seq, `a committed batch is never truncated: ${seq}, ${this.state.base.seq}`);
     this.state.batches.length = seq - this.state.since.seq - 1;
     this.state.tailOps.clear();
     this.state.tailFloor = this.state.stampFloor;
@@ -247,12 +246,12 @@ export class Datums {
     if (kept !== undefined) changes.append = kept;
   }
 
-  /** Commits the tail up to `seq`: moves it into the base. Returns the changes, in order. */
+  /** Applies the batches up to `seq` to the snapshot, and returns the changes in order. */
   fold(seq: number): readonly DatumChange[] {
     const changes: DatumChange[] = [];
     for (let at = this.state.base.seq + 1; at <= seq; at++) {
       const batch = this.state.batches[at - this.state.since.seq - 1];
-      assert(batch !== undefined, `only what is there is folded: ${at}`);
+      assert(batch !== undefined, `an applied batch must be in the log: ${at}`);
       for (const op of batch.ops) changes.push(this.#apply(op, batch.revision));
       this.state.base = batch.revision;
       const size = sizeOf(batch);
@@ -262,14 +261,16 @@ export class Datums {
     return changes;
   }
 
-  /** Removes the oldest history if it exceeds its limit. What follows `keepSince` stays, unless that is far too much. */
+  /**
+   * Discards the oldest history once it exceeds its limit. Batches after `keepSince` are retained up to a higher limit.
+   */
   trim(keepSince: number): void {
     if (this.state.historySize <= this.#maxHistorySize) return;
     let count = 0;
-    const mayKeep = this.state.historySize <= KEPT_TIMES * this.#maxHistorySize;
+    const mayKeep = this.state.historySize <= CATCH_UP_HISTORY_FACTOR * this.#maxHistorySize;
     const upTo =
       (mayKeep ? Math.min(this.state.base.seq, keepSince) : this.state.base.seq) - this.state.since.seq;
-    // Down to half of the limit, so that this need not run for every batch.
+    // Trim to half the limit, to amortize the cost over many batches.
     while (count < upTo && this.state.historySize > this.#maxHistorySize / 2) {
       this.state.historySize -= sizeOf(this.state.batches[count] as Batch);
       count++;
@@ -279,9 +280,9 @@ export class Datums {
     this.state.batches.splice(0, count);
   }
 
-  /** Replaces all data by a newer base, with an empty tail. Returns the changes. */
+  /** Installs a newer snapshot and clears the log. Returns the resulting changes. */
   replace(base: Base): readonly DatumChange[] {
-    assert(base.revision.seq > this.state.base.seq, 'a base never goes backwards');
+    assert(base.revision.seq > this.state.base.seq, 'a snapshot must be newer than the one it replaces');
     const former = this.state.datums;
     this.state.datums = new Map(base.datums);
     this.#size = sizeOfAll(base.datums);
@@ -295,7 +296,7 @@ export class Datums {
     return differences(former, base);
   }
 
-  /** Returns what has changed since the last call, if anything. */
+  /** Returns the changes to persist since the last call, or null. */
   takeChanges(): DataChanges | null {
     const changes = this.state.changes;
     this.state.changes = null;

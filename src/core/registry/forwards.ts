@@ -12,18 +12,18 @@ interface Forward {
 }
 
 /**
- * Makes a write that a follower forwards count only once, even if the network delivers it twice (section 4, writes).
+ * Deduplicates forwarded writes, which the network may deliver twice (section 4, writes).
  *
- * Outcomes are remembered until the next leadership begins. A write for the leader of another term gets `OUTCOME_UNKNOWN`: an
- * earlier process of this ip may have led then and written it.
+ * Outcomes are cached until this node next becomes the leader. A write addressed to another term gets
+ * `OUTCOME_UNKNOWN`, because an earlier process with this node id may have led that term and applied it.
  */
 export class Forwards {
   readonly #output: (answer: AnswerOutput) => void;
   readonly #known = new Map<string, Forward>();
   readonly #byId = new Map<number, Forward>();
-  /** For each process, the highest number whose outcome was forgotten. Up to it, a repeated write cannot be recognized. */
+  /** The highest write number evicted from the cache, by process. Duplicates up to that number cannot be detected. */
   readonly #forgotten = new Map<number, number>();
-  /** The term that this process led last, or null. */
+  /** The last term in which this process was the leader, or null. */
   #term: number | null = null;
 
   constructor(output: (answer: AnswerOutput) => void) {
@@ -37,12 +37,12 @@ export class Forwards {
     this.#forgotten.clear();
   }
 
-  /** Whether this write has arrived before, or may have. Then `id` gets the same answer as the first. */
+  /** Whether the write may be a duplicate. If so, `id` receives the original outcome or `OUTCOME_UNKNOWN`. */
   isRepeated(id: number, forward: Forwarded): boolean {
     const known = this.#known.get(nameOf(forward));
     if (known !== undefined) this.#repeat(id, known);
-    else if (this.#mayHaveCome(forward)) {
-      const message = 'this write may have come before, and what became of it is forgotten';
+    else if (this.#mayBeDuplicate(forward)) {
+      const message = 'this write may be a duplicate, and its original outcome is no longer known';
       this.#output({ type: 'answer', id, result: new RaftError('OUTCOME_UNKNOWN', message) });
     } else return false;
     return true;
@@ -55,7 +55,7 @@ export class Forwards {
     this.#byId.set(id, noted);
   }
 
-  /** Outputs an answer. That of a forwarded write goes to everybody who asked for it. */
+  /** Emits a result. For a forwarded write, every waiting duplicate receives it too. */
   answered(answer: AnswerOutput): void {
     const forward = this.#byId.get(answer.id);
     if (forward === undefined) {
@@ -68,7 +68,7 @@ export class Forwards {
     this.#forgetOldest();
   }
 
-  #mayHaveCome({ process, number, term }: Forwarded): boolean {
+  #mayBeDuplicate({ process, number, term }: Forwarded): boolean {
     return term !== this.#term || number <= (this.#forgotten.get(process) ?? 0);
   }
 

@@ -3,23 +3,25 @@ import { type Datums, sizeOfOp } from './datums.js';
 import { RESERVED_PREFIX } from './members.js';
 import type { Write } from './writes.js';
 
-/** Limits of the registry; sizes are in characters. */
+/** Registry size limits, in characters. */
 export interface RegistryLimits {
-  /** The longest key. @default 1024 */
+  /** The maximum key length. @default 1024 */
   readonly maxKeyLength: number;
-  /** The longest value, as JSON text. @default 65536 */
+  /** The maximum length of a JSON-encoded value. @default 65536 */
   readonly maxValueLength: number;
-  /** How much may wait to be committed; above that, writes fail with `BUSY`. @default 16 Mi */
+  /** The maximum size of uncommitted writes. Further writes fail with `BUSY`. @default 16 Mi */
   readonly maxTailSize: number;
   /**
-   * How much committed history to keep for followers that are behind. Followers that need more fetch all keys anew. @default 16 Mi
+   * The amount of committed log to retain. A follower that falls further behind must fetch a snapshot. @default 16 Mi
    */
   readonly maxHistorySize: number;
-  /** How much to send in one message. A single longer value is sent all the same. @default 256 Ki */
+  /** The maximum amount of data per message. A single value that exceeds it is still sent. @default 256 Ki */
   readonly maxMessageSize: number;
   /**
-   * How large all data may become, with 64 characters for each key besides its text. What would make it larger fails with
-   * `TOO_LARGE`; removing always works. @default no limit
+   * The maximum total size of keys and values, counting 64 characters of overhead per key. Writes that would exceed it
+   * fail with `TOO_LARGE`; removals are exempt.
+   *
+   * @default no limit
    */
   readonly maxDataSize?: number;
 }
@@ -33,7 +35,7 @@ export const REGISTRY_LIMITS: Required<RegistryLimits> = {
   maxDataSize: Number.MAX_SAFE_INTEGER,
 };
 
-/** Why `write` is refused, or null. `tailSize` is how much waits to be committed before it. */
+/** The error to reject a write with, or null. `tailSize` is the size of the uncommitted writes ahead of it. */
 export function objection(
   { key, value }: Write,
   datums: Datums,
@@ -44,16 +46,16 @@ export function objection(
   if (key.startsWith(RESERVED_PREFIX))
     return new RaftError('BAD_REQUEST', `keys that begin with ${RESERVED_PREFIX} are reserved`);
   if (key.length > maxKeyLength || (value?.length ?? 0) > maxValueLength) {
-    const message = `a key has at most ${maxKeyLength} characters, a value as JSON ${maxValueLength}`;
+    const message = `keys are limited to ${maxKeyLength} characters and JSON-encoded values to ${maxValueLength}`;
     return new RaftError('TOO_LARGE', message);
   }
-  if (tailSize > maxTailSize) return new RaftError('BUSY', 'too many writes wait to be committed');
+  if (tailSize > maxTailSize) return new RaftError('BUSY', 'too many uncommitted writes; retry later');
   if (value === null) return null;
   const room = maxDataSize - datums.size - tailSize;
   const present = datums.newest(key);
   const growth = sizeOfOp({ key, value }) - (present === null ? 0 : sizeOfOp({ key, value: present.value }));
-  // What does not make the data larger is always allowed.
+  // A write that does not grow the data is allowed even above the limit.
   if (growth <= Math.max(0, room)) return null;
-  const what = `the registry is full: it would exceed registry.maxDataSize, ${maxDataSize} characters`;
-  return new RaftError('TOO_LARGE', `${what}; remove some keys, or raise that option on all members`);
+  const what = `the registry is full: this write would exceed registry.maxDataSize (${maxDataSize} characters)`;
+  return new RaftError('TOO_LARGE', `${what}; remove some keys, or raise the limit on all nodes`);
 }

@@ -52,17 +52,17 @@ export class MemberChanges {
   /** The encoded member list after a manual change. @throws RaftError `BUSY`, `BAD_TARGET` */
   listAfter(change: MemberChange): string {
     if (!this.isIdle && !this.wouldQueue)
-      throw new RaftError('BUSY', 'another change of the members is under way');
+      throw new RaftError('BUSY', 'a membership change or leader change is in progress; retry later');
     const { action, ip } = change;
     const isPromotion = action === 'promote';
     if (isPromotion && this.#hasOtherStore(ip))
       throw new RaftError(
         'BAD_TARGET',
-        `${ip} lost its store since it was added: remove it, and add it again`,
+        `${ip} has lost its store since it was added; remove it and add it again`,
       );
     const value = encodeMembers(changeMembers(this.#registry.datums.memberList, change));
     // A new voter that is far behind would delay every commit that needs it for a quorum.
-    if (isPromotion && !this.#hasCaughtUp(ip, 1)) throw new RaftError('BUSY', `${ip} still catches up`);
+    if (isPromotion && !this.#hasCaughtUp(ip, 1)) throw new RaftError('BUSY', `${ip} is still catching up; retry later`);
     return value;
   }
 

@@ -2,13 +2,13 @@ import { RaftError } from '../errors.js';
 import type { Member } from '../membership.js';
 import { findMember } from '../spelling.js';
 
-/** The library's own keys begin with this. */
+/** The prefix of keys reserved for raftbeat. */
 export const RESERVED_PREFIX: string = 'raftbeat:';
 
 /** The key under which the members are stored (section 4, members). */
 export const MEMBERS_KEY: string = `${RESERVED_PREFIX}members`;
 
-/** A member as it is stored. */
+/** An entry in the replicated member list. */
 export interface StoredMember extends Required<Member> {
   /** The id of the only store that may vote under this node id. Absent until the node joins or is readmitted with a new store. */
   readonly learner?: number;
@@ -16,13 +16,13 @@ export interface StoredMember extends Required<Member> {
   readonly readmit?: number;
 }
 
-/** One change of the members. */
+/** A single membership change. */
 export type MemberChange =
   | { readonly action: 'add'; readonly ip: string; readonly priority?: number; readonly learner?: number }
   | { readonly action: 'promote'; readonly ip: string }
   | { readonly action: 'remove'; readonly ip: string };
 
-/** The members as a value of `MEMBERS_KEY`. */
+/** Encodes a member list for storage under `MEMBERS_KEY`. */
 export function encodeMembers(members: readonly StoredMember[]): string {
   return JSON.stringify(
     members.map(({ ip, priority, observer, learner, readmit }) => ({
@@ -47,8 +47,8 @@ export function decodeMembers(value: string): readonly StoredMember[] {
 }
 
 /**
- * The members after one change. A peer joins as an observer, and only one voter is added or removed at a time. So any majority
- * before the change and any majority after it share a peer, and two leaders are not possible.
+ * Returns the member list after `change`. Nodes join as observers and voters change one at a time, so old and new
+ * quorums always overlap, which prevents split brain.
  *
  * @throws RaftError `BAD_TARGET`
  */
@@ -59,17 +59,17 @@ export function changeMembers(
   const { action, ip } = change;
   const present = findMember(members, ip);
   if (action === 'add') {
-    if (present !== undefined) throw badTarget(`${ip} is a member already`);
+    if (present !== undefined) throw badTarget(`${ip} is already a member`);
     const { priority = 1, learner } = change;
     return [...members, { ip, priority, observer: true, ...(learner === undefined ? {} : { learner }) }];
   }
-  if (present === undefined) throw badTarget(`${ip} is no member`);
+  if (present === undefined) throw badTarget(`${ip} is not a member`);
   const others = members.filter((member) => member !== present);
   if (action === 'remove') {
-    if (others.every(({ observer }) => observer)) throw badTarget(`${ip} is the last that votes`);
+    if (others.every(({ observer }) => observer)) throw badTarget(`cannot remove ${ip}: it is the last voter`);
     return others;
   }
-  if (!present.observer) throw badTarget(`${ip} votes already`);
+  if (!present.observer) throw badTarget(`${ip} is already a voter`);
   return members.map((member) => (member === present ? { ...present, observer: false } : member));
 }
 

@@ -11,63 +11,63 @@ export interface StoreIdentity {
   readonly store?: number;
 }
 
-/** The data that a beat carries (section 4, message). Most beats have no batches. */
+/** The replication part of a heartbeat (section 4, message). */
 export interface BeatData {
   /** The revision just before the batches. */
   readonly prev: Revision;
-  /** The batches after `prev`, without gaps. */
+  /** Consecutive batches following `prev`; empty in a plain heartbeat. */
   readonly batches: readonly Batch[];
-  /** Everything up to this is committed. */
+  /** The leader's latest committed revision. */
   readonly committed: Revision;
-  /** The batch that last changed the members, as far as the leader knows (section 4, members). */
+  /** The revision of the leader's member list (section 4, members). */
   readonly membersRevision: Revision;
-  /** Present for a follower that is too far behind for the history: it must fetch all data, at least up to this revision. */
+  /** Tells a follower that is behind the retained history to fetch a snapshot at this revision or later. */
   readonly catchUp?: Revision;
 }
 
-/** How far a follower has got (section 4, message). */
+/** A follower's replication progress (section 4, message). */
 export interface BeatDataReply {
-  /** Whether the follower has `prev`. If not, the leader goes further back. */
+  /** Whether the follower has `prev`. If not, the leader retries from an earlier revision. */
   readonly ok: boolean;
-  /** If `ok`: up to here it has the same data as the leader. */
+  /** If `ok`, the last revision known to match the leader's log. */
   readonly match: Revision;
-  /** The follower's base, and its newest batch. */
+  /** The follower's latest committed revision. `last` is the end of its log. */
   readonly base: Revision;
   readonly last: Revision;
 }
 
-/** Writes that one process forwards to the leader together; their order matters. */
+/** An ordered list of writes forwarded to the leader. */
 export interface WritesRequest {
-  /** Identifies the process that sent them. */
+  /** A random id of the sending process, used for deduplication. */
   readonly process: number;
-  /** The term of the leader that should write them. No other leader does. */
+  /** Only the leader of this term may apply the writes. */
   readonly term: number;
   readonly writes: readonly ForwardedWrite[];
 }
 
-/** A forwarded write; `value` null removes the key. */
+/** A forwarded write. A null `value` removes the key. */
 export interface ForwardedWrite {
-  /** Identifies the write within its process: 1, 2, 3 and so on. */
+  /** A per-process sequence number, starting at 1. */
   readonly number: number;
   readonly key: string;
   /** JSON text. */
   readonly value: string | null;
-  /** Write only if the key's timestamp is this one; 0: only if there is no such key. */
+  /** Compare-and-swap: the timestamp that the key must have, or 0 if it must not exist. */
   readonly ifTimestamp?: number;
 }
 
-/** A change of the members that a process forwards to the leader. */
+/** A membership change forwarded to the leader. */
 export interface MemberRequest
   extends Pick<WritesRequest, 'process' | 'term'>,
     Pick<ForwardedWrite, 'number'> {
   readonly change: MemberChange;
 }
 
-/** The reply to a write that is committed. */
+/** The result of a committed write. */
 export interface WriteReply {
   /** The timestamp of the value that was written or removed; null if there was nothing to remove. */
   readonly timestamp: number | null;
-  /** The batch that the write is in. */
+  /** The revision at which the write committed. */
   readonly revision: Revision;
 }
 
@@ -81,23 +81,23 @@ export interface ReadReply {
   readonly datum: StoredDatum | null;
 }
 
-/** A key in the list for a follower that catches up, and the batch that set it. */
+/** A key in a snapshot, and the revision of its last write. */
 export interface ListedKey {
   readonly key: string;
   readonly revision: Revision;
 }
 
-/** One page of the list of all keys, for a follower that catches up. */
+/** One page of a snapshot's key list. */
 export interface KeysReply {
-  /** The revision at which the list was made. */
+  /** The snapshot's revision. */
   readonly at: Revision;
   readonly stampFloor: number;
   readonly keys: readonly ListedKey[];
-  /** How many keys there are in all. */
+  /** The number of keys across all pages. */
   readonly total: number;
 }
 
-/** The values at that revision. If they are too many for one reply, some are left out: ask again for those. */
+/** Values from snapshot `at`. Values that do not fit in the reply are omitted and must be requested again. */
 export interface DatumsReply {
   readonly at: Revision;
   readonly datums: readonly StoredDatum[];

@@ -6,13 +6,13 @@ import type { DatumsReply, KeysReply, ListedKey } from './messages.js';
 import type { Snapshot } from './snapshot.js';
 import type { RegistryState } from './state.js';
 
-/** The most keys on one page of the list, and what each takes there besides its text. */
+/** The maximum number of keys per page, and the wire overhead per key in characters. */
 const KEYS_PAGE = 4_000;
 const KEY_OVERHEAD = 64;
 
 /**
- * The leader's snapshot of its data for followers that catch up (section 4, catching up). It is made when the first of them
- * asks, shared by all, and dropped when nobody asks any more.
+ * Serves the leader's snapshot to lagging followers (section 4, catching up). One snapshot is pinned on the first
+ * request, shared by all followers, and released when idle.
  */
 export class PinnedBase {
   readonly #datums: Datums;
@@ -21,8 +21,8 @@ export class PinnedBase {
   readonly #state: Pick<RegistryState, 'pinned' | 'pinnedAskedAt'>;
 
   /**
-   * @param maxReplySize how many characters of keys or values to send in one reply
-   * @param idleMs after how many ms without a request to drop the snapshot
+   * @param maxReplySize the maximum size of the keys or values in a reply, in characters
+   * @param idleMs how long the snapshot is kept after the last request
    */
   constructor(
     datums: Datums,
@@ -36,12 +36,12 @@ export class PinnedBase {
     this.#idleMs = idleMs;
   }
 
-  /** The history after this seq must be kept, because a follower is catching up; otherwise infinity. */
+  /** The sequence number after which a catch-up needs the history, or Infinity if nothing is pinned. */
   get keepSince(): number {
     return this.#state.pinned?.revision.seq ?? Infinity;
   }
 
-  /** Drops the snapshot if nobody asked for it lately, or if the history no longer continues it. */
+  /** Releases the snapshot if it is idle, or if the batches that follow it have been discarded. */
   release(now: number): void {
     const isLost = this.keepSince < this.#datums.since.seq;
     if (now >= this.#state.pinnedAskedAt + this.#idleMs || isLost) this.drop();
@@ -54,9 +54,9 @@ export class PinnedBase {
   }
 
   /**
-   * A page of the key list: of the snapshot `at`, or of the current one.
+   * A page of keys from snapshot `at`, by default the current snapshot.
    *
-   * @throws RaftError `GONE` if `at` is no longer kept
+   * @throws RaftError `GONE` if `at` has been released
    */
   keys(at: Revision | undefined, from: number, now: number): KeysReply {
     const pinned = at === undefined ? this.#pin(now) : this.#find(at, now);
@@ -71,9 +71,9 @@ export class PinnedBase {
   }
 
   /**
-   * Values of the snapshot `at`: as many as fit into one reply, but at least one.
+   * Values from snapshot `at`, up to the reply size limit but at least one.
    *
-   * @throws RaftError `GONE` if `at` is no longer kept
+   * @throws RaftError `GONE` if `at` has been released
    */
   datums(at: Revision, asked: readonly ListedKey[], now: number): DatumsReply {
     const pinned = this.#find(at, now);
@@ -97,7 +97,7 @@ export class PinnedBase {
 
   #find(at: Revision, now: number): Snapshot {
     if (this.#state.pinned === null || !sameRevision(this.#state.pinned.revision, at)) {
-      throw new RaftError('GONE', `the base of seq ${at.seq} is no longer kept`);
+      throw new RaftError('GONE', `the snapshot at seq ${at.seq} is no longer available`);
     }
     return this.#pin(now);
   }

@@ -25,8 +25,8 @@ export interface RegistryHost {
   readonly peers: RaftPeerSet;
   readonly timing: Timing;
   /**
-   * When the newest beat was sent. Present with `releaseOnDisconnect` only: then a lease does not rule out a second leader, so
-   * an answer that depends on this leader's data waits until a majority has acknowledged a later beat.
+   * Returns the latest heartbeat's send time. Set only with `releaseOnDisconnect`, where a lease cannot rule out split
+   * brain, so reads wait until a quorum acknowledges a later heartbeat.
    */
   readonly lastSentAt?: () => number;
 }
@@ -35,17 +35,17 @@ export interface RegistryHost {
 export interface RegistryOptions {
   /** The data from the store. @default no data */
   readonly stored?: StoredData | undefined;
-  /** @internal The size of `stored`, if its very map may be used: to copy and count it would take long. */
+  /** @internal The precomputed size of `stored`. Passing it transfers ownership of the map, avoiding a slow copy. */
   readonly ownSize?: number | undefined;
-  /** Limits that differ from the defaults. */
+  /** Overrides for the default limits. */
   readonly limits?: Partial<RegistryLimits>;
   /** Whether this node, as leader, restores the vote of a voter that lost its store. @default true */
   readonly readmit?: boolean;
 }
 
 /**
- * The replicated registry of one peer (section 4): how a leader and a follower handle data. `RaftCore` calls it, and knows the
- * terms; the registry never elects or sends anything itself.
+ * One node's replica of the key-value store, covering both the leader and follower roles (section 4). `RaftCore` drives
+ * it and handles terms and elections. It performs no I/O.
  */
 export class Registry {
   readonly datums: Datums;
@@ -58,8 +58,8 @@ export class Registry {
   /** @internal */
   readonly memberChanges: MemberChanges;
   /**
-   * Whether the leader's beats carry no data, as in Nacos. Followers still receive each write and its commit. But one that
-   * missed something does not get it before the next write.
+   * Omits replication data from idle heartbeats, as in Nacos. Writes and commits are still replicated, but a follower
+   * that misses one catches up only on the next write.
    */
   sendBeatOnly = false;
   readonly #limits: Required<RegistryLimits>;
@@ -134,15 +134,15 @@ export class Registry {
   // ---- The leader
 
   /**
-   * Begins to lead `term`, with an empty batch: a leader may commit batches of older terms only together with one of its own
-   * (5.4.2 in the Raft paper). In a new cluster that batch holds the members from the options.
+   * Starts leading `term` by appending an empty batch, because older terms' batches can only be committed along with
+   * one from the current term (Raft paper, 5.4.2). In a new cluster, the batch holds the configured members.
    */
   lead(term: number, members: readonly StoredMember[]): void {
     this.state.catchUp = null;
     this.#replication.begin();
     this.#forwards.begin(term);
-    // A peer that was elected has saved all that it holds. An older `savedSeq` may count batches that were cut or replaced
-    // since.
+    // An election winner has saved its entire log. The previous `savedSeq` may refer to batches that were since
+    // truncated.
     this.state.savedSeq = this.datums.last.seq;
     this.state.ownSince = this.state.savedSeq + 1;
     const seed = { key: MEMBERS_KEY, value: encodeMembers(members), timestamp: this.datums.stampFloor + 1 };
@@ -151,11 +151,12 @@ export class Registry {
   }
 
   /**
-   * Changes the members, at the leader of `term`. The change takes effect at once, or right after an uncommitted readmission
-   * step, and is answered when it is committed.
+   * Appends a membership change as the leader of `term`. It takes effect immediately, or after a pending readmission
+   * step, and its result is emitted on commit.
    *
-   * @throws RaftError `BUSY` while another change is open, this leader has not committed anything yet, or the peer to promote
-   * is far behind; `BAD_TARGET`, which with `releaseOnDisconnect` arrives as an answer. Nothing was changed
+   * @throws RaftError `BUSY` if another change is pending, this leader has yet to commit a batch, or the node to
+   * promote is lagging; `BAD_TARGET`, which is an `answer` output instead with `releaseOnDisconnect`. The members are
+   * then unchanged
    */
   changeMembers(write: MembersWrite, term: number): void {
     const { id, forward } = write;
@@ -186,7 +187,7 @@ export class Registry {
       this.readmission?.applicants.delete(change.ip);
     } catch (error) {
       if (!(error instanceof RaftError)) throw error;
-      // A newer leader may know other members, so first make sure that there is none.
+      // A newer leader could have a different member list, so confirm leadership before rejecting.
       if (error.code === 'BAD_TARGET' && this.#lastSentAt !== undefined) this.#read(id, () => error);
       else if (onError === 'answer') this.#forwards.answered({ type: 'answer', id, result: error });
       else throw error;
@@ -203,7 +204,7 @@ export class Registry {
     }
   }
 
-  /** Stops leading. Does nothing if this peer did not lead. */
+  /** Fails pending operations after this node loses leadership. Does nothing on a follower. */
   follow(): void {
     if (this.state.ownSince === Infinity) return;
     this.state.ownSince = Infinity;
@@ -227,23 +228,23 @@ export class Registry {
     return this.#replication.messages(followers, isBeat, now);
   }
 
-  /** Whether some writes, or their commits, were not sent to followers yet, or a learner needs data to be readmitted. */
+  /** Whether there are unsent writes or commits, or a learner needs data to be readmitted. */
   get hasNews(): boolean {
     return this.datums.last.seq > this.state.toldSeq || (this.readmission?.applicants.size ?? 0) > 0;
   }
 
-  /** Takes the answer of `ip` to the data of a beat of this term. */
+  /** Records a follower's replication progress in the current term. */
   answered(ip: string, reply: BeatDataReply, isLearner: boolean, store?: number): void {
     this.#replication.answered(ip, reply, isLearner, store);
   }
 
-  /** `ip` did not answer `request`, or refused it. */
+  /** Reports that `ip` rejected `request` or did not reply. */
   failed(ip: string, request: RaftRequest, error: RaftError): void {
     if (request.type === 'beat') this.#replication.failed(ip);
     else if (ip === this.state.catchUp?.leader) this.#catchUpFailed(request, error);
   }
 
-  /** The newest seq that `ip` is known to hold. */
+  /** The highest sequence number known to be replicated on `ip`. */
   match(ip: string): number {
     return this.#replication.match(ip);
   }
@@ -253,12 +254,15 @@ export class Registry {
     return { seq: this.match(ip), isLearner: this.isLearner(ip) };
   }
 
-  /** Whether `ip` reported that it only learns. */
+  /** Whether `ip` last replied as a learner. */
   isLearner(ip: string): boolean {
     return this.#replication.isLearner(ip);
   }
 
-  /** Commits what a majority of `voters` holds, once that includes a batch of this leadership. Returns whether it did. */
+  /**
+   * Commits the batches that a quorum holds, provided one is from the current term. Returns whether the commit point
+   * advanced.
+   */
   commit(voters: readonly string[], self: string): boolean {
     const seq = this.#replication.majorityMatch(voters, self, this.state.savedSeq);
     if (seq < this.state.ownSince || seq <= this.datums.base.seq) return false;
@@ -267,12 +271,12 @@ export class Registry {
     return true;
   }
 
-  /** Whether a batch of this leadership is committed. Only then does this leader know everything that is committed. */
+  /** Whether this leader has committed a batch in its own term. Until then, it may be unaware of earlier commits. */
   get isCurrent(): boolean {
     return this.datums.base.seq >= this.state.ownSince;
   }
 
-  /** Writes at the leader of `term`. All outcomes, refusals too, arrive as `answer` outputs. */
+  /** Appends writes as the leader of `term`. Every outcome, including a rejection, is an `answer` output. */
   write(writes: readonly Write[], term: number): void {
     let size = this.datums.tailSize;
     const admitted = writes.filter((write) => {
@@ -284,12 +288,12 @@ export class Registry {
     if (this.isCurrent) this.#writes.committed(this.datums.base.seq);
   }
 
-  /** Whether this is a forwarded write that has arrived before, or may have. Then it gets the same answer as the first. */
+  /** Whether a forwarded write may be a duplicate. If so, it receives the original outcome or `OUTCOME_UNKNOWN`. */
   isRepeated({ id, forward }: Pick<Write, 'id' | 'forward'>): boolean {
     return forward !== undefined && this.#forwards.isRepeated(id, forward);
   }
 
-  /** Answers writes with `NO_LEADER`, because this peer does not lead. */
+  /** Rejects writes on a follower with `NO_LEADER`. */
   refuse(writes: readonly Write[]): void {
     for (const write of writes) {
       if (this.isRepeated(write)) continue;
@@ -299,9 +303,9 @@ export class Registry {
   }
 
   /**
-   * Reads `key` linearizably: `answerReads` answers when it is certain that this peer leads and knows all commits.
+   * Queues a linearizable read, which `answerReads` completes once leadership is confirmed.
    *
-   * @param after a majority must acknowledge a beat that was sent later than this
+   * @param after a quorum must acknowledge a heartbeat sent after this time
    */
   read(id: number, key: string, after?: number): void {
     this.#read(id, () => ({ datum: this.datums.get(key) }), after);
@@ -312,18 +316,18 @@ export class Registry {
     this.state.reads.push({ id, result, after: sentAfter });
   }
 
-  /** Whether any reads wait, or writes that change nothing. */
+  /** Whether any reads or no-op writes are pending. */
   get hasReads(): boolean {
     return this.state.reads.length > 0;
   }
 
-  /** Whether reads wait for a beat that is not sent yet, and the last one has been acknowledged by a majority. */
+  /** Whether pending reads need a new heartbeat round, and the previous round has completed. */
   needsBeat(majoritySentAt: number, now: number): boolean {
     const lastSentAt = this.#lastSentAt?.() ?? Infinity;
     return this.hasReads && majoritySentAt >= lastSentAt && now > lastSentAt;
   }
 
-  /** Answers the reads that need not wait any longer. Call it only at a leader with a lease. */
+  /** Completes the reads that are ready. The caller must hold a valid lease. */
   answerReads(majoritySentAt: number): void {
     if (!this.hasReads || !this.isCurrent) return;
     const waiting = this.state.reads.findIndex(({ after }) => after >= majoritySentAt);
@@ -331,19 +335,19 @@ export class Registry {
       this.#forwards.answered({ type: 'answer', id, result: result() });
   }
 
-  /** A page of the key list, for a follower that catches up. @throws RaftError `GONE` */
+  /** A page of keys for a lagging follower. @throws RaftError `GONE` */
   keys(at: Revision | undefined, from: number, now: number): KeysReply {
     return this.#pinned.keys(at, from, now);
   }
 
-  /** Values, for a follower that catches up. @throws RaftError `GONE` */
+  /** Snapshot values for a lagging follower. @throws RaftError `GONE` */
   values(at: Revision, keys: readonly ListedKey[], now: number): DatumsReply {
     return this.#pinned.datums(at, keys, now);
   }
 
   // ---- The follower
 
-  /** Stores the data of an accepted beat (section 4, acceptance). */
+  /** Appends and applies the data in an accepted heartbeat (section 4, acceptance). */
   accept(data: BeatData, leader: string, term: number): BeatDataReply {
     const match = accept(this.datums, data);
     if (match !== null) this.#fold(Math.min(data.committed.seq, match.seq));
@@ -352,14 +356,14 @@ export class Registry {
     return { ok: match !== null, match: match ?? base, base, last };
   }
 
-  /** Takes a page of the key list, which begins at position `place`. */
+  /** Handles a page of keys that starts at offset `place`. */
   receivedKeys(from: string, place: number, reply: KeysReply, term: number): void {
-    this.#catchUpBy(from, term, (catchUp) => catchUp.receivedKeys(place, reply));
+    this.#onCatchUpReply(from, term, (catchUp) => catchUp.receivedKeys(place, reply));
   }
 
-  /** Takes the values of the keys `asked`. */
+  /** Handles the values for the keys in `asked`. */
   receivedDatums(from: string, asked: readonly ListedKey[], reply: DatumsReply, term: number): void {
-    this.#catchUpBy(from, term, (catchUp) => catchUp.receivedDatums(asked, reply));
+    this.#onCatchUpReply(from, term, (catchUp) => catchUp.receivedDatums(asked, reply));
   }
 
   // ---- Helpers
@@ -385,25 +389,25 @@ export class Registry {
     if (this.state.catchUp !== null && this.state.catchUp.term !== term) this.#dropCatchUp();
     if (catchUp === undefined || catchUp.seq <= this.datums.base.seq) return;
     this.state.catchUp ??= new CatchUp(term, leader, this.datums, this.state.reusable);
-    this.#askOn(this.state.catchUp);
+    this.#requestMore(this.state.catchUp);
   }
 
-  /** Goes on with the catch-up after an answer of `leader`, unless that belongs to an earlier one. */
-  #catchUpBy(leader: string, term: number, take: (catchUp: CatchUp) => void): void {
+  /** Advances the catch-up with a reply, ignoring replies from another leader or term. */
+  #onCatchUpReply(leader: string, term: number, take: (catchUp: CatchUp) => void): void {
     const { catchUp } = this.state;
     if (catchUp === null || leader !== catchUp.leader || term !== catchUp.term) return;
     take(catchUp);
     const base = catchUp.whole();
-    if (base === null) this.#askOn(catchUp);
+    if (base === null) this.#requestMore(catchUp);
     else this.#swap(base);
   }
 
-  #askOn(catchUp: CatchUp): void {
+  #requestMore(catchUp: CatchUp): void {
     for (const request of catchUp.questions())
       this.#peers.output({ type: 'send', to: [catchUp.leader], request });
   }
 
-  /** Repeats a failed question at the next beat. If the leader no longer keeps that list, the catch-up starts over. */
+  /** The next heartbeat retries the request, or restarts the catch-up if the leader has released its snapshot. */
   #catchUpFailed(request: RaftRequest, error: RaftError): void {
     this.state.catchUp?.failed(request);
     if (error.code === 'GONE') this.#dropCatchUp();
@@ -414,7 +418,7 @@ export class Registry {
     this.state.catchUp = null;
   }
 
-  /** Replaces all data by what was fetched from the leader. */
+  /** Installs a downloaded snapshot, unless the local log already covers it. */
   #swap(base: Base): void {
     this.state.catchUp = null;
     this.state.reusable = new Map();
@@ -423,7 +427,7 @@ export class Registry {
       this.#fold(seq);
       return;
     }
-    // Output it even if nothing changed: before its last start this peer may have shown more.
+    // Emit even an empty change list: listeners may have seen newer data before this node restarted.
     this.#afterSave.push({ type: 'changes', changes: this.datums.replace(base) });
   }
 }

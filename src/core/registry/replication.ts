@@ -3,13 +3,13 @@ import type { Datums } from './datums.js';
 import type { BeatData, BeatDataReply } from './messages.js';
 
 export interface Progress {
-  /** The newest seq up to which it has the same data as the leader. It only grows, unless that peer lost its store. */
+  /** The highest sequence number known to match the leader's log. It decreases only if the follower loses its store. */
   match: number;
-  /** Send the batches after this seq next. */
+  /** Replication resumes after this sequence number. */
   from: number;
-  /** Until this time, assume that the batches sent last are still on their way. */
+  /** Until this time, the last batches sent are considered in flight. */
   busyUntil: number;
-  /** Whether it only learns. Then it counts for no majority. */
+  /** A learner does not count toward a quorum. */
   isLearner: boolean;
   /** The id of the store that `match` describes, if the follower named one. */
   store?: number | undefined;
@@ -22,8 +22,8 @@ export interface Addressed {
 }
 
 /**
- * Knows how far each follower has got, and decides what to send it and what a majority holds (section 4, the leader on answers;
- * commit). `Registry` calls it at a leader.
+ * Tracks each follower's progress on the leader, to decide what to send and what to commit (section 4, replies;
+ * commit).
  */
 export class Replication {
   readonly #datums: Datums;
@@ -32,9 +32,9 @@ export class Replication {
   readonly #progress: Map<string, Progress>;
 
   /**
-   * @param progress how far each follower is
-   * @param maxMessageSize how many characters of batches go into one message
-   * @param roundTripMs after how many ms without an answer batches are sent again
+   * @param progress replication progress by node id
+   * @param maxMessageSize the maximum size of the batches in a message, in characters
+   * @param roundTripMs how long to wait for a reply before retransmitting
    */
   constructor(datums: Datums, progress: Map<string, Progress>, maxMessageSize: number, roundTripMs: number) {
     this.#datums = datums;
@@ -43,28 +43,30 @@ export class Replication {
     this.#roundTripMs = roundTripMs;
   }
 
-  /** Begins a leadership, in which nothing is known of any follower yet. */
+  /** Resets all progress for a new term. */
   begin(): void {
     this.#progress.clear();
   }
 
-  /** The messages to send at `now`: for a beat to all `followers`, otherwise only to those that lack data. */
+  /**
+   * The messages to send at `now`. A heartbeat goes to every follower; otherwise only lagging followers get a message.
+   */
   messages(followers: readonly string[], isBeat: boolean, now: number): readonly Addressed[] {
     const groups = new Map<string, { readonly to: string[]; readonly data: BeatData }>();
     for (const ip of followers) {
       const progress = this.#of(ip);
-      const brings = progress.from < this.#datums.last.seq && now >= progress.busyUntil;
-      if (!isBeat && !(brings && this.#reaches(progress))) continue;
-      const key = brings ? `${progress.from}` : `beat ${progress.match}`;
+      const hasBatches = progress.from < this.#datums.last.seq && now >= progress.busyUntil;
+      if (!isBeat && !(hasBatches && this.#isInHistory(progress))) continue;
+      const key = hasBatches ? `${progress.from}` : `beat ${progress.match}`;
       const group = groups.get(key);
-      if (group === undefined) groups.set(key, { to: [ip], data: this.#data(progress, brings) });
+      if (group === undefined) groups.set(key, { to: [ip], data: this.#data(progress, hasBatches) });
       else group.to.push(ip);
-      if (brings && this.#reaches(progress)) progress.busyUntil = now + this.#roundTripMs;
+      if (hasBatches && this.#isInHistory(progress)) progress.busyUntil = now + this.#roundTripMs;
     }
     return [...groups.values()];
   }
 
-  /** Takes the answer of `ip` to the data of a beat of this term. */
+  /** Records a follower's reply in the current term. */
   answered(ip: string, { ok, match, base, last }: BeatDataReply, isLearner: boolean, store?: number): void {
     const progress = this.#of(ip);
     // A new store does not hold what the previous one acknowledged.
@@ -80,18 +82,18 @@ export class Replication {
       progress.busyUntil = IDLE;
     } else if (match.seq <= this.#datums.base.seq || this.#datums.holds(match)) {
       progress.match = Math.max(progress.match, match.seq);
-      // The answer to a beat without data says nothing about batches that are still on their way.
+      // A reply to a plain heartbeat does not acknowledge the batches in flight.
       if (match.seq > progress.from) progress.busyUntil = IDLE;
       progress.from = Math.max(progress.from, match.seq);
     }
   }
 
-  /** Sends the batches again, because `ip` did not answer. */
+  /** Allows immediate retransmission to `ip` after a failed request. */
   failed(ip: string): void {
     this.#of(ip).busyUntil = IDLE;
   }
 
-  /** The newest seq up to which `ip` is known to have the same data as the leader. */
+  /** The highest sequence number known to be replicated on `ip`. */
   match(ip: string): number {
     return this.#progress.get(ip)?.match ?? 0;
   }
@@ -105,7 +107,7 @@ export class Replication {
     return this.#progress.get(ip)?.isLearner === true;
   }
 
-  /** The newest seq that a majority of `voters` holds. This peer, `self`, counts with what it has `saved`, if it votes. */
+  /** The highest sequence number that a quorum holds. If `self` is a voter, it counts only up to `saved`. */
   majorityMatch(voters: readonly string[], self: string, saved: number): number {
     const matches = voters.map((ip) => (ip === self ? saved : this.#counted(ip))).sort((a, b) => b - a);
     return matches[Math.floor(voters.length / 2)] ?? 0;
@@ -131,21 +133,21 @@ export class Replication {
   }
 
   /** Whether the history still contains what this follower needs. */
-  #reaches({ from }: Progress): boolean {
+  #isInHistory({ from }: Progress): boolean {
     return from >= this.#datums.since.seq;
   }
 
-  #data(progress: Progress, brings: boolean): BeatData {
+  #data(progress: Progress, hasBatches: boolean): BeatData {
     const committed = this.#datums.base;
     const { membersRevision } = this.#datums;
-    if (!this.#reaches(progress))
+    if (!this.#isInHistory(progress))
       return { prev: NO_REVISION, batches: [], committed, membersRevision, catchUp: committed };
-    const prev = this.#revisionAt(brings ? progress.from : progress.match);
-    const batches = brings ? this.#datums.after(progress.from, this.#maxMessageSize) : [];
+    const prev = this.#revisionAt(hasBatches ? progress.from : progress.match);
+    const batches = hasBatches ? this.#datums.after(progress.from, this.#maxMessageSize) : [];
     return { prev, batches, committed, membersRevision };
   }
 
-  /** A revision that the history no longer contains can be left out: the follower then continues from its own base. */
+  /** Falls back to `NO_REVISION` for discarded history, which makes the follower continue from its own snapshot. */
   #revisionAt(seq: number): Revision {
     return this.#datums.at(seq) ?? NO_REVISION;
   }

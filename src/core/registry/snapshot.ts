@@ -3,18 +3,18 @@ import type { Revision } from '../revision.js';
 import type { StoredDatum } from './datum.js';
 
 /**
- * The data at one moment, while the map behind it goes on changing. Call `note` before each change of a key: the snapshot then
- * keeps the old value. This avoids copying a large map, which would block the process.
+ * A copy-on-write view of a changing map; copying a large map outright would block the event loop. Call `note` before
+ * changing a key.
  */
 export class Snapshot {
   readonly revision: Revision;
   readonly stampFloor: number;
-  /** How many datums there were. */
+  /** The number of datums in the snapshot. */
   total: number;
   readonly #datums: ReadonlyMap<string, StoredDatum>;
-  /** The old values of keys that have changed since. */
+  /** The original values of the keys changed since the snapshot was taken. */
   readonly former: Map<string, StoredDatum | null> = new Map();
-  /** The part of the list that was asked for so far. Its order never changes. */
+  /** The datums listed so far, cached to keep the page order stable. */
   readonly listed: StoredDatum[] = [];
   readonly seen: Set<string> = new Set();
   readonly #keys: Iterator<string>;
@@ -27,7 +27,7 @@ export class Snapshot {
     this.#keys = datums.keys();
   }
 
-  /** `key` is about to be changed in the map. */
+  /** Preserves the current value of `key` before it changes. */
   note(key: string): void {
     if (!this.former.has(key)) this.former.set(key, this.#datums.get(key) ?? null);
   }
@@ -38,20 +38,20 @@ export class Snapshot {
     return former === undefined ? (this.#datums.get(key) ?? null) : former;
   }
 
-  /** A part of the list of all datums, which is in no particular order. */
+  /** A page of datums, in an arbitrary but stable order. */
   list(from: number, count: number): readonly StoredDatum[] {
     while (this.listed.length < from + count && this.listed.length < this.total) this.#listNext();
     return this.listed.slice(from, from + count);
   }
 
-  /** Keys that were removed since are no longer in the map, and come last. */
+  /** Removed keys are missing from the live map, so they are listed last. */
   #listNext(): void {
     const { done, value } = this.#keys.next();
     for (const key of done === true ? this.former.keys() : [value]) this.#listOnce(key);
     assert(done !== true || this.listed.length === this.total, 'each datum of a snapshot is listed once');
   }
 
-  /** A key that was removed and set again appears twice in the map's order. */
+  /** The map's iterator visits a key twice if it is removed and re-created. */
   #listOnce(key: string): void {
     const datum = this.get(key);
     if (datum === null || this.seen.has(key)) return;

@@ -6,23 +6,23 @@ import type { Snapshot } from './snapshot.js';
 import type { Waiting } from './writes.js';
 
 export interface RegistryState {
-  // ---- Volatile, of a leader
+  // ---- Volatile, leader only
 
-  /** The seq of this leader's first batch; infinity while this peer does not lead. */
+  /** The sequence number of this leader's first batch; Infinity on a follower. */
   ownSince: number;
   savedSeq: number;
-  /** Up to which seq followers were notified of commits. */
+  /** The commit point announced in the latest heartbeat. */
   toldSeq: number;
   readonly progress: Map<string, Progress>;
-  /** The callers that wait for a seq to be committed, in ascending order. */
+  /** Callers awaiting a commit, by ascending sequence number. */
   readonly waiting: Map<number, Waiting[]>;
-  /** Reads that wait until it is certain that nobody else leads. */
+  /** Reads awaiting confirmation of leadership. */
   reads: Read[];
-  /** The snapshot for followers that catch up, and when one of them last asked for it. */
+  /** The snapshot pinned for lagging followers, and when it was last requested. */
   pinned: Snapshot | null;
   pinnedAskedAt: number;
 
-  // ---- Volatile, of a follower
+  // ---- Volatile, follower only
 
   catchUp: CatchUp | null;
   /** Values from earlier catch-ups. */
@@ -30,12 +30,12 @@ export interface RegistryState {
 }
 
 /**
- * A linearizable read, or a write that changes nothing. The answer depends on this leader's data, so it waits until it is
- * certain that nobody else leads.
+ * A linearizable read or a no-op write. Its result would be stale on a deposed leader, so leadership is confirmed
+ * first.
  */
 export interface Read {
   readonly id: number;
   readonly result: () => AnswerOutput['result'];
-  /** A majority must acknowledge a beat that was sent later than this. */
+  /** A quorum must acknowledge a heartbeat sent after this time. */
   readonly after: number;
 }

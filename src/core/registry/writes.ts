@@ -6,67 +6,67 @@ import { type Datums, sizeOfOp } from './datums.js';
 import type { MemberChange } from './members.js';
 import type { ForwardedWrite, WriteReply, WritesRequest } from './messages.js';
 
-/** A write, as the caller passes it. */
+/** A write passed to `RaftCore.write`. */
 export interface Write {
-  /** The caller's own number for this write; the answer repeats it. */
+  /** A caller-chosen id, echoed in the `answer` output. */
   readonly id: number;
   readonly key: string;
   /** JSON text; null removes the key. */
   readonly value: string | null;
-  /** Write only if the key's timestamp is this one; 0: only if there is no such key. */
+  /** Compare-and-swap: the timestamp that the key must have, or 0 if it must not exist. */
   readonly ifTimestamp?: number | undefined;
   /** Its origin, if another peer forwarded it. */
   readonly forward?: Forwarded | undefined;
 }
 
-/** A change of the members, as the caller passes it. */
+/** A membership change passed to `RaftCore.changeMembers`. */
 export interface MembersWrite extends Pick<Write, 'id' | 'forward'> {
   readonly change: MemberChange;
-  /** The term of the leader that should make the change. */
+  /** Only the leader of this term may apply the change. */
   readonly term: number;
 }
 
-/** Identifies a forwarded write, and names the term of the leader that should write it. */
+/** A forwarded write's identity, and the term it is addressed to. */
 export type Forwarded = Pick<WritesRequest, 'process' | 'term'> & Pick<ForwardedWrite, 'number'>;
 
 export interface Waiting {
   readonly id: number;
   readonly result: WriteReply | RaftError;
-  /** Whether the write is in a batch. Then its outcome is unknown until that batch is committed. */
+  /** Whether the write is in the log, in which case it may commit even after this leader steps down. */
   readonly isBatched: boolean;
 }
 
 /**
- * Turns writes into batches, and answers each caller when the outcome is certain (section 4, writes). Conditions and timestamps
- * take writes into account that are not yet committed. So even a refusal is only certain once these are committed.
+ * Batches writes and reports their outcomes (section 4, writes). Conditions and timestamps depend on earlier
+ * uncommitted writes, so even a rejection must wait for those to commit.
  */
 export class Writes {
   readonly #datums: Datums;
   readonly #output: (answer: AnswerOutput) => void;
-  readonly #judged: (answer: AnswerOutput) => void;
+  readonly #outputAsRead: (answer: AnswerOutput) => void;
   readonly #maxBatchSize: number;
   readonly #waiting: Map<number, Waiting[]>;
 
   /**
-   * @param waiting the callers that wait for each seq
-   * @param output takes the outcome of a write that was made, or may have been
-   * @param judged takes the answer to a write that changes nothing, which depends on this leader's data
+   * @param waiting callers awaiting a commit, by sequence number
+   * @param output receives results that can be returned immediately
+   * @param outputAsRead receives the results of no-op writes, which need the same leadership check as a read
    */
   constructor(
     datums: Datums,
     waiting: Map<number, Waiting[]>,
     maxBatchSize: number,
     output: (answer: AnswerOutput) => void,
-    judged: (answer: AnswerOutput) => void,
+    outputAsRead: (answer: AnswerOutput) => void,
   ) {
     this.#datums = datums;
     this.#waiting = waiting;
     this.#maxBatchSize = maxBatchSize;
     this.#output = output;
-    this.#judged = judged;
+    this.#outputAsRead = outputAsRead;
   }
 
-  /** Appends writes in this order, in as few batches of `term` as possible. Answers follow when they are certain. */
+  /** Appends writes in order, using as few batches as possible. */
   take(writes: readonly Write[], term: number): void {
     let ops = new Map<string, Op>();
     let size = 0;
@@ -76,7 +76,7 @@ export class Writes {
         ops = new Map();
         size = 0;
       }
-      const op = this.#judge(write, ops.size > 0, term);
+      const op = this.#evaluate(write, ops.size > 0, term);
       if (op === null) continue;
       ops.set(op.key, op);
       size += sizeOfOp(op);
@@ -84,21 +84,19 @@ export class Writes {
     if (ops.size > 0) this.#append(ops, term);
   }
 
-  /** Answers the writes up to `seq`, which are committed now. */
+  /** Completes the writes up to the newly committed `seq`. */
   committed(seq: number): void {
     for (const [at, waiting] of this.#waiting) {
       if (at > seq) return;
       this.#waiting.delete(at);
       for (const { id, result, isBatched } of waiting) {
         if (isBatched) this.#output({ type: 'answer', id, result });
-        else this.#judged({ type: 'answer', id, result });
+        else this.#outputAsRead({ type: 'answer', id, result });
       }
     }
   }
 
-  /**
-   * Answers all waiting writes, because this peer no longer leads. The next leader may still commit those that are in a batch.
-   */
+  /** Fails all pending writes after leadership is lost. The next leader may still commit those in the log. */
   lost(): void {
     for (const waiting of this.#waiting.values()) {
       for (const { id, isBatched } of waiting) {
@@ -116,8 +114,8 @@ export class Writes {
     return { term, seq: this.#datums.last.seq + 1 };
   }
 
-  /** The change that a write makes; null if there is none. Then the answer is certain once the newest batch is committed. */
-  #judge({ id, key, value, ifTimestamp }: Write, isOpen: boolean, term: number): Op | null {
+  /** Returns the op for a write, or null for a no-op, whose result then waits for the latest batch to commit. */
+  #evaluate({ id, key, value, ifTimestamp }: Write, isOpen: boolean, term: number): Op | null {
     const present = this.#datums.newest(key);
     const revision = isOpen ? this.#next(term) : this.#datums.last;
     const known = present?.timestamp ?? 0;
@@ -146,16 +144,16 @@ export class Writes {
 export function outcomeUnknown(): RaftError {
   return new RaftError(
     'OUTCOME_UNKNOWN',
-    'the leader changed meanwhile: the write may still be committed, whole',
+    'leadership was lost before the write was confirmed; it may still commit',
   );
 }
 
 export function noLeader(): RaftError {
-  return new RaftError('NO_LEADER', 'no leader is known that takes writes: nothing was written');
+  return new RaftError('NO_LEADER', 'no leader is available; nothing was written');
 }
 
 function conflictText(key: string, expected: number, timestamp: number): string {
-  const wanted = expected === 0 ? 'no such key' : `timestamp ${expected}`;
-  const found = timestamp === 0 ? 'there is none' : `it is ${timestamp}`;
-  return `${JSON.stringify(key)} was to be written only if ${wanted}: ${found}`;
+  const wanted = expected === 0 ? 'no existing key' : `timestamp ${expected}`;
+  const found = timestamp === 0 ? 'no key' : `timestamp ${timestamp}`;
+  return `compare-and-swap failed for ${JSON.stringify(key)}: expected ${wanted}, found ${found}`;
 }

@@ -17,7 +17,7 @@ function elect(untilMs: number): string {
     IPS.map((ip) => {
       const peers = new RaftPeerSet({ local: ip, members: IPS });
       peers.on('stateChange', ({ to, term }) => say(ip, `is ${to} in term ${term}`));
-      peers.on('makeLeader', ({ leader, term }) => say(ip, `knows: ${leader.ip} leads in term ${term}`));
+      peers.on('makeLeader', ({ leader, term }) => say(ip, `emits makeLeader: ${leader.ip} leads in term ${term}`));
       const stored = { term: 1, voteFor: null, promisedMs: L };
       return [ip as string, new RaftCore({ peers, random: () => 0, stored })];
     }),
@@ -53,7 +53,7 @@ function elect(untilMs: number): string {
     if (request.type === 'vote') {
       const answer = core.receivedVote(request, now);
       carryOut(to, core, core.takeOutputs(), () => {
-        say(to, answer.granted ? `says yes to ${from}` : `says no to ${from}`);
+        say(to, answer.granted ? `grants the request from ${from}` : `denies the request from ${from}`);
         later(() => step(from, (asker) => asker.receivedVoteReply(to, answer, now)));
       });
     } else if (request.type === 'beat') {
@@ -72,8 +72,8 @@ function elect(untilMs: number): string {
 
 function asks(request: RaftRequest): string {
   if (request.type === 'vote')
-    return request.preVote ? `would run in term ${request.peer.term}, and asks` : 'asks for the votes of';
-  return request.type === 'beat' ? 'beats:' : request.type;
+    return request.preVote ? `requests term ${request.peer.term} pre-votes from` : 'requests votes from';
+  return request.type === 'beat' ? 'sends a heartbeat to' : request.type;
 }
 
 test('An election goes as the guide to the core shows it', () => {

@@ -20,7 +20,7 @@ describe('errors', () => {
   test('anything that is thrown has a text, also what can not be shown', () => {
     expect(textOf(new Error('oh'))).toBe('Error: oh');
     expect(textOf(undefined)).toBe('undefined');
-    expect(textOf(Object.create(null))).toBe('something that cannot be shown');
+    expect(textOf(Object.create(null))).toBe('an unprintable value');
   });
 
   test('an assertion that fails is a bug, and one that holds is nothing', () => {

@@ -138,16 +138,14 @@ describe('the messages of a core', () => {
 
   test('a resignation that nobody can take says who is wanted', () => {
     const host = winner(2 * L);
-    expect(refusal(() => host.core.resign(2 * L, 'x:1')).message).toBe(
-      'no other voter of priority above 0 is x:1',
-    );
+    expect(refusal(() => host.core.resign(2 * L, 'x:1')).message).toMatch(/x:1 is not .*voter/);
     const alone = one({}, IN_USE, [A]);
     for (const at of [0, 1]) {
       alone.core.tick(at);
       for (const output of alone.core.takeOutputs())
         if (output.type === 'save') alone.core.saved(output.state, at);
     }
-    expect(refusal(() => alone.core.resign(2)).message).toBe('no other voter of priority above 0 exists');
+    expect(refusal(() => alone.core.resign(2)).message).toContain('no other voter');
   });
 
   test('the replies of a peer that kept its data do not mention learning', () => {

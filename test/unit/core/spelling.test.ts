@@ -17,7 +17,7 @@ describe('A member may be written', () => {
     ['as an IPv6 address in capital letters', '[FD00::A]:7001', '[fd00::a]:7001'],
   ])('%s', (_how, one, other) => {
     expect(isSameIp(one, other)).toBe(true);
-    expect(() => Membership.of([one, other])).toThrow('members: expected each one once');
+    expect(() => Membership.of([one, other])).toThrow('unique');
     const peers = new RaftPeerSet({ local: one, members: [other, 'b:1'] });
     expect(peers.others).toEqual(['b:1']);
     expect(peers.ips).toEqual([one, 'b:1']);
