@@ -3,8 +3,8 @@ import { describe, expect, test } from 'vitest';
 import { A, B, C, L, peer } from './cluster.js';
 import { candidate, leaderOf, refusal, winner } from './support.js';
 
-describe('the pure classes on their own', () => {
-  test('a peer set makes a leader, tells so, and asks the former one', () => {
+describe('RaftPeerSet and RaftCore without a driver', () => {
+  test("makeLeader emits an event and fetches the former leader's state", () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const told: string[] = [];
     peers.on('makeLeader', ({ leader }) => told.push(leader.ip));
@@ -17,7 +17,7 @@ describe('the pure classes on their own', () => {
     expect(peers.takeOutputs()).toEqual([]);
   });
 
-  test('a core accepts a beat with nothing but a peer and datums, and tells what is to be done', () => {
+  test('accepts a minimal heartbeat and queues its outputs', () => {
     const core = new RaftCore({
       peers: new RaftPeerSet({ local: A, members: [A, B, C] }),
       random: Math.random,
@@ -28,7 +28,7 @@ describe('the pure classes on their own', () => {
     expect(outputs).toEqual([{ type: 'save', state: { term: 3, voteFor: B, promisedMs: 500 } }]);
   });
 
-  test('changePeers keeps the known, adds fresh ones, drops the rest, and with them a leader that left', () => {
+  test('changePeers preserves remaining members and forgets a removed leader', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const lost: string[] = [];
     peers.on('leaderLost', ({ leader }) => lost.push(leader.ip));
@@ -48,7 +48,7 @@ describe('the pure classes on their own', () => {
 
   test.each([
     ['no array', 'a:1' as unknown as string[]],
-    ['twice the same', [A, A]],
+    ['a duplicate id', [A, A]],
     ['an empty ip', [A, '']],
     ['an ip with a blank', [A, 'b 1']],
     ['an ip that is too long', [A, 'b'.repeat(301)]],
@@ -58,10 +58,10 @@ describe('the pure classes on their own', () => {
     ['no ip', [A, {} as { ip: string }]],
     ['null', [A, null as unknown as string]],
     ['a negative priority', [{ ip: A, priority: -1 }]],
-    ['a broken priority', [{ ip: A, priority: 1.5 }]],
+    ['a fractional priority', [{ ip: A, priority: 1.5 }]],
     ['a priority above 1000', [{ ip: A, priority: 1001 }]],
-    ['an observer that is no boolean', [{ ip: A, observer: 1 as unknown as boolean }]],
-  ])('members with %s are refused, and the set stays as it was', (_name, members) => {
+    ['a non-boolean observer flag', [{ ip: A, observer: 1 as unknown as boolean }]],
+  ])('rejects a member list with %s and keeps the old list', (_name, members) => {
     const peers = new RaftPeerSet({ local: A, members: [A, B] });
     expect(() => peers.changePeers(members)).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }));
     expect(peers.ips).toEqual([A, B]);
@@ -73,7 +73,7 @@ describe('the pure classes on their own', () => {
     ['members[2].ip', { members: [A, B, ''] }],
     ['members', { members: B }],
     ['rules', { members: [A], rules: 'raft' }],
-  ])('an option that is refused is named: %s', (name, options) => {
+  ])('names the invalid option: %s', (name, options) => {
     const { message } = refusal(() => new RaftPeerSet({ local: A, ...options } as never));
     expect(message.split(': ')[0]).toBe(name);
   });
@@ -84,12 +84,12 @@ describe('the pure classes on their own', () => {
     ['the lowest priority', { ip: B, priority: 0 }],
     ['the highest priority', { ip: B, priority: 1_000 }],
     ['an observer', { ip: B, observer: true }],
-  ])('a member with %s is taken as it is', (_name, member) => {
+  ])('accepts a member with %s', (_name, member) => {
     const peers = new RaftPeerSet({ local: A, members: [A, member] });
     expect(peers.member(member.ip)).toEqual({ priority: 1, observer: false, ...member });
   });
 
-  test('rules are those of raftbeat, unless they are named; others are refused', () => {
+  test('defaults to the raftbeat rules and rejects unknown rules', () => {
     expect(new RaftPeerSet({ local: A, members: [A] }).rules.leases).toBe(true);
     expect(new RaftPeerSet({ local: A, members: [A], rules: 'nacos' }).rules.leases).toBe(false);
     for (const rules of ['zookeeper', 'toString'])
@@ -99,7 +99,7 @@ describe('the pure classes on their own', () => {
     expect(refusal(() => new RaftPeerSet({ local: '', members: [''] })).message).toContain('local');
   });
 
-  test('a peer set says who is a member, who votes, and who leads', () => {
+  test('reports the members, the voters and the leader', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, { ip: C, observer: true }] });
     expect([A, B, C, 'x:1'].map((ip) => peers.contains(ip))).toEqual([true, true, true, false]);
     expect([A, B, C, 'x:1'].map((ip) => peers.isVoter(ip))).toEqual([true, true, false, false]);
@@ -111,7 +111,7 @@ describe('the pure classes on their own', () => {
     expect(peers.lastLeader).toMatchObject({ ip: B, term: 1 });
   });
 
-  test('only a voter is alone, and only without other voters', () => {
+  test('isAlone is true only for a sole voter', () => {
     const observer = { ip: B, observer: true };
     expect(new RaftPeerSet({ local: A, members: [A] }).isAlone).toBe(true);
     expect(new RaftPeerSet({ local: A, members: [A, observer] }).isAlone).toBe(true);
@@ -120,7 +120,7 @@ describe('the pure classes on their own', () => {
     expect(new RaftPeerSet({ local: A, members: [observer] }).isAlone).toBe(false);
   });
 
-  test('sets that share a membership know the same members, and each hears of them for itself', () => {
+  test('peer sets that share a Membership keep separate peer state', () => {
     const members = Membership.of([A, B, { ip: C, observer: true }]);
     const [a, b] = [new RaftPeerSet({ local: A, members }), new RaftPeerSet({ local: B, members })];
     expect([a.others, a.otherVoters, b.others, b.otherVoters]).toEqual([[B, C], [B], [A, C], [A]]);
@@ -143,7 +143,7 @@ describe('the pure classes on their own', () => {
     expect(peers.ips).toEqual([A, B, C]);
   });
 
-  test('a member that left and came back is a fresh one, and is asked anew', () => {
+  test('a re-added member has fresh state and is fetched again', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     peers.makeLeader(leaderOf(B, 1));
     peers.makeLeader(leaderOf(C, 2));
@@ -156,7 +156,7 @@ describe('the pure classes on their own', () => {
     expect(peers.takeOutputs()).toEqual([C, B].map((from) => ({ type: 'fetchPeer', from })));
   });
 
-  test('what a voter says of itself is stored, and what is heard of it in the same term after that', () => {
+  test("records a voter's state and later updates in the same term", () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     peers.campaign();
     peers.decideLeader(peer(B, { term: 1, voteFor: A, leaderDueMs: 7 }));
@@ -165,7 +165,7 @@ describe('the pure classes on their own', () => {
     expect(peers.get(B)).toMatchObject({ leaderDueMs: 3 });
   });
 
-  test('of itself a peer hears nothing, and of a stranger neither, whose ip the refusal tells', () => {
+  test('update ignores the local node and rejects an unknown peer by name', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B] });
     expect(peers.update(peer(A, { term: 9, state: 'LEADER' }))).toMatchObject({ term: 0, state: 'FOLLOWER' });
     expect(refusal(() => peers.update(peer('x:1', { term: 9 })))).toMatchObject({
@@ -174,7 +174,7 @@ describe('the pure classes on their own', () => {
     });
   });
 
-  test('a former leader that stays a member when others join is not asked twice', () => {
+  test('a membership change does not duplicate a fetch from a former leader', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     for (const leader of [leaderOf(B, 1), leaderOf(C, 2)]) peers.makeLeader(leader);
     peers.changePeers([A, B, C, 'd:1']);
@@ -182,7 +182,7 @@ describe('the pure classes on their own', () => {
     expect(peers.takeOutputs()).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
-  test('a peer that led itself does not ask itself for its view', () => {
+  test('a former leader does not fetch its own state', () => {
     const peers = new RaftPeerSet({ local: A, members: [A] });
     peers.campaign();
     peers.decideLeader(peers.self);
@@ -191,7 +191,7 @@ describe('the pure classes on their own', () => {
     expect(peers.takeOutputs()).toEqual([]);
   });
 
-  test('what was heard of one that is listened to, member or not, is kept when it is so again', () => {
+  test('admitting a known peer again preserves its state', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B] });
     for (const ip of [B, C]) {
       peers.admit(ip);
@@ -201,13 +201,13 @@ describe('the pure classes on their own', () => {
     }
   });
 
-  test('no more than a thousand are listened to that are no members', () => {
+  test('admits at most 1,000 unlisted peers', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B] });
     for (let count = 0; count < 1_001; count++) peers.admit(`stranger:${count}`);
     expect([999, 1_000].map((count) => peers.contains(`stranger:${count}`))).toEqual([true, false]);
   });
 
-  test('a vote of a member that left does not count when it comes back', () => {
+  test('discards the vote of a member that is removed and re-added', () => {
     const five = [A, B, C, 'd:1', 'e:1'];
     const peers = new RaftPeerSet({ local: A, members: five });
     peers.campaign();
@@ -219,7 +219,7 @@ describe('the pure classes on their own', () => {
     expect(votes('d:1')).toMatchObject({ ip: A, term: 1 });
   });
 
-  test('outputs are handed over once, in order', () => {
+  test('takeOutputs returns each output once, in order', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B] });
     expect(peers.takeOutputs()).toEqual([]);
     peers.output({ type: 'fetchPeer', from: B });
@@ -231,7 +231,7 @@ describe('the pure classes on their own', () => {
     expect(peers.takeOutputs()).toEqual([]);
   });
 
-  test('a state change is told with where from, where to, and the term; none is not told', () => {
+  test('emits stateChange with both roles and the term, only on a change', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B] });
     const told: unknown[] = [];
     peers.on('stateChange', ({ from, to, term }) => told.push([from, to, term]));
@@ -255,7 +255,7 @@ describe('the pure classes on their own', () => {
     expect(peers.allPeers().map(({ voteFor }) => voteFor)).toEqual([null, null, null]);
   });
 
-  test('a peer that left its own members hears of the leader that it has, and asks the former one', () => {
+  test('an unlisted local node still updates its current leader and fetches the former one', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C], rules: 'nacos' });
     peers.makeLeader(leaderOf(B, 1));
     peers.changePeers([B, C]);
@@ -265,7 +265,7 @@ describe('the pure classes on their own', () => {
     expect(() => peers.makeLeader(leaderOf(C, 3))).toThrow(`unable to find local peer: ${A}`);
   });
 
-  test('a peer that is not among its own members takes part in nothing', () => {
+  test('rejects requests if the local node is not a member', () => {
     const peers = new RaftPeerSet({ local: A, members: [B, C] });
     for (const call of [() => peers.local(), () => peers.makeLeader(leaderOf(B, 1))])
       expect(call).toThrow(`unable to find local peer: ${A}`);
@@ -280,7 +280,7 @@ describe('the pure classes on their own', () => {
     expect(core.getPeer(0)).toMatchObject({ ip: A, term: 0, state: 'FOLLOWER' });
   });
 
-  test('events come when the state is whole, each listener is called, and what it causes comes afterwards', () => {
+  test('listeners see consistent state, and the events they cause are emitted last', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const told: string[] = [];
     peers.on('makeLeader', ({ leader }) => {
@@ -303,7 +303,7 @@ describe('the pure classes on their own', () => {
     ]);
   });
 
-  test('a peer equals another of the same ip', () => {
+  test('peers with the same id are equal', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B] });
     expect(peers.local().equals(peer(A, { term: 9 }))).toBe(true);
     expect(peers.local().equals(peer(B))).toBe(false);
@@ -317,7 +317,7 @@ describe('the pure classes on their own', () => {
     ['a drift that leaves no lease', { clockDrift: 0.5 }],
     ['a negative wait', { randomMs: -1 }],
     ['an endless wait', { staggerMs: Number.POSITIVE_INFINITY }],
-  ])('times with %s are refused', (_name, timing) => {
+  ])('rejects timing with %s', (_name, timing) => {
     const peers = new RaftPeerSet({ local: A, members: [A] });
     expect(() => new RaftCore({ peers, random: Math.random, timing })).toThrow(
       expect.objectContaining({
@@ -327,7 +327,7 @@ describe('the pure classes on their own', () => {
     );
   });
 
-  test('the term of a leader can be noted where there is one; of one that was not heard since, as a member, too', () => {
+  test('noteLeaderTerm updates the leader, and its member entry until that is refreshed', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C], rules: 'nacos' });
     expect([peers.noteLeaderTerm(5), peers.freshLeader]).toEqual([false, null]);
     peers.makeLeader(leaderOf(B, 1));
@@ -341,21 +341,21 @@ describe('the pure classes on their own', () => {
     expect([peers.leader?.term, peers.get(B)?.term]).toEqual([8, 6]);
   });
 
-  test('a peer that leads itself notes no term but its own, and is no leader to be heard of', () => {
+  test('noteLeaderTerm and freshLeader do not apply to a local leader', () => {
     const peers = new RaftPeerSet({ local: A, members: [A], rules: 'nacos' });
     peers.campaign();
     peers.decideLeader(peers.self);
     expect([peers.noteLeaderTerm(9), peers.leader?.term, peers.freshLeader]).toEqual([true, 1, null]);
   });
 
-  test('a peer that makes itself the leader is the one that leads', () => {
+  test('makeLeader accepts the local node', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B] });
     peers.makeLeader(leaderOf(A, 1));
     expect([peers.leader, peers.freshLeader]).toEqual([peers.self, null]);
     expect(peers.leader).toBe(peers.self);
   });
 
-  test('what another member has left of its times is none, or as the caller draws it, until it is heard of', () => {
+  test("a member's timers are 0 or come from freshDues until it reports them", () => {
     expect(new RaftPeerSet({ local: A, members: [A, B] }).get(B)).toMatchObject({
       leaderDueMs: 0,
       heartbeatDueMs: 0,
@@ -365,7 +365,7 @@ describe('the pure classes on their own', () => {
     expect(peers.get(B)).toMatchObject({ leaderDueMs: 7, heartbeatDueMs: 3 });
   });
 
-  test('a peer that is asked for and left meanwhile is not taken for anything', () => {
+  test('ignores the fetch result for a removed peer', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     peers.makeLeader(leaderOf(B, 1));
     peers.makeLeader(leaderOf(C, 2));
@@ -375,7 +375,7 @@ describe('the pure classes on their own', () => {
     expect(peers.get(C)).toMatchObject({ state: 'LEADER' });
   });
 
-  test('an input that finds the term lower than it was saved is a bug', () => {
+  test('asserts that the term never drops below the saved term', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const core = new RaftCore({ peers, random: () => 0, stored: { term: 5, voteFor: B, promisedMs: 0 } });
     core.tick(0);
@@ -383,12 +383,12 @@ describe('the pure classes on their own', () => {
     expect(refusal(() => core.tick(1)).code).toBe('INTERNAL');
   });
 
-  test('a leader whose store is told to hold an older term than its own is a bug', () => {
+  test("asserts that a leader's term is durable", () => {
     const { core } = winner(2 * L);
     expect(refusal(() => core.saved({ term: 5, voteFor: B, promisedMs: 0 }, 2 * L)).code).toBe('INTERNAL');
   });
 
-  test('an input that finds another vote than was saved in this term is a bug', () => {
+  test('asserts that a saved vote never changes within its term', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const core = new RaftCore({ peers, random: () => 0, stored: { term: 5, voteFor: B, promisedMs: 0 } });
     core.tick(0);

@@ -22,7 +22,7 @@ import { NO_REVISION } from '../../../src/core/revision.js';
 import { copyChanges, KeptData } from '../../../src/runtime/store/registry-state.js';
 import type { Stored } from '../../../src/runtime/store/store.js';
 
-/** L, in ms. It and the times that depend on it are whole numbers, so that a test can say when something happens. */
+/** The election timeout in milliseconds, chosen so that derived times are integers. */
 export const L = 1_000;
 export const H = 100;
 export const STAGGER = 50;
@@ -34,7 +34,7 @@ export const TIMING = {
   randomMs: 100,
   clockDrift: 0.05,
 };
-/** How long a lease lasts after the sending of a beat. */
+/** The lease duration in milliseconds. */
 export const LEASE = (L * 0.95) / 1.05;
 /** How long a message travels, in ms. */
 export const LATENCY = 1;
@@ -45,21 +45,21 @@ export const C = 'c:1';
 export const D = 'd:1';
 export const E = 'e:1';
 
-/** A store that is empty but was in use. A peer of a running cluster finds it when it starts. */
+/** An intact store at term 0, which does not trigger empty-store recovery. */
 export const IN_USE: StoredState = { term: 0, voteFor: null, promisedMs: 0 };
 
 export interface HostOptions extends Partial<Omit<RaftCoreOptions, 'peers' | 'registry' | 'nacosDatums'>> {
   readonly rules?: RulesName;
   /** The limits of the registry. @default none: there is no registry */
   readonly registry?: Partial<RegistryLimits> | undefined;
-  /** The original's datums in the store, under the rules of Nacos. */
+  /** The stored datums under the Nacos rules. */
   readonly nacosDatums?: readonly NacosDatum[];
 }
 
 /** The outcome of a write or a read. */
 export type Result = AnswerOutput['result'];
 
-/** A reply that leaves when everything that it depends on is done. */
+/** A reply queued behind the outputs it depends on. */
 interface LateReply {
   readonly type: 'reply';
   readonly leave: () => void;
@@ -128,14 +128,14 @@ export class Host {
     this.kept = this.kept.change(copyChanges(data));
   }
 
-  /** Returns what it will find on its disk at the next start. */
+  /** The store's contents, as a restart would load them. */
   get stored(): Stored | null {
     if (this.disk === null || this.kept === null) return this.disk;
     return { ...this.disk, data: this.kept.copy() };
   }
 }
 
-/** Returns the data of a cluster that has begun, which contains its members. */
+/** Registry data that already contains a member list. */
 function knowing(members: readonly Required<Member>[], { base, tail }: StoredData = NO_DATA): StoredData {
   const list = { key: MEMBERS_KEY, value: encodeMembers(members), timestamp: 1, revision: NO_REVISION };
   return { base: { ...base, datums: new Map([[MEMBERS_KEY, list], ...base.datums]) }, tail };
@@ -145,7 +145,7 @@ function keep({ base, tail }: StoredData): KeptData {
   return new KeptData({ ...base, datums: new Map(base.datums) }).change({ append: [...tail] });
 }
 
-/** The answer: a refusal, or a function that handles the reply. For a write or read also its result. */
+/** A rejection, or a function that delivers the reply to a core. Writes and reads also carry their result. */
 export type Answer =
   | RaftError
   | (((core: RaftCore, now: number, from: string) => void) & { readonly result?: Result });
@@ -169,11 +169,11 @@ export class Cluster {
     readonly to: string;
     readonly request: RaftRequest;
   }[] = [];
-  /** Loses a message if it returns true. It is called for replies as well. */
+  /** Return true to drop a request or reply. */
   loses: (from: string, to: string, request: RaftRequest) => boolean = () => false;
-  /** Returns after how many ms a message or a reply arrives. With several numbers it arrives several times. */
+  /** Returns a message's delays in milliseconds. Multiple values duplicate the message. */
   delays: (from: string, to: string, request: RaftRequest) => readonly number[] = () => [LATENCY];
-  /** After how many ms without an answer a request of a core fails. */
+  /** The request timeout in milliseconds. */
   deadlineMs = Number.POSITIVE_INFINITY;
   /** Called after each event. */
   watch: () => void = () => {};
@@ -182,7 +182,7 @@ export class Cluster {
   readonly #cuts = new Set<string>();
   #mail: Mail[] = [];
 
-  /** Starts all peers at 0. Their disks are empty but in use, unless `disk` says otherwise. */
+  /** Starts all nodes at time 0, by default with intact stores at term 0. */
   constructor(
     members: readonly (string | Member)[],
     options: HostOptions = {},
@@ -255,12 +255,12 @@ export class Cluster {
     return this.#lastCall;
   }
 
-  /** Cuts the line from `from` to `to`, in that direction. */
+  /** Blocks messages from `from` to `to`. */
   cut(from: string, to: string): void {
     this.#cuts.add(`${from} ${to}`);
   }
 
-  /** Cuts all lines of `ip`, in both directions. */
+  /** Partitions `ip` from all other nodes. */
   isolate(ip: string): void {
     for (const other of this.ips) {
       this.cut(ip, other);
@@ -272,7 +272,7 @@ export class Cluster {
     this.#cuts.clear();
   }
 
-  /** Lets `ms` pass. */
+  /** Advances time by `ms`. */
   run(ms: number): void {
     const end = this.now + ms;
     let turns = 0;
@@ -307,7 +307,7 @@ export class Cluster {
     return [...this.hosts.values()].filter((host) => host.core.isLeader(this.now)).map((host) => host.ip);
   }
 
-  /** Carries out the outputs of the core of `ip`. Call it after an input that the test gave by itself. */
+  /** Executes a node's outputs. Call it after passing an input directly to its core. */
   carryOut(ip: string): void {
     const host = this.host(ip);
     host.stalled.push(...host.core.takeOutputs());
@@ -387,7 +387,7 @@ export class Cluster {
     this.#mail.push({ at, from, to, deliver });
   }
 
-  /** Sends `request` of `from` to `to`. `answered` gets the answer, unless the process of `to` has changed meanwhile. */
+  /** Sends a request. `answered` receives the reply unless the sender has restarted in the meantime. */
   ask(from: string, to: string, request: RaftRequest, answered: (answer: Answer) => void): void {
     const sender = this.host(from);
     const answer = (what: Answer): void => {
@@ -407,7 +407,7 @@ export class Cluster {
       this.#mail.push({ at: this.now + ms, from, to, deliver });
   }
 
-  /** Handles a request. `answer` gets the reply when everything that it depends on is done. */
+  /** Handles a request, and calls `answer` once its outputs have run. */
   #receive(to: string, request: RaftRequest, answer: (what: Answer) => void): void {
     if (request.type === 'writes' || request.type === 'read') {
       this.#receiveCall(to, request, answer);
@@ -476,7 +476,7 @@ export class Cluster {
   }
 }
 
-/** Returns a peer as it would describe itself. */
+/** Builds a peer snapshot. */
 export function peer(
   ip: string,
   fields: Partial<import('raftbeat').PeerSnapshot> = {},

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { A, B, C, Cluster, D, E, H, Host, IN_USE, L, LATENCY, peer, TIMING } from './cluster.js';
 import { candidate, leaderOf, refusal, save } from './support.js';
 
-/** A follower of three whose start wait is over, at term 5. */
+/** A follower at term 5 in a three-node cluster, past its start-up wait. */
 function follower(
   options: ConstructorParameters<typeof Host>[3] = {},
   stored = { ...IN_USE, term: 5 },
@@ -15,13 +15,13 @@ function follower(
 const AFTER_START = L;
 
 describe('D1: higher terms', () => {
-  test('a follower takes over the term of an accepted beat', () => {
+  test('adopts the term of an accepted heartbeat', () => {
     const { core, self } = follower();
     core.receivedBeat({ peer: leaderOf(B, 9), datums: [] }, 1);
     expect(self.term).toBe(9);
   });
 
-  test('the term of a granted vote is taken over', () => {
+  test('adopts the term of a granted vote', () => {
     const { core, self } = follower();
     core.receivedVote({ peer: candidate(B, 9) }, AFTER_START);
     expect(self.term).toBe(9);
@@ -43,7 +43,7 @@ describe('D1: higher terms', () => {
     },
   );
 
-  test('a higher term in an error reply of a member is taken over, and of a stranger it is not', () => {
+  test("adopts a higher term from a member's error, but not from an unknown peer's", () => {
     const cluster = new Cluster([A, B, C]);
     const leader = cluster.host(cluster.elect());
     const other = cluster.ips.find((ip) => ip !== leader.ip) as string;
@@ -61,14 +61,14 @@ describe('D1: higher terms', () => {
     expect(leader.self).toMatchObject({ state: 'FOLLOWER', term: 9, voteFor: null });
   });
 
-  test('the term of a refused vote is not taken over', () => {
+  test('does not adopt the term of a blocked vote request', () => {
     const { core, self } = follower();
     const reply = core.receivedVote({ peer: candidate(B, 9) }, AFTER_START - 1);
     expect(reply).toMatchObject({ granted: false, term: 5 });
     expect(self.term).toBe(5);
   });
 
-  test('the term of a pre-vote is not taken over, granted or not', () => {
+  test('never adopts the term of a pre-vote', () => {
     const { core, self } = follower();
     expect(core.receivedVote({ peer: candidate(B, 9), preVote: true, round: 1 }, AFTER_START).granted).toBe(
       true,
@@ -80,8 +80,8 @@ describe('D1: higher terms', () => {
   });
 });
 
-describe('D2: whose votes count', () => {
-  /** A candidate of five in term 6 whose own vote is durable. */
+describe('D2: vote counting', () => {
+  /** A candidate at term 6 in a five-node cluster, whose own vote is durable. */
   function candidateOfFive(): Host {
     const host = new Host(A, [A, B, C, D, E], { ...IN_USE, term: 5 }, {});
     host.core.tick(0);
@@ -101,7 +101,7 @@ describe('D2: whose votes count', () => {
   }
   const grant = (ip: string, term = 6, voteFor = A) => ({ ...peer(ip, { term, voteFor }), granted: true });
 
-  test('a majority of grants of its own term makes a candidate the leader', () => {
+  test('a quorum of votes in its term elects a candidate', () => {
     const { core, self } = candidateOfFive();
     core.receivedVoteReply(B, grant(B), 2_000);
     expect(self.state).toBe('CANDIDATE');
@@ -134,7 +134,7 @@ describe('D2: whose votes count', () => {
     expect(core.peers.leader?.ip).toBe(D);
   });
 
-  test('grants of one term do not count in the next', () => {
+  test('votes do not carry over to the next term', () => {
     const { core, self } = candidateOfFive();
     core.receivedVoteReply(B, grant(B), 2_000);
     core.receivedTransfer({ peer: leaderOf(D, 6) }, 2_000);
@@ -156,7 +156,7 @@ describe('D2: whose votes count', () => {
 });
 
 describe('D3: leases', () => {
-  test('a leader that is cut off steps down by itself', () => {
+  test('a partitioned leader steps down', () => {
     const cluster = new Cluster([A, B, C]);
     const leader = cluster.host(cluster.elect());
     cluster.isolate(leader.ip);
@@ -166,8 +166,8 @@ describe('D3: leases', () => {
   });
 });
 
-describe('D4: durable before it leaves', () => {
-  test('the vote is saved before the reply, and both in one save', () => {
+describe('D4: saving before sending', () => {
+  test('saves the term and vote together before replying', () => {
     const { core } = follower();
     core.receivedVote({ peer: candidate(B, 9) }, AFTER_START);
     expect(core.takeOutputs()).toEqual([{ type: 'save', state: { term: 9, voteFor: B, promisedMs: 0 } }]);
@@ -206,21 +206,21 @@ describe('D4: durable before it leaves', () => {
   });
 });
 
-describe('D5: one vote, one leader a term', () => {
-  test('a beat does not change a vote already given', () => {
+describe('D5: one vote and one leader per term', () => {
+  test('a heartbeat does not overwrite a vote', () => {
     const { core, self } = follower({}, { term: 5, voteFor: C, promisedMs: 0 });
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     expect(self).toMatchObject({ voteFor: C, state: 'FOLLOWER' });
     expect(core.peers.leader?.ip).toBe(B);
   });
 
-  test('a beat spends a vote that was not given on its sender', () => {
+  test('a heartbeat casts an unused vote for its sender', () => {
     const { core, self } = follower();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     expect(self.voteFor).toBe(B);
   });
 
-  test('a second claimant of the same term is refused, reported, and changes nothing', () => {
+  test('rejects and reports a second leader in the same term', () => {
     const host = follower();
     const { core, self, errors } = host;
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
@@ -234,7 +234,7 @@ describe('D5: one vote, one leader a term', () => {
     expect(core.takeOutputs()).toEqual([]);
   });
 
-  test('a second claimant is refused also when the first one is lost, and by the leader itself', () => {
+  test('rejects a second leader even after losing the first, and on the leader itself', () => {
     const { core } = follower();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     core.tick(1 + L);
@@ -273,7 +273,7 @@ describe('D6: members only', () => {
     ['transfer', (host: Host) => host.core.receivedTransfer({ peer: leaderOf(stranger, 5) }, AFTER_START)],
     ['makeLeader', (host: Host) => host.core.peers.makeLeader(leaderOf(stranger, 9))],
     ['update', (host: Host) => host.core.peers.update(leaderOf(stranger, 9))],
-  ])('a stranger’s %s is refused and changes nothing', (_name, call) => {
+  ])('rejects a %s from an unknown peer without side effects', (_name, call) => {
     const host = follower();
     expect(refusal(() => call(host))).toMatchObject({
       code: 'UNKNOWN_PEER',
@@ -285,7 +285,7 @@ describe('D6: members only', () => {
     expect(host.core.peers.majorityCount()).toBe(2);
   });
 
-  test('a stranger’s replies are ignored', () => {
+  test('ignores replies from unknown peers', () => {
     const host = follower();
     host.core.receivedVoteReply(stranger, { ...peer(stranger, { term: 9 }), granted: true }, 1);
     host.core.receivedBeatReply(stranger, { ...peer(stranger, { term: 9 }), requestTerm: 5 }, 1);
@@ -294,7 +294,7 @@ describe('D6: members only', () => {
     expect(host.core.peers.contains(stranger)).toBe(false);
   });
 
-  test('a reply counts for the peer that was asked, whatever ip it bears', () => {
+  test('attributes a reply to the peer that was asked, whichever id it names', () => {
     const host = follower();
     host.core.receivedTransfer({ peer: leaderOf(B, 5) }, 1);
     host.core.saved({ ...IN_USE, term: 6, voteFor: A }, 1);
@@ -305,7 +305,7 @@ describe('D6: members only', () => {
     expect(host.core.isLeader(1)).toBe(true);
   });
 
-  test('who speaks with the ip of this very peer is refused and reported', () => {
+  test('rejects and reports a sender with the local node id', () => {
     const host = follower();
     expect(refusal(() => host.core.receivedVote({ peer: candidate(A, 9) }, AFTER_START)).code).toBe(
       'DUPLICATE_PEER',
@@ -337,7 +337,7 @@ describe('D7: votes in an equal term', () => {
     expect(core.takeOutputs()).toHaveLength(1);
   });
 
-  test('a refusal changes nothing, and shows a higher term', () => {
+  test('a denial changes nothing and reports the higher term', () => {
     const host = follower();
     const { core, self } = host;
     expect(core.receivedVote({ peer: candidate(B, 4) }, AFTER_START)).toMatchObject({
@@ -373,7 +373,7 @@ describe('D8: makeLeader on every peer', () => {
     expect(winner.core.isLeader(cluster.now)).toBe(true);
   });
 
-  test('a change is a change of (ip, term)', () => {
+  test('a new id or a new term is a leader change', () => {
     const { core, events } = follower();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 2);
@@ -388,7 +388,7 @@ describe('D8: makeLeader on every peer', () => {
     ]);
   });
 
-  test('the event shows the leader, the term and the local peer as they are then', () => {
+  test('the event holds snapshots of the leader, the term and the local node', () => {
     const { core } = follower();
     const events: MakeLeaderEvent[] = [];
     core.peers.on('makeLeader', (event) => events.push(event));
@@ -403,7 +403,7 @@ describe('D8: makeLeader on every peer', () => {
 });
 
 describe('D9: leaderLost', () => {
-  test('a follower that hears nothing for its promise loses its leader, once', () => {
+  test('is emitted once when the promise expires', () => {
     const { core, events } = follower();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 10);
     expect(core.nextDeadline()).toBe(10 + L);
@@ -415,7 +415,7 @@ describe('D9: leaderLost', () => {
     expect(events).toEqual(['makeLeader b:1 5', 'leaderLost b:1 5']);
   });
 
-  test('a leader that was not announced is not lost', () => {
+  test('is not emitted for an unannounced leader', () => {
     const cluster = new Cluster([A, B, C]);
     cluster.loses = (_from, _to, request) => request.type === 'beat';
     cluster.run(2 * L + 500);
@@ -426,7 +426,7 @@ describe('D9: leaderLost', () => {
 });
 
 describe('D10: a flapping peer does not unseat a leader', () => {
-  test('a peer that hears no beats changes neither leader nor term, also when it can speak', () => {
+  test('a node that misses heartbeats changes neither leader nor term, even if it can send', () => {
     const cluster = new Cluster([A, B, C]);
     const leader = cluster.elect();
     const [deaf, other] = cluster.ips.filter((ip) => ip !== leader) as [string, string];
@@ -445,8 +445,8 @@ describe('D10: a flapping peer does not unseat a leader', () => {
   });
 });
 
-describe('D14: asking former leaders', () => {
-  /** A follows B of term 5, then C of term 6, and has asked B. */
+describe('D14: fetching the state of former leaders', () => {
+  /** A has followed B in term 5 and C in term 6, and is fetching B's state. */
   function changedLeader(): Host {
     const host = follower();
     host.core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
@@ -455,19 +455,19 @@ describe('D14: asking former leaders', () => {
   }
   const fetches = (host: Host) => host.core.takeOutputs().filter((output) => output.type === 'fetchPeer');
 
-  test('a former leader is asked for its own view, and one fetch at most is under way', () => {
+  test('keeps at most one fetch in flight', () => {
     const host = changedLeader();
     host.core.receivedBeat({ peer: leaderOf(C, 6), datums: [] }, 3);
     expect(fetches(host)).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
-  test('its answer is stored', () => {
+  test('records the reply', () => {
     const host = changedLeader();
     host.core.receivedPeer(B, peer(B, { term: 6, voteFor: C }), 3);
     expect(host.core.peers.get(B)).toMatchObject({ state: 'FOLLOWER', term: 6, voteFor: C });
   });
 
-  test('a peer that still claims to lead is asked again at the next beat', () => {
+  test('a peer that still claims to lead is asked again at the next heartbeat', () => {
     const host = changedLeader();
     fetches(host);
     host.core.receivedPeer(B, leaderOf(B, 5), 3);
@@ -475,7 +475,7 @@ describe('D14: asking former leaders', () => {
     expect(fetches(host)).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
-  test('an answer of a higher term is stored, too, and ends the fetch: the next time that it is a former leader it is asked again', () => {
+  test('a reply with a higher term also completes the fetch, allowing later ones', () => {
     const host = changedLeader();
     host.core.receivedPeer(B, leaderOf(B, 9), 3);
     expect(host.self).toMatchObject({ state: 'FOLLOWER', term: 9, voteFor: null });
@@ -486,7 +486,7 @@ describe('D14: asking former leaders', () => {
     expect(fetches(host)).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
-  test('a failed fetch, of whatever kind, makes it a FOLLOWER that is not asked again', () => {
+  test('any failure marks the peer FOLLOWER and stops fetching', () => {
     const host = changedLeader();
     fetches(host);
     const error = refusal(() => host.core.peers.makeLeader(leaderOf('x:1', 1)));
@@ -512,7 +512,7 @@ describe('D14: asking former leaders', () => {
     }
   });
 
-  test('what an overtaken reply of an older term says of a peer is not stored', () => {
+  test('ignores state from an older term', () => {
     const host = follower();
     host.core.receivedBeat({ peer: leaderOf(B, 7), datums: [] }, 1);
     host.core.receivedVoteReply(B, { ...peer(B, { term: 6 }), granted: false }, 2);
@@ -520,14 +520,14 @@ describe('D14: asking former leaders', () => {
     expect(host.core.peers.get(B)).toMatchObject({ state: 'LEADER', term: 7 });
   });
 
-  test('an answer that nobody asked for is ignored', () => {
+  test('ignores an unsolicited reply', () => {
     const host = follower();
     host.core.receivedPeer(B, leaderOf(B, 5), 1);
     expect(host.core.peers.get(B)).toMatchObject({ state: 'FOLLOWER', term: 0 });
   });
 });
 
-describe('D15: the start wait', () => {
+describe('D15: the start-up wait', () => {
   test('no peer campaigns or votes within one promise period of its start', () => {
     const cluster = new Cluster([A, B, C]);
     cluster.run(L - 1);
@@ -547,13 +547,13 @@ describe('D15: the start wait', () => {
     expect(host.core.receivedVote({ peer: candidate(B, 6) }, 3 * L).granted).toBe(true);
   });
 
-  test('a cluster of one has nothing to wait for', () => {
+  test('a single-node cluster skips the wait', () => {
     const cluster = new Cluster([A]);
     cluster.run(0);
     expect(cluster.leaders).toEqual([A]);
   });
 
-  test('beats are accepted during the start wait', () => {
+  test('beats are accepted during the start-up wait', () => {
     const { core } = follower();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     expect(core.peers.leader?.ip).toBe(B);
@@ -561,7 +561,7 @@ describe('D15: the start wait', () => {
 });
 
 describe('D16: ranked timeouts', () => {
-  test('followers come up one after the other, a stagger apart', () => {
+  test('followers campaign staggerMs apart', () => {
     const cluster = new Cluster([A, B, C, D, E]);
     const leader = cluster.elect();
     cluster.run(L);
@@ -578,7 +578,7 @@ describe('D16: ranked timeouts', () => {
     );
   });
 
-  test('the next one is ready when the first is gone too', () => {
+  test('the second in rank campaigns if the first is down', () => {
     const cluster = new Cluster([A, B, C, D, E]);
     const leader = cluster.elect();
     cluster.run(L);
@@ -591,8 +591,8 @@ describe('D16: ranked timeouts', () => {
   });
 });
 
-describe('D18: a majority of one', () => {
-  test('a cluster of one elects itself and keeps its lease for ever', () => {
+describe('D18: a quorum of one', () => {
+  test('a single node elects itself with an unlimited lease', () => {
     const cluster = new Cluster([A]);
     cluster.run(100 * L);
     expect(cluster.leaders).toEqual([A]);
@@ -600,7 +600,7 @@ describe('D18: a majority of one', () => {
     expect(cluster.host(A).disk).toEqual({ term: 1, voteFor: A, promisedMs: 0 });
   });
 
-  test('one voter with observers leads, and beats them', () => {
+  test('a sole voter leads and sends heartbeats to its observers', () => {
     const cluster = new Cluster([A, { ip: B, observer: true }]);
     cluster.run(2 * L);
     expect(cluster.leaders).toEqual([A]);

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 const L = 500;
 const IPS = ['a', 'b', 'c'] as const;
 
-/** Three cores that know a past leader of term 1 no more, on virtual time: each message and each save takes 1 ms. */
+/** Traces an election among three cores that start at term 1. Each message and save takes 1 ms of virtual time. */
 function elect(untilMs: number): string {
   const lines: string[] = [];
   const due: { readonly at: number; readonly act: () => void }[] = [];
@@ -27,7 +27,7 @@ function elect(untilMs: number): string {
     input(core);
     carryOut(ip, core, core.takeOutputs());
   };
-  /** A save must be durable before what stands behind it, and before the reply, leaves. */
+  /** Later outputs and the reply wait for a save to complete. */
   const carryOut = (ip: string, core: RaftCore, outputs: readonly Output[], reply?: () => void): void => {
     const [output, ...rest] = outputs;
     if (output === undefined) {
@@ -76,7 +76,7 @@ function asks(request: RaftRequest): string {
   return request.type === 'beat' ? 'sends a heartbeat to' : request.type;
 }
 
-test('An election goes as the guide to the core shows it', () => {
+test('an election matches the trace in src/core/README.md', () => {
   const guide = readFileSync(new URL('../../../src/core/README.md', import.meta.url), 'utf8');
   const log = elect(L + 110);
   expect(log).toBe(/```text\n([\s\S]*?)\n```/.exec(guide)?.[1]);

@@ -16,7 +16,7 @@ function emitter(): { readonly it: Emitter<Events>; readonly errors: RaftError[]
 }
 
 describe('an emitter', () => {
-  test('returns whether anybody listened', () => {
+  test('returns whether the event had listeners', () => {
     const { it } = emitter();
     expect(it.emit('told')).toBe(false);
     it.on('told', () => {});
@@ -33,7 +33,7 @@ describe('an emitter', () => {
     expect(heard).toEqual([it, 1, 'two']);
   });
 
-  test('calls a listener of `once` once, and others again', () => {
+  test('calls a `once` listener once, and other listeners every time', () => {
     const { it } = emitter();
     const heard: string[] = [];
     it.once('told', () => heard.push('once'));
@@ -45,7 +45,7 @@ describe('an emitter', () => {
   });
 
   test.each([null, undefined, 1, 'text', {}, Object.fromEntries([['then', 'no function']])])(
-    'a listener that answers %j has not failed',
+    'a listener that returns %j has not failed',
     (answer) => {
       const { it, errors } = emitter();
       it.on('told', (() => answer) as () => void);
@@ -70,7 +70,7 @@ describe('an emitter', () => {
     expect(errors[0]?.message).toContain('told');
   });
 
-  test('has nobody to report to if a listener of errors fails', async () => {
+  test('ignores a failure in an error listener', async () => {
     const { it, errors } = emitter();
     it.on('error', () => {
       throw new Error('again');

@@ -3,7 +3,7 @@ import { A, B, C, Cluster, D, E, H, type Host, IN_USE, L, LATENCY, peer, TIMING 
 import { beat, candidate, leaderOf, one, refusal } from './support.js';
 
 describe('empty store', () => {
-  test('a peer that has not recovered takes part in nothing', () => {
+  test('a recovering node rejects protocol requests', () => {
     const host = one({}, null);
     const calls = [
       () => host.core.receivedVote({ peer: candidate(B, 9) }, 5 * L),
@@ -19,7 +19,7 @@ describe('empty store', () => {
     expect(host.core.stored).toBeNull();
   });
 
-  /** The id that an empty peer asks with, once its start wait is over. */
+  /** The recovery id that a node sends after its start-up wait. */
   function idOf(host: Host): number {
     host.core.tick(L);
     const asked = host.core.takeOutputs().find((output) => output.type === 'fetchPeer');
@@ -28,7 +28,7 @@ describe('empty store', () => {
   }
   const five = [A, B, C, D, E];
 
-  test('it recovers after the start wait when n - majority + 1 others with non-empty stores have answered', () => {
+  test('recovers after the start-up wait once n - quorum + 1 non-empty peers reply', () => {
     const host = one({}, null, five);
     const id = idOf(host);
     host.core.receivedPeer(B, { ...peer(B, { term: 7 }), id, empty: false }, L);
@@ -45,7 +45,7 @@ describe('empty store', () => {
     expect(host.core.receivedVote({ peer: candidate(B, 10) }, L)).toMatchObject({ granted: true });
   });
 
-  test('it asks only when its start wait is over: an older answer may come before a vote that is under way', () => {
+  test('delays its queries so that replies cannot overtake a vote request', () => {
     const host = one({}, null);
     host.core.tick(L - 1);
     expect(host.core.takeOutputs()).toEqual([]);
@@ -55,7 +55,7 @@ describe('empty store', () => {
     expect(host.core.takeOutputs()).toEqual([B, C].map((from) => ({ ...asked, from })));
   });
 
-  test('the word of a plain majority is not enough, nor an answer to an earlier process, nor an observer’s', () => {
+  test('does not recover from a bare quorum, an observer, or replies to an earlier process', () => {
     const host = one({}, null, [...five, { ip: 'f:1', observer: true }]);
     const id = idOf(host);
     for (const ip of [B, C]) host.core.receivedPeer(ip, { ...peer(ip), id, empty: false }, L);
@@ -66,7 +66,7 @@ describe('empty store', () => {
     expect(host.core.rejoining).toBe(true);
   });
 
-  test('all others, empty or not, are enough', () => {
+  test('recovers once all peers reply, even if they are empty', () => {
     const host = one({}, null, five);
     const id = idOf(host);
     for (const ip of [B, C, D]) host.core.receivedPeer(ip, { ...peer(ip), id, empty: true }, L);
@@ -85,10 +85,10 @@ describe('empty store', () => {
     expect(host.core.rejoining).toBe(false);
   });
 
-  /** When an empty peer that asked at L takes the others' silence for an answer. */
+  /** When a node that queried its peers at L stops waiting for replies. */
   const ASKED = L + TIMING.requestTimeoutMs;
 
-  test('with bootstrap a majority of empty peers may begin when the others had the time to answer', () => {
+  test('bootstrap starts with a quorum of empty nodes after a grace period', () => {
     const host = one({ bootstrap: true }, null, five);
     const id = idOf(host);
     host.core.receivedPeer(B, { ...peer(B), id, empty: true }, L);
@@ -100,7 +100,7 @@ describe('empty store', () => {
     expect(host.core.rejoining).toBe(false);
   });
 
-  test('that time begins with the questions, however late a peer comes to ask them', () => {
+  test('the bootstrap grace period starts when the queries are sent', () => {
     const host = one({ bootstrap: true }, null, five);
     host.core.tick(0);
     host.core.tick(5 * L);
@@ -109,7 +109,7 @@ describe('empty store', () => {
     expect([host.core.rejoining, host.core.nextDeadline()]).toEqual([true, 5 * L + TIMING.requestTimeoutMs]);
   });
 
-  test('all that answer in that time are founders, not only the first majority', () => {
+  test('every peer that replies within the grace period is a founder', () => {
     const host = one({ bootstrap: true }, null, five);
     const id = idOf(host);
     for (const [at, ip] of [B, C, D].entries())
@@ -118,7 +118,7 @@ describe('empty store', () => {
     expect([0, 1, 2].map((founder) => host.core.getPeer(ASKED, founder).founder)).toEqual([true, true, true]);
   });
 
-  test('bootstrap has no effect once a peer reports data, even after a majority of empty peers', () => {
+  test('bootstrap has no effect once a peer reports data, even after a quorum of empty peers', () => {
     const host = one({ bootstrap: true }, null, five);
     const id = idOf(host);
     for (const ip of [B, C]) host.core.receivedPeer(ip, { ...peer(ip), id, empty: true }, L);
@@ -145,7 +145,7 @@ describe('empty store', () => {
     expect(host.core.getPeer(L, 7)).not.toHaveProperty('founder');
   });
 
-  test('founders that start one after the other all begin', () => {
+  test('founders recover even if they start at different times', () => {
     const cluster = new Cluster(five, { bootstrap: true }, null);
     for (const ip of [B, C, D, E]) cluster.kill(ip);
     for (const ip of [B, C]) {
@@ -169,7 +169,7 @@ describe('empty store', () => {
     expect(cluster.core(A).rejoining).toBe(true);
   });
 
-  test('a new cluster begins when all are up; with bootstrap, when a majority is', () => {
+  test('a new cluster needs all nodes, or a quorum with bootstrap', () => {
     const waiting = new Cluster(five, {}, null);
     for (const ip of [D, E]) waiting.kill(ip);
     waiting.run(10 * L);
@@ -184,7 +184,7 @@ describe('empty store', () => {
     expect(told.ips.map((ip) => told.core(ip).rejoining)).toEqual([false, false, false, false, false]);
   });
 
-  test('a wiped peer of a running cluster recovers its term, disturbs nobody, and follows', () => {
+  test('a wiped node recovers its term without disrupting the leader', () => {
     const cluster = new Cluster([A, B, C]);
     const leader = cluster.elect();
     cluster.run(L);
@@ -196,13 +196,13 @@ describe('empty store', () => {
     expect(cluster.host(wiped)).toMatchObject({ leader, disk: { term: 1, voteFor: wiped } });
   });
 
-  test('an empty cluster of one begins at once', () => {
+  test('an empty single-node cluster starts immediately', () => {
     const cluster = new Cluster([A], {}, null);
     cluster.run(0);
     expect(cluster.leaders).toEqual([A]);
   });
 
-  test('it asks those peers again that have not reported a store with content', () => {
+  test('keeps querying peers until they report a non-empty store', () => {
     const host = one({}, null, five);
     const id = idOf(host);
     host.core.receivedPeer(B, { ...peer(B), id, empty: false }, L);
@@ -215,12 +215,12 @@ describe('empty store', () => {
     // An empty node's term is only one that it has overheard, so it does not order the answers.
     ['that is empty, too', { term: 3, empty: true }, { term: 7, empty: true }, true],
     ['of a lower term', { term: 7, empty: false }, { term: 3, empty: true }, false],
-    ['of a lower term that holds something', { term: 7, empty: true }, { term: 3, empty: false }, false],
-    ['of the same term that holds nothing', { term: 7, empty: false }, { term: 7, empty: true }, false],
-    ['of the same term that holds something', { term: 7, empty: true }, { term: 7, empty: false }, false],
-    ['of a higher term that holds nothing', { term: 3, empty: false }, { term: 7, empty: true }, false],
+    ['of a lower term from a non-empty store', { term: 7, empty: true }, { term: 3, empty: false }, false],
+    ['of the same term from an empty store', { term: 7, empty: false }, { term: 7, empty: true }, false],
+    ['of the same term from a non-empty store', { term: 7, empty: true }, { term: 7, empty: false }, false],
+    ['of a higher term from an empty store', { term: 3, empty: false }, { term: 7, empty: true }, false],
   ])(
-    'after an answer one %s tells what is newer: %j, %j, so it is asked again: %s',
+    'second reply %s (%j, then %j): queries again: %s',
     (_name, first, second, again) => {
       const host = one({}, null, five);
       const id = idOf(host);
@@ -247,7 +247,7 @@ describe('empty store', () => {
     expect(termAfter(() => core.receivedBeat(from(E, 9), 1))).toBe(5);
   });
 
-  test('an overtaken answer does not hide a higher term', () => {
+  test('a reordered reply does not hide a higher term', () => {
     const host = one({}, null);
     const id = idOf(host);
     host.core.receivedPeer(B, { ...peer(B, { term: 7 }), id, empty: false }, L);
@@ -257,7 +257,7 @@ describe('empty store', () => {
     expect(host.self.term).toBe(7);
   });
 
-  test('it waits for the longest promise that the others know of, for a leader of a larger L counts on it', () => {
+  test('waits for the longest promise that any peer reports', () => {
     const cluster = new Cluster([A, { ip: B, priority: 2 }, C]);
     cluster.start(A, IN_USE, { timing: { ...TIMING, leaderTimeoutMs: 10 * L } });
     expect(cluster.elect()).toBe(B);

@@ -4,7 +4,7 @@ import { assert, checkOption, textOf } from '../../../src/core/errors.js';
 import { refusal } from './support.js';
 
 describe('errors', () => {
-  test('an error bears its name, its code, and what it is about', () => {
+  test('RaftError exposes its name, code and details', () => {
     const cause = new Error('why');
     const error = new RaftError('OUT_OF_DATE', 'too late', { term: 7, ip: 'a:1', cause });
     expect(error).toBeInstanceOf(Error);
@@ -12,18 +12,18 @@ describe('errors', () => {
     expect(String(error)).toBe('RaftError: too late');
   });
 
-  test('an error without a cause has none, not an undefined one', () => {
+  test('omits the cause property if there is no cause', () => {
     expect(new RaftError('TIMEOUT', 'no answer')).not.toHaveProperty('cause');
     expect(new RaftError('TIMEOUT', 'no answer')).toMatchObject({ term: undefined, ip: undefined });
   });
 
-  test('anything that is thrown has a text, also what can not be shown', () => {
+  test('textOf converts any thrown value, even an unprintable one', () => {
     expect(textOf(new Error('oh'))).toBe('Error: oh');
     expect(textOf(undefined)).toBe('undefined');
     expect(textOf(Object.create(null))).toBe('an unprintable value');
   });
 
-  test('an assertion that fails is a bug, and one that holds is nothing', () => {
+  test('assert throws INTERNAL only for a false condition', () => {
     assert(true, 'one is one');
     expect(refusal(() => assert(false, 'one is two'))).toMatchObject({
       code: 'INTERNAL',
@@ -36,16 +36,16 @@ describe('errors', () => {
     ['an object', { a: 1 }, '{"a":1}'],
     ['no number', Number.NaN, 'NaN'],
     ['nothing', undefined, 'undefined'],
-    ['what has no JSON', 10n, '10'],
+    ['a value that is not JSON-serializable', 10n, '10'],
     ['a function', () => {}, 'a function'],
-  ])('an option that is refused is named, with the beginning of what came: %s', (_, came, shown) => {
+  ])('checkOption names the option and quotes a truncated value: %s', (_, came, shown) => {
     const { code, message } = refusal(() => checkOption('L', false, 'a number', came));
     expect(code).toBe('BAD_OPTION');
     expect(message).toMatch(/^L\b.* a number/);
     expect(message.slice(-shown.length - 1)).toBe(` ${shown}`);
   });
 
-  test('an option that may be a secret is refused without what came', () => {
+  test('checkOption can omit a secret value', () => {
     expect(refusal(() => checkOption('secret', false, 'a text')).message).toMatch(/^secret\b.* a text$/);
   });
 });

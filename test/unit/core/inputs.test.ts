@@ -13,12 +13,12 @@ import { MAX_MS } from '../../../src/core/timing.js';
 import { A, B, C, H, Host, IN_USE, L, LEASE, peer, TIMING } from './cluster.js';
 import { ack, beat, candidate, leaderOf, one, refusal, requests, winner } from './support.js';
 
-describe('the frame of each input', () => {
-  test.each([Number.NaN, Number.POSITIVE_INFINITY])('a clock that shows %s is a bug', (now) => {
+describe('input handling', () => {
+  test.each([Number.NaN, Number.POSITIVE_INFINITY])('rejects the time %s', (now) => {
     expect(refusal(() => one().core.tick(now)).code).toBe('INTERNAL');
   });
 
-  test('a wall clock gains at least nothing', () => {
+  test('rejects a negative wall-clock gain', () => {
     const host = winner(2 * L);
     host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     expect(refusal(() => host.core.wallClockGained(-1)).code).toBe('INTERNAL');
@@ -26,7 +26,7 @@ describe('the frame of each input', () => {
     expect(host.core.isLeader(2 * L + LEASE - 0.01)).toBe(true);
   });
 
-  test('a clock that goes backwards stands still', () => {
+  test('ignores a clock that goes backwards', () => {
     const { core } = one();
     core.tick(L / 2);
     expect(core.getPeer(0).leaderDueMs).toBe(core.getPeer(L / 2).leaderDueMs);
@@ -36,14 +36,14 @@ describe('the frame of each input', () => {
     expect(core.receivedVote({ peer: candidate(C, 9) }, 1.5 * L).granted).toBe(true);
   });
 
-  test('a time that has passed shows as 0, and one that is far away as the longest that a message can carry', () => {
+  test('clamps remaining times to the range that messages allow', () => {
     const late = one();
     expect(late.core.getPeer(100 * L)).toMatchObject({ leaderDueMs: 0, heartbeatDueMs: 0 });
     const far = one({ timing: { ...TIMING, leaderTimeoutMs: MAX_MS } });
     expect(far.core.receivedBeat(beat(B, 5), 2 * MAX_MS)).toMatchObject({ leaderDueMs: MAX_MS });
   });
 
-  test('a due shows in whole ms, the nearest', () => {
+  test('rounds remaining times to the nearest millisecond', () => {
     const { core } = one();
     const due = core.getPeer(0).leaderDueMs;
     expect(Number.isInteger(due)).toBe(true);
@@ -51,7 +51,7 @@ describe('the frame of each input', () => {
     expect(core.getPeer(1.25).leaderDueMs).toBe(due - 1);
   });
 
-  test('rounds, and the ids of peers that recover, are whole numbers', () => {
+  test('round numbers and recovery ids are integers', () => {
     const random = () => 0.123456789;
     const asking = one({ random });
     asking.core.tick(2 * L);
@@ -61,20 +61,20 @@ describe('the frame of each input', () => {
     expect(empty.core.getPeer(0).rejoinId).toBe(Math.floor(random() * 2 ** 48));
   });
 
-  test('a peer reports the longest time for which it promises, or asks others to', () => {
+  test('getPeer reports the longest promise or the election timeout', () => {
     expect(one().core.getPeer(1).promisedMs).toBe(L);
     expect(one({}, { ...IN_USE, promisedMs: 4 * L }).core.getPeer(1).promisedMs).toBe(4 * L);
     expect(one({}, { ...IN_USE, promisedMs: L / 4 }).core.getPeer(1).promisedMs).toBe(L);
   });
 
-  test('a peer sends back the id of a question, and an id of its own only while it recovers', () => {
+  test('getPeer echoes the request id, and includes its own only during recovery', () => {
     const settled = one().core.getPeer(1);
     expect(settled).not.toHaveProperty('id');
     expect(settled).not.toHaveProperty('rejoinId');
     expect(one().core.getPeer(1, 7)).toMatchObject({ id: 7, empty: false });
   });
 
-  test('what is being saved is not saved again by inputs that nobody gets a reply to', () => {
+  test('an input without a reply does not repeat a pending save', () => {
     const host = one();
     host.core.receivedBeat(beat(B, 5), L);
     expect(host.core.takeOutputs()).toMatchObject([{ type: 'save' }]);
@@ -84,7 +84,7 @@ describe('the frame of each input', () => {
   });
 });
 
-describe('a reply that is given while an earlier save is under way', () => {
+describe('a reply during a pending save', () => {
   const vote = { peer: candidate(B, 6) };
 
   test.each<[string, (core: RaftCore) => unknown]>([
@@ -92,7 +92,7 @@ describe('a reply that is given while an earlier save is under way', () => {
     ['a vote that is refused', (core) => core.receivedVote({ peer: candidate(C, 6) }, L)],
     ['a pre-vote', (core) => core.receivedVote({ peer: candidate(C, 7), preVote: true, round: 1 }, L)],
     ['a beat that is refused', (core) => refusal(() => core.receivedBeat(beat(C, 5), L))],
-    ['an order that is refused', (core) => refusal(() => core.receivedTransfer({ peer: leaderOf(B, 5) }, L))],
+    ['a rejected transfer', (core) => refusal(() => core.receivedTransfer({ peer: leaderOf(B, 5) }, L))],
     ['the view of this peer', (core) => core.getPeer(L)],
   ])('waits for a save of its own: %s', (_what, reply) => {
     const { core } = one();
@@ -103,7 +103,7 @@ describe('a reply that is given while an earlier save is under way', () => {
     expect(core.takeOutputs()).toEqual([save]);
   });
 
-  test('waits for a save of its own also when it acknowledges a steady beat', () => {
+  test('waits for its own save even for a routine heartbeat', () => {
     const { core } = one();
     core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 3 * L }), L);
     const [save] = core.takeOutputs();
@@ -112,7 +112,7 @@ describe('a reply that is given while an earlier save is under way', () => {
     expect(core.takeOutputs()).toEqual([save]);
   });
 
-  test('waits for no save when all are confirmed', () => {
+  test('does not wait once all saves are confirmed', () => {
     const { core } = one();
     core.receivedVote(vote, L);
     const [first] = core.takeOutputs() as readonly SaveOutput[];
@@ -126,7 +126,7 @@ describe('a reply that is given while an earlier save is under way', () => {
 });
 
 describe('the messages of a core', () => {
-  test('a request that failed is reported only if two lead one term', () => {
+  test('a failed request emits an error only for CONFLICTING_LEADER', () => {
     const { core } = one();
     core.tick(0);
     const reported: string[] = [];
@@ -136,7 +136,7 @@ describe('the messages of a core', () => {
     expect(reported).toEqual(['CONFLICTING_LEADER']);
   });
 
-  test('a resignation that nobody can take says who is wanted', () => {
+  test('resign explains why there is no eligible successor', () => {
     const host = winner(2 * L);
     expect(refusal(() => host.core.resign(2 * L, 'x:1')).message).toMatch(/x:1 is not .*voter/);
     const alone = one({}, IN_USE, [A]);
@@ -148,21 +148,21 @@ describe('the messages of a core', () => {
     expect(refusal(() => alone.core.resign(2)).message).toContain('no other voter');
   });
 
-  test('the replies of a peer that kept its data do not mention learning', () => {
+  test('replies from a node with an intact store have no learner field', () => {
     expect('learner' in one().core.getPeer(0, 7)).toBe(false);
   });
 
-  test('the beats of a peer without a registry carry no data, whatever it receives', () => {
+  test('the heartbeats of a peer without a registry carry no data, whatever it receives', () => {
     const { core } = one();
     core.sendBeatOnly = false;
     expect(core.sendBeatOnly).toBe(true);
   });
 
-  test('a registry under the rules of Nacos is an option that cannot be', () => {
+  test('rejects a registry under the Nacos rules', () => {
     expect(refusal(() => one({ rules: 'nacos', registry: {} })).code).toBe('BAD_OPTION');
   });
 
-  test('the datums of the original are kept under its rules, for others delete what a leader does not name, and only there', () => {
+  test('requires nacosDatums under the Nacos rules, and rejects it otherwise', () => {
     const nacosDatums = (host: NacosHost): NacosDatums => new NacosDatums(host);
     const start = (rules: RulesName, options: Partial<RaftCoreOptions>): RaftCore =>
       new RaftCore({

@@ -12,7 +12,7 @@ const WITH_C = { term: 1, seq: 3 };
 const members = (...ips: string[]): string =>
   encodeMembers(ips.map((ip) => ({ ip, priority: 1, observer: ip === 'c' })));
 
-/** The peer c, which has read the history up to a list of members that it is not on. */
+/** Node c, which has replayed the log up to a member list that omits it. */
 function onItsWay(): RaftCore {
   const value = members('a', 'b');
   const base = {
@@ -41,7 +41,7 @@ function beatOf(core: RaftCore, membersRevision: Revision, data: Partial<BeatDat
   return core.receivedBeat({ peer, datums: [], data: { ...steady, ...data } }, 1_000);
 }
 
-test('a peer that is on no list that it has read follows a leader that knows of a newer one', () => {
+test('an unlisted node accepts a leader with a newer member list', () => {
   const core = onItsWay();
   const batch = { revision: MIDWAY, ops: [{ key: 'k', value: '1', timestamp: 1 }] };
   expect(beatOf(core, WITH_C, { batches: [batch] }).data).toMatchObject({ ok: true, match: MIDWAY });
@@ -52,6 +52,6 @@ test('a peer that is on no list that it has read follows a leader that knows of 
   expect(core.peers.allPeers().map(({ ip }) => ip)).toEqual(['a', 'b', 'c']);
 });
 
-test('a peer that is not on the newest list that it has read follows nobody who knows of no newer one', () => {
+test('an unlisted node rejects a leader without a newer member list', () => {
   expect(() => beatOf(onItsWay(), WITHOUT_C)).toThrow(expect.objectContaining({ code: 'UNKNOWN_PEER' }));
 });

@@ -6,7 +6,7 @@ import { A, B, C, D, E, H, type Host, IN_USE, L, LEASE, peer, STAGGER, TIMING } 
 import { ack, candidate, leaderOf, one, requests, winner } from './support.js';
 
 describe('lease', () => {
-  test('it counts from the sending of the beat, for L(1 - rho)/(1 + rho)', () => {
+  test('lasts L(1 - rho)/(1 + rho) from when the heartbeat was sent', () => {
     const host = winner(2 * L);
     host.core.receivedBeatReply(B, ack(2 * L), 2 * L + 300);
     expect(host.core.isLeader(2 * L + LEASE - 0.01)).toBe(true);
@@ -23,7 +23,7 @@ describe('lease', () => {
     expect(host.core.leaseLeftMs(2 * L + 300)).toBe(0);
   });
 
-  test('it counts from the majority-th newest acknowledgement', () => {
+  test('is measured from the latest heartbeat that a quorum acknowledged', () => {
     const host = winner(2 * L, [A, B, C, D, E]);
     host.core.tick(2 * L + H);
     host.core.tick(2 * L + 2 * H);
@@ -35,7 +35,7 @@ describe('lease', () => {
     expect(host.core.isLeader(2 * L + H + LEASE)).toBe(false);
   });
 
-  test('a beat is stamped ahead by what the wall clock gained, before the election, too', () => {
+  test('sentAt includes wall-clock gains, even from before the election', () => {
     const host = one();
     host.core.wallClockGained(70);
     host.core.receivedTransfer({ peer: leaderOf(B, 5) }, 2 * L);
@@ -45,7 +45,7 @@ describe('lease', () => {
     expect(requests(host)).toMatchObject([{ type: 'beat', sentAt: 2 * L + 70 }]);
   });
 
-  test('a late acknowledgement of an earlier beat does not shorten it', () => {
+  test('a late acknowledgement of an earlier heartbeat does not shorten it', () => {
     const host = winner(2 * L);
     host.core.tick(2 * L + H);
     host.core.receivedBeatReply(B, ack(2 * L + H), 2 * L + H);
@@ -53,7 +53,7 @@ describe('lease', () => {
     expect(host.core.isLeader(2 * L + H + LEASE - 0.01)).toBe(true);
   });
 
-  test('an acknowledgement of a beat of another term, of one not yet sent, or of none does not count', () => {
+  test('ignores acknowledgements with another term, or a future or missing sentAt', () => {
     const host = winner(2 * L);
     host.core.receivedBeatReply(B, { ...ack(2 * L, 5), term: 6 }, 2 * L);
     host.core.receivedBeatReply(B, ack(2 * L + 50), 2 * L);
@@ -63,7 +63,7 @@ describe('lease', () => {
     expect(host.core.isLeader(2 * L)).toBe(true);
   });
 
-  test('the table is empty at election: acknowledgements of a former leadership do not count', () => {
+  test('ignores acknowledgements from an earlier leadership', () => {
     const host = winner(2 * L);
     host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     host.core.receivedPeer(C, peer(C, { term: 8 }), 2 * L + 1);
@@ -76,7 +76,7 @@ describe('lease', () => {
     expect(host.core.isLeader(2 * L + 3)).toBe(false);
   });
 
-  test('… nor do they make a majority together with one of the new leadership', () => {
+  test('does not combine old and new acknowledgements into a quorum', () => {
     const host = winner(2 * L, [A, B, C, D, E]);
     for (const ip of [B, C]) host.core.receivedBeatReply(ip, ack(2 * L), 2 * L);
     expect(host.core.isLeader(2 * L)).toBe(true);
@@ -97,7 +97,7 @@ describe('lease', () => {
     expect(host.core.isLeader(2 * L)).toBe(false);
   });
 
-  test('what a peer acknowledged, or lost, before it was a member says nothing of it as a member', () => {
+  test('ignores acknowledgements and disconnects from before a peer joined', () => {
     const lease = new Lease(resolveTiming(TIMING));
     lease.begin(0, [B], [B], 1);
     lease.acknowledged(C, 5, 5);
@@ -108,7 +108,7 @@ describe('lease', () => {
     expect(lease.gains(10)).toBe(true);
   });
 
-  test('false after true stays so for the term, and the next input steps down', () => {
+  test('expiry is final for the term, and the next input steps down', () => {
     const host = winner(2 * L);
     host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     expect(host.core.isLeader(3 * L)).toBe(false);
@@ -120,7 +120,7 @@ describe('lease', () => {
     expect(host.core.isLeader(2 * L + 1)).toBe(false);
   });
 
-  test('false before the first lease is not false after true', () => {
+  test('calling isLeader before the first lease does not expire it', () => {
     const host = winner(2 * L);
     expect(host.core.isLeader(2 * L + 1)).toBe(false);
     host.core.receivedBeatReply(B, ack(2 * L), 2 * L + 2);
@@ -145,7 +145,7 @@ describe('lease', () => {
     }
   });
 
-  test('a leader whose lease has ended sends no more beats', () => {
+  test('a leader whose lease has ended sends no more heartbeats', () => {
     const host = winner(2 * L);
     host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     host.core.takeOutputs();
@@ -162,21 +162,21 @@ describe('lease', () => {
     expect(host.events).toEqual(['leaderElectFinished 6']);
   });
 
-  test('the core wants to be woken when the lease ends', () => {
+  test('nextDeadline is no later than expiry', () => {
     const host = winner(2 * L);
     host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     host.core.tick(2 * L + 9 * H);
     expect(host.core.nextDeadline()).toBe(2 * L + LEASE);
   });
 
-  test('… and earlier by what the wall clock gained', () => {
+  test('a wall-clock gain brings nextDeadline forward', () => {
     const host = winner(2 * L);
     host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     host.core.wallClockGained(LEASE - H / 2);
     expect(host.core.nextDeadline()).toBeCloseTo(2 * L + H / 2, 9);
   });
 
-  test('an acknowledgement that comes when the lease that it gives is over makes no leader', () => {
+  test('an acknowledgement older than the lease duration grants no lease', () => {
     const late = winner(2 * L);
     late.core.receivedBeatReply(B, ack(2 * L), 2 * L + LEASE);
     expect(late.events).toEqual(['leaderElectFinished 6']);
@@ -185,7 +185,7 @@ describe('lease', () => {
     expect(timely.events).toEqual(['leaderElectFinished 6', 'makeLeader a:1 6']);
   });
 
-  test('a leader whose beats were acknowledged may campaign again when its lease has ended; any other waits for 2L', () => {
+  test('only a leader that never gained a lease backs off for two election timeouts', () => {
     const heard = winner(2 * L);
     heard.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     heard.core.tick(3 * L);
@@ -201,7 +201,7 @@ describe('lease', () => {
     expect(requests(unheard)).toMatchObject([{ type: 'vote', preVote: true }]);
   });
 
-  test('what the wall clock gained counts for the lease', () => {
+  test('a wall-clock gain shortens the lease', () => {
     const host = winner(2 * L);
     host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     host.core.wallClockGained(LEASE - 10);
@@ -218,7 +218,7 @@ describe('lease', () => {
     expect(renewed.core.isLeader(2 * L + H + LEASE)).toBe(false);
   });
 
-  test('a leader beats all members every H, and carries its L and the time of sending', () => {
+  test('every member gets periodic heartbeats with the election timeout and send time', () => {
     const host = winner(2 * L, [A, B, C, { ip: D, observer: true }]);
     host.core.takeOutputs();
     host.core.tick(2 * L + H - 0.1);
@@ -249,8 +249,8 @@ describe('lease', () => {
   });
 });
 
-describe('the one check before every grant', () => {
-  /** For how long a peer refuses `ip` at `now`, when it has promised until 10 to follow B. */
+describe('promisedForMs', () => {
+  /** How long a vote for `ip` is blocked at `now`, given a promise to B until time 10. */
   function refusedFor(ip: string, now: number, transfer = false): number {
     const { core } = one();
     Object.assign(core.state.promise, { holder: B, until: 10 });
@@ -258,18 +258,18 @@ describe('the one check before every grant', () => {
     return promisedForMs(core, ip, transfer);
   }
 
-  test('a promise holds until its end, and not at it', () => {
+  test('a promise expires exactly at its deadline', () => {
     expect(refusedFor(C, 9)).toBe(1);
     expect(refusedFor(C, 10)).toBe(0);
     expect(refusedFor(C, 11)).toBe(0);
   });
 
-  test('its holder and who was ordered by a leader need not wait for that', () => {
+  test('exempts the holder and leadership transfers', () => {
     expect(refusedFor(B, 9)).toBe(0);
     expect(refusedFor(C, 9, true)).toBe(0);
   });
 
-  test('nobody is granted anything while the own lease lasts', () => {
+  test('a valid lease blocks every candidate', () => {
     const { core } = winner(2 * L);
     core.state.promise.holder = B;
     expect(promisedForMs(core, B, false)).toBe(0);

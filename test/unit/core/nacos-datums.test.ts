@@ -237,7 +237,7 @@ describe('publish', () => {
     expect(dueAfter(() => datumsOf(host).remove(KEY, ELECTED + 2), ELECTED + 2)).toBe(full);
     const confirmed = (now: number) => dueAfter(() => datumsOf(host).receivedDeleteAck(now), now);
     expect(confirmed(ELECTED + 3)).toBe(full);
-    // A leader that is no longer a member has no election to put off.
+    // A leader that is no longer a member has no election timer to reset.
     host.core.peers.changePeers([B, C]);
     expect(confirmed(ELECTED + 4)).toBe(full - 1);
   });
@@ -272,7 +272,7 @@ describe('a follower', () => {
       return [host.self.term, host.core.peers.leader?.term];
     };
     expect(terms(104)).toEqual([104, 104]);
-    // A single step is no news from the leader.
+    // A partial step does not update the leader's recorded term.
     expect(terms(204)).toEqual([204, 104]);
     expect(terms(999)).toEqual([304, 104]);
     expect(types(host.core.takeOutputs())).toEqual(Array(3).fill(['nacosDatum', 'save']).flat());
@@ -413,7 +413,7 @@ describe('a node with missing datums', () => {
   const NAMED = [{ key: 'meta.public##G@@a', timestamp: 2 }];
   const DATUM = { key: KEY, value, timestamp: 2 };
   const TERM = 105;
-  /** Returns a peer that heard of a datum at `at`, by a beat or a refused one, and the time at which its election is due. */
+  /** A node that saw a datum listed in an accepted or rejected heartbeat, and its election deadline. */
   const behind = (by: 'beat' | 'refused beat', members = [A, B, C]): [Host, number] => {
     const host = one({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: TERM }, members);
     const hear = () => host.core.receivedBeat({ ...beat(B, by === 'beat' ? TERM : 5), datums: NAMED }, 1);
@@ -449,7 +449,7 @@ describe('a node with missing datums', () => {
     expect(host.self.state).toBe('CANDIDATE');
   });
 
-  /** Whether it stands for election when that is due next, and does not ask for data instead. */
+  /** Whether the next election timeout starts a campaign instead of a fetch. */
   const stands = (host: Host): boolean => {
     due(host, host.core.nextDeadline());
     return host.self.state === 'CANDIDATE';
@@ -480,7 +480,7 @@ describe('a node with missing datums', () => {
     ],
     ['its leader names it no longer', true, (host, at) => host.core.receivedBeat(beat(B, TERM), at)],
     ['all others have left', true, (host) => host.core.peers.changePeers([A])],
-  ])('if %s, may stand for election: %s', (_, may, happens) => {
+  ])('if %s, may campaign: %s', (_, may, happens) => {
     const [host] = behind('beat');
     happens(host, 2);
     expect(stands(host)).toBe(may);

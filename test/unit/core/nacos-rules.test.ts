@@ -5,7 +5,7 @@ import { beat, candidate, leaderOf, one, refusal, requests } from './support.js'
 
 const KEY = 'com.alibaba.nacos.naming.domains.meta.public##G@@a';
 
-describe('the rules of Nacos', () => {
+describe('the Nacos rules', () => {
   const nacos = { rules: 'nacos', random: () => 0.5 } as const;
 
   /** The leader of term 6, elected at 2 L. */
@@ -17,7 +17,7 @@ describe('the rules of Nacos', () => {
     return host;
   }
 
-  test('neither lease nor promise nor pre-vote: the state says who leads, and makeLeader comes at the win', () => {
+  test('the winner leads immediately, without a pre-vote, promise or lease', () => {
     const host = one(nacos);
     const at = L + 0.5 * TIMING.randomMs;
     host.core.tick(at);
@@ -33,13 +33,13 @@ describe('the rules of Nacos', () => {
     expect(host.core.leaseLeftMs(100 * L)).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test('the election due is L + random [0, R) after a beat', () => {
+  test('a heartbeat resets the election timer to L + random [0, R)', () => {
     const host = one(nacos);
     host.core.receivedBeat(beat(B, 5), 10);
     expect(host.core.nextDeadline()).toBe(10 + L + 0.5 * TIMING.randomMs);
   });
 
-  test('the first election waits L, the due of the beat is random from 0, and a follower only renews it', () => {
+  test('the first election waits L; the heartbeat timer starts at random and only resets on a follower', () => {
     const host = one(nacos);
     const leaderDueMs = L + 0.5 * TIMING.randomMs;
     expect(host.core.getPeer(0)).toMatchObject({ leaderDueMs, heartbeatDueMs: 0.5 * H });
@@ -54,7 +54,7 @@ describe('the rules of Nacos', () => {
     expect(host.core.takeOutputs()).toEqual([]);
   });
 
-  test('a leader beats every H, which renews its own election due', () => {
+  test("sending a heartbeat resets the leader's election timer", () => {
     const host = leading();
     host.core.takeOutputs();
     const due = 2 * L + H;
@@ -67,20 +67,20 @@ describe('the rules of Nacos', () => {
     expect(host.events.filter((event) => event.startsWith('makeLeader'))).toEqual(['makeLeader a:1 6']);
   });
 
-  test('a beat promises nothing: nothing is saved for it', () => {
+  test('a heartbeat makes no promise and saves nothing', () => {
     const host = one(nacos);
     host.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 4 * L }), 1);
     expect(host.core.takeOutputs()).toEqual([]);
     expect(host.core.receivedVote({ peer: candidate(C, 6) }, 2).granted).toBe(true);
   });
 
-  test('an empty store changes nothing', () => {
+  test('an empty store needs no recovery', () => {
     const host = one(nacos, null);
     expect(host.core.rejoining).toBe(false);
     expect(host.core.receivedVote({ peer: candidate(C, 6) }, 2).granted).toBe(true);
   });
 
-  test('a beat does not raise the term, and rewrites the vote of a candidate', () => {
+  test('a heartbeat does not raise the term, and rewrites the vote of a candidate', () => {
     const host = one(nacos);
     host.core.receivedBeat(beat(B, 9), 1);
     expect(host.self).toMatchObject({ term: 5, voteFor: null });
@@ -90,7 +90,7 @@ describe('the rules of Nacos', () => {
     expect(host.self).toMatchObject({ state: 'FOLLOWER', term: 6, voteFor: C });
   });
 
-  test('an equal-term vote is refused, and burns an unspent vote', () => {
+  test('a same-term vote request is denied and wastes an unused vote', () => {
     const host = one(nacos);
     expect(host.core.receivedVote({ peer: candidate(B, 5) }, 1)).toMatchObject({
       granted: false,
@@ -104,20 +104,20 @@ describe('the rules of Nacos', () => {
     });
   });
 
-  test('a higher term in a reply is only stored', () => {
+  test('a higher term in a reply is recorded but not adopted', () => {
     const host = one(nacos);
     host.core.receivedBeatReply(B, { ...peer(B, { term: 9 }), requestTerm: 5 }, 1);
     expect(host.self.term).toBe(5);
     expect(host.core.peers.get(B)?.term).toBe(9);
   });
 
-  test('a change of leader is a change of ip alone', () => {
+  test('only a new id counts as a leader change', () => {
     const host = one(nacos);
     for (const term of [5, 105, 205]) host.core.receivedBeat(beat(B, term), term);
     expect(host.events).toEqual(['makeLeader b:1 5']);
   });
 
-  test('D4 and D6 stay: votes are saved, strangers refused', () => {
+  test('still saves votes (D4) and rejects unknown peers (D6)', () => {
     const host = one(nacos);
     host.core.receivedVote({ peer: candidate(B, 6) }, 1);
     expect(host.core.takeOutputs()).toEqual([
@@ -126,7 +126,7 @@ describe('the rules of Nacos', () => {
     expect(refusal(() => host.core.receivedBeat(beat('x:1', 9), 1)).code).toBe('UNKNOWN_PEER');
   });
 
-  test('a beat is refused in the words of the original', () => {
+  test('rejects heartbeats with the Nacos error texts', () => {
     const words = (ip: string, term: number, state: PeerState = 'LEADER', members = [A, B, C]) => {
       const host = one(nacos, undefined, members);
       return refusal(() => host.core.receivedBeat({ peer: peer(ip, { state, term }), datums: [] }, 1))
@@ -144,7 +144,7 @@ describe('the rules of Nacos', () => {
     expect(host.core.isLeader(2 * L)).toBe(true);
   });
 
-  test('what the leader publishes renews the election due', () => {
+  test('a publish by the leader resets the election timer', () => {
     const host = one(nacos);
     host.core.receivedBeat(beat(B, 5), 10);
     const datum = { key: KEY, value: {}, timestamp: 1 };
@@ -152,7 +152,7 @@ describe('the rules of Nacos', () => {
     expect(host.core.nextDeadline()).toBe(50 + L + 0.5 * TIMING.randomMs);
   });
 
-  test('a leader whose term grew by what it published obeys no order to take over', () => {
+  test('a leader rejects a transfer after a publish has raised its term', () => {
     const host = leading();
     host.core.nacosDatums?.publish(KEY, { name: 'a' }, 2 * L);
     const { term } = host.self;
@@ -162,13 +162,13 @@ describe('the rules of Nacos', () => {
     );
   });
 
-  test('an input that finds a leader without its own vote is a bug', () => {
+  test('asserts that a leader has voted for itself', () => {
     const host = leading();
     host.self.voteFor = B;
     expect(refusal(() => host.core.tick(2 * L)).code).toBe('INTERNAL');
   });
 
-  test('a member that joins shows the dues that are drawn for it, in the order of the members', () => {
+  test('new members get their timers from freshDues, in member order', () => {
     let draws = 0;
     const freshDues = () => ({ leaderDueMs: ++draws, heartbeatDueMs: ++draws });
     const peers = new RaftPeerSet({ local: A, members: [A, B], rules: 'nacos', freshDues });

@@ -5,7 +5,7 @@ import { candidate, leaderOf, one, refusal, requests } from './support.js';
 describe('observers', () => {
   const members = [A, B, C, { ip: D, observer: true }];
 
-  test('they follow, never campaign, and are asked for no vote', () => {
+  test('follow the leader, never campaign, and receive no vote requests', () => {
     const cluster = new Cluster(members);
     const leader = cluster.elect();
     cluster.run(L);
@@ -18,7 +18,7 @@ describe('observers', () => {
     expect(cluster.sent.some(({ from }) => from === D)).toBe(false);
   });
 
-  test('they never vote, and nobody votes for them', () => {
+  test('neither grant nor receive votes', () => {
     const cluster = new Cluster(members);
     cluster.run(L);
     expect(cluster.core(D).receivedVote({ peer: candidate(A, 9) }, L)).toMatchObject({
@@ -34,7 +34,7 @@ describe('observers', () => {
     expect(cluster.core(A).peers.majorityCount()).toBe(2);
   });
 
-  test('their replies enter no tally', () => {
+  test('do not count toward a quorum', () => {
     const host = one({}, { ...IN_USE, term: 5 }, members);
     host.core.receivedTransfer({ peer: leaderOf(B, 5) }, 1);
     host.core.saved({ ...IN_USE, term: 6, voteFor: A }, 1);

@@ -3,7 +3,7 @@ import { A, B, C, Host, IN_USE, L, LEASE, peer, TIMING } from './cluster.js';
 import { ack, beat, candidate, leaderOf, one, refusal, requests, winner } from './support.js';
 
 describe('promise', () => {
-  test('1. accepting a beat promises L to its sender: nobody else is granted anything', () => {
+  test('1. a heartbeat blocks votes for other nodes for one election timeout', () => {
     const { core } = one();
     core.receivedBeat(beat(B, 5), 2 * L);
     expect(core.receivedVote({ peer: candidate(C, 9) }, 3 * L - 1)).toMatchObject({
@@ -21,7 +21,7 @@ describe('promise', () => {
     expect(core.receivedVote({ peer: candidate(B, 9) }, 3 * L - 1).granted).toBe(true);
   });
 
-  test('1. it lasts for the greater of the own L and the L that the beat carries', () => {
+  test('1. lasts for the longer of the two election timeouts', () => {
     for (const [theirs, lasts] of [
       [4 * L, 4 * L],
       [L / 4, L],
@@ -33,19 +33,19 @@ describe('promise', () => {
     }
   });
 
-  test('1. nothing else makes one: a vote given does not keep another candidate of a later term waiting', () => {
+  test('1. granting a vote makes no promise', () => {
     const { core } = one();
     expect(core.receivedVote({ peer: candidate(B, 6) }, L).granted).toBe(true);
     expect(core.receivedVote({ peer: candidate(C, 7) }, L).granted).toBe(true);
   });
 
-  test('1. a refused beat makes none', () => {
+  test('1. a rejected heartbeat makes no promise', () => {
     const { core } = one();
     refusal(() => core.receivedBeat(beat(B, 4), L));
     expect(core.receivedVote({ peer: candidate(C, 6) }, L).granted).toBe(true);
   });
 
-  test('1. the newest replaces the former', () => {
+  test('1. a new promise replaces the previous one', () => {
     const { core } = one();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedBeat(beat(C, 6), 2 * L + 1);
@@ -53,7 +53,7 @@ describe('promise', () => {
     expect(core.receivedVote({ peer: candidate(C, 9) }, 2 * L + 2).granted).toBe(true);
   });
 
-  test('2. while it runs the peer does not campaign', () => {
+  test('2. prevents the node from campaigning', () => {
     const host = one();
     host.core.receivedBeat(beat(B, 5), 2 * L);
     host.core.tick(3 * L - 0.5);
@@ -70,7 +70,7 @@ describe('promise', () => {
     expect(requests(host)).toEqual([]);
   });
 
-  test('3. adopting a term, losing the leader and stepping down leave it standing', () => {
+  test('3. survives adopting a term, losing the leader and stepping down', () => {
     const { core, self } = one();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedPeer(C, peer(C, { term: 9 }), 2 * L + 1);
@@ -89,7 +89,7 @@ describe('promise', () => {
     expect(leader.core.receivedVote({ peer: candidate(C, 10) }, 3 * L - 1).granted).toBe(false);
   });
 
-  test('3. resigning leaves it standing, too', () => {
+  test('3. survives resigning', () => {
     const { core, self } = one();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedTransfer({ peer: leaderOf(B, 5) }, 2 * L + 1);
@@ -101,7 +101,7 @@ describe('promise', () => {
     expect(core.receivedVote({ peer: candidate(C, 9) }, 3 * L).granted).toBe(true);
   });
 
-  test('4. a leader that holds its lease refuses every vote and pre-vote, a transfer too, and keeps its term', () => {
+  test('4. a leader with a lease keeps its term and denies all votes, even for a transfer', () => {
     const host = winner(2 * L);
     host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     for (const more of [{}, { transfer: true }, { preVote: true, round: 1 }]) {
@@ -111,20 +111,20 @@ describe('promise', () => {
     expect(host.self).toMatchObject({ state: 'LEADER', term: 6 });
   });
 
-  test('4. a leader without a lease does not refuse', () => {
+  test('4. a leader without a lease can grant a vote', () => {
     const host = winner(2 * L);
     expect(host.core.receivedVote({ peer: candidate(C, 9) }, 2 * L + 1).granted).toBe(true);
     expect(host.self).toMatchObject({ state: 'FOLLOWER', term: 9 });
   });
 
-  test('5. after a start nobody in particular is promised: also the last leader is refused', () => {
+  test('5. the start-up wait blocks even the previous leader', () => {
     const { core } = one();
     for (const ip of [B, C]) expect(core.receivedVote({ peer: candidate(ip, 6) }, L - 1).granted).toBe(false);
     for (const ip of [B, C])
       expect(core.receivedVote({ peer: candidate(ip, 6), preVote: true, round: 1 }, L).granted).toBe(true);
   });
 
-  test('5. the start counts from the first input, whatever the clock shows', () => {
+  test('5. the start-up wait is measured from the first input', () => {
     const host = new Host(A, [A, B, C], IN_USE, {});
     expect(host.core.nextDeadline()).toBe(Number.NEGATIVE_INFINITY);
     host.core.tick(1e9);
@@ -132,7 +132,7 @@ describe('promise', () => {
     expect(host.core.receivedVote({ peer: candidate(B, 6) }, 1e9 + L).granted).toBe(true);
   });
 
-  test('5. a larger L is saved before the beat that carries it is acknowledged, and never forgotten', () => {
+  test('5. the longest promise is saved before its heartbeat is acknowledged', () => {
     const host = one();
     host.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 4 * L }), 1);
     expect(host.core.takeOutputs()).toEqual([

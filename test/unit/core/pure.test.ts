@@ -10,7 +10,7 @@ import { candidate, leaderOf } from './support.js';
 
 const source = fileURLToPath(new URL('../../../src/', import.meta.url));
 
-/** Returns the errors of the compiler for each of `texts`, as if it were in src/core. */
+/** The compiler errors for each of `texts`, compiled as part of src/core. */
 function coreErrors(texts: readonly string[]): readonly (readonly string[])[] {
   const folder = `${source}core`;
   const config = ts.readConfigFile(`${folder}/tsconfig.json`, ts.sys.readFile).config;
@@ -43,13 +43,13 @@ const IMPURE = [
 ];
 
 describe('purity', () => {
-  test('timers, clocks, the network and Node modules do not compile in the core, and what belongs there does', () => {
+  test("the core's tsconfig rejects timers, clocks, networking and Node modules, but accepts pure code", () => {
     const pure = "import { RaftCore } from './core.js';\nexport const core: typeof RaftCore = RaftCore;";
     const errors = coreErrors([...IMPURE.map((statement) => `${statement}\nexport {};`), pure]);
     expect(errors.map(({ length }) => length)).toEqual([...IMPURE.map(() => 1), 0]);
   });
 
-  test('what every JavaScript engine has, and the core may not use, is not used there', () => {
+  test('the core uses no impure JavaScript built-ins', () => {
     for (const file of readdirSync(`${source}core`, { recursive: true, encoding: 'utf8' }).filter((name) =>
       name.endsWith('.ts'),
     )) {
@@ -99,7 +99,7 @@ describe('purity', () => {
     expect(inputs.every((input) => /node_modules\/(eventemitter3|debug|ms)\//.test(input))).toBe(true);
   });
 
-  test('the bundle elects a leader where there is nothing but what browsers have', async () => {
+  test('the bundle elects a leader with only browser globals', async () => {
     const { outputFiles } = await build({
       stdin: { contents: "export * from './index.ts';", resolveDir: source },
       bundle: true,

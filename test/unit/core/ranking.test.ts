@@ -12,7 +12,7 @@ describe('ranked timeouts', () => {
       .sort((a, b) => rankOf(a.ip, of, lastLeader, term) - rankOf(b.ip, of, lastLeader, term))
       .map(({ ip }) => ip);
 
-  test('the places are 0 to n - 1, each given once, the last leader last', () => {
+  test('ranks are a permutation of 0 to n - 1, with the previous leader last', () => {
     for (let term = 0; term < 50; term++) {
       for (const lastLeader of [A, C, E]) {
         const places = voters.map(({ ip }) => rankOf(ip, voters, lastLeader, term));
@@ -22,18 +22,18 @@ describe('ranked timeouts', () => {
     }
   });
 
-  test('the order is the same in each release, for peers of several may share a cluster', () => {
+  test('the order is stable across releases, for mixed-version clusters', () => {
     expect(order(null, 1)).toEqual([D, B, C, A, E]);
     expect(order(null, 2)).toEqual([A, E, D, C, B]);
     expect(order(null, 12_345)).toEqual([D, B, A, E, C]);
   });
 
-  test('two whose hashes are equal come up in the order of their ips', () => {
+  test('node ids break hash ties', () => {
     const equal = ['azpvj6', '1f3y59v'].map((ip) => ({ ip, priority: 1 }));
     for (const of of [equal, equal.toReversed()]) expect(order(null, 1, of)).toEqual(['1f3y59v', 'azpvj6']);
   });
 
-  test('a peer that is no voter has place 0', () => {
+  test('a non-voter has rank 0', () => {
     expect(rankOf('x:1', voters, A, 1)).toBe(0);
   });
 
@@ -46,7 +46,7 @@ describe('ranked timeouts', () => {
     expect(order(A, 1, ranked)).toEqual([C, B, A]);
   });
 
-  test('a follower whose last leader or term changed takes another place', () => {
+  test('recomputes the rank when the leader or term changes', () => {
     const host = one({}, { ...IN_USE, term: 5 }, [A, B, C, D, E]);
     const places = ([leader, term]: readonly [string, number]): number => {
       host.core.receivedPeer(B, peer(B, { term }), L);
@@ -57,7 +57,7 @@ describe('ranked timeouts', () => {
     expect(leaders.map(places)).toEqual(leaders.map(([ip, term]) => rankOf(A, voters, ip, term)));
   });
 
-  test('a follower takes another place when priorities change within a term', () => {
+  test('recomputes the rank when priorities change within a term', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const timeouts = new ElectionTimeouts(peers, resolveTiming(TIMING), () => 0);
     const placeWith = (own: number, others: number): number => {
@@ -67,7 +67,7 @@ describe('ranked timeouts', () => {
     expect([placeWith(9, 1), placeWith(1, 9)]).toEqual([0, 2]);
   });
 
-  test('from the third election on each has twice as long as the one before, up to L / 2, until a leader is known', () => {
+  test('retries back off exponentially from the third election, up to L / 2, until a leader is known', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const timeouts = new ElectionTimeouts(peers, resolveTiming({ ...TIMING, randomMs: 150 }), () => 1);
     const lasts = Array.from({ length: 8 }, () => timeouts.retryAfter(0));
@@ -76,12 +76,12 @@ describe('ranked timeouts', () => {
     expect(lasts).toEqual([250, 250, 250, 250, 2 * 200, 2 * 400, L, L, 250]);
   });
 
-  test('leadership does not always fall to the same peer', () => {
+  test('the first rank rotates between terms', () => {
     const firsts = Array.from({ length: 200 }, (_, term) => order(null, term)[0]);
     for (const { ip } of voters) expect(firsts.filter((first) => first === ip).length).toBeGreaterThan(20);
   });
 
-  test('a higher priority comes first, and 0 has no place', () => {
+  test('higher priorities rank first, and priority 0 is unranked', () => {
     const ranked = [
       { ip: A, priority: 1 },
       { ip: B, priority: 3 },
@@ -99,7 +99,7 @@ describe('ranked timeouts', () => {
     expect(rankOf(A, ranked, A, 1)).toBe(2);
   });
 
-  test('by chance one comes up later, by less than a quarter of a stagger', () => {
+  test('jitter is less than a quarter of staggerMs', () => {
     const dues = [0, 0.4, 0.8].map((draw) => {
       const host = one({ random: () => draw });
       host.core.receivedBeat(beat(B, 5), L);
@@ -109,12 +109,12 @@ describe('ranked timeouts', () => {
     expect(dues).toEqual([first, first + 0.1 * STAGGER, first + 0.2 * STAGGER]);
   });
 
-  test('a peer that is alone waits for nothing, not even for a random time', () => {
+  test('a sole voter campaigns without delay or jitter', () => {
     const alone = one({ random: () => 0.9 }, { ...IN_USE, term: 5 }, [A]);
     expect(alone.self).toMatchObject({ state: 'CANDIDATE', term: 6 });
   });
 
-  test('priority 0 never campaigns, and votes all the same', () => {
+  test('a node with priority 0 votes but never campaigns', () => {
     const cluster = new Cluster([{ ip: A, priority: 0 }, B, C]);
     expect(cluster.elect()).not.toBe(A);
     cluster.kill(cluster.leaders[0] as string);
@@ -125,7 +125,7 @@ describe('ranked timeouts', () => {
     expect(alone.core.nextDeadline()).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test('the one of the highest priority is elected first', () => {
+  test('the node with the highest priority is elected first', () => {
     for (const first of [A, B, C]) {
       const cluster = new Cluster([A, B, C].map((ip) => ({ ip, priority: ip === first ? 2 : 1 })));
       expect(cluster.elect()).toBe(first);

@@ -7,7 +7,7 @@ import { ack, beat, one, refusal, winner } from './support.js';
 
 const RELEASE = { releaseOnDisconnect: true } as const;
 
-/** Three peers, one of which leads, and knows that the others hold it for their leader. */
+/** A three-node cluster with an established leader. */
 function led(options: { releaseOnDisconnect?: boolean } = RELEASE) {
   const cluster = new Cluster([A, B, C], options);
   const leader = cluster.elect();
@@ -21,8 +21,8 @@ function disconnect(cluster: Cluster, ip: string, from: string): void {
   cluster.carryOut(ip);
 }
 
-describe('a lost connection (D17)', () => {
-  test('to a leader that is gone, which all notice, gets it replaced in a few round trips', () => {
+describe('a disconnect on a follower (D17)', () => {
+  test('causes failover within a few round trips if every follower sees it', () => {
     const { cluster, leader, followers } = led();
     cluster.kill(leader);
     for (const ip of followers) disconnect(cluster, ip, leader);
@@ -30,7 +30,7 @@ describe('a lost connection (D17)', () => {
     expect(followers).toContain(cluster.leaders[0]);
   });
 
-  test('is reported as the loss of the leader, at once', () => {
+  test('emits leaderLost immediately', () => {
     const { cluster, leader, followers } = led();
     const host = cluster.host(followers[0]);
     disconnect(cluster, host.ip, leader);
@@ -38,7 +38,7 @@ describe('a lost connection (D17)', () => {
     expect(host.leader).toBeNull();
   });
 
-  test('frees those alone that saw it: the others keep their promise, and no term is raised', () => {
+  test("releases only that follower's promise, so the term does not rise", () => {
     const { cluster, leader, followers } = led();
     const [first, second] = followers;
     const { term } = cluster.host(second).self;
@@ -51,7 +51,7 @@ describe('a lost connection (D17)', () => {
     expect(cluster.runUntil(() => cluster.leaders.length === 1)).toBeLessThan(L);
   });
 
-  test('leaves a leader that is alive in place when one of three saw it', () => {
+  test('does not depose a live leader if only one follower sees it', () => {
     const { cluster, leader, followers } = led();
     disconnect(cluster, followers[0], leader);
     disconnect(cluster, leader, followers[0]);
@@ -60,7 +60,7 @@ describe('a lost connection (D17)', () => {
     expect(cluster.host(followers[0]).leader).toBe(leader);
   });
 
-  test('to any other peer changes nothing', () => {
+  test('is ignored unless it concerns the leader', () => {
     const { cluster, followers } = led();
     const [first, second] = followers;
     const { core } = cluster.host(first);
@@ -81,13 +81,13 @@ describe('a lost connection (D17)', () => {
     expect(cluster.leaders).toEqual([leader]);
   });
 
-  test('does not end the start wait, which is promised to nobody in particular', () => {
+  test('does not end the start-up wait', () => {
     const host = one(RELEASE);
     host.core.disconnected(B, 1);
     expect(host.core.nextDeadline()).toBeGreaterThanOrEqual(L);
   });
 
-  test.each([L, 3 * L])('does not call back a promise that is over: %s ms after the beat', (ms) => {
+  test.each([L, 3 * L])('does not revive an expired promise, %s ms after the heartbeat', (ms) => {
     const host = one(RELEASE, { ...IN_USE, term: 5 }, [A, B, { ip: C, priority: 2 }]);
     host.core.receivedBeat(beat(B, 5), 1);
     const due = host.core.nextDeadline();
@@ -95,7 +95,7 @@ describe('a lost connection (D17)', () => {
     expect(host.core.nextDeadline()).toBe(due);
   });
 
-  test('has followers come up one after the other', () => {
+  test('starts campaigns in rank order', () => {
     const { cluster, leader, followers } = led();
     const dues = followers.map((ip) => {
       disconnect(cluster, ip, leader);
@@ -104,14 +104,14 @@ describe('a lost connection (D17)', () => {
     expect(dues.toSorted((a, b) => a - b)).toEqual([0, STAGGER]);
   });
 
-  test('is not for the rules of Nacos', () => {
+  test('is not supported under the Nacos rules', () => {
     const options = { ...RELEASE, rules: 'nacos' } as const;
     expect(refusal(() => one(options)).code).toBe('BAD_OPTION');
   });
 });
 
 describe('a leader that loses the connection to a follower (D17)', () => {
-  test('leads no longer when it loses the majority that its lease rests on, at once', () => {
+  test('steps down immediately if its lease loses its quorum', () => {
     const { cluster, leader, followers } = led();
     disconnect(cluster, leader, followers[0]);
     expect(cluster.leaders).toEqual([leader]);
@@ -120,7 +120,7 @@ describe('a leader that loses the connection to a follower (D17)', () => {
     expect(cluster.host(leader).events.at(-1)).toMatch(/^leaderLost/);
   });
 
-  /** Elected at 2 L; B acknowledged the beat of then, and the connection to C is lost when two more were sent. */
+  /** A leader elected at 2 L. B acknowledged its first heartbeat, and C disconnected two heartbeats later. */
   function withoutC(): Host {
     const host = winner(2 * L, [A, B, C], RELEASE);
     host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
@@ -130,7 +130,7 @@ describe('a leader that loses the connection to a follower (D17)', () => {
     return host;
   }
 
-  test('ignores acknowledgements of beats that were sent before, or at that very moment', () => {
+  test('ignores acknowledgements of heartbeats sent up to the disconnect', () => {
     const host = withoutC();
     for (const sentAt of [2 * L + H, 2 * L + 2 * H])
       host.core.receivedBeatReply(C, ack(sentAt), 2 * L + 2 * H);
@@ -138,7 +138,7 @@ describe('a leader that loses the connection to a follower (D17)', () => {
     expect(host.core.isLeader(2 * L + LEASE)).toBe(false);
   });
 
-  test('takes those of beats that were sent later', () => {
+  test('counts acknowledgements of later heartbeats', () => {
     const host = withoutC();
     host.core.tick(2 * L + 3 * H);
     host.core.receivedBeatReply(C, ack(2 * L + 3 * H), 2 * L + 3 * H);
@@ -157,7 +157,7 @@ describe('a leader that loses the connection to a follower (D17)', () => {
     expect(lease.gains(11)).toBe(true);
   });
 
-  test('… and its lease ends with what is left', () => {
+  test('recomputes its lease from the remaining acknowledgements', () => {
     const host = winner(2 * L, [A, B, C], RELEASE);
     host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     host.core.tick(2 * L + H);
@@ -169,10 +169,10 @@ describe('a leader that loses the connection to a follower (D17)', () => {
 });
 
 describe('a linearizable read with releaseOnDisconnect', () => {
-  /** When the newest beat to B was sent. */
+  /** When the newest heartbeat to B was sent. */
   const newest = (bench: Bench): number => bench.requests('beat', B).at(-1)?.sentAt as number;
 
-  /** A leader all of whose beats B has acknowledged. */
+  /** A leader all of whose heartbeats B has acknowledged. */
   function leading(): Bench {
     const bench = new Bench(RELEASE);
     bench.lead();
@@ -182,7 +182,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
     return bench;
   }
 
-  test('waits for a majority to acknowledge a beat that was sent after it', () => {
+  test('waits for a quorum to acknowledge a heartbeat that was sent after it', () => {
     const bench = leading();
     const before = newest(bench);
     bench.forget();
@@ -194,7 +194,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
     expect(bench.told(id)).toBe('read null');
   });
 
-  test('shares a round of beats with those that come while one is under way', () => {
+  test('shares the next heartbeat round with reads that arrive during a round', () => {
     const bench = leading();
     bench.forget();
     const first = bench.read('k');
@@ -209,7 +209,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
     expect(later.map((id) => bench.told(id))).toEqual(['read null', 'read null']);
   });
 
-  test('waits for the next beat when one was sent, and acknowledged, at the very moment of the call', () => {
+  test('waits for the next heartbeat when one was sent, and acknowledged, at the very moment of the call', () => {
     const bench = leading();
     bench.read('k');
     bench.ack(B);
@@ -225,7 +225,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
     ['a removal of a key that is not there', 'ok null', (bench) => bench.write({ key: 'k', value: null })[0]],
     ['a failed condition', 'CONFLICT', (bench) => bench.write({ key: 'k', value: '1', ifTimestamp: 7 })[0]],
     [
-      'a change of who is no member',
+      'the removal of a non-member',
       'BAD_TARGET',
       ({ host, cluster }) => {
         const asked = { id: 77, change: { action: 'remove', ip: 'x:1' }, term: host.self.term } as const;
@@ -234,7 +234,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
         return 77;
       },
     ],
-  ])('has its like in %s: a leader that was replaced may know less', (_what, outcome, ask) => {
+  ])('the same leadership check applies to %s', (_what, outcome, ask) => {
     const bench = leading();
     const before = newest(bench);
     const id = ask(bench);
@@ -244,7 +244,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
     expect(bench.told(id)).toBe(outcome);
   });
 
-  test('is answered at once by a peer that votes alone', () => {
+  test('completes immediately on a sole voter', () => {
     const bench = new Bench({ ...RELEASE, members: [A], stored: { ...IN_USE, term: 1 } as never });
     bench.cluster.run(L);
     expect(bench.told(bench.read('k'))).toBe('read null');

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { Op } from '../../../src/core/registry/datum.js';
 import { Datums } from '../../../src/core/registry/datums.js';
 
-/** Each fold of a batch of its own. */
+/** Applies each op in its own batch. */
 function apply(datums: Datums, ...ops: readonly Op[]): void {
   for (const op of ops) {
     const seq = datums.last.seq + 1;
@@ -35,7 +35,7 @@ const CHANGES: readonly (readonly [string, readonly Op[]])[] = [
 ];
 
 test.each(CHANGES)(
-  'a snapshot stays as it is when a key %s, before and between the pages of its list',
+  'a snapshot is unaffected if a key %s before or between pages',
   (_, ops) => {
     for (const listedBefore of [0, 1, 2, 3]) {
       const datums = abc();
@@ -54,14 +54,14 @@ test.each(CHANGES)(
   },
 );
 
-test('what is read of the base itself is not held back by a snapshot', () => {
+test('live reads see changes while a snapshot is pinned', () => {
   const datums = abc();
   datums.pin();
   apply(datums, put('b', 2), remove('c', 1));
   expect([datums.get('b')?.timestamp, datums.get('c')]).toEqual([2, null]);
 });
 
-test('a snapshot that is let go of keeps nothing of what changes later', () => {
+test('a released snapshot stops recording changes', () => {
   const datums = abc();
   const snapshot = datums.pin();
   datums.unpin();

@@ -3,7 +3,7 @@ import { Membership } from '../../../src/core/membership.js';
 import { RaftPeerSet } from '../../../src/core/peer-set.js';
 import { isSameIp } from '../../../src/core/spelling.js';
 
-describe('A member may be written', () => {
+describe('node id spellings', () => {
   test.each([
     ['in any letter case', 'Web-1.Example:7001', 'web-1.example:7001'],
     ['with capital letters in its first part alone', 'WEB.b', 'web.b'],

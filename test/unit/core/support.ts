@@ -6,7 +6,7 @@ import { A, B, C, Host, IN_USE, peer } from './cluster.js';
 export const leaderOf = (ip: string, term: number) => peer(ip, { state: 'LEADER', term, voteFor: ip });
 /** A peer that asks for votes. */
 export const candidate = (ip: string, term: number) => peer(ip, { state: 'CANDIDATE', term, voteFor: ip });
-/** The beat of `ip` in `term`. */
+/** The heartbeat of `ip` in `term`. */
 export const beat = (ip: string, term: number, more = {}) => ({
   peer: leaderOf(ip, term),
   datums: [],
@@ -34,17 +34,17 @@ export function refusal(call: () => unknown): RaftError {
   throw new Error('it was not refused');
 }
 
-/** Saves at once what waits for it. */
+/** Completes the pending saves immediately. */
 export function save({ core }: Host, now: number): void {
   for (const output of core.takeOutputs())
     if (output.type === 'save') core.saved(output.state, now, output.data);
 }
 
-/** What `host` wants sent. */
+/** The requests that `host` has queued. */
 export const requests = (host: Host) =>
   host.core.takeOutputs().flatMap((output) => (output.type === 'send' ? [output.request] : []));
 
-/** Makes a peer of three the leader of term 6, elected at `at`, no beat acknowledged yet. */
+/** The winner of term 6, elected at `at`, before it has a lease. */
 export function winner(
   at: number,
   members: ConstructorParameters<typeof Host>[1] = [A, B, C],
@@ -58,5 +58,5 @@ export function winner(
   expect(host.self).toMatchObject({ state: 'LEADER', term: 6 });
   return host;
 }
-/** What B answers to a beat of term 6. */
+/** B's acknowledgement of a heartbeat. */
 export const ack = (sentAt: number, term = 6) => ({ ...peer(B, { term }), requestTerm: term, sentAt });

@@ -2,17 +2,17 @@ import { describe, expect, test } from 'vitest';
 import { leaseMs, MAX_MS, resolveTiming, type Timing } from '../../../src/core/timing.js';
 import { refusal } from './support.js';
 
-describe('times', () => {
+describe('timing', () => {
   test('accepts the defaults for a fractional election timeout', () => {
     expect(resolveTiming({ leaderTimeoutMs: 2_500 / 3 }).requestTimeoutMs).toBeCloseTo(83.33);
   });
 
-  test('what was worked out is returned as it is when it is given again', () => {
+  test('returns an already resolved timing unchanged', () => {
     const timing = resolveTiming({ leaderTimeoutMs: 1_000 });
     expect(resolveTiming(timing)).toBe(timing);
   });
 
-  test('what is not given follows from L, and L is 500 ms', () => {
+  test('derives defaults from the election timeout, which defaults to 500 ms', () => {
     expect(resolveTiming()).toEqual({
       leaderTimeoutMs: 500,
       heartbeatMs: 100,
@@ -31,7 +31,7 @@ describe('times', () => {
     });
   });
 
-  test('what is given stands', () => {
+  test('keeps explicit values', () => {
     const given = {
       leaderTimeoutMs: 1_000,
       heartbeatMs: 70,
@@ -70,7 +70,7 @@ describe('times', () => {
     ['staggerMs', -1, 'at least 0'],
     ['clockDrift', -0.01, 'at least 0'],
     ['clockDrift', 0.5, 'at most 0.499'],
-  ])('%s = %j is refused by its name, because it must be %s', (name, value, rule) => {
+  ])('rejects %s = %j, which must be %s', (name, value, rule) => {
     const { code, message } = refusal(() => resolveTiming({ [name]: value }));
     expect(code).toBe('BAD_OPTION');
     expect(message).toMatch(new RegExp(`^${name}: expected`));
@@ -84,7 +84,7 @@ describe('times', () => {
     expect(message).toContain('a tenth of leaderTimeoutMs (999), got 100');
   });
 
-  test('two beats and a round trip must fit into the lease', () => {
+  test('two heartbeats and a round trip must fit into the lease', () => {
     const fits = { leaderTimeoutMs: 1_000, clockDrift: 0, requestTimeoutMs: 100, heartbeatMs: 449.9 };
     expect(resolveTiming(fits)).toMatchObject(fits);
     const { code, message } = refusal(() => resolveTiming({ ...fits, heartbeatMs: 450 }));
@@ -92,7 +92,7 @@ describe('times', () => {
     expect(message).toContain('heartbeatMs: expected less than 450');
   });
 
-  test('the lease is shorter than L by what both clocks may be wrong', () => {
+  test('shortens the lease by the drift of both clocks', () => {
     expect(leaseMs(resolveTiming({ leaderTimeoutMs: 1_050, clockDrift: 0.05 }))).toBeCloseTo(950, 9);
     expect(leaseMs(resolveTiming({ leaderTimeoutMs: 1_000, clockDrift: 0 }))).toBe(1_000);
   });

@@ -10,7 +10,7 @@ describe('transfer and resign', () => {
     return { cluster, leader, core: cluster.core(leader), others: cluster.ips.filter((ip) => ip !== leader) };
   }
 
-  test('a hand-over takes about two round trips', () => {
+  test('a handover takes about two round trips', () => {
     const { cluster, leader, core } = ledCluster();
     const target = core.resign(cluster.now);
     expect(core.isLeader(cluster.now)).toBe(false);
@@ -20,7 +20,7 @@ describe('transfer and resign', () => {
     expect(cluster.host(target).self.term).toBe(2);
   });
 
-  test('lease and state are given up before the order is queued, and leaderLost reports it', () => {
+  test('steps down and emits leaderLost before sending the transfer', () => {
     const { cluster, leader, core, others } = ledCluster();
     core.takeOutputs();
     core.resign(cluster.now, others[1]);
@@ -31,7 +31,7 @@ describe('transfer and resign', () => {
     ]);
   });
 
-  test('without a name it goes to the voter that acknowledged last', () => {
+  test('defaults to the voter that acknowledged most recently', () => {
     const { cluster, leader, core, others } = ledCluster();
     cluster.isolate(others[0] as string);
     cluster.run(3 * H);
@@ -62,19 +62,19 @@ describe('transfer and resign', () => {
       [A, { ip: B, priority: 0 }, { ip: C, priority: 0 }],
       () => undefined,
     ],
-  ] as const)('it is refused for %s, and the leader leads on', (_name, members, target) => {
+  ] as const)('rejects a transfer to %s and remains the leader', (_name, members, target) => {
     const { cluster, leader, core } = ledCluster(members);
     expect(refusal(() => core.resign(cluster.now, target(leader))).code).toBe('BAD_TARGET');
     expect(core.isLeader(cluster.now)).toBe(true);
     expect(core.takeOutputs()).toEqual([]);
   });
 
-  test('a peer that does not lead has nothing to give up', () => {
+  test('a follower cannot resign', () => {
     const { cluster, others } = ledCluster();
     expect(refusal(() => cluster.core(others[0] as string).resign(cluster.now)).code).toBe('NOT_LEADER');
   });
 
-  test('the order skips pre-vote, promise and start wait, once', () => {
+  test('the target skips the pre-vote, its promise and the start-up wait once', () => {
     const host = one();
     host.core.receivedBeat(beat(B, 5), 1);
     host.core.takeOutputs();
@@ -97,7 +97,7 @@ describe('transfer and resign', () => {
     expect(later[0]).not.toHaveProperty('transfer');
   });
 
-  test('only the votes of that very term say that they were ordered', () => {
+  test("only the first election's vote requests carry the transfer flag", () => {
     const { cluster, leader, core, others } = ledCluster();
     cluster.loses = (from, _to, request) => from === others[0] && request.type === 'vote';
     core.resign(cluster.now, others[0]);
@@ -113,14 +113,14 @@ describe('transfer and resign', () => {
     expect(votes.filter(({ peer }) => peer.term !== 2).length).toBeGreaterThan(0);
   });
 
-  test('votes by order skip the promises of the voters', () => {
+  test("the transfer flag overrides voters' promises", () => {
     const host = one();
     host.core.receivedBeat(beat(B, 5), 2 * L);
     expect(host.core.receivedVote({ peer: candidate(C, 6) }, 2 * L + 1).granted).toBe(false);
     expect(host.core.receivedVote({ peer: candidate(C, 6), transfer: true }, 2 * L + 1).granted).toBe(true);
   });
 
-  test('a pre-vote never skips them', () => {
+  test('the transfer flag has no effect on a pre-vote', () => {
     const host = one();
     host.core.receivedBeat(beat(B, 5), 2 * L);
     const reply = host.core.receivedVote(
@@ -134,13 +134,13 @@ describe('transfer and resign', () => {
     ['of another term', (host) => host.core.receivedTransfer({ peer: leaderOf(B, 4) }, 1)],
     ['of a later term', (host) => host.core.receivedTransfer({ peer: leaderOf(B, 6) }, 1)],
     [
-      'of one that is not the leader',
+      'from a non-leader',
       (host) => {
         host.core.receivedBeat(beat(C, 5), 1);
         host.core.receivedTransfer({ peer: leaderOf(B, 5) }, 1);
       },
     ],
-  ])('an order %s is refused', (_name, order) => {
+  ])('rejects a transfer %s', (_name, order) => {
     const host = one();
     expect(refusal(() => order(host)).code).toBe('REFUSED_TRANSFER');
     expect(host.self).toMatchObject({ state: 'FOLLOWER', term: 5 });
@@ -149,7 +149,7 @@ describe('transfer and resign', () => {
   test.each([
     ['an observer', [{ ip: A, observer: true }, B, C]],
     ['a peer of priority 0', [{ ip: A, priority: 0 }, B, C]],
-  ])('%s does not obey', (_name, members) => {
+  ])('%s rejects a transfer', (_name, members) => {
     const host = one({}, { ...IN_USE, term: 5 }, members);
     expect(refusal(() => host.core.receivedTransfer({ peer: leaderOf(B, 5) }, 1)).code).toBe(
       'REFUSED_TRANSFER',
@@ -157,7 +157,7 @@ describe('transfer and resign', () => {
     expect(host.self.state).toBe('FOLLOWER');
   });
 
-  test('a leader does not obey', () => {
+  test('a leader rejects a transfer', () => {
     const host = winner(2 * L);
     expect(refusal(() => host.core.receivedTransfer({ peer: leaderOf(A, 6) }, 2 * L)).code).toBe(
       'DUPLICATE_PEER',
@@ -169,8 +169,8 @@ describe('transfer and resign', () => {
   });
 });
 
-describe('a peer that stands back', () => {
-  test('hands over, and refuses to lead again before the time is over', () => {
+describe('standBack', () => {
+  test('transfers leadership and declines it until the backoff ends', () => {
     const host = winner(2 * L);
     host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     host.core.takeOutputs();
@@ -182,7 +182,7 @@ describe('a peer that stands back', () => {
     expect(ordered(7 * L + 1).state).toBe('CANDIDATE');
   });
 
-  test('without leading stands for election no earlier either', () => {
+  test("also delays a follower's campaign", () => {
     const host = one();
     host.core.standBack(9 * L, L);
     host.core.takeOutputs();

@@ -26,14 +26,14 @@ describe('pre-vote', () => {
     round,
   });
 
-  test('a majority of the open round makes a candidate of the next term', () => {
+  test('a quorum in the open round starts an election in the next term', () => {
     const { host, round, now } = asking();
     host.core.receivedVoteReply(B, granted(B, round), now);
     expect(host.self).toMatchObject({ state: 'CANDIDATE', term: 6, voteFor: A });
     expect(requests(host)).toEqual([expect.not.objectContaining({ transfer: true })]);
   });
 
-  test('a refusal, and a reply of another round, does not count', () => {
+  test('ignores denials and replies from other rounds', () => {
     const { host, round, now } = asking();
     host.core.receivedVoteReply(B, { ...granted(B, round), granted: false }, now);
     host.core.receivedVoteReply(C, granted(C, round - 1), now);
@@ -57,13 +57,13 @@ describe('pre-vote', () => {
     expect(host.self.state).toBe('FOLLOWER');
   });
 
-  test('a higher term in the reply is taken over', () => {
+  test('adopts a higher term from a reply', () => {
     const { host, round, now } = asking();
     host.core.receivedVoteReply(B, { ...granted(B, round), granted: false, term: 9 }, now);
     expect(host.self).toMatchObject({ term: 9, voteFor: null });
   });
 
-  test('answering stores nothing, resets no timer, and bears the own term and the round', () => {
+  test('the voter returns its term and the round, without saving or resetting a timer', () => {
     const host = one();
     const due = host.core.nextDeadline();
     const reply = host.core.receivedVote({ peer: candidate(B, 6), preVote: true, round: 77 }, L);
@@ -72,7 +72,7 @@ describe('pre-vote', () => {
     expect(host.core.takeOutputs()).toEqual([]);
   });
 
-  test('it is refused for a term that is not higher, and to one whose data is older', () => {
+  test('is denied without a higher term, or with older data', () => {
     const host = one({ revision: { term: 3, seq: 7 } });
     const ask = (term: number, revision: { term: number; seq: number }) =>
       host.core.receivedVote({ peer: candidate(B, term), preVote: true, round: 1, revision }, L).granted;
@@ -83,7 +83,7 @@ describe('pre-vote', () => {
     expect(ask(6, { term: 4, seq: 1 })).toBe(true);
   });
 
-  test('a peer that cannot reach a majority never raises its term (L2)', () => {
+  test('a peer that cannot reach a quorum never raises its term (L2)', () => {
     const cluster = new Cluster([A, B, C, D, E]);
     cluster.elect();
     for (const ip of [A, B, C, D, E]) cluster.isolate(ip);
@@ -93,7 +93,7 @@ describe('pre-vote', () => {
 });
 
 describe('vote', () => {
-  test('one whose data is older is refused, after its term was taken over', () => {
+  test("adopts a stale candidate's term but denies the vote", () => {
     const host = one({ revision: { term: 3, seq: 7 } });
     expect(host.core.receivedVote({ peer: candidate(B, 9), revision: { term: 3, seq: 6 } }, L)).toMatchObject(
       { granted: false, term: 9, voteFor: null },
@@ -103,7 +103,7 @@ describe('vote', () => {
     );
   });
 
-  test('the promise is looked at before the term: a refused request does not raise it', () => {
+  test('a request blocked by a promise does not raise the term', () => {
     const host = one();
     host.core.receivedBeat(beat(B, 5), 2 * L);
     host.core.receivedVote({ peer: candidate(C, 9) }, 2 * L + 1);
@@ -116,7 +116,7 @@ describe('vote', () => {
     expect(compareRevisions({ term: 2, seq: 1 }, { term: 2, seq: 1 })).toBe(0);
   });
 
-  test('granting resets the own election timer', () => {
+  test('granting a vote resets the election timer', () => {
     const host = one();
     host.core.receivedVote({ peer: candidate(B, 6) }, L);
     expect(host.core.nextDeadline()).toBeGreaterThanOrEqual(2 * L);
@@ -124,14 +124,14 @@ describe('vote', () => {
     expect(requests(host)).toEqual([]);
   });
 
-  test('a refused vote does not reset it', () => {
+  test('denying a vote does not reset the election timer', () => {
     const host = one();
     const due = host.core.nextDeadline();
     host.core.receivedVote({ peer: candidate(B, 4) }, L);
     expect(host.core.nextDeadline()).toBe(due);
   });
 
-  test('a lost election is tried again, by a new pre-vote, after a round trip and something random', () => {
+  test('retries a failed election with a pre-vote after a round trip plus jitter', () => {
     const host = one({ random: () => 0.5 });
     const now = L + 3 * TIMING.staggerMs;
     host.core.tick(now);
@@ -141,7 +141,7 @@ describe('vote', () => {
     expect(requests(host)).toMatchObject([{ type: 'vote', preVote: true, peer: { term: 6 } }]);
   });
 
-  test('… or when the promise that refused it ends, if that is earlier', () => {
+  test('retries sooner if the blocking promise expires first', () => {
     const host = one();
     const now = L + 3 * TIMING.staggerMs;
     host.core.tick(now);
@@ -156,7 +156,7 @@ describe('vote', () => {
     expect(host.core.nextDeadline()).toBe(now + 7);
   });
 
-  test('… by a candidate, too; but not by a peer that has voted for another one since', () => {
+  test('the earlier retry applies to a candidate, but not after voting for another node', () => {
     const host = one();
     const refused = { ...peer(B, { term: 6 }), granted: false, promiseMs: 7 };
     host.core.receivedTransfer({ peer: leaderOf(B, 5) }, L);
@@ -167,20 +167,20 @@ describe('vote', () => {
     expect(host.core.nextDeadline()).toBeGreaterThanOrEqual(2 * L);
   });
 
-  test('a peer that enters a higher term gets its turn from then on, not from the end of an old promise', () => {
+  test('adopting a term schedules the campaign from now, not from an expired promise', () => {
     const host = one({}, { ...IN_USE, term: 5 }, [A, { ip: B, priority: 2 }, C]);
     host.core.receivedPeer(B, peer(B, { term: 6 }), 5 * L);
     expect(host.core.nextDeadline()).toBeGreaterThanOrEqual(5 * L + TIMING.staggerMs);
   });
 
-  test('a peer in the last of all terms never campaigns', () => {
+  test('never campaigns at the maximum term', () => {
     const host = one({}, { ...IN_USE, term: Number.MAX_SAFE_INTEGER });
     expect(host.core.nextDeadline()).toBe(Number.POSITIVE_INFINITY);
     host.core.tick(100 * L);
     expect(requests(host)).toEqual([]);
   });
 
-  test('a candidate that lost keeps its term until a majority would elect it', () => {
+  test('a candidate that lost keeps its term until a quorum would elect it', () => {
     const cluster = new Cluster([A, B, C]);
     cluster.loses = (_from, _to, request) => request.type === 'vote' && request.preVote !== true;
     cluster.run(L + 3 * TIMING.staggerMs);

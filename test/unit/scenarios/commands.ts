@@ -7,16 +7,16 @@ import { REGISTRY_COMMANDS } from './registry-commands.js';
 import { answerText, KINDS, stateText } from './text.js';
 import { type Command, type Filter, fits, type Mail, World } from './world.js';
 
-/** A case. It has no world before the command `peers`. */
+/** Interprets scenario commands. The first must be `peers`, which creates the cluster. */
 export class Scenario {
   #world: World | null = null;
 
-  /** Null before there are peers. */
+  /** Null until the `peers` command has run. */
   get world(): World | null {
     return this.#world;
   }
 
-  /** Carries out one line. Returns what happened. */
+  /** Executes one command and returns its output. */
   run(line: string): readonly string[] {
     const [first = '', ...rest] = line.split(/\s+/);
     if (first === 'quietly') {
@@ -46,63 +46,63 @@ export class Scenario {
   }
 }
 
-/** Commands during which beats are only counted if they change nothing. */
+/** Commands whose output summarizes routine heartbeats. */
 const COUNTING: ReadonlySet<string> = new Set(['run', 'elect', 'stall', 'suspend']);
 
 const COMMANDS: Readonly<Record<string, Command>> = {
   ...REGISTRY_COMMANDS,
-  /** `run 100`: 100 ms pass. Mail arrives 1 ms after it was sent, and alarms ring. */
+  /** `run 100`: advances time by 100 ms, firing timers and delivering messages with 1 ms of latency. */
   run: (world, [ms]) => world.run(Number(ms)),
-  /** `elect [a]`: time passes until somebody, or `a`, leads. */
+  /** `elect [a]`: runs until any node, or a, is the leader. */
   elect: (world, [ip]) => {
     const isDone = (): boolean => (ip === undefined ? world.leaders.length > 0 : world.leaders.includes(ip));
     world.run(10 * L, isDone);
-    if (!isDone()) world.say('nobody is elected');
+    if (!isDone()) world.say('no leader is elected');
   },
-  /** `timeout a`: time passes for a alone until it asks for votes. Other alarms are late, and mail waits. */
+  /** `timeout a`: fires only a's timers until it campaigns. Other timers and messages wait. */
   timeout: (world, [ip = '']) => {
     const process = world.process(ip);
     const { campaigns } = process;
     const waits = (): boolean => process.campaigns === campaigns && Number.isFinite(process.due);
     for (let rings = 0; rings < 100 && waits(); rings++) ring(world, ip);
-    if (process.campaigns === campaigns) world.say(`${ip} never comes up for election`);
+    if (process.campaigns === campaigns) world.say(`${ip} never campaigns`);
   },
-  /** `beat a`: time passes for a alone until its alarm rings. */
+  /** `beat a`: advances to a's next timer and fires only that one. */
   beat: (world, [ip = '']) => ring(world, ip),
-  /** `deliver [a->b] [vote] [answer] [newest]`: everything that is under way arrives now, or only the newest of it. */
+  /** `deliver [a->b] [vote] [answer] [newest]`: delivers the matching in-flight messages, or only the newest. */
   deliver: (world, words) => {
     for (const mail of underWay(world, words)) world.arrive(mail);
   },
-  /** `settle`: everything under way arrives, and so does everything that follows from it, while no time passes. */
+  /** `settle`: delivers messages, without advancing time, until only held ones remain. */
   settle: (world) => {
     for (let next = arriving(world); next !== undefined; next = arriving(world)) world.arrive(next);
   },
-  /** `drop [a->b] [vote] [answer]`: everything that is under way now is lost. */
+  /** `drop [a->b] [vote] [answer]`: drops the matching in-flight messages. */
   drop: (world, words) => {
     for (const mail of underWay(world, words)) {
       world.say(`lost: ${mailText(mail)}`);
       world.mail = world.mail.filter((other) => other !== mail);
     }
   },
-  /** `again [a->b] [vote] [answer]`: the newest of these that has arrived arrives a second time. */
+  /** `again [a->b] [vote] [answer]`: redelivers the last matching message. */
   again: (world, words) => {
     const mail = world.arrived.findLast((arrived) => fits(readFilter(words), arrived));
     if (mail === undefined) throw new Error(`nothing arrived: ${words.join(' ')}`);
     world.step(mail.deliver);
   },
-  /** `hold a->b [vote] [answer]`: from now on these messages are late, until they are delivered or dropped. */
+  /** `hold a->b [vote] [answer]`: delays future matching messages until `deliver` or `drop`. */
   hold: (world, words) => {
     world.holds.push(readFilter(words));
   },
-  /** `release`: nothing more is held. Messages that were held stay late until they are delivered or dropped. */
+  /** `release`: stops holding new messages. Those already held stay held. */
   release: (world) => {
     world.holds.length = 0;
   },
-  /** `cut a->b`: everything that a sends to b from now on is lost. */
+  /** `cut a->b`: drops all future messages from a to b. */
   cut: (world, words) => {
     for (const line of words) world.cuts.add(line);
   },
-  /** `isolate a`: cuts all lines of a, in both directions. */
+  /** `isolate a`: partitions a from all other nodes. */
   isolate: (world, words) => {
     for (const ip of words) {
       for (const other of world.ips) {
@@ -110,29 +110,29 @@ const COMMANDS: Readonly<Record<string, Command>> = {
       }
     }
   },
-  /** `heal [a->b]`: repairs that line, or all lines. */
+  /** `heal [a->b]`: restores one link, or all links. */
   heal: (world, words) => {
     if (words.length === 0) world.cuts.clear();
     for (const line of words) world.cuts.delete(line);
   },
-  /** `stall a 600`: the process of a is paused, and nothing else. Afterwards it first reads its mail, then its alarm. */
+  /** `stall a 600`: pauses a for 600 ms. On resuming, it handles messages before timers. */
   stall: (world, [ip = '', ms]) => stopped(world, ip, Number(ms), 0),
-  /** `suspend a 600`: like `stall`, but its monotonic clock stands still, too. Only its wall clock shows that. */
+  /** `suspend a 600`: like `stall`, but also stops a's monotonic clock. */
   suspend: (world, [ip = '', ms]) => stopped(world, ip, Number(ms), Number(ms)),
   /** `wallclock a 600`: the wall clock of a jumps forward. */
   wallclock: (world, [ip = '', ms]) => world.process(ip).core.wallClockGained(Number(ms)),
-  /** `kill a`: the process ends, and its disk stays. */
+  /** `kill a`: terminates a's process. */
   kill: (world, words) => {
     for (const ip of words) world.processes.delete(ip);
   },
-  /** `start a`: a peer that did not run starts, with an empty store. */
+  /** `start a`: starts a with an empty store. */
   start: (world, words) => {
     for (const ip of words) {
       world.say(`${ip} starts with an empty store`);
       world.start(ip, null);
     }
   },
-  /** `restart a [wiped] [term 3] [vote b]`: the process ends and starts again, with its disk changed as these words say. */
+  /** `restart a [wiped] [term 3] [vote b]`: restarts a, optionally modifying its store. */
   restart: (world, [ip = '', ...words]) => {
     const { disk } = world.process(ip);
     world.processes.delete(ip);
@@ -142,7 +142,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     world.say(`${ip} starts ${what}`);
     world.start(ip, altered);
   },
-  /** `transfer a [b]`: somebody asks a to hand over. */
+  /** `transfer a [b]`: asks a to transfer leadership. */
   transfer: (world, [ip = '', to]) => {
     const process = world.process(ip);
     process.give(
@@ -151,23 +151,23 @@ const COMMANDS: Readonly<Record<string, Command>> = {
       (outcome) => world.say(`${ip} ${outcome}`),
     );
   },
-  /** `disk a stall|lag|go`: saves of a do not end. With `lag`, it handles mail meanwhile. */
+  /** `disk a stall|lag|go`: blocks a's saves until `go`. With `lag`, a still handles messages. */
   disk: (world, [ip = '', what]) => {
     const process = world.process(ip);
     process.isDiskStalled = what !== 'go';
     process.takesMail = what === 'lag';
     if (!process.isDiskStalled) world.step(() => process.pump());
   },
-  /** `forge x->a beat t3 [L 2000] [by-order]`: a receives at once a message that x could have sent. */
+  /** `forge x->a beat t3 [L 2000] [by-transfer]`: injects a message from x to a. */
   forge: (world, [line = '', ...words]) => {
     const [from = '', to = ''] = line.split('->');
     const request = forged(from, words);
     const answered = (answer: Parameters<typeof answerText>[1]): void => {
-      if (!world.processes.has(from)) world.say(`nobody hears ${answerText(request, answer)}`);
+      if (!world.processes.has(from)) world.say(`undelivered reply: ${answerText(request, answer)}`);
     };
     world.step(() => world.deliverTo(world.process(to), from, request, answered));
   },
-  /** `show [a]`: prints the role of each peer, its leader, and when it will stand for election. */
+  /** `show [a]`: prints each node's role, term, vote and leader. */
   show: (world, words) => {
     for (const process of world.processes.values()) {
       if (words.length > 0 && !words.includes(process.ip)) continue;
@@ -183,9 +183,9 @@ const COMMANDS: Readonly<Record<string, Command>> = {
       if (other.ip !== ip) world.say(`${ip} knows ${other.ip}: ${stateText(other)}`);
     }
   },
-  /** `mail`: prints what is under way. */
+  /** `mail`: prints the in-flight messages. */
   mail: (world) => {
-    for (const mail of world.mail) world.say(`under way: ${mailText(mail)}`);
+    for (const mail of world.mail) world.say(`in flight: ${mailText(mail)}`);
   },
 };
 
@@ -198,17 +198,17 @@ function ring(world: World, ip: string): void {
 function underWay(world: World, words: readonly string[]): readonly Mail[] {
   const filter = readFilter(words);
   const found = world.mail.filter((mail) => fits(filter, mail));
-  if (found.length === 0) world.say(`nothing is under way: ${words.join(' ')}`);
+  if (found.length === 0) world.say(`nothing in flight: ${words.join(' ')}`);
   return words.includes('newest') ? found.slice(-1) : found;
 }
 
-/** Returns the message that arrives next, of those that are not held. */
+/** The next message that is not held. */
 function arriving(world: World): Mail | undefined {
   return world.mail.find((mail) => Number.isFinite(mail.at));
 }
 
 function mailText({ from, to, text, isAnswer }: Mail): string {
-  return `${from} -> ${to} ${text}${isAnswer ? '' : ' (asks)'}`;
+  return `${from} -> ${to} ${text}${isAnswer ? '' : ' (request)'}`;
 }
 
 function stopped(world: World, ip: string, ms: number, lagMs: number): void {
@@ -219,7 +219,7 @@ function stopped(world: World, ip: string, ms: number, lagMs: number): void {
   world.step(() => {
     if (lagMs > 0) process.core.wallClockGained(lagMs);
     world.say(
-      `${ip} goes on; asked at once, it says ${process.core.isLeader(process.now) ? '' : 'not '}to lead`,
+      `${ip} resumes; isLeader() is ${process.core.isLeader(process.now)}`,
     );
     process.wake();
     if (process.due <= world.now) process.tick();
@@ -228,7 +228,7 @@ function stopped(world: World, ip: string, ms: number, lagMs: number): void {
 
 function attempt(act: () => string): string {
   try {
-    return `ordered ${act()}`;
+    return `transfers leadership to ${act()}`;
   } catch (error) {
     return `refuses: ${(error as { readonly code: string }).code}`;
   }
@@ -251,7 +251,7 @@ function after(words: readonly string[], name: string): string | undefined {
 
 function forged(from: string, [kind, ...words]: readonly string[]): RaftRequest {
   const term = Number(words.find((word) => /^t\d+$/.test(word))?.slice(1));
-  const byOrder = words.includes('by-order') ? { transfer: true } : {};
+  const byTransfer = words.includes('by-transfer') ? { transfer: true } : {};
   const promised = after(words, 'L');
   switch (kind) {
     case 'beat': {
@@ -263,10 +263,10 @@ function forged(from: string, [kind, ...words]: readonly string[]): RaftRequest 
       return promised === undefined ? beat : { ...beat, leaderTimeoutMs: Number(promised) };
     }
     case 'vote':
-      return { type: 'vote', peer: peer(from, { state: 'CANDIDATE', term, voteFor: from }), ...byOrder };
+      return { type: 'vote', peer: peer(from, { state: 'CANDIDATE', term, voteFor: from }), ...byTransfer };
     case 'pre-vote':
       return { type: 'vote', peer: peer(from, { term }), preVote: true, round: 1 };
-    case 'order':
+    case 'transfer':
       return { type: 'transfer', peer: peer(from, { term }) };
     default:
       return { type: 'peer' };

@@ -12,7 +12,7 @@ function revisionText({ term, seq }: Revision): string {
   return `${term}/${seq}`;
 }
 
-/** `k=v@1`, `-k@1`, `members a b (c)`. Members in brackets do not vote. */
+/** `k=v@1`, `-k@1`, `members a b (c)`. Observers are in parentheses. */
 function opText({ key, value, timestamp }: Op): string {
   if (value === null) return `-${key}@${timestamp}`;
   return key === MEMBERS_KEY ? `members ${membersText(value)}` : `${key}=${JSON.parse(value)}@${timestamp}`;
@@ -24,19 +24,19 @@ function membersText(value: string): string {
     .join(' ');
 }
 
-/** The data of a beat: ` 1/3 + 2/4 2/5, committed 1/3`, or ` catch up with 1/9`. */
+/** A heartbeat's replication data: ` 1/3 + 2/4 2/5, committed 1/3`, or ` catch up with 1/9`. */
 export function beatText({ prev, batches, committed, catchUp }: BeatData): string {
   const brought = batches.map(({ revision }) => ` ${revisionText(revision)}`).join('');
   if (catchUp !== undefined) return ` catch up with ${revisionText(catchUp)}`;
   return ` ${revisionText(prev)}${brought === '' ? '' : ` +${brought}`}, committed ${revisionText(committed)}`;
 }
 
-/** The answer to that: ` 2/5`, or ` not; base 1/2, last 1/4`. */
+/** A follower's progress: ` 2/5`, or ` with a log mismatch; base 1/2, last 1/4`. */
 export function beatAnswerText({ ok, match, base, last }: BeatDataReply): string {
-  return ok ? ` ${revisionText(match)}` : ` not; base ${revisionText(base)}, last ${revisionText(last)}`;
+  return ok ? ` ${revisionText(match)}` : ` with a log mismatch; base ${revisionText(base)}, last ${revisionText(last)}`;
 }
 
-/** A question to the leader: `write k=v t1`, `keys from 2`, `datums k 1/2`; null for any other request. */
+/** A registry request: `write k=v t1`, `keys from 2`, `datums k 1/2`; null for any other request. */
 export function askedText(request: RaftRequest): string | null {
   switch (request.type) {
     case 'writes':
@@ -61,7 +61,7 @@ export function writeText(write: {
   return ifTimestamp === undefined ? text : `${text} if ${ifTimestamp}`;
 }
 
-/** The answer to such a question: `2 of 3 at 1/9`, `k at 1/9`, `done @3`; null for any other. */
+/** A registry reply: `2 of 3 at 1/9`, `k at 1/9`, `done @3`; null for any other. */
 export function givenText(answer: object): string | null {
   if ('keys' in answer) {
     const { at, keys, total } = answer as { at: Revision; keys: readonly unknown[]; total: number };
@@ -74,11 +74,11 @@ export function givenText(answer: object): string | null {
   return 'timestamp' in answer || 'datum' in answer ? resultText(answer as AnswerOutput['result']) : null;
 }
 
-/** An outcome: `done @3`, `nothing there`, `CONFLICT`, `k=v@1`. */
+/** An outcome: `done @3`, `not found`, `CONFLICT`, `k=v@1`. */
 export function resultText(result: AnswerOutput['result']): string {
   if (result instanceof RaftError) return result.code;
-  if ('timestamp' in result) return result.timestamp === null ? 'nothing there' : `done @${result.timestamp}`;
-  return result.datum === null ? 'nothing there' : opText(result.datum);
+  if ('timestamp' in result) return result.timestamp === null ? 'not found' : `done @${result.timestamp}`;
+  return result.datum === null ? 'not found' : opText(result.datum);
 }
 
 /** The changes that listeners get: `k=v@1`, `-k`. */
@@ -86,11 +86,11 @@ export function changesText(changes: readonly DatumChange[]): string {
   return changes.map(({ key, datum }) => (datum === null ? `-${key}` : opText(datum))).join(' ');
 }
 
-/** The changes in a save: `base 2/9, cut from 4, 2/4 k=v@1`. */
+/** The changes in a save: `base 2/9, truncate from 4, 2/4 k=v@1`. */
 export function savedText({ base, cutFrom, append = [] }: DataChanges): string {
   const parts = [
     ...(base === undefined ? [] : [`base ${revisionText(base.revision)}`]),
-    ...(cutFrom === undefined ? [] : [`cut from ${cutFrom}`]),
+    ...(cutFrom === undefined ? [] : [`truncate from ${cutFrom}`]),
     ...append.map(({ revision, ops }) => [revisionText(revision), ...ops.map(opText)].join(' ')),
   ];
   return parts.join(', ');

@@ -1,6 +1,6 @@
 type Part = 'sent' | 'heard' | 'answered';
 
-/** A peer that sends beats in one term, while nothing else happens. */
+/** Counts of one leader's routine heartbeats in one term. */
 interface Steady {
   readonly from: string;
   readonly text: string;
@@ -9,9 +9,7 @@ interface Steady {
   readonly answered: Map<string, number>;
 }
 
-/**
- * Everything that happened, one line each. With `countsBeats`, beats that change nothing are only counted, and `take` adds their sum.
- */
+/** A scenario's output. With `countsBeats`, routine heartbeats are replaced by a summary line. */
 export class Log {
   countsBeats = false;
   #lines: string[] = [];
@@ -30,12 +28,12 @@ export class Log {
     (this.#isOpen ? this.#group : this.#lines).push(line);
   }
 
-  /** Marks the present group as part of a beat. The line that describes the beat follows. */
+  /** Marks the current group of lines as heartbeat traffic. */
   beat(from: string, text: string, part: Part, ips: readonly string[]): void {
     this.#beats.push({ from, text, part, ips });
   }
 
-  /** Marks the present group as one that must be shown. */
+  /** Prevents the current group from being summarized. */
   notable(): void {
     this.#isNotable = true;
   }
@@ -51,7 +49,7 @@ export class Log {
     this.#isNotable = false;
     happen();
     this.#isOpen = false;
-    // A beat that arrives is answered, which makes two lines. All others make one.
+    // Receiving a heartbeat logs two lines, the request and the reply. The other steps log one.
     const expected = this.#beats.reduce((sum, { part }) => sum + (part === 'heard' ? 2 : 1), 0);
     const isSteady = this.countsBeats && !this.#isNotable && expected > 0 && this.#group.length === expected;
     if (isSteady) this.#count();
@@ -59,7 +57,7 @@ export class Log {
     this.#group = [];
   }
 
-  /** Returns all lines since the last call, and the sums of the counted beats. */
+  /** Returns the lines logged since the last call, followed by the heartbeat summaries. */
   take(): readonly string[] {
     const lines = [...this.#lines, ...[...this.#steady.values()].map(steadyText)];
     this.#lines = [];

@@ -20,29 +20,29 @@ import { changesText, savedText } from './data-text.js';
 import { ROUNDS, stateText } from './text.js';
 import type { World } from './world.js';
 
-/** The settings of all processes in a case. */
+/** The configuration shared by a scenario's nodes. */
 export interface Setup {
   readonly members: readonly Member[];
   readonly rules: RulesName;
   readonly bootstrap: boolean;
   readonly strict: boolean;
-  /** The L of peers that differ from the rest. */
+  /** Per-node overrides of the election timeout. */
   readonly leaderTimeouts: ReadonlyMap<string, number>;
   /** The limits of the registry; undefined if there is none. */
   readonly registry: RegistryLimits | undefined;
-  /** Peers that are added later. They know no members. */
+  /** Nodes that join later, and start without a member list. */
   readonly joiners: ReadonlySet<string>;
 }
 
-/** Something that waits for its turn. */
+/** A queued side effect. */
 interface Step {
   readonly isSave: boolean;
   readonly run: () => void;
 }
 
 /**
- * One run of one peer: the real core, driven as a node drives it. It handles one input at a time: first the outputs in order, then the answer,
- * then the events. A save that hangs delays everything after it, and the mail.
+ * One process lifetime of a node, driving the real core. Each input is followed by its outputs, its reply and its
+ * events, in that order. A stalled save blocks these and all later inputs.
  */
 export class Process {
   readonly ip: string;
@@ -50,18 +50,18 @@ export class Process {
   readonly number: number;
   readonly core: RaftCore;
   isDiskStalled = false;
-  /** Whether mail is handled even while the disk stalls. The core allows any input at any time. */
+  /** Whether to handle messages during a stalled save, which the core permits. */
   takesMail = false;
-  /** Whether its host has paused it. Then nothing runs, and mail waits. */
+  /** Whether the process is paused. */
   isStalled = false;
-  /** How many ms its monotonic clock is behind the time of the case. */
+  /** How far its monotonic clock lags behind scenario time, in milliseconds. */
   lagMs = 0;
   /** How often it asked for pre-votes or votes. */
   campaigns = 0;
   /** The last result of `isLeader`. */
   leads = false;
   readonly #world: World;
-  /** The state on its disk, and below it the data of the registry. */
+  /** The stored election state. `#kept` holds the stored registry data. */
   #state: StoredState | null;
   #kept: KeptData;
   readonly #calls = new Map<number, (result: AnswerOutput['result']) => void>();
@@ -113,7 +113,7 @@ export class Process {
     return { ...this.#state, data: this.#kept.copy() };
   }
 
-  /** When its alarm rings, in the time of the case; never while it is paused. */
+  /** The next deadline in scenario time, or Infinity while blocked. */
   get due(): number {
     if (this.#isHeldUp) return Number.POSITIVE_INFINITY;
     return Math.max(this.#world.now, this.core.nextDeadline() + this.lagMs);
@@ -123,7 +123,7 @@ export class Process {
     this.give(null, (core, now) => core.tick(now));
   }
 
-  /** Gives it an input, which waits for those before it. `answer` gets the result when everything that it depends on is done. */
+  /** Queues an input. `answer` receives the result after the outputs have run. */
   give<T>(
     head: string | null,
     input: (core: RaftCore, now: number) => T,
@@ -157,7 +157,7 @@ export class Process {
     return this.#lastCall;
   }
 
-  /** Does everything that waits, as far as the disk allows it, and then handles the mail. */
+  /** Runs queued steps until a save blocks, or else handles the next message. */
   pump(): void {
     for (let step = this.#steps[0]; step !== undefined; step = this.#steps[0]) {
       if (step.isSave && this.isDiskStalled) return;
@@ -167,7 +167,7 @@ export class Process {
     if (!this.isStalled) this.#mailbox.shift()?.();
   }
 
-  /** Continues after a pause: first with the waiting mail, and only then with the alarm. */
+  /** Resumes after a pause, handling queued messages before timers. */
   wake(): void {
     this.isStalled = false;
     for (let waiting = this.#mailbox.length; waiting > 0; waiting = this.#mailbox.length) {
@@ -209,7 +209,7 @@ export class Process {
   }
 
   #fold(seq: number): void {
-    this.#world.say(`${this.ip} folds up to ${seq}`);
+    this.#world.say(`${this.ip} applies up to ${seq}`);
     this.#kept.fold(seq);
   }
 
@@ -231,7 +231,7 @@ export class Process {
   }
 
   #tell(): void {
-    for (const event of this.#events.splice(0)) this.#world.say(`${this.ip} tells ${event}`);
+    for (const event of this.#events.splice(0)) this.#world.say(`${this.ip} emits ${event}`);
   }
 
   #showState(): void {

@@ -8,20 +8,20 @@ import type { Command, World } from './world.js';
 
 /** The commands for a registry (protocol, section 4). */
 export const REGISTRY_COMMANDS: Readonly<Record<string, Command>> = {
-  /** `publish a k v [if 3]`: somebody publishes at a, which forwards the write if another peer leads. */
+  /** `publish a k v [if 3]`: writes k through a, which forwards the write if it is a follower. */
   publish: (world, [ip = '', key = '', value, ...words]) => {
     write(world, ip, { key, value: JSON.stringify(value), ...condition(words) });
   },
-  /** `remove a k [if 3]`: somebody removes at a. */
+  /** `remove a k [if 3]`: removes k through a. */
   remove: (world, [ip = '', key = '', ...words]) =>
     write(world, ip, { key, value: null, ...condition(words) }),
-  /** `read a k`: somebody reads at a, linearizably. Only a leader answers. */
+  /** `read a k`: performs a linearizable read on the leader a. */
   read: (world, [ip = '', key = '']) => {
     const process = world.process(ip);
     const id = process.call(tell(world, process, `read ${key}`));
     give(world, process, `read ${key}`, (core, now) => core.read(id, key, now));
   },
-  /** `member a add d`, `member a promote d`, `member a remove d`: somebody changes the members at a, which must lead. */
+  /** `member a add|promote|remove d`: changes the membership on the leader a. */
   member: (world, [ip = '', action, other = '']) => {
     const process = world.process(ip);
     const what = `${action} ${other}`;
@@ -55,10 +55,10 @@ function write(world: World, ip: string, asked: WriteWords): void {
 }
 
 function tell(world: World, { ip }: Process, what: string): (result: AnswerOutput['result']) => void {
-  return (result) => world.say(`${ip} tells of ${what}: ${resultText(result)}`);
+  return (result) => world.say(`${ip} completes ${what}: ${resultText(result)}`);
 }
 
-/** Makes a call, and prints a refusal. */
+/** Calls the core and logs any rejection. */
 function give(world: World, process: Process, what: string, input: Parameters<Process['give']>[1]): void {
   process.give(
     `is asked: ${what}`,
@@ -77,7 +77,7 @@ function give(world: World, process: Process, what: string, input: Parameters<Pr
   );
 }
 
-/** A peer that is added reports whether it found its store empty. */
+/** An `add` change, including the joining node's store id if it has one. */
 function addition(world: World, ip: string): MemberChange {
   const { learner, rejoinId } = world.process(ip).core.getPeer(world.now);
   const id = learner ?? rejoinId;

@@ -1,9 +1,10 @@
 import { Scenario } from './commands.js';
 
 /**
- * A case is a text: comments (`#`), commands, a line `----`, and what happened, up to an empty line.
+ * Runs a scenario file. Each block has comments (`#`), commands, a `----` line and the expected output, and ends with a
+ * blank line.
  *
- * @returns the text with what happens now
+ * @returns the same text with the actual output
  */
 export function rerun(text: string): string {
   const scenario = new Scenario();

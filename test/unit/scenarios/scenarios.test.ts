@@ -4,13 +4,13 @@ import { rerun } from './runner.js';
 
 const CASES = new URL('../scenarios/cases/', import.meta.url);
 
-/** `UPDATE=1` writes down what happens now, for review. */
+/** `UPDATE=1` overwrites the expected output; review the diff afterwards. */
 const UPDATES = process.env['UPDATE'] === '1';
 
 describe('scenarios', () => {
   const names = readdirSync(CASES).filter((name) => name.endsWith('.txt'));
 
-  test.each(names)('%s happens as it is written', (name) => {
+  test.each(names)('%s produces the expected output', (name) => {
     const file = new URL(name, CASES);
     const text = readFileSync(file, 'utf8');
     const happened = rerun(text);
@@ -18,7 +18,7 @@ describe('scenarios', () => {
     else expect(happened).toBe(text);
   });
 
-  test.each(names)('%s says in its first line what it shows', (name) => {
+  test.each(names)('%s starts with a one-line description', (name) => {
     expect(readFileSync(new URL(name, CASES), 'utf8').split('\n', 1)[0]).toMatch(/^# [A-Z].*\.$/);
   });
 });

@@ -1,8 +1,8 @@
 import { type PeerReply, type PeerSnapshot, RaftError, type RaftReply, type RaftRequest } from 'raftbeat';
 import { askedText, beatAnswerText, beatText, givenText } from './data-text.js';
 
-/** What messages are called in a case. */
-export const KINDS = ['pre-vote', 'vote', 'beat', 'order', 'peer', 'write', 'keys', 'datums'] as const;
+/** The message kinds in the scenario language. */
+export const KINDS = ['pre-vote', 'vote', 'beat', 'transfer', 'peer', 'write', 'keys', 'datums'] as const;
 
 export type Kind = (typeof KINDS)[number];
 
@@ -13,7 +13,7 @@ export function kindOf(request: RaftRequest): Kind {
     case 'beat':
       return 'beat';
     case 'transfer':
-      return 'order';
+      return 'transfer';
     case 'writes':
       return 'write';
     case 'keys':
@@ -24,10 +24,10 @@ export function kindOf(request: RaftRequest): Kind {
   }
 }
 
-/** Rounds begin at a number of each process's own, a multiple of this; a case shows what comes after it. */
+/** Each process starts its pre-vote rounds at a multiple of this. Output shows only the remainder. */
 export const ROUNDS = 2 ** 10;
 
-/** `vote t1 by order`: the fields that matter. */
+/** `vote t1 by transfer`: the fields that matter. */
 export function requestText(request: RaftRequest): string {
   const kind = kindOf(request);
   if (!('peer' in request)) return askedText(request) ?? kind;
@@ -35,7 +35,7 @@ export function requestText(request: RaftRequest): string {
   if (request.type === 'beat' && request.data !== undefined) return kind + term + beatText(request.data);
   if (request.type !== 'vote') return kind + term;
   const round = request.round === undefined ? '' : ` round ${request.round % ROUNDS}`;
-  return kind + term + round + (request.transfer === true ? ' by order' : '');
+  return kind + term + round + (request.transfer === true ? ' by transfer' : '');
 }
 
 /** `vote t1: refused for 300 ms (t1 vote b)`. */
@@ -59,7 +59,7 @@ function granted(answer: { readonly granted: boolean; readonly promiseMs?: numbe
 }
 
 function peerText(answer: PeerReply): string {
-  const learns = answer.learner === undefined ? '' : ', learns only';
+  const learns = answer.learner === undefined ? '' : ', learner';
   return stateText(answer) + (answer.empty === true ? ', empty' : '') + learns;
 }
 

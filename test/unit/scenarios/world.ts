@@ -6,12 +6,12 @@ import { Log } from './log.js';
 import { Process, type Setup } from './process.js';
 import { answerText, type Kind, kindOf, msText, requestText } from './text.js';
 
-/** Carries out one line of a case. */
+/** Executes one scenario command. */
 export type Command = (world: World, words: readonly string[]) => void;
 
-/** A message under way from one peer to another. */
+/** A message in flight. */
 export interface Mail {
-  /** When it arrives by itself; never if it is held. */
+  /** The delivery time, or Infinity if held. */
   at: number;
   readonly from: string;
   readonly to: string;
@@ -21,7 +21,7 @@ export interface Mail {
   readonly deliver: () => void;
 }
 
-/** The messages that a command applies to. They must match everything that is given. */
+/** Selects the messages that match every given field. */
 export interface Filter {
   readonly from?: string;
   readonly to?: string;
@@ -35,16 +35,16 @@ export function fits(filter: Filter, mail: Pick<Mail, 'from' | 'to' | 'kind' | '
   );
 }
 
-/** The peers, the lines between them, and virtual time. It records what happens. */
+/** A scenario's nodes, network, virtual clock and log. */
 export class World {
   now = 0;
   readonly log = new Log();
   readonly processes = new Map<string, Process>();
   readonly cuts = new Set<string>();
   readonly holds: Filter[] = [];
-  /** The messages under way, the oldest first. */
+  /** In-flight messages, oldest first. */
   mail: Mail[] = [];
-  /** The messages that have arrived, the oldest first. They may be repeated. */
+  /** Delivered messages, oldest first, kept for redelivery. */
   readonly arrived: Mail[] = [];
   readonly setup: Setup;
   readonly #winners = new Map<number, string>();
@@ -56,7 +56,7 @@ export class World {
     this.setup = setup;
   }
 
-  /** The members of the case, and the peers that are added later. */
+  /** All node ids, including joiners. */
   get ips(): readonly string[] {
     return [...this.setup.members.map(({ ip }) => ip), ...this.setup.joiners];
   }
@@ -67,7 +67,7 @@ export class World {
 
   process(ip: string): Process {
     const process = this.processes.get(ip);
-    if (process === undefined) throw new Error(`${ip} does not run`);
+    if (process === undefined) throw new Error(`${ip} is not running`);
     return process;
   }
 
@@ -79,7 +79,7 @@ export class World {
 
   // ---- Time
 
-  /** Lets `ms` pass. Mail that is due comes before alarms that are due. */
+  /** Advances time by `ms`. Messages take precedence over timers that are due at the same time. */
   run(ms: number, until: () => boolean = () => false): void {
     const end = this.now + ms;
     let left = MAX_STEPS;
@@ -89,14 +89,14 @@ export class World {
       this.step(next.happen);
     }
     if (!until()) this.now = end;
-    this.#lookWhoLeads();
+    this.#checkLeaders();
   }
 
-  /** Lets one thing happen, and everything that follows from it at once. */
+  /** Runs one event, and logs any resulting change of leadership. */
   step(happen: () => void): void {
     this.log.group(() => {
       happen();
-      this.#lookWhoLeads();
+      this.#checkLeaders();
     });
   }
 
@@ -111,7 +111,7 @@ export class World {
     return { at: mail.at, happen: () => this.arrive(mail) };
   }
 
-  // ---- Mail
+  // ---- Messages
 
   send(from: Process, to: readonly string[], request: RaftRequest): void {
     const kind = kindOf(request);
@@ -158,7 +158,7 @@ export class World {
     this.deliverTo(process, sender.ip, request, (answer) => this.#answer(sender, to, request, answer));
   }
 
-  /** Gives a request to a peer. `then` gets the answer when it may leave. */
+  /** Delivers a request. `then` receives the reply once the state behind it is durable. */
   deliverTo(
     process: Process,
     from: string,
@@ -188,7 +188,7 @@ export class World {
     const text = answerText(request, answer);
     const deliver = (): void => {
       if (this.processes.get(sender.ip) !== sender) {
-        this.say(`${sender.ip} <- ${from} ${text}: nobody waits for it`);
+        this.say(`${sender.ip} <- ${from} ${text}: the requester has exited`);
         return;
       }
       this.#answered.add(request);
@@ -202,19 +202,19 @@ export class World {
 
   readonly #answered = new WeakSet<RaftRequest>();
 
-  /** Ends a peer fetch after a while. If other requests are lost, nobody has to know that. */
+  /** Times out a peer fetch. Other lost requests do not have to be reported to the core. */
   #awaitPeer(sender: Process, to: string, request: RaftRequest): void {
     const ring = (): void => {
       this.#alarms.splice(this.#alarms.indexOf(alarm), 1);
       if (this.#answered.has(request) || this.processes.get(sender.ip) !== sender) return;
       const error = new RaftError('TIMEOUT', `no answer of ${to}`);
-      sender.give(`hears nothing of ${to}: peer`, (core, now) => core.requestFailed(to, request, error, now));
+      sender.give(`times out waiting for ${to}: peer`, (core, now) => core.requestFailed(to, request, error, now));
     };
     const alarm = { at: this.now + L / 2, ring };
     this.#alarms.push(alarm);
   }
 
-  // ---- What must hold
+  // ---- Invariants
 
   won(ip: string, term: number): void {
     const other = this.#winners.get(term);
@@ -222,22 +222,22 @@ export class World {
     this.#winners.set(term, ip);
   }
 
-  /** The running peers that say that they lead. */
+  /** The unpaused nodes on which `isLeader` is true. */
   get leaders(): readonly string[] {
     return [...this.processes.values()]
       .filter(({ leads, isStalled }) => leads && !isStalled)
       .map(({ ip }) => ip);
   }
 
-  #lookWhoLeads(): void {
+  #checkLeaders(): void {
     for (const process of this.processes.values()) {
-      // A paused process cannot ask. What counts is the answer to its first question afterwards.
+      // A paused process cannot act, so only its first check after resuming matters.
       if (process.isStalled) continue;
       const leads = process.core.isLeader(process.now);
       if (leads === process.leads) continue;
       process.leads = leads;
       this.say(
-        leads ? `${process.ip} LEADS t${process.core.peers.self.term}` : `${process.ip} leads no more`,
+        leads ? `${process.ip} LEADS t${process.core.peers.self.term}` : `${process.ip} is no longer the leader`,
       );
     }
     const leaders = this.leaders.join(' and ');

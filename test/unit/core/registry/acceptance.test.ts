@@ -12,7 +12,7 @@ function follower(): Bench {
 }
 
 describe('acceptance 1: the term', () => {
-  test('batches of a lower term are refused and change nothing', () => {
+  test('batches of a lower term are rejected and change nothing', () => {
     const bench = new Bench({ stored: disk(3, '1/1') });
     expect(refusal(() => bench.beat(2, '1/1', '2/2')).code).toBe('OUT_OF_DATE');
     expect(bench.last).toBe('1/1');
@@ -32,78 +32,78 @@ describe('acceptance 1: the term', () => {
   });
 });
 
-describe('acceptance 2: what goes on from before the base', () => {
-  test('goes on from the base: batches up to it are dropped, those behind it taken', () => {
+describe('acceptance 2: prev precedes the snapshot', () => {
+  test('skips batches that the snapshot covers and appends the rest', () => {
     const bench = follower();
     expect(said(bench.beat(1, '0/0', '1/1 1/2 1/3 1/4 1/5'))).toBe('ok 1/5, base 1/2, last 1/5');
   });
 
-  test('reports that the base is held if all batches are older', () => {
+  test('reports the snapshot as the match if all batches are older', () => {
     expect(said(follower().beat(1, '0/0', '1/1'))).toBe('ok 1/2, base 1/2, last 1/4');
   });
 
-  test('may name a prev of which nothing is known any more', () => {
+  test('accepts a prev that is no longer in the history', () => {
     const bench = new Bench({ stored: disk(1, '1/1 1/2') });
     bench.beat(1, '1/2', '', { committed: '1/2' });
     expect(said(bench.beat(2, '0/0'))).toBe('ok 1/2, base 1/2, last 1/2');
   });
 
-  test('is a bug if the dropped batch at the base is another than the base', () => {
+  test("asserts that the batch at the snapshot's position matches it", () => {
     expect(refusal(() => follower().beat(3, '0/0', '1/1 2/2 2/3')).code).toBe('INTERNAL');
   });
 });
 
 describe('acceptance 3: prev', () => {
   test.each([
-    { what: 'behind the end of the tail', prev: '1/5', batches: '1/6' },
+    { what: 'beyond the end of the log', prev: '1/5', batches: '1/6' },
     { what: 'of another term at that seq', prev: '2/4', batches: '2/5' },
     { what: 'of a lower term at that seq', prev: '0/4', batches: '2/5' },
     { what: 'of another term at the seq of the base', prev: '2/2', batches: '2/3' },
-  ])('that is $what is refused; nothing changes', ({ prev, batches }) => {
+  ])('rejects a prev $what without side effects', ({ prev, batches }) => {
     const bench = follower();
     expect(said(bench.beat(2, prev, batches, { committed: '2/5' }))).toBe('no, base 1/2, last 1/4');
     expect([bench.base, bench.tail, bench.kept]).toEqual(['1/2', '1/3 1/4', '1/3 1/4']);
   });
 
-  test('that is exactly the base is found', () => {
+  test("accepts the snapshot's revision", () => {
     expect(said(follower().beat(1, '1/2'))).toBe('ok 1/2, base 1/2, last 1/4');
   });
 });
 
 describe('acceptance 4: the batches', () => {
-  test('that are there already are kept, and what stands behind them too', () => {
+  test('keeps matching batches and those that follow', () => {
     const bench = follower();
     expect(said(bench.beat(1, '1/2', '1/3'))).toBe('ok 1/3, base 1/2, last 1/4');
     expect([bench.tail, bench.kept]).toEqual(['1/3 1/4', '1/3 1/4']);
   });
 
-  test('that differ cut the tail from there on, and take its place', () => {
+  test('truncates the log at a conflict', () => {
     const bench = new Bench({ stored: disk(1, '1/1 1/2 1/3 1/4') });
     expect(said(bench.beat(2, '1/1', '1/2 2/3'))).toBe('ok 2/3, base 0/0, last 2/3');
     expect([bench.tail, bench.kept]).toEqual(['1/1 1/2 2/3', '1/1 1/2 2/3']);
   });
 
-  test('differ by their term alone, not by what they hold', () => {
+  test('detects conflicts by term, not by content', () => {
     const bench = new Bench({ stored: disk(1, [batch('1/1', put('k', 'old', 1))]) });
     bench.beat(2, '0/0', [batch('2/1', put('k', 'new', 1))], { committed: '2/1' });
     expect(contents(bench.host)).toEqual({ k: 'new@1' });
   });
 
-  test('behind the end are appended', () => {
+  test('appends batches beyond the end of the log', () => {
     expect(follower().beat(1, '1/4', '1/5 1/6').last).toEqual(rev('1/6'));
   });
 
-  test('of an older message that comes late cut nothing', () => {
+  test('a delayed message truncates nothing', () => {
     const bench = follower();
     bench.beat(2, '1/4', '2/5 2/6 2/7');
     expect(said(bench.beat(2, '1/4', '2/5'))).toBe('ok 2/5, base 1/2, last 2/7');
   });
 
-  test('never cut what is committed', () => {
+  test('never truncates committed batches', () => {
     expect(refusal(() => follower().beat(2, '1/1', '2/2')).code).toBe('INTERNAL');
   });
 
-  test('that were cut do not count for what new keys start at', () => {
+  test('truncated removals do not raise stampFloor', () => {
     const bench = new Bench({ stored: disk(1, [batch('1/1', { key: 'k', value: null, timestamp: 40 })]) });
     expect(bench.datums.stampFloor).toBe(40);
     bench.beat(2, '0/0', '2/1');
@@ -121,8 +121,8 @@ describe('acceptance 5: match', () => {
   });
 });
 
-describe('acceptance 6: the save, then folding, then the answer', () => {
-  test('one save holds term, cut and what is appended', () => {
+describe('acceptance 6: save, apply, reply', () => {
+  test('saves the term, truncation and new batches together', () => {
     const bench = new Bench({ stored: disk(1, '1/1 1/2') });
     bench.beat(2, '1/1', '');
     bench.host.diskStalls = true;
@@ -132,7 +132,7 @@ describe('acceptance 6: the save, then folding, then the answer', () => {
     expect(saves[0]).toMatchObject({ data: { cutFrom: 2, append: [{ revision: rev('2/2') }, {}] } });
   });
 
-  test('no answer leaves before its content is durable', () => {
+  test('replies only after the save is durable', () => {
     const bench = new Bench({ stored: disk(1) });
     bench.cluster.loses = () => false;
     const answers: unknown[] = [];
@@ -159,7 +159,7 @@ describe('acceptance 6: the save, then folding, then the answer', () => {
     expect([bench.kept, answers]).toEqual(['1/1', [expect.any(Function)]]);
   });
 
-  test('listeners and the store hear of a commit only after the save', () => {
+  test('notifies listeners and the store of a commit only after the save', () => {
     const bench = new Bench({ stored: disk(1) });
     bench.host.diskStalls = true;
     bench.beat(1, '0/0', [batch('1/1', put('k', 1, 1))], { committed: '1/1' });
@@ -167,7 +167,7 @@ describe('acceptance 6: the save, then folding, then the answer', () => {
     expect(bench.host.changes).toEqual([]);
   });
 
-  test('listeners hear nothing of a batch without changes, and the store nothing if nothing more is committed', () => {
+  test('skips notifications for empty batches and unchanged commit points', () => {
     const bench = new Bench({ stored: disk(1) });
     bench.host.diskStalls = true;
     for (let number = 0; number < 2; number++) bench.beat(1, '0/0', '1/1', { committed: '1/1' });
@@ -175,31 +175,31 @@ describe('acceptance 6: the save, then folding, then the answer', () => {
     expect(told.map(({ type }) => type)).toEqual(['fold']);
   });
 
-  test('nothing beyond match is folded, however far the leader is', () => {
+  test('applies nothing beyond match', () => {
     const bench = follower();
     bench.beat(1, '1/2', '1/3', { committed: '1/9' });
     expect(bench.base).toBe('1/3');
   });
 
-  test('nothing beyond what the leader committed is folded', () => {
+  test("applies nothing beyond the leader's commit point", () => {
     const bench = follower();
     bench.beat(1, '1/4', '1/5 1/6', { committed: '1/5' });
     expect([bench.base, bench.tail]).toEqual(['1/5', '1/6']);
   });
 
-  test('a refused message folds nothing', () => {
+  test('applies nothing from a rejected message', () => {
     const bench = follower();
     bench.beat(2, '2/4', '', { committed: '2/4' });
     expect(bench.base).toBe('1/2');
   });
 
-  test('a late message with an older commit does not take the base back', () => {
+  test('a delayed message does not roll back the commit point', () => {
     const bench = follower();
     bench.beat(1, '1/4', '', { committed: '1/4' });
     expect(said(bench.beat(1, '1/4', '', { committed: '1/2' }))).toBe('ok 1/4, base 1/4, last 1/4');
   });
 
-  test('what is folded goes by its place, not by the order of revisions', () => {
+  test('compares commit points by seq, not by term', () => {
     const bench = new Bench({ stored: disk(5, '1/1 1/2') });
     expect(bench.beat(5, '1/2', '', { committed: '5/1' }).base).toEqual(rev('1/1'));
     const other = new Bench({ stored: disk(5, '4/1 4/2') });
@@ -208,7 +208,7 @@ describe('acceptance 6: the save, then folding, then the answer', () => {
 });
 
 describe('a restart', () => {
-  test('finds what was acknowledged, also when the store had not folded yet', () => {
+  test('recovers acknowledged batches that the store had not compacted', () => {
     const bench = new Bench({ stored: disk(1) });
     bench.beat(1, '0/0', [batch('1/1', put('k', 'v', 1)), batch('1/2')], { committed: '1/1' });
     bench.cluster.restart(A);
@@ -218,7 +218,7 @@ describe('a restart', () => {
   test.each([
     { written: 0, tail: '' },
     { written: 2, tail: '1/1' },
-  ])('after a crash in a save has all or nothing of it: $written saves done', ({ written, tail }) => {
+  ])('recovers all or none of an interrupted save: $written saves done', ({ written, tail }) => {
     const bench = new Bench({ stored: disk(1) });
     bench.host.diskStalls = true;
     bench.beat(1, '0/0', '1/1');
@@ -226,7 +226,7 @@ describe('a restart', () => {
     expect(bench.tail).toBe(tail);
   });
 
-  test('goes on from where it was', () => {
+  test('resumes replication where it stopped', () => {
     const bench = new Bench({ stored: disk(1) });
     bench.beat(1, '0/0', '1/1 1/2');
     bench.cluster.restart(A);

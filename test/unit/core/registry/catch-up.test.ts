@@ -54,7 +54,7 @@ function list(bench: Bench, fields: Partial<KeysReply> = {}, place = 0, from = B
   bench.give(() => bench.host.core.receivedKeys(from, place, reply, bench.cluster.now));
 }
 
-/** Answers the newest question for values. */
+/** Replies to the latest request for values. */
 function values(bench: Bench, ...datums: readonly ReturnType<typeof datum>[]): void {
   const asked = bench.requests('datums').at(-1)?.keys ?? [];
   const reply = { at: rev('2/9'), datums };
@@ -68,34 +68,34 @@ function asks(bench: Bench): readonly unknown[] {
     .map((request) => (request.type === 'datums' ? request.keys.map(({ key }) => key) : request));
 }
 
-describe('catching up 1: when', () => {
-  test('a follower whose base the leader is ahead of by more than history asks the leader for the list', () => {
+describe('catching up 1: starting', () => {
+  test("a follower behind the leader's history requests the key list", () => {
     const bench = follower();
     behind(bench);
     expect(bench.cluster.sent).toMatchObject([{ to: B, request: { type: 'keys', from: 0 } }]);
   });
 
-  test('one whose base is as far asks nothing', () => {
+  test('an up-to-date follower requests nothing', () => {
     const bench = follower();
     behind(bench, '1/2');
     expect(asks(bench)).toEqual([]);
   });
 
-  test('one that asks already does not ask again', () => {
+  test('does not duplicate a pending request', () => {
     const bench = follower();
     behind(bench);
     behind(bench);
     expect(asks(bench)).toHaveLength(1);
   });
 
-  test('one that waits for a leader of a former term asks that of the new one', () => {
+  test('restarts with the new leader after a term change', () => {
     const bench = follower();
     behind(bench);
     behind(bench, '2/9', 3);
     expect(asks(bench)).toHaveLength(2);
   });
 
-  test('one that got no answer asks again at the next beat', () => {
+  test('retries a failed request on the next heartbeat', () => {
     const bench = follower();
     behind(bench);
     const [question] = bench.requests('keys');
@@ -111,7 +111,7 @@ describe('catching up 1: when', () => {
     expect(asks(bench)).toHaveLength(2);
   });
 
-  test('a leader names it only to one that its history does not reach', () => {
+  test('the leader sends catchUp only to followers behind its history', () => {
     const bench = new Bench({ registry: KEEP_LITTLE });
     bench.lead();
     for (let number = 0; number < 40; number++) {
@@ -131,7 +131,7 @@ describe('catching up 1: when', () => {
   });
 });
 
-describe('catching up 2: the pinned base', () => {
+describe('catching up 2: the pinned snapshot', () => {
   /** Returns a leader with `count` keys, all committed. */
   function leader(count: number, registry = LIMITS): Bench {
     const bench = new Bench({ registry });
@@ -149,7 +149,7 @@ describe('catching up 2: the pinned base', () => {
     );
   }
 
-  test('stays as it is, list and values alike, whatever is written meanwhile', () => {
+  test('is unaffected by later writes', () => {
     const bench = leader(3);
     const before = keys(bench);
     bench.write({ key: 'k0', value: '"later"' }, { key: 'k1', value: null }, { key: 'more', value: '1' });
@@ -165,14 +165,14 @@ describe('catching up 2: the pinned base', () => {
     expect(before.keys.map(({ revision }) => show(revision))).toEqual(['0/0', '2/2', '2/2', '2/2']);
   });
 
-  test('tells its stampFloor', () => {
+  test('includes stampFloor', () => {
     const bench = leader(1);
     bench.write({ key: 'k0', value: null });
     bench.ack(B, bench.last);
     expect(keys(bench)).toMatchObject({ stampFloor: 1, keys: [{ key: MEMBERS_KEY }], total: 1 });
   });
 
-  test('is told in pages', () => {
+  test('is listed in pages', () => {
     const bench = leader(8_500);
     const at = show(keys(bench).at);
     const pages: ListedKey[][] = [];
@@ -182,7 +182,7 @@ describe('catching up 2: the pinned base', () => {
     expect(new Set(pages.flatMap((listed) => listed.map(({ key }) => key))).size).toBe(8_501);
   });
 
-  test('is told in pages that are no longer than a message', () => {
+  test('limits each page to the message size', () => {
     const bench = new Bench({ registry: { ...LIMITS, maxMessageSize: 3_500 } });
     bench.lead();
     bench.write(...[1, 2, 3, 4, 5].map((number) => ({ key: `${number}`.repeat(1_000), value: '1' })));
@@ -190,7 +190,7 @@ describe('catching up 2: the pinned base', () => {
     expect([1, 4].map((from) => keys(bench, undefined, from).keys.length)).toEqual([3, 2]);
   });
 
-  test('gives as many values as fit into one reply, and one at least', () => {
+  test('returns as many values as fit in a reply, but at least one', () => {
     const bench = leader(4, { ...LIMITS, maxMessageSize: 10 });
     const { at, keys: listed } = keys(bench);
     expect(bench.host.core.listDatums(at, listed, bench.cluster.now).datums).toHaveLength(1);
@@ -203,7 +203,7 @@ describe('catching up 2: the pinned base', () => {
     expect(refusal(() => bench.host.core.listDatums(rev(at), [], bench.cluster.now)).code).toBe('GONE');
   });
 
-  test('is let go of when nobody has asked for a while', () => {
+  test('is released when idle', () => {
     const bench = leader(1);
     keys(bench);
     bench.write({ key: 'more', value: '1' });
@@ -215,7 +215,7 @@ describe('catching up 2: the pinned base', () => {
     expect(refusal(() => keys(bench, '2/2')).code).toBe('GONE');
   });
 
-  test('is let go of with the leadership', () => {
+  test('is released when leadership is lost', () => {
     const bench = leader(1);
     keys(bench);
     bench.beat(3, '2/2');
@@ -226,7 +226,7 @@ describe('catching up 2: the pinned base', () => {
     expect(refusal(() => keys(bench, '2/2')).code).toBe('GONE');
   });
 
-  test('history since it is kept beyond its bound, for those who catch up, but not without end', () => {
+  test('extends history retention up to a hard limit', () => {
     const bench = leader(1, KEEP_LITTLE);
     const write = (): void => {
       bench.write({ key: 'k0', value: JSON.stringify('x'.repeat(50)) });
@@ -243,14 +243,14 @@ describe('catching up 2: the pinned base', () => {
 });
 
 describe('catching up 3: staging', () => {
-  test('asks for what it does not hold, and reuses what it does', () => {
+  test('requests only missing values', () => {
     const bench = follower();
     behind(bench);
     list(bench);
     expect(asks(bench).slice(1)).toEqual([['new']]);
   });
 
-  test('asks for 50 values at first, then for twice as many as long as all come, and for as many as came otherwise', () => {
+  test('requests 50 values, doubles after a full reply, and shrinks to fit a partial one', () => {
     const bench = follower();
     behind(bench);
     const keys = Array.from({ length: 5_000 }, (_, at) => ({ key: `k${at}`, revision: rev('2/7') }));
@@ -281,7 +281,7 @@ describe('catching up 3: staging', () => {
     expect(Math.max(...sizes)).toBeLessThan(2 ** 20);
   });
 
-  test('has no more than four questions for values under way', () => {
+  test('keeps at most four value requests in flight', () => {
     const bench = follower();
     behind(bench);
     const keys = Array.from({ length: 260 }, (_, at) => ({ key: `k${at}`, revision: rev('2/7') }));
@@ -291,7 +291,7 @@ describe('catching up 3: staging', () => {
     expect(bench.requests('datums')).toHaveLength(5);
   });
 
-  test('has no more than one question for keys under way', () => {
+  test('keeps at most one key request in flight', () => {
     const bench = follower();
     behind(bench);
     list(bench, { keys: [OLD] });
@@ -300,7 +300,7 @@ describe('catching up 3: staging', () => {
     expect(bench.cluster.sent).toHaveLength(2);
   });
 
-  test('ignores a page of another place than it asked for', () => {
+  test('ignores a page at the wrong offset', () => {
     const bench = follower();
     behind(bench);
     list(bench, { keys: [NEW], total: 2 }, 1);
@@ -308,7 +308,7 @@ describe('catching up 3: staging', () => {
     expect(asks(bench).at(-1)).toEqual({ type: 'keys', at: rev('2/9'), from: 1 });
   });
 
-  test('ignores values that it did not ask for, or that come twice', () => {
+  test('ignores unsolicited and duplicate values', () => {
     const bench = follower();
     behind(bench);
     list(bench);
@@ -333,7 +333,7 @@ describe('catching up 3: staging', () => {
     expect(asks(bench).at(-1)).toEqual(['new']);
   });
 
-  test('leaves base, tail, disk and listeners as they are until it is whole', () => {
+  test('changes no data and notifies no listeners until complete', () => {
     const bench = follower();
     behind(bench);
     list(bench, { keys: [OLD, NEW, { key: 'more', revision: rev('2/7') }], total: 3 });
@@ -343,7 +343,7 @@ describe('catching up 3: staging', () => {
     expect(said(bench.beat(2, '1/3'))).toBe('ok 1/3, base 1/2, last 1/3');
   });
 
-  test('votes by the last batch of its tail meanwhile', () => {
+  test('still votes according to its own log', () => {
     const bench = follower();
     behind(bench);
     list(bench);
@@ -351,7 +351,7 @@ describe('catching up 3: staging', () => {
     expect(bench.requests('vote')[0]?.revision).toEqual(rev('1/3'));
   });
 
-  test('asks again for a value of another revision than listed', () => {
+  test('refetches a value with the wrong revision', () => {
     const bench = follower();
     behind(bench);
     list(bench);
@@ -359,7 +359,7 @@ describe('catching up 3: staging', () => {
     expect([bench.base, ...asks(bench).slice(1)]).toEqual(['1/2', ['new'], ['new']]);
   });
 
-  test('ignores a page of another base', () => {
+  test('ignores a page of another snapshot', () => {
     const bench = follower();
     behind(bench);
     list(bench, { keys: [OLD] });
@@ -367,7 +367,7 @@ describe('catching up 3: staging', () => {
     expect(bench.requests('datums')).toEqual([]);
   });
 
-  test('ignores a page that comes twice, and one of a peer that it did not ask', () => {
+  test('ignores duplicate pages and pages from another peer', () => {
     const bench = follower();
     behind(bench);
     list(bench, { keys: [NEW], total: 1 }, 0, C);
@@ -379,7 +379,7 @@ describe('catching up 3: staging', () => {
   test.each([
     { what: 'GONE', starts: 1 },
     { what: 'TIMEOUT', starts: 0 },
-  ] as const)('a question that is answered by $what drops it or asks again', ({ what, starts }) => {
+  ] as const)('restarts or retries after $what', ({ what, starts }) => {
     const bench = follower();
     behind(bench);
     list(bench);
@@ -398,7 +398,7 @@ describe('catching up 3: staging', () => {
     expect(bench.requests('datums')).toHaveLength(1 - starts);
   });
 
-  test('one that starts over reuses what was fetched', () => {
+  test('reuses fetched values after restarting', () => {
     const bench = follower();
     behind(bench);
     list(bench, { keys: [OLD, NEW, { key: 'more', revision: rev('2/7') }], total: 3 });
@@ -418,7 +418,7 @@ describe('catching up 3: staging', () => {
     expect([bench.base, contents(bench.host)]).toEqual(['2/12', { old: 'a@1', new: 'n@1' }]);
   });
 
-  test('a change of term drops it: what comes late counts no more', () => {
+  test('ignores late replies after a term change', () => {
     const bench = follower();
     behind(bench);
     list(bench);
@@ -430,7 +430,7 @@ describe('catching up 3: staging', () => {
   test.each([
     { what: 'the list', isListed: false },
     { what: 'the values', isListed: true },
-  ])('… also before the next leader is heard of, when $what comes late', ({ isListed }) => {
+  ])('ignores a late reply ($what) even before the new leader is known', ({ isListed }) => {
     const bench = follower();
     behind(bench);
     if (isListed) list(bench);
@@ -441,7 +441,7 @@ describe('catching up 3: staging', () => {
     expect(bench.base).toBe('1/2');
   });
 
-  test('a question to a former leader that fails late is none of those that the next one is asked', () => {
+  test('a late failure from the former leader does not affect the new catch-up', () => {
     const bench = follower();
     behind(bench);
     const [question] = bench.requests('keys');
@@ -453,7 +453,7 @@ describe('catching up 3: staging', () => {
     expect(bench.requests('keys', C)).toHaveLength(1);
   });
 
-  test('what comes late counts no more for one that was elected meanwhile', () => {
+  test('ignores late replies after winning an election', () => {
     const bench = follower();
     behind(bench);
     list(bench);
@@ -464,8 +464,8 @@ describe('catching up 3: staging', () => {
   });
 });
 
-describe('catching up 4: the swap', () => {
-  test('replaces base and tail in one save, and then tells listeners the differences', () => {
+describe('catching up 4: installing the snapshot', () => {
+  test('replaces the snapshot and log in one save, then notifies listeners', () => {
     const bench = follower();
     behind(bench);
     list(bench);
@@ -484,7 +484,7 @@ describe('catching up 4: the swap', () => {
     ]);
   });
 
-  test('reports that there is no difference, for listeners may have seen more before a restart', () => {
+  test('emits an empty change list, because listeners may have seen newer data before a restart', () => {
     const bench = follower();
     behind(bench);
     bench.host.diskStalls = true;
@@ -497,7 +497,7 @@ describe('catching up 4: the swap', () => {
     ]);
   });
 
-  test('a crash before the save leaves all as it was, one after it nothing of it', () => {
+  test('is atomic across a crash', () => {
     for (const [written, base, tail] of [
       [0, '1/2', '1/3'],
       [1, '2/9', ''],
@@ -512,7 +512,7 @@ describe('catching up 4: the swap', () => {
     }
   });
 
-  test('takes the stampFloor over', () => {
+  test('adopts stampFloor', () => {
     const bench = follower();
     behind(bench);
     list(bench);
@@ -525,7 +525,7 @@ describe('catching up 4: the swap', () => {
     { history: 'reaches', maxHistorySize: LIMITS.maxHistorySize },
     { history: 'no longer reaches', maxHistorySize: 1 },
   ])(
-    'is left out if the base has come further in the meantime, and history $history it',
+    'discards an outdated snapshot when the history $history it',
     ({ maxHistorySize }) => {
       const bench = follower({ ...LIMITS, maxHistorySize });
       behind(bench);
@@ -538,7 +538,7 @@ describe('catching up 4: the swap', () => {
     },
   );
 
-  test('folds the tail up to it if the tail holds exactly that, and keeps what is behind it', () => {
+  test('applies a matching log up to the snapshot and keeps the rest', () => {
     const bench = follower();
     behind(bench);
     bench.beat(2, '1/3', [batch('2/4', put('new', 'n', 7)), batch('2/5')]);
@@ -547,21 +547,21 @@ describe('catching up 4: the swap', () => {
     expect(contents(bench.host)).toEqual({ old: 'a@1', gone: 'b@1', x: 'c@1', new: 'n@7' });
   });
 
-  test('leaves nothing of a tail that it dropped for later writes to be judged on', () => {
+  test('a discarded log does not affect later writes', () => {
     const bench = follower();
     behind(bench);
     list(bench, { keys: [], total: 0 });
     expect([bench.datums.newest('x'), bench.datums.tailSize]).toEqual([null, 0]);
   });
 
-  test('drops a tail that is another at that seq', () => {
+  test('discards a conflicting log', () => {
     const bench = follower();
     behind(bench, '2/3');
     list(bench, { at: rev('2/3'), keys: [], total: 0 });
     expect([bench.base, bench.tail, contents(bench.host)]).toEqual(['2/3', '', {}]);
   });
 
-  test('what the follower answers then is the new base', () => {
+  test('reports the new snapshot in the next reply', () => {
     const bench = follower();
     behind(bench);
     list(bench, { keys: [], total: 0 });
@@ -570,7 +570,7 @@ describe('catching up 4: the swap', () => {
 });
 
 describe('a cluster', () => {
-  test.each([3, 300])('with %i keys brings one up that was away, while writes go on', (count) => {
+  test.each([3, 300])('catches up a returning node with %i keys while writes continue', (count) => {
     const cluster = new Cluster([A, B, C], { registry: SMALL });
     const first = cluster.elect();
     const last = cluster.ips.find((ip) => ip !== first) as string;
@@ -596,7 +596,7 @@ describe('a cluster', () => {
     expect(tailOf(cluster.host(last))).toBe('');
   });
 
-  test('listeners of one that caught up are told what they would have seen at last', () => {
+  test('listeners receive the final values after a catch-up', () => {
     const cluster = new Cluster([A, B, C], { registry: SMALL });
     const first = cluster.elect();
     const last = cluster.ips.find((ip) => ip !== first) as string;

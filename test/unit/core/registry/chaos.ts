@@ -4,11 +4,11 @@ import type { Base } from '../../../../src/core/registry/datum.js';
 import { REGISTRY_LIMITS } from '../../../../src/core/registry/limits.js';
 import { Cluster, type Host, L, type Result } from '../cluster.js';
 
-/** So small that followers often need the list of keys, and that a tail is often full. */
+/** Small limits, so that catch-ups and a full log are frequent. */
 const LIMITS = { ...REGISTRY_LIMITS, maxHistorySize: 800, maxMessageSize: 400, maxTailSize: 3_000 };
 const KEYS = ['a', 'b', 'c', 'd', 'e', 'f'];
 
-/** Returns a generator of numbers from 0 to below 1, which are the same for the same seed (mulberry32). */
+/** A seeded random number generator for [0, 1) (mulberry32). */
 export function randomFrom(seed: number): () => number {
   let state = seed | 0;
   return () => {
@@ -31,12 +31,12 @@ interface Operation {
   output?: unknown;
 }
 
-/** A cluster that goes through everything that section 4 allows for. It checks the rules after each event. */
+/** Injects every fault that section 4 tolerates, and checks the invariants after each event. */
 export class Chaos {
   readonly cluster: Cluster;
   readonly operations: Operation[] = [];
   readonly #random: () => number;
-  /** The content of each revision, and below it the term of each seq, as they were seen first. */
+  /** The first snapshot seen at each revision. The next map records the first term seen at each seq. */
   readonly #bases = new Map<string, string>();
   readonly #terms = new Map<number, number>();
   readonly #told = new WeakMap<Host, number>();
@@ -56,7 +56,7 @@ export class Chaos {
     this.cluster.watch = () => this.#check();
   }
 
-  /** Lets everything happen for `ms`, then repairs all faults and waits until the cluster is at rest. */
+  /** Injects faults for `ms`, then heals the cluster and waits for it to converge. */
   run(ms: number): void {
     for (const end = this.cluster.now + ms; this.cluster.now < end; ) {
       this.#happen();
@@ -68,7 +68,7 @@ export class Chaos {
     this.cluster.run(8 * L);
   }
 
-  /** The data of all peers as text. There is one text if all hold the same. */
+  /** The distinct data sets across all nodes; exactly one after convergence. */
   get ends(): ReadonlySet<string> {
     return new Set([...this.cluster.hosts.values()].map((host) => textOf(baseOf(host))));
   }

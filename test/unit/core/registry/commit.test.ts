@@ -5,7 +5,7 @@ import { Bench, batch, contents, disk, LIMITS, put, rev, SMALL, show, tailOf } f
 const FIVE = [A, B, C, D, E];
 
 describe('commit', () => {
-  test('needs a majority of the voters, itself counted', () => {
+  test('needs a quorum, including the leader', () => {
     const bench = new Bench({ members: FIVE });
     bench.lead();
     bench.ack(B, '2/1');
@@ -14,7 +14,7 @@ describe('commit', () => {
     expect(bench.base).toBe('2/1');
   });
 
-  test('one voter that answers twice is one', () => {
+  test('counts a duplicate acknowledgement once', () => {
     const bench = new Bench({ members: FIVE });
     bench.lead();
     bench.ack(B, '2/1');
@@ -35,21 +35,21 @@ describe('commit', () => {
     expect(cluster.host(first).answers.has(id)).toBe(false);
   });
 
-  test('batches of an older term are not committed by counting, however many hold them', () => {
+  test("never commits an older term's batch by counting replicas", () => {
     const bench = new Bench({ members: FIVE, stored: disk(1, '1/1 1/2') });
     bench.lead();
     for (const ip of [B, C, D, E]) bench.ack(ip, '1/2');
     expect(bench.base).toBe('0/0');
   });
 
-  test('a batch of its own term that a majority holds commits all before it', () => {
+  test('committing a batch from the current term commits all earlier ones', () => {
     const bench = new Bench({ stored: disk(1, [batch('1/1', put('k', 'v', 1))]) });
     bench.lead();
     bench.ack(B, '2/2');
     expect([bench.base, contents(bench.host)]).toEqual(['2/2', { k: 'v@1' }]);
   });
 
-  test('reaches followers within a tenth of H, and an answer that commits nothing new does not send a beat earlier', () => {
+  test('only a new commit brings the next heartbeat forward, to a tenth of the interval', () => {
     const bench = new Bench();
     bench.lead();
     const due = bench.host.core.nextDeadline();
@@ -76,7 +76,7 @@ describe('commit', () => {
     expect([bench.base, bench.told(id)]).toEqual(['2/2', 'ok 1']);
   });
 
-  test('others that are a majority by themselves need not wait for the disk of the leader', () => {
+  test("a quorum of followers commits without waiting for the leader's disk", () => {
     const bench = new Bench();
     bench.lead();
     bench.host.diskStalls = true;
@@ -86,7 +86,7 @@ describe('commit', () => {
     expect(bench.base).toBe('2/2');
   });
 
-  test('what a leader had saved before its tail was replaced does not count for what it appends later', () => {
+  test('saves from before a truncation do not count for new batches', () => {
     const bench = new Bench({ stored: disk(1, '1/1 1/2 1/3 1/4 1/5 1/6 1/7 1/8 1/9') });
     bench.beat(2, '0/0', '', { catchUp: '2/4' });
     bench.give(() =>
@@ -110,7 +110,7 @@ describe('commit', () => {
     expect(bench.base).toBe('3/5');
   });
 
-  test('reaches listeners before callers are answered, and not earlier', () => {
+  test('notifies listeners on commit, before replying to callers', () => {
     const bench = new Bench();
     bench.lead();
     const [id] = bench.write({ key: 'k', value: '"v"' });
@@ -120,7 +120,7 @@ describe('commit', () => {
     expect(bench.told(id)).toBe('ok 1');
   });
 
-  test('a cluster of one commits what it has saved', () => {
+  test('a single-node cluster commits what it has saved', () => {
     const bench = new Bench({ members: [A] });
     bench.host.diskStalls = true;
     const [id] = bench.write({ key: 'k', value: '1' });
@@ -131,10 +131,10 @@ describe('commit', () => {
   });
 });
 
-describe('a full tail', () => {
+describe('a full log', () => {
   const value = JSON.stringify('x'.repeat(300));
 
-  test('refuses writes as BUSY before anything is saved, and takes them again when there is room', () => {
+  test('rejects writes with BUSY before saving, until there is room', () => {
     const bench = new Bench({ registry: SMALL });
     bench.lead();
     const ids = Array.from({ length: 12 }, (_, at) => bench.write({ key: `k${at}`, value })[0]);
@@ -146,7 +146,7 @@ describe('a full tail', () => {
     expect(bench.told(id)).toBe('open');
   });
 
-  test('refuses also what comes all at once', () => {
+  test('also limits writes submitted together', () => {
     const bench = new Bench({ registry: SMALL });
     bench.lead();
     const ids = bench.write(...Array.from({ length: 50 }, (_, at) => ({ key: `k${at}`, value })));
@@ -156,8 +156,8 @@ describe('a full tail', () => {
 });
 
 describe('five peers', () => {
-  test('an older batch that a majority held by number, but no batch of the own term, may still be replaced', () => {
-    // The well-known case: S1 leads term 2, S5 term 3, S1 again term 4, and S5 wins at last.
+  test("an older term's uncommitted batch can be replaced even if a quorum holds it", () => {
+    // Figure 8 of the Raft paper: S1 leads term 2, S5 term 3, S1 term 4, and finally S5 wins again.
     const data = (term: number, tail: string) => disk(term, tail);
     const cluster = new Cluster(FIVE, { registry: LIMITS }, data(3, '1/1'));
     cluster.loses = () => true;
@@ -167,7 +167,7 @@ describe('five peers', () => {
     };
     for (const ip of [A, B]) restart(ip, 3, '1/1 2/2');
     restart(E, 3, '1/1 3/2');
-    // A wins term 4 with B, C and D, and its old batch 2/2 reaches C: a majority of A, B and C holds it.
+    // A wins term 4 with B, C and D, and its old batch 2/2 reaches C: a quorum of A, B and C holds it.
     cluster.loses = (from, to) => [from, to].includes(E);
     cluster.delays = (_from, _to, request) =>
       request.type === 'beat' && request.data?.batches.some(({ revision }) => revision.term === 4) === true
@@ -194,7 +194,7 @@ describe('five peers', () => {
     }
     expect([A, B, C].map((ip) => tailOf(cluster.host(ip)).startsWith('1/1 2/2'))).toEqual([true, true, true]);
     expect(show(cluster.core(first).datums?.base ?? rev('9/9'))).toBe('0/0');
-    // It dies with B; E, whose last batch is of term 3, wins with C and D, and 2/2 gives way without a contradiction.
+    // A and B die. E, whose last batch is from term 3, wins with C and D and safely overwrites 2/2.
     cluster.kill(A);
     cluster.kill(B);
     cluster.loses = () => false;

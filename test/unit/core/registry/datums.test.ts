@@ -10,8 +10,8 @@ function tailOf(datums: Datums): string {
   return tail.map(({ revision }) => show(revision)).join(' ');
 }
 
-describe('what must be saved', () => {
-  test('is nothing at first, and nothing once it was taken', () => {
+describe('takeChanges', () => {
+  test('returns null initially and after the changes are taken', () => {
     const datums = holding('1/1');
     expect(datums.takeChanges()).toBeNull();
     datums.append(batch('1/2'));
@@ -19,7 +19,7 @@ describe('what must be saved', () => {
     expect(datums.takeChanges()).toBeNull();
   });
 
-  test('of batches that were appended and cut again at once is what is left of them', () => {
+  test('omits batches that were truncated before being saved', () => {
     const datums = holding('1/1');
     for (const added of empties('1/2 1/3 1/4')) datums.append(added);
     datums.cut(3);
@@ -27,7 +27,7 @@ describe('what must be saved', () => {
     expect(datums.takeChanges()).toEqual({ cutFrom: 3, append: empties('1/2 2/3') });
   });
 
-  test('of two cuts is the one that goes further', () => {
+  test('merges two truncations into the earlier position', () => {
     const datums = holding('1/1 1/2 1/3');
     datums.cut(2);
     for (const added of empties('2/2 2/3')) datums.append(added);
@@ -35,7 +35,7 @@ describe('what must be saved', () => {
     expect(datums.takeChanges()).toEqual({ cutFrom: 2, append: empties('2/2') });
   });
 
-  test('of a base that was taken over is that base alone, whatever was appended before', () => {
+  test('a new snapshot supersedes pending appends', () => {
     const datums = holding('');
     datums.append(batch('1/1'));
     const base = { revision: rev('2/9'), stampFloor: 3, datums: new Map() };
@@ -43,7 +43,7 @@ describe('what must be saved', () => {
     expect(datums.takeChanges()).toEqual({ base });
   });
 
-  test('of batches that do not conflict cuts nothing', () => {
+  test('reports no truncation without a conflict', () => {
     const datums = holding('1/1 1/2');
     accept(datums, { prev: rev('1/1'), batches: empties('1/2 1/3') });
     expect(datums.takeChanges()).toEqual({ append: empties('1/3') });
@@ -57,12 +57,12 @@ describe('batches', () => {
     expect(tailOf(datums)).toBe('1/1 1/2 1/3');
   });
 
-  test('go without a gap', () => {
+  test('must be consecutive', () => {
     expect(refusal(() => holding('1/1').append(batch('1/3'))).code).toBe('INTERNAL');
     expect(refusal(() => holding('1/1').append(batch('1/1'))).code).toBe('INTERNAL');
   });
 
-  test('that fit exactly go into one message, and one more character is too many', () => {
+  test('fill a message exactly up to its size limit', () => {
     const datums = holding([batch('1/1', put('k', 'a', 1)), batch('1/2', put('k', 'b', 2))]);
     const both = datums.after(0, Number.POSITIVE_INFINITY).reduce((size, one) => size + sizeOf(one), 0);
     expect(seqs(datums.after(0, both))).toEqual([1, 2]);
@@ -71,7 +71,7 @@ describe('batches', () => {
     expect(seqs(datums.after(2, both))).toEqual([]);
   });
 
-  test('are as long as their keys and values, with something for each op and for the batch', () => {
+  test('are sized by keys and values plus a fixed overhead', () => {
     const one = sizeOf(batch('1/1'));
     expect(one).toBeGreaterThan(0);
     expect(sizeOf(batch('1/1', drop('key', 1)))).toBe(2 * one + 3);
@@ -79,10 +79,10 @@ describe('batches', () => {
   });
 });
 
-describe('the lists of members', () => {
+describe('memberLists', () => {
   const list = (value: string, timestamp: number) => put(MEMBERS_KEY, value, timestamp);
 
-  test('are that of the base and those that wait in the tail, not those before, nor anything else', () => {
+  test('returns only the committed list and uncommitted ones', () => {
     const tail = [
       batch('1/1', list('first', 1)),
       batch('1/2', list('second', 2)),
@@ -96,13 +96,13 @@ describe('the lists of members', () => {
     }
   });
 
-  test('are those that wait alone while a new cluster has none yet', () => {
+  test('returns only uncommitted lists in a new cluster', () => {
     expect(holding([batch('1/1', list('first', 1))]).memberLists).toEqual(['"first"']);
   });
 });
 
-describe('a cut', () => {
-  test('leaves what stands before it as it was: values, size, the floor of timestamps', () => {
+describe('truncation', () => {
+  test('preserves the values, size and stampFloor of earlier batches', () => {
     const tail = [batch('1/1', put('a', 1, 7)), batch('1/2', drop('a', 7)), batch('1/3', put('b', 1, 8))];
     const before = holding(tail.slice(0, 2));
     before.fold(1);
@@ -113,21 +113,21 @@ describe('a cut', () => {
     expect([datums.tailSize, datums.stampFloor]).toEqual([before.tailSize, 7]);
   });
 
-  test('counts nothing of the history to the tail', () => {
+  test('excludes history from tailSize', () => {
     const datums = holding([batch('1/1', put('a', 1, 1)), batch('1/2', put('a', 2, 2)), batch('1/3')]);
     datums.fold(2);
     datums.cut(3);
     expect([datums.tailSize, datums.newest('a')?.timestamp]).toEqual([0, 2]);
   });
 
-  test.each([1, 2])('of what is committed, up to 2, is a bug: from %i on', (seq) => {
+  test.each([1, 2])('from seq %i fails an assertion when seq 2 is committed', (seq) => {
     const datums = holding('1/1 1/2 1/3');
     datums.fold(2);
     expect(refusal(() => datums.cut(seq)).code).toBe('INTERNAL');
     expect(tailOf(datums)).toBe('1/3');
   });
 
-  test('behind forgotten history counts the batches that are left', () => {
+  test('works after history has been trimmed', () => {
     const datums = holding('1/1 1/2 1/3 1/4 1/5', 1);
     datums.fold(3);
     datums.trim(Number.POSITIVE_INFINITY);
@@ -136,7 +136,7 @@ describe('a cut', () => {
   });
 });
 
-describe('folding', () => {
+describe('applying batches', () => {
   test('returns the new value of each key, and the batch that set it', () => {
     const datums = holding([batch('1/1', put('a', 1, 1)), batch('2/2', drop('a', 1), put('b', 2, 1))]);
     const set = { key: 'a', value: '1', timestamp: 1, revision: rev('1/1') };
@@ -152,11 +152,11 @@ describe('folding', () => {
     expect(datums.fold(1)).toEqual([]);
   });
 
-  test('beyond the end is a bug', () => {
+  test('asserts that they are in the log', () => {
     expect(refusal(() => holding('1/1').fold(2)).code).toBe('INTERNAL');
   });
 
-  test('of all leaves an empty tail', () => {
+  test('empties the tail once all are applied', () => {
     const datums = holding([batch('1/1', put('a', 1, 1)), batch('1/2', put('a', 2, 2))]);
     datums.fold(1);
     expect([datums.newest('a')?.timestamp, datums.get('a')?.timestamp]).toEqual([2, 1]);
@@ -165,15 +165,15 @@ describe('folding', () => {
   });
 });
 
-describe('a base that is taken over', () => {
-  test.each(['1/2', '1/1'])('is further than the own one: %s is not', (revision) => {
+describe('installing a snapshot', () => {
+  test.each(['1/2', '1/1'])('rejects %s, which is not newer', (revision) => {
     const datums = holding('1/1 1/2');
     datums.fold(2);
     const base = { revision: rev(revision), stampFloor: 0, datums: new Map() };
     expect(refusal(() => datums.replace(base)).code).toBe('INTERNAL');
   });
 
-  test('begins the history anew', () => {
+  test('resets the history', () => {
     const datums = holding('1/1 1/2', 3 * sizeOf(batch('1/1')));
     datums.fold(2);
     datums.replace({ revision: rev('2/9'), stampFloor: 0, datums: new Map() });
@@ -188,27 +188,27 @@ describe('history', () => {
   const SIZE = sizeOf(batch('1/1'));
   const TEN = '1/1 1/2 1/3 1/4 1/5 1/6 1/7 1/8 1/9 1/10';
 
-  /** Ten batches, of which all up to `folded` are folded; four of them may stay. */
+  /** Ten batches, applied up to `folded`, with a history limit of four. */
   function history(folded: number): Datums {
     const datums = holding(TEN, 4 * SIZE);
     datums.fold(folded);
     return datums;
   }
 
-  test('stays whole up to its bound', () => {
+  test('is retained up to its limit', () => {
     const datums = history(4);
     datums.trim(Number.POSITIVE_INFINITY);
     expect(datums.since).toEqual(rev('0/0'));
   });
 
-  test('beyond its bound is forgotten down to half of it, the oldest first', () => {
+  test('is trimmed to half its limit, oldest first', () => {
     const datums = history(5);
     datums.trim(Number.POSITIVE_INFINITY);
     expect([datums.since, datums.at(3), datums.at(2)]).toEqual([rev('1/3'), rev('1/3'), undefined]);
     expect(seqs(datums.after(3, 10_000))).toEqual([4, 5, 6, 7, 8, 9, 10]);
   });
 
-  test('is counted anew behind what was forgotten', () => {
+  test('tracks its size correctly after trimming', () => {
     const datums = history(5);
     datums.trim(Number.POSITIVE_INFINITY);
     datums.fold(7);
@@ -219,7 +219,7 @@ describe('history', () => {
     expect(datums.since).toEqual(rev('1/6'));
   });
 
-  test('that somebody needs is kept', () => {
+  test('is retained for a catch-up', () => {
     const datums = history(8);
     datums.trim(0);
     expect(datums.since).toEqual(rev('0/0'));
@@ -229,7 +229,7 @@ describe('history', () => {
     expect(datums.since).toEqual(rev('1/3'));
   });
 
-  test('that somebody needs is kept up to four times its bound, and no further', () => {
+  test('grows to at most four times its limit during a catch-up', () => {
     const datums = holding(TEN, 2 * SIZE);
     datums.fold(8);
     datums.trim(0);
@@ -239,7 +239,7 @@ describe('history', () => {
     expect(datums.since).toEqual(rev('1/8'));
   });
 
-  test('is all that is forgotten: the tail never is', () => {
+  test('trimming never removes uncommitted batches', () => {
     const datums = holding([batch('1/1', put('k', 'x'.repeat(50), 1)), ...empties('1/2 1/3')], 1);
     datums.fold(1);
     datums.trim(9);

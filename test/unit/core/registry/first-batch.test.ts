@@ -6,7 +6,7 @@ import { rev } from './support.js';
 
 const MEMBERS = [{ ip: A, priority: 1, observer: false }];
 
-/** The one peer of a cluster that holds `members` and has seen timestamps up to `stampFloor`, once it is elected. */
+/** An elected sole voter whose store has the given `stampFloor` and `members`. */
 function elected(stampFloor: number, members: string | null) {
   const list = { key: MEMBERS_KEY, value: members ?? '', timestamp: 1, revision: rev('0/0') };
   const datums = new Map(members === null ? [] : [[MEMBERS_KEY, list]]);
@@ -38,11 +38,11 @@ test.each([0, 7])(
   },
 );
 
-test('in a cluster that holds its members the first batch is empty', () => {
+test('the first batch is empty if a member list is already stored', () => {
   expect(elected(0, encodeMembers(MEMBERS)).appended).toEqual([{ revision: rev('1/1'), ops: [] }]);
 });
 
-test('who reads may say which beat must have been acknowledged', () => {
+test('a read can specify which heartbeat must be acknowledged', () => {
   const { registry } = elected(0, null).core;
   registry?.read(7, 'k', 100);
   registry?.answerReads(100);

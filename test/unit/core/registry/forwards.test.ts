@@ -3,10 +3,10 @@ import type { AnswerOutput } from '../../../../src/core/outputs.js';
 import { Forwards } from '../../../../src/core/registry/forwards.js';
 import { told } from './support.js';
 
-/** As many as are remembered. */
+/** The capacity of the outcome cache. */
 const MANY = 10_000;
 
-/** The forwards of a peer that leads term 5, and what it answered: `id outcome`. */
+/** The deduplicator of a leader in term 5, and its results as `id outcome`. */
 function leader() {
   const answers: string[] = [];
   const forwards = new Forwards(({ id, result }) => answers.push(`${id} ${told(result)}`));
@@ -20,7 +20,7 @@ function done(id: number): AnswerOutput {
   return { type: 'answer', id, result: { timestamp: id, revision: { term: 5, seq: id } } };
 }
 
-/** Takes forwards in and answers them: number n with the id n. */
+/** Registers and completes forwarded writes, using each write's number as its id. */
 function serve(forwards: Forwards, from: number, to: number, process = 1): void {
   for (let number = from; number <= to; number++) {
     expect(forwards.isRepeated(number, forward(number, process))).toBe(false);
@@ -29,13 +29,13 @@ function serve(forwards: Forwards, from: number, to: number, process = 1): void 
   }
 }
 
-test('an answer that is of no forward is passed on', () => {
+test('passes through the result of a local write', () => {
   const { forwards, answers } = leader();
   forwards.answered(done(3));
   expect(answers).toEqual(['3 ok 3']);
 });
 
-test('each that asks for the same forward is answered once: those that came before its outcome with it', () => {
+test('replies once to each duplicate, including those that arrive before the outcome', () => {
   const { forwards, answers } = leader();
   forwards.note(1, forward(7));
   expect(forwards.isRepeated(2, forward(7))).toBe(true);
@@ -48,24 +48,24 @@ test('each that asks for the same forward is answered once: those that came befo
 });
 
 test.each([
-  { term: 1, outcome: 'may have come' },
-  { term: 4, outcome: 'may have come' },
+  { term: 1, outcome: 'may be a duplicate' },
+  { term: 4, outcome: 'may be a duplicate' },
   { term: 5, outcome: 'is new' },
-  { term: 6, outcome: 'may have come' },
-])('one for term $term $outcome at a process that led term 5 last', ({ term, outcome }) => {
+  { term: 6, outcome: 'may be a duplicate' },
+])('a write for term $term $outcome on the leader of term 5', ({ term, outcome }) => {
   const { forwards, answers } = leader();
-  expect(forwards.isRepeated(1, forward(1, 1, term))).toBe(outcome === 'may have come');
-  expect(answers).toEqual(outcome === 'may have come' ? ['1 OUTCOME_UNKNOWN'] : []);
+  expect(forwards.isRepeated(1, forward(1, 1, term))).toBe(outcome === 'may be a duplicate');
+  expect(answers).toEqual(outcome === 'may be a duplicate' ? ['1 OUTCOME_UNKNOWN'] : []);
 });
 
-test('at a process that never led any may have come, to another one of its ip', () => {
+test('a process that never led treats every write as a possible duplicate', () => {
   const answers: string[] = [];
   const forwards = new Forwards(({ id, result }) => answers.push(`${id} ${told(result)}`));
   expect(forwards.isRepeated(1, forward(1, 1, 0))).toBe(true);
   expect(answers).toEqual(['1 OUTCOME_UNKNOWN']);
 });
 
-test('of what was answered in an earlier leadership nothing is remembered but that it may have come', () => {
+test('writes from an earlier leadership have an unknown outcome', () => {
   const { forwards, answers } = leader();
   serve(forwards, 1, 1);
   forwards.begin(6);
@@ -75,7 +75,7 @@ test('of what was answered in an earlier leadership nothing is remembered but th
   expect(answers).toEqual(['1 ok 1', '2 OUTCOME_UNKNOWN', '3 OUTCOME_UNKNOWN']);
 });
 
-test('an answer of an earlier leadership is no answer to a forward of this one', () => {
+test('a result from an earlier leadership does not complete a current write', () => {
   const { forwards, answers } = leader();
   forwards.note(1, forward(1));
   forwards.isRepeated(2, forward(1));
@@ -84,7 +84,7 @@ test('an answer of an earlier leadership is no answer to a forward of this one',
   expect(answers).toEqual(['1 ok 1']);
 });
 
-test('the newest 10000 outcomes are remembered; of older ones, that they may have come', () => {
+test('caches the latest 10,000 outcomes and reports older ones as unknown', () => {
   const { forwards, answers } = leader();
   serve(forwards, 1, MANY);
   answers.length = 0;
@@ -96,7 +96,7 @@ test('the newest 10000 outcomes are remembered; of older ones, that they may hav
   expect(answers).toEqual(['-1 OUTCOME_UNKNOWN', '-2 OUTCOME_UNKNOWN', '-3 ok 3']);
 });
 
-test('what was forgotten of one process says nothing of another, nor of a later leadership', () => {
+test('tracks evictions per process and per leadership', () => {
   const { forwards } = leader();
   serve(forwards, 1, MANY + 2);
   expect(forwards.isRepeated(-1, forward(1, 2))).toBe(false);
@@ -104,7 +104,7 @@ test('what was forgotten of one process says nothing of another, nor of a later 
   expect(forwards.isRepeated(-1, forward(1, 1, 6))).toBe(false);
 });
 
-test('the highest number that was forgotten counts, in whatever order they came', () => {
+test('tracks the highest evicted number regardless of arrival order', () => {
   const { forwards, answers } = leader();
   for (const number of [9, 4]) serve(forwards, number, number);
   serve(forwards, 10, MANY + 9);
@@ -113,7 +113,7 @@ test('the highest number that was forgotten counts, in whatever order they came'
   expect(answers).toEqual(['-8 OUTCOME_UNKNOWN', '-9 OUTCOME_UNKNOWN']);
 });
 
-test('one whose outcome is open is not forgotten, nor what came after it', () => {
+test('eviction stops at a pending write', () => {
   const { forwards, answers } = leader();
   forwards.note(1, forward(1));
   serve(forwards, 2, MANY + 5);

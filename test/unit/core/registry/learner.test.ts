@@ -7,7 +7,7 @@ import { put, rev } from './support.js';
 
 const voter = (ip: string): StoredMember => ({ ip, priority: 1, observer: false });
 
-/** The peer a:1 of a cluster with data, as it starts with what its store holds: nothing, unless said otherwise. */
+/** Starts a:1 with a registry, by default with an empty store. */
 function start(stored: StoredState | null = null, hasRegistry = true): RaftCore {
   const core = new RaftCore({
     peers: new RaftPeerSet({ local: A, members: [A, B, C] }),
@@ -38,7 +38,7 @@ const data = (members?: readonly StoredMember[]) => ({
   membersRevision: rev('0/0'),
 });
 
-/** It has heard from b:1 that there is data, and only learns from now on. */
+/** A node that became a learner after b:1 reported a non-empty store. */
 function learner(): RaftCore {
   const core = start();
   core.receivedPeer(B, { ...peer(B, { term: 7 }), id: ID, empty: false }, 10);
@@ -49,7 +49,7 @@ const saved = (core: RaftCore): readonly StoredState[] =>
   core.takeOutputs().flatMap((output) => (output.type === 'save' ? [output.state] : []));
 
 describe('a peer whose store is empty, in a cluster that holds data', () => {
-  test('asks a leader that beats for its view, because it may know no other running peer', () => {
+  test('queries the sender of a heartbeat, which may be its only live peer', () => {
     const core = start();
     expect(refusal(() => core.receivedBeat(beat(C, 7, { data: data() }), 5)).code).toBe('REJOINING');
     expect(core.takeOutputs()).toEqual([{ type: 'fetchPeer', from: C, id: ID }]);
@@ -57,38 +57,38 @@ describe('a peer whose store is empty, in a cluster that holds data', () => {
     expect(core.takeOutputs()).toEqual([]);
   });
 
-  test('without a registry asks nobody before its start wait is over', () => {
+  test('sends no queries during the start-up wait if it has no registry', () => {
     const core = start(null, false);
     expect(refusal(() => core.receivedBeat(beat(C, 7, { data: data() }), 5)).code).toBe('REJOINING');
     expect(core.takeOutputs()).toEqual([]);
   });
 
-  test('only learns as soon as a peer reports a store with content', () => {
+  test('becomes a learner as soon as a peer reports a non-empty store', () => {
     const core = learner();
     expect([core.rejoining, core.isLearner]).toEqual([false, true]);
     expect(saved(core)).toEqual([{ term: 7, voteFor: A, promisedMs: 0, learner: ID }]);
   });
 
-  test('goes on as before if another that is as empty answers', () => {
+  test('keeps recovering after a reply from another empty peer', () => {
     const core = start();
     core.receivedPeer(B, { ...peer(B), id: ID, empty: true }, 10);
     expect([core.rejoining, core.isLearner]).toEqual([true, false]);
   });
 
-  test('does not take another founder of the new cluster for a witness of data', () => {
+  test('does not treat a co-founder as evidence of lost data', () => {
     const core = start();
     core.receivedPeer(B, { ...peer(B), id: ID, empty: false, founder: true }, 10);
     expect([core.rejoining, core.isLearner]).toEqual([true, false]);
   });
 
-  test('adopts no term meanwhile, from whatever reply', () => {
+  test('adopts no term from replies while recovering', () => {
     const core = start();
     core.receivedVoteReply(B, { ...peer(B, { term: 9 }), granted: false }, 10);
     core.receivedBeatReply(B, { ...peer(B, { term: 9 }), requestTerm: 1 }, 10);
     expect([core.peers.self.term, core.rejoining]).toEqual([0, true]);
   });
 
-  test('only learns if it joins, because it knows no voter', () => {
+  test('becomes a learner if it joins without a member list', () => {
     const joining = new RaftCore({
       peers: new RaftPeerSet({ local: A, members: [{ ip: A, observer: true }] }),
       random: () => 0.25,
@@ -101,21 +101,21 @@ describe('a peer whose store is empty, in a cluster that holds data', () => {
     expect([joining.rejoining, joining.isLearner]).toEqual([false, true]);
   });
 
-  test('that only learns takes no forward for new: an earlier process may have had it', () => {
+  test('treats every forwarded write as a possible duplicate once it is a learner', () => {
     const core = learner();
     core.write([{ id: 3, key: 'k', value: '1', forward: { process: 1, number: 1, term: 7 } }], 20);
     const answers = core.takeOutputs().flatMap((output) => (output.type === 'answer' ? [output] : []));
     expect(answers).toMatchObject([{ id: 3, result: { code: 'OUTCOME_UNKNOWN' } }]);
   });
 
-  test('votes when all others were empty as well, for then the cluster is new', () => {
+  test('becomes a voter if all peers were also empty', () => {
     const core = start();
     for (const ip of [B, C]) core.receivedPeer(ip, { ...peer(ip), id: ID, empty: true, rejoinId: 5 }, L);
     expect([core.rejoining, core.isLearner]).toEqual([false, false]);
     expect(saved(core)).toEqual([{ term: 0, voteFor: A, promisedMs: 0 }]);
   });
 
-  test('tells the other founders that they are founders, until there is a term', () => {
+  test('identifies its co-founders, and appears empty to them until the first election', () => {
     const core = start();
     for (const [ip, rejoinId] of [
       [B, 5],
@@ -131,7 +131,7 @@ describe('a peer whose store is empty, in a cluster that holds data', () => {
 });
 
 describe('a learner', () => {
-  test('reports it in its state, and in its answers to data', () => {
+  test('identifies itself in peer and heartbeat replies', () => {
     const core = learner();
     expect(core.getPeer(10)).toMatchObject({ learner: ID });
     expect(core.receivedBeat(beat(B, 7, { data: data() }), 20)).toMatchObject({
@@ -154,7 +154,7 @@ describe('a learner', () => {
     );
   });
 
-  test('that is left out by a change that is not committed does not campaign, though it voted before', () => {
+  test('does not campaign while its removal is uncommitted', () => {
     const core = learner();
     const list = (seq: number, members: readonly StoredMember[]) => ({
       revision: rev(`7/${seq}`),
@@ -168,12 +168,12 @@ describe('a learner', () => {
     expect(core.takeOutputs()).toEqual([]);
   });
 
-  test('is one after a restart, too', () => {
+  test('remains a learner after a restart', () => {
     const core = start({ term: 7, voteFor: A, promisedMs: 0, learner: ID });
     expect([core.rejoining, core.isLearner]).toEqual([false, true]);
   });
 
-  test('votes again once it was removed, and added as the process that it is', () => {
+  test('votes again after being removed and re-added with its store id', () => {
     const core = learner();
     core.takeOutputs();
     const added = [voter(B), voter(C), { ...voter(A), learner: ID }];
@@ -183,7 +183,7 @@ describe('a learner', () => {
     expect([last?.term, 'learner' in (last ?? {})]).toEqual([7, false]);
   });
 
-  test.each([undefined, 3])('stays one if the list means another process: %s', (drawn) => {
+  test.each([undefined, 3])('remains a learner if the list names another store: %s', (drawn) => {
     const core = learner();
     const added = [voter(B), voter(C), { ...voter(A), ...(drawn === undefined ? {} : { learner: drawn }) }];
     core.receivedBeat(beat(B, 7, { data: data(added) }), 20);

@@ -14,7 +14,7 @@ function registry() {
   return datums;
 }
 
-/** Returns the code with which a value of `length` for `key` is refused, if so. */
+/** The error code, if any, for writing a value of `length` to `key`. */
 function codeOf(key: string, length: number | null, maxDataSize: number, tailSize = 0): string | undefined {
   const write = { id: 1, key, value: length === null ? null : json(length) };
   return objection(write, registry(), { ...LIMITS, maxDataSize }, tailSize)?.code;
@@ -27,15 +27,15 @@ describe('maxDataSize', () => {
     expect([codeOf('n', 50, max), codeOf('n', 51, max)]).toEqual([undefined, 'TOO_LARGE']);
   });
 
-  test('counts what waits to be committed', () => {
+  test('counts uncommitted writes', () => {
     expect([codeOf('n', 35, max, 15), codeOf('n', 36, max, 15)]).toEqual([undefined, 'TOO_LARGE']);
   });
 
-  test('counts only by how much a new value is longer than the present one', () => {
+  test('counts only the growth of an overwritten value', () => {
     expect([codeOf('k', 30, sizeWith(30)), codeOf('k', 31, sizeWith(30))]).toEqual([undefined, 'TOO_LARGE']);
   });
 
-  test('never refuses a removal, or a value that is no longer than before, even if it was lowered', () => {
+  test('allows removals and writes that do not grow the data, even above the limit', () => {
     expect([codeOf('k', null, 10), codeOf('k', 20, 10), codeOf('k', 21, 10)]).toEqual([
       undefined,
       undefined,
@@ -44,7 +44,7 @@ describe('maxDataSize', () => {
   });
 });
 
-test('the size of all data follows each commit', () => {
+test('each commit updates the total data size', () => {
   const datums = registry();
   datums.append(batch('1/2', put('k', text(30), 2), put('n', text(5), 1)));
   expect(datums.size).toBe(sizeWith(20));

@@ -37,20 +37,20 @@ function withD(): Bench {
   return bench;
 }
 
-/** `from`, which found its store empty, acknowledges a beat that is sent now, and all up to `match`. */
+/** The learner `from` acknowledges a fresh heartbeat and the batches up to `match`. */
 function learns(bench: Bench, from: string, match: string): void {
   const reply = { ...peer(from, { term: 2 }), requestTerm: 2, sentAt: bench.cluster.now, learner: 5 };
   const data = { ok: true, match: rev(match), base: rev(match), last: rev(match) };
   bench.give(() => bench.host.core.receivedBeatReply(from, { ...reply, data }, bench.cluster.now));
 }
 
-/** A list of members, as the batch `2/1` brings it to a follower. */
+/** Batch `2/1`, containing a member list. */
 const listed = (members: readonly StoredMember[]) => ({
   revision: rev('2/1'),
   ops: [{ key: 'raftbeat:members', value: encodeMembers(members), timestamp: 2 }],
 });
 
-/** A change that another process forwards arrives; returns its outcome. */
+/** Delivers a forwarded membership change and returns its outcome. */
 function forwarded(
   bench: Bench,
   id: number,
@@ -62,8 +62,8 @@ function forwarded(
   return bench.told(id);
 }
 
-describe('a change that is forwarded', () => {
-  test('is answered when it is committed; a copy of it like the first, whenever it comes', () => {
+describe('a forwarded membership change', () => {
+  test('completes on commit, and duplicates get the same result', () => {
     const bench = leader();
     expect([forwarded(bench, 1, ADD_D), forwarded(bench, 2, ADD_D)]).toEqual(['open', 'open']);
     for (const ip of [B, C]) bench.ack(ip, '2/2');
@@ -71,7 +71,7 @@ describe('a change that is forwarded', () => {
     expect(forwarded(bench, 3, ADD_D)).toBe('ok 2');
   });
 
-  test('and refused stays refused, though a copy of it might be taken by then', () => {
+  test('stays rejected even if a duplicate would now be valid', () => {
     const bench = leader();
     change(bench, ADD_D);
     expect(forwarded(bench, 1, { action: 'remove', ip: C })).toBe('BUSY');
@@ -79,7 +79,7 @@ describe('a change that is forwarded', () => {
     expect([forwarded(bench, 2, { action: 'remove', ip: C }), bench.tail]).toEqual(['BUSY', '']);
   });
 
-  test('is not refused for certain by a process that did not lead its term, or leads it no longer', () => {
+  test('is not definitively rejected by a process that is not the leader of its term', () => {
     const bench = leader();
     expect(forwarded(bench, 1, ADD_D, { process: 7, number: 1, term: 1 })).toBe('OUTCOME_UNKNOWN');
     expect(forwarded(bench, 2, ADD_D)).toBe('open');
@@ -91,17 +91,17 @@ describe('a change that is forwarded', () => {
   });
 });
 
-describe('one change of the list', () => {
+describe('changeMembers', () => {
   const list = [voter(A), voter(B), observer(C)];
 
   test.each<[string, MemberChange, readonly StoredMember[]]>([
-    ['one who is added comes last, as an observer', ADD_D, [...list, observer(D)]],
+    ['a new member comes last, as an observer', ADD_D, [...list, observer(D)]],
     [
-      'one who is added keeps its priority, and what it drew when its store was empty',
+      'a new member keeps its priority and store id',
       { ...ADD_D, priority: 3, learner: 9 },
       [...list, { ip: D, priority: 3, observer: true, learner: 9 }],
     ],
-    ['one who is promoted votes', { action: 'promote', ip: C }, [voter(A), voter(B), voter(C)]],
+    ['a promoted observer votes', { action: 'promote', ip: C }, [voter(A), voter(B), voter(C)]],
     ['a voter is removed', { action: 'remove', ip: A }, [voter(B), observer(C)]],
     ['an observer is removed', { action: 'remove', ip: C }, [voter(A), voter(B)]],
   ])('%s', (_rule, what, expected) => {
@@ -109,28 +109,28 @@ describe('one change of the list', () => {
   });
 
   test.each<[string, MemberChange]>([
-    ['a member can not be added', { action: 'add', ip: C }],
-    ['one who is no member can not be promoted', { action: 'promote', ip: D }],
-    ['one who is no member can not be removed', { action: 'remove', ip: D }],
-    ['a voter can not be promoted', { action: 'promote', ip: B }],
+    ['a member cannot be added', { action: 'add', ip: C }],
+    ['a non-member cannot be promoted', { action: 'promote', ip: D }],
+    ['a non-member cannot be removed', { action: 'remove', ip: D }],
+    ['a voter cannot be promoted', { action: 'promote', ip: B }],
   ])('%s', (_rule, what) => {
     expect(refusal(() => changeMembers(list, what)).code).toBe('BAD_TARGET');
   });
 
-  test('the last that votes can not be removed', () => {
+  test('cannot remove the last voter', () => {
     const last = () => changeMembers([voter(A), observer(B)], { action: 'remove', ip: A });
     expect(refusal(last).code).toBe('BAD_TARGET');
   });
 
-  test('a list is read as it was written', () => {
+  test('a member list survives encoding and decoding', () => {
     const all = [voter(A), observer(B), { ip: C, priority: 7, observer: true, learner: 0 }];
     expect(decodeMembers(encodeMembers(all))).toEqual(all);
     expect(Object.keys(decodeMembers(encodeMembers([voter(A)]))[0] ?? {})).not.toContain('learner');
   });
 });
 
-describe('a change of the members', () => {
-  test('can be told beforehand to be taken: by a leader alone, one at a time, and only if it changes something', () => {
+describe('a membership change', () => {
+  test('mayChangeMembers requires a leader, no pending change and a valid target', () => {
     const bench = leader();
     const may = (what: MemberChange) => bench.host.core.mayChangeMembers(what);
     expect([may(ADD_D), may({ action: 'add', ip: C })]).toEqual([true, false]);
@@ -158,7 +158,7 @@ describe('a change of the members', () => {
     expect(bench.sentTo(B).membersRevision).toEqual(rev('2/2'));
   });
 
-  test('is refused while another is not committed', () => {
+  test('is rejected while another is not committed', () => {
     const bench = leader();
     change(bench, ADD_D);
     expect(refusal(() => change(bench, { action: 'remove', ip: C })).code).toBe('BUSY');
@@ -167,26 +167,26 @@ describe('a change of the members', () => {
     expect(bench.host.core.peers.ips).toEqual([A, B, D]);
   });
 
-  test('is refused before a batch of this leadership is committed', () => {
+  test('is rejected before a batch of this leadership is committed', () => {
     const bench = new Bench();
     bench.lead();
     expect(refusal(() => change(bench, ADD_D)).code).toBe('BUSY');
     expect(bench.host.core.peers.ips).toEqual(ABC);
   });
 
-  test('is refused by a peer that does not lead, and by the leader of another term', () => {
+  test('is rejected by a peer that does not lead, and by the leader of another term', () => {
     expect(refusal(() => change(new Bench(), ADD_D)).code).toBe('NOT_LEADER');
     expect(refusal(() => change(leader(), ADD_D, 1)).code).toBe('NOT_LEADER');
     expect(refusal(() => change(leader(), ADD_D, 3)).code).toBe('NOT_LEADER');
   });
 
-  test('that is refused is no write', () => {
+  test('appends nothing if rejected', () => {
     const bench = leader();
     expect(refusal(() => change(bench, { action: 'add', ip: B })).code).toBe('BAD_TARGET');
     expect(bench.last).toBe('2/1');
   });
 
-  test('that leaves too few who were heard of lately ends the leadership at once', () => {
+  test('ends leadership immediately if the lease loses its quorum', () => {
     const bench = leader();
     const heard = bench.cluster.now;
     while (bench.cluster.now + H < heard + LEASE) {
@@ -199,7 +199,7 @@ describe('a change of the members', () => {
     expect([bench.host.self.state, bench.requests('beat')]).toEqual(['FOLLOWER', []]);
   });
 
-  test('is undone when it is cut', () => {
+  test('is reverted by truncation', () => {
     const bench = new Bench({ stored: disk(1) });
     bench.beat(2, '0/0', [listed([voter(A), voter(B)])]);
     expect(bench.host.core.peers.ips).toEqual([A, B]);
@@ -207,7 +207,7 @@ describe('a change of the members', () => {
     expect(bench.host.core.peers.ips).toEqual(ABC);
   });
 
-  test('is found again at the next start, whatever the options say', () => {
+  test('survives a restart and overrides the members option', () => {
     const bench = new Bench({ stored: disk(1) });
     bench.beat(2, '0/0', [listed([voter(A), voter(B), observer(D)])]);
     const again = bench.cluster.restart(A);
@@ -217,7 +217,7 @@ describe('a change of the members', () => {
 });
 
 describe('a new member', () => {
-  test('does not vote: neither its answers nor its data count', () => {
+  test('does not count toward commits before its promotion', () => {
     const bench = withD();
     const [id] = bench.write({ key: 'k', value: '1' });
     bench.ack(D, '2/3');
@@ -226,7 +226,7 @@ describe('a new member', () => {
     expect(bench.told(id)).toBe('ok 1');
   });
 
-  test('is promoted when it is near, and then counts', () => {
+  test('can be promoted once caught up, and then counts', () => {
     const bench = withD();
     bench.ack(D, '2/2');
     change(bench, { action: 'promote', ip: D });
@@ -237,11 +237,11 @@ describe('a new member', () => {
     expect(bench.base).toBe('2/3');
   });
 
-  test('is not promoted while nothing is known of it', () => {
+  test('cannot be promoted before reporting progress', () => {
     expect(refusal(() => change(withD(), { action: 'promote', ip: D })).code).toBe('BUSY');
   });
 
-  test('is near when it lacks 100 batches, and not when it lacks 101', () => {
+  test('can be promoted 100 batches behind, but not 101', () => {
     const bench = withD();
     bench.ack(D, '2/2');
     for (let n = 0; n < 101; n++) bench.write({ key: 'k', value: '1' });
@@ -263,7 +263,7 @@ describe('a new member', () => {
 });
 
 describe('a voter that reports that it lost its store', () => {
-  test('counts for no commit', () => {
+  test('does not count toward commits', () => {
     const bench = leader();
     const [id] = bench.write({ key: 'k', value: '1' });
     learns(bench, B, '2/2');
@@ -272,7 +272,7 @@ describe('a voter that reports that it lost its store', () => {
     expect(bench.told(id)).toBe('ok 1');
   });
 
-  test('counts for no lease', () => {
+  test('does not count toward the lease', () => {
     const bench = leader();
     const start = bench.cluster.now;
     while (bench.cluster.now < start + LEASE + H) {
@@ -293,7 +293,7 @@ describe('a leader that removes itself', () => {
     expect(bench.told(CHANGE)).toBe('ok 2');
   });
 
-  test('leads on until that is committed, then hands over to the peer with the newest data', () => {
+  test('leads until the removal commits, then transfers to the most up-to-date voter', () => {
     const bench = leader();
     change(bench, { action: 'remove', ip: A });
     expect(bench.host.self.state).toBe('LEADER');
@@ -303,7 +303,7 @@ describe('a leader that removes itself', () => {
     expect(bench.requests('transfer')).toHaveLength(1);
   });
 
-  test('needs the answers of all others of a majority for its lease, as it is none of them', () => {
+  test('needs a full quorum of other voters for its lease', () => {
     const bench = leader();
     change(bench, { action: 'remove', ip: A });
     const start = bench.cluster.now;
@@ -314,7 +314,7 @@ describe('a leader that removes itself', () => {
     expect(bench.host.core.isLeader(bench.cluster.now)).toBe(false);
   });
 
-  test('leads on while only what it wrote before is committed', () => {
+  test('keeps leading when only earlier writes commit', () => {
     const bench = leader();
     bench.write({ key: 'k', value: '1' });
     change(bench, { action: 'remove', ip: A });
@@ -322,7 +322,7 @@ describe('a leader that removes itself', () => {
     expect([bench.base, bench.host.self.state]).toEqual(['2/2', 'LEADER']);
   });
 
-  test('steps down when nobody can take over', () => {
+  test('steps down if there is no eligible successor', () => {
     const bench = leader([A, B]);
     const changes: readonly MemberChange[] = [
       { ...ADD_D, priority: 0 },
@@ -338,7 +338,7 @@ describe('a leader that removes itself', () => {
     expect(bench.requests('transfer')).toEqual([]);
   });
 
-  test('does not campaign once it knows that it is no member', () => {
+  test('does not campaign after its removal', () => {
     const bench = leader();
     change(bench, { action: 'remove', ip: A });
     for (const ip of [B, C]) bench.ack(ip, '2/2');
@@ -348,7 +348,7 @@ describe('a leader that removes itself', () => {
   });
 });
 
-describe('a voter whose removal is appended, and not committed', () => {
+describe('a voter whose removal is uncommitted', () => {
   function leaving(members = [voter(B), voter(C)]): Bench {
     const bench = new Bench({ stored: disk(1) });
     bench.beat(2, '0/0', [listed(members)]);
@@ -362,7 +362,7 @@ describe('a voter whose removal is appended, and not committed', () => {
     expect(bench.host.self).toMatchObject({ state: 'LEADER', term: 3 });
   });
 
-  test('does not count itself then', () => {
+  test('does not count its own vote', () => {
     const bench = leaving([voter(B), voter(C), voter(D)]);
     bench.cluster.runUntil(() => bench.requests('vote').length > 0);
     const { round = 0 } = bench.requests('vote').at(-1) ?? {};
@@ -373,7 +373,7 @@ describe('a voter whose removal is appended, and not committed', () => {
     expect(bench.host.self).toMatchObject({ state: 'CANDIDATE', term: 3 });
   });
 
-  test('campaigns no more once it knows that it is committed', () => {
+  test('stops campaigning once the removal commits', () => {
     const bench = new Bench({ stored: disk(1) });
     bench.beat(2, '0/0', [listed([voter(B), voter(C)])], { committed: '2/1' });
     bench.cluster.run(10 * L);
@@ -381,8 +381,8 @@ describe('a voter whose removal is appended, and not committed', () => {
   });
 });
 
-describe('a peer that believes that it does not vote', () => {
-  /** An observer by its own list, whose promise is over. */
+describe('an observer that may have been promoted', () => {
+  /** A node that lists itself as an observer, with an expired promise. */
   function observing(): Bench {
     const bench = new Bench({ stored: disk(1) });
     bench.beat(2, '0/0', [listed([observer(A), voter(B), voter(C)])], { committed: '2/1' });
@@ -395,7 +395,7 @@ describe('a peer that believes that it does not vote', () => {
     { known: '2/1', granted: false },
     { known: undefined, granted: false },
   ])(
-    'is asked for its vote by a peer that knows the list of $known: granted $granted',
+    'grants a vote to a candidate with member list $known: $granted',
     ({ known, granted }) => {
       const news = known === undefined ? {} : { membersRevision: rev(known) };
       const vote = { peer: candidate(B, 3), revision: rev('2/2'), ...news };
@@ -416,8 +416,8 @@ describe('a peer that believes that it does not vote', () => {
   });
 });
 
-describe('one whose promotion this peer has not heard of', () => {
-  /** Asks for the vote of A, by whose list D is an observer, as one that knows the list of `known`. */
+describe('a candidate known locally as an observer', () => {
+  /** D, which A lists as an observer, requests A's vote with the member list revision `known`. */
   function asked(known: string | undefined, round: object): () => boolean {
     const bench = new Bench({ stored: disk(1) });
     bench.beat(2, '0/0', [listed([...ABC.map(voter), observer(D)])], { committed: '2/1' });
@@ -428,14 +428,14 @@ describe('one whose promotion this peer has not heard of', () => {
   }
 
   test.each([[{ preVote: true, round: 1 }], [{}]])(
-    'gets its vote all the same: it may be the one that is needed: %j',
+    'receives the vote if its member list is newer: %j',
     (round) => {
       expect(asked('2/2', round)()).toBe(true);
     },
   );
 
   test.each([['2/1'], [undefined]])(
-    'does not vote, as far as is known, if it knows no newer list than %s',
+    'is rejected if its member list revision is %s',
     (known) => {
       expect(refusal(asked(known, {})).code).toBe('NOT_A_VOTER');
     },
@@ -443,7 +443,7 @@ describe('one whose promotion this peer has not heard of', () => {
 });
 
 describe('a peer of another cluster', () => {
-  test('takes no member from its leader, though it leads and has a newer list', () => {
+  test('cannot capture a follower, even as a leader with a newer list', () => {
     const bench = new Bench({ stored: disk(1) });
     bench.beat(2, '0/0', [listed(ABC.map(voter))], { committed: '2/1' });
     const { core } = bench.host;
@@ -455,7 +455,7 @@ describe('a peer of another cluster', () => {
     expect(bench.host.leader).toBe(B);
   });
 
-  test('ends no leadership by the term of its refusal', () => {
+  test('cannot depose the leader with the term in its rejection', () => {
     const bench = new Bench();
     const term = bench.lead();
     const [request] = bench.requests('beat', B);
@@ -465,7 +465,7 @@ describe('a peer of another cluster', () => {
   });
 });
 
-describe('a peer that an uncommitted change leaves out', () => {
+describe('a peer omitted by an uncommitted member list', () => {
   /** A follower of c:1, which has begun to remove `ip`. */
   function without(ip: string, committed = '0/0'): Bench {
     const bench = new Bench({ stored: disk(1) });
@@ -481,7 +481,7 @@ describe('a peer that an uncommitted change leaves out', () => {
       ),
     );
 
-  test('is followed when it leads all the same, and is a member again as the change is cut', () => {
+  test('is accepted as leader, and restored when the change is truncated', () => {
     const bench = without(B);
     expect(bench.beat(3, '0/0', '3/1').ok).toBe(true);
     expect(bench.host.leader).toBe(B);
@@ -494,21 +494,21 @@ describe('a peer that an uncommitted change leaves out', () => {
     expect(ask(bench, B, more).granted).toBe(true);
   });
 
-  test.each([[{ preVote: true, round: 1 }], [{}]])('gives its own: %j', (more) => {
+  test.each([[{ preVote: true, round: 1 }], [{}]])('grants votes: %j', (more) => {
     const bench = without(A);
     bench.cluster.run(2 * L);
     expect(ask(bench, B, more).granted).toBe(true);
   });
 
-  test('makes no member of a peer that is on neither list', () => {
+  test('is still rejected if it is on neither list', () => {
     expect(refusal(() => without(B).beat(3, '0/0', '3/1', { from: D })).code).toBe('UNKNOWN_PEER');
   });
 
-  test('is a stranger once that is committed', () => {
+  test('is rejected once the change commits', () => {
     expect(refusal(() => without(B, '2/1').beat(3, '0/0', '3/1')).code).toBe('UNKNOWN_PEER');
   });
 
-  test('is known by a list of the tail as well', () => {
+  test('is accepted if another uncommitted list includes it', () => {
     const bench = without(B);
     const back = listed([voter(A), voter(C), voter(D)]);
     const gone = { ...listed([voter(A), voter(C)]), revision: rev('2/3') };
@@ -518,8 +518,8 @@ describe('a peer that an uncommitted change leaves out', () => {
   });
 });
 
-describe('a leader whose own removal is committed, as a follower sees it', () => {
-  test('is known still, and gets no votes', () => {
+describe('a leader whose removal is committed', () => {
+  test('is still known to its followers, but gets no votes', () => {
     const bench = new Bench({ stored: disk(1) });
     bench.beat(2, '0/0', [listed([voter(A), voter(C)])], { committed: '2/1' });
     bench.cluster.run(2 * L);
@@ -529,11 +529,11 @@ describe('a leader whose own removal is committed, as a follower sees it', () =>
   });
 });
 
-describe('a stranger', () => {
+describe('an unknown peer', () => {
   const news = { membersRevision: rev('2/1') };
   const data = { prev: rev('0/0'), batches: [], committed: rev('0/0') };
 
-  test('is heard when it knows of a newer change of the members', () => {
+  test('is accepted with a newer member list', () => {
     const bench = new Bench({ stored: disk(1) });
     bench.give(() =>
       bench.host.core.receivedBeat(beat(D, 2, { data: { ...data, ...news } }), bench.cluster.now),
@@ -541,7 +541,7 @@ describe('a stranger', () => {
     expect(bench.host.leader).toBe(D);
   });
 
-  test('that led is asked for its view by those that follow another, and its answer is stored', () => {
+  test('has its state fetched and recorded as a former leader', () => {
     const bench = new Bench({ stored: disk(1) });
     const { core } = bench.host;
     bench.give(() => core.receivedBeat(beat(D, 2, { data: { ...data, ...news } }), bench.cluster.now));
@@ -550,20 +550,20 @@ describe('a stranger', () => {
     expect(core.peers.get(D)).toMatchObject({ state: 'FOLLOWER', voteFor: B });
   });
 
-  test('gets a vote when it knows of a newer change of the members', () => {
+  test('receives a vote with a newer member list', () => {
     const bench = new Bench({ stored: disk(1) });
     const vote = { peer: candidate(D, 2), ...news };
     expect(bench.give(() => bench.host.core.receivedVote(vote, bench.cluster.now)).granted).toBe(true);
   });
 
-  test.each(['0/0', undefined])('is refused when it knows of no newer change: %s', (known) => {
+  test.each(['0/0', undefined])('is rejected without a newer member list: %s', (known) => {
     const bench = new Bench({ stored: disk(1) });
     const vote = { peer: candidate(D, 2), ...(known === undefined ? {} : { membersRevision: rev(known) }) };
     const refused = refusal(() => bench.give(() => bench.host.core.receivedVote(vote, bench.cluster.now)));
     expect(refused.code).toBe('UNKNOWN_PEER');
   });
 
-  test('cannot order a peer to lead, because an order does not contain the members', () => {
+  test('cannot transfer leadership, because transfers carry no member list revision', () => {
     const bench = new Bench({ stored: disk(1) });
     const order = { peer: leaderOf(D, 1) };
     const refused = refusal(() =>
@@ -573,8 +573,8 @@ describe('a stranger', () => {
   });
 });
 
-describe('what a candidate says', () => {
-  test('of the members is how new its list is, in pre-votes and votes', () => {
+describe('a candidate', () => {
+  test('sends its member list revision in pre-votes and votes', () => {
     const bench = new Bench({ stored: disk(1, [listed([voter(A), voter(B), voter(C)])]) });
     bench.elect();
     for (const preVote of [true, undefined]) {

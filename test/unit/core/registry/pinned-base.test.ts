@@ -4,7 +4,7 @@ import { PinnedBase } from '../../../../src/core/registry/pinned-base.js';
 import { refusal } from '../support.js';
 import { batch, empties, holding, put, rev } from './support.js';
 
-describe('a pinned base', () => {
+describe('a pinned snapshot', () => {
   const IDLE = 100;
 
   function pinned(maxReplySize = 10_000) {
@@ -13,7 +13,7 @@ describe('a pinned base', () => {
     return { datums, base: new PinnedBase(datums, { pinned: null, pinnedAskedAt: 0 }, maxReplySize, IDLE) };
   }
 
-  test('keeps the history from there on, until it is let go of', () => {
+  test('retains later history until it is released', () => {
     const { base } = pinned();
     expect(base.keepSince).toBe(Number.POSITIVE_INFINITY);
     base.keys(undefined, 0, 0);
@@ -22,7 +22,7 @@ describe('a pinned base', () => {
     expect(base.keepSince).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test('is let go of when nobody has asked for that long, and not a moment earlier', () => {
+  test('is released exactly at the idle timeout', () => {
     const { base } = pinned();
     base.keys(undefined, 0, 50);
     base.release(50 + IDLE - 1);
@@ -34,7 +34,7 @@ describe('a pinned base', () => {
     expect(base.keepSince).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test('is let go of when history has gone past it, and kept while it begins right there', () => {
+  test('is released only once the batches that follow it are trimmed', () => {
     const tail = empties('1/1 1/2 1/3 1/4 1/5 1/6');
     const datums = holding(tail, sizeOf(batch('1/1')));
     datums.fold(2);
@@ -49,7 +49,7 @@ describe('a pinned base', () => {
     expect([datums.since.seq, base.keepSince]).toEqual([6, Number.POSITIVE_INFINITY]);
   });
 
-  test('is read through a snapshot that is given up with it', () => {
+  test('unpins the underlying view when released', () => {
     const { datums, base } = pinned();
     const { at } = base.keys(undefined, 0, 0);
     base.drop();
@@ -58,12 +58,12 @@ describe('a pinned base', () => {
     expect(refusal(() => base.keys(at, 0, 0)).code).toBe('GONE');
   });
 
-  test('is listed in pages of as many characters as a reply may have', () => {
+  test('limits key pages to the reply size', () => {
     expect(pinned(132).base.keys(undefined, 0, 0).keys).toHaveLength(2);
     expect(pinned(131).base.keys(undefined, 0, 0).keys).toHaveLength(1);
   });
 
-  test('gives values of as many characters as a reply may have, keys counted', () => {
+  test('limits values, including their keys, to the reply size', () => {
     for (const [size, count] of [
       [6, 2],
       [5, 1],
@@ -78,7 +78,7 @@ describe('a pinned base', () => {
     }
   });
 
-  test('gives nothing for a key that it does not hold', () => {
+  test('omits unknown keys', () => {
     const { base } = pinned();
     const { at } = base.keys(undefined, 0, 0);
     const asked = ['none', 'bb'].map((key) => ({ key, revision: at }));

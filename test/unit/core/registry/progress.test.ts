@@ -3,7 +3,7 @@ import { Replication } from '../../../../src/core/registry/replication.js';
 import { A, B, Cluster, L } from '../cluster.js';
 import { batch, holding, LIMITS, rev, seqs, show } from './support.js';
 
-describe('what a leader knows of followers', () => {
+describe('replication progress', () => {
   const answer = (match: string, fields = {}) => ({
     ok: true,
     match: rev(match),
@@ -12,7 +12,7 @@ describe('what a leader knows of followers', () => {
     ...fields,
   });
 
-  /** A leader with the batches 1/1 to 1/5, of which three are folded. */
+  /** A leader with batches 1/1 to 1/5, of which three are applied. */
   function leader(maxHistorySize = 10_000) {
     const datums = holding('1/1 1/2 1/3 1/4 1/5', maxHistorySize);
     datums.fold(3);
@@ -20,7 +20,7 @@ describe('what a leader knows of followers', () => {
     return { datums, replication: new Replication(datums, new Map(), LIMITS.maxMessageSize, 100) };
   }
 
-  /** To whom, what from, and which batches. */
+  /** The recipients, `prev` and batches of each message. */
   const sent = (
     { replication }: ReturnType<typeof leader>,
     followers: string[],
@@ -31,13 +31,13 @@ describe('what a leader knows of followers', () => {
       .messages(followers, isBeat, now)
       .map(({ to, data }) => `${to} ${show(data.prev)}: ${seqs(data.batches)}`);
 
-  test('is nothing about a follower that it never heard of', () => {
+  test('is empty for a follower that has not replied', () => {
     const { replication } = leader();
     expect([replication.match('b'), replication.isLearner('b')]).toEqual([0, false]);
     expect(replication.majorityMatch(['a', 'b', 'c'], 'a', 5)).toBe(0);
   });
 
-  test('is returned by the leader, and by nobody else', () => {
+  test('is available only on the leader', () => {
     const cluster = new Cluster([A, B], { registry: LIMITS });
     const leader = cluster.elect();
     cluster.run(L);
@@ -53,7 +53,7 @@ describe('what a leader knows of followers', () => {
     expect([replication.match('b'), replication.isLearner('b')]).toEqual([0, false]);
   });
 
-  test('counts what is committed, though history may have forgotten it', () => {
+  test('accepts a committed match that is no longer in the history', () => {
     const { datums, replication } = leader(1);
     expect(datums.at(2)).toBeUndefined();
     replication.answered('b', answer('1/2'), false);
@@ -61,7 +61,7 @@ describe('what a leader knows of followers', () => {
     expect(['b', 'c'].map((ip) => replication.match(ip))).toEqual([2, 3]);
   });
 
-  test('is void when another process answers in its place: a learner, or a voter that was one', () => {
+  test('resets when a follower becomes or ceases to be a learner', () => {
     const { replication } = leader();
     replication.answered('b', answer('1/5'), false);
     replication.answered('b', answer('1/1'), true);
@@ -71,7 +71,7 @@ describe('what a leader knows of followers', () => {
     expect([replication.match('b'), replication.isLearner('b')]).toEqual([0, false]);
   });
 
-  test('batches under way are not sent again before a round trip is over, unless they failed or were refused', () => {
+  test('retransmits only after a round trip, a failure or a rejection', () => {
     const host = leader();
     expect(sent(host, ['b'], false, 0)).toEqual(['b 1/4: 5']);
     expect(sent(host, ['b'], false, 99)).toEqual([]);
@@ -83,7 +83,7 @@ describe('what a leader knows of followers', () => {
     expect(sent(host, ['b'], false, 102)).toEqual(['b 1/3: 4,5']);
   });
 
-  test('an answer without news says nothing about batches under way', () => {
+  test('a reply without progress leaves batches in flight', () => {
     const host = leader();
     host.replication.answered('b', answer('1/4'), false);
     expect(sent(host, ['b'], false, 0)).toEqual(['b 1/4: 5']);
@@ -95,7 +95,7 @@ describe('what a leader knows of followers', () => {
     expect(sent(host, ['b'], false, 2)).toEqual(['b 1/5: 6']);
   });
 
-  test('followers that lack the same get the same message, and those beyond the history get only beats', () => {
+  test('followers at the same position share a message, and those behind the history get only heartbeats', () => {
     const host = leader(1);
     host.replication.answered('b', answer('1/4'), false);
     host.replication.answered('c', answer('1/4'), false);

@@ -4,7 +4,7 @@ import { refusal } from '../support.js';
 import { Bench, batch, contents, disk, LIMITS, put, told } from './support.js';
 
 describe('a linearizable read', () => {
-  test('runs at the leader alone', () => {
+  test('runs only on the leader', () => {
     expect(refusal(() => new Bench().read('k')).code).toBe('NOT_LEADER');
   });
 
@@ -16,7 +16,7 @@ describe('a linearizable read', () => {
     expect([bench.told(bench.read('k')), bench.told(bench.read('none'))]).toEqual(['read v@1', 'read null']);
   });
 
-  test('does not see what is not committed', () => {
+  test('does not see uncommitted writes', () => {
     const bench = new Bench();
     bench.lead();
     bench.ack(B, '2/1');
@@ -24,7 +24,7 @@ describe('a linearizable read', () => {
     expect(bench.told(bench.read('k'))).toBe('read null');
   });
 
-  test('waits until a batch of the own term is folded: older ones may be committed and not known to be', () => {
+  test("waits until a batch from the leader's term is applied", () => {
     const bench = new Bench({ stored: disk(1, [batch('1/1', put('k', 'v', 1))]) });
     bench.lead();
     const id = bench.read('k');
@@ -42,7 +42,7 @@ describe('a linearizable read', () => {
     expect(bench.told(id)).toBe('read null');
   });
 
-  test('waits for a lease that lasts, also when its own batch is committed by an answer that came too late for one', () => {
+  test('waits for a valid lease even if a late reply commits the first batch', () => {
     const bench = new Bench();
     bench.elect();
     const sentAt = bench.cluster.now;
@@ -56,7 +56,7 @@ describe('a linearizable read', () => {
     expect([id, removal].map((each) => bench.told(each))).toEqual(['read null', 'ok null']);
   });
 
-  test('is refused when the leadership ends before it', () => {
+  test('fails if leadership is lost first', () => {
     const bench = new Bench();
     bench.lead();
     const id = bench.read('k');
@@ -64,7 +64,7 @@ describe('a linearizable read', () => {
     expect(bench.told(id)).toBe('NO_LEADER');
   });
 
-  test('is refused at the very moment at which the lease ends', () => {
+  test('fails at the instant the lease expires', () => {
     const bench = new Bench();
     bench.lead();
     bench.ack(B, '2/1');
@@ -75,7 +75,7 @@ describe('a linearizable read', () => {
     expect(refusal(() => bench.read('k')).code).toBe('NOT_LEADER');
   });
 
-  test('is refused when a suspension has eaten the lease', () => {
+  test('fails if the lease expired during a system suspend', () => {
     const bench = new Bench();
     bench.lead();
     bench.ack(B, '2/1');
@@ -83,7 +83,7 @@ describe('a linearizable read', () => {
     expect(refusal(() => bench.read('k')).code).toBe('NOT_LEADER');
   });
 
-  test('at a leader that is cut off sees nothing that a later leader has replaced', () => {
+  test('never returns stale data from a partitioned leader', () => {
     const cluster = new Cluster([A, B, C], { registry: LIMITS });
     const first = cluster.elect();
     cluster.write(first, { key: 'k', value: '1' });

@@ -13,7 +13,7 @@ import { A, B, C, Cluster, D, E, H, IN_USE, L } from '../cluster.js';
 import { ABC, contents, datumsOf, LIMITS, told } from './support.js';
 
 const ABCDE = [A, B, C, D, E];
-/** The time of day of a recovery. */
+/** The wall-clock time of the recovery. */
 const NOW = 1_800_000_000_000;
 
 function write(cluster: Cluster, key: string, value: string | null): void {
@@ -34,7 +34,7 @@ function change(cluster: Cluster, what: MemberChange): string {
   return outcome;
 }
 
-/** Returns the contents of a store of `ip` that held `stored`, after it was recovered. */
+/** The contents of the store after recovering `ip` from `stored`. */
 function recovered(ip: string, stored: Stored | null): Stored {
   if (stored === null) throw new Error('the store was empty');
   const { state, base } = recover(ip, stored, NOW, stored.data);
@@ -55,10 +55,10 @@ function without(
   return cluster;
 }
 
-describe('the recovered peer of a cluster that lost its majority', () => {
+describe('the survivor of a quorum loss', () => {
   const left = () => without(ABC, [B, C], (cluster) => write(cluster, 'k', 'kept'));
 
-  test('leads never by itself, however often it is started', () => {
+  test('never leads without recovery, even after restarts', () => {
     const cluster = left();
     for (let start = 0; start < 3; start++) {
       cluster.restart(A);
@@ -67,7 +67,7 @@ describe('the recovered peer of a cluster that lost its majority', () => {
     }
   });
 
-  test('leads alone with all that it holds once it is recovered, and takes writes', () => {
+  test('keeps its data, leads alone and accepts writes after recovery', () => {
     const cluster = left();
     cluster.start(A, recovered(A, cluster.kill(A)));
     cluster.elect();
@@ -80,7 +80,7 @@ describe('the recovered peer of a cluster that lost its majority', () => {
     expect(cluster.host(A).core.peers.members.map(({ ip }) => ip)).toEqual([A]);
   });
 
-  test('keeps what it did not know to be committed, for that may have been acknowledged', () => {
+  test('keeps uncommitted batches, which may have been acknowledged', () => {
     const cluster = without(ABC, [], () => {});
     const [leader = ''] = cluster.leaders;
     const follower = leader === A ? B : A;
@@ -94,7 +94,7 @@ describe('the recovered peer of a cluster that lost its majority', () => {
     expect(data?.base.datums.get('k')?.value).toBe('"told"');
   });
 
-  test('may be an observer, and votes then', () => {
+  test('becomes a voter if it was an observer', () => {
     const members = [{ ip: A, observer: true, priority: 0 }, B, C];
     const cluster = new Cluster(members, { registry: LIMITS });
     cluster.elect();
@@ -108,7 +108,7 @@ describe('the recovered peer of a cluster that lost its majority', () => {
   });
 });
 
-test('No term, revision or timestamp that the lost ones can have reached comes again', () => {
+test('recovery skips every term, revision and timestamp that lost nodes could have used', () => {
   const cluster = without(ABC, [B, C], (it) => {
     write(it, 'k', 'kept');
     write(it, 'gone', 'x');
@@ -126,7 +126,7 @@ test('No term, revision or timestamp that the lost ones can have reached comes a
   expect(base?.revision.term).toBe(after.term);
 });
 
-test('The term rises with each recovery, of the same peer or another, also by a clock that was set back', () => {
+test('every recovery raises the term, even on another node or with the clock set back', () => {
   const lost = { term: 9, voteFor: B, promisedMs: 500 };
   const once = recover(A, lost, NOW).state;
   const again = recover(A, { ...once, term: once.term + 50 }, NOW + 10_000).state;
@@ -140,7 +140,7 @@ test('The term rises with each recovery, of the same peer or another, also by a 
     expect(after.term).toBeGreaterThan(before.term + 1_000);
 });
 
-test('Timestamps and revisions of two that were recovered, one after the other, are never the same', () => {
+test('successive recoveries never share timestamps or revisions', () => {
   const revision = { term: 3, seq: 8 };
   const datums = new Map([['k', { key: 'k', value: '1', timestamp: 5, revision }]]);
   const data = { base: { revision, stampFloor: 2, datums }, tail: [] };
@@ -152,18 +152,18 @@ test('Timestamps and revisions of two that were recovered, one after the other, 
     expect(number).toBeGreaterThan((first?.[at] ?? 0) + 1_000_000);
 });
 
-test('Without a registry only the term changes, and with it the fencing token', () => {
+test('without a registry, recovery changes only the term', () => {
   const state = { term: 7, voteFor: 'b:1', promisedMs: 500, learner: 3 };
   expect(recover(A, state, NOW)).toEqual({ state: { term: NOW, voteFor: A, promisedMs: 500 } });
 });
 
-test('One whose data names no members yet is the only one then', () => {
+test('a recovered node without a stored member list becomes the only member', () => {
   const { base } = recover(A, { term: 7, voteFor: null, promisedMs: 500 }, NOW, NO_DATA);
   const members = decodeMembers(base?.datums.get(MEMBERS_KEY)?.value ?? '');
   expect(members).toEqual([{ ip: A, priority: 1, observer: false }]);
 });
 
-test('A recovered peer keeps its own priority', () => {
+test('a recovered node keeps its priority', () => {
   const members = [B, A].map((ip, at) => ({ ip, priority: 5 + at, observer: false }));
   const list = { key: MEMBERS_KEY, value: encodeMembers(members), timestamp: 1, revision: NO_REVISION };
   const { base } = recover(A, IN_USE, NOW, {
@@ -173,7 +173,7 @@ test('A recovered peer keeps its own priority', () => {
   expect(decodeMembers(base?.datums.get(MEMBERS_KEY)?.value ?? '')).toEqual([members[1]]);
 });
 
-test('Another remaining peer with more data takes over the data of the recovered one', () => {
+test("another survivor adopts the recovered node's data, even if it had more", () => {
   const cluster = without(ABCDE, [C, D, E], (it) => {
     write(it, 'k', 'old');
     it.run(L);

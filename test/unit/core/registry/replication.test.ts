@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { A, B, C, Cluster, H, L } from '../cluster.js';
 import { Bench, batch, brings, contents, disk, put, rev, SMALL, show, tailOf } from './support.js';
 
-/** A leader of term 2 with the batches 1/1 to 1/5 and its own 2/6, which nobody has answered for yet. */
+/** A leader in term 2 with batches 1/1 to 1/5 and its own unacknowledged 2/6. */
 function leader(options: ConstructorParameters<typeof Bench>[0] = {}): Bench {
   const bench = new Bench({ stored: disk(1, '1/1 1/2 1/3 1/4 1/5'), ...options });
   bench.lead();
@@ -17,13 +17,13 @@ describe('a new leader', () => {
     expect(bench.datums.after(5, 1)[0]?.ops).toEqual([]);
   });
 
-  test('goes on from what stood at its end', () => {
+  test('starts replicating from the previous end of its log', () => {
     expect(brings(leader().sentTo(B))).toBe('1/5: 2/6');
   });
 });
 
-describe('a beat', () => {
-  test('is a message without batches, of which prev is what the follower is known to hold', () => {
+describe('a heartbeat', () => {
+  test("has no batches, and uses the follower's match as prev", () => {
     const bench = leader();
     bench.ack(B, '2/6');
     bench.ack(C, '2/6');
@@ -38,8 +38,8 @@ describe('a beat', () => {
   });
 });
 
-describe('the leader on answers', () => {
-  test('ok lets match grow, and a late answer does not take it back', () => {
+describe('handling replies', () => {
+  test('success advances match, and a late reply never lowers it', () => {
     const bench = leader();
     bench.ack(B, '2/6');
     bench.ack(B, '1/3');
@@ -49,7 +49,7 @@ describe('the leader on answers', () => {
     expect(brings(bench.sentTo(B))).toBe('2/6: ');
   });
 
-  test('an answer to a message of another term is ignored, for the lease too', () => {
+  test('ignores a reply from another term, even for the lease', () => {
     const bench = new Bench({ stored: disk(1, '1/1') });
     bench.elect();
     bench.ack(B, '2/2', { requestTerm: 1 });
@@ -58,7 +58,7 @@ describe('the leader on answers', () => {
     expect([bench.base, bench.host.core.isLeader(bench.cluster.now)]).toEqual(['2/2', true]);
   });
 
-  test.each([{ last: 'an answer' }, { last: 'the own save' }])(
+  test.each([{ last: 'an answer' }, { last: 'a local save' }])(
     '$last commits nothing once the lease is over',
     ({ last }) => {
       const bench = leader();
@@ -94,7 +94,7 @@ describe('the leader on answers', () => {
     expect([bench.host.self.state, bench.host.self.term]).toEqual(['FOLLOWER', 9]);
   });
 
-  test('after a refusal it goes on from the last of the follower, if it holds exactly that', () => {
+  test("after a rejection, resumes from the follower's last revision if it matches", () => {
     const bench = leader();
     bench.forget();
     bench.ack(B, '0/0', { ok: false, last: rev('1/3') });
@@ -102,7 +102,7 @@ describe('the leader on answers', () => {
   });
 
   test.each(['9/9', '0/3', '2/5'])(
-    'after a refusal with a last that it does not hold, %s, it goes on from the base',
+    "resumes from the follower's snapshot if its last revision %s does not match",
     (last) => {
       const bench = leader();
       bench.forget();
@@ -111,7 +111,7 @@ describe('the leader on answers', () => {
     },
   );
 
-  test('a refusal leaves match as it is', () => {
+  test('a rejection leaves match unchanged', () => {
     const bench = leader();
     bench.ack(B, '1/4');
     bench.forget();
@@ -121,7 +121,7 @@ describe('the leader on answers', () => {
     expect(bench.base).toBe('2/6');
   });
 
-  test('a refusal alone starts no key list while history reaches the base of the follower', () => {
+  test("starts no catch-up while the history covers the follower's snapshot", () => {
     const bench = leader();
     bench.ack(C, '2/6');
     bench.forget();
@@ -130,14 +130,14 @@ describe('the leader on answers', () => {
     expect(brings(bench.sentTo(B))).toBe('0/0: 1/1 1/2 1/3 1/4 1/5 2/6');
   });
 
-  test('a claim to hold what the leader does not is not counted', () => {
+  test("ignores a match that is not in the leader's log", () => {
     const bench = leader();
     bench.ack(B, '3/6');
     bench.ack(C, '2/9');
     expect(bench.base).toBe('0/0');
   });
 
-  test('a message carries no more than its bound, but one batch at least', () => {
+  test('limits the message size, but sends at least one batch', () => {
     const batches = [1, 2, 3, 4].map((seq) => batch(`1/${seq}`, put('k', 'x'.repeat(120), seq)));
     const bench = leader({ stored: disk(1, batches), registry: SMALL });
     bench.forget();
@@ -147,7 +147,7 @@ describe('the leader on answers', () => {
     expect(brings(bench.sentTo(B))).toBe('1/1: 1/2');
   });
 
-  test('batches whose message failed go out again with the next write; those under way do not', () => {
+  test('the next write resends failed batches, but not those in flight', () => {
     const bench = leader();
     bench.pass(H);
     const [beat] = bench.requests('beat', B).slice(-1);
@@ -160,7 +160,7 @@ describe('the leader on answers', () => {
     expect(brings(bench.sentTo(B))).toBe('1/5: 2/6 2/7 2/8');
   });
 
-  test('what comes while batches are under way brings no message, neither a write nor a change of the members', () => {
+  test('holds back writes and membership changes while batches are in flight', () => {
     const bench = leader();
     bench.ack(B, '2/6');
     bench.write({ key: 'k', value: '1' });
@@ -182,7 +182,7 @@ describe('the leader on answers', () => {
     expect([bench.told(id), bench.cluster.sent]).toEqual(['NO_LEADER', []]);
   });
 
-  test('batches that were lost are sent again when a round trip is over', () => {
+  test('retransmits lost batches after a round trip', () => {
     const bench = leader();
     bench.forget();
     bench.pass(2 * H);
@@ -191,7 +191,7 @@ describe('the leader on answers', () => {
 });
 
 describe('three peers', () => {
-  test('a write reaches all, and shows on each within a beat', () => {
+  test('a write is visible on every node within one heartbeat', () => {
     const cluster = new Cluster([A, B, C], { registry: SMALL });
     const first = cluster.elect();
     cluster.write(first, { key: 'k', value: '1' });
@@ -199,7 +199,7 @@ describe('three peers', () => {
     for (const host of cluster.hosts.values()) expect(contents(host)).toEqual({ k: '1@1' });
   });
 
-  test('a tail that grew apart is cut where it parts, and nothing else of it', () => {
+  test('a divergent log is truncated only from the first conflict', () => {
     const cluster = new Cluster([A, B, C], { registry: SMALL });
     const first = cluster.elect();
     cluster.run(H);

@@ -8,8 +8,8 @@ function quiet(): Cluster {
   return cluster;
 }
 
-describe('while beats bring no data', () => {
-  test('steady beats are without data, and the lease lasts', () => {
+describe('sendBeatOnly', () => {
+  test('idle heartbeats carry no data but renew the lease', () => {
     const cluster = quiet();
     const first = cluster.elect();
     cluster.run(L);
@@ -21,7 +21,7 @@ describe('while beats bring no data', () => {
     expect(cluster.leaders).toEqual([first]);
   });
 
-  test('a leader becomes able to read without a write', () => {
+  test('a new leader can serve reads without a write', () => {
     const cluster = quiet();
     const first = cluster.elect();
     const id = cluster.read(first, 'k');
@@ -29,7 +29,7 @@ describe('while beats bring no data', () => {
     expect(cluster.host(first).answers.get(id)).toEqual({ datum: null });
   });
 
-  test('writes are committed, and shown by all, as they are made', () => {
+  test('writes still commit and reach every node', () => {
     const cluster = quiet();
     const first = cluster.elect();
     cluster.run(L);
@@ -39,7 +39,7 @@ describe('while beats bring no data', () => {
     for (const host of cluster.hosts.values()) expect(contents(host)).toEqual({ k: '1@1' });
   });
 
-  test('a write that was lost on its way is sent again until it is committed', () => {
+  test('a lost write is retransmitted until it commits', () => {
     const bench = new Bench();
     bench.host.core.sendBeatOnly = true;
     bench.lead();
@@ -66,7 +66,7 @@ describe('while beats bring no data', () => {
     expect(contents(cluster.host(missing))).toEqual({ a: '1@1', b: '1@1' });
   });
 
-  test('it is off until it is switched on, with a registry and with the datums of the original', () => {
+  test('is off by default, for both the registry and Nacos datums', () => {
     for (const options of [{ registry: LIMITS }, { rules: 'nacos' }] as const) {
       const { core } = new Host(A, [A, B, C], IN_USE, options);
       expect(core.sendBeatOnly).toBe(false);
@@ -75,7 +75,7 @@ describe('while beats bring no data', () => {
     }
   });
 
-  test('it can be switched at any time', () => {
+  test('can be toggled at any time', () => {
     const cluster = quiet();
     const first = cluster.elect();
     cluster.run(L);

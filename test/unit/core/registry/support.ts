@@ -80,7 +80,7 @@ export function contents(host: Host): Readonly<Record<string, string>> {
   );
 }
 
-/** Returns an outcome in short: `ok 3`, `CONFLICT`, `read 1@2`, `open`. */
+/** Formats an outcome: `ok 3`, `CONFLICT`, `read 1@2`, `open`. */
 export function told(result: Result | undefined): string {
   if (result === undefined) return 'open';
   if (result instanceof RaftError) return result.code;
@@ -155,7 +155,7 @@ export class Bench {
 
   // ---- As a follower
 
-  /** Gives it a beat of `from`, the leader of `term`, with batches that follow `prev`, committed up to `committed`. */
+  /** Delivers a heartbeat with replication data from the leader of `term`. */
   beat(
     term: number,
     prev: string,
@@ -191,7 +191,7 @@ export class Bench {
 
   // ---- As a leader
 
-  /** Makes it the leader: all others vote for it, and acknowledge a beat without data. Returns its term. */
+  /** Makes it the leader: all others vote for it, and acknowledge a heartbeat without data. Returns its term. */
   lead(): number {
     this.elect();
     for (const other of this.others) this.ack(other);
@@ -212,7 +212,7 @@ export class Bench {
     this.give(() => this.host.core.receivedVoteReply(from, reply, this.cluster.now));
   }
 
-  /** `from` acknowledges a beat that is sent now. With `match`, it reports that it holds everything up to there. */
+  /** `from` acknowledges a heartbeat that is sent now. With `match`, it reports that it holds everything up to there. */
   ack(
     from: string,
     match?: string,
@@ -226,7 +226,7 @@ export class Bench {
     this.give(() => this.host.core.receivedBeatReply(from, reply, this.cluster.now));
   }
 
-  /** Lets time pass while all others acknowledge beats without data. */
+  /** Lets time pass while all others acknowledge heartbeats without data. */
   pass(ms: number): void {
     for (let left = ms; left > 0; left -= 100) {
       this.cluster.run(Math.min(100, left));
@@ -234,7 +234,7 @@ export class Bench {
     }
   }
 
-  /** The data of the newest beat to `to`. */
+  /** The data of the newest heartbeat to `to`. */
   sentTo(to: string): BeatData {
     const data = this.requests('beat', to).findLast((beat) => beat.data !== undefined)?.data;
     if (data === undefined) throw new Error(`no data was sent to ${to}`);
@@ -251,7 +251,7 @@ export class Bench {
 
   #ids = 1_000;
 
-  /** A write of another peer arrives. */
+  /** Delivers a forwarded write. */
   forward(number: number, term: number, write: Omit<ForwardedWrite, 'number'>): number {
     return this.write({ ...write, forward: { process: 7, number, term } })[0] as number;
   }
@@ -270,7 +270,7 @@ export function brings({ prev, batches }: BeatData): string {
   return `${show(prev)}: ${batches.map(({ revision }) => show(revision)).join(' ')}`;
 }
 
-/** Returns an answer in short: `ok 2/4, base 1/1, last 2/4`. */
+/** Formats a reply: `ok 2/4, base 1/1, last 2/4`. */
 export function said({ ok, match, base, last }: BeatDataReply): string {
   return `${ok ? `ok ${show(match)}` : 'no'}, base ${show(base)}, last ${show(last)}`;
 }

@@ -22,15 +22,15 @@ describe.each([
     { last: '3/1', granted: true, why: 'is of a higher term, though shorter' },
     { last: '2/1', granted: false, why: 'is shorter' },
     { last: '1/9', granted: false, why: 'is of a lower term, though longer' },
-  ])('goes to one whose last $why: $granted', ({ last, granted }) => {
+  ])("is granted if the candidate's log $why: $granted", ({ last, granted }) => {
     expect(asked(last, preVote)).toBe(granted);
   });
 
-  test('compares with what is not committed yet as well', () => {
+  test('takes uncommitted batches into account', () => {
     expect(asked('1/1', preVote)).toBe(false);
   });
 
-  test('is asked for with the end of the tail', () => {
+  test('is requested with the last revision in the log', () => {
     const bench = new Bench({ stored: disk(2, '1/1 2/2') });
     bench.elect();
     const votes = bench.requests('vote').filter((vote) => (vote.preVote === true) === preVote);
@@ -39,7 +39,7 @@ describe.each([
 });
 
 describe('elections', () => {
-  test('a peer that lacks an acknowledged write is not elected, though it comes up first', () => {
+  test('a node that lacks an acknowledged write loses even if it campaigns first', () => {
     const cluster = new Cluster([A, B, { ip: C, priority: 5 }], { registry: LIMITS });
     cluster.isolate(C);
     const first = cluster.elect();
@@ -55,7 +55,7 @@ describe('elections', () => {
     expect(contents(cluster.host(C))).toEqual({ k: '1@1' });
   });
 
-  test('an acknowledged write survives each leader that dies, one after the other', () => {
+  test('an acknowledged write survives successive leader failures', () => {
     const cluster = new Cluster([A, B, C], { registry: LIMITS });
     for (let number = 1; number <= 5; number++) {
       cluster.runUntil(() => cluster.leaders.length > 0);
@@ -69,7 +69,7 @@ describe('elections', () => {
     for (const host of cluster.hosts.values()) expect(Object.keys(contents(host))).toHaveLength(5);
   });
 
-  test('a leader that resigns hands over to the voter that holds most', () => {
+  test('resign picks the most up-to-date voter', () => {
     const bench = new Bench();
     bench.lead();
     bench.ack(C, '2/1');

@@ -11,7 +11,7 @@ function leader(options: ConstructorParameters<typeof Bench>[0] = {}): Bench {
   return bench;
 }
 
-/** All that was handed in is held by a majority. */
+/** Commits all pending writes. */
 function commit(bench: Bench): void {
   bench.ack(B, bench.last);
 }
@@ -21,7 +21,7 @@ function step(bench: Bench): void {
 }
 
 describe('timestamps', () => {
-  test('begin at 1 and rise by 1 with each publication of the key', () => {
+  test('start at 1 and increase with each write to the key', () => {
     const bench = leader();
     const ids = [1, 2, 3].map((value) => bench.write({ key: 'k', value: `${value}` })[0]);
     commit(bench);
@@ -29,7 +29,7 @@ describe('timestamps', () => {
     expect(contents(bench.host)).toEqual({ k: '3@3' });
   });
 
-  test('of a key that was removed go on above the removed one: none ever comes back', () => {
+  test('are not reused after a removal', () => {
     const bench = leader();
     for (let number = 0; number < 3; number++) {
       bench.write({ key: 'k', value: '1' });
@@ -40,7 +40,7 @@ describe('timestamps', () => {
     expect(contents(bench.host)).toEqual({ k: '1@4', other: '1@4' });
   });
 
-  test('go on above a removal that a former leader left in the tail', () => {
+  test("account for a former leader's uncommitted removal", () => {
     const stored = disk(1, [batch('1/1', put('k', 'old', 41)), batch('1/2', drop('k', 41))]);
     const bench = new Bench({ stored });
     bench.lead();
@@ -49,7 +49,7 @@ describe('timestamps', () => {
     expect(bench.told(id)).toBe('ok 42');
   });
 
-  test('go on above a removal that was committed before a restart', () => {
+  test('account for a removal committed before a restart', () => {
     const bench = leader();
     bench.write({ key: 'k', value: '1' });
     bench.write({ key: 'k', value: null });
@@ -63,7 +63,7 @@ describe('timestamps', () => {
     expect(bench.told(id)).toBe('ok 2');
   });
 
-  test('are worked out on base and whole tail', () => {
+  test('account for all uncommitted writes', () => {
     const bench = leader();
     const ids = bench.write({ key: 'k', value: '1' }, { key: 'k', value: '2' }, { key: 'k', value: null });
     const more = bench.write({ key: 'k', value: '3' });
@@ -73,13 +73,13 @@ describe('timestamps', () => {
 });
 
 describe('batches', () => {
-  test('writes that come at once stand in one batch', () => {
+  test('writes submitted together share a batch', () => {
     const bench = leader();
     bench.write({ key: 'a', value: '1' }, { key: 'b', value: '1' }, { key: 'c', value: '1' });
     expect(bench.tail).toBe('2/2');
   });
 
-  test('a key stands in a batch once', () => {
+  test('a key appears at most once per batch', () => {
     const bench = leader();
     bench.write({ key: 'a', value: '1' }, { key: 'b', value: '1' }, { key: 'a', value: '2' });
     expect(bench.tail).toBe('2/2 2/3');
@@ -91,7 +91,7 @@ describe('batches', () => {
     expect([bench.tail, ...ids.map((id) => bench.told(id))]).toEqual(['', 'ok null', 'CONFLICT']);
   });
 
-  test('many small writes are not one message that is too large', () => {
+  test('many small writes are split to fit the message size', () => {
     const bench = leader({ registry: { ...LIMITS, maxMessageSize: 1_000 } });
     bench.write(...Array.from({ length: 100 }, (_, at) => ({ key: `${at}`, value: '1' })));
     const counts = bench.datums.after(1, Number.POSITIVE_INFINITY).map(({ ops }) => ops.length);
@@ -99,7 +99,7 @@ describe('batches', () => {
   });
 });
 
-describe('conditions', () => {
+describe('compare-and-swap', () => {
   test.each([
     { present: 0, ifTimestamp: 0, outcome: 'ok 1' },
     { present: 0, ifTimestamp: 1, outcome: 'CONFLICT' },
@@ -108,7 +108,7 @@ describe('conditions', () => {
     { present: 2, ifTimestamp: 2, outcome: 'ok 3' },
     { present: 2, ifTimestamp: 3, outcome: 'CONFLICT' },
   ])(
-    'a key of timestamp $present written if it is $ifTimestamp: $outcome',
+    'timestamp $present with ifTimestamp $ifTimestamp: $outcome',
     ({ present, ifTimestamp, outcome }) => {
       const bench = leader();
       for (let number = 0; number < present; number++) bench.write({ key: 'k', value: '1' });
@@ -119,21 +119,21 @@ describe('conditions', () => {
     },
   );
 
-  test('are judged on what is not committed yet, too', () => {
+  test('sees uncommitted writes', () => {
     const bench = leader();
     const ids = [0, 0, 1, 1].map((ifTimestamp) => bench.write({ key: 'k', value: '1', ifTimestamp })[0]);
     commit(bench);
     expect(ids.map((id) => bench.told(id))).toEqual(['ok 1', 'CONFLICT', 'ok 2', 'CONFLICT']);
   });
 
-  test('are judged on what comes at once with them, too', () => {
+  test('sees earlier writes in the same call', () => {
     const bench = leader();
     const ids = bench.write({ key: 'k', value: '1' }, { key: 'k', value: '2', ifTimestamp: 0 });
     commit(bench);
     expect(ids.map((id) => bench.told(id))).toEqual(['ok 1', 'CONFLICT']);
   });
 
-  test('hold for removals as well', () => {
+  test('applies to removals', () => {
     const bench = leader();
     bench.write({ key: 'k', value: '1' });
     const ids = [2, 1, 1].map((ifTimestamp) => bench.write({ key: 'k', value: null, ifTimestamp })[0]);
@@ -141,7 +141,7 @@ describe('conditions', () => {
     expect(ids.map((id) => bench.told(id))).toEqual(['CONFLICT', 'ok 1', 'CONFLICT']);
   });
 
-  test('that fail are answered only when the data that they were compared with is committed', () => {
+  test('reports a conflict only after the conflicting data commits', () => {
     const bench = leader();
     bench.write({ key: 'k', value: '1' });
     const ids = bench.write({ key: 'k', value: '2', ifTimestamp: 0 }, { key: 'none', value: null });
@@ -150,7 +150,7 @@ describe('conditions', () => {
     expect(ids.map((id) => bench.told(id))).toEqual(['CONFLICT', 'ok null']);
   });
 
-  test('that fail on data of an older leader are answered only when the first batch of this one is committed', () => {
+  test("reports a conflict with inherited data only after this leader's first commit", () => {
     const stored = disk(1, [batch('1/1', put('k', 'v', 1))]);
     const bench = new Bench({ stored });
     bench.beat(1, '1/1', '', { committed: '1/1' });
@@ -162,7 +162,7 @@ describe('conditions', () => {
     expect(bench.told(id)).toBe('CONFLICT');
   });
 
-  test('that failed on data that is then lost are reported neither as failed for good nor as done', () => {
+  test('reports neither a conflict nor success if the conflicting data is lost', () => {
     const bench = leader();
     bench.write({ key: 'k', value: '1' });
     const ids = bench.write({ key: 'k', value: '2', ifTimestamp: 0 }, { key: 'none', value: null });
@@ -172,7 +172,7 @@ describe('conditions', () => {
 });
 
 describe('outcomes', () => {
-  test('of writes at the same time are reported in their order', () => {
+  test('concurrent writes complete in order', () => {
     const bench = leader();
     bench.write({ key: 'k', value: '1' });
     const ids = bench.write({ key: 'a', value: '1' }, { key: 'k', value: '2', ifTimestamp: 0 });
@@ -180,13 +180,13 @@ describe('outcomes', () => {
     expect([...bench.host.answers.keys()].slice(-2)).toEqual(ids);
   });
 
-  test('a peer that does not lead takes no write', () => {
+  test('a follower rejects writes', () => {
     const bench = new Bench();
     const [id] = bench.write({ key: 'k', value: '1' });
     expect([bench.told(id), bench.last]).toEqual(['NO_LEADER', '0/0']);
   });
 
-  test('a core without a registry takes neither writes nor reads', () => {
+  test('a core without a registry rejects writes and reads', () => {
     const bench = new Bench({ registry: undefined });
     expect(refusal(() => bench.write({ key: 'k', value: '1' })).code).toBe('UNSUPPORTED');
     expect(refusal(() => bench.read('k')).code).toBe('UNSUPPORTED');
@@ -195,26 +195,26 @@ describe('outcomes', () => {
   test.each([
     { what: 'key', key: 'k'.repeat(1_025), value: '1' },
     { what: 'value', key: 'k', value: JSON.stringify('x'.repeat(65_535)) },
-  ])('a $what that is too long is refused, and never stands in a batch', ({ key, value }) => {
+  ])('rejects an oversized $what without appending it', ({ key, value }) => {
     const bench = leader();
     const [id] = bench.write({ key, value });
     expect([bench.told(id), bench.tail]).toEqual(['TOO_LARGE', '']);
   });
 
-  test('the keys of the library are refused', () => {
+  test('rejects reserved keys', () => {
     const bench = leader();
     const [id] = bench.write({ key: 'raftbeat:members', value: '[]' });
     expect([bench.told(id), bench.tail]).toEqual(['BAD_REQUEST', '']);
   });
 
-  test('the longest key and the longest value are taken', () => {
+  test('accepts a key and value of the maximum length', () => {
     const bench = leader();
     const [id] = bench.write({ key: 'k'.repeat(1_024), value: JSON.stringify('x'.repeat(65_534)) });
     commit(bench);
     expect(bench.told(id)).toBe('ok 1');
   });
 
-  test('a write is taken as long as the tail is not longer than its bound, whatever it adds', () => {
+  test('accepts a write of any size while the log is within its limit', () => {
     const { tailSize } = (() => {
       const bench = leader();
       bench.write({ key: 'k', value: '1' });
@@ -232,7 +232,7 @@ describe('outcomes', () => {
     }
   });
 
-  test('a write that is refused takes no room from those that come at once with it', () => {
+  test('a rejected write does not count against the limit for others', () => {
     const bench = leader({ registry: { ...LIMITS, maxTailSize: 1_000, maxValueLength: 100 } });
     const long = { key: 'long', value: JSON.stringify('x'.repeat(2_000)) };
     const ids = bench.write(long, { key: 'k', value: '1' });
@@ -240,21 +240,21 @@ describe('outcomes', () => {
     expect(ids.map((id) => bench.told(id))).toEqual(['TOO_LARGE', 'ok 1']);
   });
 
-  test('a batched write whose leader steps down is of unknown outcome', () => {
+  test('an appended write gets OUTCOME_UNKNOWN if the leader steps down', () => {
     const bench = leader();
     const [id] = bench.write({ key: 'k', value: '1' });
     step(bench);
     expect(bench.told(id)).toBe('OUTCOME_UNKNOWN');
   });
 
-  test('a batched write that is truncated is of unknown outcome', () => {
+  test('an appended write gets OUTCOME_UNKNOWN if it is truncated', () => {
     const bench = leader();
     const [id] = bench.write({ key: 'k', value: '1' });
     bench.beat(9, '2/1', '9/2');
     expect([bench.last, bench.told(id)]).toEqual(['9/2', 'OUTCOME_UNKNOWN']);
   });
 
-  test('a batched write whose leader resigns, or loses its lease, is of unknown outcome', () => {
+  test('an appended write gets OUTCOME_UNKNOWN if the leader resigns or loses its lease', () => {
     for (const end of [
       (bench: Bench) => bench.give(() => bench.host.core.resign(bench.cluster.now)),
       (bench: Bench) => bench.cluster.run(2 * L),
@@ -266,7 +266,7 @@ describe('outcomes', () => {
     }
   });
 
-  test('a batched write of unknown outcome may still be committed, whole, by the next leader', () => {
+  test('the next leader may still commit a write after OUTCOME_UNKNOWN', () => {
     const cluster = new Cluster([A, B, C], { registry: LIMITS });
     const first = cluster.elect();
     cluster.run(H);
@@ -301,8 +301,8 @@ describe('outcomes', () => {
   });
 });
 
-describe('forwards', () => {
-  test('a write that arrives twice counts once, and both get the same answer', () => {
+describe('forwarded writes', () => {
+  test('a duplicate is applied once and gets the same result', () => {
     const bench = leader();
     const ids = [1, 1].map((number) => bench.forward(number, 2, { key: 'k', value: '1' }));
     commit(bench);
@@ -311,14 +311,14 @@ describe('forwards', () => {
     expect([bench.tail, contents(bench.host)]).toEqual(['', { k: '1@1' }]);
   });
 
-  test('others of the same process count each', () => {
+  test('distinct writes from one process are all applied', () => {
     const bench = leader();
     const ids = [2, 1].map((number) => bench.forward(number, 2, { key: 'k', value: '1' }));
     commit(bench);
     expect(ids.map((id) => bench.told(id))).toEqual(['ok 1', 'ok 2']);
   });
 
-  test('a refused write stays refused', () => {
+  test('a rejected write stays rejected', () => {
     const bench = leader();
     bench.write({ key: 'k', value: '1' });
     commit(bench);
@@ -333,19 +333,19 @@ describe('forwards', () => {
     ]);
   });
 
-  test('a write for a term that this process did not lead is neither accepted nor refused for good', () => {
+  test('a write for a term that this process did not lead has an unknown outcome', () => {
     const bench = leader();
     const id = bench.forward(1, 3, { key: 'k', value: '1' });
     expect([bench.told(id), bench.tail]).toEqual(['OUTCOME_UNKNOWN', '']);
   });
 
-  test('… nor by a peer that follows: a second process of its ip may have taken it', () => {
+  test('a follower reports an unknown outcome, because an earlier process may have applied the write', () => {
     const bench = new Bench();
     bench.beat(4, '0/0');
     expect(bench.told(bench.forward(1, 3, { key: 'k', value: '1' }))).toBe('OUTCOME_UNKNOWN');
   });
 
-  test('a write that arrives again after the leadership is answered like the first: it may be committed', () => {
+  test('a duplicate after stepping down gets the original result', () => {
     const bench = leader();
     const first = bench.forward(1, 2, { key: 'k', value: '1' });
     step(bench);
@@ -354,7 +354,7 @@ describe('forwards', () => {
     expect(bench.told(bench.forward(2, 2, { key: 'k', value: '1' }))).toBe('NO_LEADER');
   });
 
-  test('a write that arrives again in a later leadership is neither accepted again nor reported as failed', () => {
+  test('a duplicate in a later leadership is neither reapplied nor reported as failed', () => {
     const bench = leader();
     bench.forward(1, 2, { key: 'k', value: '1' });
     bench.beat(3, '2/2');
@@ -366,7 +366,7 @@ describe('forwards', () => {
     expect([bench.told(again), contents(bench.host)]).toEqual(['OUTCOME_UNKNOWN', { k: '1@1' }]);
   });
 
-  test('a write that arrives again after a restart of the leader is not reported as failed', () => {
+  test('a duplicate after a leader restart is not reported as failed', () => {
     const bench = leader();
     bench.forward(1, 2, { key: 'k', value: '1' });
     bench.cluster.restart(A);
@@ -375,7 +375,7 @@ describe('forwards', () => {
     expect([tailOf(bench.host), bench.told(again)]).toEqual(['2/2', 'OUTCOME_UNKNOWN']);
   });
 
-  test('one of which the outcome was forgotten is never taken again', () => {
+  test('a write evicted from the outcome cache is never reapplied', () => {
     const bench = leader();
     for (let number = 1; number <= 10_050; number++) {
       bench.forward(number, 2, { key: `k${number % 10}`, value: '1' });
@@ -388,7 +388,7 @@ describe('forwards', () => {
     expect(bench.datums.last.seq).toBe(seq);
   });
 
-  test('the answer contains the batch', () => {
+  test('the result includes the revision', () => {
     const bench = leader();
     const id = bench.forward(1, 2, { key: 'k', value: '1' });
     commit(bench);
