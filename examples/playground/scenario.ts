@@ -147,5 +147,6 @@ function messageOf(
 
 function kindOf(kind: Mail['kind'], isAnswer: boolean, text: string): MessageKind {
   if (isAnswer) return /: (granted|acknowledged)/.test(text) ? 'yes' : 'no';
-  return kind === 'beat' || kind === 'pre-vote' || kind === 'vote' || kind === 'order' ? kind : 'other';
+  if (kind === 'transfer') return 'order';
+  return kind === 'beat' || kind === 'pre-vote' || kind === 'vote' ? kind : 'other';
 }

@@ -7,9 +7,9 @@ import {
   NO_LEASE,
   postponeElection,
   refusal,
+  scheduleCampaign,
   send,
   snapshot,
-  scheduleCampaign,
 } from './state.js';
 import { applyMembers, isRemoved, needed, replyCounts } from './voting-rights.js';
 
@@ -156,7 +156,8 @@ export function checkLeads(core: Core, term: number = core.self.term): void {
 
 /** The voter that takes over if this leader resigns. @throws RaftError `BAD_TARGET`, `UNSUPPORTED` */
 export function successor(core: Core, to?: string): string {
-  if (core.peers.isNacos) throw refusal(core, 'UNSUPPORTED', 'the Nacos rules do not support leadership transfer');
+  if (core.peers.isNacos)
+    throw refusal(core, 'UNSUPPORTED', 'the Nacos rules do not support leadership transfer');
   const target = bestTarget(core, to);
   if (target !== undefined) return target;
   const problem = to === undefined ? 'there is no other' : `${to} is not another`;

@@ -84,7 +84,11 @@ export function checkCoreOptions(options: RaftCoreOptions): void {
     random,
   );
   const needsDefaultRules = registry !== undefined || releaseOnDisconnect === true;
-  checkOption('rules', !(peers.isNacos && needsDefaultRules), "'raftbeat' when using registry or releaseOnDisconnect");
+  checkOption(
+    'rules',
+    !(peers.isNacos && needsDefaultRules),
+    "'raftbeat' when using registry or releaseOnDisconnect",
+  );
   const matchesRules = peers.isNacos === (nacosDatums !== undefined);
   checkOption('nacosDatums', matchesRules, "a function if rules is 'nacos', otherwise undefined");
 }

@@ -189,7 +189,8 @@ export class RaftPeerSet extends Pending {
    * @throws RaftError `BAD_OPTION`, or `UNSUPPORTED` after the start; the list is then unchanged
    */
   changePeers(ips: readonly (string | Member)[]): void {
-    if (this.#isFixed) throw new RaftError('UNSUPPORTED', 'cannot call changePeers after the core has started');
+    if (this.#isFixed)
+      throw new RaftError('UNSUPPORTED', 'cannot call changePeers after the core has started');
     this.#setMembers(Membership.of(ips));
     if (this.state.leader !== null && !this.contains(this.state.leader.ip)) this.loseLeader();
   }

@@ -62,7 +62,8 @@ export class MemberChanges {
       );
     const value = encodeMembers(changeMembers(this.#registry.datums.memberList, change));
     // A new voter that is far behind would delay every commit that needs it for a quorum.
-    if (isPromotion && !this.#hasCaughtUp(ip, 1)) throw new RaftError('BUSY', `${ip} is still catching up; retry later`);
+    if (isPromotion && !this.#hasCaughtUp(ip, 1))
+      throw new RaftError('BUSY', `${ip} is still catching up; retry later`);
     return value;
   }
 

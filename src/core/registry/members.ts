@@ -66,7 +66,8 @@ export function changeMembers(
   if (present === undefined) throw badTarget(`${ip} is not a member`);
   const others = members.filter((member) => member !== present);
   if (action === 'remove') {
-    if (others.every(({ observer }) => observer)) throw badTarget(`cannot remove ${ip}: it is the last voter`);
+    if (others.every(({ observer }) => observer))
+      throw badTarget(`cannot remove ${ip}: it is the last voter`);
     return others;
   }
   if (!present.observer) throw badTarget(`${ip} is already a voter`);

@@ -39,7 +39,7 @@ test.each([
   ['without the secret', { secret: SECRET }, true, {}, 'not signed with the secret'],
   ['if the cluster has no secret', {}, true, {}, 'only with a secret, or with remoteOrders: true'],
   ['without a registry', { secret: SECRET }, false, KNOWN, 'only a cluster with a registry'],
-  ['for a non-member', { secret: SECRET }, true, KNOWN, 'nobody:1 is no member'],
+  ['for a non-member', { secret: SECRET }, true, KNOWN, 'nobody:1 is not a member'],
 ])('members is rejected %s, and changes nothing', async (_, options, registry, env, why) => {
   const { leader, members } = await cluster(options, { registry });
   const { code, stdout, stderr } = await raftbeat(['members', leader.ip, '--remove', 'nobody:1'], env);

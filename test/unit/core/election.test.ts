@@ -17,7 +17,9 @@ function elect(untilMs: number): string {
     IPS.map((ip) => {
       const peers = new RaftPeerSet({ local: ip, members: IPS });
       peers.on('stateChange', ({ to, term }) => say(ip, `is ${to} in term ${term}`));
-      peers.on('makeLeader', ({ leader, term }) => say(ip, `emits makeLeader: ${leader.ip} leads in term ${term}`));
+      peers.on('makeLeader', ({ leader, term }) =>
+        say(ip, `emits makeLeader: ${leader.ip} leads in term ${term}`),
+      );
       const stored = { term: 1, voteFor: null, promisedMs: L };
       return [ip as string, new RaftCore({ peers, random: () => 0, stored })];
     }),

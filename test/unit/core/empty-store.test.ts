@@ -219,18 +219,15 @@ describe('empty store', () => {
     ['of the same term from an empty store', { term: 7, empty: false }, { term: 7, empty: true }, false],
     ['of the same term from a non-empty store', { term: 7, empty: true }, { term: 7, empty: false }, false],
     ['of a higher term from an empty store', { term: 3, empty: false }, { term: 7, empty: true }, false],
-  ])(
-    'second reply %s (%j, then %j): queries again: %s',
-    (_name, first, second, again) => {
-      const host = one({}, null, five);
-      const id = idOf(host);
-      for (const { term, empty } of [first, second])
-        host.core.receivedPeer(B, { ...peer(B, { term }), id, empty }, L);
-      host.core.tick(L + TIMING.requestTimeoutMs);
-      const asked = host.core.takeOutputs().flatMap((it) => (it.type === 'fetchPeer' ? [it.from] : []));
-      expect(asked).toEqual(again ? [B, C, D, E] : [C, D, E]);
-    },
-  );
+  ])('second reply %s (%j, then %j): queries again: %s', (_name, first, second, again) => {
+    const host = one({}, null, five);
+    const id = idOf(host);
+    for (const { term, empty } of [first, second])
+      host.core.receivedPeer(B, { ...peer(B, { term }), id, empty }, L);
+    host.core.tick(L + TIMING.requestTimeoutMs);
+    const asked = host.core.takeOutputs().flatMap((it) => (it.type === 'fetchPeer' ? [it.from] : []));
+    expect(asked).toEqual(again ? [B, C, D, E] : [C, D, E]);
+  });
 
   test('reports the highest term of the requests it rejects, except for pre-votes and unknown peers', () => {
     const { core } = one({}, null);

@@ -28,7 +28,7 @@ test.each([
 
 test('A member with white space is refused', () => {
   const members = [OWN, ' 10.0.0.2:7001'];
-  expect(() => new RaftNode({ ip: OWN, members, transport: new HttpTransport() })).toThrow('without blanks');
+  expect(() => new RaftNode({ ip: OWN, members, transport: new HttpTransport() })).toThrow('whitespace');
 });
 
 /** Starts the nodes, and returns their warnings, which grow. */

@@ -322,7 +322,7 @@ describe('a time', () => {
 
 describe('an option', () => {
   test.each([
-    [circular(), 'something that cannot be shown'],
+    [circular(), 'an unprintable value'],
     [5n, '5'],
     [() => {}, 'a function'],
     [Symbol('odd'), 'Symbol(odd)'],

@@ -218,9 +218,7 @@ function stopped(world: World, ip: string, ms: number, lagMs: number): void {
   process.lagMs += lagMs;
   world.step(() => {
     if (lagMs > 0) process.core.wallClockGained(lagMs);
-    world.say(
-      `${ip} resumes; isLeader() is ${process.core.isLeader(process.now)}`,
-    );
+    world.say(`${ip} resumes; isLeader() is ${process.core.isLeader(process.now)}`);
     process.wake();
     if (process.due <= world.now) process.tick();
   });

@@ -33,7 +33,9 @@ export function beatText({ prev, batches, committed, catchUp }: BeatData): strin
 
 /** A follower's progress: ` 2/5`, or ` with a log mismatch; base 1/2, last 1/4`. */
 export function beatAnswerText({ ok, match, base, last }: BeatDataReply): string {
-  return ok ? ` ${revisionText(match)}` : ` with a log mismatch; base ${revisionText(base)}, last ${revisionText(last)}`;
+  return ok
+    ? ` ${revisionText(match)}`
+    : ` with a log mismatch; base ${revisionText(base)}, last ${revisionText(last)}`;
 }
 
 /** A registry request: `write k=v t1`, `keys from 2`, `datums k 1/2`; null for any other request. */

@@ -208,7 +208,9 @@ export class World {
       this.#alarms.splice(this.#alarms.indexOf(alarm), 1);
       if (this.#answered.has(request) || this.processes.get(sender.ip) !== sender) return;
       const error = new RaftError('TIMEOUT', `no answer of ${to}`);
-      sender.give(`times out waiting for ${to}: peer`, (core, now) => core.requestFailed(to, request, error, now));
+      sender.give(`times out waiting for ${to}: peer`, (core, now) =>
+        core.requestFailed(to, request, error, now),
+      );
     };
     const alarm = { at: this.now + L / 2, ring };
     this.#alarms.push(alarm);
@@ -237,7 +239,9 @@ export class World {
       if (leads === process.leads) continue;
       process.leads = leads;
       this.say(
-        leads ? `${process.ip} LEADS t${process.core.peers.self.term}` : `${process.ip} is no longer the leader`,
+        leads
+          ? `${process.ip} LEADS t${process.core.peers.self.term}`
+          : `${process.ip} is no longer the leader`,
       );
     }
     const leaders = this.leaders.join(' and ');

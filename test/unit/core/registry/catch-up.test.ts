@@ -524,19 +524,16 @@ describe('catching up 4: installing the snapshot', () => {
   test.each([
     { history: 'reaches', maxHistorySize: LIMITS.maxHistorySize },
     { history: 'no longer reaches', maxHistorySize: 1 },
-  ])(
-    'discards an outdated snapshot when the history $history it',
-    ({ maxHistorySize }) => {
-      const bench = follower({ ...LIMITS, maxHistorySize });
-      behind(bench);
-      list(bench, { at: rev('2/4') });
-      bench.beat(2, '1/3', [batch('2/4', drop('gone', 1)), batch('2/5')], { committed: '2/5' });
-      const asked = bench.requests('datums').at(-1)?.keys ?? [];
-      const reply = { at: rev('2/4'), datums: [datum('new', 'n', 1, '2/8')] };
-      bench.give(() => bench.host.core.receivedDatums(B, asked, reply, bench.cluster.now));
-      expect([bench.base, contents(bench.host)]).toEqual(['2/5', { old: 'a@1', x: 'c@1' }]);
-    },
-  );
+  ])('discards an outdated snapshot when the history $history it', ({ maxHistorySize }) => {
+    const bench = follower({ ...LIMITS, maxHistorySize });
+    behind(bench);
+    list(bench, { at: rev('2/4') });
+    bench.beat(2, '1/3', [batch('2/4', drop('gone', 1)), batch('2/5')], { committed: '2/5' });
+    const asked = bench.requests('datums').at(-1)?.keys ?? [];
+    const reply = { at: rev('2/4'), datums: [datum('new', 'n', 1, '2/8')] };
+    bench.give(() => bench.host.core.receivedDatums(B, asked, reply, bench.cluster.now));
+    expect([bench.base, contents(bench.host)]).toEqual(['2/5', { old: 'a@1', x: 'c@1' }]);
+  });
 
   test('applies a matching log up to the snapshot and keeps the rest', () => {
     const bench = follower();

@@ -394,20 +394,15 @@ describe('an observer that may have been promoted', () => {
     { known: '2/2', granted: true },
     { known: '2/1', granted: false },
     { known: undefined, granted: false },
-  ])(
-    'grants a vote to a candidate with member list $known: $granted',
-    ({ known, granted }) => {
-      const news = known === undefined ? {} : { membersRevision: rev(known) };
-      const vote = { peer: candidate(B, 3), revision: rev('2/2'), ...news };
-      for (const round of [{ preVote: true, round: 1 }, {}]) {
-        const bench = observing();
-        const reply = bench.give(() =>
-          bench.host.core.receivedVote({ ...vote, ...round }, bench.cluster.now),
-        );
-        expect(reply.granted).toBe(granted);
-      }
-    },
-  );
+  ])('grants a vote to a candidate with member list $known: $granted', ({ known, granted }) => {
+    const news = known === undefined ? {} : { membersRevision: rev(known) };
+    const vote = { peer: candidate(B, 3), revision: rev('2/2'), ...news };
+    for (const round of [{ preVote: true, round: 1 }, {}]) {
+      const bench = observing();
+      const reply = bench.give(() => bench.host.core.receivedVote({ ...vote, ...round }, bench.cluster.now));
+      expect(reply.granted).toBe(granted);
+    }
+  });
 
   test('does not campaign', () => {
     const bench = observing();
@@ -434,12 +429,9 @@ describe('a candidate known locally as an observer', () => {
     },
   );
 
-  test.each([['2/1'], [undefined]])(
-    'is rejected if its member list revision is %s',
-    (known) => {
-      expect(refusal(asked(known, {})).code).toBe('NOT_A_VOTER');
-    },
-  );
+  test.each([['2/1'], [undefined]])('is rejected if its member list revision is %s', (known) => {
+    expect(refusal(asked(known, {})).code).toBe('NOT_A_VOTER');
+  });
 });
 
 describe('a peer of another cluster', () => {

@@ -107,17 +107,14 @@ describe('compare-and-swap', () => {
     { present: 2, ifTimestamp: 1, outcome: 'CONFLICT' },
     { present: 2, ifTimestamp: 2, outcome: 'ok 3' },
     { present: 2, ifTimestamp: 3, outcome: 'CONFLICT' },
-  ])(
-    'timestamp $present with ifTimestamp $ifTimestamp: $outcome',
-    ({ present, ifTimestamp, outcome }) => {
-      const bench = leader();
-      for (let number = 0; number < present; number++) bench.write({ key: 'k', value: '1' });
-      commit(bench);
-      const [id] = bench.write({ key: 'k', value: '2', ifTimestamp });
-      commit(bench);
-      expect(bench.told(id)).toBe(outcome);
-    },
-  );
+  ])('timestamp $present with ifTimestamp $ifTimestamp: $outcome', ({ present, ifTimestamp, outcome }) => {
+    const bench = leader();
+    for (let number = 0; number < present; number++) bench.write({ key: 'k', value: '1' });
+    commit(bench);
+    const [id] = bench.write({ key: 'k', value: '2', ifTimestamp });
+    commit(bench);
+    expect(bench.told(id)).toBe(outcome);
+  });
 
   test('sees uncommitted writes', () => {
     const bench = leader();
