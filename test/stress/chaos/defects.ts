@@ -28,8 +28,8 @@ export const DEFECTS: readonly PlantedDefect[] = [
     patches: [
       patch(
         'stores/file/file.ts',
-        'if (changes === null || !isSame(opened.saved, state)) await',
-        'if (opened.saved === null) await',
+        'const format = opened.data',
+        "if (JSON.parse(opened.saved ?? 'null') !== null) return; const format = opened.data",
       ),
     ],
   },
@@ -51,7 +51,7 @@ export const DEFECTS: readonly PlantedDefect[] = [
     transport: 'http',
     patches: [
       patch(
-        'transports/http/inbound.ts',
+        'transports/http/handler.ts',
         'if (auth !== null) this',
         "if (auth !== null && (type !== 'vote' || req.headers[AUTH_HEADER] !== undefined)) this",
       ),

@@ -1,0 +1,12 @@
+import { readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { DEFECTS } from '../../stress/chaos/defects.js';
+
+// `npm run chaos -- --defects` needs root and runs rarely, so a refactoring could break its patches unnoticed.
+test.each(DEFECTS.flatMap(({ name, patches = [] }) => patches.map((patch) => ({ name, ...patch }))))(
+  'the seeded chaos bug $name matches $file exactly once',
+  ({ file, find }) => {
+    const source = readFileSync(new URL(`../../../src/${file}`, import.meta.url), 'utf8');
+    expect(source.split(find).length - 1, find).toBe(1);
+  },
+);
