@@ -1,9 +1,11 @@
 // Chaos tests with real processes, each with its own network namespace, disk and clock.
 //   npm run chaos -- --minutes N --seed S [--transport http|websocket]
 //   npm run chaos -- --defects [--minutes N] [--only TEXT]   must detect each seeded bug within N minutes
+//   npm run chaos -- --regression NAME
 import { parseArgs } from 'node:util';
 import { DEFECTS } from './defects.js';
 import { findDefect } from './find-defect.js';
+import { REGRESSIONS } from './regressions.js';
 import { isPossible, runStorm } from './run-storm.js';
 import type { TransportName } from './settings.js';
 import { summary } from './summary.js';
@@ -14,13 +16,28 @@ const { values } = parseArgs({
     seed: { type: 'string', default: '1' },
     transport: { type: 'string', default: 'http' },
     defects: { type: 'boolean', default: false },
+    regression: { type: 'string' },
     only: { type: 'string', default: '' },
   },
 });
 if (!(await isPossible())) process.exit(2);
-process.exitCode = (await (values.defects ? findAll() : storm())) ? 0 : 1;
+process.exitCode = (await main()) ? 0 : 1;
 if (process.argv.length === 2)
   console.log(`\nLonger runs:  npm run chaos -- --minutes 10 --seed 2 [--transport websocket]\nSeeded bugs:  npm run chaos -- --defects`);
+
+function main(): Promise<boolean> {
+  if (values.regression !== undefined) return regression(values.regression);
+  return values.defects ? findAll() : storm();
+}
+
+async function regression(name: string): Promise<boolean> {
+  const run = REGRESSIONS.get(name);
+  if (run === undefined) throw new Error(`unknown regression ${name}; choose from ${[...REGRESSIONS.keys()].join(', ')}`);
+  const result = await run();
+  console.log(summary(result));
+  console.log(`chaos: regression ${name}, ${result.violations.length} violations`);
+  return result.violations.length === 0;
+}
 
 /** @returns whether the run passed */
 async function storm(): Promise<boolean> {
