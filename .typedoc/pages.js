@@ -1,9 +1,11 @@
-// A plugin of TypeDoc: the table at the end of the README says which pages there are, in which groups, under which names.
+// A TypeDoc plugin that takes the manual's pages, titles and categories from the table in the README.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { Application, Converter } from 'typedoc';
+import { Application, Converter, IndexEvent } from 'typedoc';
 
 const README = fileURLToPath(new URL('../README.md', import.meta.url));
+/** Ranks guides above API members with similar names, such as `heartbeatMs`. */
+const PAGE_BOOST = 5;
 
 export function load(app) {
   const pages = readPages();
@@ -20,12 +22,22 @@ export function load(app) {
     const { name, group } = pages[paths.indexOf(app.files.getReflectionPath(page))];
     page.name = name;
     page.frontmatter.category = group;
+    page.relevanceBoost = PAGE_BOOST;
+  });
+  // A page with a section on a topic should rank above pages that only mention it.
+  app.renderer.on(IndexEvent.PREPARE_INDEX, ({ searchResults, searchFields, searchFieldWeights }) => {
+    searchFieldWeights.headings = searchFieldWeights.name;
+    for (const [index, page] of searchResults.entries()) {
+      if (!page.isDocument()) continue;
+      const text = readFileSync(app.files.getReflectionPath(page), 'utf8');
+      searchFields[index].headings = text.match(/(?<=^## ).*/gm)?.join(' ') ?? '';
+    }
   });
 }
 
 /** The README itself comes first. */
 function readPages() {
-  const [, table] = readFileSync(README, 'utf8').split('\n## Pages\n');
+  const [, table] = readFileSync(README, 'utf8').split('\n## Documentation\n');
   const pages = [...table.matchAll(/^\| (.+) \| (.+) \|$/gm)].flatMap(([, group, links]) =>
     [...links.matchAll(/\[(.+?)\]\((.+?)\)/g)].map(([, name, path]) => ({
       name: capitalized(name),

@@ -4,25 +4,37 @@ import { fileURLToPath } from 'node:url';
 
 export const ROOT: string = fileURLToPath(new URL('../../', import.meta.url));
 
+/**
+ * The word after a code fence's language says how to run the program:
+ *
+ * - `script` (the default) and `commonjs`: it prints something and exits.
+ * - `service`: it runs until SIGTERM, and prints "job" or "report" once its job runs.
+ * - `postgres`: a service that needs `DATABASE_URL`.
+ * - `cluster`: a service that is started three times, with the variables that its page gives.
+ * - `vitest`: a test file.
+ */
+const KINDS = ['script', 'commonjs', 'service', 'postgres', 'cluster', 'vitest'] as const;
+
 /** A program in a document. */
 export interface Snippet {
   readonly name: string;
   readonly code: string;
-  /** `member`: runs once for each member. `none`: is compiled only, since it needs somebody's server, and says `ts no-run`. */
-  readonly runs: 'alone' | 'member' | 'none';
+  readonly language: 'js' | 'ts';
+  readonly kind: (typeof KINDS)[number];
+  /** The text of the whole document. */
+  readonly page: string;
 }
 
-/** A document whose programs and links are to hold. */
 export interface Document {
-  /** From the root of the package on. */
+  /** Relative to the repository root. */
   readonly path: string;
   readonly text: string;
   readonly snippets: readonly Snippet[];
 }
 
-/** The README first, then all pages. */
 export const DOCUMENTS: readonly Document[] = [
   'README.md',
+  'CHANGELOG.md',
   'examples/README.md',
   '.github/CONTRIBUTING.md',
   '.github/SECURITY.md',
@@ -30,33 +42,36 @@ export const DOCUMENTS: readonly Document[] = [
   'test/bench/README.md',
   '.typedoc/home.md',
   ...readdirSync(join(ROOT, 'src/docs')).map((page) => `src/docs/${page}`),
-].map(readDocument);
+]
+  .filter((path) => path.endsWith('.md'))
+  .map(readDocument);
 
-function readDocument(path: string): Document {
+export const SNIPPETS: readonly Snippet[] = DOCUMENTS.flatMap(({ snippets }) => snippets);
+
+export function snippetsOfKind(...kinds: readonly Snippet['kind'][]): readonly Snippet[] {
+  return SNIPPETS.filter(({ kind }) => kinds.includes(kind));
+}
+
+export function readDocument(path: string): Document {
   const text = readFileSync(join(ROOT, path), 'utf8');
   const slug = path.replace(/\.md$/, '').replaceAll('/', '-').toLowerCase();
-  const found = [...text.matchAll(/^```ts( no-run| in-leader)?\n([\s\S]*?)^```/gm)];
-  const [, , leader = ''] = found[0] ?? [];
-  const snippets = found.map(([, mark, own = ''], at): Snippet => {
-    // `ts in-leader` takes the place of the last line of the first program.
-    const code = mark === ' in-leader' ? leader.replace(/.*\n$/, own) : own;
-    const runs = mark === ' no-run' ? 'none' : code.includes('process.argv[2]') ? 'member' : 'alone';
-    return { name: `${slug}-${at}`, code, runs };
+  const fences = [...text.matchAll(/^```(js|ts)(?: (.+))?\n([\s\S]*?)^```/gm)];
+  const snippets = fences.map(([, language, tag = 'script', code = ''], index): Snippet => {
+    const kind = KINDS.find((known) => known === tag);
+    if (kind === undefined) throw new Error(`${path}: unknown code fence tag "${tag}"`);
+    return { name: `${slug}-${index}`, code, language: language as Snippet['language'], kind, page: text };
   });
   return { path, text, snippets };
 }
 
-/** Where the local links of a document lead: a path from the root on, and a heading there. */
-export function linksOf({
-  path,
-  text,
-}: Document): readonly { readonly to: string; readonly anchor: string }[] {
+/** Returns a document's local links and images, with paths relative to the repository root. */
+export function linksOf({ path, text }: Document): readonly { readonly to: string; readonly anchor: string }[] {
   return [...text.matchAll(/\]\((?!https?:)([^)#]*)#?([^)]*)\)/g)].map(([, to = '', anchor = '']) => {
     return { to: to === '' ? path : join(dirname(path), to), anchor };
   });
 }
 
-/** The anchors that a document offers. */
+/** Returns the anchors that GitHub generates for a document's headings. */
 export function anchorsOf(text: string): readonly string[] {
   return [...text.matchAll(/^#+ (.*)$/gm)].map(([, heading = '']) =>
     heading

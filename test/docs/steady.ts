@@ -1,7 +1,7 @@
-// Loaded before a program, this hides stalls of the machine from it: no lease ends because of one, and no answer is late.
+// Preloaded into a program to hide machine stalls from its clocks, so that load cannot expire a lease or a request.
 
-/** How often to look at the clock, in ms. What is above `STALL_MS` between two looks was a stall. */
-const LOOK_MS = 10;
+/** Any time beyond `STALL_MS` between two samples counts as a stall. */
+const SAMPLE_MS = 10;
 const STALL_MS = 50;
 
 const realNow = performance.now.bind(performance);
@@ -17,11 +17,11 @@ function steadyNow(): number {
 }
 
 const wallAtZero = Date.now() - steadyNow();
-setInterval(steadyNow, LOOK_MS).unref();
+setInterval(steadyNow, SAMPLE_MS).unref();
 performance.now = steadyNow;
 Date.now = () => Math.floor(wallAtZero + steadyNow());
 globalThis.setTimeout = ((run: () => void, ms = 0) => {
-  // Timers may ring 1 ms too early.
+  // Timers can fire 1 ms early.
   const due = steadyNow() + ms - 1;
   const timer = realSetTimeout(() => (steadyNow() < due ? timer.refresh() : run()), ms);
   return timer;

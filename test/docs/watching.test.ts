@@ -12,14 +12,14 @@ const sources = readdirSync(`${root}src`, { recursive: true, encoding: 'utf8' })
   .filter((name) => name.endsWith('.ts'))
   .map((name) => readFileSync(`${root}src/${name}`, 'utf8'));
 
-/** All that `pattern` finds in the sources, each once and in order. */
+/** Returns the distinct captures of `pattern` in the sources, sorted. */
 function inSources(pattern: RegExp): readonly string[] {
   return [
     ...new Set(sources.flatMap((text) => [...text.matchAll(pattern)].map(([, found]) => found as string))),
   ].sort();
 }
 
-test('the manual names every metric with its labels, and no other', async () => {
+test('the manual lists exactly the exported metrics and their labels', async () => {
   const registry = new Registry();
   exportToPrometheus([telling(LEADER), telling(HOST)], registry);
   const exported = (await registry.getMetricsAsJSON()).map(({ name, values }) => [
@@ -38,14 +38,19 @@ function quoted(text: string): readonly string[] {
   return [...text.matchAll(/`([^`]+)`/g)].map(([, word]) => word as string);
 }
 
-test('the manual names every namespace of debug, and no other', () => {
-  const [, paragraph = ''] = /\n`DEBUG` takes ([\s\S]*?)(?:\n\n|$)/.exec(monitoring) ?? [];
+test('the manual lists exactly the debug namespaces in use', () => {
+  const [, paragraph = ''] = /\n`DEBUG` accepts ([\s\S]*?)(?:\n\n|$)/.exec(monitoring) ?? [];
   expect(quoted(paragraph).toSorted()).toEqual(inSources(/createDebug\('([^']+)'\)/g));
 });
 
-test('the manual says what to do about every warning', () => {
-  const warned = inSources(/#warn\(\s*'(\w+)'/g);
-  expect(warned.length).toBeGreaterThan(0);
-  const rows = [...events.matchAll(/^\| `([A-Z_]+)` \|/gm)].map(([, code]) => code);
-  for (const code of warned) expect(rows).toContain(code);
+/** Returns the members of the union of codes in a source file. */
+function codesIn(path: string): readonly string[] {
+  const codes = readFileSync(root + path, 'utf8').match(/(?<=^ +\| ')[A-Z_]+/gm) ?? [];
+  expect(codes.length).toBeGreaterThan(0);
+  return codes;
+}
+
+test('the manual explains every warning and lists every error code', () => {
+  for (const code of codesIn('src/runtime/health/warnings.ts')) expect(events).toContain(`\n| \`${code}\` |`);
+  for (const code of codesIn('src/core/errors.ts')) expect(quoted(events)).toContain(code);
 });

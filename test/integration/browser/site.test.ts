@@ -26,12 +26,28 @@ test('the home of the site leads to a start, a playground that runs, the manual,
   }
 });
 
-test('the search finds a page of the manual by a word in its text', async () => {
+test.each([
+  ['quorum', 'Guarantees'],
+  ['split brain', 'Guarantees'],
+  ['failover', 'Choosing a timeout'],
+  ['graceful shutdown', 'Graceful shutdown'],
+  ['heartbeat', 'Choosing a timeout'],
+  ['idempotent', 'Jobs'],
+  ['autoscaling', 'Replicas and autoscaling'],
+  ['cron', 'Scheduling with cron'],
+  ['secret rotation', 'Security'],
+  ['RaftNode', 'raftbeat.RaftNode'],
+])('searching for "%s" lists "%s" among the first three results', async (query, title) => {
   const page = await openPage(new URL('index.html', SITE).href);
   await page.locator('#tsd-search-trigger').click();
-  await page.locator('#tsd-search-input').fill('autoscaling');
-  await page.locator('#tsd-search-results a', { hasText: 'Deployment' }).click();
-  await page.locator('h2', { hasText: 'Autoscaling' }).waitFor();
+  await page.locator('#tsd-search-input').fill(query);
+  const results = page.locator('#tsd-search-results a');
+  await results.first().waitFor();
+  const titles = (await results.allTextContents()).map((text) => text.trim());
+  console.log('RESULT', query, titles.slice(0,5).join('|'));
+  expect(titles.slice(0, 3)).toContain(title);
+  await results.nth(titles.indexOf(title)).click();
+  await page.locator('.col-content', { hasText: query }).waitFor();
 });
 
 test('on a phone wide tables and code scroll, and no page of the manual does so sideways', async () => {

@@ -1,0 +1,63 @@
+// Runs the documented programs that are too slow for `npm test`. The CI matrix repeats both suites on Node 20, 22 and 24.
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { ROOT, type Snippet, snippetsOfKind } from '../../docs/documents.js';
+import { Workspace } from '../../docs/workspace.js';
+import { until } from '../../support/runs.js';
+import { hasPostgres, startPostgres } from '../brokers/postgres.js';
+
+async function checkService(snippet: Snippet, env: NodeJS.ProcessEnv = {}): Promise<void> {
+  await using workspace = await Workspace.create();
+  const run = workspace.run([workspace.add(snippet)], env);
+  await until(() => /\b(job|report)\b/.test(run.stdout), () => `the job in\n${run.output}`);
+  run.signal('SIGTERM');
+  // stopOnSignals raises the signal again, which leaves no exit code.
+  expect([0, null], run.output).toContain(await run.ends());
+  expect(run.stderr).not.toMatch(/Error|_FAILED|EXIT_DURING_HANDOVER/);
+}
+
+test.concurrent.each(snippetsOfKind('cluster'))(
+  '$name runs its job in one of three processes, and hands over on Ctrl+C',
+  async (snippet) => {
+    await using workspace = await Workspace.create();
+    const page = workspace.withFreePorts(snippet.page);
+    const [, RAFTBEAT_MEMBERS] = /^export RAFTBEAT_MEMBERS=(\S+)/m.exec(page) ?? [];
+    const file = workspace.add(snippet);
+    const runs = [...page.matchAll(/^RAFTBEAT_ADDRESS=(\S+) node /gm)].map(([, RAFTBEAT_ADDRESS]) =>
+      workspace.run([file], { RAFTBEAT_MEMBERS, RAFTBEAT_ADDRESS }),
+    );
+    expect(runs).toHaveLength(3);
+    const output = (): string => runs.map((run) => run.output).join('\n');
+    const workers = (): typeof runs => runs.filter(({ stdout }) => stdout.includes('running the job'));
+
+    await Promise.all(runs.map((run) => run.says(/is the leader in term/)));
+    const leader = await until(() => workers()[0] ?? null, output);
+    leader.signal('SIGINT');
+    await leader.ends();
+    await until(() => workers().length > 1, output);
+    const tokens = output().match(/token \d+/g) ?? [];
+    expect(tokens.length).toBeGreaterThan(1);
+    expect(new Set(tokens).size).toBe(tokens.length);
+  },
+);
+
+test.skipIf(!(await hasPostgres())).concurrent.each(snippetsOfKind('postgres'))(
+  '$name runs its job with PostgreSQL and shuts down cleanly',
+  async (snippet) => {
+    const postgres = await startPostgres();
+    await checkService(snippet, { DATABASE_URL: postgres.url }).finally(() => postgres.end());
+  },
+);
+
+test.concurrent.each(snippetsOfKind('service', 'cluster'))(
+  '$name runs its job as a single node and shuts down cleanly',
+  (snippet) => checkService(snippet),
+);
+
+test.concurrent.each(snippetsOfKind('vitest'))('$name passes under Vitest', async (snippet) => {
+  await using workspace = await Workspace.create();
+  workspace.add(snippet, 'main.test.js');
+  workspace.write('vitest.config.js', 'export default { test: { testTimeout: 0 } };');
+  const run = workspace.run([join(ROOT, 'node_modules/vitest/vitest.mjs'), 'run']);
+  expect(await run.ends(), run.output).toBe(0);
+});
