@@ -45,6 +45,12 @@ const PARTS: Readonly<Record<string, Part>> = {
     minutes: 1,
     commands: [tests('integration/examples')],
   },
+  docs: {
+    about: 'the long-running programs in the README and the manual',
+    needs: 'postgresql for replicas',
+    minutes: 1,
+    commands: [tests('integration/docs')],
+  },
   schedules: {
     about: 'cron schedules through deploys, crashes and pauses, in real processes and on virtual time',
     needs: 'postgresql for replicas',
@@ -70,8 +76,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     commands: [tests('integration/browser', 'integration/playground')],
   },
   disks: {
-    about:
-      'truncated and corrupt stores, and the store contract against broken implementations',
+    about: 'truncated and corrupt stores, and the store contract against broken implementations',
     minutes: 1,
     commands: [tests('integration/disks')],
   },
@@ -81,8 +86,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     commands: [tests('compat/upgrades')],
   },
   operations: {
-    about:
-      'the runbook commands, deployment files and alert rules',
+    about: 'the runbook commands, deployment files and alert rules',
     needs: 'Linux; pm2, docker-compose and prometheus for some tests',
     minutes: 2,
     commands: [tests('integration/operations')],
@@ -103,7 +107,11 @@ const PARTS: Readonly<Record<string, Part>> = {
     minutes: 3,
     commands: [tests('compat/nacos')],
   },
-  model: { about: 'bounded model checking of small clusters', minutes: 1, commands: [tests('verification/model')] },
+  model: {
+    about: 'bounded model checking of small clusters',
+    minutes: 1,
+    commands: [tests('verification/model')],
+  },
   defects: {
     about: 'seeded bugs that the simulator, the model checker or a scenario must detect',
     minutes: 3,

@@ -31,7 +31,9 @@ test('every program type-checks against the built package', async () => {
 
 test.concurrent.each(snippetsOfKind('script', 'commonjs'))('$name runs to completion', async (snippet) => {
   await using workspace = await Workspace.create();
-  const run = workspace.run(['--import', steady, workspace.add(snippet)], { RAFTBEAT_SECRET: 'x'.repeat(16) });
+  const run = workspace.run(['--import', steady, workspace.add(snippet)], {
+    RAFTBEAT_SECRET: 'x'.repeat(16),
+  });
   expect(await run.ends(), run.output).toBe(0);
   expect(run.stdout).not.toBe('');
 });
@@ -57,8 +59,10 @@ describe.each(DOCUMENTS)('$path', (document) => {
 
   test('commands name existing scripts and the current version', () => {
     const { text } = document;
-    for (const [, script = ''] of text.matchAll(/npm run (?:--silent )?(\w+)/g)) expect(scripts).toHaveProperty(script);
-    for (const [, path = ''] of text.matchAll(/npx tsx ([\w./-]+)/g)) expect(existsSync(join(ROOT, path)), path).toBe(true);
+    for (const [, script = ''] of text.matchAll(/npm run (?:--silent )?(\w+)/g))
+      expect(scripts).toHaveProperty(script);
+    for (const [, path = ''] of text.matchAll(/npx tsx ([\w./-]+)/g))
+      expect(existsSync(join(ROOT, path)), path).toBe(true);
     for (const [, named] of text.matchAll(/npm install \S*raftbeat-(\S+)\.tgz/g)) expect(named).toBe(version);
   });
 });

@@ -65,7 +65,10 @@ export function readDocument(path: string): Document {
 }
 
 /** Returns a document's local links and images, with paths relative to the repository root. */
-export function linksOf({ path, text }: Document): readonly { readonly to: string; readonly anchor: string }[] {
+export function linksOf({
+  path,
+  text,
+}: Document): readonly { readonly to: string; readonly anchor: string }[] {
   return [...text.matchAll(/\]\((?!https?:)([^)#]*)#?([^)]*)\)/g)].map(([, to = '', anchor = '']) => {
     return { to: to === '' ? path : join(dirname(path), to), anchor };
   });

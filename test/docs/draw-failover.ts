@@ -30,7 +30,14 @@ async function record(): Promise<Recording> {
   const processes = MEMBERS.map((ip) => {
     const clock = world.host();
     const transport = new TestTransport(network, clock);
-    const raft = new RaftNode({ ip, members: MEMBERS, preset: 'service', transport, clock, random: () => 0.5 });
+    const raft = new RaftNode({
+      ip,
+      members: MEMBERS,
+      preset: 'service',
+      transport,
+      clock,
+      random: () => 0.5,
+    });
     void raft.start();
     void raft.whileLeader(({ fencingToken }) => {
       origin ||= world.now;
@@ -48,7 +55,10 @@ async function record(): Promise<Recording> {
   await world.advance(END_MS - CRASH_MS);
 
   const [first, second] = jobs;
-  assert(first && second && jobs.length === 2 && leaseEnd < second.at, 'expected one failover without overlap');
+  assert(
+    first && second && jobs.length === 2 && leaseEnd < second.at,
+    'expected one failover without overlap',
+  );
   const heartbeats = network.answered
     .filter(({ request }) => request.type === 'beat')
     .map(({ from, at }) => ({ node: from, at: at - origin }));
@@ -82,7 +92,9 @@ function draw({ first, second, leaseEnd, heartbeats }: Recording): string {
     '<rect x=".5" y=".5" width="799" height="227" rx="6" fill="#fff" stroke="#d0d7de"/>',
     text(16, 22, "Failover with preset: 'service' (simulated network)", 'title'),
     `<circle cx="645" cy="22" r="4"/>${text(656, 22, 'heartbeat received')}`,
-    ...MEMBERS.map((node) => `${text(16, y(node), `node ${node}`)}<path d="M${x(0)} ${y(node)}H${x(END_MS)}"/>`),
+    ...MEMBERS.map(
+      (node) => `${text(16, y(node), `node ${node}`)}<path d="M${x(0)} ${y(node)}H${x(END_MS)}"/>`,
+    ),
     bar(first.node, first.at, CRASH_MS, 'leader', `runs the job, token ${first.token}`),
     bar(first.node, CRASH_MS, leaseEnd, 'lease', 'down; its lease runs out'),
     bar(second.node, second.at, END_MS, 'leader', `runs the job, token ${second.token}`),

@@ -36,7 +36,10 @@ export class Workspace implements AsyncDisposable {
   /** Writes a runnable program and returns its file name. JavaScript is not transpiled: only ports and cron expressions change. */
   add({ code, language, kind }: Snippet, name = kind === 'commonjs' ? 'main.cjs' : 'main.mjs'): string {
     const source = this.withFreePorts(code).replace(/cron: '.*?'/, "cron: '* * * * * *'");
-    this.write(name, language === 'js' ? source : transformSync(source, { loader: 'ts', target: 'node20' }).code);
+    this.write(
+      name,
+      language === 'js' ? source : transformSync(source, { loader: 'ts', target: 'node20' }).code,
+    );
     return name;
   }
 

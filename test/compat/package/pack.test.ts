@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
+import { linksOf, readDocument } from '../../docs/documents.js';
 
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 const { exports, bin } = JSON.parse(readFileSync(`${root}package.json`, 'utf8'));
@@ -17,7 +18,8 @@ const ALLOWED = [
   /^README\.md$/,
   /^LICENSE$/,
   /^CHANGELOG\.md$/,
-  /^src\/docs\/[\w-]+\.md$/,
+  /^src\/docs\/[\w-]+\.(?:md|svg)$/,
+  /^examples\/(?!playground\/)[\w/@.-]+\.(?:md|ts|cjs|json|yaml|service)$/,
   /^dist\/(?:[\w-]+\/)*[\w-]+(?:\.js|\.d\.ts)$/,
 ];
 
@@ -68,4 +70,8 @@ test('every export target is in the package', () => {
 test('the CLI is executable from a shell', () => {
   for (const path of Object.values(bin as Record<string, string>))
     expect(readFileSync(root + path, 'utf8')).toMatch(/^#!\/usr\/bin\/env node\n/);
+});
+
+test.each(paths.filter((path) => path.endsWith('.md')))('%s links only to files in the package', (path) => {
+  expect(linksOf(readDocument(path)).filter(({ to }) => !paths.includes(to))).toEqual([]);
 });

@@ -9,7 +9,10 @@ import { hasPostgres, startPostgres } from '../brokers/postgres.js';
 async function checkService(snippet: Snippet, env: NodeJS.ProcessEnv = {}): Promise<void> {
   await using workspace = await Workspace.create();
   const run = workspace.run([workspace.add(snippet)], env);
-  await until(() => /\b(job|report)\b/.test(run.stdout), () => `the job in\n${run.output}`);
+  await until(
+    () => /\b(job|report)\b/.test(run.stdout),
+    () => `the job in\n${run.output}`,
+  );
   run.signal('SIGTERM');
   // stopOnSignals raises the signal again, which leaves no exit code.
   expect([0, null], run.output).toContain(await run.ends());

@@ -40,7 +40,7 @@ const KEPT = { datum: expect.objectContaining({ value: '"kept"' }) };
 describe.runIf(process.platform === 'linux')('The runbook, without a registry,', PATIENCE, () => {
   test('recovers from a lost disk and a corrupt store', async () => {
     await using site = await Site.open(false);
-    const [start, , moveAway] = commandsBelow('A lost disk');
+    const [start, , moveAway] = commandsBelow('Lost disk');
     await site.lose('billing-2');
     await site.follow(start);
     expect(await voters(site, NAMES)).toEqual(NAMES);
@@ -54,7 +54,7 @@ describe.runIf(process.platform === 'linux')('The runbook, without a registry,',
 
   test("changes a node's address without restarting the others", async () => {
     await using site = await Site.open(false);
-    const [tell] = commandsBelow('A changed address');
+    const [tell] = commandsBelow('Changing an address');
     await site.crash('billing-2');
     site.move('billing-2', 4);
     await site.follow(tell);
@@ -67,7 +67,7 @@ describe.runIf(process.platform === 'linux')('The runbook, without a registry,',
     await using site = await Site.open(false);
     await site.crash('billing-2');
     site.install('billing-2', 4);
-    const [replace] = commandsBelow('A replaced machine');
+    const [replace] = commandsBelow('Lost machine');
     await site.follow(replace);
     expect(await voters(site, NAMES)).toEqual(NAMES);
   });
@@ -75,7 +75,7 @@ describe.runIf(process.platform === 'linux')('The runbook, without a registry,',
   test('recovers from quorum loss, and fencing tokens keep increasing', async () => {
     await using site = await Site.open(false);
     const { term } = await leaderOf(site);
-    const [recover, start] = commandsBelow('A lost majority');
+    const [recover, start] = commandsBelow('Lost quorum');
     for (const name of ['billing-1', 'billing-2']) await site.lose(name);
     await site.follow(recover);
     await site.follow(start);
@@ -87,7 +87,7 @@ describe.runIf(process.platform === 'linux')('The runbook, without a registry,',
   test('replaces a member with a new one', async () => {
     await using site = await Site.open(false);
     site.install('billing-3', 4);
-    const [replace] = commandsBelow('Other members');
+    const [replace] = commandsBelow('Changing membership');
     await site.follow(replace);
     const names = ['billing-0', 'billing-1', 'billing-3'];
     expect(await voters(site, names)).toEqual(names);
@@ -98,7 +98,7 @@ describe.runIf(process.platform === 'linux')('The runbook, with a registry,', PA
   test("recovers from a lost disk and restores the node's vote", async () => {
     await using site = await Site.open(true);
     await publish(site, 'k');
-    const [start, addAgain] = commandsBelow('A lost disk');
+    const [start, addAgain] = commandsBelow('Lost disk');
     await site.lose('billing-2');
     await site.follow(start);
     expect(await voters(site, NAMES)).toEqual(['billing-0', 'billing-1']);
@@ -111,8 +111,8 @@ describe.runIf(process.platform === 'linux')('The runbook, with a registry,', PA
     await using site = await Site.open(true);
     await site.crash('billing-2');
     site.install('billing-2', 4);
-    const [replace] = commandsBelow('A replaced machine');
-    const [, addAgain] = commandsBelow('A lost disk');
+    const [replace] = commandsBelow('Lost machine');
+    const [, addAgain] = commandsBelow('Lost disk');
     await site.follow(replace);
     await site.follow(addAgain);
     expect(await voters(site, NAMES)).toEqual(NAMES);
@@ -122,7 +122,7 @@ describe.runIf(process.platform === 'linux')('The runbook, with a registry,', PA
     await using site = await Site.open(true);
     await publish(site, 'k');
     const { term } = await leaderOf(site);
-    const [recover, start, add] = commandsBelow('A lost majority');
+    const [recover, start, add] = commandsBelow('Lost quorum');
     for (const name of ['billing-1', 'billing-2']) await site.lose(name);
     await site.follow(recover);
     await site.follow(start);
@@ -136,7 +136,7 @@ describe.runIf(process.platform === 'linux')('The runbook, with a registry,', PA
     await using site = await Site.open(true);
     await publish(site, 'k');
     site.install('billing-3', 4);
-    const [, replace] = commandsBelow('Other members');
+    const [, replace] = commandsBelow('Changing membership');
     await site.follow(replace);
     const names = ['billing-0', 'billing-1', 'billing-3'];
     expect(await voters(site, names)).toEqual(names);

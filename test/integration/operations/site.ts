@@ -22,7 +22,9 @@ const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const HERE = fileURLToPath(new URL('.', import.meta.url));
 /** Inside node_modules, so that the service can resolve its imports. */
 const PLACE = join(ROOT, 'node_modules/.cache/raftbeat');
-const MANUAL = readFileSync(join(ROOT, 'src/docs/operations.md'), 'utf8');
+const MANUAL = ['operations', 'recovery']
+  .map((page) => readFileSync(join(ROOT, `src/docs/${page}.md`), 'utf8'))
+  .join('\n');
 const UNIT = readFileSync(join(ROOT, 'examples/deployment/raftbeat@.service'), 'utf8');
 const SECRET = 'a secret of some length';
 /** The subnet in the manual. Tests map it into 127.0.0.0/8, all of which is loopback on Linux. */
@@ -34,7 +36,8 @@ const PATIENCE_MS = 50_000;
 
 /** Returns the command blocks under a heading of the manual. */
 export function commandsBelow(heading: string): readonly string[] {
-  const [, section = ''] = new RegExp(`^##+ ${heading}\\n([\\s\\S]*?)(?=^##+ )`, 'm').exec(MANUAL) ?? [];
+  const section = MANUAL.split(/^##+ /m).find((text) => text.startsWith(`${heading}\n`));
+  if (section === undefined) throw new Error(`the manual has no section '${heading}'`);
   return [...section.matchAll(/^```sh\n([\s\S]*?)^```/gm)].map(([, block = '']) => block);
 }
 
@@ -115,7 +118,7 @@ export class Site implements AsyncDisposable {
 
   /** Runs `commands` in a new shell on a machine. @throws Error with the output if one fails */
   async type(name: string, commands: string): Promise<string> {
-    const [begin = ''] = commandsBelow('When something is lost');
+    const [begin = ''] = commandsBelow('Setup');
     const machine = join(this.#directory, name);
     const env = {
       ...process.env,
