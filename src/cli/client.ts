@@ -3,7 +3,7 @@ import type { RaftRequest } from '../core/messages.js';
 import { HttpClient, RawHttpClient, type RawHttpClientOptions } from '../transports/http/client.js';
 import { settingsOf } from '../transports/http/options.js';
 import { readRevision } from '../wire/data.js';
-import { REFUSALS, replyFields } from '../wire/error-reply.js';
+import { REMOTE_ERROR_CODES, replyFields } from '../wire/error-reply.js';
 import type { Fields } from '../wire/fields.js';
 import type { StateReply } from '../wire/replies.js';
 import { type ReportedHealth, readHealth } from '../wire/voting-status.js';
@@ -15,7 +15,7 @@ import type { ClientOptions } from './options.js';
  * to its peers.
  */
 const FAILURES: ReadonlySet<string> = new Set([
-  ...REFUSALS,
+  ...REMOTE_ERROR_CODES,
   'TIMEOUT',
   'UNREACHABLE',
   'BAD_REPLY',

@@ -119,13 +119,13 @@ export class GroupReplica extends Mailbox implements HeapItem {
   /** Passes an event of the core to the group, once everything that it depends on is saved and sent. */
   queueEvent(name: keyof RaftEvents, event: unknown): void {
     if (name === 'leaderLost') this.#group.onLeaderLost();
-    this.afterwards(() => this.#group.dispatch(name, event), name === 'leaderLost');
+    this.deferEvent(() => this.#group.dispatch(name, event), name === 'leaderLost');
   }
 
   /** Stops accepting input and rejects pending requests. Of the queued events, only `leaderLost` is still emitted. */
   stop(): void {
     this.close();
-    this.emitOwed();
+    this.emitFinalEvents();
   }
 
   protected override async lastTransfer(): Promise<RaftError | null> {
@@ -137,11 +137,11 @@ export class GroupReplica extends Mailbox implements HeapItem {
     return this.#host.now();
   }
 
-  protected override keep(output: DurableOutput): Promise<void> {
+  protected override persist(output: DurableOutput): Promise<void> {
     return this.#host.saveBatcher.save(this.name, (output as SaveOutput).state);
   }
 
-  protected override carryOut(output: Exclude<Output, DurableOutput>): void {
+  protected override execute(output: Exclude<Output, DurableOutput>): void {
     this.#host.send(this, output);
   }
 

@@ -6,10 +6,10 @@ import type { Output, StoredState } from '../core/outputs.js';
 import { RaftPeerSet } from '../core/peer-set.js';
 import { SharedLease } from '../core/shared-lease.js';
 import { leaseMs } from '../core/timing.js';
-import { newHostTime } from '../runtime/clock.js';
-import { Alarm } from '../runtime/deadline-timer.js';
+import { suspendAwareNow } from '../runtime/clock.js';
+import { DeadlineTimer } from '../runtime/deadline-timer.js';
 import { createDebug } from '../runtime/debug/debug.js';
-import { failureOf, notRunning } from '../runtime/errors.js';
+import { notRunning, toRaftError } from '../runtime/errors.js';
 import type { Counters } from '../runtime/health/counters.js';
 import { redactJobErrors } from '../runtime/health/health.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
@@ -53,7 +53,7 @@ export class HostDriver implements RunningHost {
   readonly monitor: HealthMonitor;
   /** When this host last went from leading no group to leading one. */
   leadingSince = 0;
-  readonly #counts: Counters;
+  readonly #counters: Counters;
   readonly #metrics: () => HostMetrics;
   readonly #failed: (error: RaftError) => void;
   readonly #outboxes: ReadonlyMap<string, Outbox>;
@@ -68,7 +68,7 @@ export class HostDriver implements RunningHost {
   #balanceDue: number;
   /** How many groups had a leader at the last check. */
   #ledBefore = 0;
-  readonly #alarm: Alarm;
+  readonly #timer: DeadlineTimer;
   #isStarted = false;
   #isStopping = false;
 
@@ -81,18 +81,18 @@ export class HostDriver implements RunningHost {
     failed: (error: RaftError) => void,
   ) {
     this.options = options;
-    this.#counts = counts;
+    this.#counters = counts;
     this.monitor = monitor;
     this.#metrics = metrics;
     this.#failed = failed;
     const { clock, transport, store, timing, ip, members } = options;
     this.lease = new SharedLease(new RaftPeerSet({ local: ip, members }), timing);
-    this.now = newHostTime(clock, (ms) => this.#onClockJump(ms));
+    this.now = suspendAwareNow(clock, (ms) => this.#onClockJump(ms));
     this.requests = new RpcClient(
       transport,
       clock,
       Math.floor(leaseMs(timing)),
-      counts.traffic,
+      counts.rpcStats,
       () => members.ips,
     );
     this.saveBatcher = new SaveBatcher({ save: (states) => counts.timeSave(() => store.save(states)) });
@@ -100,7 +100,7 @@ export class HostDriver implements RunningHost {
     this.#outboxes = new Map(others.map((other) => [other, new Outbox(other, this)]));
     this.heartbeats = new CoalescedHeartbeats(this, others);
     this.#idleGroups = new IdleGroups(this, this.heartbeats.followers);
-    this.#alarm = new Alarm(clock, this.now, () => this.#onTimer());
+    this.#timer = new DeadlineTimer(clock, this.now, () => this.#onTimer());
     const now = this.now();
     this.#heartbeatDue = now + timing.heartbeatMs;
     this.#balanceDue = now + 2 * timing.leaderTimeoutMs;
@@ -119,14 +119,14 @@ export class HostDriver implements RunningHost {
     this.replicas.set(name, replica);
     this.monitor.setLeaderless(true, name);
     this.#schedule(replica);
-    this.#setAlarm();
+    this.#armTimer();
     return replica;
   }
 
   /** Starts the timer. */
   start(): void {
     this.#isStarted = true;
-    this.#setAlarm();
+    this.#armTimer();
   }
 
   /** Resigns if necessary and leaves a group. Returns its durable state, if any. */
@@ -172,10 +172,10 @@ export class HostDriver implements RunningHost {
       type = request.type;
       this.monitor.checkSender(request, raw);
       const reply = await this.#answer(request);
-      this.#counts.traffic.received(type, false);
+      this.#counters.rpcStats.received(type, false);
       return reply;
     } catch (error) {
-      this.#counts.traffic.received(type, true);
+      this.#counters.rpcStats.received(type, true);
       return errorReply(error);
     }
   }
@@ -183,7 +183,7 @@ export class HostDriver implements RunningHost {
   stop(): void {
     if (!this.isRunning) return;
     this.isRunning = false;
-    this.#alarm.stop();
+    this.#timer.stop();
     this.monitor.stop();
     for (const replica of [...this.replicas.values()]) this.#close(replica);
     this.saveBatcher.stop(notRunning('host'));
@@ -252,7 +252,7 @@ export class HostDriver implements RunningHost {
 
   onReplies(): void {
     for (const resolve of this.#replyWaiters.splice(0)) resolve();
-    this.#setAlarm();
+    this.#armTimer();
   }
 
   wake(replica: GroupReplica): void {
@@ -307,7 +307,7 @@ export class HostDriver implements RunningHost {
   changed(replica: GroupReplica): void {
     this.heartbeats.changed(replica);
     this.#schedule(replica);
-    if (replica.heapIndex === 0 && replica.due < this.#alarm.at) this.#setAlarm();
+    if (replica.heapIndex === 0 && replica.due < this.#timer.at) this.#armTimer();
   }
 
   /** Schedules the core's next deadline. A group that is saving is rescheduled when the save completes. */
@@ -329,16 +329,16 @@ export class HostDriver implements RunningHost {
 
   // ---- Timer
 
-  #setAlarm(): void {
+  #armTimer(): void {
     if (!this.isRunning || !this.#isStarted) return;
     const due = Math.min(this.#leases.first, this.#electionDue(), this.#heartbeatDue, this.#balanceDue);
-    this.#alarm.set(Math.min(due, this.#idleGroups.due));
+    this.#timer.set(Math.min(due, this.#idleGroups.due));
   }
 
   /** Without outbox capacity, elections wait for a reply or the next heartbeat. */
   #electionDue(): number {
     const due = this.#elections.first;
-    return due < this.#alarm.at && this.#electionCapacity(this.now()) > 0 ? due : Infinity;
+    return due < this.#timer.at && this.#electionCapacity(this.now()) > 0 ? due : Infinity;
   }
 
   #onTimer(): void {
@@ -353,7 +353,7 @@ export class HostDriver implements RunningHost {
     const isMore = this.#processDue(this.#elections, now, Math.min(MAX_AT_ONCE, this.#electionCapacity(now)));
     if (isMore && this.#electionCapacity(now) > 0) this.options.clock.afterMail(() => this.#onTimer());
     if (now >= this.#balanceDue) this.#balance(now);
-    this.#setAlarm();
+    this.#armTimer();
   }
 
   /** Processes up to `max` due groups. Returns whether more are due. */
@@ -414,7 +414,7 @@ export class HostDriver implements RunningHost {
 
   fail(cause: unknown): void {
     if (!this.isRunning) return;
-    const error = failureOf(cause);
+    const error = toRaftError(cause);
     debug('stopped: %s %s; see to the cause, then start it again', error.code, error.message);
     this.stop();
     this.#failed(error);

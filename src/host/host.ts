@@ -58,7 +58,7 @@ export interface GroupOptions {
  */
 export class RaftHost extends Emitter<RaftHostEvents> {
   readonly #options: ResolvedHostOptions;
-  readonly #counts: Counters;
+  readonly #counters: Counters;
   readonly #groupHost: GroupHost;
   readonly #groups = new Map<string, RaftGroup>();
   readonly #departures = new Map<RaftGroup, Departure>();
@@ -76,7 +76,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     this.#options = resolveHostOptions(options);
     this.#lifecycle = new Lifecycle(new ExitSignals(this.#options.stopOnSignals, () => this.stop()));
     const { ip, clock } = this.#options;
-    this.#counts = new Counters(ip, clock);
+    this.#counters = new Counters(ip, clock);
     this.#reporter = new Reporter(this.#options);
     this.#groupHost = {
       ip,
@@ -162,7 +162,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   get #state(): HostState {
     return {
       options: this.#options,
-      counts: this.#counts,
+      counts: this.#counters,
       driver: this.#driver,
       groups: this.#groups.size,
       jobFaults: this.#driver?.faultyGroups.faults() ?? [],
@@ -174,7 +174,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     name: Name,
     ...args: Parameters<EventEmitter.EventListener<RaftHostEvents, Name>>
   ): boolean {
-    if (name === 'error') this.#counts.onEvent('error', args[0]);
+    if (name === 'error') this.#counters.onEvent('error', args[0]);
     if (name === 'error' || name === 'warning')
       this.#reporter.report(name, args[0], this.listenerCount(name) > 0);
     return detached(() => super.emit(name, ...args));
@@ -224,7 +224,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   #onGroupEvent(group: RaftGroup, name: keyof RaftEvents, event: unknown): void {
-    this.#counts.onEvent(name, event);
+    this.#counters.onEvent(name, event);
     if ((name === 'makeLeader' || name === 'leaderLost') && this.#driver?.replicas.has(group.name))
       this.#driver.monitor.setLeaderless(name === 'leaderLost', group.name);
     const hasErrorListener = group.listenerCount('error') + this.listenerCount('error') > 0;
@@ -242,7 +242,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     const isEmpty = this.#stored.size === 0;
     const promisedMs = [...this.#stored.values()].reduce((max, state) => Math.max(max, state.promisedMs), 0);
     const metrics = (): HostMetrics => this.metrics();
-    const driver = new HostDriver(this.#options, this.#counts, this.#newMonitor(), metrics, (error) =>
+    const driver = new HostDriver(this.#options, this.#counters, this.#newMonitor(), metrics, (error) =>
       this.#failed(error),
     );
     this.#driver = driver;
@@ -266,7 +266,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     if (isEmpty && store.durable)
       this.emit('warning', { code: 'EMPTY_STORE', message: emptyStoreText(ip, false) });
     for (const warning of this.#options.warnings) this.emit('warning', warning);
-    if (this.#options.listsNobody) this.emit('warning', { code: 'NO_MEMBERS', message: noMembersText(ip) });
+    if (this.#options.isMemberListMissing)
+      this.emit('warning', { code: 'NO_MEMBERS', message: noMembersText(ip) });
   }
 
   #newMonitor(): HealthMonitor {

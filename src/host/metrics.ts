@@ -68,7 +68,7 @@ export function hostStateReplyOf({
 }
 
 function linksOf({ options: { ip, members, clock }, counts }: HostState): readonly LinkMetrics[] {
-  return members.seenBy(ip).others.map((other) => counts.traffic.linkTo(other, clock.now()));
+  return members.seenBy(ip).others.map((other) => counts.rpcStats.linkTo(other, clock.now()));
 }
 
 function shortestLeaseMs({ heartbeats }: DriverState): number | null {

@@ -147,12 +147,12 @@ export class RaftController {
     };
   }
 
-  get #originals(): NacosRegistry {
-    return offered(this.#nacos, 'this peer publishes nothing for others');
+  get #nacosRegistry(): NacosRegistry {
+    return requireFeature(this.#nacos, 'this peer publishes nothing for others');
   }
 
   get #late(): LateCalls {
-    return offered(this.#lateCalls, 'this peer takes no writes, no reads, no `hold` and no orders');
+    return requireFeature(this.#lateCalls, 'this peer takes no writes, no reads, no `hold` and no orders');
   }
 
   #answer(request: RaftRequest, gone: AbortSignal | undefined): RaftReply | Promise<RaftReply> {
@@ -191,7 +191,7 @@ export class RaftController {
         return this.#changeMembers(request);
       case 'metrics':
         // At once, even if other requests wait, because the length of their queue is part of the answer.
-        return offered(this.#watch, 'this peer has no metrics').metrics();
+        return requireFeature(this.#watch, 'this peer has no metrics').metrics();
       case 'nacosGet':
         return this.#submit((core) => nacosDatums(core).received(request));
       case 'nacosCommit':
@@ -199,9 +199,9 @@ export class RaftController {
       case 'nacosDelete':
         return this.#submit((core, now) => nacosDatums(core).receivedDelete(request, now)).then(done);
       case 'nacosPublish':
-        return this.#originals.publish(request).then(done);
+        return this.#nacosRegistry.publish(request).then(done);
       case 'nacosRemove':
-        return this.#originals.remove(request).then(done);
+        return this.#nacosRegistry.remove(request).then(done);
     }
   }
 
@@ -218,7 +218,7 @@ export class RaftController {
 
   async #changeMembers({ action, ip }: MembersRequest): Promise<MembersReply> {
     const refusal = 'only a cluster with a registry can change its members while it runs';
-    await offered(this.#changes, refusal)[action](ip);
+    await requireFeature(this.#changes, refusal)[action](ip);
     return { changed: true };
   }
 }
@@ -227,14 +227,14 @@ export class RaftController {
  * Returns `receive` for senders that may not give orders. It wraps `receive`, because a flag would get lost in a program's own wrapper,
  * and anybody could give orders then. A request that has no type is no order: `receive` says what is wrong with it.
  */
-export function withoutOrders(receive: Receive): Receive {
+export function withoutAdminCommands(receive: Receive): Receive {
   return (raw, from, gone) =>
-    ORDERS.has(decodeType(raw)) ? Promise.resolve(NO_ORDERS) : receive(raw, from, gone);
+    ADMIN_COMMANDS.has(decodeType(raw)) ? Promise.resolve(ADMIN_UNAUTHORIZED) : receive(raw, from, gone);
 }
 
 /** The requests that only operators send. */
-const ORDERS: ReadonlySet<string | null> = new Set<RaftRequest['type']>(['resign', 'members']);
-const NO_ORDERS: ErrorReply = {
+const ADMIN_COMMANDS: ReadonlySet<string | null> = new Set<RaftRequest['type']>(['resign', 'members']);
+const ADMIN_UNAUTHORIZED: ErrorReply = {
   code: 'UNAUTHORIZED',
   message: 'this peer takes orders only with a secret, or with remoteOrders: true',
 };
@@ -257,7 +257,7 @@ function lease(core: RaftCore, now: number): Pick<StateReply, 'leaseMs'> {
 }
 
 /** Returns `part` of a peer, if it has that. @throws RaftError `UNSUPPORTED` with `refusal` */
-function offered<T>(part: T | null | undefined, refusal: string): T {
+function requireFeature<T>(part: T | null | undefined, refusal: string): T {
   if (part === null || part === undefined) throw new RaftError('UNSUPPORTED', refusal);
   return part;
 }

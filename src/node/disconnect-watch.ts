@@ -4,7 +4,7 @@ import type { Clock } from '../runtime/clock.js';
 import { decodeHoldReply } from '../wire/decode.js';
 import type { HoldReply } from '../wire/replies.js';
 
-export interface HoldsOptions {
+export interface DisconnectWatchOptions {
   readonly ip: string;
   readonly clock: Clock;
   /** H: how long to wait before asking a leader again that could not be asked, in ms. */
@@ -20,21 +20,21 @@ const HELD: HoldReply = { held: true };
  * Notices by a lost connection that another process is gone (section 3, release on disconnect; D17). A follower keeps one request open
  * at its leader, which answers it only when it stops. When that request breaks off, each of them knows that the other one is gone.
  */
-export class Holds {
-  readonly #options: HoldsOptions;
+export class DisconnectWatch {
+  readonly #options: DisconnectWatchOptions;
   readonly #held = new Map<string, (reply: HoldReply | RaftError) => void>();
   /** Rises with each change of the leader, so that late answers of a former leader are recognized. */
-  #following = 0;
+  #generation = 0;
   #cancelRetry: () => void = () => {};
 
-  constructor(options: HoldsOptions) {
+  constructor(options: DisconnectWatchOptions) {
     this.#options = options;
   }
 
   follow(leader: string | null): void {
-    this.#following++;
+    this.#generation++;
     this.#cancelRetry();
-    if (leader !== null && leader !== this.#options.ip) void this.#hold(leader, this.#following);
+    if (leader !== null && leader !== this.#options.ip) void this.#hold(leader, this.#generation);
   }
 
   /**
@@ -51,17 +51,17 @@ export class Holds {
     return new Promise((resolve, reject) => {
       const end = (reply: HoldReply | RaftError): void => {
         this.#held.delete(ip);
-        gone.removeEventListener('abort', lose);
+        gone.removeEventListener('abort', onDisconnect);
         if (reply instanceof RaftError) reject(reply);
         else resolve(reply);
       };
-      const lose = (): void => {
+      const onDisconnect = (): void => {
         end(HELD);
         this.#options.lost(ip);
       };
       this.#held.set(ip, end);
-      gone.addEventListener('abort', lose);
-      if (gone.aborted) lose();
+      gone.addEventListener('abort', onDisconnect);
+      if (gone.aborted) onDisconnect();
     });
   }
 
@@ -71,33 +71,33 @@ export class Holds {
   }
 
   /** Asks first whether the leader would hold the request. If it cannot be reached at all, no connection was lost. */
-  async #hold(leader: string, following: number): Promise<void> {
+  async #hold(leader: string, generation: number): Promise<void> {
     const { ask, ip, lost, clock, heartbeatMs } = this.#options;
-    const isOver = (): boolean => following !== this.#following;
-    const again = (): void => {
-      if (!isOver())
-        this.#cancelRetry = clock.setTimer(() => void this.#hold(leader, following), heartbeatMs);
+    const isStale = (): boolean => generation !== this.#generation;
+    const retry = (): void => {
+      if (!isStale())
+        this.#cancelRetry = clock.setTimer(() => void this.#hold(leader, generation), heartbeatMs);
     };
     try {
       decodeHoldReply(await ask(leader, { type: 'hold', ip, wait: false }));
     } catch (error) {
-      if ((error as RaftError).code !== 'UNSUPPORTED') again();
+      if ((error as RaftError).code !== 'UNSUPPORTED') retry();
       return;
     }
-    if (isOver()) return;
+    if (isStale()) return;
     // No deadline: if the request timed out, each side would believe that the other process is gone.
     const isLost = await ask(leader, { type: 'hold', ip, wait: true }, Infinity).then(
-      tellsOfAnEnd,
+      isShutdownReply,
       ({ code }: RaftError) => code !== 'TIMEOUT',
     );
-    if (isOver()) return;
+    if (isStale()) return;
     if (isLost) lost(leader);
-    again();
+    retry();
   }
 }
 
 /** Whether the leader answered that it stops. Any other answer shows that it is alive. */
-function tellsOfAnEnd(reply: unknown): boolean {
+function isShutdownReply(reply: unknown): boolean {
   try {
     decodeHoldReply(reply);
     return false;

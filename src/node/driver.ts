@@ -8,21 +8,21 @@ import type { ReadReply, WriteReply } from '../core/registry/messages.js';
 import type { MembersWrite, Write } from '../core/registry/writes.js';
 import { leaseMs } from '../core/timing.js';
 import { detached } from '../runtime/async-context.js';
-import { newHostTime } from '../runtime/clock.js';
-import { Alarm } from '../runtime/deadline-timer.js';
+import { suspendAwareNow } from '../runtime/clock.js';
+import { DeadlineTimer } from '../runtime/deadline-timer.js';
 import { createDebug } from '../runtime/debug/debug.js';
 import { Dispatcher } from '../runtime/dispatcher.js';
-import { failureOf, notRunning, stored } from '../runtime/errors.js';
+import { notRunning, stored, toRaftError } from '../runtime/errors.js';
 import type { Counters } from '../runtime/health/counters.js';
 import type { JobRunner } from '../runtime/jobs/job-runner.js';
 import { type DurableOutput, Mailbox } from '../runtime/mailbox.js';
 import { RpcClient } from '../runtime/rpc-client.js';
 import type { HoldReply } from '../wire/replies.js';
-import { Holds } from './disconnect-watch.js';
+import { DisconnectWatch } from './disconnect-watch.js';
 import type { NacosChange } from './nacos/data.js';
 import { NacosRegistry } from './nacos/registry.js';
 import type { ResolvedOptions } from './options.js';
-import { Calls } from './registry/pending-calls.js';
+import { PendingCalls } from './registry/pending-calls.js';
 
 const debug = createDebug('raftbeat:node');
 
@@ -35,7 +35,7 @@ export interface DriverHooks {
   /** Called when this peer cannot get some data of its leader, under the rules of Nacos. */
   readonly nacosLacks: (message: string) => void;
   /** Called when this peer turns out to have lost its data, so that it no longer votes (`RaftCore.isLearner`). */
-  readonly learns: () => void;
+  readonly becameLearner: () => void;
   /** The jobs of this leader, which end before it hands over. */
   readonly jobs: JobRunner;
   /** Called when a save or an assertion failed. The driver takes no more input. */
@@ -56,30 +56,30 @@ export class Driver extends Mailbox {
   protected override readonly now: () => number;
   readonly options: ResolvedOptions;
   readonly #hooks: DriverHooks;
-  readonly #counts: Counters;
+  readonly #counters: Counters;
   readonly #requests: RpcClient;
   readonly #dispatcher: Dispatcher;
-  readonly calls: Calls = new Calls((input) => this.post(input));
-  readonly #holds: Holds;
-  readonly #alarm: Alarm;
+  readonly calls: PendingCalls = new PendingCalls((input) => this.post(input));
+  readonly #disconnectWatch: DisconnectWatch;
+  readonly #timer: DeadlineTimer;
 
   constructor(core: RaftCore, options: ResolvedOptions, hooks: DriverHooks, counts: Counters) {
     super(core);
     this.options = options;
     this.#hooks = hooks;
-    this.#counts = counts;
+    this.#counters = counts;
     const { transport, clock } = options;
-    this.now = newHostTime(clock, (ms) => core.wallClockGained(ms));
+    this.now = suspendAwareNow(clock, (ms) => core.wallClockGained(ms));
     // A later answer would give no lease.
     const deadlineMs = Math.floor(leaseMs(core.timing));
-    this.#requests = new RpcClient(transport, clock, deadlineMs, counts.traffic, () => core.peers.ips);
+    this.#requests = new RpcClient(transport, clock, deadlineMs, counts.rpcStats, () => core.peers.ips);
     this.#dispatcher = new Dispatcher(this, this.#requests);
     this.nacos = new NacosRegistry(
       core,
       (input) => this.submit(input),
       (to, request) => this.#requests.ask(to, request),
     );
-    this.#holds = new Holds({
+    this.#disconnectWatch = new DisconnectWatch({
       ip: core.peers.self.ip,
       clock,
       heartbeatMs: core.timing.heartbeatMs,
@@ -90,7 +90,7 @@ export class Driver extends Mailbox {
       },
     });
     // During a save the process may be paused. So set the alarm again afterwards, to read the mail first.
-    this.#alarm = new Alarm(clock, this.now, () => {
+    this.#timer = new DeadlineTimer(clock, this.now, () => {
       if (!this.isSaving) this.deliver(tick);
     });
     this.#listen();
@@ -111,8 +111,8 @@ export class Driver extends Mailbox {
   }
 
   /** Returns what `see` reads from the core, at once and out of turn. It must not change anything. */
-  look<T>(see: (core: RaftCore, now: number) => T): T {
-    return see(this.core, this.now());
+  inspect<T>(select: (core: RaftCore, now: number) => T): T {
+    return select(this.core, this.now());
   }
 
   /** Writes on this peer, which must lead. @throws RaftError, see `Calls.write` */
@@ -169,7 +169,7 @@ export class Driver extends Mailbox {
     if (!peers.contains(request.ip)) throw new RaftError('UNKNOWN_PEER', `can not find peer: ${request.ip}`);
     if (peers.self.state !== 'LEADER')
       throw new RaftError('NOT_LEADER', 'only a leader keeps such a request open');
-    return this.#holds.received({ ...request, ip: peers.spelled(request.ip) }, gone);
+    return this.#disconnectWatch.received({ ...request, ip: peers.spelled(request.ip) }, gone);
   }
 
   /**
@@ -198,13 +198,13 @@ export class Driver extends Mailbox {
    */
   stop(): void {
     const error = this.notRunning();
-    this.#alarm.stop();
+    this.#timer.stop();
     this.close();
     this.calls.abortAll(error);
-    this.#holds.stop(error);
+    this.#disconnectWatch.stop(error);
     this.#requests.abortAll(error);
     this.nacos.abortAll(error);
-    this.emitOwed();
+    this.emitFinalEvents();
   }
 
   protected override lastTransfer(): Promise<RaftError | null> {
@@ -216,18 +216,18 @@ export class Driver extends Mailbox {
   }
 
   protected override changed(): void {
-    if (!this.isSaving) this.#alarm.set(this.core.nextDeadline());
+    if (!this.isSaving) this.#timer.set(this.core.nextDeadline());
   }
 
-  protected override keep(output: DurableOutput): Promise<void> {
-    return output.type === 'save' ? this.#save(output) : this.#keepDatum(output);
+  protected override persist(output: DurableOutput): Promise<void> {
+    return output.type === 'save' ? this.#save(output) : this.#saveDatum(output);
   }
 
   protected override committed(changes: readonly DatumChange[]): void {
-    this.afterwards(() => this.#hooks.changed(changes), true);
+    this.deferEvent(() => this.#hooks.changed(changes), true);
   }
 
-  protected override carryOut(output: Exclude<Output, DurableOutput>): void {
+  protected override execute(output: Exclude<Output, DurableOutput>): void {
     switch (output.type) {
       case 'send':
         this.#dispatcher.send(output);
@@ -251,7 +251,7 @@ export class Driver extends Mailbox {
   }
 
   protected override failed(cause: unknown): void {
-    const error = failureOf(cause);
+    const error = toRaftError(cause);
     debug('stopped: %s %s; see to the cause, then start it again', error.code, error.message);
     this.stop();
     this.#hooks.failed(error);
@@ -260,30 +260,30 @@ export class Driver extends Mailbox {
   #listen(): void {
     const { peers } = this.core;
     if (this.options.releaseOnDisconnect) {
-      peers.on('makeLeader', ({ leader }) => this.#holds.follow(leader.ip));
-      peers.on('leaderLost', () => this.#holds.follow(null));
+      peers.on('makeLeader', ({ leader }) => this.#disconnectWatch.follow(leader.ip));
+      peers.on('leaderLost', () => this.#disconnectWatch.follow(null));
     }
     for (const name of ['stateChange', 'leaderLost', 'leaderElectFinished', 'makeLeader', 'error'] as const)
       peers.on(name, (event: unknown) =>
-        this.afterwards(() => this.#hooks.emit(name, event as never), name === 'leaderLost'),
+        this.deferEvent(() => this.#hooks.emit(name, event as never), name === 'leaderLost'),
       );
     // At once, before anything is saved or sent.
     peers.on('leaderLost', () => this.#hooks.jobs.onLeadershipLost());
   }
 
   async #save({ state, data }: SaveOutput): Promise<void> {
-    const hasLearned = this.core.stored?.learner !== undefined;
-    await this.#counts.timeSave(() => stored(() => this.options.store.save(state, data)));
-    if (state.learner !== undefined && !hasLearned) this.afterwards(() => this.#hooks.learns(), true);
+    const wasLearner = this.core.stored?.learner !== undefined;
+    await this.#counters.timeSave(() => stored(() => this.options.store.save(state, data)));
+    if (state.learner !== undefined && !wasLearner) this.deferEvent(() => this.#hooks.becameLearner(), true);
   }
 
-  async #keepDatum({ key, datum, isStored }: NacosDatumOutput): Promise<void> {
+  async #saveDatum({ key, datum, isStored }: NacosDatumOutput): Promise<void> {
     const { nacosDatums } = this.options;
     if (nacosDatums !== null && isStored)
-      await this.#counts.timeSave(() =>
+      await this.#counters.timeSave(() =>
         stored(() => (datum === null ? nacosDatums.remove(key) : nacosDatums.write(datum))),
       );
-    if (datum !== null || isStored) this.afterwards(() => this.#hooks.nacosChanged({ key, datum }), true);
+    if (datum !== null || isStored) this.deferEvent(() => this.#hooks.nacosChanged({ key, datum }), true);
   }
 }
 

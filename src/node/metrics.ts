@@ -10,7 +10,7 @@ import type { JobFault, PeerMetrics, RaftMetrics } from '../wire/metrics-reply.j
 import type { Driver } from './driver.js';
 import type { ResolvedOptions } from './options.js';
 
-export interface NodeNow {
+export interface NodeState {
   readonly options: ResolvedOptions;
   readonly counts: Counters;
   readonly peers: RaftPeerSet;
@@ -22,11 +22,11 @@ export interface NodeNow {
   readonly leader: string | null;
 }
 
-export function metricsOf(node: NodeNow): RaftMetrics {
+export function metricsOf(node: NodeState): RaftMetrics {
   const { options, counts, peers, driver, monitor, datums, isLeader, leader } = node;
   const { ip, clock, timing } = options;
   const { changes } = counts;
-  const leaseLeftMs = driver?.look((core, now) => core.leaseLeftMs(now)) ?? 0;
+  const leaseLeftMs = driver?.inspect((core, now) => core.leaseLeftMs(now)) ?? 0;
   const leaderSinceMs = leader === null ? null : (changes.at(-1)?.atMs ?? null);
   const now = clock.wallNow();
   const shown = {
@@ -35,7 +35,7 @@ export function metricsOf(node: NodeNow): RaftMetrics {
     isLeader,
     leader,
     leaderTimeoutMs: timing.leaderTimeoutMs,
-    rejoining: driver?.look((core) => core.rejoining) ?? false,
+    rejoining: driver?.inspect((core) => core.rejoining) ?? false,
     peers: peers.others.map((other) => peerMetrics(other, node)),
   };
   const view = driver && viewOf(node, driver.core, shown.peers, now - (leaderSinceMs ?? now));
@@ -47,12 +47,12 @@ export function metricsOf(node: NodeNow): RaftMetrics {
     health: view && monitor ? monitor.assess(view) : stoppedHealth(ip),
     leaseLeftMs: leaseLeftMs === Infinity ? null : leaseLeftMs,
     // An observer is no voter, and always only learns: nothing is wrong with it.
-    learning: driver?.look((core) => core.isLearner && peers.isVoter(ip)) ?? false,
+    learning: driver?.inspect((core) => core.isLearner && peers.isVoter(ip)) ?? false,
     queueLength: driver?.queueLength ?? 0,
     callsWaiting: driver?.calls.size ?? 0,
     last: datums?.last ?? NO_REVISION,
     committed: datums?.base ?? NO_REVISION,
-    datums: datums?.all().size ?? driver?.look((core) => core.nacosDatums?.keys().length) ?? 0,
+    datums: datums?.all().size ?? driver?.inspect((core) => core.nacosDatums?.keys().length) ?? 0,
     writes: counts.writes.tally(),
     reads: counts.reads.tally(),
     ...counts.metrics(),
@@ -61,7 +61,7 @@ export function metricsOf(node: NodeNow): RaftMetrics {
 }
 
 function viewOf(
-  { options, peers, isLeader, leader, jobFaults }: NodeNow,
+  { options, peers, isLeader, leader, jobFaults }: NodeState,
   core: RaftCore,
   others: readonly PeerMetrics[],
   leadingMs: number,
@@ -88,12 +88,12 @@ function viewOf(
   };
 }
 
-function peerMetrics(ip: string, { options, counts, peers, driver }: NodeNow): PeerMetrics {
+function peerMetrics(ip: string, { options, counts, peers, driver }: NodeState): PeerMetrics {
   const heard = peers.get(ip);
-  const progress = driver?.look((core) => core.progressOf(ip));
+  const progress = driver?.inspect((core) => core.progressOf(ip));
   const isVoter = peers.isVoter(ip);
   return {
-    ...counts.traffic.linkTo(ip, options.clock.now()),
+    ...counts.rpcStats.linkTo(ip, options.clock.now()),
     state: heard?.state ?? 'FOLLOWER',
     term: heard?.term ?? 0,
     isVoter,

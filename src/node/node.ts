@@ -36,7 +36,7 @@ import {
 } from '../runtime/jobs/job-runner.js';
 import { ScheduleHost, type Scheduling } from '../runtime/jobs/schedule-host.js';
 import { closeAll, Lifecycle } from '../runtime/lifecycle.js';
-import { copyInTurns } from '../runtime/store/registry-state.js';
+import { copyIncrementally } from '../runtime/store/registry-state.js';
 import type { Stored } from '../runtime/store/store.js';
 import type { Receive } from '../runtime/transport.js';
 import type { RaftMetrics } from '../wire/metrics-reply.js';
@@ -51,15 +51,15 @@ import {
   type Datum,
   type DatumListener,
   type KeyPattern,
-  Listeners,
   matches,
   toDatum,
+  Watchers,
 } from './registry/watchers.js';
 
 const debug = createDebug('raftbeat:node');
 
 /** A registry of this many characters takes more than a GiB of memory. A smaller one may have no limit in the options. */
-const MUCH_DATA = 2 ** 29;
+const LARGE_DATA_SIZE = 2 ** 29;
 
 /** The events of a `RaftNode`, and their listeners. For their order see `RaftEvents`. */
 export interface RaftNodeEvents extends RaftEvents {
@@ -83,11 +83,11 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   /** @internal */
   readonly scheduling: Scheduling;
   readonly #options: ResolvedOptions;
-  readonly #counts: Counters;
+  readonly #counters: Counters;
   readonly #jobs: JobRunner;
   readonly #reporter: Reporter;
   #peers: RaftPeerSet;
-  readonly #listeners = new Listeners((error) => this.emit('error', error));
+  readonly #watchers = new Watchers((error) => this.emit('error', error));
   #driver: Driver | null = null;
   #registry: RegistryClient | null = null;
   #monitor: HealthMonitor | null = null;
@@ -104,7 +104,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   constructor(options: RaftNodeOptions) {
     super();
     this.#options = resolveOptions(options);
-    this.#counts = new Counters(this.#options.ip, this.#options.clock);
+    this.#counters = new Counters(this.#options.ip, this.#options.clock);
     this.#reporter = new Reporter(this.#options);
     this.scheduling = {
       host: new ScheduleHost(this.#options, (warning) => this.emit('warning', warning)),
@@ -242,7 +242,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * `NOT_RUNNING`, `UNSUPPORTED` (no registry): nothing was written. `OUTCOME_UNKNOWN`: it may still be written, completely
    */
   async publish(key: string, value: unknown, options: WriteOptions = {}): Promise<Published> {
-    return this.#counts.writes.track(this.#data().publish(key, value, options));
+    return this.#counters.writes.track(this.#requireRegistry().publish(key, value, options));
   }
 
   /**
@@ -251,7 +251,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * @throws RaftError as `publish`
    */
   async remove(key: string, options: WriteOptions = {}): Promise<boolean> {
-    return this.#counts.writes.track(this.#data().remove(key, options));
+    return this.#counters.writes.track(this.#requireRegistry().remove(key, options));
   }
 
   /**
@@ -261,18 +261,18 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * @throws RaftError `NO_LEADER`, `NOT_LEADER`, `NOT_RUNNING`, `UNSUPPORTED`, `TIMEOUT`, `UNREACHABLE`
    */
   async readDatum(key: string): Promise<Datum | null> {
-    return this.#counts.reads.track(this.#data().read(key));
+    return this.#counters.reads.track(this.#requireRegistry().read(key));
   }
 
   /** Returns the committed datum under `key` from this peer's own data, which may be out of date; null if there is none. */
   getDatum(key: string): Datum | null {
-    const datum = this.#listeners.shown.get(key);
+    const datum = this.#watchers.visible.get(key);
     return datum === undefined ? null : toDatum(datum);
   }
 
   /** Returns the keys that this peer knows, in order: all, or those that begin with `prefix`. */
   keys(prefix = ''): readonly string[] {
-    return [...this.#listeners.shown.keys()].filter((key) => matches(prefix, key)).sort();
+    return [...this.#watchers.visible.keys()].filter((key) => matches(prefix, key)).sort();
   }
 
   /**
@@ -280,12 +280,12 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * removed. Listeners stay when the node stops. If one throws or rejects, an `error` event reports it.
    */
   listen(pattern: KeyPattern, listener: DatumListener): void {
-    detached(() => this.#listeners.add(pattern, listener));
+    detached(() => this.#watchers.add(pattern, listener));
   }
 
   /** Removes a listener; returns whether there was one. */
   unlisten(pattern: KeyPattern, listener: DatumListener): boolean {
-    return this.#listeners.remove(pattern, listener);
+    return this.#watchers.remove(pattern, listener);
   }
 
   /**
@@ -309,7 +309,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * does not run), or as `publish`
    */
   async addPeer(ip: string, options: AddPeerOptions = {}): Promise<void> {
-    return this.#data().addPeer(ip, options);
+    return this.#requireRegistry().addPeer(ip, options);
   }
 
   /**
@@ -319,7 +319,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * `publish`
    */
   async promote(ip: string): Promise<void> {
-    return this.#data().promote(ip);
+    return this.#requireRegistry().promote(ip);
   }
 
   /**
@@ -329,10 +329,10 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * `publish`
    */
   async removePeer(ip: string): Promise<void> {
-    return this.#data().removePeer(ip);
+    return this.#requireRegistry().removePeer(ip);
   }
 
-  #data(): RegistryClient {
+  #requireRegistry(): RegistryClient {
     if (this.#registry !== null) return this.#registry;
     if (this.#driver === null) throw notRunning('node');
     throw new RaftError(
@@ -360,7 +360,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   metrics(): RaftMetrics {
     const metrics = metricsOf({
       options: this.#options,
-      counts: this.#counts,
+      counts: this.#counters,
       peers: this.#peers,
       driver: this.#driver,
       monitor: this.#monitor,
@@ -377,7 +377,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     name: Name,
     ...args: Parameters<EventEmitter.EventListener<RaftNodeEvents, Name>>
   ): boolean {
-    this.#counts.onEvent(name, args[0]);
+    this.#counters.onEvent(name, args[0]);
     this.#reporter.report(name, args[0], this.listenerCount(name) > 0);
     return detached(() => super.emit(name, ...args));
   }
@@ -389,9 +389,10 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     // The core keeps the stored state, and would hold the data in memory twice.
     const { data, ...state } = opened ?? ({} as Stored);
     const stored = opened === null ? null : state;
-    let giveUp = (): void => {};
+    let stopDriver = (): void => {};
     try {
-      const own = data && (await copyInTurns(data, () => new Promise<void>((run) => clock.afterMail(run))));
+      const own =
+        data && (await copyIncrementally(data, () => new Promise<void>((run) => clock.afterMail(run))));
       this.#peers = this.#newPeers();
       const keptDatums = (await this.#options.nacosDatums?.open()) ?? [];
       const core = new RaftCore({
@@ -404,16 +405,16 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
         nacosDatums: rules === 'nacos' ? (host) => new NacosDatums(host, keptDatums) : undefined,
       });
       core.sendBeatOnly = this.#sendBeatOnly;
-      const driver = new Driver(core, this.#options, this.#newHooks(), this.#counts);
-      giveUp = () => driver.stop();
+      const driver = new Driver(core, this.#options, this.#newHooks(), this.#counters);
+      stopDriver = () => driver.stop();
       // Do this before the first request can come, so that listeners get the stored data before anything newer.
       this.#datums = core.datums;
-      this.#listeners.attach(core.datums, () => stored === null && !core.isLearner);
+      this.#watchers.attach(core.datums, () => stored === null && !core.isLearner);
       const client = registry === undefined ? null : new RegistryClient(driver, registry);
       const monitor = this.#newMonitor();
-      const { traffic } = this.#counts;
+      const { rpcStats } = this.#counters;
       const watch: Watch = {
-        received: traffic.received.bind(traffic),
+        received: rpcStats.received.bind(rpcStats),
         metrics: () => redactJobErrors(this.metrics()),
         isUnknown: (raw, request) => monitor.checkSender(request, raw),
         asked: (id) => monitor.onPeerRequest(id),
@@ -443,13 +444,13 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       monitor.setLeaderless(this.leader === null);
       monitor.start(stored?.promisedMs ?? 0);
     } catch (error) {
-      giveUp();
+      stopDriver();
       await this.#close().catch(() => {});
       throw error;
     }
     if (stored === null && store.durable)
       this.#warn('EMPTY_STORE', emptyStoreText(ip, registry !== undefined && !this.#options.readmit));
-    if (stored?.learner !== undefined) this.#learns();
+    if (stored?.learner !== undefined) this.#warnLearner();
     if (rules === 'nacos') this.#warn('NACOS_RULES', NACOS_RULES);
     this.#checkSize();
     const volatile = volatileRegistryWarning(this.#options);
@@ -457,7 +458,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     this.#hasComparedMembers = false;
     this.#compareMembers();
     for (const warning of this.#options.warnings) this.emit('warning', warning);
-    const isAlone = this.#options.listsNobody && (this.#datums?.members ?? null) === null;
+    const isAlone = this.#options.isMemberListMissing && (this.#datums?.members ?? null) === null;
     if (isAlone) this.#warn('NO_MEMBERS', noMembersText(ip));
   }
 
@@ -474,7 +475,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   #checkSize(): void {
     const { maxDataSize = Number.MAX_SAFE_INTEGER } = this.#options.registry ?? {};
     const size = this.#datums?.size ?? 0;
-    const large = 2 * this.#warnedSize || Math.min(maxDataSize, MUCH_DATA) / 2;
+    const large = 2 * this.#warnedSize || Math.min(maxDataSize, LARGE_DATA_SIZE) / 2;
     if (size === 0 || size < large) return;
     this.#warnedSize = size;
     this.#warn('LARGE_REGISTRY', largeRegistryText(size, maxDataSize));
@@ -517,14 +518,14 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     this.emit('error', error);
   }
 
-  #tell<Name extends keyof RaftEvents>(name: Name, event: Parameters<RaftEvents[Name]>[0]): void {
+  #onCoreEvent<Name extends keyof RaftEvents>(name: Name, event: Parameters<RaftEvents[Name]>[0]): void {
     if (name === 'makeLeader' || name === 'leaderLost') this.#monitor?.setLeaderless(name === 'leaderLost');
     this.#view.onEvent(name, event);
     (this.emit as (name: Name, event: unknown) => boolean).call(this, name, event);
   }
 
   /** No warning if this peer was configured to join or to observe: it is not expected to vote. */
-  #learns(): void {
+  #warnLearner(): void {
     const { ip, members, readmit } = this.#options;
     if (Membership.of(members).member(ip)?.observer === false)
       this.#warn('LEARNING', learningText(ip, readmit));
@@ -546,16 +547,16 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
 
   #newHooks(): DriverHooks {
     return {
-      emit: (name, event) => this.#tell(name, event),
+      emit: (name, event) => this.#onCoreEvent(name, event),
       changed: (changes) => {
-        this.#listeners.changed(changes);
+        this.#watchers.changed(changes);
         this.#checkSize();
         // Until it votes, a node that started empty sees lists from before or during its own admission.
         if (this.#driver?.core.votes) this.#compareMembers();
       },
       nacosChanged: (change) => this.emit('nacosDatum', change),
       nacosLacks: (message) => this.#warn('NACOS_LACKS', message),
-      learns: () => this.#learns(),
+      becameLearner: () => this.#warnLearner(),
       jobs: this.#jobs,
       failed: (error) => this.#failed(error),
     };

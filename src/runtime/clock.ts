@@ -33,27 +33,27 @@ export const systemClock: Clock = {
 };
 
 /** Smaller differences come from the resolution of the wall clock (1 ms), not from a suspended host. */
-const GRAIN_MS = 2;
+const JITTER_MS = 2;
 
 /**
  * Returns a function that reads the monotonic clock, in ms. It notices when the wall clock runs ahead of it: while a host is suspended, its
  * monotonic clock may stand still (section 3, lease). Then it calls `gained` with the ms that the wall clock has gained since the last call.
  */
-export function newHostTime(clock: Clock, gained: (ms: number) => void): () => number {
-  let knownAheadMs = -clock.now() + clock.wallNow();
+export function suspendAwareNow(clock: Clock, onJump: (ms: number) => void): () => number {
+  let offsetMs = -clock.now() + clock.wallNow();
   // A pause between two readings, as for a garbage collection, is neither a gain nor a loss. So a loss goes by the reading before that of
   // the wall clock, and a gain by one after it.
   return () => {
     const before = clock.now();
     const wall = clock.wallNow();
     // After the wall clock is set back, count from its new time, so that what it gains afterwards counts in full.
-    knownAheadMs = Math.min(knownAheadMs, wall - before);
-    if (wall - before - knownAheadMs <= GRAIN_MS) return before;
+    offsetMs = Math.min(offsetMs, wall - before);
+    if (wall - before - offsetMs <= JITTER_MS) return before;
     const now = clock.now();
-    const gainedMs = wall - now - knownAheadMs;
-    if (gainedMs > GRAIN_MS) {
-      knownAheadMs = wall - now;
-      gained(gainedMs);
+    const gainedMs = wall - now - offsetMs;
+    if (gainedMs > JITTER_MS) {
+      offsetMs = wall - now;
+      onJump(gainedMs);
     }
     return now;
   };

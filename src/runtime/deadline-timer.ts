@@ -6,17 +6,17 @@ import type { Clock } from './clock.js';
  * One timer for the earliest deadline. When it rings, that is only a reason to look at the clock, and only after all messages that have arrived:
  * a process that was paused must read them before it concludes that its leader is silent.
  */
-export class Alarm {
+export class DeadlineTimer {
   readonly #clock: Clock;
   readonly #now: () => number;
-  readonly #look: () => void;
+  readonly #onDue: () => void;
   #cancel: () => void = () => {};
   #at = Infinity;
 
-  constructor(clock: Clock, now: () => number, look: () => void) {
+  constructor(clock: Clock, now: () => number, onDue: () => void) {
     this.#clock = clock;
     this.#now = now;
-    this.#look = look;
+    this.#onDue = onDue;
   }
 
   /** When it rings next; -Infinity after its stop. */
@@ -32,7 +32,7 @@ export class Alarm {
     const waitMs = Math.min(MAX_MS, Math.max(0, Math.ceil(due - this.#now())));
     const onTimer = (): void => {
       this.#at = Infinity;
-      this.#clock.afterMail(this.#look);
+      this.#clock.afterMail(this.#onDue);
     };
     this.#cancel = detached(() => this.#clock.setTimer(onTimer, waitMs));
   }

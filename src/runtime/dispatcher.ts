@@ -5,7 +5,7 @@ import { decodeDatumsReply, decodeKeysReply } from '../wire/data.js';
 import { decodeBeatReply, decodePeerReply, decodeVoteReply } from '../wire/decode.js';
 import { decodeDoneReply, decodeNacosDatumsReply } from '../wire/nacos.js';
 import { createDebug } from './debug/debug.js';
-import { failureOf } from './errors.js';
+import { toRaftError } from './errors.js';
 import type { Input, Mailbox } from './mailbox.js';
 import type { RpcClient } from './rpc-client.js';
 
@@ -98,30 +98,30 @@ export class Dispatcher {
     onSettled: OnSettled = () => {},
     deadlineMs?: number,
   ): void {
-    const failed = (cause: unknown, ip: string): void => {
-      const error = failureOf(cause);
+    const onFailure = (cause: unknown, ip: string): void => {
+      const error = toRaftError(cause);
       debug('%s to %s failed: %s %s', request.type, ip, error.code, error.message);
       const reported = (): void => onSettled(error);
       this.#mailbox.deliver((core, now) => core.requestFailed(ip, request, error, now), reported, reported);
     };
-    const answered = (reply: unknown, from: string): void => {
+    const onReply = (reply: unknown, from: string): void => {
       let input: Input<unknown>;
       try {
         input = inputOf(from, request, reply);
       } catch (cause) {
-        failed(cause, from);
+        onFailure(cause, from);
         return;
       }
       this.#mailbox.deliver(
         input,
         () => onSettled(null),
-        (cause) => failed(cause, from),
+        (cause) => onFailure(cause, from),
       );
     };
-    const isSteady = request.type === 'beat' && (request.data?.batches ?? []).length === 0;
+    const isPlainHeartbeat = request.type === 'beat' && (request.data?.batches ?? []).length === 0;
     const isForAll = to.length > 1 && to.length === this.#mailbox.core.peers.others.length;
-    if (isSteady && isForAll) this.#rpc.publish(to, request, answered, failed);
-    else this.#rpc.begin(to, request, answered, failed, deadlineMs);
+    if (isPlainHeartbeat && isForAll) this.#rpc.publish(to, request, onReply, onFailure);
+    else this.#rpc.begin(to, request, onReply, onFailure, deadlineMs);
   }
 }
 

@@ -5,7 +5,7 @@ export function notRunning(what: 'node' | 'host' | 'group'): RaftError {
 }
 
 /** Returns `cause` as a RaftError. Anything else that is thrown inside the library is a bug. */
-export function failureOf(cause: unknown): RaftError {
+export function toRaftError(cause: unknown): RaftError {
   return cause instanceof RaftError ? cause : new RaftError('INTERNAL', `a bug: ${textOf(cause)}`, { cause });
 }
 

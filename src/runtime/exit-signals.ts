@@ -44,33 +44,33 @@ export class ExitSignals {
 
   /** Safe to call again. */
   listen(): void {
-    for (const name of this.#names) exitBy(name).add(this.#stop);
+    for (const name of this.#names) handlerFor(name).add(this.#stop);
   }
 
   unlisten(): void {
-    for (const name of this.#names) exitBy(name).delete(this.#stop);
+    for (const name of this.#names) handlerFor(name).delete(this.#stop);
   }
 }
 
-const EXITS = Symbol.for('raftbeat: exits by signal');
+const HANDLERS = Symbol.for('raftbeat: exits by signal');
 
 /**
  * Returns the one `Exit` of this signal in the process, even if several copies of this package are loaded. Otherwise each copy would
  * take the listener of the other for a handler of the program, and nobody would end the process.
  */
-function exitBy(name: string): Pick<Exit, 'add' | 'delete'> {
-  const shared = globalThis as { [EXITS]?: Map<string, Pick<Exit, 'add' | 'delete'>> };
-  shared[EXITS] ??= new Map();
-  const exit = shared[EXITS].get(name) ?? new Exit(name, ownProcess() as Process);
-  shared[EXITS].set(name, exit);
+function handlerFor(name: string): Pick<SignalHandler, 'add' | 'delete'> {
+  const shared = globalThis as { [HANDLERS]?: Map<string, Pick<SignalHandler, 'add' | 'delete'>> };
+  shared[HANDLERS] ??= new Map();
+  const exit = shared[HANDLERS].get(name) ?? new SignalHandler(name, ownProcess() as Process);
+  shared[HANDLERS].set(name, exit);
   return exit;
 }
 
-class Exit {
+class SignalHandler {
   readonly #name: string;
   readonly #process: Process;
   readonly #stops = new Set<Stop>();
-  #wasHeard = false;
+  #wasSignaled = false;
   #lostListener = false;
 
   constructor(name: string, process: Process) {
@@ -80,24 +80,24 @@ class Exit {
 
   add(stop: Stop): void {
     this.#stops.add(stop);
-    if (this.#process.listeners(this.#name).includes(this.#heard)) return;
-    this.#process.on(this.#name, this.#heard);
-    this.#process.on('removeListener', this.#removed);
+    if (this.#process.listeners(this.#name).includes(this.#onSignal)) return;
+    this.#process.on(this.#name, this.#onSignal);
+    this.#process.on('removeListener', this.#onListenerRemoved);
   }
 
   delete(stop: Stop): void {
     this.#stops.delete(stop);
     // Many programs end their clean-up by sending the signal again. Process 1 would ignore it without a listener.
-    if (this.#stops.size === 0 && !this.#wasHeard) this.#unlisten();
+    if (this.#stops.size === 0 && !this.#wasSignaled) this.#unlisten();
   }
 
   #unlisten(): void {
-    this.#process.off('removeListener', this.#removed);
-    this.#process.off(this.#name, this.#heard);
+    this.#process.off('removeListener', this.#onListenerRemoved);
+    this.#process.off(this.#name, this.#onSignal);
   }
 
   /** A listener of `process.once` is removed before it is called, and may be called before `#heard`. */
-  readonly #removed = (event: string): void => {
+  readonly #onListenerRemoved = (event: string): void => {
     if (event !== this.#name) return;
     this.#lostListener = true;
     queueMicrotask(() => {
@@ -105,21 +105,21 @@ class Exit {
     });
   };
 
-  readonly #heard = async (): Promise<void> => {
-    this.#wasHeard = true;
+  readonly #onSignal = async (): Promise<void> => {
+    this.#wasSignaled = true;
     const others = this.#process.listeners(this.#name).length - 1 - signalExitListeners();
-    const isLeftToOthers = others > 0 || this.#lostListener;
+    const hasAppHandler = others > 0 || this.#lostListener;
     const stop = (each: Stop): Promise<void> =>
       each().catch((error) => debug('while stopping: %s', textOf(error)));
     await Promise.all([...this.#stops].map(stop));
-    if (!isLeftToOthers) this.#end();
+    if (!hasAppHandler) this.#terminate();
   };
 
   /**
    * Ends the process by the signal itself, because supervisors look at that. Where that has no effect, it exits with the code of
    * that signal.
    */
-  #end(): void {
+  #terminate(): void {
     const { pid } = this.#process;
     const exit = (): unknown =>
       this.#process.exit(
@@ -139,9 +139,9 @@ class Exit {
  * only if nobody else listens, so they are no handlers of the program. Versions 2 and 3 count them in one place, version 4 in another.
  */
 function signalExitListeners(): number {
-  const { process, [Symbol.for('signal-exit emitter')]: four } = globalThis as {
+  const { process, [Symbol.for('signal-exit emitter')]: v4Emitter } = globalThis as {
     readonly process?: { readonly __signal_exit_emitter__?: { readonly count: number } };
-    readonly [four: symbol]: { readonly count: number } | undefined;
+    readonly [v4Emitter: symbol]: { readonly count: number } | undefined;
   };
-  return (process?.__signal_exit_emitter__?.count ?? 0) + (four?.count ?? 0);
+  return (process?.__signal_exit_emitter__?.count ?? 0) + (v4Emitter?.count ?? 0);
 }

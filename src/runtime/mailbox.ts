@@ -5,7 +5,7 @@ import type { DatumChange } from '../core/registry/datums.js';
 import { detached } from './async-context.js';
 
 /** The most requests of other peers that may wait during a save. */
-const MAX_MAIL = 1_000;
+const MAX_QUEUED = 1_000;
 
 /** An input of a core. */
 export type Input<T> = (core: RaftCore, now: number) => T;
@@ -17,19 +17,19 @@ export type Submit = <T>(input: Input<T>) => Promise<T>;
 export type DurableOutput = SaveOutput | NacosDatumOutput;
 
 /** An input that waits for its turn, and who waits for its result. */
-interface Mail {
+interface QueuedInput {
   readonly input: Input<unknown>;
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: unknown) => void;
   /** The answer of the core; `refusal` instead if it refused the input. */
   result: unknown;
-  refusal: RaftError | null;
+  rejection: RaftError | null;
 }
 
 /** An event of the core, and whether it is due even if this peer stops before its turn. */
-interface Event {
+interface DeferredEvent {
   readonly emit: () => void;
-  readonly isOwed: boolean;
+  readonly survivesStop: boolean;
 }
 
 /**
@@ -45,10 +45,10 @@ export abstract class Mailbox {
   isRunning = true;
   /** Whether an input waits for its save, and all others for that input. Only the mailbox sets it. */
   isSaving = false;
-  readonly #mail: Mail[] = [];
+  readonly #queue: QueuedInput[] = [];
   /** Events that wait until everything they depend on is done. */
-  #events: Event[] | null = null;
-  #inHand: Mail | null = null;
+  #events: DeferredEvent[] | null = null;
+  #current: QueuedInput | null = null;
   #isHandling = false;
 
   constructor(core: RaftCore) {
@@ -65,10 +65,10 @@ export abstract class Mailbox {
   protected abstract now(): number;
 
   /** Resolves when `output` is on disk. */
-  protected abstract keep(output: DurableOutput): Promise<void>;
+  protected abstract persist(output: DurableOutput): Promise<void>;
 
   /** Does what the core asks for, now that everything before it is on disk. */
-  protected abstract carryOut(output: Exclude<Output, DurableOutput>): void;
+  protected abstract execute(output: Exclude<Output, DurableOutput>): void;
 
   /** Called after each input, before anything is saved or sent, and again after a save. */
   protected abstract changed(): void;
@@ -84,7 +84,7 @@ export abstract class Mailbox {
 
   /** How many inputs wait: for their turn, or for a save. */
   get queueLength(): number {
-    return this.#mail.length + (this.#inHand === null ? 0 : 1);
+    return this.#queue.length + (this.#current === null ? 0 : 1);
   }
 
   /**
@@ -92,8 +92,8 @@ export abstract class Mailbox {
    *
    * @throws RaftError `NOT_RUNNING`, `BUSY`, `STORE_FAILED`, or what the input throws
    */
-  submit<T>(input: Input<T>, maxWaiting: number = MAX_MAIL): Promise<T> {
-    if (this.#mail.length >= maxWaiting)
+  submit<T>(input: Input<T>, maxWaiting: number = MAX_QUEUED): Promise<T> {
+    if (this.#queue.length >= maxWaiting)
       return Promise.reject(new RaftError('BUSY', 'too many requests wait'));
     return new Promise<T>((resolve, reject) => this.deliver(input, resolve, reject));
   }
@@ -113,10 +113,16 @@ export abstract class Mailbox {
       reject(this.notRunning());
       return;
     }
-    const mail = { input, resolve: resolve as Mail['resolve'], reject, result: undefined, refusal: null };
-    if (this.#isHandling) this.#mail.push(mail);
+    const entry = {
+      input,
+      resolve: resolve as QueuedInput['resolve'],
+      reject,
+      result: undefined,
+      rejection: null,
+    };
+    if (this.#isHandling) this.#queue.push(entry);
     // Otherwise the next heartbeat, and every one after it, would inherit the async context of this caller.
-    else detached(() => this.#handleAll(mail));
+    else detached(() => this.#handleAll(entry));
   }
 
   /**
@@ -138,108 +144,108 @@ export abstract class Mailbox {
   }
 
   /** Calls `emit` when everything that follows from the present input is done. If this peer stops before, only if `isOwed`. */
-  protected afterwards(emit: () => void, isOwed = false): void {
+  protected deferEvent(emit: () => void, survivesStop = false): void {
     // Thousands of groups have none most of the time.
     this.#events ??= [];
-    this.#events.push({ emit, isOwed });
+    this.#events.push({ emit, survivesStop });
   }
 
   /** Takes no more input, and rejects everything that waits. */
   protected close(): void {
     this.isRunning = false;
-    const waiting = this.#mail.splice(0);
-    if (this.#inHand !== null) waiting.unshift(this.#inHand);
-    this.#inHand = null;
+    const waiting = this.#queue.splice(0);
+    if (this.#current !== null) waiting.unshift(this.#current);
+    this.#current = null;
     for (const { reject } of waiting) reject(this.notRunning());
   }
 
   /** After `close`: emits the waiting events that are owed. */
-  protected emitOwed(): void {
-    this.#take();
-    for (const { emit, isOwed } of this.#takeEvents()) if (isOwed) emit();
+  protected emitFinalEvents(): void {
+    this.#takeOutputs();
+    for (const { emit, survivesStop } of this.#takeEvents()) if (survivesStop) emit();
   }
 
   /** Handles one mail after the other. If something has to be saved, the others wait for that. */
-  #handleAll(first: Mail | undefined): void {
+  #handleAll(first: QueuedInput | undefined): void {
     this.#isHandling = true;
-    for (let mail = first; mail !== undefined; mail = this.#mail.shift()) {
-      this.#inHand = mail;
+    for (let entry = first; entry !== undefined; entry = this.#queue.shift()) {
+      this.#current = entry;
       try {
         const now = this.now();
         if (!this.isRunning) break;
         try {
-          mail.result = mail.input(this.core, now);
+          entry.result = entry.input(this.core, now);
         } catch (error) {
           // A refusal is an answer, too. Any other error means that the core itself is at fault.
           if (!(error instanceof RaftError) || error.code === 'INTERNAL') throw error;
-          mail.refusal = error;
+          entry.rejection = error;
         }
-        const outputs = this.#take();
+        const outputs = this.#takeOutputs();
         if (outputs.some(isDurable)) {
-          void this.#saveAndCarryOut(mail, outputs).then(() => this.#handleAll(this.#mail.shift()));
+          void this.#saveAndExecute(entry, outputs).then(() => this.#handleAll(this.#queue.shift()));
           return;
         }
         this.changed();
-        for (const output of outputs) this.carryOut(output as Exclude<Output, DurableOutput>);
-        this.#handled(mail);
+        for (const output of outputs) this.execute(output as Exclude<Output, DurableOutput>);
+        this.#complete(entry);
       } catch (cause) {
-        this.#fail(mail, cause);
+        this.#fail(entry, cause);
       }
     }
     this.#isHandling = false;
   }
 
-  async #saveAndCarryOut(mail: Mail, first: readonly Output[]): Promise<void> {
+  async #saveAndExecute(entry: QueuedInput, first: readonly Output[]): Promise<void> {
     this.isSaving = true;
     try {
       this.changed();
-      for (let outputs = first; outputs.length > 0; outputs = this.#take()) {
+      for (let outputs = first; outputs.length > 0; outputs = this.#takeOutputs()) {
         for (const output of outputs) {
           if (isDurable(output)) await this.#save(output);
-          else this.carryOut(output);
+          else this.execute(output);
           if (!this.isRunning) return;
         }
       }
       this.isSaving = false;
       this.changed();
-      this.#handled(mail);
+      this.#complete(entry);
     } catch (cause) {
-      this.#fail(mail, cause);
+      this.#fail(entry, cause);
     }
   }
 
-  #take(): readonly Output[] {
+  #takeOutputs(): readonly Output[] {
     const outputs = this.core.takeOutputs();
     for (const output of outputs) if (output.type === 'changes') this.committed(output.changes);
     return outputs;
   }
 
   async #save(output: DurableOutput): Promise<void> {
-    await this.keep(output);
+    await this.persist(output);
     if (output.type !== 'save' || !this.isRunning) return;
     const now = this.now();
     if (this.isRunning) this.core.saved(output.state, now, output.data);
   }
 
-  #handled(mail: Mail): void {
+  #complete(entry: QueuedInput): void {
     // After a stop it has been rejected already.
-    if (this.#inHand === mail) {
-      if (mail.refusal === null) mail.resolve(mail.result);
-      else mail.reject(mail.refusal);
+    if (this.#current === entry) {
+      if (entry.rejection === null) entry.resolve(entry.result);
+      else entry.reject(entry.rejection);
     }
-    this.#inHand = null;
+    this.#current = null;
     if (this.#events !== null && this.isRunning) for (const { emit } of this.#takeEvents()) emit();
   }
 
-  #takeEvents(): readonly Event[] {
+  #takeEvents(): readonly DeferredEvent[] {
     const events = this.#events ?? [];
     this.#events = null;
     return events;
   }
 
-  #fail(mail: Mail, cause: unknown): void {
-    if (this.#inHand === mail) mail.reject(cause);
-    this.#inHand = null;
+  #fail(entry: QueuedInput, cause: unknown): void {
+    if (this.#current === entry) entry.reject(cause);
+    this.#current = null;
     if (this.isRunning) this.failed(cause);
   }
 }

@@ -54,7 +54,7 @@ export interface RuntimeOptions extends Partial<Timing> {
 export interface ResolvedRuntimeOptions
   extends Required<Omit<RuntimeOptions, keyof Timing | 'stopOnSignals'>> {
   /** Whether a transport was given without `members`, which is probably a mistake. */
-  readonly listsNobody: boolean;
+  readonly isMemberListMissing: boolean;
   /** Problems with the options, to be emitted at startup. */
   readonly warnings: readonly RaftWarning[];
   readonly timing: Timing;
@@ -122,7 +122,7 @@ export function resolveRuntimeOptions(
   return {
     ip,
     members,
-    listsNobody: options.members === undefined && options.transport !== undefined,
+    isMemberListMissing: options.members === undefined && options.transport !== undefined,
     transport: resolveTransport(options.transport, Membership.of(members), ip),
     warnings: memberWarnings(options.members ?? []),
     timing: timingOf(preset, options),

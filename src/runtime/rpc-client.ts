@@ -14,7 +14,7 @@ export class RpcClient {
   readonly #transport: Transport;
   readonly #clock: Clock;
   readonly #deadlineMs: number;
-  readonly #traffic: RpcStats;
+  readonly #rpcStats: RpcStats;
   readonly #members: () => readonly string[];
   /** Peers that do not know this one. Requests to them carry its list of members, so that they can report the difference. */
   readonly #unlistedBy = new Set<string>();
@@ -29,13 +29,13 @@ export class RpcClient {
     transport: Transport,
     clock: Clock,
     deadlineMs: number,
-    traffic: RpcStats = new RpcStats(),
+    rpcStats: RpcStats = new RpcStats(),
     members: () => readonly string[] = () => [],
   ) {
     this.#transport = transport;
     this.#clock = clock;
     this.#deadlineMs = deadlineMs;
-    this.#traffic = traffic;
+    this.#rpcStats = rpcStats;
     this.#members = members;
   }
 
@@ -129,7 +129,7 @@ export class RpcClient {
     if (!this.#settle(open, from)) return;
     if (saysUnlisted(reply)) this.#unlistedBy.add(from);
     else if (this.#unlistedBy.size > 0) this.#unlistedBy.delete(from);
-    this.#traffic.answered(from, open.type, reply, open.sentAt, this.#clock.now());
+    this.#rpcStats.answered(from, open.type, reply, open.sentAt, this.#clock.now());
     open.answered(reply, from);
   }
 
@@ -139,7 +139,7 @@ export class RpcClient {
       cause instanceof RaftError
         ? cause
         : new RaftError('UNREACHABLE', `no answer from ${to}: ${reasonOf(cause)}`, { ip: to, cause });
-    this.#traffic.unanswered(to, open.type, error, this.#clock.now());
+    this.#rpcStats.unanswered(to, open.type, error, this.#clock.now());
     open.failed(error, to);
   }
 

@@ -1,3 +1,3 @@
 import { lendRequire } from '../runtime/debug/lend-require.js';
 
-export const takeBack: () => void = lendRequire();
+export const removeRequire: () => void = lendRequire();

@@ -1,5 +1,5 @@
-import { takeBack } from './before-ws.js';
+import { removeRequire } from './before-ws.js';
 
 export { WebSocket, WebSocketServer } from 'ws';
 
-takeBack();
+removeRequire();

@@ -15,7 +15,7 @@ import type {
   WritesRequest,
 } from '../core/registry/messages.js';
 import type { Revision } from '../core/revision.js';
-import { readRefusal, replyFields } from './error-reply.js';
+import { readErrorReply, replyFields } from './error-reply.js';
 import type { Fields } from './fields.js';
 import { parseJson } from './parse-json.js';
 
@@ -35,9 +35,9 @@ export function decodeWriteReply(raw: unknown): WriteReply {
 /** Reads the answer to `count` forwarded writes: the outcome of each. */
 export function decodeWritesReply(raw: unknown, count: number): readonly (WriteReply | RaftError)[] {
   const fields = replyFields(raw);
-  const outcomes = fields.list('outcomes', count, (each) => readRefusal(each) ?? readWriteReply(each));
+  const outcomes = fields.list('outcomes', count, (each) => readErrorReply(each) ?? readWriteReply(each));
   if (outcomes.length === count) return outcomes;
-  throw fields.wrong('outcomes', `a list of ${count}`, outcomes);
+  throw fields.invalid('outcomes', `a list of ${count}`, outcomes);
 }
 
 function readWriteReply(fields: Fields): WriteReply {
@@ -77,7 +77,7 @@ export function readBeatData(fields: Fields): BeatData {
   let last = prev;
   for (const { revision } of batches) {
     if (revision.seq !== last.seq + 1 || revision.term < last.term)
-      throw fields.wrong('batches', 'without a gap', revision);
+      throw fields.invalid('batches', 'without a gap', revision);
     last = revision;
   }
   return {
@@ -134,23 +134,23 @@ export function readWrites(fields: Fields): WritesRequest {
 function readWrite(fields: Fields): ForwardedWrite {
   return {
     number: fields.integer('number'),
-    key: readOwnKey(fields),
+    key: readUserKey(fields),
     value: fields.has('value') ? readJson(fields) : null,
     ...(fields.has('ifTimestamp') ? { ifTimestamp: fields.integer('ifTimestamp') } : {}),
   };
 }
 
-export const OWN_KEY: string = `a text that is not empty and does not begin with ${RESERVED_PREFIX}`;
+export const USER_KEY: string = `a text that is not empty and does not begin with ${RESERVED_PREFIX}`;
 
 /** Whether `key` may be written by callers. */
-export function isOwnKey(key: unknown): key is string {
+export function isUserKey(key: unknown): key is string {
   return typeof key === 'string' && key !== '' && !key.startsWith(RESERVED_PREFIX);
 }
 
-function readOwnKey(fields: Fields): string {
+function readUserKey(fields: Fields): string {
   const key = fields.text('key', MAX_KEY_LENGTH);
-  if (isOwnKey(key)) return key;
-  throw fields.wrong('key', OWN_KEY, key);
+  if (isUserKey(key)) return key;
+  throw fields.invalid('key', USER_KEY, key);
 }
 
 export function readMember(fields: Fields): MemberRequest {
@@ -166,7 +166,7 @@ function readChange(fields: Fields): MemberChange {
   const action = fields.text('action', 20);
   const ip = fields.ip('ip');
   if (action === 'promote' || action === 'remove') return { action, ip };
-  if (action !== 'add') throw fields.wrong('action', 'add, promote or remove', action);
+  if (action !== 'add') throw fields.invalid('action', 'add, promote or remove', action);
   return {
     action,
     ip,
@@ -182,7 +182,7 @@ function readJson(fields: Fields): string {
     parseJson(text);
     return text;
   } catch {
-    throw fields.wrong('value', 'JSON', text);
+    throw fields.invalid('value', 'JSON', text);
   }
 }
 

@@ -68,7 +68,7 @@ export function decodeRequest(raw: unknown): RaftRequest {
     case 'beats':
       return { type, ...readBeats(fields) };
     case 'groups':
-      return { type, requests: fields.list('requests', MAX_GROUP_REQUESTS, readOfGroup) };
+      return { type, requests: fields.list('requests', MAX_GROUP_REQUESTS, readBatchedRequest) };
     case 'keys':
       return {
         type,
@@ -197,16 +197,16 @@ function readBeat(fields: Fields): RequestOf<'beat'> {
 function readRole(fields: Fields): NonNullable<PeerReply['senderRole']> {
   const role = fields.text('senderRole', 20);
   if (role === 'voter' || role === 'observer' || role === 'unlisted') return role;
-  throw fields.wrong('senderRole', 'voter, observer or unlisted', role);
+  throw fields.invalid('senderRole', 'voter, observer or unlisted', role);
 }
 
 function readAction(fields: Fields): MembersRequest['action'] {
   const action = fields.text('action', 20);
   if (action === 'addPeer' || action === 'promote' || action === 'removePeer') return action;
-  throw fields.wrong('action', 'addPeer, promote or removePeer', action);
+  throw fields.invalid('action', 'addPeer, promote or removePeer', action);
 }
 
-function readOfGroup(fields: Fields): GroupRequests['requests'][number] {
+function readBatchedRequest(fields: Fields): GroupRequests['requests'][number] {
   const group = fields.group('group');
   const request = fields.object('request');
   return { group, request: readGroupRequest(request.text('type', MAX_TYPE_LENGTH), request) };
@@ -226,6 +226,6 @@ function readGroupRequest(type: string, fields: Fields): GroupRequest {
         ...(fields.has('sender') ? { sender: fields.ip('sender') } : {}),
       };
     default:
-      throw fields.wrong('type', 'vote, transfer or peer', type);
+      throw fields.invalid('type', 'vote, transfer or peer', type);
   }
 }

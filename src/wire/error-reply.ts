@@ -10,19 +10,22 @@ const MAX_CODE_LENGTH = 50;
  *
  * @throws the refusal that it is, or RaftError `BAD_REPLY` naming the field
  */
-export function replyFields(raw: unknown, refusals: ReadonlySet<string> = REFUSALS): Fields {
+export function replyFields(raw: unknown, knownCodes: ReadonlySet<string> = REMOTE_ERROR_CODES): Fields {
   const fields = new Fields(raw, 'reply', 'BAD_REPLY');
-  const refusal = readRefusal(fields, refusals);
+  const refusal = readErrorReply(fields, knownCodes);
   if (refusal !== null) throw refusal;
   return fields;
 }
 
 /** Returns the refusal in these fields, or null if it is none. */
-export function readRefusal(fields: Fields, refusals: ReadonlySet<string> = REFUSALS): RaftError | null {
+export function readErrorReply(
+  fields: Fields,
+  knownCodes: ReadonlySet<string> = REMOTE_ERROR_CODES,
+): RaftError | null {
   if (!fields.has('code')) return null;
   const message = fields.text('message', MAX_MESSAGE_LENGTH);
   const code = fields.text('code', MAX_CODE_LENGTH);
-  if (!refusals.has(code))
+  if (!knownCodes.has(code))
     return new RaftError('BAD_REPLY', `unknown refusal ${shortText(code)}: ${message}`);
   return new RaftError(
     code as RaftErrorCode,
@@ -32,9 +35,9 @@ export function readRefusal(fields: Fields, refusals: ReadonlySet<string> = REFU
 }
 
 /** Returns the code of one refusal of many, or `BAD_REPLY` for a code that only a newer version knows. */
-export function readRefusalCode(fields: Fields): RaftErrorCode {
+export function readErrorCode(fields: Fields): RaftErrorCode {
   const code = fields.text('code', MAX_CODE_LENGTH) as RaftErrorCode;
-  return REFUSALS.has(code) ? code : 'BAD_REPLY';
+  return REMOTE_ERROR_CODES.has(code) ? code : 'BAD_REPLY';
 }
 
 /** Converts anything thrown into the reply that rejects a request. */
@@ -44,7 +47,7 @@ export function errorReply(error: unknown): ErrorReply {
   return term === undefined ? { code, message } : { code, message, term };
 }
 
-export const REFUSALS: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
+export const REMOTE_ERROR_CODES: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
   'BAD_REQUEST',
   'BAD_TARGET',
   'BUSY',

@@ -46,7 +46,7 @@ export class Fields {
   integer(name: string, max: number = Number.MAX_SAFE_INTEGER): number {
     const value = this.#value(name);
     if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0 && value <= max) return value;
-    throw this.wrong(name, `an integer from 0 to ${max}`, value);
+    throw this.invalid(name, `an integer from 0 to ${max}`, value);
   }
 
   number(
@@ -56,26 +56,26 @@ export class Fields {
   ): number {
     const value = this.#value(name);
     if (typeof value === 'number' && value >= min && value <= max) return value;
-    throw this.wrong(name, `a number from ${min} to ${max}`, value);
+    throw this.invalid(name, `a number from ${min} to ${max}`, value);
   }
 
   boolean(name: string): boolean {
     const value = this.#value(name);
     if (typeof value === 'boolean') return value;
-    throw this.wrong(name, 'true or false', value);
+    throw this.invalid(name, 'true or false', value);
   }
 
   text(name: string, maxLength: number): string {
     const value = this.#value(name);
     if (typeof value === 'string' && value.length <= maxLength) return value;
-    throw this.wrong(name, `a text of at most ${maxLength} characters`, value);
+    throw this.invalid(name, `a text of at most ${maxLength} characters`, value);
   }
 
   ip(name: string): string {
     const value = this.#value(name);
     if (typeof value === 'string' && value.length <= MAX_IP_LENGTH && /^[^\s\p{Cc}]+$/u.test(value))
       return value;
-    throw this.wrong(
+    throw this.invalid(
       name,
       `a text such as 'host:port' of 1 to ${MAX_IP_LENGTH} characters without blanks`,
       value,
@@ -85,13 +85,13 @@ export class Fields {
   group(name: string): string {
     const value = this.#value(name);
     if (isGroupName(value)) return value;
-    throw this.wrong(name, GROUP_NAME, value);
+    throw this.invalid(name, GROUP_NAME, value);
   }
 
   state(name: string): PeerState {
     const value = this.#value(name);
     if (STATES.includes(value as PeerState)) return value as PeerState;
-    throw this.wrong(name, `one of ${STATES}`, value);
+    throw this.invalid(name, `one of ${STATES}`, value);
   }
 
   texts(name: string, maxItems: number, maxLength: number): readonly string[] {
@@ -99,13 +99,13 @@ export class Fields {
     const isText = (item: unknown): item is string => typeof item === 'string' && item.length <= maxLength;
     // Not `every`: it would skip the holes of a sparse list.
     if (Array.isArray(value) && value.length <= maxItems && Array.from(value).every(isText)) return value;
-    throw this.wrong(name, `a list of at most ${maxItems} texts of at most ${maxLength} characters`, value);
+    throw this.invalid(name, `a list of at most ${maxItems} texts of at most ${maxLength} characters`, value);
   }
 
   json(name: string): NacosValue {
     const value = this.#value(name);
     if (isJsonObject(value) && isJson(value, MAX_DEPTH)) return value;
-    throw this.wrong(name, `a JSON object at most ${MAX_DEPTH} deep`, value);
+    throw this.invalid(name, `a JSON object at most ${MAX_DEPTH} deep`, value);
   }
 
   object(name: string): Fields {
@@ -125,11 +125,11 @@ export class Fields {
   items(name: string, maxLength: number): readonly unknown[] {
     const value = this.#value(name);
     if (Array.isArray(value) && value.length <= maxLength) return value;
-    throw this.wrong(name, `a list of at most ${maxLength}`, value);
+    throw this.invalid(name, `a list of at most ${maxLength}`, value);
   }
 
   /** Does the same as `list`, but returns null for each item that is wrong. */
-  maybe<T>(name: string, maxLength: number, read: (fields: Fields) => T): readonly (T | null)[] {
+  lenientList<T>(name: string, maxLength: number, read: (fields: Fields) => T): readonly (T | null)[] {
     return Array.from(this.items(name, maxLength), (item: unknown) => {
       try {
         return read(new Fields(item, name, this.#code));
@@ -151,8 +151,8 @@ export class Fields {
     return this.#item === null ? path : `${path}[${this.#item}]`;
   }
 
-  wrong(name: string, expected: string, came: unknown): RaftError {
-    return new RaftError(this.#code, `${this.#path}.${name}: expected ${expected}, got ${shortText(came)}`);
+  invalid(name: string, expected: string, actual: unknown): RaftError {
+    return new RaftError(this.#code, `${this.#path}.${name}: expected ${expected}, got ${shortText(actual)}`);
   }
 }
 

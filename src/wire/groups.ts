@@ -1,7 +1,7 @@
 import { RaftError } from '../core/errors.js';
 import type { Beats, LedGroup } from '../core/messages.js';
 import { MAX_MS } from '../core/timing.js';
-import { readRefusalCode, replyFields } from './error-reply.js';
+import { readErrorCode, replyFields } from './error-reply.js';
 import type { Fields } from './fields.js';
 import { MAX_GROUP_LENGTH } from './limits.js';
 import type { BeatsReply, RefusedBeat } from './replies.js';
@@ -50,7 +50,7 @@ function readLedGroup(fields: Fields): LedGroup {
 }
 
 function readRefusedBeat(fields: Fields): RefusedBeat {
-  const code = readRefusalCode(fields);
+  const code = readErrorCode(fields);
   const group = fields.group('group');
   return fields.has('term') ? { group, code, term: fields.integer('term') } : { group, code };
 }

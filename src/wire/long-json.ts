@@ -9,7 +9,7 @@ const MAX_NAME_LENGTH = 65_536;
  * The most short texts, besides names. V8 keeps each of them in a table. When they are no longer used, it removes a million of them at
  * once, which takes 60 ms.
  */
-const MAX_SHORT_TEXTS = 250_000;
+const MAX_SHORT_STRINGS = 250_000;
 const SHORT_LENGTH = 10;
 
 const [QUOTE, COMMA, COLON, BACKSLASH] = [34, 44, 58, 92] as const;
@@ -24,8 +24,8 @@ const BLANK = /^[ \t\n\r]*$/;
  * @throws SyntaxError if it is not JSON, or costs too much
  */
 export function* readLongJson(text: string, partLength: number): Generator<void, unknown> {
-  const nests = new Nests(text, partLength);
-  const texts = new Texts(text);
+  const containers = new ContainerStack(text, partLength);
+  const strings = new StringCounter(text);
   let [from, stop, isInString] = [0, partLength, false];
   for (let at = 0; at < text.length; at++) {
     if (at >= stop) {
@@ -36,41 +36,41 @@ export function* readLongJson(text: string, partLength: number): Generator<void,
       at = text.indexOf('"', at);
       if (at < 0) throw new SyntaxError('a string without an end');
       isInString = isEscaped(text, at);
-      if (!isInString) texts.add(from, at);
+      if (!isInString) strings.add(from, at);
       continue;
     }
     const code = text.charCodeAt(at);
     if (code === QUOTE) {
       isInString = true;
       from = at + 1;
-    } else if (code === COLON) texts.nameField();
-    else if (code === COMMA) nests.comma(at);
-    else if (code === OPEN_LIST || code === OPEN) nests.open(at);
-    else if ((code === CLOSE_LIST || code === CLOSE) && nests.close(at)) stop = at + 1;
+    } else if (code === COLON) strings.markAsKey();
+    else if (code === COMMA) containers.comma(at);
+    else if (code === OPEN_LIST || code === OPEN) containers.open(at);
+    else if ((code === CLOSE_LIST || code === CLOSE) && containers.close(at)) stop = at + 1;
   }
-  return nests.value();
+  return containers.value();
 }
 
 /** The lists and objects that are open at the present position. */
-class Nests {
+class ContainerStack {
   readonly #text: string;
   readonly #partLength: number;
-  readonly #outer: Nest[] = [];
+  readonly #outer: Container[] = [];
   /** The innermost; at first the whole text, treated like the items of a list. */
-  #inner: Nest;
+  #inner: Container;
   #opened = 0;
 
   constructor(text: string, partLength: number) {
     this.#text = text;
     this.#partLength = partLength;
-    this.#inner = new Nest(text, -1);
+    this.#inner = new Container(text, -1);
   }
 
   open(at: number): void {
     if (++this.#opened * MIN_LENGTH > this.#text.length) throw new SyntaxError('too many objects and lists');
     if (this.#outer.length === MAX_DEPTH) throw new SyntaxError(`nested deeper than ${MAX_DEPTH}`);
     this.#outer.push(this.#inner);
-    this.#inner = new Nest(this.#text, at);
+    this.#inner = new Container(this.#text, at);
   }
 
   comma(at: number): void {
@@ -80,11 +80,11 @@ class Nests {
   /** @returns whether the closed value was long, so that it is parsed now */
   close(at: number): boolean {
     const closed = this.#inner;
-    const around = this.#outer.pop();
-    if (around === undefined || !closed.isClosedAt(at)) throw new SyntaxError('it closes what is not open');
+    const parent = this.#outer.pop();
+    if (parent === undefined || !closed.isClosedAt(at)) throw new SyntaxError('it closes what is not open');
     const isLong = at - closed.start > this.#partLength;
-    if (isLong) around.take(closed, at);
-    this.#inner = around;
+    if (isLong) parent.addLongItem(closed, at);
+    this.#inner = parent;
     return isLong;
   }
 
@@ -99,7 +99,7 @@ class Nests {
 /**
  * An open list or object, or the whole text as a list. Long items are parsed by themselves, and all others in parts.
  */
-class Nest {
+class Container {
   readonly start: number;
   readonly #text: string;
   readonly #value: unknown[] | object;
@@ -107,7 +107,7 @@ class Nest {
   #part: number;
   #item: number;
   /** Whether the item before that part was parsed by itself. */
-  #isBehind = false;
+  #followsLongItem = false;
 
   constructor(text: string, start: number) {
     this.#text = text;
@@ -123,20 +123,20 @@ class Nest {
 
   /** An item ended at `at`, and another one follows. */
   comma(at: number, partLength: number): void {
-    if (this.#isBehind || at - this.#part > partLength) this.#parse(at);
+    if (this.#followsLongItem || at - this.#part > partLength) this.#parse(at);
     this.#item = at + 1;
   }
 
   /** Takes over the item `inner`, which ended at `at`. */
-  take(inner: Nest, at: number): void {
-    if (this.#isBehind) throw new SyntaxError('no comma between two items');
+  addLongItem(inner: Container, at: number): void {
+    if (this.#followsLongItem) throw new SyntaxError('no comma between two items');
     if (this.#item > this.#part) this.#parse(this.#item - 1);
     const [name] = Object.keys(this.#read(`${this.#text.slice(this.#item, inner.start)}""`)) as [string];
     const value = inner.end(at);
     if (Array.isArray(this.#value)) this.#value.push(value);
     else setOwn(this.#value, name, value);
     this.#part = at + 1;
-    this.#isBehind = true;
+    this.#followsLongItem = true;
   }
 
   /** Returns the whole value, which ended at `at`. */
@@ -149,11 +149,11 @@ class Nest {
     const text = this.#text.slice(this.#part, at);
     const isBlank = BLANK.test(text);
     const isAll = this.#part === this.start + 1 && this.#text.charCodeAt(at) !== COMMA;
-    if (isBlank !== this.#isBehind && !(isBlank && isAll))
+    if (isBlank !== this.#followsLongItem && !(isBlank && isAll))
       throw new SyntaxError('a comma too few or too many');
     if (!isBlank) this.#add(this.#read(text));
     this.#part = at + 1;
-    this.#isBehind = false;
+    this.#followsLongItem = false;
   }
 
   #read(items: string): unknown[] | object {
@@ -179,7 +179,7 @@ function isEscaped(text: string, at: number): boolean {
 }
 
 /** Counts the short texts, and the different names of fields. Names are compared by a hash that an attacker cannot predict. */
-class Texts {
+class StringCounter {
   static readonly #factor = Math.floor(Math.random() * 2 ** 31) * 2 + 1;
   readonly #text: string;
   readonly #seen = new Uint8Array(65_536);
@@ -197,19 +197,19 @@ class Texts {
   add(from: number, to: number): void {
     this.#from = from;
     this.#to = to;
-    if (this.#isShort && ++this.#short > MAX_SHORT_TEXTS) throw new SyntaxError('too many short texts');
+    if (this.#isShort && ++this.#short > MAX_SHORT_STRINGS) throw new SyntaxError('too many short texts');
   }
 
   /** The last text turns out to be the name of a field. */
-  nameField(): void {
+  markAsKey(): void {
     const length = this.#to - this.#from;
     if (length < 0) throw new SyntaxError('a colon without a name');
     if (length > MAX_NAME_LENGTH) throw new SyntaxError('too long a name of a field');
     if (this.#isShort) this.#short--;
-    const place = this.#hash() >>> 16;
+    const bucket = this.#hash() >>> 16;
     this.#to = this.#from - 1;
-    if (this.#seen[place] === 1) return;
-    this.#seen[place] = 1;
+    if (this.#seen[bucket] === 1) return;
+    this.#seen[bucket] = 1;
     if (++this.#names > MAX_NAMES) throw new SyntaxError('too many names of fields');
   }
 
@@ -220,7 +220,7 @@ class Texts {
   #hash(): number {
     let hash = this.#to - this.#from;
     for (let at = this.#from; at < this.#to; at++) {
-      hash = Math.imul(hash + this.#text.charCodeAt(at), Texts.#factor);
+      hash = Math.imul(hash + this.#text.charCodeAt(at), StringCounter.#factor);
       hash ^= hash >>> 15;
     }
     return hash;

@@ -8,7 +8,7 @@ import type {
   NacosRequest,
 } from '../core/nacos/messages.js';
 import { MAX_KEY_LENGTH } from './data.js';
-import { REFUSALS, replyFields } from './error-reply.js';
+import { REMOTE_ERROR_CODES, replyFields } from './error-reply.js';
 import { Fields, readPeer } from './fields.js';
 
 /** The maximum number of keys in a heartbeat. Nacos lists all keys, two per service. */
@@ -26,18 +26,22 @@ export function decodePublish(raw: unknown): NacosPublish {
 
 /** Decodes a `nacosGet` reply. As in Nacos, a malformed datum is skipped and fetched again later. */
 export function decodeNacosDatumsReply(raw: unknown): NacosDatumsReply {
-  return { datums: replyFields(raw).maybe('datums', MAX_DATUMS, readDatum) };
+  return { datums: replyFields(raw).lenientList('datums', MAX_DATUMS, readDatum) };
 }
 
 /** Decodes a plain acknowledgement. */
 export function decodeDoneReply(raw: unknown): NacosDoneReply {
-  const fields = replyFields(raw, FORWARD_REFUSALS);
+  const fields = replyFields(raw, FORWARD_ERROR_CODES);
   if (!fields.boolean('done')) throw new RaftError('BAD_REPLY', 'reply.done: expected true');
   return { done: true };
 }
 
 /** The errors that the leader may return for a forwarded request. */
-const FORWARD_REFUSALS: ReadonlySet<string> = new Set<RaftErrorCode>([...REFUSALS, 'TIMEOUT', 'UNREACHABLE']);
+const FORWARD_ERROR_CODES: ReadonlySet<string> = new Set<RaftErrorCode>([
+  ...REMOTE_ERROR_CODES,
+  'TIMEOUT',
+  'UNREACHABLE',
+]);
 
 /** Decodes a request type that exists only with `rules: 'nacos'`. */
 export function readNacosRequest(type: NacosRequest['type'], fields: Fields): NacosRequest {

@@ -31,7 +31,7 @@ export function parsed(text: string): unknown {
  * @param turn called after each part; resolves when the other work had its turn. If it throws, parsing ends
  * @throws SyntaxError as {@link parseJson}
  */
-export async function parseJsonInTurns(text: string, turn: () => Promise<unknown>): Promise<unknown> {
+export async function parseJsonIncrementally(text: string, turn: () => Promise<unknown>): Promise<unknown> {
   const reading = readLongJson(text, SHORT);
   let step = reading.next();
   for (; step.done !== true; step = reading.next()) await turn();

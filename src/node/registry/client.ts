@@ -6,7 +6,7 @@ import type { WriteReply } from '../../core/registry/messages.js';
 import { ORIGINAL_STORE } from '../../core/registry/store-binding.js';
 import type { Revision } from '../../core/revision.js';
 import { checkUnknownOptions } from '../../runtime/unknown-options.js';
-import { decodeReadReply, isOwnKey, OWN_KEY } from '../../wire/data.js';
+import { decodeReadReply, isUserKey, USER_KEY } from '../../wire/data.js';
 import { decodePeerReply } from '../../wire/decode.js';
 import { MESSAGE_FRAME_BYTES } from '../../wire/limits.js';
 import { isShort, parsed } from '../../wire/parse-json.js';
@@ -115,7 +115,7 @@ export class RegistryClient {
 
   #checkKey(key: string): void {
     const { maxKeyLength } = this.#limits;
-    if (!isOwnKey(key)) throw new RaftError('BAD_REQUEST', `key: expected ${OWN_KEY}`);
+    if (!isUserKey(key)) throw new RaftError('BAD_REQUEST', `key: expected ${USER_KEY}`);
     if (key.length > maxKeyLength)
       throw tooLarge(`a key has at most ${maxKeyLength} characters, not ${key.length}`);
   }

@@ -11,13 +11,13 @@ import { MAX_FORWARDED } from '../../wire/limits.js';
 import type { Driver } from '../driver.js';
 
 /** The most requests under way: the next one leaves while the answer to the first one travels back. */
-const MAX_OPEN = 2;
+const MAX_IN_FLIGHT = 2;
 const MAX_WAITING = 10_000;
 /** About how many characters go into one request, unless the transport carries less. A single longer write is sent all the same. */
 const MAX_CHARACTERS = 65_536;
 
 /** Refusals of a leader that wrote nothing. `NOT_RUNNING` is none: if this peer stops, the request may have left before. */
-const DEFINITE: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
+const NOT_WRITTEN: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
   'BAD_REQUEST',
   'BAD_TARGET',
   'BUSY',
@@ -33,7 +33,7 @@ type Leader = Pick<PeerSnapshot, 'ip' | 'term'>;
 
 type OwnWrite = Omit<ForwardedWrite, 'number'>;
 
-interface Waiting {
+interface QueuedWrite {
   readonly write: OwnWrite;
   readonly resolve: (reply: WriteReply) => void;
   readonly reject: (error: unknown) => void;
@@ -55,8 +55,8 @@ export class Forwarder {
   readonly #maxSize: number;
   /** A number that no other process has, so that the leader recognizes a write that arrives twice. */
   readonly #process: number;
-  #waiting: Waiting[] = [];
-  #open = 0;
+  #waiting: QueuedWrite[] = [];
+  #inFlight = 0;
   #number = 0;
 
   /** @param maxMessageSize the most characters in one message of the registry */
@@ -73,7 +73,7 @@ export class Forwarder {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ write, resolve, reject });
       // Wait for the end of this turn: callers whose last writes were just acknowledged may write again at once.
-      if (this.#waiting.length === 1) queueMicrotask(() => this.#sendOn());
+      if (this.#waiting.length === 1) queueMicrotask(() => this.#flush());
     });
   }
 
@@ -81,16 +81,16 @@ export class Forwarder {
   async changeMembers(change: MemberChange, { ip, term }: Leader): Promise<void> {
     const request = { type: 'member', process: this.#process, number: ++this.#number, term, change } as const;
     // If a leader is removed, its jobs end first.
-    await this.#askOnce(ip, request, decodeWriteReply, this.#driver.options.handoverMs);
+    await this.#sendOnce(ip, request, decodeWriteReply, this.#driver.options.handoverMs);
   }
 
-  #sendOn(): void {
-    while (this.#open < MAX_OPEN && this.#waiting.length > 0) void this.#send(this.#take());
+  #flush(): void {
+    while (this.#inFlight < MAX_IN_FLIGHT && this.#waiting.length > 0) void this.#send(this.#takeBatch());
   }
 
-  #take(): readonly Waiting[] {
+  #takeBatch(): readonly QueuedWrite[] {
     let size = 0;
-    const isOver = ({ write: { key, value } }: Waiting): boolean => {
+    const isOver = ({ write: { key, value } }: QueuedWrite): boolean => {
       size += key.length + (value?.length ?? 0);
       return size > this.#maxSize;
     };
@@ -98,8 +98,8 @@ export class Forwarder {
     return this.#waiting.splice(0, end === -1 ? this.#waiting.length : end);
   }
 
-  async #send(taken: readonly Waiting[]): Promise<void> {
-    this.#open++;
+  async #send(taken: readonly QueuedWrite[]): Promise<void> {
+    this.#inFlight++;
     try {
       const outcomes = await this.#outcomes(taken.map(({ write }) => write));
       for (const [at, { resolve, reject }] of taken.entries()) {
@@ -110,8 +110,8 @@ export class Forwarder {
     } catch (error) {
       for (const { reject } of taken) reject(error);
     }
-    this.#open--;
-    this.#sendOn();
+    this.#inFlight--;
+    this.#flush();
   }
 
   async #outcomes(writes: readonly OwnWrite[]): Promise<readonly (WriteReply | RaftError)[]> {
@@ -124,8 +124,8 @@ export class Forwarder {
     const { ip, term } = leader;
     const numbered = writes.map((write) => ({ number: ++this.#number, ...write }));
     const request = { type: 'writes', process: this.#process, term, writes: numbered } as const;
-    const outcomes = await this.#askOnce(ip, request, (raw) => decodeWritesReply(raw, writes.length));
-    return outcomes.map((outcome) => (outcome instanceof RaftError ? certain(ip, outcome) : outcome));
+    const outcomes = await this.#sendOnce(ip, request, (raw) => decodeWritesReply(raw, writes.length));
+    return outcomes.map((outcome) => (outcome instanceof RaftError ? classifyError(ip, outcome) : outcome));
   }
 
   /**
@@ -133,24 +133,29 @@ export class Forwarder {
    *
    * @throws RaftError `OUTCOME_UNKNOWN`, or another code if it is certain that nothing was written
    */
-  async #askOnce<T>(to: string, request: RaftRequest, decode: (raw: unknown) => T, longerMs = 0): Promise<T> {
+  async #sendOnce<T>(
+    to: string,
+    request: RaftRequest,
+    decode: (raw: unknown) => T,
+    longerMs = 0,
+  ): Promise<T> {
     const reply = await this.#driver.ask(to, request, longerMs).catch((cause: RaftError) => {
       // The leader refuses by a reply. Of all other failures only this one means that nothing was sent.
-      throw cause.code === 'TOO_LARGE' ? cause : openOutcome(to, cause);
+      throw cause.code === 'TOO_LARGE' ? cause : unknownOutcome(to, cause);
     });
     try {
       return decode(reply);
     } catch (cause) {
-      throw certain(to, cause);
+      throw classifyError(to, cause);
     }
   }
 }
 
-function certain(to: string, cause: unknown): RaftError {
-  return cause instanceof RaftError && DEFINITE.has(cause.code) ? cause : openOutcome(to, cause);
+function classifyError(to: string, cause: unknown): RaftError {
+  return cause instanceof RaftError && NOT_WRITTEN.has(cause.code) ? cause : unknownOutcome(to, cause);
 }
 
-function openOutcome(to: string, cause: unknown): RaftError {
+function unknownOutcome(to: string, cause: unknown): RaftError {
   const message = `${to} may have committed the write, or not: ${textOf(cause)}`;
   return new RaftError('OUTCOME_UNKNOWN', message, { ip: to, cause });
 }

@@ -15,10 +15,10 @@ interface Caller {
 }
 
 /** Writes and reads on this peer while it leads. Their outcome comes after their turn, when a majority has answered. */
-export class Calls {
+export class PendingCalls {
   readonly #post: Submit;
   readonly #callers = new Map<number, Caller>();
-  #last = 0;
+  #lastId = 0;
   /** Writes that wait for their turn. The core takes all of them at once, and they are saved together. */
   #writes: Write[] = [];
 
@@ -32,18 +32,18 @@ export class Calls {
 
   /** Returns a promise for each write, which resolves when it is committed. @throws RaftError as `RaftCore.write`, `BUSY`, `OUTCOME_UNKNOWN` */
   write(writes: readonly Omit<Write, 'id'>[]): readonly Promise<WriteReply>[] {
-    const othersWait = this.#writes.length > 0;
+    const isFlushScheduled = this.#writes.length > 0;
     const outcomes = writes.map((write) =>
-      this.#open<WriteReply>(true, (id) => this.#writes.push({ ...write, id })),
+      this.#register<WriteReply>(true, (id) => this.#writes.push({ ...write, id })),
     );
     // Wait for the end of this turn: callers whose last writes were just committed may write again at once.
-    if (!othersWait && this.#writes.length > 0) queueMicrotask(() => this.#postWrites());
+    if (!isFlushScheduled && this.#writes.length > 0) queueMicrotask(() => this.#postWrites());
     return outcomes;
   }
 
   /** Reads everything that was committed before the call. @throws RaftError as `RaftCore.read`, `BUSY` */
   read(key: string): Promise<ReadReply> {
-    return this.#ask<ReadReply>(false, (core, id, now) => core.read(id, key, now));
+    return this.#submit<ReadReply>(false, (core, id, now) => core.read(id, key, now));
   }
 
   /**
@@ -53,7 +53,7 @@ export class Calls {
    * @throws RaftError like `RaftCore.changeMembers`, `BUSY`, `OUTCOME_UNKNOWN`
    */
   changeMembers(asked: Omit<MembersWrite, 'id'>, check?: () => void): Promise<WriteReply> {
-    return this.#ask<WriteReply>(true, (core, id, now) => {
+    return this.#submit<WriteReply>(true, (core, id, now) => {
       check?.();
       core.changeMembers({ ...asked, id }, now);
     });
@@ -73,18 +73,18 @@ export class Calls {
       this.ended({ id, result: isWrite ? outcomeUnknown() : error });
   }
 
-  #open<T>(isWrite: boolean, begin: (id: number) => void): Promise<T> {
+  #register<T>(isWrite: boolean, begin: (id: number) => void): Promise<T> {
     if (this.#callers.size >= MAX_CALLS)
       return Promise.reject(new RaftError('BUSY', 'too many writes and reads wait'));
     return new Promise<T>((resolve, reject) => {
-      this.#last++;
-      this.#callers.set(this.#last, { resolve, reject, isWrite });
-      begin(this.#last);
+      this.#lastId++;
+      this.#callers.set(this.#lastId, { resolve, reject, isWrite });
+      begin(this.#lastId);
     });
   }
 
-  #ask<T>(isWrite: boolean, input: (core: RaftCore, id: number, now: number) => void): Promise<T> {
-    return this.#open<T>(isWrite, (id) => {
+  #submit<T>(isWrite: boolean, input: (core: RaftCore, id: number, now: number) => void): Promise<T> {
+    return this.#register<T>(isWrite, (id) => {
       this.#post((core, now) => input(core, id, now)).catch((result: RaftError) =>
         this.ended({ id, result }),
       );
@@ -92,12 +92,12 @@ export class Calls {
   }
 
   #postWrites(): void {
-    const handIn = (core: RaftCore, now: number): void => {
+    const input = (core: RaftCore, now: number): void => {
       core.write(this.#writes, now);
       this.#writes = [];
     };
     // If the input is refused, none of the writes was made.
-    this.#post(handIn).catch((result: RaftError) => {
+    this.#post(input).catch((result: RaftError) => {
       for (const { id } of this.#writes.splice(0)) this.ended({ id, result });
     });
   }

@@ -20,7 +20,7 @@ export function volatileRegistryWarning({
 
 /** Warns if the `members` option differs from the stored list, which takes precedence. */
 export function ignoredMembersWarning(
-  { members, listsNobody }: ResolvedOptions,
+  { members, isMemberListMissing }: ResolvedOptions,
   stored: readonly Required<Member>[],
 ): RaftWarning | null {
   const configured = Membership.of(members);
@@ -29,7 +29,7 @@ export function ignoredMembersWarning(
     const member = configured.member(ip);
     return member?.priority === priority && member.observer === observer;
   };
-  if (listsNobody || isJoining || (stored.length === members.length && stored.every(isConfigured)))
+  if (isMemberListMissing || isJoining || (stored.length === members.length && stored.every(isConfigured)))
     return null;
   const message =
     `the members option [${formatMembers(configured.members)}] is ignored in favor of the registry's stored list ` +

@@ -22,7 +22,7 @@ export type KeyPattern = string | { readonly prefix: string };
 /** Called with the present datum, and then with each change; null means that the key was removed. */
 export type DatumListener = (datum: Datum | null, key: string) => unknown;
 
-interface Listening {
+interface Watcher {
   /** The prefix of its keys, or the whole key if it listens to a single one. */
   readonly prefix: string;
   readonly listener: DatumListener;
@@ -55,16 +55,16 @@ function checkPattern(pattern: KeyPattern): void {
  * Data that was visible never disappears again. After a restart the store may hold less than the node has shown, so the former data stays visible
  * until this run has caught up with it.
  */
-export class Listeners {
+export class Watchers {
   readonly #failed: (error: RaftError) => void;
   /** Listeners of single keys, apart from those of prefixes: so a change costs nothing for the listeners of other keys. */
-  readonly #ofKeys = new Map<string, Set<Listening>>();
-  readonly #ofPrefixes = new Set<Listening>();
+  readonly #byKey = new Map<string, Set<Watcher>>();
+  readonly #prefixWatchers = new Set<Watcher>();
   /** All listeners got the changes up to this seq. */
-  #toldSeq = -1;
+  #notifiedSeq = -1;
   #datums: Datums | null = null;
   /** The data that was visible before the start; null once this run has caught up with it. */
-  #former: Base | null = null;
+  #previous: Base | null = null;
   #isNewCluster: () => boolean = () => false;
 
   /** @param failed called when a listener throws or rejects */
@@ -73,8 +73,8 @@ export class Listeners {
   }
 
   /** All committed data that callers see, by key. */
-  get shown(): ReadonlyMap<string, StoredDatum> {
-    return this.#shown.datums;
+  get visible(): ReadonlyMap<string, StoredDatum> {
+    return this.#visible.datums;
   }
 
   /**
@@ -83,96 +83,97 @@ export class Listeners {
    * @param isNewCluster whether the cluster is new, so that its data never catches up with the former
    */
   attach(datums: Datums | null, isNewCluster: () => boolean = () => false): void {
-    const former = this.#shown;
+    const previous = this.#visible;
     this.#datums = datums;
     this.#isNewCluster = isNewCluster;
     if (datums === null) return;
     // Everything that was visible is committed, even if the store does not know that yet.
-    if (datums.holds(former.revision)) datums.fold(former.revision.seq);
-    this.#former = former;
+    if (datums.holds(previous.revision)) datums.fold(previous.revision.seq);
+    this.#previous = previous;
     if (this.#isBehind) return;
-    this.#former = null;
-    this.#tellDifferences(former);
+    this.#previous = null;
+    this.#notifyDifferences(previous);
   }
 
   /** Calls the listener with the present data, at once, and then with each change. */
   add(pattern: KeyPattern, listener: DatumListener): void {
     checkPattern(pattern);
     checkOption('listener', typeof listener === 'function', 'a function', listener);
-    const { datums, revision } = this.#shown;
+    const { datums, revision } = this.#visible;
     const isKey = typeof pattern === 'string';
     const prefix = isKey ? pattern : pattern.prefix;
-    const all = isKey ? (this.#ofKeys.get(pattern) ?? new Set()) : this.#ofPrefixes;
-    if (isKey) this.#ofKeys.set(pattern, all);
-    const listening = { prefix, listener, since: revision.seq };
-    all.add(listening);
+    const all = isKey ? (this.#byKey.get(pattern) ?? new Set()) : this.#prefixWatchers;
+    if (isKey) this.#byKey.set(pattern, all);
+    const watcher = { prefix, listener, since: revision.seq };
+    all.add(watcher);
     for (const datum of isKey ? [datums.get(pattern)] : datums.values())
-      if (datum !== undefined && matches(prefix, datum.key)) this.#tell(listening, datum.key, datum);
+      if (datum !== undefined && matches(prefix, datum.key)) this.#notify(watcher, datum.key, datum);
   }
 
   remove(pattern: KeyPattern, listener: DatumListener): boolean {
     const isKey = typeof pattern === 'string';
     const prefix = isKey ? pattern : pattern.prefix;
-    const all = isKey ? this.#ofKeys.get(pattern) : this.#ofPrefixes;
+    const all = isKey ? this.#byKey.get(pattern) : this.#prefixWatchers;
     const found = [...(all ?? [])].find((one) => one.listener === listener && one.prefix === prefix);
     if (found === undefined) return false;
     found.since = Infinity;
     all?.delete(found);
-    if (isKey && all?.size === 0) this.#ofKeys.delete(pattern);
+    if (isKey && all?.size === 0) this.#byKey.delete(pattern);
     return true;
   }
 
   /** Calls the listeners with committed changes that they did not get before. */
   changed(changes: readonly DatumChange[]): void {
-    const former = this.#former;
+    const previous = this.#previous;
     if (this.#isBehind) return;
-    this.#former = null;
+    this.#previous = null;
     // If this peer fetched all data anew, the changes in between are missing, so compare the data itself.
-    if (former === null || this.#datums?.holds(former.revision) === true) this.#tellAll(changes);
-    else this.#tellDifferences(former);
+    if (previous === null || this.#datums?.holds(previous.revision) === true) this.#notifyAll(changes);
+    else this.#notifyDifferences(previous);
   }
 
-  get #shown(): Base {
+  get #visible(): Base {
     const present = this.#datums?.view() ?? NO_DATA.base;
-    return this.#isBehind ? (this.#former ?? present) : present;
+    return this.#isBehind ? (this.#previous ?? present) : present;
   }
 
   /** Whether this run has less data than was visible before it. */
   get #isBehind(): boolean {
     const seq = this.#datums?.base.seq ?? 0;
-    return seq < (this.#former?.revision.seq ?? 0) && (seq === 0 || !this.#isNewCluster());
+    return seq < (this.#previous?.revision.seq ?? 0) && (seq === 0 || !this.#isNewCluster());
   }
 
-  #tellDifferences(former: Base): void {
-    const shown = this.#shown;
+  #notifyDifferences(previous: Base): void {
+    const visible = this.#visible;
     // In a new cluster the seqs begin again.
-    this.#toldSeq = -1;
-    for (const all of [this.#ofPrefixes, ...this.#ofKeys.values()]) for (const one of all) one.since = -1;
-    this.#tellAll(differences(this.#heard(former.datums), { ...shown, datums: this.#heard(shown.datums) }));
+    this.#notifiedSeq = -1;
+    for (const all of [this.#prefixWatchers, ...this.#byKey.values()]) for (const one of all) one.since = -1;
+    this.#notifyAll(
+      differences(this.#watched(previous.datums), { ...visible, datums: this.#watched(visible.datums) }),
+    );
     // Also what nobody listens to was shown.
-    this.#toldSeq = shown.revision.seq;
+    this.#notifiedSeq = visible.revision.seq;
   }
 
   /** Those of `datums` that somebody may listen to: to look at a million others would take long. */
-  #heard(datums: ReadonlyMap<string, StoredDatum>): ReadonlyMap<string, StoredDatum> {
-    if (this.#ofPrefixes.size > 0) return datums;
-    const heard = [...this.#ofKeys.keys()].flatMap((key) => datums.get(key) ?? []);
-    return new Map(heard.map((datum) => [datum.key, datum]));
+  #watched(datums: ReadonlyMap<string, StoredDatum>): ReadonlyMap<string, StoredDatum> {
+    if (this.#prefixWatchers.size > 0) return datums;
+    const watched = [...this.#byKey.keys()].flatMap((key) => datums.get(key) ?? []);
+    return new Map(watched.map((datum) => [datum.key, datum]));
   }
 
-  #tellAll(changes: readonly DatumChange[]): void {
-    const told = this.#toldSeq;
-    this.#toldSeq = changes.reduce((seq, { revision }) => Math.max(seq, revision.seq), told);
+  #notifyAll(changes: readonly DatumChange[]): void {
+    const notifiedSeq = this.#notifiedSeq;
+    this.#notifiedSeq = changes.reduce((seq, { revision }) => Math.max(seq, revision.seq), notifiedSeq);
     for (const { key, datum, revision } of changes) {
-      if (revision.seq <= told) continue;
+      if (revision.seq <= notifiedSeq) continue;
       // Copied, because a listener may add or remove others.
-      for (const listening of [...(this.#ofKeys.get(key) ?? []), ...this.#ofPrefixes])
-        if (revision.seq > listening.since && matches(listening.prefix, key))
-          this.#tell(listening, key, datum);
+      for (const watcher of [...(this.#byKey.get(key) ?? []), ...this.#prefixWatchers])
+        if (revision.seq > watcher.since && matches(watcher.prefix, key)) this.#notify(watcher, key, datum);
     }
   }
 
-  #tell({ listener }: Listening, key: string, datum: StoredDatum | null): void {
+  #notify({ listener }: Watcher, key: string, datum: StoredDatum | null): void {
     const failed = (cause: unknown): void => {
       const message = `a listener of ${JSON.stringify(key)} failed: ${textOf(cause)}`;
       this.#failed(new RaftError('LISTENER_FAILED', message, { cause }));

@@ -1,5 +1,5 @@
-import { takeBack } from './before-debug.js';
+import { removeRequire } from './before-debug.js';
 
 export { default as createDebug } from 'debug';
 
-takeBack();
+removeRequire();

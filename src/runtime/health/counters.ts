@@ -24,7 +24,7 @@ export class OutcomeCounter {
 
 /** The counters of a node or a host. They begin when it is created, and go on through all its starts and stops. */
 export class Counters {
-  readonly traffic: RpcStats = new RpcStats();
+  readonly rpcStats: RpcStats = new RpcStats();
   readonly writes: OutcomeCounter = new OutcomeCounter();
   readonly reads: OutcomeCounter = new OutcomeCounter();
   readonly #ip: string;
@@ -70,7 +70,7 @@ export class Counters {
   metrics(): Omit<CommonMetrics, 'ip' | 'isRunning' | 'leaderTimeoutMs'> {
     return {
       ...this.#totals,
-      ...this.traffic.metrics(),
+      ...this.rpcStats.metrics(),
       saves: { ...this.#saves },
       errors: { ...this.#errors },
     };

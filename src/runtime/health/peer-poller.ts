@@ -1,7 +1,7 @@
 import type { PeerProblem } from '../../wire/metrics-reply.js';
 import { decodeVotingStatus, type VotingStatus } from '../../wire/voting-status.js';
 import type { Clock } from '../clock.js';
-import { failureOf, notRunning } from '../errors.js';
+import { notRunning, toRaftError } from '../errors.js';
 import type { ResolvedRuntimeOptions } from '../options.js';
 import { RpcClient } from '../rpc-client.js';
 
@@ -31,7 +31,7 @@ export class PeerPoller {
     try {
       result = { status: decodeVotingStatus(await this.#rpc.ask(ip, { type: 'state' })), problem: null };
     } catch (cause) {
-      const { code, message } = failureOf(cause);
+      const { code, message } = toRaftError(cause);
       result = {
         status: null,
         problem: { code, message, sinceMs: this.resultOf(ip)?.problem?.sinceMs ?? 0 },

@@ -42,9 +42,10 @@ export class RpcStats {
     const link = this.#linkOf(from);
     const isHeartbeat = type === 'beat' || type === 'beats';
     link.answeredAt = now;
-    if (isRefusal(reply)) {
+    if (isErrorReply(reply)) {
       sent.refused++;
-      if (PROBLEMS.has(reply.code) || (isHeartbeat && reply.code !== 'OUT_OF_DATE')) fails(link, reply, now);
+      if (PROBLEMS.has(reply.code) || (isHeartbeat && reply.code !== 'OUT_OF_DATE'))
+        recordProblem(link, reply, now);
     } else {
       sent.answered++;
       link.problem = null;
@@ -60,7 +61,7 @@ export class RpcStats {
     const sent = this.#sentOf(type);
     if (error.code === 'TIMEOUT') sent.timedOut++;
     else sent.failed++;
-    if (error.code !== 'NOT_RUNNING') fails(this.#linkOf(to), error, now);
+    if (error.code !== 'NOT_RUNNING') recordProblem(this.#linkOf(to), error, now);
   }
 
   received(type: RequestType | 'unknown', isRefused: boolean): void {
@@ -98,10 +99,10 @@ export class RpcStats {
   }
 }
 
-function fails(link: Link, { code, message }: Failure, now: number): void {
+function recordProblem(link: Link, { code, message }: Failure, now: number): void {
   link.problem = { code, message: String(message).slice(0, MAX_TEXT), since: link.problem?.since ?? now };
 }
 
-function isRefusal(reply: unknown): reply is Failure {
+function isErrorReply(reply: unknown): reply is Failure {
   return typeof reply === 'object' && reply !== null && 'code' in reply;
 }

@@ -29,7 +29,7 @@ export interface OwnChanges extends DataChanges {
  * @param turn resolves when others had their turn
  * @returns the copy, and about how many characters are in its base
  */
-export async function copyInTurns(
+export async function copyIncrementally(
   { base, tail }: StoredData,
   turn: () => Promise<unknown>,
 ): Promise<{ readonly stored: StoredData; readonly ownSize: number }> {
@@ -89,8 +89,8 @@ export class KeptData {
   }
 
   /** As `copy`, without blocking the process. Nothing may change meanwhile. */
-  async copyInTurns(turn: () => Promise<unknown>): Promise<StoredData> {
-    return (await copyInTurns({ base: this.#base, tail: this.#tail }, turn)).stored;
+  async copyIncrementally(turn: () => Promise<unknown>): Promise<StoredData> {
+    return (await copyIncrementally({ base: this.#base, tail: this.#tail }, turn)).stored;
   }
 
   /** @throws RaftError `INTERNAL` if `changes` would remove committed batches, or leave a gap */

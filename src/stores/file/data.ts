@@ -81,7 +81,7 @@ export class DataFiles {
   }
 
   copy(): Promise<StoredData> {
-    return this.#data.copyInTurns(yieldToEventLoop);
+    return this.#data.copyIncrementally(yieldToEventLoop);
   }
 
   /** @throws RaftError `INTERNAL` if `changes` are inconsistent with the log */

@@ -1,7 +1,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { type ErrorReply, RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
-import { withoutOrders } from '../../node/controller.js';
+import { withoutAdminCommands } from '../../node/controller.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import type { Receive, RequestOptions, Transport } from '../../runtime/transport.js';
 import {
@@ -128,7 +128,12 @@ export abstract class BaseHttpTransport implements Transport {
       throw new RaftError('INVALID_STATE', 'transport is already in use; create one per node');
     const { secret, remoteOrders = secret !== undefined } = this.#options;
     const settings = settingsOf(this.#options);
-    const parts = this.assemble(local, remoteOrders ? receive : withoutOrders(receive), settings, warn);
+    const parts = this.assemble(
+      local,
+      remoteOrders ? receive : withoutAdminCommands(receive),
+      settings,
+      warn,
+    );
     const upgrade = parts.inbound.upgrade === undefined ? undefined : this.handleUpgrade;
     const onListening = (server: Server): void => this.#warnIfExposed(exposedAddressOfServer(server));
     const { maxHeaderSize } = parts;

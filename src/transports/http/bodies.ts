@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
 import { RaftError } from '../../core/errors.js';
-import { isShort, parseJsonInTurns } from '../../wire/parse-json.js';
+import { isShort, parseJsonIncrementally } from '../../wire/parse-json.js';
 
 /**
  * The memory budget, as a multiple of the body limit. Reading and the parse queue each get this
@@ -94,7 +94,9 @@ export class BodyReader {
     if (this.#queuedLength + text.length > BUDGET_BODIES * this.#limitBytes)
       throw new RaftError('BUSY', 'too many long bodies are waiting to be parsed');
     this.#queuedLength += text.length;
-    const parsed = this.#lastParse.then(() => parseJsonInTurns(text, () => yieldWhileConnected(client)));
+    const parsed = this.#lastParse.then(() =>
+      parseJsonIncrementally(text, () => yieldWhileConnected(client)),
+    );
     this.#lastParse = parsed.catch(() => {});
     return parsed.finally(() => {
       this.#queuedLength -= text.length;

@@ -4,7 +4,7 @@ import type { RawData, WebSocket } from 'ws';
 import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import type { Receive } from '../../runtime/transport.js';
-import { isShort, parsed, parseJsonInTurns } from '../../wire/parse-json.js';
+import { isShort, parsed, parseJsonIncrementally } from '../../wire/parse-json.js';
 import { unreachable } from '../http/client-errors.js';
 import { type Frame, RpcChannel } from '../shared/rpc-channel.js';
 import type { MessageBudget } from './message-budget.js';
@@ -223,7 +223,7 @@ export class Link extends RpcChannel {
   async #parseNext(): Promise<void> {
     const [text] = this.#unparsed;
     if (text === undefined) return;
-    const frame = await parseJsonInTurns(text, turn).catch(() => null);
+    const frame = await parseJsonIncrementally(text, turn).catch(() => null);
     this.#unparsed.shift();
     this.#options.budget.charge(this, -heapBytesOf(text));
     if (this.isOpen) this.#handleFrame(frame);

@@ -1,11 +1,11 @@
 import { expect, test, vi } from 'vitest';
-import { withoutOrders } from '../../../src/node/controller.js';
+import { withoutAdminCommands } from '../../../src/node/controller.js';
 
 test.each([{ type: 'resign' }, { type: 'members' }, { type: 'resign', to: 7, v: 99 }])(
   'A sender without permission is refused the order %j, well formed or not',
   async (order) => {
     const receive = vi.fn();
-    expect(await withoutOrders(receive)(order, 'b')).toMatchObject({ code: 'UNAUTHORIZED' });
+    expect(await withoutAdminCommands(receive)(order, 'b')).toMatchObject({ code: 'UNAUTHORIZED' });
     expect(receive).not.toHaveBeenCalled();
   },
 );
@@ -15,7 +15,7 @@ test.each([{ type: 'beat' }, { type: ['resign'] }, {}, null])(
   async (raw) => {
     const receive = vi.fn();
     const gone = new AbortController().signal;
-    await withoutOrders(receive)(raw, 'b', gone);
+    await withoutAdminCommands(receive)(raw, 'b', gone);
     expect(receive).toHaveBeenCalledWith(raw, 'b', gone);
   },
 );

@@ -1,6 +1,6 @@
 import { RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { Holds } from '../../../src/node/disconnect-watch.js';
+import { DisconnectWatch } from '../../../src/node/disconnect-watch.js';
 import { A, B, C, forbidUnhandledRejections, H, outcome, settle, World } from './virtual.js';
 
 forbidUnhandledRejections();
@@ -20,7 +20,7 @@ function holds() {
   const world = new World();
   const asked: Asked[] = [];
   const lost: string[] = [];
-  const own = new Holds({
+  const own = new DisconnectWatch({
     ip: A,
     clock: world.host(),
     heartbeatMs: H,

@@ -2,7 +2,7 @@ import type { RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import type { Op } from '../../../src/core/registry/datum.js';
 import { Datums } from '../../../src/core/registry/datums.js';
-import { type KeyPattern, Listeners } from '../../../src/node/registry/watchers.js';
+import { type KeyPattern, Watchers } from '../../../src/node/registry/watchers.js';
 
 /** Returns the data of a peer after each of `batches` was committed. */
 function holding(...batches: readonly (readonly Op[])[]): Datums {
@@ -18,7 +18,7 @@ const put = (key: string, timestamp = 1): Op => ({ key, value: '1', timestamp })
 /** Returns listeners, and one of them that records its calls. */
 function noting() {
   const errors: RaftError[] = [];
-  const listeners = new Listeners((error) => errors.push(error));
+  const listeners = new Watchers((error) => errors.push(error));
   const heard: string[] = [];
   const note = (datum: unknown, key: string): void => {
     heard.push(datum === null ? `${key} gone` : key);

@@ -1,13 +1,13 @@
 import { readFile } from 'node:fs';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { newHostTime, systemClock } from '../../../src/runtime/clock.js';
+import { suspendAwareNow, systemClock } from '../../../src/runtime/clock.js';
 
 /** A clock that shows what a test says, and what was gained on it so far. */
 function host() {
   const shown = { now: 1_000, wall: 50_000 };
   const clock = { ...systemClock, now: () => shown.now, wallNow: () => shown.wall };
   const gained: number[] = [];
-  const time = newHostTime(clock, (ms) => gained.push(ms));
+  const time = suspendAwareNow(clock, (ms) => gained.push(ms));
   const look = (now: number, wall: number): number => {
     Object.assign(shown, { now, wall });
     return time();
@@ -52,7 +52,9 @@ describe('the time of a host', () => {
         return 49_000 + shown.now + shown.aheadMs;
       };
       const gained: number[] = [];
-      const time = newHostTime({ ...systemClock, now: () => shown.now, wallNow }, (ms) => gained.push(ms));
+      const time = suspendAwareNow({ ...systemClock, now: () => shown.now, wallNow }, (ms) =>
+        gained.push(ms),
+      );
       Object.assign(shown, { pauseMs: 20, aheadMs });
       expect(time()).toBe(1_020);
       expect(gained).toEqual(expected);
@@ -75,7 +77,9 @@ test('Pauses of the process between any readings of the two clocks are no gain, 
       ms += 10 * ((pauses >> readings++) & 1);
       return ms;
     };
-    const read = newHostTime({ ...systemClock, now, wallNow: () => 5_000 + now() }, (ms) => gains.push(ms));
+    const read = suspendAwareNow({ ...systemClock, now, wallNow: () => 5_000 + now() }, (ms) =>
+      gains.push(ms),
+    );
     for (let count = 0; count < 5; count++) read();
   }
   expect(gains).toEqual([]);

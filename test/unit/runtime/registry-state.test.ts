@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Base, Batch, DataChanges, StoredData } from '../../../src/core/registry/datum.js';
 import { Datums } from '../../../src/core/registry/datums.js';
-import { copyInTurns, KeptData } from '../../../src/runtime/store/registry-state.js';
+import { copyIncrementally, KeptData } from '../../../src/runtime/store/registry-state.js';
 
 /** The batch that writes the key `seq`. */
 const batch = (seq: number): Batch => ({
@@ -81,7 +81,7 @@ test('A large copy lets others have their turn after each 2,000 datums, and know
   );
   const data = { base: { ...baseAt(1), datums }, tail: [batch(2)] };
   const copied: number[] = [];
-  const { stored, ownSize } = await copyInTurns(data, async () => copied.push(datums.size));
+  const { stored, ownSize } = await copyIncrementally(data, async () => copied.push(datums.size));
   expect(copied).toHaveLength(2);
   expect(stored).toEqual(data);
   expect(stored.base.datums).not.toBe(datums);

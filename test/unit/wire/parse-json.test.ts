@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { parseJson, parseJsonInTurns } from '../../../src/wire/parse-json.js';
+import { parseJson, parseJsonIncrementally } from '../../../src/wire/parse-json.js';
 import { long, nameOf } from '../../stress/security/long.js';
 
 const LENGTH = 1_000_000;
@@ -24,7 +24,7 @@ describe('What peers say to each other is parsed, however long it is', () => {
 test('Others have their turn again and again while a long text is parsed', async () => {
   const text = long(LENGTH, (at) => `{"key":"${at}","timestamp":${at}}`);
   let turns = 0;
-  const value = await parseJsonInTurns(text, async () => turns++);
+  const value = await parseJsonIncrementally(text, async () => turns++);
   expect(value).toEqual(JSON.parse(text));
   expect(turns).toBe(Math.floor(LENGTH / 65_536));
 });

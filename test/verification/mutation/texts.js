@@ -9,7 +9,7 @@ const TELLS = new Set([
   'badTarget',
   'assert',
   'debug',
-  'wrong',
+  'invalid',
   'check',
   'checkOption',
   'warn',
