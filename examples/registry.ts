@@ -92,9 +92,7 @@ async function main(): Promise<number> {
   try {
     const missing = await Promise.race([runScenario(), services.failure, timeLimit(), interruption]);
     if (typeof missing === 'string') return 128 + constants.signals[missing];
-    console.log(
-      `\n${services.acknowledged.size} orders acknowledged, ${missing.length} lost`,
-    );
+    console.log(`\n${services.acknowledged.size} orders acknowledged, ${missing.length} lost`);
     console.log(missing.length === 0 ? 'ok' : `NOT OK: ${missing.join(' ')}`);
     return missing.length === 0 && services.acknowledged.size > 0 ? 0 : 1;
   } catch (error) {

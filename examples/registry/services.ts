@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Member } from 'raftbeat';
-import type { Message, Command } from './service.js';
+import type { Command, Message } from './service.js';
 
 const SERVICE = fileURLToPath(new URL('service.ts', import.meta.url));
 
@@ -43,9 +43,7 @@ export class Service {
     started.once('error', (error) => this.#failed(error));
     started.once('exit', (code, signal) => {
       if (this.#isExitExpected) return;
-      this.#failed(
-        new Error(`${this.ip} exited unexpectedly: ${signal ?? `exit code ${code}`}`),
-      );
+      this.#failed(new Error(`${this.ip} exited unexpectedly: ${signal ?? `exit code ${code}`}`));
     });
     return started.pid;
   }
@@ -71,7 +69,10 @@ export class Service {
     return keys;
   }
 
-  #ask<Type extends Message['type']>(command: Command, type: Type): Promise<Message & { readonly type: Type }> {
+  #ask<Type extends Message['type']>(
+    command: Command,
+    type: Type,
+  ): Promise<Message & { readonly type: Type }> {
     return new Promise((resolve) => {
       const heard = (message: Message): void => {
         if (message.type !== type) return;

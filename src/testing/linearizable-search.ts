@@ -33,7 +33,8 @@ export function search(problem: Problem, budget: number): Order | null | 'unknow
     if (position === undefined) return null;
     if (position.from === problem.steps.length) return { operations: path(position), state: position.state };
     if (visited === budget) return 'unknown';
-    for (const next of nextPositions(position, problem)) if (isNew(next, problem, known)) positions.push(next);
+    for (const next of nextPositions(position, problem))
+      if (isNew(next, problem, known)) positions.push(next);
   }
 }
 
@@ -79,7 +80,12 @@ function nextPositions(position: Position, { steps, ranks, pools }: Problem): Po
   return nexts.filter((next) => isViable(next, ranks)).reverse();
 }
 
-function positionAfterStep(position: Position, at: number, { source, rank }: Step, state: KeyState): Position {
+function positionAfterStep(
+  position: Position,
+  at: number,
+  { source, rank }: Step,
+  state: KeyState,
+): Position {
   let { from, ahead, ranked } = position;
   ahead |= 1n << BigInt(at - from);
   for (; ahead & 1n; ahead >>= 1n) from++;
@@ -87,7 +93,12 @@ function positionAfterStep(position: Position, at: number, { source, rank }: Ste
   return { state, from, ahead, ranked, used: position.used, unwritten: null, last: { op: source, position } };
 }
 
-function positionAfterWrite(position: Position, pool: number, op: RegistryOperation, state: KeyState): Position {
+function positionAfterWrite(
+  position: Position,
+  pool: number,
+  op: RegistryOperation,
+  state: KeyState,
+): Position {
   const used = position.used.with(pool, (position.used[pool] ?? 0) + 1);
   return { ...position, state, used, unwritten: position.state, last: { op, position } };
 }

@@ -44,7 +44,8 @@ export const stateRules: Rules<StateStore> = {
     readsBack(bench, [{ term: 0, voteFor: null, promisedMs: 0 }]),
   'preserves a null vote': (bench) => readsBack(bench, [{ ...STATE, voteFor: null }]),
   'preserves special characters in a vote': (bench) => readsBack(bench, [{ ...STATE, voteFor: ODD_TEXT }]),
-  'preserves the largest safe integer as a term': (bench) => readsBack(bench, [{ ...STATE, term: Number.MAX_SAFE_INTEGER }]),
+  'preserves the largest safe integer as a term': (bench) =>
+    readsBack(bench, [{ ...STATE, term: Number.MAX_SAFE_INTEGER }]),
   'preserves fractional milliseconds': (bench) => readsBack(bench, [{ ...STATE, promisedMs: 0.1 + 0.2 }]),
   'preserves the latest learner field': (bench) =>
     readsBack(bench, [{ ...STATE, learner: 2 ** 48 }, STATE, { ...STATE, learner: 3 }]),
@@ -93,7 +94,11 @@ export const stateRules: Rules<StateStore> = {
     const { durable } = await saved(bench);
     if (!durable) return;
     await expectCode('STORE_MISMATCH', bench, `a store that belongs to ${IP}`, 'another:1');
-    expectState(await bench.newStore().open(IP), STATE, 'for the owner after a different node id was rejected');
+    expectState(
+      await bench.newStore().open(IP),
+      STATE,
+      'for the owner after a different node id was rejected',
+    );
   },
   'rejects a second instance with STORE_IN_USE': async (bench) => {
     const holder = await bench.opened();

@@ -127,8 +127,8 @@ const RULES: Rules = {
     const request: RaftRequest = { type: 'beat', ...structuredClone(EVERYTHING_ASKED) };
     for (const _ of ['first', 'second']) {
       deface(await a.ask(b, request));
-      checkSame(request, { type: 'beat', ...EVERYTHING_ASKED }, 'the sender\'s request object');
-      checkSame(kept, EVERYTHING_REPLIED, 'the receiver\'s reply object');
+      checkSame(request, { type: 'beat', ...EVERYTHING_ASKED }, "the sender's request object");
+      checkSame(kept, EVERYTHING_REPLIED, "the receiver's reply object");
     }
   },
   'receives nothing after stop()': async ([a, b]) => {
@@ -142,7 +142,11 @@ const RULES: Rules = {
     for (const id of [1, 2]) {
       await b.stop();
       await b.transport.start(b.ip, async () => ({ ...snapshot(b.ip), id: 10 * id }));
-      checkSame(idOf(await a.askWithRetry(b, peerRequest(id))), 10 * id, 'the reply id from a restarted receiver');
+      checkSame(
+        idOf(await a.askWithRetry(b, peerRequest(id))),
+        10 * id,
+        'the reply id from a restarted receiver',
+      );
       await a.stop();
       await a.start();
       checkSame(idOf(await a.ask(b, peerRequest(id))), 10 * id, 'the reply id for a restarted sender');
@@ -349,10 +353,7 @@ async function outcomeOf(promise: Promise<unknown>, what: string): Promise<Promi
 async function checkRejects(promise: Promise<unknown>, what: string): Promise<void> {
   const outcome = await outcomeOf(promise, what);
   check(outcome.status === 'rejected', `${what} should reject, but resolved`);
-  check(
-    outcome.reason instanceof Error,
-    `${what} should reject with an Error, got ${outcome.reason}`,
-  );
+  check(outcome.reason instanceof Error, `${what} should reject with an Error, got ${outcome.reason}`);
 }
 
 /** Compares JSON values deeply. */

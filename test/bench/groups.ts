@@ -139,9 +139,7 @@ function report(): void {
     'RSS per process, MiB': Math.round(most(rest.residentBytes) / 2 ** 20),
     'heap per group, bytes': Math.round(most(rest.heapBytesAGroup)),
     'messages/s per process': most(rest.messagesASecond).toFixed(1),
-    'failover after SIGKILL, in timeouts': failovers
-      .map(({ timeouts }) => timeouts.toFixed(2))
-      .join(', '),
+    'failover after SIGKILL, in timeouts': failovers.map(({ timeouts }) => timeouts.toFixed(2)).join(', '),
     'rebalancing after restart, ms': failovers.map((each) => Math.round(each.evenMs)).join(', '),
   });
   machine.report(values.json, { groups, seconds, electedMs, evenMs, rest, failovers });

@@ -76,7 +76,9 @@ async function runAll(): Promise<void> {
     console.log(`\n${each}`);
     if ((await run(part, part.short)) !== 0) process.exitCode = 1;
   }
-  console.log(`\nThese were short runs. For reliable figures, run one full benchmark on an idle machine:\n  npm run bench -- ${Object.keys(PARTS).join('|')} [OPTIONS]`);
+  console.log(
+    `\nThese were short runs. For reliable figures, run one full benchmark on an idle machine:\n  npm run bench -- ${Object.keys(PARTS).join('|')} [OPTIONS]`,
+  );
 }
 
 /** @returns the exit code */

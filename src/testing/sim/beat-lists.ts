@@ -26,7 +26,11 @@ export class BeatLists {
     for (const { group, term } of led) list.set(group, term);
     const known = this.#lists.get(nameOf(beats));
     if (known !== undefined && show(known) !== show(list))
-      this.#report('ERROR', ip, `sends group list ${show(list)} as version ${version}, which was ${show(known)}`);
+      this.#report(
+        'ERROR',
+        ip,
+        `sends group list ${show(list)} as version ${version}, which was ${show(known)}`,
+      );
     this.#lists.set(nameOf(beats), list);
     return list;
   }

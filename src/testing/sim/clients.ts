@@ -236,7 +236,8 @@ export class Clients {
       if (!host.isAlive) return false;
       const { code = String(error) } = error as { code?: string };
       this.#count(code);
-      if (!EXPECTED.has(code)) this.#world.report('ERROR', '', `${op.type} failed unexpectedly: ${String(error)}`);
+      if (!EXPECTED.has(code))
+        this.#world.report('ERROR', '', `${op.type} failed unexpectedly: ${String(error)}`);
       if (code === 'OUTCOME_UNKNOWN') return false;
       if (op.value !== undefined) this.#ledger.failed(ip, op.value, code);
       op.output = code === 'CONFLICT' ? 'CONFLICT' : 'FAILED';

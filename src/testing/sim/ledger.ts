@@ -101,7 +101,11 @@ export class Ledger {
     this.committed(name, base.revision, term);
     const hash = this.#at(base.revision.seq)?.hash;
     if (hash !== undefined && hash !== hashOf(base))
-      this.#report('BASE', name, `has a snapshot at ${nameOf(base.revision)} that differs from the committed data`);
+      this.#report(
+        'BASE',
+        name,
+        `has a snapshot at ${nameOf(base.revision)} that differs from the committed data`,
+      );
   }
 
   /** Leader completeness: a winner must hold everything committed in earlier terms. */
@@ -157,7 +161,11 @@ export class Ledger {
         this.#report('OUTCOME', name, `has ${text} in batch ${id}, but it is already in ${nameOf(former)}`);
       this.#values.set(text, revision);
       if (this.#failed.has(text))
-        this.#report('OUTCOME', name, `has ${text} in batch ${id}, although the write was reported as failed`);
+        this.#report(
+          'OUTCOME',
+          name,
+          `has ${text} in batch ${id}, although the write was reported as failed`,
+        );
     }
   }
 

@@ -95,7 +95,10 @@ export class Mirror {
     const { held } = this;
     if (cutFrom !== undefined) {
       if (cutFrom <= held.revision.seq)
-        this.#report('COMMIT', `truncates its log from ${cutFrom} after committing up to ${held.revision.seq}`);
+        this.#report(
+          'COMMIT',
+          `truncates its log from ${cutFrom} after committing up to ${held.revision.seq}`,
+        );
       held.changed({ cutFrom });
     }
     for (const batch of append) {
@@ -109,7 +112,10 @@ export class Mirror {
   folds(seq: number): void {
     const { revision, last } = this.held;
     if (seq <= revision.seq || seq > last.seq)
-      this.#report('BASE', `applies up to ${seq}, outside its log from ${nameOf(revision)} to ${nameOf(last)}`);
+      this.#report(
+        'BASE',
+        `applies up to ${seq}, outside its log from ${nameOf(revision)} to ${nameOf(last)}`,
+      );
     const { term } = this.#node();
     for (const folded of this.held.fold(seq)) {
       this.#ledger.committed(this.#name, folded.revision, term);

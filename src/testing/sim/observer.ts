@@ -119,7 +119,11 @@ export class Observer extends Scene implements Wiretap {
       this.watch(group).beats(part, { term, voteFor: from.ip });
       const { state, term: own } = part.peer;
       if (state !== 'LEADER' || own !== term)
-        this.report('S2', from.name, `sends a heartbeat for ${group} in term ${term}, but is ${state} in term ${own}`);
+        this.report(
+          'S2',
+          from.name,
+          `sends a heartbeat for ${group} in term ${term}, but is ${state} in term ${own}`,
+        );
     }
   }
 

@@ -68,7 +68,8 @@ export class Watch {
   }
 
   #orders(from: Part): void {
-    if (from.peer.isLeader()) this.report('S2', from.ip, 'sends a transfer request while it is still the leader');
+    if (from.peer.isLeader())
+      this.report('S2', from.ip, 'sends a transfer request while it is still the leader');
     if (from.isAtWork) this.report('JOB', from.ip, 'transfers leadership while a job step is running');
     this.#trigger(from, 'resigns');
   }
@@ -84,7 +85,11 @@ export class Watch {
     // A leader holds promises from a quorum, so a vote request must not depose it.
     return () => {
       if (peer.state !== 'LEADER')
-        this.report('L2', ip, `is deposed by a vote request from ${request.peer.ip} while it holds the lease`);
+        this.report(
+          'L2',
+          ip,
+          `is deposed by a vote request from ${request.peer.ip} while it holds the lease`,
+        );
     };
   }
 
@@ -165,7 +170,8 @@ export class Watch {
       if (part.ledTerm === term) part.overTerm = term;
       return false;
     }
-    if (part.overTerm === term) this.report('S2', ip, `leads again in term ${term} after losing leadership in that term`);
+    if (part.overTerm === term)
+      this.report('S2', ip, `leads again in term ${term} after losing leadership in that term`);
     part.ledTerm = term;
     this.#mustHoldLease(part);
     return true;

@@ -37,9 +37,7 @@ export async function large(directory: string, count: number, execArgv: readonly
   });
   await cluster.end();
   console.table({ filled, rest, restarted, behind, joined });
-  console.log(
-    `idle heartbeat: ${beatBytes} bytes; messages to catch up on ${MISSED} writes: ${dataBeats}`,
-  );
+  console.log(`idle heartbeat: ${beatBytes} bytes; messages to catch up on ${MISSED} writes: ${dataBeats}`);
   return { count, beatBytes, dataBeats, filled, rest, restarted, behind, joined };
 }
 

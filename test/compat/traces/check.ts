@@ -72,7 +72,9 @@ function judge(
   const { outcome, used } = expected;
   if (typeof ours === 'string' || !same(ours, outcome)) {
     const isRecorded = typeof ours !== 'string' && looksSame(ours, recorded);
-    const why = isRecorded ? 'matches the recording, but not the model' : 'matches neither the recording nor the model';
+    const why = isRecorded
+      ? 'matches the recording, but not the model'
+      : 'matches neither the recording nor the model';
     return unexplained(`${why} (rules: ${[...used]})`, ours, outcome);
   }
   const saves = ours.saved.length > 0;

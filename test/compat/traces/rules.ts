@@ -8,8 +8,7 @@ export const RULES = {
   D14: 'a former leader is queried once and demoted on failure; stale replies and reports about the local node are ignored',
   D15: 'a node waits one election timeout after startup before it campaigns',
   D18: 'a single node is its own quorum',
-  throw:
-    'a failed send counts as an unanswered request and does not abort later sends',
+  throw: 'a failed send counts as an unanswered request and does not abort later sends',
   version: 'Nacos 1.3.2 changed this; raftbeat follows 1.2.1',
 } as const;
 

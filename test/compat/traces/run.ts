@@ -23,8 +23,6 @@ function print({ steps, identical, explained, unexplained, saves, byRule, compla
   for (const [rule, text] of Object.entries(RULES)) {
     console.log(`${rule.padEnd(8)}${String(byRule.get(rule as Rule) ?? 0).padStart(6)}  ${text}`);
   }
-  console.log(
-    `${saves} steps saved their term and vote before sending (D4); Nacos saves neither`,
-  );
+  console.log(`${saves} steps saved their term and vote before sending (D4); Nacos saves neither`);
   console.log(`${steps} steps, ${identical} identical, ${explained} explained, ${unexplained} unexplained`);
 }

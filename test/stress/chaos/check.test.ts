@@ -63,7 +63,7 @@ describe('the chaos checker detects', () => {
     ]);
   });
 
-  test('a ledger write with a stale token or another leader\'s token', () => {
+  test("a ledger write with a stale token or another leader's token", () => {
     const taken = [
       { ip: 'b', token: 2 },
       { ip: 'a', token: 1 },

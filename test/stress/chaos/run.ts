@@ -23,7 +23,9 @@ const { values } = parseArgs({
 if (!(await isPossible())) process.exit(2);
 process.exitCode = (await main()) ? 0 : 1;
 if (process.argv.length === 2)
-  console.log(`\nLonger runs:  npm run chaos -- --minutes 10 --seed 2 [--transport websocket]\nSeeded bugs:  npm run chaos -- --defects`);
+  console.log(
+    `\nLonger runs:  npm run chaos -- --minutes 10 --seed 2 [--transport websocket]\nSeeded bugs:  npm run chaos -- --defects`,
+  );
 
 function main(): Promise<boolean> {
   if (values.regression !== undefined) return regression(values.regression);
@@ -32,7 +34,8 @@ function main(): Promise<boolean> {
 
 async function regression(name: string): Promise<boolean> {
   const run = REGRESSIONS.get(name);
-  if (run === undefined) throw new Error(`unknown regression ${name}; choose from ${[...REGRESSIONS.keys()].join(', ')}`);
+  if (run === undefined)
+    throw new Error(`unknown regression ${name}; choose from ${[...REGRESSIONS.keys()].join(', ')}`);
   const result = await run();
   console.log(summary(result));
   console.log(`chaos: regression ${name}, ${result.violations.length} violations`);

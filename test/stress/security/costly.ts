@@ -127,7 +127,11 @@ const BODIES_OF_NACOS: readonly (readonly [name: string, path: string, body: Buf
   ['a heartbeat of short strings', 'beat', beatOfNacos(long(5_500_000, (at) => `"${nameOf(at)}"`))],
   ['a value of two million numbers', 'datum/commit', Buffer.from(value(`[${'0,'.repeat(2_000_000)}0]`))],
   ['a value of small objects', 'datum/commit', Buffer.from(value(long(4_194_000, () => '{"a":1}')))],
-  ['a value of short strings', 'datum/commit', Buffer.from(value(long(4_194_000, (at) => `"${nameOf(at)}"`)))],
+  [
+    'a value of short strings',
+    'datum/commit',
+    Buffer.from(value(long(4_194_000, (at) => `"${nameOf(at)}"`))),
+  ],
 ];
 
 export const COSTLY: readonly Costly[] = [

@@ -79,9 +79,7 @@ const faults = {
   'keeps the first save': ['the last save wins', HUNDRED, REOPENED],
   'allows two openers': [SECOND_STORE, 'closing a rejected instance does not release the lock'],
   'never frees the place': ['close() releases the lock'],
-  'frees the place when a refused store closes': [
-    'closing a rejected instance does not release the lock',
-  ],
+  'frees the place when a refused store closes': ['closing a rejected instance does not release the lock'],
   'ignores the ip': [ANOTHER_IP],
   'stays locked after a refused ip': [ANOTHER_IP],
   'keeps the mutable object': [STATE_SAVED, STATE_READ],
@@ -273,9 +271,7 @@ describe('the contract', () => {
       'expected {"term":9,"voteFor":"c:1","promisedMs":750} after 2 saves and a close, read {"term":9,"voteFor":null,"promisedMs":750}',
     );
     const locked = storeContract(harnessOf('allows two openers')).find(({ name }) => name === SECOND_STORE);
-    await expect(locked?.run()).rejects.toThrow(
-      /STORE_IN_USE.*empty.*null/,
-    );
+    await expect(locked?.run()).rejects.toThrow(/STORE_IN_USE.*empty.*null/);
   });
 
   it('checks by throwing the message', () => {

@@ -54,9 +54,7 @@ const faults = {
   'has room for a hundred datums': [MANY],
   'forgets the data when the state is saved alone': ['saving only the state preserves the registry data'],
   'forgets the state that comes with data': ['saves the state and registry data together'],
-  'saves what it was given when it comes to it': [
-    'copies the snapshot and log passed to save()',
-  ],
+  'saves what it was given when it comes to it': ['copies the snapshot and log passed to save()'],
   'lends its map': ['returns a copy of the snapshot and log from open()'],
 } as const;
 type Fault = keyof typeof faults;
@@ -259,7 +257,9 @@ describe('the contract about data', async () => {
     storeContract(harnessOf(fault)).filter(({ name }) => names.has(name));
 
   it('is skipped for a store without `fold`, and says so', () => {
-    expect(new Set(reasons.values())).toEqual(new Set(['the store does not support the registry: it has no `fold` method']));
+    expect(new Set(reasons.values())).toEqual(
+      new Set(['the store does not support the registry: it has no `fold` method']),
+    );
     expect(names.size).toBeGreaterThan(20);
   });
 

@@ -117,10 +117,7 @@ const SOUND: Record<string, readonly RegistryOperation[]> = {
     publish([2, null], 'x', undefined, 7),
     read([3, 4], 'a', 1),
   ],
-  'a conditional removal may report an absent key': [
-    remove([0, 1], false, 5),
-    remove([2, 3], 'CONFLICT', 5),
-  ],
+  'a conditional removal may report an absent key': [remove([0, 1], false, 5), remove([2, 3], 'CONFLICT', 5)],
   'a return at the time of a call is concurrent': [publish([1, 2], 'a', 1), read([0, 1], 'a', 1)],
   'the value null differs from an absent key': [
     publish([0, 1], 'null', 1),

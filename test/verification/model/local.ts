@@ -358,6 +358,7 @@ export class Cores {
 /** Returns how many whole units are in `ms`, or 0 if it is negative. */
 function unitsIn(ms: number): number {
   if (ms <= 0) return 0;
-  if (ms !== Number.POSITIVE_INFINITY && ms % UNIT !== 0) throw new Error(`${ms} ms is not a whole number of units`);
+  if (ms !== Number.POSITIVE_INFINITY && ms % UNIT !== 0)
+    throw new Error(`${ms} ms is not a whole number of units`);
   return ms / UNIT;
 }

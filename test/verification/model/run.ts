@@ -109,7 +109,9 @@ function runCases(cases: readonly Case[]): number {
     `model: ${cases.length} cases, ${exhausted} exhausted, ${states} states, ${violations} violations, at most ${peakGiB()} GiB`,
   );
   if (isGlance)
-    console.log(`Each case was limited to ${DEFAULT_STATES} states. To run one case in full, or all of them (which takes hours):\n  npm run model -- --case two-terms\n  npm run model -- --all`);
+    console.log(
+      `Each case was limited to ${DEFAULT_STATES} states. To run one case in full, or all of them (which takes hours):\n  npm run model -- --case two-terms\n  npm run model -- --all`,
+    );
   return violations === 0 ? 0 : 1;
 }
 

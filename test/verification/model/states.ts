@@ -51,7 +51,8 @@ export class States implements Space {
       throw new Error('late saves and wipes cannot be combined with slow clocks');
     if (bounds.lateSaves && bounds.wipes + bounds.longer > 0)
       throw new Error('wipes and unequal timeouts cannot be combined with late saves');
-    if (bounds.wipes > 0 && bounds.longer > 0) throw new Error('wipes cannot be combined with unequal timeouts');
+    if (bounds.wipes > 0 && bounds.longer > 0)
+      throw new Error('wipes cannot be combined with unequal timeouts');
     this.#bounds = bounds;
     this.cores = new Cores(bounds);
     this.#count = this.cores.count;

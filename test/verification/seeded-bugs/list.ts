@@ -431,7 +431,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a host\'s reply counts only for the group list that it received',
+    "a host's reply counts only for the group list that it received",
     simulator(1, { groups: 3 }),
     wrong(RemoteFollower, 'onReply', (right, reply, sentVersion, now) =>
       right({ ...reply, version: sentVersion }, sentVersion, now),
