@@ -90,6 +90,26 @@ const RULES = {
       ['RECORD_ROLLED_BACK'],
     );
   },
+  async 'a restored release of an unseen leadership does not end the wait after a long pause'(world) {
+    const [first, sleeper] = await world.pair();
+    sleeper.pausedUntil = world.now + 2 * TIMEOUT + 1;
+    const second = world.start();
+    await world.run(TIMEOUT / 2);
+    void first.replica.stop();
+    await world.run(TIMEOUT / 2);
+    const third = world.start();
+    await world.run(TIMEOUT / 2);
+    void second.replica.stop();
+    await world.run(5);
+    const backup = world.record.value;
+    assert.match(backup ?? '', /released/);
+    await world.run(TIMEOUT / 2 - 5);
+    assert.ok(world.leader === third);
+    third.pausedUntil = Infinity;
+    world.record.value = backup;
+    await world.run(2 * TIMEOUT);
+    assert.ok(world.leader === sleeper);
+  },
   async 'tokens increase after the record and all replicas are lost'(world) {
     for (const process of await world.pair()) process.pausedUntil = Infinity;
     world.record.value = null;

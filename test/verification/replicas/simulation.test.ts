@@ -88,6 +88,13 @@ const MUTANTS: readonly Mutant[] = [
     "entry.state === 'released'",
   ],
   [
+    8,
+    'a restored release of an unseen leadership does not end the wait after a long pause',
+    'record-lease',
+    'now - this.#observedAt < entry.timeoutMs',
+    'true',
+  ],
+  [
     9,
     'tokens increase after the record and all replicas are lost',
     'arbiter',
