@@ -53,6 +53,7 @@ export class RecordStore {
     this.#poll();
     let expected: unknown;
     return {
+      location: "the schedule's entry in its record",
       peek: () => this.#states.get(name),
       read: async () => {
         await this.#read();

@@ -21,6 +21,8 @@ import { sleep, type WallTimer } from './timers.js';
 
 /** Conflicts are normal around a failover, when the former leader records its result. This many in a row are not. */
 const MAX_QUIET_CONFLICTS = 3;
+/** How often a schedule whose stored time is in the future repeats its warning and checks whether it was reset. */
+const SKEW_CHECK_MS = 60_000;
 
 const retryDelayMs = (attempt: number): number => Math.min(1_000 * 2 ** (attempt - 1), 60_000);
 const storeDelayMs = (failures: number): number => Math.min(50 * 2 ** (failures - 1), 5_000);
@@ -153,11 +155,7 @@ export class Runner {
     const { calendar, timer, maxCatchUp } = this.#options;
     this.#failover ??= { from: this.#waitingSince(now), until: now };
     const first = calendar.next(after);
-    if (after - now > this.#failoverMs)
-      this.#warn(
-        'SCHEDULE_CLOCK_SKEW',
-        `will not run until after its stored time ${iso(after)}, but this node's clock reads ${iso(now)}; correct the clock, or rename the schedule if the stored time is wrong`,
-      );
+    if (after - now > this.#failoverMs) return this.#waitOutSkew(after, now, leader);
     if (first > now) return timer.until(first, leader.signal);
     const isDueToFailover = first > this.#failover.from && first <= this.#failover.until;
     const tick = isDueToFailover ? first : await this.#backlog.oldest(first, now);
@@ -166,6 +164,16 @@ export class Runner {
     return this.#claim({ ...state, cursorMs: tick }, tick, 1, leader, () =>
       this.#reportSkipped(first, tick - 1),
     );
+  }
+
+  /** Only an operator can tell which clock was wrong. If it is this node's, moving the cursor back would repeat finished runs. */
+  #waitOutSkew(storedMs: number, now: number, leader: LeaderContext): Promise<void> {
+    this.#warn(
+      'SCHEDULE_CLOCK_SKEW',
+      `will not run until after its stored time ${iso(storedMs)}, but this node's clock reads ${iso(now)}; correct the clock or, if it is right, delete ${this.#options.store.location}`,
+    );
+    this.#state = null;
+    return this.#options.timer.until(Math.min(storedMs, now + SKEW_CHECK_MS), leader.signal);
   }
 
   /** Returns the earliest time from which this node can have been waiting for a failover. */

@@ -3,6 +3,8 @@ import type { State } from './state.js';
 
 /** Where one schedule keeps its state. A value is undefined before the first write. */
 export interface StateStore {
+  /** Tells an operator where to find the state. */
+  readonly location: string;
   /** Returns the last value known in this process, without I/O. */
   peek(): unknown;
   read(): Promise<unknown>;
@@ -20,6 +22,7 @@ export function inRegistry(node: RaftNode, name: string): StateStore {
   const key = `raftbeat/schedules/${name}`;
   let ifTimestamp = 0;
   return {
+    location: `the registry key ${JSON.stringify(key)}`,
     peek: () => node.getDatum(key)?.value,
     async read() {
       const datum = await node.readDatum(key);

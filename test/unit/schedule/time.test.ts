@@ -1,3 +1,4 @@
+import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
 import { A, B, C } from '../node/virtual.js';
@@ -168,6 +169,27 @@ describe('clocks', () => {
     await lab.runTo(31);
     expect(lab.attempts).toHaveLength(1);
     expect(lab.warned('SCHEDULE_CLOCK_SKEW')).toEqual(Array(2).fill(expect.stringContaining('2033-')));
+  });
+
+  test.each([
+    ['the registry', undefined],
+    ['a record', new MemoryRecord()],
+  ])('keeps warning about a future time in %s, and resumes once the state is deleted', async (_, record) => {
+    const lab = new ScheduleLab();
+    const { host, node } = lab.peer(A);
+    void lab.add({ cron: '* * * * *', record });
+    await lab.runTo(2);
+    host.stepWall(365 * DAY);
+    await lab.runTo(5);
+    host.stepWall(-365 * DAY);
+    await lab.runTo(70);
+    expect(lab.warned('SCHEDULE_CLOCK_SKEW')).toHaveLength(2);
+    if (record) record.value = null;
+    else await lab.finish(node.remove('raftbeat/schedules/report'));
+    await lab.runTo(161);
+    expect(lab.ticks().at(-1)).toBe(160);
+    expect(lab.warned('SCHEDULE_CLOCK_SKEW')).toHaveLength(2);
+    expect(lab.errorCodes).toEqual([]);
   });
 
   test.each([-3, 3])('runs each tick once when the next leader is %d s off', async (skew) => {
