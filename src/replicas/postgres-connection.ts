@@ -8,10 +8,12 @@ export interface PostgresPool {
   readonly options: object;
 }
 
-/** The parts of a `pg` pool that open a connection. `@types/pg` does not declare all of them. */
+/** The parts of a `pg` pool that manage connections. `@types/pg` does not declare all of them. */
 export interface ConnectingPool extends PostgresPool {
   readonly Client: new (options: object) => Client;
   readonly options: { readonly onConnect?: (client: Client) => unknown };
+  listenerCount(event: 'error'): number;
+  on(event: 'error', listener: () => void): unknown;
   emit(event: 'connect', client: Client): unknown;
 }
 

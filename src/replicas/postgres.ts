@@ -26,12 +26,16 @@ const MAX_NAME_LENGTH = 500;
 
 type Query = PostgresConnection['query'];
 
+/** One object per row. Schedules rely on its identity to batch their writes, and to stay out of a replica's lease. */
+const recordsByPool = new WeakMap<PostgresPool, Map<string, SharedRecord>>();
+
 /**
  * Returns a record stored in one row of the table `raftbeat_records`, which is created on first use. Calls go through `pool`, except
- * that a `Replica` opens one dedicated connection with the pool's settings.
+ * that a `Replica` opens one dedicated connection with the pool's settings. A call through a pool that has no `error` listener adds
+ * one, so that a database restart does not crash the process.
  *
  * @param pool a `Pool` from the `pg` package, connected to the primary server
- * @param name the row's key, 1 to 500 characters. Use a different name for each election and each schedule
+ * @param name the row's key, 1 to 500 characters. Each election needs its own name; schedules can share another
  * @throws RaftError `BAD_OPTION`
  */
 export function inPostgres(pool: PostgresPool, name: string): SharedRecord {
@@ -43,8 +47,20 @@ export function inPostgres(pool: PostgresPool, name: string): SharedRecord {
       'BAD_OPTION',
       `name must be a string of 1 to ${MAX_NAME_LENGTH} characters without NUL, got ${shortText(name)}`,
     );
+  const records = recordsByPool.get(pool) ?? new Map<string, SharedRecord>();
+  const record = records.get(name) ?? pooledRecord(pool, name);
+  recordsByPool.set(pool, records.set(name, record));
+  return record;
+}
+
+function pooledRecord(pool: ConnectingPool, name: string): SharedRecord {
+  const query: Query = (text, values, signal) => {
+    // The query leaves an idle connection behind. If the server closes it, the pool discards it and emits `error`.
+    if (pool.listenerCount('error') === 0) pool.on('error', () => {});
+    return abortable(signal, () => pool.query(text, values));
+  };
   return {
-    ...rowRecord(name, (text, values, signal) => abortable(signal, () => pool.query(text, values))),
+    ...rowRecord(name, query),
     dedicated() {
       const connection = new PostgresConnection(pool);
       return { ...rowRecord(name, connection.query.bind(connection)), close: () => connection.close() };

@@ -3,8 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import pg from 'pg';
 import { type DedicatedRecord, inPostgres, Replica } from 'raftbeat/replicas';
+import { schedule } from 'raftbeat/schedule';
 import { recordContract } from 'raftbeat/testing';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
 import { isInstalled } from '../../support/debian.js';
 import { hasPostgres, otherThanRoot, type Postgres, startPostgres } from '../brokers/postgres.js';
@@ -62,6 +63,46 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     ['with serializable transactions', (name: string) => inPostgres(newPool(serializable), name)],
   ])('%s', (_, open) => {
     test.each(recordContract({ open }))('$name', ({ run }) => run());
+  });
+
+  test('batches the queries of schedules that each call inPostgres with the same name', async () => {
+    const pool = newPool();
+    const query = vi.spyOn(pool, 'query');
+    const replica = newReplica(pool, 'batching');
+    const runOnce = (name: string): Promise<void> => {
+      const done = new AbortController();
+      const options = { name, cron: '* * * * * *', record: inPostgres(pool, 'batched'), signal: done.signal };
+      return schedule(replica, options, () => done.abort());
+    };
+    await replica.start();
+    await Promise.all(Array.from({ length: 30 }, (_, at) => runOnce(`job ${at}`)));
+    expect(query.mock.calls.length).toBeLessThan(30);
+    expect(pool.totalCount).toBe(1);
+  });
+
+  test("rejects a schedule in the row of the replica's lease", async () => {
+    const pool = newPool();
+    const options = {
+      name: 'report',
+      cron: '@daily',
+      record: inPostgres(pool, 'taken'),
+      signal: AbortSignal.abort(),
+    };
+    await expect(schedule(newReplica(pool, 'taken'), options, () => {})).rejects.toMatchObject({
+      code: 'BAD_OPTION',
+    });
+  });
+
+  test('survives the loss of an idle connection in a pool without an error listener', async () => {
+    const pool = newPool({ application_name: 'idle' }).removeAllListeners('error');
+    const record = inPostgres(pool, 'idle');
+    await record.swap(null, 'kept', call());
+    await newPool().query(
+      `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'idle'`,
+    );
+    await expect.poll(() => pool.totalCount).toBe(0);
+    expect(await record.read(call())).toBe('kept');
+    expect(pool.listenerCount('error')).toBe(1);
   });
 
   test.skipIf(!hasPgBouncer)(
