@@ -48,6 +48,13 @@ export function idOf(member: string | Member): string {
  */
 export function parseDuration(name: string, text: string, minMs: number): number {
   const plain = unquote(text).replace(/[_, ](?=\d{3}(?!\d))/g, '');
+  // In many locales, 10.000 means ten thousand.
+  checkOption(
+    name,
+    !/^\d{1,3}\.\d{3}\s*(ms)?$/i.test(plain),
+    'milliseconds without a dot, such as 10000',
+    text,
+  );
   const [, amount, unit] = /^(\d+(?:\.\d+)?(?:e\d+)?)\s*(ms|s)?$/i.exec(plain) ?? [];
   const ms = Number(amount) * (unit?.toLowerCase() === 's' ? 1_000 : 1);
   checkOption(name, ms >= minMs && ms <= MAX_MS, `a number of milliseconds from ${minMs} to ${MAX_MS}`, text);

@@ -1,5 +1,6 @@
 // Turns environment variables into the options of a node.
 
+import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { RaftError } from '../core/errors.js';
 import { type Member, Membership } from '../core/membership.js';
@@ -34,7 +35,10 @@ export function readSettings(env: Environment, given: Partial<RaftNodeOptions>):
   const ids = members === undefined ? [] : Membership.of(members).ips;
   const address = given.ip ?? readAddress(env, members);
   const ip = address ?? SINGLE_NODE_ID;
-  const transport = given.transport ?? (address === undefined ? undefined : newTransport(env, address, ids));
+  const isAlone = members === undefined || ids.length === 1;
+  const isPlainName = typeof given.ip === 'string' && !given.ip.includes(':');
+  const needsPort = address !== undefined && !(isAlone && isPlainName);
+  const transport = given.transport ?? (needsPort ? newTransport(env, given, ip, ids) : undefined);
   const hasTimeout = given.leaderTimeoutMs !== undefined || given.preset !== undefined;
   const timeout = hasTimeout ? undefined : readVariable(env, 'RAFTBEAT_TIMEOUT_MS');
   const options: RaftNodeOptions = {
@@ -76,9 +80,16 @@ function readAddress(env: Environment, members: Members | undefined): string | u
   throw new RaftError('BAD_OPTION', 'RAFTBEAT_ADDRESS is required for a node that joins a running cluster');
 }
 
-function newTransport(env: Environment, address: string, members: readonly string[]): HttpTransport {
-  const endpoints = members.map((member) => toEndpoint('RAFTBEAT_MEMBERS', member));
-  const own = toEndpoint('RAFTBEAT_ADDRESS', address);
+function newTransport(
+  env: Environment,
+  given: Partial<RaftNodeOptions>,
+  address: string,
+  members: readonly string[],
+): HttpTransport {
+  const endpoints = members.map((member) =>
+    toEndpoint(given.members ? 'members' : 'RAFTBEAT_MEMBERS', member),
+  );
+  const own = toEndpoint(given.ip === undefined ? 'RAFTBEAT_ADDRESS' : 'ip', address);
   const bind = resolveBind(own, readVariable(env, 'RAFTBEAT_BIND'));
   const secret = readSecrets(env);
   if (secret !== undefined) return new HttpTransport({ bind, secret });
@@ -92,6 +103,8 @@ function newTransport(env: Environment, address: string, members: readonly strin
 
 /** The file is named after the node, so that pm2 workers can share a directory. Changing the name would orphan existing stores. */
 function newStore(env: Environment, ip: string): FileStore {
-  const directory = readVariable(env, 'RAFTBEAT_DATA_DIR') ?? '.raftbeat';
+  // No shell expands `~` in a .env file or a systemd unit.
+  const directory =
+    readVariable(env, 'RAFTBEAT_DATA_DIR')?.replace(/^~(?=$|[/\\])/, () => homedir()) ?? '.raftbeat';
   return new FileStore(join(directory, `raft-${keyOf(ip).replace(/[^\p{L}\d.-]/gu, '_')}`));
 }

@@ -1,4 +1,4 @@
-import { hostname } from 'node:os';
+import { homedir, hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { MemoryNetwork, MemoryStore } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
@@ -30,11 +30,42 @@ test('reads the data directory and the timeout', () => {
   });
 });
 
+test('expands ~ in the data directory', () => {
+  expect(read({ RAFTBEAT_DATA_DIR: '~/data' }).store).toMatchObject({
+    path: resolve(homedir(), 'data/raft-local'),
+  });
+});
+
+test.each([{ ip: 'laptop' }, { ip: 'laptop', members: ['laptop'] }])(
+  'opens no port for the single node %j',
+  (given) => {
+    expect(read({}, given)).toMatchObject({ ip: 'laptop', members: ['laptop'] });
+    expect(readSettings({}, given).options.transport).toBeUndefined();
+  },
+);
+
+test.each([
+  ['ip', { ip: 'b' }],
+  ['members', { members: ['a', 'b:1'] }],
+])('names the option %s in an error, not the variable that it overrides', (name, given) => {
+  expect(() => read(CLUSTER, given)).toThrow(new RegExp(`^${name}\\b`));
+});
+
 test('lets options override the environment', () => {
-  const given = { ip: 'x', members: ['x', 'y'], transport: new MemoryNetwork().transport(), store: new MemoryStore() };
+  const given = {
+    ip: 'x',
+    members: ['x', 'y'],
+    transport: new MemoryNetwork().transport(),
+    store: new MemoryStore(),
+  };
   const env = { ...CLUSTER, RAFTBEAT_SECRET: 'short', RAFTBEAT_TIMEOUT_MS: '9000' };
   const options = read(env, { ...given, preset: 'lan', stopOnSignals: false });
-  expect(options).toMatchObject({ ip: 'x', members: ['x', 'y'], stopOnSignals: [], timing: { leaderTimeoutMs: 500 } });
+  expect(options).toMatchObject({
+    ip: 'x',
+    members: ['x', 'y'],
+    stopOnSignals: [],
+    timing: { leaderTimeoutMs: 500 },
+  });
   expect(options.store).toBe(given.store);
   expect(options.transport).toBe(given.transport);
 });
@@ -64,9 +95,12 @@ test.each([
   ['RAFTBEAT_SECRET', { ...CLUSTER, RAFTBEAT_SECRET: '' }],
   ['RAFTBEAT_SECRET', { RAFTBEAT_ADDRESS: '127.0.0.1:1', RAFTBEAT_BIND: '0.0.0.0' }],
   ['RAFTBEAT_BIND', { ...CLUSTER, RAFTBEAT_BIND: 'b:70000' }],
+  ['RAFTBEAT_TIMEOUT_MS', { RAFTBEAT_TIMEOUT_MS: '10.000' }],
   ['RAFTBEAT_TIMEOUT_MS', { RAFTBEAT_TIMEOUT_MS: '5' }],
 ])('names %s in the error for %j', (name, env) => {
-  expect(() => read(env)).toThrow(expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringContaining(name) }));
+  expect(() => read(env)).toThrow(
+    expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringContaining(name) }),
+  );
 });
 
 test('joins a running registry as an observer when the member list is []', () => {
@@ -102,5 +136,7 @@ test.each([
 });
 
 test('does not warn about variables that Kubernetes sets for a Service', () => {
-  expect(ignoredVariables({ RAFTBEAT_SERVICE_HOST: 'x', RAFTBEAT_PORT: 'x', RAFTBEAT_PORT_7001_TCP: 'x' })).toEqual([]);
+  expect(
+    ignoredVariables({ RAFTBEAT_SERVICE_HOST: 'x', RAFTBEAT_PORT: 'x', RAFTBEAT_PORT_7001_TCP: 'x' }),
+  ).toEqual([]);
 });
