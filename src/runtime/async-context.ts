@@ -23,15 +23,30 @@ const hooks = process?.getBuiltinModule?.('async_hooks');
 
 const captureContext = (): AsyncResource | undefined => hooks && new hooks.AsyncResource('raftbeat');
 
-const moduleContext = captureContext();
+/** The symbols under which a resource holds `AsyncLocalStorage` values: before Node 24, and since. */
+const CONTEXT_SYMBOLS = ['kResourceStore', 'context_frame'];
 
 /**
- * Calls `work` synchronously, in the context in which this module was loaded. The timers, requests and listeners that it starts
+ * A lazy `import()` loads this module inside a request, whose trace every heartbeat would then join. Node has no API for an empty
+ * context, so this empties a resource of our own. If Node renames the symbols, the resource keeps the importer's context.
+ */
+function createEmptyContext(): AsyncResource | undefined {
+  const resource = captureContext();
+  if (resource === undefined) return undefined;
+  for (const symbol of Object.getOwnPropertySymbols(resource))
+    if (CONTEXT_SYMBOLS.includes(symbol.description ?? '')) Reflect.set(resource, symbol, undefined);
+  return resource;
+}
+
+const emptyContext = createEmptyContext();
+
+/**
+ * Calls `work` synchronously, in an empty async context. The timers, requests and listeners that it starts
  * belong neither to the caller's trace nor to the caller's job.
  */
 export function detached<T>(work: () => T): T {
   // Each call gets a copy: before Node 24, a listener's `run()` or `enterWith()` writes to the current resource.
-  const context = moduleContext?.runInAsyncScope(captureContext);
+  const context = emptyContext?.runInAsyncScope(captureContext);
   return context === undefined ? work() : context.runInAsyncScope(work);
 }
 

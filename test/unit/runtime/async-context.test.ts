@@ -1,0 +1,18 @@
+import { execFile } from 'node:child_process';
+import { pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
+import { expect, test } from 'vitest';
+import { compiled } from '../../support/compiled.js';
+
+test('the library does not keep the context of the request that first loaded it', async () => {
+  const module = await compiled(new URL('../../../src/runtime/async-context.ts', import.meta.url));
+  const program = `
+    const trace = new (require('node:async_hooks').AsyncLocalStorage)();
+    trace.run('request', async () => {
+      const { detached } = await import(process.argv[1]);
+      const inTimer = await new Promise((resolve) => detached(() => setTimeout(() => resolve(trace.getStore()))));
+      console.log(JSON.stringify({ inTimer, inCaller: trace.getStore() }));
+    });`;
+  const { stdout } = await promisify(execFile)(process.execPath, ['-e', program, pathToFileURL(module).href]);
+  expect(JSON.parse(stdout)).toEqual({ inCaller: 'request' });
+});
