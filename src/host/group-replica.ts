@@ -1,6 +1,6 @@
 import type { RaftCore } from '../core/core.js';
 import type { RaftError } from '../core/errors.js';
-import type { RaftEvents } from '../core/events.js';
+import type { MakeLeaderEvent, RaftEvents } from '../core/events.js';
 import type { Output, SaveOutput } from '../core/outputs.js';
 import { RaftPeerSet } from '../core/peer-set.js';
 import type { SharedLease } from '../core/shared-lease.js';
@@ -66,6 +66,13 @@ export interface ReplicaOwner {
   dispatch(name: keyof RaftEvents, event: unknown): void;
 }
 
+/** A leadership transfer request. Its outcome is null if the successor accepted it. */
+interface Transfer {
+  readonly to: string;
+  readonly outcome: Promise<RaftError | null>;
+  readonly settle: (error: RaftError | null) => void;
+}
+
 /** Runs one group's core on this host, until the host stops or leaves the group. */
 export class GroupReplica extends Mailbox implements HeapItem {
   readonly name: string;
@@ -82,8 +89,8 @@ export class GroupReplica extends Mailbox implements HeapItem {
   pendingRequests = 0;
   /** The sequence number of the latest heartbeat or reply applied to the core. */
   syncedSequence = 0;
-  /** The outcome of its latest transfer request; set by the host. */
-  transfer: Promise<RaftError | null> | null = null;
+  /** Its latest transfer request; set by the host. */
+  transfer: Transfer | null = null;
   readonly #host: RunningHost;
   readonly #group: ReplicaOwner;
 
@@ -119,6 +126,9 @@ export class GroupReplica extends Mailbox implements HeapItem {
   /** Passes an event of the core to the group, once everything that it depends on is saved and sent. */
   queueEvent(name: keyof RaftEvents, event: unknown): void {
     if (name === 'leaderLost') this.#group.onLeaderLost();
+    // The successor's election proves that it accepted the transfer, even if its reply is lost.
+    if (name === 'makeLeader' && (event as MakeLeaderEvent).leader.ip === this.transfer?.to)
+      this.transfer.settle(null);
     this.deferEvent(() => this.#group.dispatch(name, event), name === 'leaderLost');
   }
 
@@ -129,7 +139,7 @@ export class GroupReplica extends Mailbox implements HeapItem {
   }
 
   protected override async lastTransfer(): Promise<RaftError | null> {
-    return this.transfer;
+    return this.transfer?.outcome ?? null;
   }
 
   protected override now(): number {

@@ -296,12 +296,14 @@ export class HostDriver implements RunningHost {
   }
 
   #sendTransfer(replica: GroupReplica, to: string, request: GroupRequest): void {
-    const transfer = new Promise<RaftError | null>((settle) =>
-      this.#outboxes.get(to)?.put(replica, request, settle),
-    );
-    replica.transfer = transfer;
-    this.#transfers.add(transfer);
-    void transfer.then(() => this.#transfers.delete(transfer));
+    let settle = (_error: RaftError | null): void => {};
+    const outcome = new Promise<RaftError | null>((resolve) => {
+      settle = resolve;
+    });
+    replica.transfer = { to, outcome, settle };
+    this.#outboxes.get(to)?.put(replica, request, settle);
+    this.#transfers.add(outcome);
+    void outcome.then(() => this.#transfers.delete(outcome));
   }
 
   changed(replica: GroupReplica): void {

@@ -1,0 +1,15 @@
+import { expect, test } from 'vitest';
+import { L, outcome } from '../node/virtual.js';
+import { delayTransferReplies, groupCluster } from '../runtime/jobs/clusters.js';
+import { startCluster } from '../runtime/jobs/suite.js';
+
+test('resign() resolves if the successor takes over but its reply times out', async () => {
+  const cluster = groupCluster(3);
+  const { world, leader, untilFailover } = await startCluster(cluster);
+  delayTransferReplies(cluster.network, () => 5 * L);
+  const resigned = leader.raft.resign();
+  resigned.catch(() => {});
+  await untilFailover(L / 2);
+  await world.advance(2 * L);
+  expect(await outcome(resigned)).toBe('resolved');
+});
