@@ -21,8 +21,11 @@ export class FaultyGroups {
     );
   }
 
+  /** The groups that peers should not transfer to this host. */
   names(): readonly string[] {
-    return this.#current().map(({ name }) => name);
+    return this.#current()
+      .filter((group) => group.shouldAvoidLeadership)
+      .map(({ name }) => name);
   }
 
   #current(): readonly RaftGroup[] {

@@ -49,6 +49,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
   readonly #view: LeaderView;
   /** Created when somebody waits. */
   #jobs: JobRunner | null = null;
+  #listenerDepth = 0;
 
   /** @internal */
   constructor(name: string, bootstrap: boolean, host: GroupHost) {
@@ -145,7 +146,8 @@ export class RaftGroup extends Emitter<RaftEvents> {
 
   /**
    * Hands over leadership and leaves the group on this host. The store keeps the group's state, so `RaftHost.group` can rejoin it. If
-   * that is called while the host is still leaving, it rejoins as soon as it has left. Idempotent.
+   * that is called while the host is still leaving, it rejoins as soon as it has left. A mere lookup by the group's own jobs or
+   * listeners does not rejoin. Idempotent.
    */
   leave(): Promise<void> {
     return this.#runner.exemptCaller(detached(() => this.#host.leave(this)));
@@ -164,7 +166,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
 
   /** @internal See `JobRunner.beginStop`. */
   async beginStop(): Promise<void> {
-    await this.#jobs?.beginStop();
+    await this.#callListeners(() => this.#jobs?.beginStop());
   }
 
   /** @internal See `JobRunner.exemptCaller`. */
@@ -175,6 +177,16 @@ export class RaftGroup extends Emitter<RaftEvents> {
   /** @internal */
   jobFaults(): readonly JobFault[] {
     return this.#jobs?.faults() ?? [];
+  }
+
+  /** @internal See `JobRunner.shouldAvoidLeadership`. */
+  get shouldAvoidLeadership(): boolean {
+    return this.#jobs?.shouldAvoidLeadership === true;
+  }
+
+  /** @internal Whether the calling code is one of this group's jobs or listeners. */
+  get includesCaller(): boolean {
+    return this.#listenerDepth > 0 || this.#jobs?.includesCaller === true;
   }
 
   /** @internal Called when the host leaves the group or stops, because of `error` if there is one. Ends everything that waits. */
@@ -197,7 +209,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
     name: Name,
     ...args: Parameters<EventEmitter.EventListener<RaftEvents, Name>>
   ): boolean {
-    return detached(() => {
+    return this.#callListeners(() => {
       this.#host.onEvent(this, name, args[0]);
       return super.emit(name, ...args);
     });
@@ -207,6 +219,16 @@ export class RaftGroup extends Emitter<RaftEvents> {
   dispatch(name: keyof RaftEvents, event: unknown): void {
     this.#view.onEvent(name, event);
     (this.emit as (name: string, event: unknown) => boolean).call(this, name, event);
+  }
+
+  /** Runs `work`, which calls event or abort listeners. */
+  #callListeners<T>(work: () => T): T {
+    this.#listenerDepth++;
+    try {
+      return detached(work);
+    } finally {
+      this.#listenerDepth--;
+    }
   }
 
   get #runner(): JobRunner {

@@ -44,6 +44,8 @@ interface Departure {
   readonly left: Waiters<void>;
   /** Set if the group was opened again meanwhile. Calls on the group then wait here until the host has rejoined. */
   rejoined: Waiters<void> | null;
+  /** Whether `group()` has returned the group since the last `leave()`. */
+  wasLookedUp: boolean;
 }
 
 /** Options of a group. */
@@ -84,7 +86,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       isStopping: () => this.#isStopping,
       failure: () => this.#failure,
       schedules: new ScheduleHost(this.#options, (warning) => this.emit('warning', warning)),
-      pendingStart: (group) => this.#lifecycle.pendingStart ?? this.#departures.get(group)?.rejoined ?? null,
+      pendingStart: (group) => this.#lifecycle.pendingStart ?? this.#rejoinIfLookedUp(group),
       onJobFault: (group) => this.#driver?.faultyGroups.add(group),
       peerHasJobFault: ({ name }, peer) =>
         this.#driver?.heartbeats.followers.some((host) => host.ip === peer && host.hasJobFault(name)) ===
@@ -116,7 +118,9 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     const known = this.#groups.get(name);
     if (known !== undefined) {
       const departure = this.#departures.get(known);
-      if (departure !== undefined) departure.rejoined ??= new Waiters();
+      if (departure !== undefined) departure.wasLookedUp = true;
+      // A job that loops on `host.group(name).isLeader()` must not undo the `leave()` that ends it.
+      if (!known.includesCaller) this.#rejoinIfLookedUp(known);
       return known;
     }
     checkOption('name', isGroupName(name), GROUP_NAME, name);
@@ -188,13 +192,26 @@ export class RaftHost extends Emitter<RaftHostEvents> {
 
   async #leave(group: RaftGroup): Promise<void> {
     if (this.#groups.get(group.name) !== group) return;
-    const departure = this.#departures.get(group) ?? { left: new Waiters<void>(), rejoined: null };
+    const departure = this.#departures.get(group) ?? {
+      left: new Waiters<void>(),
+      rejoined: null,
+      wasLookedUp: false,
+    };
     // The latest call counts.
     departure.rejoined?.rejectAll(notRunning('group'));
     departure.rejoined = null;
+    departure.wasLookedUp = false;
     const left = departure.left.next();
     if (!this.#departures.has(group)) void this.#depart(group, departure);
     await left;
+  }
+
+  /** Schedules the rejoin of a leaving group that was opened again, and returns the waiters for it. */
+  #rejoinIfLookedUp(group: RaftGroup): Waiters<void> | null {
+    const departure = this.#departures.get(group);
+    if (departure?.wasLookedUp !== true) return null;
+    departure.rejoined ??= new Waiters();
+    return departure.rejoined;
   }
 
   async #depart(group: RaftGroup, departure: Departure): Promise<void> {

@@ -7,9 +7,11 @@ export interface FailedJob {
   readonly signal: AbortSignal | undefined;
   readonly cause: unknown;
   readonly fault: JobFault;
+  /** Whether different work has been registered since the failure. */
+  mayBeReplaced: boolean;
 }
 
-/** The jobs that threw without `retry`. Each is a fault until the application replaces it or aborts its signal. */
+/** The jobs that threw without `retry`. Each is a fault until the application registers it again or aborts its signal. */
 export class FailedJobs {
   #jobs: FailedJob[] = [];
 
@@ -19,14 +21,27 @@ export class FailedJobs {
   }
 
   add(work: JobFunction, signal: AbortSignal | undefined, cause: unknown): void {
-    const message = `the whileLeader job failed: ${textOf(cause)}; call whileLeader again, use retry: true, or restart the process`;
-    this.#jobs.push({ work, signal, cause, fault: { state: 'failed', message } });
+    const message = `the whileLeader job failed: ${textOf(cause)}; call whileLeader again with the same function, use retry: true, or restart the process`;
+    this.#jobs.push({ work, signal, cause, fault: { state: 'failed', message }, mayBeReplaced: false });
   }
 
-  /** A new job replaces the failed one with the same function. Inline functions never match, so otherwise it replaces the oldest. */
-  replaceWith(work: JobFunction): void {
-    const index = this.all.findIndex((failed) => failed.work === work);
-    this.#jobs.splice(Math.max(0, index), 1);
+  /** Whether a job has failed and the application has registered no other work since. */
+  get needsFailover(): boolean {
+    return this.all.some(({ mayBeReplaced }) => !mayBeReplaced);
+  }
+
+  /** Clears the fault of a job that is registered again. An inline function is a new object each time, so its source identifies it. */
+  onRegistered(work: JobFunction): void {
+    const same =
+      this.all.find((failed) => failed.work === work) ??
+      this.all.find((failed) => String(failed.work) === String(work));
+    if (same === undefined) this.onOtherWork();
+    else this.#jobs = this.#jobs.filter((failed) => failed !== same);
+  }
+
+  /** Other work may be a fallback or unrelated. So the faults are still reported, but no longer move leadership. */
+  onOtherWork(): void {
+    for (const failed of this.#jobs) failed.mayBeReplaced = true;
   }
 
   clear(): void {

@@ -97,6 +97,17 @@ export class JobRunner {
     return faults;
   }
 
+  /** Whether a fault makes this node a poor choice as the leader. */
+  get shouldAvoidLeadership(): boolean {
+    const isLeader = this.#state.name === 'leading';
+    return this.#failed.needsFailover || [...this.#calls].some(({ job }) => job.fault(isLeader) !== null);
+  }
+
+  /** Whether the calling code belongs to one of the running jobs. */
+  get includesCaller(): boolean {
+    return this.#running.includesCaller;
+  }
+
   // ---- Transitions
 
   onStarted(): void {
@@ -214,7 +225,7 @@ export class JobRunner {
   async elect(signal?: AbortSignal): Promise<LeaderContext> {
     const start = this.#owner.pendingStart();
     if (start !== null) await start.next(signal);
-    this.#failed.clear();
+    this.#failed.onOtherWork();
     // A loop, because the process may be paused past the end of the lease before the wait returns.
     for (;;) {
       this.#throwIfFailed();
@@ -233,7 +244,7 @@ export class JobRunner {
       return; // Aborted, or the start was called off.
     }
     this.#throwIfFailed();
-    this.#failed.replaceWith(work);
+    this.#failed.onRegistered(work);
     const job = new Job(work, options, {
       options: this.#options,
       running: this.#running,
@@ -272,7 +283,7 @@ export class JobRunner {
       faults.length > 0 && [...this.#calls].some(({ job }) => job.hasFailedIn(leadership));
     const handsOver = hasJustFailed
       ? this.#failover.tryBegin(mailbox)
-      : this.#failed.all.length > 0 && this.#failover.tryRepeat(mailbox);
+      : this.#failed.needsFailover && this.#failover.tryRepeat(mailbox);
     if (handsOver) {
       void this.#failOver(mailbox);
       return;
@@ -316,7 +327,7 @@ export class JobRunner {
     const failed = this.#failed.all.find((job) => job.fault === fault);
     this.#owner.onFault?.();
     this.#owner.warn('JOB_NOT_RUNNING', message);
-    if (failed !== undefined)
+    if (failed?.mayBeReplaced === false)
       this.#owner.emitError(new RaftError('JOB_FAILED', message, { cause: failed.cause }));
   }
 }

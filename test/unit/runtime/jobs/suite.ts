@@ -167,7 +167,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       await until(() => leader.raft.isLeader());
       expect([warnings, faultsOf(leader)]).toEqual([['JOB_NOT_RUNNING'], ['failed']]);
       await untilFailover(3 * L);
-      void leader.raft.whileLeader(ignore);
+      void leader.raft.whileLeader(fail).catch(ignore);
       expect(faultsOf(leader)).toEqual([]);
     });
 
