@@ -1,6 +1,6 @@
 import type { StoredState } from '../../core/outputs.js';
 import type { DataChanges } from '../../core/registry/datum.js';
-import { copyChanges, KeptData } from './registry-state.js';
+import { copyChanges, RegistryState } from './registry-state.js';
 import type { RaftStore, Stored } from './store.js';
 
 /**
@@ -10,7 +10,7 @@ import type { RaftStore, Stored } from './store.js';
 export class MemoryStore implements RaftStore {
   readonly durable = false;
   #state: StoredState | null = null;
-  #data: KeptData | null = null;
+  #data: RegistryState | null = null;
 
   async open(): Promise<Stored | null> {
     if (this.#state === null) return null;
@@ -20,7 +20,7 @@ export class MemoryStore implements RaftStore {
   /** @throws RaftError `INTERNAL` when `data` would cut what is committed, or leave a gap */
   async save(state: StoredState, data?: DataChanges): Promise<void> {
     if (data !== undefined) {
-      const kept = this.#data ?? new KeptData();
+      const kept = this.#data ?? new RegistryState();
       kept.check(data);
       this.#data = kept.change(copyChanges(data));
     }

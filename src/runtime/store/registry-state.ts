@@ -64,7 +64,7 @@ export function checkChanges(changes: DataChanges, committedSeq: number, lastSeq
 }
 
 /** The registry's data in the memory of a store. It keeps the map that it is given, and modifies it. */
-export class KeptData {
+export class RegistryState {
   #base: OwnBase;
   readonly #tail: Batch[] = [];
   #committedSeq: number;
@@ -99,8 +99,8 @@ export class KeptData {
   }
 
   /** Applies `changes`, which have passed `check`. Returns the object that holds the data now: this one, or a new one. */
-  change({ base, cutFrom, append = [] }: OwnChanges): KeptData {
-    const data = base === undefined ? this : new KeptData(base);
+  change({ base, cutFrom, append = [] }: OwnChanges): RegistryState {
+    const data = base === undefined ? this : new RegistryState(base);
     if (cutFrom !== undefined) data.#tail.splice(cutFrom - data.#base.revision.seq - 1);
     for (const batch of append) data.#tail.push(batch);
     return data;

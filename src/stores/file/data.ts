@@ -1,6 +1,6 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import type { StoredData } from '../../core/registry/datum.js';
-import { KeptData, type OwnChanges } from '../../runtime/store/registry-state.js';
+import { type OwnChanges, RegistryState } from '../../runtime/store/registry-state.js';
 import { AppendOnlyFile } from './append-only-file.js';
 import { earlierWriteFailed, replaceFile } from './files.js';
 import {
@@ -28,7 +28,7 @@ export interface DataOptions {
  */
 export class DataFiles {
   readonly #options: DataOptions;
-  #data: KeptData;
+  #data: RegistryState;
   #generation: number;
   #nextSequence: number;
   #log: AppendOnlyFile;
@@ -42,7 +42,7 @@ export class DataFiles {
 
   private constructor(
     options: DataOptions,
-    data: KeptData,
+    data: RegistryState,
     generation: number,
     nextSequence: number,
     tail: AppendOnlyFile,
@@ -55,7 +55,7 @@ export class DataFiles {
   }
 
   static async create(options: DataOptions): Promise<DataFiles> {
-    return new DataFiles(options, new KeptData(), 1, 1, await createLog(options, 1));
+    return new DataFiles(options, new RegistryState(), 1, 1, await createLog(options, 1));
   }
 
   /**

@@ -5,7 +5,7 @@ import { dirname } from 'node:path';
 import { RaftError } from '../../core/errors.js';
 import type { StoredState } from '../../core/outputs.js';
 import type { DataChanges } from '../../core/registry/datum.js';
-import { KeptData } from '../../runtime/store/registry-state.js';
+import { RegistryState } from '../../runtime/store/registry-state.js';
 import type { RaftStore, Stored } from '../../runtime/store/store.js';
 import { parsed } from '../../wire/parse-json.js';
 import { LockedPath } from '../locked-path.js';
@@ -104,7 +104,7 @@ export class FileStore implements RaftStore {
       opened.data?.checkWritable();
       if (changes === null) return this.#saveState(opened, kept);
       // Validate first, so that invalid changes leave the state untouched too.
-      (opened.data ?? new KeptData()).check(changes);
+      (opened.data ?? new RegistryState()).check(changes);
       if (opened.data === null) {
         // The first data file must exist before the state file refers to it.
         opened.data = await DataFiles.create(opened.options);

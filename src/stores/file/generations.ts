@@ -2,7 +2,7 @@ import { readdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Batch, DataChanges, StoredData, StoredDatum } from '../../core/registry/datum.js';
 import type { Revision } from '../../core/revision.js';
-import { KeptData } from '../../runtime/store/registry-state.js';
+import { RegistryState } from '../../runtime/store/registry-state.js';
 import { corrupt, removeFiles } from './files.js';
 import { encodeHeader, encodeList, LineReader } from './lines.js';
 
@@ -37,7 +37,7 @@ export interface TailRecord extends Omit<DataChanges, 'base'> {
 
 /** The data at some point, and the sequence number of the log record that follows. */
 export interface Checkpoint {
-  readonly data: KeptData;
+  readonly data: RegistryState;
   readonly nextSequence: number;
   readonly snapshotBytes: number;
 }
@@ -90,7 +90,7 @@ export async function readData(path: string, ip: string): Promise<ReadData> {
   const first = Math.max(1, ...bases.map((file) => file.generation));
   const beginning = bases.length === 0 ? null : await readSnapshot(snapshotPath(path, first), first, ip);
   let { data, nextSequence, snapshotBytes } = beginning ?? {
-    data: new KeptData(),
+    data: new RegistryState(),
     nextSequence: 1,
     snapshotBytes: 0,
   };
@@ -124,11 +124,11 @@ async function readSnapshot(path: string, generation: number, ip: string): Promi
   }
   if (!reader.isAtEnd) throw reader.corrupt('unexpected data after the last line');
   const { revision, stampFloor, nextSequence } = header;
-  const data = new KeptData({ revision, stampFloor, datums }).change({ append });
+  const data = new RegistryState({ revision, stampFloor, datums }).change({ append });
   return { data, nextSequence, snapshotBytes: reader.position };
 }
 
-function replay(data: KeptData, reader: LineReader, record: TailRecord): void {
+function replay(data: RegistryState, reader: LineReader, record: TailRecord): void {
   try {
     data.fold(record.committedSeq);
     data.check(record);

@@ -19,7 +19,7 @@ import type { DatumChange } from '../../../src/core/registry/datums.js';
 import { encodeMembers, MEMBERS_KEY } from '../../../src/core/registry/members.js';
 import type { Write } from '../../../src/core/registry/writes.js';
 import { NO_REVISION } from '../../../src/core/revision.js';
-import { copyChanges, KeptData } from '../../../src/runtime/store/registry-state.js';
+import { copyChanges, RegistryState } from '../../../src/runtime/store/registry-state.js';
 import type { Stored } from '../../../src/runtime/store/store.js';
 
 /** The election timeout in milliseconds, chosen so that derived times are integers. */
@@ -71,7 +71,7 @@ export class Host {
   readonly core: RaftCore;
   disk: StoredState | null;
   /** The registry's data on the disk; null without a registry. */
-  kept: KeptData | null;
+  kept: RegistryState | null;
   /** The outcomes of the writes and reads that were made here. */
   readonly answers = new Map<number, Result>();
   /** The callers that wait for such an outcome. */
@@ -141,8 +141,8 @@ function knowing(members: readonly Required<Member>[], { base, tail }: StoredDat
   return { base: { ...base, datums: new Map([[MEMBERS_KEY, list], ...base.datums]) }, tail };
 }
 
-function keep({ base, tail }: StoredData): KeptData {
-  return new KeptData({ ...base, datums: new Map(base.datums) }).change({ append: [...tail] });
+function keep({ base, tail }: StoredData): RegistryState {
+  return new RegistryState({ ...base, datums: new Map(base.datums) }).change({ append: [...tail] });
 }
 
 /** A rejection, or a function that delivers the reply to a core. Writes and reads also carry their result. */

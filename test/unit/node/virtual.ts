@@ -14,7 +14,7 @@ import {
 } from 'raftbeat';
 import { afterAll, afterEach, beforeAll, expect } from 'vitest';
 import type { DataChanges } from '../../../src/core/registry/datum.js';
-import { copyChanges, KeptData } from '../../../src/runtime/store/registry-state.js';
+import { copyChanges, RegistryState } from '../../../src/runtime/store/registry-state.js';
 import type { Stored } from '../../../src/runtime/store/store.js';
 
 /** L, in ms. It and the times that depend on it are whole numbers, so that a test can say when something happens. */
@@ -484,7 +484,7 @@ export class TestStore extends HangingSaves implements RaftStore {
   /** All states that were to be saved, whether that succeeded or not. */
   readonly asked: StoredState[] = [];
   /** The stored data of the registry. */
-  kept: KeptData | null = null;
+  kept: RegistryState | null = null;
 
   constructor(state: StoredState | null = IN_USE, durable = false) {
     super();
@@ -514,7 +514,7 @@ export class TestStore extends HangingSaves implements RaftStore {
   #keep(state: StoredState, data: DataChanges | undefined): void {
     this.state = state;
     if (data === undefined) return;
-    const kept = this.kept ?? new KeptData();
+    const kept = this.kept ?? new RegistryState();
     kept.check(data);
     this.kept = kept.change(copyChanges(data));
   }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Base, Batch, DataChanges, StoredData } from '../../../src/core/registry/datum.js';
 import { Datums } from '../../../src/core/registry/datums.js';
-import { copyIncrementally, KeptData } from '../../../src/runtime/store/registry-state.js';
+import { copyIncrementally, RegistryState } from '../../../src/runtime/store/registry-state.js';
 
 /** The batch that writes the key `seq`. */
 const batch = (seq: number): Batch => ({
@@ -15,8 +15,8 @@ function baseAt(seq: number): Base {
 }
 
 /** Holds the batches 1 to 4, of which 2 are committed. */
-function filled(): KeptData {
-  const data = new KeptData().change({ append: [1, 2, 3, 4].map(batch) });
+function filled(): RegistryState {
+  const data = new RegistryState().change({ append: [1, 2, 3, 4].map(batch) });
   data.fold(2);
   return data;
 }

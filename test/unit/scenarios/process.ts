@@ -13,7 +13,7 @@ import type { AnswerOutput, SaveOutput } from '../../../src/core/outputs.js';
 import type { DatumChange } from '../../../src/core/registry/datums.js';
 import type { RegistryLimits } from '../../../src/core/registry/limits.js';
 import { MEMBERS_KEY } from '../../../src/core/registry/members.js';
-import { copyChanges, KeptData } from '../../../src/runtime/store/registry-state.js';
+import { copyChanges, RegistryState } from '../../../src/runtime/store/registry-state.js';
 import type { Stored } from '../../../src/runtime/store/store.js';
 import { TIMING } from '../core/cluster.js';
 import { changesText, savedText } from './data-text.js';
@@ -63,7 +63,7 @@ export class Process {
   readonly #world: World;
   /** The stored election state. `#kept` holds the stored registry data. */
   #state: StoredState | null;
-  #kept: KeptData;
+  #kept: RegistryState;
   readonly #calls = new Map<number, (result: AnswerOutput['result']) => void>();
   #lastCall = 0;
   #lastForward = 0;
@@ -243,10 +243,10 @@ export class Process {
   }
 }
 
-function kept(disk: Stored | null): KeptData {
-  if (disk?.data === undefined) return new KeptData();
+function kept(disk: Stored | null): RegistryState {
+  if (disk?.data === undefined) return new RegistryState();
   const { base, tail } = disk.data;
-  return new KeptData({ ...base, datums: new Map(base.datums) }).change({ append: [...tail] });
+  return new RegistryState({ ...base, datums: new Map(base.datums) }).change({ append: [...tail] });
 }
 
 /** The first random numbers identify the process. All others are 0, so that times are whole numbers. */
