@@ -31,7 +31,7 @@ const FAILOVER_WINDOW = 2_500;
  */
 const MAX_MESSAGES = 2;
 
-const TOO_MANY = new RaftError('BUSY', 'too many requests of groups are waiting for their answers');
+const TOO_MANY = new RaftError('BUSY', 'too many group requests are in flight');
 
 /**
  * Batches the requests of all groups to one host, and routes the replies back to their cores.

@@ -148,11 +148,14 @@ export class RaftController {
   }
 
   get #nacosRegistry(): NacosRegistry {
-    return requireFeature(this.#nacos, 'this peer publishes nothing for others');
+    return requireFeature(this.#nacos, 'this node does not accept Nacos writes');
   }
 
   get #late(): LateCalls {
-    return requireFeature(this.#lateCalls, 'this peer takes no writes, no reads, no `hold` and no orders');
+    return requireFeature(
+      this.#lateCalls,
+      'this node does not accept reads, writes, hold requests or admin commands',
+    );
   }
 
   #answer(request: RaftRequest, gone: AbortSignal | undefined): RaftReply | Promise<RaftReply> {
@@ -176,7 +179,10 @@ export class RaftController {
         return this.#late.hold(request, gone);
       case 'beats':
       case 'groups':
-        throw new RaftError('UNSUPPORTED', 'this peer is a node: it has no groups');
+        throw new RaftError(
+          'UNSUPPORTED',
+          'group requests require a RaftHost, but this process runs a RaftNode',
+        );
       case 'keys':
         return this.#submit((core, now) => core.listKeys(request.at, request.from, now));
       case 'datums':
@@ -191,7 +197,7 @@ export class RaftController {
         return this.#changeMembers(request);
       case 'metrics':
         // At once, even if other requests wait, because the length of their queue is part of the answer.
-        return requireFeature(this.#watch, 'this peer has no metrics').metrics();
+        return requireFeature(this.#watch, 'this node does not collect metrics').metrics();
       case 'nacosGet':
         return this.#submit((core) => nacosDatums(core).received(request));
       case 'nacosCommit':
@@ -217,7 +223,7 @@ export class RaftController {
   }
 
   async #changeMembers({ action, ip }: MembersRequest): Promise<MembersReply> {
-    const refusal = 'only a cluster with a registry can change its members while it runs';
+    const refusal = 'membership changes at run time require the registry option';
     await requireFeature(this.#changes, refusal)[action](ip);
     return { changed: true };
   }
@@ -236,7 +242,7 @@ export function withoutAdminCommands(receive: Receive): Receive {
 const ADMIN_COMMANDS: ReadonlySet<string | null> = new Set<RaftRequest['type']>(['resign', 'members']);
 const ADMIN_UNAUTHORIZED: ErrorReply = {
   code: 'UNAUTHORIZED',
-  message: 'this peer takes orders only with a secret, or with remoteOrders: true',
+  message: 'admin commands require a secret, or remoteOrders: true',
 };
 
 const TOO_MANY: ErrorReply = { code: 'BUSY', message: `more than ${MAX_FORWARDED} writes in one request` };

@@ -44,8 +44,7 @@ export class DisconnectWatch {
    * @throws RaftError `UNSUPPORTED` if the transport does not notice lost connections, `NOT_RUNNING` when this peer stops
    */
   async received({ ip, wait }: HoldRequest, gone: AbortSignal | undefined): Promise<HoldReply> {
-    if (gone === undefined)
-      throw new RaftError('UNSUPPORTED', 'this transport does not notice lost connections');
+    if (gone === undefined) throw new RaftError('UNSUPPORTED', 'this transport cannot detect disconnects');
     if (!wait) return HELD;
     this.#held.get(ip)?.(HELD);
     return new Promise((resolve, reject) => {

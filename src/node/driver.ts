@@ -85,7 +85,7 @@ export class Driver extends Mailbox {
       heartbeatMs: core.timing.heartbeatMs,
       ask: (to, request, deadlineMs) => this.#requests.ask(to, request, deadlineMs),
       lost: (ip) => {
-        debug('the connection to %s is lost', ip);
+        debug('lost the connection to %s', ip);
         this.deliver((core, now) => core.disconnected(ip, now));
       },
     });
@@ -165,10 +165,10 @@ export class Driver extends Mailbox {
     const { peers } = this.core;
     if (!this.isRunning) throw this.notRunning();
     if (!this.options.releaseOnDisconnect)
-      throw new RaftError('UNSUPPORTED', 'this peer does not release on disconnect');
+      throw new RaftError('UNSUPPORTED', 'releaseOnDisconnect is not enabled on this node');
     if (!peers.contains(request.ip)) throw new RaftError('UNKNOWN_PEER', `can not find peer: ${request.ip}`);
     if (peers.self.state !== 'LEADER')
-      throw new RaftError('NOT_LEADER', 'only a leader keeps such a request open');
+      throw new RaftError('NOT_LEADER', 'only the leader accepts hold requests');
     return this.#disconnectWatch.received({ ...request, ip: peers.spelled(request.ip) }, gone);
   }
 
@@ -252,7 +252,7 @@ export class Driver extends Mailbox {
 
   protected override failed(cause: unknown): void {
     const error = toRaftError(cause);
-    debug('stopped: %s %s; see to the cause, then start it again', error.code, error.message);
+    debug('stopped after a fatal error: %s %s', error.code, error.message);
     this.stop();
     this.#hooks.failed(error);
   }

@@ -6,7 +6,9 @@ export function notRunning(what: 'node' | 'host' | 'group'): RaftError {
 
 /** Returns `cause` as a RaftError. Anything else that is thrown inside the library is a bug. */
 export function toRaftError(cause: unknown): RaftError {
-  return cause instanceof RaftError ? cause : new RaftError('INTERNAL', `a bug: ${textOf(cause)}`, { cause });
+  return cause instanceof RaftError
+    ? cause
+    : new RaftError('INTERNAL', `internal error: ${textOf(cause)}`, { cause });
 }
 
 /** Waits for a store. @throws RaftError `STORE_FAILED`, or the RaftError that the store throws */
@@ -15,6 +17,6 @@ export async function stored(work: () => Promise<void>): Promise<void> {
     await work();
   } catch (cause) {
     if (cause instanceof RaftError) throw cause;
-    throw new RaftError('STORE_FAILED', `the store could not save: ${textOf(cause)}`, { cause });
+    throw new RaftError('STORE_FAILED', `failed to save to the store: ${textOf(cause)}`, { cause });
   }
 }

@@ -36,7 +36,7 @@ export class ExitSignals {
     if (names.length > 0 && ownProcess()?.getBuiltinModule('node:worker_threads').isMainThread === false)
       throw new RaftError(
         'BAD_OPTION',
-        `stopOnSignals: expected false in a worker thread, got ${names}; signals reach only the main thread, which has to ask this one to call stop()`,
+        `stopOnSignals: a worker thread cannot receive ${names.join(' or ')}; handle signals in the main thread and tell the worker to call stop()`,
       );
     this.#names = names;
     this.#stop = stop;

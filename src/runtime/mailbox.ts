@@ -94,7 +94,7 @@ export abstract class Mailbox {
    */
   submit<T>(input: Input<T>, maxWaiting: number = MAX_QUEUED): Promise<T> {
     if (this.#queue.length >= maxWaiting)
-      return Promise.reject(new RaftError('BUSY', 'too many requests wait'));
+      return Promise.reject(new RaftError('BUSY', 'request queue is full'));
     return new Promise<T>((resolve, reject) => this.deliver(input, resolve, reject));
   }
 

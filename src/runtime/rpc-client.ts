@@ -100,7 +100,7 @@ export class RpcClient {
 
   #startDeadline(open: OpenRequest, deadlineMs: number): void {
     const late = (ip: string): RaftError =>
-      new RaftError('TIMEOUT', `no answer from ${ip} within ${deadlineMs} ms`, { ip });
+      new RaftError('TIMEOUT', `no response from ${ip} within ${deadlineMs} ms`, { ip });
     // A timer of more than MAX_MS would fire at once.
     if (deadlineMs !== Infinity)
       open.cancelTimer = this.#clock.setTimer(() => this.#abort(open, late), deadlineMs);
@@ -138,7 +138,7 @@ export class RpcClient {
     const error =
       cause instanceof RaftError
         ? cause
-        : new RaftError('UNREACHABLE', `no answer from ${to}: ${reasonOf(cause)}`, { ip: to, cause });
+        : new RaftError('UNREACHABLE', `no response from ${to}: ${reasonOf(cause)}`, { ip: to, cause });
     this.#rpcStats.unanswered(to, open.type, error, this.#clock.now());
     open.failed(error, to);
   }
@@ -166,7 +166,7 @@ type ReplyCallback = (reply: unknown, from: string) => void;
 type FailureCallback = (error: RaftError, to: string) => void;
 
 /** The reason of the signal when all answers to a publication are there. */
-const ANSWERED = new RaftError('ABORTED', 'all have answered');
+const ANSWERED = new RaftError('ABORTED', 'all peers have responded');
 
 /** A request to several peers, which share one timer and one abort signal. */
 class OpenRequest {

@@ -9,7 +9,7 @@ export class Waiters<T> {
     return new Promise((resolve, reject) => {
       const abort = (): void => settle(() => reject(aborted()));
       const aborted = (): RaftError =>
-        new RaftError('ABORTED', 'the signal of this call was aborted', { cause: signal?.reason });
+        new RaftError('ABORTED', 'the operation was aborted', { cause: signal?.reason });
       const settle = (then: () => void): void => {
         this.#waiting.delete(waiter);
         signal?.removeEventListener('abort', abort);

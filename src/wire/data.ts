@@ -37,7 +37,7 @@ export function decodeWritesReply(raw: unknown, count: number): readonly (WriteR
   const fields = replyFields(raw);
   const outcomes = fields.list('outcomes', count, (each) => readErrorReply(each) ?? readWriteReply(each));
   if (outcomes.length === count) return outcomes;
-  throw fields.invalid('outcomes', `a list of ${count}`, outcomes);
+  throw fields.invalid('outcomes', `an array of ${count} items`, outcomes);
 }
 
 function readWriteReply(fields: Fields): WriteReply {
@@ -77,7 +77,7 @@ export function readBeatData(fields: Fields): BeatData {
   let last = prev;
   for (const { revision } of batches) {
     if (revision.seq !== last.seq + 1 || revision.term < last.term)
-      throw fields.invalid('batches', 'without a gap', revision);
+      throw fields.invalid('batches', 'consecutive revisions', revision);
     last = revision;
   }
   return {
@@ -140,7 +140,7 @@ function readWrite(fields: Fields): ForwardedWrite {
   };
 }
 
-export const USER_KEY: string = `a text that is not empty and does not begin with ${RESERVED_PREFIX}`;
+export const USER_KEY: string = `a non-empty string that does not start with ${RESERVED_PREFIX}`;
 
 /** Whether `key` may be written by callers. */
 export function isUserKey(key: unknown): key is string {

@@ -96,7 +96,7 @@ export function decodeRequest(raw: unknown): RaftRequest {
     case 'nacosRemove':
       return readNacosRequest(type, fields);
     default:
-      throw new RaftError('UNSUPPORTED', `this peer knows no request of the type ${shortText(type)}`);
+      throw new RaftError('UNSUPPORTED', `unsupported request type ${shortText(type)}`);
   }
 }
 
@@ -110,7 +110,7 @@ export function decodeType(raw: unknown): string | null {
 }
 
 function tooNew(format: number): RaftError {
-  const message = `the request has format ${format}, but this peer reads only format ${MESSAGE_FORMAT}: it runs an older version of raftbeat, which has to be updated`;
+  const message = `the request uses message format ${format}, but this node supports only format ${MESSAGE_FORMAT}; upgrade raftbeat on this node`;
   return new RaftError('UNSUPPORTED', message);
 }
 

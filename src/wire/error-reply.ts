@@ -26,7 +26,7 @@ export function readErrorReply(
   const message = fields.text('message', MAX_MESSAGE_LENGTH);
   const code = fields.text('code', MAX_CODE_LENGTH);
   if (!knownCodes.has(code))
-    return new RaftError('BAD_REPLY', `unknown refusal ${shortText(code)}: ${message}`);
+    return new RaftError('BAD_REPLY', `unknown error code ${shortText(code)}: ${message}`);
   return new RaftError(
     code as RaftErrorCode,
     message,

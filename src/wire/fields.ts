@@ -68,7 +68,7 @@ export class Fields {
   text(name: string, maxLength: number): string {
     const value = this.#value(name);
     if (typeof value === 'string' && value.length <= maxLength) return value;
-    throw this.invalid(name, `a text of at most ${maxLength} characters`, value);
+    throw this.invalid(name, `a string of at most ${maxLength} characters`, value);
   }
 
   ip(name: string): string {
@@ -77,7 +77,7 @@ export class Fields {
       return value;
     throw this.invalid(
       name,
-      `a text such as 'host:port' of 1 to ${MAX_IP_LENGTH} characters without blanks`,
+      `a node id such as 'host:port' (1 to ${MAX_IP_LENGTH} characters, no whitespace)`,
       value,
     );
   }
@@ -99,13 +99,17 @@ export class Fields {
     const isText = (item: unknown): item is string => typeof item === 'string' && item.length <= maxLength;
     // Not `every`: it would skip the holes of a sparse list.
     if (Array.isArray(value) && value.length <= maxItems && Array.from(value).every(isText)) return value;
-    throw this.invalid(name, `a list of at most ${maxItems} texts of at most ${maxLength} characters`, value);
+    throw this.invalid(
+      name,
+      `an array of at most ${maxItems} strings of up to ${maxLength} characters each`,
+      value,
+    );
   }
 
   json(name: string): NacosValue {
     const value = this.#value(name);
     if (isJsonObject(value) && isJson(value, MAX_DEPTH)) return value;
-    throw this.invalid(name, `a JSON object at most ${MAX_DEPTH} deep`, value);
+    throw this.invalid(name, `a JSON object nested at most ${MAX_DEPTH} levels deep`, value);
   }
 
   object(name: string): Fields {
@@ -125,7 +129,7 @@ export class Fields {
   items(name: string, maxLength: number): readonly unknown[] {
     const value = this.#value(name);
     if (Array.isArray(value) && value.length <= maxLength) return value;
-    throw this.invalid(name, `a list of at most ${maxLength}`, value);
+    throw this.invalid(name, `an array of at most ${maxLength} items`, value);
   }
 
   /** Does the same as `list`, but returns null for each item that is wrong. */

@@ -42,7 +42,7 @@ export function decodeBeatsReply(raw: unknown): BeatsReply {
 export function decodeGroupReplies(raw: unknown, count: number): readonly unknown[] {
   const replies = replyFields(raw).items('replies', MAX_GROUP_REQUESTS);
   if (replies.length === count) return replies;
-  throw new RaftError('BAD_REPLY', `reply.replies: expected ${count}, got ${replies.length}`);
+  throw new RaftError('BAD_REPLY', `reply.replies: expected ${count} items, got ${replies.length}`);
 }
 
 function readLedGroup(fields: Fields): LedGroup {

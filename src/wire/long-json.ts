@@ -34,7 +34,7 @@ export function* readLongJson(text: string, partLength: number): Generator<void,
     }
     if (isInString) {
       at = text.indexOf('"', at);
-      if (at < 0) throw new SyntaxError('a string without an end');
+      if (at < 0) throw new SyntaxError('unterminated string');
       isInString = isEscaped(text, at);
       if (!isInString) strings.add(from, at);
       continue;
@@ -67,7 +67,7 @@ class ContainerStack {
   }
 
   open(at: number): void {
-    if (++this.#opened * MIN_LENGTH > this.#text.length) throw new SyntaxError('too many objects and lists');
+    if (++this.#opened * MIN_LENGTH > this.#text.length) throw new SyntaxError('too many objects and arrays');
     if (this.#outer.length === MAX_DEPTH) throw new SyntaxError(`nested deeper than ${MAX_DEPTH}`);
     this.#outer.push(this.#inner);
     this.#inner = new Container(this.#text, at);
@@ -81,7 +81,7 @@ class ContainerStack {
   close(at: number): boolean {
     const closed = this.#inner;
     const parent = this.#outer.pop();
-    if (parent === undefined || !closed.isClosedAt(at)) throw new SyntaxError('it closes what is not open');
+    if (parent === undefined || !closed.isClosedAt(at)) throw new SyntaxError('unmatched closing bracket');
     const isLong = at - closed.start > this.#partLength;
     if (isLong) parent.addLongItem(closed, at);
     this.#inner = parent;
@@ -89,9 +89,9 @@ class ContainerStack {
   }
 
   value(): unknown {
-    if (this.#outer.length > 0) throw new SyntaxError('a list or an object without an end');
+    if (this.#outer.length > 0) throw new SyntaxError('unterminated array or object');
     const values = this.#inner.end(this.#text.length) as unknown[];
-    if (values.length !== 1) throw new SyntaxError('more than one value, or none');
+    if (values.length !== 1) throw new SyntaxError('expected exactly one top-level value');
     return values[0];
   }
 }
@@ -129,7 +129,7 @@ class Container {
 
   /** Takes over the item `inner`, which ended at `at`. */
   addLongItem(inner: Container, at: number): void {
-    if (this.#followsLongItem) throw new SyntaxError('no comma between two items');
+    if (this.#followsLongItem) throw new SyntaxError('missing comma between items');
     if (this.#item > this.#part) this.#parse(this.#item - 1);
     const [name] = Object.keys(this.#read(`${this.#text.slice(this.#item, inner.start)}""`)) as [string];
     const value = inner.end(at);
@@ -150,7 +150,7 @@ class Container {
     const isBlank = BLANK.test(text);
     const isAll = this.#part === this.start + 1 && this.#text.charCodeAt(at) !== COMMA;
     if (isBlank !== this.#followsLongItem && !(isBlank && isAll))
-      throw new SyntaxError('a comma too few or too many');
+      throw new SyntaxError('missing or unexpected comma');
     if (!isBlank) this.#add(this.#read(text));
     this.#part = at + 1;
     this.#followsLongItem = false;
@@ -197,20 +197,20 @@ class StringCounter {
   add(from: number, to: number): void {
     this.#from = from;
     this.#to = to;
-    if (this.#isShort && ++this.#short > MAX_SHORT_STRINGS) throw new SyntaxError('too many short texts');
+    if (this.#isShort && ++this.#short > MAX_SHORT_STRINGS) throw new SyntaxError('too many short strings');
   }
 
   /** The last text turns out to be the name of a field. */
   markAsKey(): void {
     const length = this.#to - this.#from;
-    if (length < 0) throw new SyntaxError('a colon without a name');
-    if (length > MAX_NAME_LENGTH) throw new SyntaxError('too long a name of a field');
+    if (length < 0) throw new SyntaxError('missing property name before a colon');
+    if (length > MAX_NAME_LENGTH) throw new SyntaxError('property name is too long');
     if (this.#isShort) this.#short--;
     const bucket = this.#hash() >>> 16;
     this.#to = this.#from - 1;
     if (this.#seen[bucket] === 1) return;
     this.#seen[bucket] = 1;
-    if (++this.#names > MAX_NAMES) throw new SyntaxError('too many names of fields');
+    if (++this.#names > MAX_NAMES) throw new SyntaxError('too many distinct property names');
   }
 
   get #isShort(): boolean {

@@ -52,7 +52,7 @@ export class CoalescedHeartbeats {
     try {
       this.#sync(replica);
     } catch (cause) {
-      const message = `a bug: ${replica.name} refuses what it follows, or leads: ${textOf(cause)}`;
+      const message = `internal error: group ${replica.name} rejected a coalesced heartbeat or reply: ${textOf(cause)}`;
       this.#host.fail(new RaftError('INTERNAL', message, { cause }));
     }
   }
@@ -171,7 +171,7 @@ export class CoalescedHeartbeats {
     const leader = this.#leaders.get(id);
     if (leader !== undefined) return leader;
     if (id === this.#host.options.ip)
-      throw new RaftError('DUPLICATE_PEER', `another process uses the ip of this host: ${ip}`, { ip });
+      throw new RaftError('DUPLICATE_PEER', `duplicate node id: another process is running as ${ip}`, { ip });
     throw new RaftError('UNKNOWN_PEER', `can not find peer: ${ip}`, { ip });
   }
 
@@ -318,7 +318,7 @@ export class CoalescedHeartbeats {
   #onRejection(by: string, sent: Beats, { group, code, term }: RefusedBeat): void {
     const replica = this.#host.replicas.get(group);
     if (replica === undefined || !isListed(sent, replica)) return;
-    const error = new RaftError(code, `${by} refuses the beats of ${group}`, { ip: by, term });
+    const error = new RaftError(code, `${by} rejected the heartbeat for group ${group}`, { ip: by, term });
     const beat = { type: 'beat', peer: replica.core.peers.self.snapshot(), datums: [] } as const;
     replica.deliver((core, now) => core.requestFailed(by, beat, error, now));
   }

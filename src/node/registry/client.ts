@@ -104,7 +104,7 @@ export class RegistryClient {
   ): Promise<WriteReply> {
     checkUnknownOptions(value === null ? 'remove' : 'publish', unknown, { ifTimestamp });
     if (ifTimestamp !== undefined && !(Number.isSafeInteger(ifTimestamp) && ifTimestamp >= 0)) {
-      const message = `ifTimestamp: expected an integer from 0, got ${shortText(ifTimestamp)}`;
+      const message = `ifTimestamp must be a non-negative integer, got ${shortText(ifTimestamp)}`;
       throw new RaftError('BAD_REQUEST', message);
     }
     const write = ifTimestamp === undefined ? { key, value } : { key, value, ifTimestamp };
@@ -117,18 +117,20 @@ export class RegistryClient {
     const { maxKeyLength } = this.#limits;
     if (!isUserKey(key)) throw new RaftError('BAD_REQUEST', `key: expected ${USER_KEY}`);
     if (key.length > maxKeyLength)
-      throw tooLarge(`a key has at most ${maxKeyLength} characters, not ${key.length}`);
+      throw tooLarge(`key is ${key.length} characters long; the limit is ${maxKeyLength}`);
   }
 
   #toJson(key: string, value: unknown): string {
     const text = stringify(value);
     const { maxValueLength } = this.#limits;
     if (text.length > maxValueLength)
-      throw tooLarge(`a value as JSON has at most ${maxValueLength} characters, not ${text.length}`);
+      throw tooLarge(`value is ${text.length} characters long as JSON; the limit is ${maxValueLength}`);
     this.#checkBytes(key + text);
     // The leader would refuse it from this peer, so a leader refuses it from itself, too.
     if (isShort(text) || parsed(text) !== null) return text;
-    throw tooLarge('a long value has too many names of fields, lists, objects or short texts');
+    throw tooLarge(
+      'value is too complex: it is nested too deeply, or has too many property names, arrays, objects or short strings',
+    );
   }
 
   /** Refuses a value that the leader could not send to its followers: trying to would cost it its leadership. */
@@ -138,9 +140,7 @@ export class RegistryClient {
     const most = maxRequestBytes - MESSAGE_FRAME_BYTES;
     const bytes = new TextEncoder().encode(JSON.stringify(text)).length;
     if (bytes <= most) return;
-    throw tooLarge(
-      `the key and the value take ${bytes} bytes in a message, and the transport carries ${most}`,
-    );
+    throw tooLarge(`key and value need ${bytes} bytes, which exceeds the transport's limit of ${most}`);
   }
 }
 
@@ -149,12 +149,12 @@ function tooLarge(message: string): RaftError {
 }
 
 function stringify(value: unknown): string {
-  let cause: unknown = 'it has no JSON';
+  let cause: unknown = `got ${typeof value}`;
   try {
     const text: string | undefined = JSON.stringify(value);
     if (text !== undefined) return text;
   } catch (thrown) {
     cause = thrown;
   }
-  throw new RaftError('BAD_REQUEST', `value: expected something that has JSON: ${textOf(cause)}`, { cause });
+  throw new RaftError('BAD_REQUEST', `value must be JSON-serializable: ${textOf(cause)}`, { cause });
 }

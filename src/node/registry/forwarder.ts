@@ -69,7 +69,9 @@ export class Forwarder {
   /** @throws RaftError as the leader refuses the write, or `BUSY`, `NO_LEADER`, `NOT_RUNNING`, `OUTCOME_UNKNOWN` */
   write(write: OwnWrite): Promise<WriteReply> {
     if (this.#waiting.length >= MAX_WAITING)
-      return Promise.reject(new RaftError('BUSY', 'too many writes wait to be forwarded'));
+      return Promise.reject(
+        new RaftError('BUSY', 'too many writes are waiting to be forwarded to the leader; try again later'),
+      );
     return new Promise((resolve, reject) => {
       this.#waiting.push({ write, resolve, reject });
       // Wait for the end of this turn: callers whose last writes were just acknowledged may write again at once.
@@ -156,6 +158,6 @@ function classifyError(to: string, cause: unknown): RaftError {
 }
 
 function unknownOutcome(to: string, cause: unknown): RaftError {
-  const message = `${to} may have committed the write, or not: ${textOf(cause)}`;
+  const message = `the write may or may not have been committed by ${to}: ${textOf(cause)}`;
   return new RaftError('OUTCOME_UNKNOWN', message, { ip: to, cause });
 }

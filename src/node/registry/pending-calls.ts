@@ -75,7 +75,7 @@ export class PendingCalls {
 
   #register<T>(isWrite: boolean, begin: (id: number) => void): Promise<T> {
     if (this.#callers.size >= MAX_CALLS)
-      return Promise.reject(new RaftError('BUSY', 'too many writes and reads wait'));
+      return Promise.reject(new RaftError('BUSY', 'too many pending reads and writes; try again later'));
     return new Promise<T>((resolve, reject) => {
       this.#lastId++;
       this.#callers.set(this.#lastId, { resolve, reject, isWrite });

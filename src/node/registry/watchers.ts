@@ -46,7 +46,7 @@ function checkPattern(pattern: KeyPattern): void {
   if (typeof pattern === 'string') return;
   const { prefix, ...unknown } = pattern ?? {};
   checkUnknownOptions('listen', unknown);
-  checkOption('prefix', typeof prefix === 'string', 'a text', prefix);
+  checkOption('prefix', typeof prefix === 'string', 'a string', prefix);
 }
 
 /**
@@ -175,7 +175,7 @@ export class Watchers {
 
   #notify({ listener }: Watcher, key: string, datum: StoredDatum | null): void {
     const failed = (cause: unknown): void => {
-      const message = `a listener of ${JSON.stringify(key)} failed: ${textOf(cause)}`;
+      const message = `the listener for ${JSON.stringify(key)} failed: ${textOf(cause)}`;
       this.#failed(new RaftError('LISTENER_FAILED', message, { cause }));
     };
     try {

@@ -55,7 +55,9 @@ export class DuplicateIdDetector {
     const isFromPeer = typeof reply === 'object' && reply !== null && ('ip' in reply || 'replies' in reply);
     if (this.#hasProbeArrived || this.#isDone || !isFromPeer) return;
     this.#isDone = true;
-    this.#onFound(new RaftError('DUPLICATE_PEER', `another process uses the ip of this peer: ${ip}`, { ip }));
+    this.#onFound(
+      new RaftError('DUPLICATE_PEER', `duplicate node id: another process is running as ${ip}`, { ip }),
+    );
   }
 
   stop(): void {

@@ -3,10 +3,11 @@ import type { RaftWarning } from './warnings.js';
 
 /** Advice for errors that an operator has to do something about. */
 const ADVICE: Readonly<Partial<Record<string, string>>> = {
-  CONFLICTING_LEADER: 'a store of a voter was lost, copied or restored: compare the stores',
-  DUPLICATE_PEER: 'give each process an ip of its own',
-  INTERNAL: 'this peer has stopped; please report this bug, and start the process again',
-  STORE_FAILED: 'this peer has stopped; see to its disk, and start the process again',
+  CONFLICTING_LEADER:
+    "check whether a voter's store was lost, copied or restored. Stop both leaders, and empty that store before restarting them",
+  DUPLICATE_PEER: 'give each process a unique ip',
+  INTERNAL: 'report this bug and restart the process; the node has stopped',
+  STORE_FAILED: 'check the disk and restart the process; the node has stopped',
 } satisfies Partial<Record<RaftErrorCode, string>>;
 
 /** Warnings that go to listeners and the logger only. */

@@ -51,23 +51,23 @@ export interface RaftWarning {
 }
 
 export const NACOS_RULES: string =
-  'two leaders are possible for minutes, as in the original: when no original peer is left, stop all members, and start them ' +
-  "without `rules: 'nacos'`";
+  'the Nacos rules allow split brain: there can be two leaders for minutes. Once the last Nacos server has left the cluster, ' +
+  "stop all nodes and restart them without `rules: 'nacos'`";
 
 export function emptyStoreText(ip: string, needsOperator: boolean): string {
   const isLost = needsOperator
-    ? 'the others send it all data again, but it votes only after you call removePeer, addPeer and promote for it'
-    : 'it recovers by itself, as long as most of the others kept theirs';
-  return `the store of ${ip} is empty. If the cluster is new, start all members, or give them \`bootstrap: true\`. If the store was lost, ${isLost}`;
+    ? 'the node fetches the data from the leader, but cannot vote until you call removePeer, addPeer and promote for it'
+    : 'the node recovers automatically, provided that a quorum of nodes still have their stores';
+  return `the store of ${ip} is empty. For a new cluster, start all members or set \`bootstrap: true\`. If the store was lost, ${isLost}`;
 }
 
 export function largeRegistryText(size: number, max: number): string {
-  const limit = max < Number.MAX_SAFE_INTEGER ? `of at most ${max}` : 'and no limit';
-  return `the registry holds ${size} characters, ${limit}, in the memory of each member: remove what is not needed, or set registry.maxDataSize to what all members have room for`;
+  const limit = max < Number.MAX_SAFE_INTEGER ? `limit: ${max}` : 'no limit';
+  return `the registry holds ${size} characters (${limit}), and every node keeps all of it in memory. Remove unused keys, or set registry.maxDataSize to a size that fits on every node`;
 }
 
 export function noMembersText(ip: string): string {
-  return `there is no list of members, so ${ip} leads alone, and so does each other peer without one: set the option members to all of them, or to ['${ip}'] if this one is meant to be alone`;
+  return `the members option is not set, so ${ip} forms a single-node cluster and elects itself, as will every other instance. List all nodes in members, or set it to ['${ip}'] to run a single node`;
 }
 
 export function learningText(ip: string, readmit: boolean): string {

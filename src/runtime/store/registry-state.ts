@@ -58,9 +58,9 @@ export function copyChanges(changes: DataChanges): OwnChanges {
 export function checkChanges(changes: DataChanges, committedSeq: number, lastSeq: number): void {
   const { base, cutFrom, append = [] } = changes;
   const isKept = cutFrom === undefined || cutFrom > (base?.revision.seq ?? committedSeq);
-  assert(isKept, 'what is committed is not cut');
+  assert(isKept, 'committed batches must not be truncated');
   let seq = Math.min(base?.revision.seq ?? lastSeq, (cutFrom ?? Infinity) - 1);
-  for (const { revision } of append) assert(revision.seq === ++seq, 'batches are appended without a gap');
+  for (const { revision } of append) assert(revision.seq === ++seq, 'appended batches must be consecutive');
 }
 
 /** The registry's data in the memory of a store. It keeps the map that it is given, and modifies it. */

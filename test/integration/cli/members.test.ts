@@ -37,8 +37,8 @@ test('members adds, promotes and removes a node through any member', async () =>
 
 test.each([
   ['without the secret', { secret: SECRET }, true, {}, 'not signed with the secret'],
-  ['if the cluster has no secret', {}, true, {}, 'only with a secret, or with remoteOrders: true'],
-  ['without a registry', { secret: SECRET }, false, KNOWN, 'only a cluster with a registry'],
+  ['if the cluster has no secret', {}, true, {}, 'remoteOrders: true'],
+  ['without a registry', { secret: SECRET }, false, KNOWN, 'registry option'],
   ['for a non-member', { secret: SECRET }, true, KNOWN, 'nobody:1 is not a member'],
 ])('members is rejected %s, and changes nothing', async (_, options, registry, env, why) => {
   const { leader, members } = await cluster(options, { registry });

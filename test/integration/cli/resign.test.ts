@@ -46,7 +46,7 @@ test.each([
     { RAFTBEAT_SECRET: 'another secret of some length' },
     'is not signed with the secret',
   ],
-  ['if the cluster has no secret', {}, {}, 'only with a secret, or with remoteOrders: true'],
+  ['if the cluster has no secret', {}, {}, 'remoteOrders: true'],
 ])('resign is rejected %s, and the leader is unchanged', async (_, options, env, why) => {
   const { leader } = await cluster(options);
   const { fencingToken } = leader;

@@ -106,7 +106,7 @@ afterEach(() => Promise.all(nodes.splice(0).map((node) => node.stop())));
 test.each<[string, string, (node: RaftNode) => unknown]>([
   [
     'listen',
-    'prefix: expected a text, got undefined',
+    'prefix: expected a string, got undefined',
     (it) => it.listen({ prefix: undefined } as never, () => {}),
   ],
   ['listen', 'prefix', (it) => it.listen({ prefx: 'a' } as never, () => {})],

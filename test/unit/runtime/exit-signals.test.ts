@@ -176,7 +176,7 @@ test('A node in a worker thread, where no signal arrives, can not wait for one',
   vi.spyOn(process, 'getBuiltinModule').mockReturnValue({ isMainThread: false });
   const make = (stopOnSignals: boolean) => () => new RaftNode({ ip: 'a', stopOnSignals });
   expect(make(true)).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }));
-  expect(make(true)).toThrow('stopOnSignals: expected false in a worker thread, got SIGTERM,SIGINT');
+  expect(make(true)).toThrow(/stopOnSignals.*worker thread.*SIGTERM.*SIGINT/);
   expect(make(false)).not.toThrow();
 });
 

@@ -128,7 +128,7 @@ test('of a publication that all have answered nothing is left', () => {
   requests.publish(['b:1', 'c:1'], { type: 'peer' }, ignore, ignore);
   expect(timers.size).toBe(0);
   requests.abortAll(new RaftError('NOT_RUNNING', 'over'));
-  expect(options[0]?.signal.reason).toMatchObject({ message: 'all have answered' });
+  expect(options[0]?.signal.reason).toMatchObject({ code: 'ABORTED' });
 });
 
 test('the signal of a publication is aborted when all have answered, and not before: what waits for them is let go of', () => {

@@ -378,7 +378,11 @@ describe('an answer to several writes', () => {
     const outcomes = [done, { code: 'NEWER', message: 'no', term: 4 }];
     expect(decodeWritesReply({ outcomes }, 2)).toEqual([
       done,
-      expect.objectContaining({ code: 'BAD_REPLY', message: 'unknown refusal "NEWER": no', term: undefined }),
+      expect.objectContaining({
+        code: 'BAD_REPLY',
+        message: expect.stringContaining('"NEWER": no'),
+        term: undefined,
+      }),
     ]);
   });
 

@@ -433,10 +433,7 @@ describe('a request', () => {
     'of the unknown type %s is refused as what a newer version may know',
     (type) => {
       const error = refusal(decodeRequest, { ...VOTE, ...BEAT, type });
-      expect([error.code, error.message]).toEqual([
-        'UNSUPPORTED',
-        `this peer knows no request of the type "${type}"`,
-      ]);
+      expect([error.code, error.message]).toEqual(['UNSUPPORTED', expect.stringContaining(`"${type}"`)]);
     },
   );
 
@@ -447,7 +444,7 @@ describe('a request', () => {
       const error = refusal(decodeRequest, raw);
       expect([error.code, error.message]).toEqual([
         'UNSUPPORTED',
-        'the request has format 2, but this peer reads only format 1: it runs an older version of raftbeat, which has to be updated',
+        expect.stringMatching(/format 2.*format 1.*upgrade/),
       ]);
     }
     for (const v of ['1', -1, 1.5])

@@ -33,33 +33,29 @@ describe('What would take long is not parsed', () => {
   test.each([
     ['nested lists', '['.repeat(LENGTH / 2) + ']'.repeat(LENGTH / 2), 'nested deeper than 110'],
     ['nested objects', `${'{"a":'.repeat(LENGTH / 6)}1${'}'.repeat(LENGTH / 6)}`, 'nested deeper than 110'],
-    ['empty objects', long(LENGTH, () => '{}'), 'too many objects and lists'],
-    [
-      'fields of new names each time',
-      long(LENGTH, (at) => `{"${nameOf(at)}":0}`),
-      'too many names of fields',
-    ],
+    ['empty objects', long(LENGTH, () => '{}'), 'too many objects'],
+    ['fields of new names each time', long(LENGTH, (at) => `{"${nameOf(at)}":0}`), 'distinct property names'],
     [
       'one object of many names',
       long(LENGTH, (at) => `"${nameOf(at)}" :0`, '{', '}'),
-      'too many names of fields',
+      'distinct property names',
     ],
     [
       'many colons after a long name',
       `{"${'a'.repeat(LENGTH / 2)}"${':'.repeat(LENGTH / 2)}}`,
-      'too long a name',
+      'name is too long',
     ],
     [
       'a quarter of a million short texts',
       long(2.5 * LENGTH, (at) => `"${nameOf(at)}"`),
-      'too many short texts',
+      'too many short strings',
     ],
     [
       'as many behind colons that name nothing',
       `["a"${':'.repeat(LENGTH)},${long(2.5 * LENGTH, (at) => `"${nameOf(at)}"`)}]`,
-      'a colon without a name',
+      'missing property name',
     ],
-    ['a text without an end', `"${'\\'.repeat(LENGTH)}`, 'a string without an end'],
+    ['a text without an end', `"${'\\'.repeat(LENGTH)}`, 'unterminated string'],
   ])('%s', (_, text, reason) => {
     expect(() => parseJson(text)).toThrow(new RegExp(reason));
     expect(() => parseJson(text)).toThrow(SyntaxError);
