@@ -1,18 +1,19 @@
 /**
- * Leader election inside a Node service: of several processes at most one leads.
+ * Embeddable leader election for Node.js. Run several instances of a service, and at most one is the leader at any
+ * time.
  *
- * The everyday API is small:
- * - {@link RaftNode}: one member of the cluster. `whileLeader` runs a job in the process that leads, `isLeader` says at any
- *   moment whether this one does, and the event `makeLeader` names the leader on every member.
- * - {@link RaftNodeOptions}: who the members are, and the timeout.
- * - `HttpTransport` of `raftbeat/http` connects them, and `FileStore` of `raftbeat/file` remembers their votes.
- * - {@link MemoryNetwork}: several nodes in one process, for tests.
- * - {@link RaftError}: every error has a `code`.
+ * Most programs need only these:
+ * - {@link RaftNode}: one node of the cluster. `whileLeader` runs a job on the leader, `isLeader` checks the lease, and
+ *   the `makeLeader` event announces each new leader on every node.
+ * - {@link RaftNodeOptions}: the member list and the election timeout.
+ * - `HttpTransport` from `raftbeat/http` connects the nodes, and `FileStore` from `raftbeat/file` persists their votes.
+ * - {@link MemoryNetwork}: connects nodes within one process, for tests.
+ * - {@link RaftError}: every error has a stable `code`.
  *
- * The rest is for special needs:
- * - {@link RaftCore} and {@link RaftPeerSet}: the protocol without a node.
- * - {@link Transport} and {@link RaftStore}: write your own.
- * - Types of the messages, of stored data and of metrics.
+ * For advanced use:
+ * - {@link RaftCore} and {@link RaftPeerSet}: the protocol as a pure state machine.
+ * - {@link Transport} and {@link RaftStore}: the interfaces for custom transports and stores.
+ * - The types of messages, stored data and metrics.
  *
  * @module raftbeat
  */

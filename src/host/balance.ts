@@ -9,25 +9,25 @@ export interface PlannedTransfer {
   readonly to: string;
 }
 
-/** The leaderships of all hosts, as far as one of them knows. */
+/** One host's view of how leadership is distributed. */
 export interface Leaderships {
   readonly ip: string;
-  /** The hosts that may lead: they vote, and their priority is above 0. May include this host. */
+  /** The voters with a priority above 0, which may include this host. */
   readonly able: readonly Required<Member>[];
-  /** The other hosts that have answered for long enough to be given a leadership. */
+  /** The peers that have been responsive for long enough to receive groups. */
   readonly steady: readonly RemoteFollower[];
   readonly counts: ReadonlyMap<string, number>;
   readonly led: Iterable<GroupReplica>;
 }
 
 /**
- * Decides which leaderships this host hands over, and to whom, so that all reachable hosts of the highest priority lead equally
- * many groups. All hosts compute the same plan from the same knowledge, and each carries out its own part. So they do not give
- * one host too much, even if several hand over at once.
+ * Plans this host's transfers so that groups are spread evenly over the reachable hosts with the highest priority.
+ * Every host derives the same overall plan and executes only its own part, so concurrent transfers do not overload one
+ * receiver.
  */
 export function planTransfers({ ip, able, steady, counts, led }: Leaderships): readonly PlannedTransfer[] {
   const followers = new Map(steady.map((host) => [host.ip, host]));
-  // Busy hosts come first: if the number of groups cannot be divided evenly, they keep one more.
+  // The busiest hosts sort first, so they keep the remainder of an uneven split.
   const hosts = able
     .filter((member) => member.ip === ip || followers.has(member.ip))
     .map((member) => ({ ...member, count: counts.get(member.ip) ?? 0 }))
@@ -37,7 +37,7 @@ export function planTransfers({ ip, able, steady, counts, led }: Leaderships): r
   const shareOf = (at: number): number => Math.floor(total / equals) + (at < total % equals ? 1 : 0);
   const surplus = hosts.map(({ count }, at) => count - (at < equals ? shareOf(at) : 0));
 
-  // The hosts that have a surplus fill up, one after the other, those that lead too few.
+  // One slot per missing group. Hosts with a surplus take consecutive ranges of these slots.
   const lacking = hosts.flatMap((host, at) => Array<string>(Math.max(0, -(surplus[at] ?? 0))).fill(host.ip));
   const own = hosts.findIndex((host) => host.ip === ip);
   const from = surplus.slice(0, own).reduce((sum, above) => sum + Math.max(0, above), 0);

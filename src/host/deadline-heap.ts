@@ -51,7 +51,7 @@ export class DeadlineHeap<Item extends HeapItem> {
     this.#put(item, due, gap);
   }
 
-  /** The parent of `place` if it is later than `due`, else its earlier child if that is before `due`, else `place`. */
+  /** Where the gap moves next: to a later parent, to the earliest child before `due`, or nowhere. */
   #towards(due: number, heapIndex: number): number {
     const dues = this.#dues;
     const parent = (heapIndex - 1) >> 1;

@@ -21,7 +21,7 @@ import type { RaftMetrics } from '../wire/metrics-reply.js';
 import type { HoldReply, LeaderReply, MembersReply, RaftReply, StateReply } from '../wire/replies.js';
 import { type NacosRegistry, nacosDatums } from './nacos/registry.js';
 
-/** The calls that are answered later: once a write is committed, a read is certain, a follower is gone or an order was taken. */
+/** Handlers for requests that complete asynchronously, for example on a commit, a disconnect or a leadership transfer. */
 export interface LateCalls {
   readonly write: (writes: readonly Omit<Write, 'id'>[]) => readonly Promise<WriteReply>[];
   readonly read: (key: string) => Promise<ReadReply>;
@@ -30,7 +30,7 @@ export interface LateCalls {
   readonly resign: (to?: string) => Promise<string>;
 }
 
-/** Counts the requests that come to a peer, and returns the counts. */
+/** The metrics and health hooks of a `RaftController`. */
 export interface Watch {
   readonly received: (type: RaftRequest['type'] | 'unknown', isRefused: boolean) => void;
   readonly metrics: () => RaftMetrics;
@@ -38,14 +38,14 @@ export interface Watch {
   readonly isUnknown?: (raw: unknown, request: RaftRequest) => void;
   /** The remaining startup wait. */
   readonly startupWaitMs?: () => number;
-  /** Called with the id of each request for the state of this peer. */
+  /** Called with the id of each `peer` request. */
   readonly asked?: (id: number | undefined) => void;
 }
 
-/** Changes the members for an operator. */
+/** Handlers for the admin commands that change the membership. */
 export type MemberChanges = Readonly<Record<MembersRequest['action'], (ip: string) => Promise<void>>>;
 
-/** Answers inbound requests. Each is checked first; nothing in it is trusted. */
+/** Validates untrusted inbound requests and routes them to the core. */
 export class RaftController {
   readonly #submit: Submit;
   readonly #lateCalls: LateCalls | undefined;
@@ -54,10 +54,12 @@ export class RaftController {
   readonly #changes: MemberChanges | null;
 
   /**
-   * @param late takes writes, reads, `hold` requests and orders to resign; without it they are refused as `UNSUPPORTED`
-   * @param nacos publishes and removes under the rules of Nacos; without it such requests are refused
-   * @param watch counts the requests; without it there are no metrics
-   * @param changes changes the members for an operator; without it such orders are refused
+   * Requests that need an omitted handler are rejected with `UNSUPPORTED`.
+   *
+   * @param late handles reads, writes, `hold` and `resign`
+   * @param nacos handles writes under the Nacos rules
+   * @param watch counts requests and provides metrics
+   * @param changes handles admin commands that change the membership
    */
   constructor(
     submit: Submit,
@@ -74,9 +76,9 @@ export class RaftController {
   }
 
   /**
-   * Answers any request. Never rejects: a refusal is an `ErrorReply`.
+   * Handles any request. Never rejects: errors are returned as an `ErrorReply`.
    *
-   * @param gone aborted if the sender disconnects before it gets its answer
+   * @param gone aborted if the sender disconnects before the reply
    */
   async receive(raw: unknown, gone?: AbortSignal): Promise<RaftReply> {
     let request: RaftRequest | undefined;
@@ -95,9 +97,9 @@ export class RaftController {
   }
 
   /**
-   * Answers a vote or pre-vote request.
+   * Handles a vote or pre-vote request.
    *
-   * @throws RaftError `BAD_REQUEST`, or what `RaftCore.receivedVote` throws
+   * @throws RaftError `BAD_REQUEST`, or an error from `RaftCore.receivedVote`
    */
   async vote(raw: unknown): Promise<VoteReply> {
     const vote = decodeVote(raw);
@@ -105,26 +107,26 @@ export class RaftController {
   }
 
   /**
-   * Answers a beat.
+   * Handles a heartbeat.
    *
-   * @throws RaftError `BAD_REQUEST`, or what `RaftCore.receivedBeat` throws
+   * @throws RaftError `BAD_REQUEST`, or an error from `RaftCore.receivedBeat`
    */
   async beat(raw: unknown): Promise<BeatReply> {
     const beat = decodeBeat(raw);
     return this.#submit((core, now) => core.receivedBeat(beat, now));
   }
 
-  /** Returns this peer's own view of itself, with the `id` that the request brought. */
+  /** Returns this node's state, echoing the request's `id`. */
   async getPeer(id?: number, sender?: string): Promise<PeerReply> {
     return this.#submit((core, now) => core.getPeer(now, id, sender));
   }
 
-  /** Returns the leader, as this peer sees it. */
+  /** Returns the leader known to this node. */
   async getLeader(): Promise<LeaderReply> {
     return this.#submit((core, now) => ({ leader: knownLeader(core, now) }));
   }
 
-  /** Returns this peer's view of itself and of the cluster. */
+  /** Returns this node's state and its view of the cluster. */
   async getState(): Promise<StateReply> {
     const reply: StateReply = await this.#submit((core, now) => ({
       ip: core.peers.self.ip,
@@ -196,7 +198,7 @@ export class RaftController {
       case 'members':
         return this.#changeMembers(request);
       case 'metrics':
-        // At once, even if other requests wait, because the length of their queue is part of the answer.
+        // Bypasses the queue, so that metrics can report a backlog instead of waiting behind it.
         return requireFeature(this.#watch, 'this node does not collect metrics').metrics();
       case 'nacosGet':
         return this.#submit((core) => nacosDatums(core).received(request));
@@ -230,15 +232,14 @@ export class RaftController {
 }
 
 /**
- * Returns `receive` for senders that may not give orders. It wraps `receive`, because a flag would get lost in a program's own wrapper,
- * and anybody could give orders then. A request that has no type is no order: `receive` says what is wrong with it.
+ * Wraps `receive` to reject admin commands. A flag would fail open if an application's own wrapper forgot to pass it
+ * on. Requests without a valid type pass through, and `receive` rejects them.
  */
 export function withoutAdminCommands(receive: Receive): Receive {
   return (raw, from, gone) =>
     ADMIN_COMMANDS.has(decodeType(raw)) ? Promise.resolve(ADMIN_UNAUTHORIZED) : receive(raw, from, gone);
 }
 
-/** The requests that only operators send. */
 const ADMIN_COMMANDS: ReadonlySet<string | null> = new Set<RaftRequest['type']>(['resign', 'members']);
 const ADMIN_UNAUTHORIZED: ErrorReply = {
   code: 'UNAUTHORIZED',
@@ -250,7 +251,7 @@ const TOO_MANY: ErrorReply = { code: 'BUSY', message: `more than ${MAX_FORWARDED
 const DONE: NacosDoneReply = { done: true };
 const done = (): NacosDoneReply => DONE;
 
-/** The leader that this peer knows of at `now`. It names itself only while its lease lasts. */
+/** The known leader. A node reports itself only while it holds the lease. */
 function knownLeader(core: RaftCore, now: number): PeerSnapshot | null {
   const { leader, self } = core.peers;
   if (leader === null || (leader.ip === self.ip && !core.isLeader(now))) return null;
@@ -262,7 +263,7 @@ function lease(core: RaftCore, now: number): Pick<StateReply, 'leaseMs'> {
   return leaseMs > 0 && Number.isFinite(leaseMs) ? { leaseMs } : {};
 }
 
-/** Returns `part` of a peer, if it has that. @throws RaftError `UNSUPPORTED` with `refusal` */
+/** @throws RaftError `UNSUPPORTED` if `part` is missing */
 function requireFeature<T>(part: T | null | undefined, refusal: string): T {
   if (part === null || part === undefined) throw new RaftError('UNSUPPORTED', refusal);
   return part;

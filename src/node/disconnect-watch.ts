@@ -7,9 +7,9 @@ import type { HoldReply } from '../wire/replies.js';
 export interface DisconnectWatchOptions {
   readonly ip: string;
   readonly clock: Clock;
-  /** H: how long to wait before asking a leader again that could not be asked, in ms. */
+  /** The delay between retries. */
   readonly heartbeatMs: number;
-  /** Asks a peer; rejects when the connection is lost, or after `deadlineMs`. */
+  /** Sends a request. Rejects on disconnect or after `deadlineMs`. */
   readonly ask: (to: string, request: RaftRequest, deadlineMs?: number) => Promise<unknown>;
   readonly lost: (ip: string) => void;
 }
@@ -17,13 +17,14 @@ export interface DisconnectWatchOptions {
 const HELD: HoldReply = { held: true };
 
 /**
- * Notices by a lost connection that another process is gone (section 3, release on disconnect; D17). A follower keeps one request open
- * at its leader, which answers it only when it stops. When that request breaks off, each of them knows that the other one is gone.
+ * Detects a crash from a closed connection (section 3, release on disconnect; D17). Each follower keeps a long-poll
+ * request open, which the leader answers only when it stops. If the connection drops, each side assumes that the other
+ * has died.
  */
 export class DisconnectWatch {
   readonly #options: DisconnectWatchOptions;
   readonly #held = new Map<string, (reply: HoldReply | RaftError) => void>();
-  /** Rises with each change of the leader, so that late answers of a former leader are recognized. */
+  /** Incremented on each leader change, to discard late replies from a previous leader. */
   #generation = 0;
   #cancelRetry: () => void = () => {};
 
@@ -38,10 +39,10 @@ export class DisconnectWatch {
   }
 
   /**
-   * Keeps the request of a follower open. Without `wait` the follower only asks whether that is possible.
+   * Holds a follower's request open. Without `wait`, the request is a probe and returns immediately.
    *
-   * @param gone aborted if the follower disconnects; undefined if the transport cannot notice that
-   * @throws RaftError `UNSUPPORTED` if the transport does not notice lost connections, `NOT_RUNNING` when this peer stops
+   * @param gone aborted when the follower disconnects
+   * @throws RaftError `UNSUPPORTED` if the transport provides no `gone` signal, `NOT_RUNNING` when this node stops
    */
   async received({ ip, wait }: HoldRequest, gone: AbortSignal | undefined): Promise<HoldReply> {
     if (gone === undefined) throw new RaftError('UNSUPPORTED', 'this transport cannot detect disconnects');
@@ -69,7 +70,7 @@ export class DisconnectWatch {
     for (const end of [...this.#held.values()]) end(error);
   }
 
-  /** Asks first whether the leader would hold the request. If it cannot be reached at all, no connection was lost. */
+  /** Probes first, so that a failure to connect is not mistaken for a dropped connection. */
   async #hold(leader: string, generation: number): Promise<void> {
     const { ask, ip, lost, clock, heartbeatMs } = this.#options;
     const isStale = (): boolean => generation !== this.#generation;
@@ -84,7 +85,7 @@ export class DisconnectWatch {
       return;
     }
     if (isStale()) return;
-    // No deadline: if the request timed out, each side would believe that the other process is gone.
+    // No deadline: a timeout would close the connection, which looks like a crash.
     const isLost = await ask(leader, { type: 'hold', ip, wait: true }, Infinity).then(
       isShutdownReply,
       ({ code }: RaftError) => code !== 'TIMEOUT',
@@ -95,7 +96,7 @@ export class DisconnectWatch {
   }
 }
 
-/** Whether the leader answered that it stops. Any other answer shows that it is alive. */
+/** Any reply other than `NOT_RUNNING` proves that the leader is alive. */
 function isShutdownReply(reply: unknown): boolean {
   try {
     decodeHoldReply(reply);

@@ -27,31 +27,32 @@ import { PendingCalls } from './registry/pending-calls.js';
 const debug = createDebug('raftbeat:node');
 
 export interface DriverHooks {
-  /** Called with an event of the core, when everything that it depends on is done. */
+  /** Emits a core event, after the outputs that it depends on are saved and sent. */
   readonly emit: <Name extends keyof RaftEvents>(name: Name, event: Parameters<RaftEvents[Name]>[0]) => void;
   readonly changed: (changes: readonly DatumChange[]) => void;
-  /** The same for data of original peers. */
+  /** Like `changed`, for Nacos data. */
   readonly nacosChanged: (change: NacosChange) => void;
-  /** Called when this peer cannot get some data of its leader, under the rules of Nacos. */
+  /** Called under the Nacos rules when some of the leader's data cannot be fetched. */
   readonly nacosLacks: (message: string) => void;
-  /** Called when this peer turns out to have lost its data, so that it no longer votes (`RaftCore.isLearner`). */
+  /** Called when the node finds that it has lost its data and cannot vote (`RaftCore.isLearner`). */
   readonly becameLearner: () => void;
-  /** The jobs of this leader, which end before it hands over. */
+  /** Drained before a leadership transfer. */
   readonly jobs: JobRunner;
-  /** Called when a save or an assertion failed. The driver takes no more input. */
+  /** Called after a failed save or assertion has stopped the driver. */
   readonly failed: (error: RaftError) => void;
 }
 
 /**
- * Runs the core of a node from its start to its stop: its clock, store and transport. `RaftNode` makes a new one for each start.
+ * Connects a node's core to its clock, store and transport. `RaftNode` creates a new driver on each start.
  *
- * A beat takes this way, here over http, and its answer the same way back:
- * - in the leader: `Alarm`, `Mailbox.deliver`, `RaftCore.tick`, `Dispatcher.send`, `RpcClient.begin`, `HttpTransport.request`, `RawHttpClient.send`
- * - in the follower: `HttpHandler.serve`, `RaftController.receive`, `Mailbox.submit`, `RaftCore.receivedBeat`
- * - in the leader again: `RpcClient`, `Dispatcher`, `Mailbox.deliver`, `RaftCore.receivedBeatReply`
+ * The path of a heartbeat over HTTP:
+ * - leader: `DeadlineTimer`, `Mailbox.deliver`, `RaftCore.tick`, `Dispatcher.send`, `RpcClient.begin`,
+ *   `HttpTransport.request`
+ * - follower: `HttpHandler.serve`, `RaftController.receive`, `Mailbox.submit`, `RaftCore.receivedBeat`
+ * - leader: `RpcClient`, `Dispatcher`, `Mailbox.deliver`, `RaftCore.receivedBeatReply`
  */
 export class Driver extends Mailbox {
-  /** Publishes and removes under the rules of Nacos. */
+  /** Handles writes under the Nacos rules. */
   readonly nacos: NacosRegistry;
   protected override readonly now: () => number;
   readonly options: ResolvedOptions;
@@ -70,7 +71,7 @@ export class Driver extends Mailbox {
     this.#counters = counts;
     const { transport, clock } = options;
     this.now = suspendAwareNow(clock, (ms) => core.wallClockGained(ms));
-    // A later answer would give no lease.
+    // A reply that takes longer than a lease cannot renew it.
     const deadlineMs = Math.floor(leaseMs(core.timing));
     this.#requests = new RpcClient(transport, clock, deadlineMs, counts.rpcStats, () => core.peers.ips);
     this.#dispatcher = new Dispatcher(this, this.#requests);
@@ -89,19 +90,19 @@ export class Driver extends Mailbox {
         this.deliver((core, now) => core.disconnected(ip, now));
       },
     });
-    // During a save the process may be paused. So set the alarm again afterwards, to read the mail first.
+    // Do not queue a tick behind a save: after a pause it would run ahead of unread heartbeats. The timer is re-armed
+    // when the save completes.
     this.#timer = new DeadlineTimer(clock, this.now, () => {
       if (!this.isSaving) this.deliver(tick);
     });
     this.#listen();
   }
 
-  /** Reads the clock for the first time. */
+  /** Arms the timer. */
   start(): void {
     this.changed();
   }
 
-  /** Whether the core leads now, computed from the clock at the call. */
   override isLeader(): boolean {
     return this.isRunning && this.core.isLeader(this.now());
   }
@@ -110,25 +111,26 @@ export class Driver extends Mailbox {
     return this.core.leaseLeftMs(this.now());
   }
 
-  /** Returns what `see` reads from the core, at once and out of turn. It must not change anything. */
+  /** Reads from the core synchronously, bypassing the queue. `select` must not modify the core. */
   inspect<T>(select: (core: RaftCore, now: number) => T): T {
     return select(this.core, this.now());
   }
 
-  /** Writes on this peer, which must lead. @throws RaftError, see `Calls.write` */
+  /** Leader only. @throws RaftError like `PendingCalls.write` */
   write(writes: readonly Omit<Write, 'id'>[]): readonly Promise<WriteReply>[] {
     return this.calls.write(writes);
   }
 
-  /** Reads on this peer, which must lead. @throws RaftError, see `Calls.read` */
+  /** Leader only. @throws RaftError like `PendingCalls.read` */
   read(key: string): Promise<ReadReply> {
     return this.calls.read(key);
   }
 
   /**
-   * Changes the members on this peer, which must lead the requested term. If a leader removes itself, it hands over, after its jobs have ended.
+   * Changes the membership. This node must be the leader in the requested term. If it removes itself, it waits for its
+   * jobs first and then transfers leadership.
    *
-   * @throws RaftError, see `Calls.changeMembers`
+   * @throws RaftError like `PendingCalls.changeMembers`
    */
   changeMembers(asked: Omit<MembersWrite, 'id'>): Promise<WriteReply> {
     const { action, ip } = asked.change;
@@ -157,7 +159,7 @@ export class Driver extends Mailbox {
   }
 
   /**
-   * Keeps the request of a follower open. If it breaks off, each of the two knows that the other one is gone.
+   * Holds a follower's request open; see `DisconnectWatch`.
    *
    * @throws RaftError `UNSUPPORTED`, `UNKNOWN_PEER`, `NOT_LEADER`, `NOT_RUNNING`
    */
@@ -173,9 +175,10 @@ export class Driver extends Mailbox {
   }
 
   /**
-   * Asks the peer `to`, outside of the protocol, and waits for 2 L and `longerMs`; resolves with its unchecked answer.
+   * Sends a request without involving the core, and resolves with the unvalidated reply. The deadline is two election
+   * timeouts plus `longerMs`.
    *
-   * @throws RaftError, see `RpcClient.ask`
+   * @throws RaftError like `RpcClient.ask`
    */
   ask(to: string, request: RaftRequest, longerMs = 0): Promise<unknown> {
     // The transport may open a connection that outlives the caller's async context.
@@ -183,9 +186,10 @@ export class Driver extends Mailbox {
   }
 
   /**
-   * Gives up leadership after the jobs of this peer have ended; resolves with the ip of the peer that accepted to take over.
+   * Waits for the jobs to end, transfers leadership, and resolves with the successor's id.
    *
-   * @throws as `RaftCore.resign`. If the order failed, throws its error, and leadership is given up all the same
+   * @throws RaftError like `RaftCore.resign`, or the error of the transfer request, in which case the node has still
+   *   stepped down
    */
   async resign(to?: string): Promise<string> {
     this.core.successor(to);
@@ -193,8 +197,8 @@ export class Driver extends Mailbox {
   }
 
   /**
-   * Takes no more input, and ends everything that is open. Safe to call again. Of the waiting events, the loss of a leader and committed
-   * changes are still reported.
+   * Stops accepting input and aborts pending work. Queued `leaderLost` events and committed changes are still emitted.
+   * Idempotent.
    */
   stop(): void {
     const error = this.notRunning();
@@ -267,7 +271,7 @@ export class Driver extends Mailbox {
       peers.on(name, (event: unknown) =>
         this.deferEvent(() => this.#hooks.emit(name, event as never), name === 'leaderLost'),
       );
-    // At once, before anything is saved or sent.
+    // Not deferred: a slow save must not delay aborting the jobs.
     peers.on('leaderLost', () => this.#hooks.jobs.onLeadershipLost());
   }
 

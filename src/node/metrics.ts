@@ -46,7 +46,7 @@ export function metricsOf(node: NodeState): RaftMetrics {
     leaderSinceMs,
     health: view && monitor ? monitor.assess(view) : stoppedHealth(ip),
     leaseLeftMs: leaseLeftMs === Infinity ? null : leaseLeftMs,
-    // An observer is no voter, and always only learns: nothing is wrong with it.
+    // Observers never vote, so being a learner is not a problem for them.
     learning: driver?.inspect((core) => core.isLearner && peers.isVoter(ip)) ?? false,
     queueLength: driver?.queueLength ?? 0,
     callsWaiting: driver?.calls.size ?? 0,

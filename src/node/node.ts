@@ -58,24 +58,24 @@ import {
 
 const debug = createDebug('raftbeat:node');
 
-/** A registry of this many characters takes more than a GiB of memory. A smaller one may have no limit in the options. */
+/** A registry of this many characters needs over 1 GiB of memory, which deserves a warning whatever the limit. */
 const LARGE_DATA_SIZE = 2 ** 29;
 
-/** The events of a `RaftNode`, and their listeners. For their order see `RaftEvents`. */
+/** The events of a `RaftNode`. See `RaftEvents` for their order. */
 export interface RaftNodeEvents extends RaftEvents {
   warning: (warning: RaftWarning) => void;
-  /** With `rules: 'nacos'`: a datum of `node.nacos` has changed, perhaps before a majority has it. */
+  /** With `rules: 'nacos'`, a datum in `node.nacos` has changed. A quorum may not have the change yet. */
   nacosDatum: (change: NacosChange) => void;
 }
 
 /**
- * One peer of a cluster, inside your service.
+ * A cluster node that runs inside your service.
  *
- * At most one peer leads at a time: `isLeader()` is never true in two processes at once, as long as no clock runs faster or slower than
- * real time by more than `clockDrift` (protocol, section 3, lease).
+ * `isLeader()` is never true on two nodes at once, provided that every clock runs within `clockDrift` of real time
+ * (protocol, section 3, lease).
  */
 export class RaftNode extends Emitter<RaftNodeEvents> {
-  /** The data that is shared with original Nacos peers; only with `rules: 'nacos'`. */
+  /** The data shared with Nacos servers. Requires `rules: 'nacos'`. */
   readonly nacos: NacosData = new NacosData(() => {
     if (this.#driver === null) throw notRunning('node');
     return this.#driver.nacos;
@@ -91,16 +91,16 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   #driver: Driver | null = null;
   #registry: RegistryClient | null = null;
   #monitor: HealthMonitor | null = null;
-  /** The data of this peer. It can be read while the node is stopped. */
+  /** The local registry data, which stays readable after a stop. */
   #datums: Datums | null = null;
-  /** The size of the data at the last warning about it. */
+  /** The registry size at the last `LARGE_REGISTRY` warning. */
   #warnedSize = 0;
   #hasComparedMembers = false;
   #sendBeatOnly: boolean;
   readonly #view: LeaderView;
   readonly #lifecycle: Lifecycle;
 
-  /** @throws RaftError `BAD_OPTION` naming the option, what was expected and what came */
+  /** @throws RaftError `BAD_OPTION` naming the invalid option */
   constructor(options: RaftNodeOptions) {
     super();
     this.#options = resolveOptions(options);
@@ -118,76 +118,79 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     this.#lifecycle = new Lifecycle(new ExitSignals(this.#options.stopOnSignals, () => this.stop()));
   }
 
-  /** This peer's ip. */
+  /** This node's id. */
   get ip(): string {
     return this.#options.ip;
   }
 
-  /** This peer's state. `LEADER` alone does not mean that it may act as the leader: ask `isLeader()`. */
+  /** This node's Raft state. `LEADER` does not imply a valid lease, so guard leader-only work with `isLeader()`. */
   get state(): PeerState {
     return this.#peers.self.state;
   }
 
-  /** This peer's term. */
+  /** This node's current term. */
   get term(): number {
     return this.#peers.self.term;
   }
 
-  /** The leader that was announced last, or null if it is lost. */
+  /** The leader from the latest `makeLeader` event, or null if there is currently no known leader. */
   get leader(): PeerSnapshot | null {
     return this.#view.leader;
   }
 
-  /** All members, as this peer last heard of them. */
+  /** The last known state of every member. */
   get peers(): readonly PeerSnapshot[] {
     return this.#peers.allPeers().map((peer) => peer.snapshot());
   }
 
-  /** All members, with their priorities and whether they observe. */
+  /** The current members, with their priorities and observer flags. */
   get members(): readonly Required<Member>[] {
     return this.#peers.members;
   }
 
   /**
-   * The term of this leadership while this peer leads, else null. Send it with each write, so that the receiver can refuse writes of
-   * an older leader. It never repeats or decreases, unless all stores are lost.
+   * The current term while `isLeader()` is true, otherwise null. Send it with each external write, so that the receiver
+   * can reject writes from an earlier leader. Each leadership gets a higher token, unless all stores are lost.
    */
   get fencingToken(): number | null {
     return this.isLeader() ? this.term : null;
   }
 
   /**
-   * Whether this peer leads, computed from its lease at the call. So a process that was paused gets false at once, and the signal of
-   * `whileLeader` is aborted then. Also false from the moment a planned handover begins. It costs little: ask before each step that only
-   * a leader may do.
+   * Whether this node is the leader and holds a valid lease. Each call checks the clock, so the result is correct even
+   * right after a process pause; an expired lease also aborts the jobs' signals. Returns false as soon as a handover
+   * begins. It is cheap enough to call before every leader-only step.
    */
   isLeader(): boolean {
     return this.#view.isLeader();
   }
 
   /**
-   * For how many more ms this peer leads if it hears from nobody, computed at the call. 0 if it does not lead; infinity for a single
-   * voter, and under the rules of Nacos. Each beat that a majority acknowledges extends it.
+   * The time left on the lease, in ms. Each heartbeat that a quorum acknowledges renews it. It is 0 unless this node is
+   * the leader, and Infinity for a single voter or under the Nacos rules.
    */
   get leaseLeftMs(): number {
     return this.#view.leaseLeftMs;
   }
 
   /**
-   * Opens the store, serves requests, and takes part in elections. Safe to call again while the node runs.
+   * Opens the store, starts the transport and joins elections. It does not wait for a leader. Idempotent.
    *
-   * @throws RaftError of the store or the transport, after both are closed again
+   * @throws RaftError from the store or the transport; both are left closed
    */
   start(): Promise<void> {
     return this.#lifecycle.start(() => this.#start());
   }
 
   /**
-   * Stops the node. A leader hands over first: the signal of its job is aborted at once, and the job may finish its step, for at most
-   * `handoverMs`, before another process leads. Then `whileLeader` and `waitForLeader` end, and everything is closed. Safe to call again,
-   * before the start, and from within the job. The node can be started again, even while it stops.
+   * Shuts down gracefully. A leader aborts its jobs' signals, waits up to `handoverMs` for the jobs to end, and
+   * transfers leadership. Pending `whileLeader` and `waitForLeader` calls then settle, and the transport and store are
+   * closed.
    *
-   * @throws the first error of the transport or the store, after both are closed
+   * Idempotent, and safe to call before `start` or from inside a job. A `start` during the shutdown waits for it to
+   * finish.
+   *
+   * @throws the first error from closing the transport and the store; both are always attempted
    */
   stop(): Promise<void> {
     return this.#jobs.exemptCaller(this.#lifecycle.stop((started) => this.#stop(started)));
@@ -199,20 +202,20 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   }
 
   /**
-   * Resolves with the leader, as soon as one is known.
+   * Resolves with the leader as soon as one is known.
    *
-   * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the node is stopped meanwhile
+   * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the node stops first
    */
   async waitForLeader({ signal }: WaitOptions = {}): Promise<PeerSnapshot> {
     return this.leader ?? this.#jobs.nextLeader(signal);
   }
 
   /**
-   * Starts the node if it does not run, and resolves as soon as this peer leads: `const { signal, fencingToken } = await raft.elect()`.
-   * The signal is aborted the moment this leadership ends. To lead again, call `elect` again. To give leadership up, call `resign` or
-   * `stop`.
+   * Starts the node if necessary, and resolves once it is the leader:
+   * `const { signal, fencingToken } = await raft.elect()`. The returned signal is aborted when that leadership ends;
+   * call `elect` again to wait for the next one. Use `resign` or `stop` to step down.
    *
-   * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the node is stopped meanwhile, or as `start`
+   * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the node stops first, or an error from `start`
    */
   async elect({ signal }: WaitOptions = {}): Promise<LeaderContext> {
     await this.start();
@@ -220,13 +223,13 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   }
 
   /**
-   * Hands leadership over to another voter: `to`, or the one with the newest data. The signal of a job is aborted at once. The other voter
-   * is asked to take over when the job has ended, or after `handoverMs`.
+   * Transfers leadership to `to`, or by default to the voter with the newest data. The jobs' signals are aborted
+   * immediately, and the transfer begins when the jobs have ended, or after `handoverMs`.
    *
-   * @returns the ip of the peer that accepted; it leads about two round trips later
-   * @throws RaftError `NOT_LEADER`, `BAD_TARGET` (this peer, an unknown one, an observer, one of priority 0, or nobody else is there),
-   * `UNSUPPORTED` (rules of Nacos), `NOT_RUNNING`: nothing has changed. After any other code this peer has given leadership up, and
-   * another one is elected after the timeout
+   * @returns the id of the successor, which becomes the leader about two round trips later
+   * @throws RaftError `NOT_LEADER`, `NOT_RUNNING`, `UNSUPPORTED` (Nacos rules), or `BAD_TARGET` if the target is not
+   *   another voter with priority > 0: nothing has changed. After any other code, this node has stepped down and an
+   *   election follows
    */
   async resign(to?: string): Promise<string> {
     if (this.#driver === null) throw notRunning('node');
@@ -234,21 +237,23 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   }
 
   /**
-   * Publishes `value` under `key`; resolves when a majority has stored it, so that it survives the loss of any minority. A follower
-   * forwards it to the leader. Safe to repeat only with `ifTimestamp`.
+   * Writes `value` to the registry under `key`, and resolves once a quorum has stored it. A follower forwards the write
+   * to the leader. Use `ifTimestamp` to make retries safe.
    *
-   * @param value anything that can be written as JSON
-   * @throws RaftError `NO_LEADER`, `NOT_LEADER`, `BUSY`, `TOO_LARGE`, `CONFLICT` (the condition was false), `BAD_REQUEST`,
-   * `NOT_RUNNING`, `UNSUPPORTED` (no registry): nothing was written. `OUTCOME_UNKNOWN`: it may still be written, completely
+   * @param value any JSON-serializable value
+   * @throws RaftError `OUTCOME_UNKNOWN` if the write may have been committed, or may still be. Nothing was written
+   *   after `NO_LEADER`, `NOT_LEADER`, `BUSY`, `TOO_LARGE`, `CONFLICT` (`ifTimestamp` did not match), `BAD_REQUEST`,
+   *   `NOT_RUNNING` or `UNSUPPORTED` (no registry)
    */
   async publish(key: string, value: unknown, options: WriteOptions = {}): Promise<Published> {
     return this.#counters.writes.track(this.#requireRegistry().publish(key, value, options));
   }
 
   /**
-   * Removes `key`; resolves when a majority has stored that. Returns whether the key existed.
+   * Removes `key`, and resolves once a quorum has stored the removal.
    *
-   * @throws RaftError as `publish`
+   * @returns whether the key existed
+   * @throws RaftError like `publish`
    */
   async remove(key: string, options: WriteOptions = {}): Promise<boolean> {
     return this.#counters.writes.track(this.#requireRegistry().remove(key, options));
@@ -264,33 +269,34 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     return this.#counters.reads.track(this.#requireRegistry().read(key));
   }
 
-  /** Returns the committed datum under `key` from this peer's own data, which may be out of date; null if there is none. */
+  /** Returns the committed datum for `key` from the local copy, or null. It may be stale; see `readDatum`. */
   getDatum(key: string): Datum | null {
     const datum = this.#watchers.visible.get(key);
     return datum === undefined ? null : toDatum(datum);
   }
 
-  /** Returns the keys that this peer knows, in order: all, or those that begin with `prefix`. */
+  /** Returns the sorted keys in the local copy, optionally filtered by `prefix`. */
   keys(prefix = ''): readonly string[] {
     return [...this.#watchers.visible.keys()].filter((key) => matches(prefix, key)).sort();
   }
 
   /**
-   * Calls `listener` at once with the present data, then with each committed change, once and in order; null means that the key was
-   * removed. Listeners stay when the node stops. If one throws or rejects, an `error` event reports it.
+   * Watches a key or a prefix. `listener` is called synchronously with the current data, then once for each committed
+   * change, in order, with null for a removal. It stays registered across `stop` and `start`. If it throws or rejects,
+   * the node emits `error`.
    */
   listen(pattern: KeyPattern, listener: DatumListener): void {
     detached(() => this.#watchers.add(pattern, listener));
   }
 
-  /** Removes a listener; returns whether there was one. */
+  /** Removes a listener added with `listen`. Returns whether it was registered. */
   unlisten(pattern: KeyPattern, listener: DatumListener): boolean {
     return this.#watchers.remove(pattern, listener);
   }
 
   /**
-   * Whether beats carry no data while this peer leads, as in Nacos. Followers still receive each write when it is made, but one that
-   * missed something does not get it before the next write.
+   * Whether this node's heartbeats omit data, as in Nacos. New writes are still replicated immediately, but a follower
+   * that misses one does not catch up until the next write.
    */
   get sendBeatOnly(): boolean {
     return this.#sendBeatOnly;
@@ -302,31 +308,32 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   }
 
   /**
-   * Adds `ip` as an observer; resolves when that is committed. Start that peer first, with `members: []`. To give it a vote, call
-   * `promote` afterwards.
+   * Adds `ip` as an observer, and resolves once the change is committed. Start the new node first, with `members: []`.
+   * Call `promote` afterwards to make it a voter.
    *
-   * @throws RaftError `BAD_TARGET` (it is a member), `BUSY` (another change is under way), `UNREACHABLE`, `TIMEOUT` (it
-   * does not run), or as `publish`
+   * @throws RaftError `BAD_TARGET` (already a member), `BUSY` (another change is in progress), `UNREACHABLE` or
+   *   `TIMEOUT` (the new node does not respond), or the same errors as `publish`
    */
   async addPeer(ip: string, options: AddPeerOptions = {}): Promise<void> {
     return this.#requireRegistry().addPeer(ip, options);
   }
 
   /**
-   * Gives the observer `ip` a vote; resolves when that is committed.
+   * Makes the observer `ip` a voter, and resolves once the change is committed.
    *
-   * @throws RaftError `BAD_TARGET` (it is no observer), `BUSY` (another change is under way, or it is still catching up), or as
-   * `publish`
+   * @throws RaftError `BAD_TARGET` (not an observer), `BUSY` (it is still catching up, or another change is in
+   *   progress), or the same errors as `publish`
    */
   async promote(ip: string): Promise<void> {
     return this.#requireRegistry().promote(ip);
   }
 
   /**
-   * Removes the member `ip`; resolves when that is committed. A leader that removes itself hands over then.
+   * Removes the member `ip`, and resolves once the change is committed. A leader that is removed waits for its jobs and
+   * transfers leadership.
    *
-   * @throws RaftError `BAD_TARGET` (it is no member, or the last voter), `BUSY` (another change is under way), or as
-   * `publish`
+   * @throws RaftError `BAD_TARGET` (not a member, or the last voter), `BUSY` (another change is in progress), or the
+   *   same errors as `publish`
    */
   async removePeer(ip: string): Promise<void> {
     return this.#requireRegistry().removePeer(ip);
@@ -342,21 +349,20 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   }
 
   /**
-   * Runs `job` each time this peer becomes leader, never twice at once. Its signal is aborted the moment this leadership ends. Resolves
-   * when the node is stopped, or when `signal` is aborted.
+   * Runs `job` each time this node becomes the leader, and aborts the job's signal when leadership ends. A new run
+   * never starts before the previous one has ended. Resolves when the node stops or `options.signal` is aborted.
    *
-   * @throws what `job` throws while this peer leads, after another process was asked to take over. With `retry` an `error` event reports
-   * it instead, and the job runs again. If the job throws after its leadership, an `error` event reports that, unless it is the reason of
-   * the signal. RaftError `STORE_FAILED` or `INTERNAL` if the node stops because of a failure
+   * If the job throws, the node hands over leadership and this call rejects. With `retry`, the node emits `error`
+   * instead and runs the job again. An error thrown after the signal was aborted is only emitted, and abort errors are
+   * ignored.
+   *
+   * @throws the job's error, or RaftError `STORE_FAILED` or `INTERNAL` if a failure stops the node
    */
   async whileLeader(job: (context: LeaderContext) => unknown, options: JobOptions = {}): Promise<void> {
     return this.#jobs.whileLeader(job, options);
   }
 
-  /**
-   * Returns the state of this peer, and its counters since the node was created. The result can be written as JSON. It costs little:
-   * only counters are kept for it.
-   */
+  /** Returns a JSON-serializable snapshot of this node's state, health and counters. It performs no I/O. */
   metrics(): RaftMetrics {
     const metrics = metricsOf({
       options: this.#options,
@@ -386,7 +392,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     const { ip, store, transport, clock, rules, registry } = this.#options;
     this.#jobs.onStarted();
     const opened = await store.open(ip, (error) => this.#failed(error));
-    // The core keeps the stored state, and would hold the data in memory twice.
+    // Split off the data, or the core would retain a second copy along with the stored state.
     const { data, ...state } = opened ?? ({} as Stored);
     const stored = opened === null ? null : state;
     let stopDriver = (): void => {};
@@ -407,7 +413,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       core.sendBeatOnly = this.#sendBeatOnly;
       const driver = new Driver(core, this.#options, this.#newHooks(), this.#counters);
       stopDriver = () => driver.stop();
-      // Do this before the first request can come, so that listeners get the stored data before anything newer.
+      // Attach before the transport starts, so that listeners receive the stored data before any newer change.
       this.#datums = core.datums;
       this.#watchers.attach(core.datums, () => stored === null && !core.isLearner);
       const client = registry === undefined ? null : new RegistryClient(driver, registry);
@@ -471,7 +477,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     if (warning !== null) this.emit('warning', warning);
   }
 
-  /** Warns when the data is half as large as it may become, and again when it has doubled. */
+  /** Warns at half the size limit, and again each time the size doubles. */
   #checkSize(): void {
     const { maxDataSize = Number.MAX_SAFE_INTEGER } = this.#options.registry ?? {};
     const size = this.#datums?.size ?? 0;
@@ -482,16 +488,16 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   }
 
   async #stop(started: Promise<void> | null): Promise<void> {
-    // Before the first `await`: from here on this peer begins nothing that only a leader may do.
+    // Before the first `await`, so that no leader-only work starts once `stop()` has been called.
     void this.#jobs.beginStop();
     await started?.catch(() => {});
-    // Again, because that start may have begun a new run.
+    // Repeated, because the awaited start may have begun a new run.
     await this.#jobs.beginStop();
     if (this.#driver?.isLeader() === true) await this.#driver.transferLeadership().catch(() => {});
     await this.#shutDown();
   }
 
-  /** Ends everything at once, without handing over; `error` is the failure that stops the node, if there was one. */
+  /** Shuts down immediately, without a handover. `error` is the failure that caused the shutdown, if any. */
   async #shutDown(error: RaftError | null = null): Promise<void> {
     this.#driver?.stop();
     this.#driver = null;
@@ -512,7 +518,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     );
   }
 
-  /** A save or an assertion failed. The peer stops, because it may have forgotten a vote or a promise (D4). */
+  /** Stops after a failed save or assertion. Continuing with a lost vote or promise could cause split brain (D4). */
   #failed(error: RaftError): void {
     this.#lifecycle.fail(() => this.#shutDown(error));
     this.emit('error', error);
@@ -524,7 +530,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     (this.emit as (name: Name, event: unknown) => boolean).call(this, name, event);
   }
 
-  /** No warning if this peer was configured to join or to observe: it is not expected to vote. */
+  /** Joining nodes and observers are not expected to vote, so they do not warn. */
   #warnLearner(): void {
     const { ip, members, readmit } = this.#options;
     if (Membership.of(members).member(ip)?.observer === false)

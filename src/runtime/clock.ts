@@ -1,18 +1,18 @@
 import { MAX_MS } from '../core/timing.js';
 
-/** Time and timers, so that a simulator can bring its own. */
+/** The source of time and timers. Replace it to run on virtual time. */
 export interface Clock {
-  /** The time in ms of a clock that never jumps. */
+  /** Monotonic time, in ms. */
   now(): number;
-  /** The time in ms since 1970, by the wall clock, which may jump. */
+  /** Wall clock time, in ms since the epoch. It may jump. */
   wallNow(): number;
   /** Calls `run` once, after about `ms`. Returns a function that cancels it. */
   setTimer(run: () => void, ms: number): () => void;
-  /** Calls `run` once, after all messages that have already arrived. */
+  /** Calls `run` once, after pending I/O has been processed, like `setImmediate`. */
   afterMail(run: () => void): void;
 }
 
-/** The clock of the host: Node or a browser. */
+/** The real clock, in Node.js or a browser. */
 export const systemClock: Clock = {
   now: () => performance.now(),
   wallNow: () => Date.now(),
@@ -26,27 +26,28 @@ export const systemClock: Clock = {
     return () => clearTimeout(timer);
   },
   afterMail(run) {
-    // In Node `setImmediate` runs after the sockets were read once. That is exactly what is needed.
+    // In Node.js, `setImmediate` runs right after the poll phase has read the sockets.
     const { setImmediate = setTimeout } = globalThis as { setImmediate?: (run: () => void) => unknown };
     setImmediate(run);
   },
 };
 
-/** Smaller differences come from the resolution of the wall clock (1 ms), not from a suspended host. */
+/** The wall clock has a resolution of 1 ms, so differences up to this size are noise. */
 const JITTER_MS = 2;
 
 /**
- * Returns a function that reads the monotonic clock, in ms. It notices when the wall clock runs ahead of it: while a host is suspended, its
- * monotonic clock may stand still (section 3, lease). Then it calls `gained` with the ms that the wall clock has gained since the last call.
+ * Returns a monotonic time function that detects system suspend. The monotonic clock may stop during a suspend, which
+ * would stretch a lease (section 3, lease). Whenever the wall clock has advanced further, `onJump` receives the
+ * difference in ms.
  */
 export function suspendAwareNow(clock: Clock, onJump: (ms: number) => void): () => number {
   let offsetMs = -clock.now() + clock.wallNow();
-  // A pause between two readings, as for a garbage collection, is neither a gain nor a loss. So a loss goes by the reading before that of
-  // the wall clock, and a gain by one after it.
+  // A GC pause between two reads must not look like a jump. Backward jumps are therefore measured against the monotonic
+  // read before the wall clock read, and forward jumps against the one after it.
   return () => {
     const before = clock.now();
     const wall = clock.wallNow();
-    // After the wall clock is set back, count from its new time, so that what it gains afterwards counts in full.
+    // Reset the offset after a backward jump, so that it cannot mask a later suspend.
     offsetMs = Math.min(offsetMs, wall - before);
     if (wall - before - offsetMs <= JITTER_MS) return before;
     const now = clock.now();

@@ -3,8 +3,8 @@ import { detached } from './async-context.js';
 import type { Clock } from './clock.js';
 
 /**
- * One timer for the earliest deadline. When it rings, that is only a reason to look at the clock, and only after all messages that have arrived:
- * a process that was paused must read them before it concludes that its leader is silent.
+ * A single timer for the earliest deadline. It may fire early, so the callback must check the clock. The callback runs
+ * after pending I/O: a process that was paused must read queued heartbeats before it decides that the leader is down.
  */
 export class DeadlineTimer {
   readonly #clock: Clock;
@@ -19,12 +19,12 @@ export class DeadlineTimer {
     this.#onDue = onDue;
   }
 
-  /** When it rings next; -Infinity after its stop. */
+  /** When the timer fires next; -Infinity once it is stopped. */
   get at(): number {
     return this.#at;
   }
 
-  /** Rings at `due` or earlier. A timer that rings earlier is left: one more look at the clock costs less than a new timer. */
+  /** Fires at `due` or earlier. An earlier timer is kept, because a spurious wakeup is cheaper than a new timer. */
   set(due: number): void {
     if (due >= this.#at) return;
     this.#cancel();

@@ -11,18 +11,18 @@ import type { RpcClient } from './rpc-client.js';
 
 const debug = createDebug('raftbeat:node');
 
-/** Called when the core has the outcome of a request, with null or with the reason why there is no answer. */
+/** Called once the core has processed the outcome of a request; `error` is null on success. */
 type OnSettled = (error: RaftError | null) => void;
 
-/** Sends the requests of a core to other peers, and hands each answer, or its absence, back to the core. */
+/** Sends a core's requests, and feeds replies and failures back to it. */
 export class Dispatcher {
   readonly #mailbox: Mailbox;
   readonly #rpc: RpcClient;
-  /** The peers whose answers this one waits for while its store is empty. */
+  /** The peers with an empty-store recovery request in flight. */
   readonly #pendingStateRequests = new Set<string>();
-  /** The changes of Nacos data that wait until a peer has answered the one before them. */
+  /** Nacos changes waiting for the previous one to be acknowledged, by peer. */
   readonly #nacosQueues = new Map<string, RaftRequest[]>();
-  /** The outcome of the last order to take over: null, or the reason why the other peer did not accept it. */
+  /** The outcome of the latest leadership transfer request: null if it was accepted. */
   transfer: Promise<RaftError | null> = Promise.resolve(null);
 
   constructor(mailbox: Mailbox, requests: RpcClient) {
@@ -30,7 +30,6 @@ export class Dispatcher {
     this.#rpc = requests;
   }
 
-  /** Sends a request, and hands over each answer. */
   send({ to, request }: SendOutput): void {
     switch (request.type) {
       case 'nacosCommit':
@@ -46,8 +45,8 @@ export class Dispatcher {
   }
 
   /**
-   * Asks another peer for its state. If the store of this peer is empty, it asks again and again. But it does not repeat a question that has no
-   * answer yet, because the other peer may be busy. On a slow machine, processes that start together take seconds for their first answers.
+   * Fetches a peer's state. A core with an empty store polls, so its requests are limited to one per peer and get a
+   * longer deadline: processes that start together on a slow machine can take seconds to reply.
    */
   fetchPeer({ from, id }: FetchPeerOutput): void {
     if (id === undefined) {
@@ -68,8 +67,8 @@ export class Dispatcher {
   }
 
   /**
-   * Sends changes to each peer one at a time, in the order of their terms. An original peer refuses a change that a later one has
-   * overtaken. Its term then stays behind for good, and an outdated leader can win and delete what others have accepted.
+   * Sends Nacos changes one at a time, in term order. A Nacos server rejects a change that arrives after a later one.
+   * Its term then lags permanently, which lets a stale leader win an election and delete acknowledged data.
    */
   #sendInOrder(to: string, change: RaftRequest): void {
     const waiting = this.#nacosQueues.get(to);
@@ -83,7 +82,7 @@ export class Dispatcher {
 
   #sendChange(to: string, change: RaftRequest): void {
     this.#dispatch([to], change, (error) => {
-      // A silent peer would hold up each of them for a whole timeout. The next beat brings what it missed.
+      // Drop the queue of an unresponsive peer, or each entry would take a full timeout. The next heartbeat syncs it.
       const isSilent = error?.code === 'TIMEOUT' || error?.code === 'NOT_RUNNING';
       const next = isSilent ? undefined : this.#nacosQueues.get(to)?.shift();
       if (next === undefined) this.#nacosQueues.delete(to);
@@ -91,7 +90,7 @@ export class Dispatcher {
     });
   }
 
-  /** If the request is a beat for all others without data, publishes it. */
+  /** Uses a broadcast for a heartbeat that carries no data and goes to every peer. */
   #dispatch(
     to: readonly string[],
     request: RaftRequest,
@@ -125,7 +124,7 @@ export class Dispatcher {
   }
 }
 
-/** Returns the input of the core for the answer of `from` to `request`. @throws RaftError if the answer is a refusal, or malformed */
+/** Decodes a reply into an input for the core. @throws RaftError for an error reply or a malformed one */
 export function inputOf(from: string, request: RaftRequest, raw: unknown): Input<void> {
   switch (request.type) {
     case 'vote': {

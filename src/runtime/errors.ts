@@ -4,14 +4,14 @@ export function notRunning(what: 'node' | 'host' | 'group'): RaftError {
   return new RaftError('NOT_RUNNING', `this ${what} is not running`);
 }
 
-/** Returns `cause` as a RaftError. Anything else that is thrown inside the library is a bug. */
+/** Wraps anything but a RaftError as `INTERNAL`, since only a bug can throw it. */
 export function toRaftError(cause: unknown): RaftError {
   return cause instanceof RaftError
     ? cause
     : new RaftError('INTERNAL', `internal error: ${textOf(cause)}`, { cause });
 }
 
-/** Waits for a store. @throws RaftError `STORE_FAILED`, or the RaftError that the store throws */
+/** Runs a store operation. @throws the store's own RaftError, or `STORE_FAILED` wrapping any other error */
 export async function stored(work: () => Promise<void>): Promise<void> {
   try {
     await work();

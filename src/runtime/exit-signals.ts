@@ -1,6 +1,6 @@
 /**
- * Stops nodes and hosts when their process gets a signal to end, and then ends the process. If the program has its own handler for
- * that signal, that handler decides when the process ends.
+ * Graceful shutdown on signals: stops all nodes and hosts, then terminates the process. If the application also handles
+ * the signal, exiting is left to its handler.
  */
 
 import { RaftError, textOf } from '../core/errors.js';
@@ -10,7 +10,7 @@ const debug = createDebug('raftbeat:node');
 
 type Stop = () => Promise<void>;
 
-/** The part of Node's `process` that is used here; browsers have none. */
+/** The subset of the Node.js `process` object that the library uses. */
 interface Process {
   readonly pid: number;
   kill(pid: number, signal: string): unknown;
@@ -42,7 +42,7 @@ export class ExitSignals {
     this.#stop = stop;
   }
 
-  /** Safe to call again. */
+  /** Idempotent. */
   listen(): void {
     for (const name of this.#names) handlerFor(name).add(this.#stop);
   }
@@ -55,8 +55,8 @@ export class ExitSignals {
 const HANDLERS = Symbol.for('raftbeat: exits by signal');
 
 /**
- * Returns the one `Exit` of this signal in the process, even if several copies of this package are loaded. Otherwise each copy would
- * take the listener of the other for a handler of the program, and nobody would end the process.
+ * Returns the process-wide handler for a signal, which all loaded copies of this package share. With separate handlers,
+ * each copy would mistake the other for an application handler, and neither would exit.
  */
 function handlerFor(name: string): Pick<SignalHandler, 'add' | 'delete'> {
   const shared = globalThis as { [HANDLERS]?: Map<string, Pick<SignalHandler, 'add' | 'delete'>> };
@@ -87,7 +87,7 @@ class SignalHandler {
 
   delete(stop: Stop): void {
     this.#stops.delete(stop);
-    // Many programs end their clean-up by sending the signal again. Process 1 would ignore it without a listener.
+    // Keep listening after a signal: many programs re-raise it after cleanup, and PID 1 ignores unhandled signals.
     if (this.#stops.size === 0 && !this.#wasSignaled) this.#unlisten();
   }
 
@@ -96,7 +96,7 @@ class SignalHandler {
     this.#process.off(this.#name, this.#onSignal);
   }
 
-  /** A listener of `process.once` is removed before it is called, and may be called before `#heard`. */
+  /** Detects `process.once` handlers, which may already have been removed when `#onSignal` counts the listeners. */
   readonly #onListenerRemoved = (event: string): void => {
     if (event !== this.#name) return;
     this.#lostListener = true;
@@ -115,10 +115,7 @@ class SignalHandler {
     if (!hasAppHandler) this.#terminate();
   };
 
-  /**
-   * Ends the process by the signal itself, because supervisors look at that. Where that has no effect, it exits with the code of
-   * that signal.
-   */
+  /** Re-raises the signal, so that a supervisor sees the real cause. Falls back to exit code 128 + the signal number. */
   #terminate(): void {
     const { pid } = this.#process;
     const exit = (): unknown =>
@@ -126,17 +123,18 @@ class SignalHandler {
         128 + (this.#process.getBuiltinModule('node:os').constants.signals[this.#name] ?? 0),
       );
     this.#unlisten();
-    // The kernel ignores signals that process 1 does not listen to.
+    // The kernel discards unhandled signals for PID 1.
     if (pid === 1) exit();
     else this.#process.kill(pid, this.#name);
-    // signal-exit still listens. Some of its versions wait for each other, and would never end the process.
+    // Only signal-exit is left. Some of its versions defer to each other and never exit.
     if (this.#process.listeners(this.#name).length > 0) setTimeout(exit, 1_000);
   }
 }
 
 /**
- * Returns how many listeners the package signal-exit has on each signal; `proper-lockfile` loads it, for example. They end the process
- * only if nobody else listens, so they are no handlers of the program. Versions 2 and 3 count them in one place, version 4 in another.
+ * The number of listeners per signal that belong to signal-exit, a dependency of packages such as `proper-lockfile`.
+ * They exit only if there is no other listener, so they do not count as application handlers. Version 4 keeps its count
+ * separately from versions 2 and 3.
  */
 function signalExitListeners(): number {
   const { process, [Symbol.for('signal-exit emitter')]: v4Emitter } = globalThis as {

@@ -5,9 +5,7 @@ import { Waiters } from './waiters.js';
 
 const debug = createDebug('raftbeat:node');
 
-/**
- * Starts and stops a node or a host, one at a time and in whatever order that is asked for. Signals to the process stop it, too.
- */
+/** Serializes the `start` and `stop` calls of a node or host, and listens for exit signals while it runs. */
 export class Lifecycle {
   readonly #signals: ExitSignals;
   #starting: Promise<void> | null = null;
@@ -49,7 +47,7 @@ export class Lifecycle {
     return starting;
   }
 
-  /** Stops by `work`, which gets the start that it has to wait for, or null. If a stop is under way already, returns that one. */
+  /** Runs `work` with the start that it must await, if any. Concurrent stops share one promise. */
   stop(work: (started: Promise<void> | null) => Promise<void>): Promise<void> {
     const started = this.#starting;
     if (this.#stopping !== null && started === null) return this.#stopping;
@@ -69,8 +67,8 @@ export class Lifecycle {
   }
 
   /**
-   * Stops by `work` after a failure, unless a stop is under way already. A start that waits for that stop must not fail because the
-   * run before it did.
+   * Runs `work` to stop after a failure. Does nothing during a stop, so that a start queued behind that stop is not
+   * cancelled by the previous run's failure.
    */
   fail(work: () => Promise<void>): void {
     if (this.#stopping !== null) return;
@@ -81,7 +79,7 @@ export class Lifecycle {
   }
 }
 
-/** Calls all of `closes`, even if one of them fails. @throws the first error */
+/** Runs every function, even if some fail. @throws the first error */
 export async function closeAll(...closes: readonly (() => Promise<void> | undefined)[]): Promise<void> {
   const closed = await Promise.allSettled(closes.map(async (close) => close()));
   for (const result of closed) if (result.status === 'rejected') throw result.reason;

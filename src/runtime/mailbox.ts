@@ -4,49 +4,48 @@ import type { NacosDatumOutput, Output, SaveOutput } from '../core/outputs.js';
 import type { DatumChange } from '../core/registry/datums.js';
 import { detached } from './async-context.js';
 
-/** The most requests of other peers that may wait during a save. */
+/** The limit on inbound requests that queue up during a save. */
 const MAX_QUEUED = 1_000;
 
-/** An input of a core. */
+/** An operation on a core. */
 export type Input<T> = (core: RaftCore, now: number) => T;
 
-/** Passes an input to the core when its turn comes; resolves when everything that the answer depends on is done. */
+/** Queues an input for the core. Resolves with its result once the state that it depends on is durable. */
 export type Submit = <T>(input: Input<T>) => Promise<T>;
 
 /** Output that must be durable before anything that depends on it leaves this process. */
 export type DurableOutput = SaveOutput | NacosDatumOutput;
 
-/** An input that waits for its turn, and who waits for its result. */
 interface QueuedInput {
   readonly input: Input<unknown>;
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: unknown) => void;
-  /** The answer of the core; `refusal` instead if it refused the input. */
+  /** The input's return value, unless it threw `rejection`. */
   result: unknown;
   rejection: RaftError | null;
 }
 
-/** An event of the core, and whether it is due even if this peer stops before its turn. */
+/** An event from the core. A stop discards it unless `survivesStop` is set. */
 interface DeferredEvent {
   readonly emit: () => void;
   readonly survivesStop: boolean;
 }
 
 /**
- * One core and its inputs: of a node, or of one group in a host. It handles one input at a time, always in this order:
- * the core takes it, its changes are saved, requests are sent, the caller gets the answer, listeners get the events.
+ * Serializes the inputs of one core, for a node or a group. Each input goes through the same steps: run it, save the
+ * changes, send requests, reply to the caller, emit events.
  *
- * While a save is under way all other inputs wait. Otherwise peer a could send its vote for b, crash before the vote is on
- * disk, and vote for c in the same term after its restart (D4).
+ * Other inputs wait during a save. Otherwise node a could reveal its vote for b, crash before the vote is on disk,
+ * restart, and vote for c in the same term (D4).
  */
 export abstract class Mailbox {
   readonly core: RaftCore;
-  /** Whether it takes input: until its stop, or a failure. Only the mailbox sets it. */
+  /** False after a stop or a failure. Read-only outside this class. */
   isRunning = true;
-  /** Whether an input waits for its save, and all others for that input. Only the mailbox sets it. */
+  /** Whether a save is blocking the queue. Read-only outside this class. */
   isSaving = false;
   readonly #queue: QueuedInput[] = [];
-  /** Events that wait until everything they depend on is done. */
+  /** Events to emit when the current input completes. */
   #events: DeferredEvent[] | null = null;
   #current: QueuedInput | null = null;
   #isHandling = false;
@@ -61,36 +60,36 @@ export abstract class Mailbox {
   /** The outcome of the latest transfer request: null if it was accepted, or if there was none. */
   protected abstract lastTransfer(): Promise<RaftError | null>;
 
-  /** Returns the time, after the core got all news that it must have before its next input. */
+  /** Applies any clock jump or deferred heartbeat to the core, and returns the current time. */
   protected abstract now(): number;
 
   /** Resolves when `output` is on disk. */
   protected abstract persist(output: DurableOutput): Promise<void>;
 
-  /** Does what the core asks for, now that everything before it is on disk. */
+  /** Executes an output. All earlier outputs are durable by now. */
   protected abstract execute(output: Exclude<Output, DurableOutput>): void;
 
   /** Called after each input, before anything is saved or sent, and again after a save. */
   protected abstract changed(): void;
 
-  /** A save failed, or an assertion did: this peer may have forgotten something, and must stop. */
+  /** Called when a save or an assertion fails. The state can no longer be trusted, so the owner must stop. */
   protected abstract failed(cause: unknown): void;
 
-  /** Why inputs are refused after the stop. */
+  /** The error for inputs that arrive after a stop. */
   protected abstract notRunning(): RaftError;
 
-  /** A majority has stored `changes`. Called before any save, so that they are reported even if this peer stops meanwhile. */
+  /** Reports committed changes. Called before saving, so that a stop during the save cannot lose the notification. */
   protected committed(_changes: readonly DatumChange[]): void {}
 
-  /** How many inputs wait: for their turn, or for a save. */
+  /** The number of inputs that are queued or in progress. */
   get queueLength(): number {
     return this.#queue.length + (this.#current === null ? 0 : 1);
   }
 
   /**
-   * Passes a request to the core when its turn comes; resolves with its result when everything that it depends on is done.
+   * Queues an input, and resolves with its result once its outputs are saved and sent.
    *
-   * @throws RaftError `NOT_RUNNING`, `BUSY`, `STORE_FAILED`, or what the input throws
+   * @throws RaftError `NOT_RUNNING`, `BUSY`, `STORE_FAILED`, or the input's own error
    */
   submit<T>(input: Input<T>, maxWaiting: number = MAX_QUEUED): Promise<T> {
     if (this.#queue.length >= maxWaiting)
@@ -98,12 +97,12 @@ export abstract class Mailbox {
     return new Promise<T>((resolve, reject) => this.deliver(input, resolve, reject));
   }
 
-  /** Does the same as `submit` without its limit, for inputs of this process itself: there are only as many as it began. */
+  /** Like `submit`, without the queue limit. For local inputs, which their callers already bound. */
   post<T>(input: Input<T>): Promise<T> {
     return this.submit(input, Infinity);
   }
 
-  /** Does the same as `post` without a promise: it calls either `resolve` or `reject`, once. */
+  /** The callback form of `post`. Exactly one of the callbacks is called, once. */
   deliver<T>(
     input: Input<T>,
     resolve: (result: T) => void = ignore,
@@ -143,14 +142,14 @@ export abstract class Mailbox {
     await this.lastTransfer();
   }
 
-  /** Calls `emit` when everything that follows from the present input is done. If this peer stops before, only if `isOwed`. */
+  /** Calls `emit` when the current input completes. An earlier stop cancels it, unless `survivesStop` is set. */
   protected deferEvent(emit: () => void, survivesStop = false): void {
-    // Thousands of groups have none most of the time.
+    // Allocated lazily, because a host has thousands of mostly idle mailboxes.
     this.#events ??= [];
     this.#events.push({ emit, survivesStop });
   }
 
-  /** Takes no more input, and rejects everything that waits. */
+  /** Stops accepting inputs and rejects the pending ones. */
   protected close(): void {
     this.isRunning = false;
     const waiting = this.#queue.splice(0);
@@ -159,13 +158,13 @@ export abstract class Mailbox {
     for (const { reject } of waiting) reject(this.notRunning());
   }
 
-  /** After `close`: emits the waiting events that are owed. */
+  /** Emits the deferred events that survive a stop. Call this after `close`. */
   protected emitFinalEvents(): void {
     this.#takeOutputs();
     for (const { emit, survivesStop } of this.#takeEvents()) if (survivesStop) emit();
   }
 
-  /** Handles one mail after the other. If something has to be saved, the others wait for that. */
+  /** Drains the queue synchronously until an input needs a save, and resumes after the save. */
   #handleAll(first: QueuedInput | undefined): void {
     this.#isHandling = true;
     for (let entry = first; entry !== undefined; entry = this.#queue.shift()) {
@@ -176,7 +175,7 @@ export abstract class Mailbox {
         try {
           entry.result = entry.input(this.core, now);
         } catch (error) {
-          // A refusal is an answer, too. Any other error means that the core itself is at fault.
+          // A RaftError is a normal rejection. Anything else is a bug in the core.
           if (!(error instanceof RaftError) || error.code === 'INTERNAL') throw error;
           entry.rejection = error;
         }
@@ -228,7 +227,7 @@ export abstract class Mailbox {
   }
 
   #complete(entry: QueuedInput): void {
-    // After a stop it has been rejected already.
+    // If the input is no longer current, `close` has already rejected it.
     if (this.#current === entry) {
       if (entry.rejection === null) entry.resolve(entry.result);
       else entry.reject(entry.rejection);

@@ -9,21 +9,20 @@ import type { Transport } from './transport.js';
 /** How many peers share a signal. Node warns when it has more than ten listeners, and a transport may add two for each request. */
 const MAX_PEERS_PER_SIGNAL = 5;
 
-/** Sends requests to other peers, each with a deadline. Whatever the transport does, each request ends exactly once. */
+/** Sends requests with deadlines. Each request settles exactly once, even if the transport misbehaves. */
 export class RpcClient {
   readonly #transport: Transport;
   readonly #clock: Clock;
   readonly #deadlineMs: number;
   readonly #rpcStats: RpcStats;
   readonly #members: () => readonly string[];
-  /** Peers that do not know this one. Requests to them carry its list of members, so that they can report the difference. */
+  /** The peers that do not list this node. They are sent its member list, so that they can report the mismatch. */
   readonly #unlistedBy = new Set<string>();
   readonly #open = new Set<OpenRequest>();
 
   /**
-   * @param deadlineMs how long to wait for an answer, in ms
-   * @param traffic counts the requests
-   * @param members returns the ips that this peer lists as members
+   * @param deadlineMs the default request timeout
+   * @param members returns the ids in the local member list
    */
   constructor(
     transport: Transport,
@@ -40,16 +39,16 @@ export class RpcClient {
   }
 
   /**
-   * Asks `to`; resolves with its answer, unchecked.
+   * Sends a request and resolves with the unvalidated reply.
    *
-   * @param deadlineMs how long to wait for the answer, in ms; infinity: until the connection is lost
-   * @throws RaftError `TIMEOUT`, `NOT_RUNNING` (by `abortAll`), `UNREACHABLE`, or any RaftError of the transport
+   * @param deadlineMs the timeout; with Infinity, the request waits until the connection closes
+   * @throws RaftError `TIMEOUT`, `UNREACHABLE`, `NOT_RUNNING` (from `abortAll`), or a RaftError from the transport
    */
   ask(to: string, request: RaftRequest, deadlineMs?: number): Promise<unknown> {
     return new Promise((resolve, reject) => this.begin([to], request, resolve, reject, deadlineMs));
   }
 
-  /** Asks all of `to`. Calls either `answered` or `failed` for each of them, once. */
+  /** Sends a request to each of `to`, and calls `answered` or `failed` exactly once per peer. */
   begin(
     to: readonly string[],
     request: RaftRequest,
@@ -69,7 +68,7 @@ export class RpcClient {
     }
   }
 
-  /** Does the same as `begin`, but publishes the request once for all, if the transport can do that. */
+  /** Like `begin`, but uses a single broadcast if the transport supports it. */
   publish(
     to: readonly string[],
     request: RaftRequest,
@@ -84,7 +83,7 @@ export class RpcClient {
     this.#startDeadline(open, this.#deadlineMs);
     const onReply = (from: string, reply: unknown): void => {
       this.#onReply(open, from, reply);
-      // The transport waits for answers until then.
+      // The transport keeps listening for replies until the signal is aborted.
       if (open.pending.size === 0) open.abort(ANSWERED);
     };
     try {
@@ -101,7 +100,6 @@ export class RpcClient {
   #startDeadline(open: OpenRequest, deadlineMs: number): void {
     const late = (ip: string): RaftError =>
       new RaftError('TIMEOUT', `no response from ${ip} within ${deadlineMs} ms`, { ip });
-    // A timer of more than MAX_MS would fire at once.
     if (deadlineMs !== Infinity)
       open.cancelTimer = this.#clock.setTimer(() => this.#abort(open, late), deadlineMs);
     this.#open.add(open);
@@ -143,7 +141,7 @@ export class RpcClient {
     open.failed(error, to);
   }
 
-  /** Notes the outcome for `ip`. Returns false if it had one before: then this one comes too late. */
+  /** Marks the request to `ip` as settled. Returns false if it already was. */
   #settle(open: OpenRequest, ip: string): boolean {
     if (!open.pending.delete(ip)) return false;
     if (open.pending.size === 0) {
@@ -155,17 +153,16 @@ export class RpcClient {
 }
 
 function withFormat(request: RaftRequest): RaftRequest & { readonly v: number } {
-  // Put `v` first: to add a field to a copy takes ten times as long.
+  // `v` comes first, because adding a property after a spread is ten times slower.
   return { v: MESSAGE_FORMAT, ...request };
 }
 
-/** Called with the answer of the peer `from`, unchecked. */
+/** The reply has not been validated. */
 type ReplyCallback = (reply: unknown, from: string) => void;
 
-/** Called with the reason why there is no answer from the peer `to`. */
 type FailureCallback = (error: RaftError, to: string) => void;
 
-/** The reason of the signal when all answers to a publication are there. */
+/** The abort reason for a broadcast that every peer has answered. */
 const ANSWERED = new RaftError('ABORTED', 'all peers have responded');
 
 /** A request to several peers, which share one timer and one abort signal. */

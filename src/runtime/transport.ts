@@ -4,48 +4,49 @@ import type { RaftReply } from '../wire/replies.js';
 import type { RaftWarning } from './health/warnings.js';
 
 /**
- * Handles one inbound request, and checks it completely. Never rejects: a refusal is an `ErrorReply`.
+ * Validates and handles an inbound request. Never rejects: errors are returned as an `ErrorReply`.
  *
- * @param from a name of the sender, for logs only
- * @param gone aborted if the sender disconnects before its answer. `releaseOnDisconnect` needs it; leave it out if you cannot notice that
+ * @param from identifies the sender in logs
+ * @param gone abort this if the sender disconnects before the reply. Only `releaseOnDisconnect` needs it; omit it if
+ *   the transport cannot detect disconnects
  */
 export type Receive = (request: unknown, from: string, gone?: AbortSignal) => Promise<RaftReply>;
 
-/** Options of one outbound request. */
+/** Options for `Transport.request`. */
 export interface RequestOptions {
-  /** Aborted when nobody waits for the answer any more. */
+  /** Aborted when the reply is no longer needed. */
   readonly signal: AbortSignal;
 }
 
-/** Options of one publication. */
+/** Options for `Transport.broadcast`. */
 export interface BroadcastOptions extends RequestOptions {
   /**
-   * Must be called with each answer, refusals included, and with the ip of the peer that gave it. A lease depends on that ip. Peers that
-   * do not answer are left out.
+   * Call this for each reply, including error replies. `from` must be the id of the peer that replied, because the
+   * lease depends on it. Peers that do not reply need no call.
    */
   readonly answered: (from: string, reply: unknown) => void;
 }
 
 /**
- * Carries requests between peers. Requests and replies are plain JSON objects. A transport need not look into them, and may lose,
- * delay, repeat and reorder them. The caller checks what it returns.
+ * Carries requests and replies between nodes, as opaque JSON objects. A transport may drop, delay, duplicate or reorder
+ * messages. The node validates everything it receives.
  */
 export interface Transport {
-  /** The longest request that it can carry, in bytes. `publish` refuses values that are longer. @default no limit */
+  /** The maximum request size, in bytes. `publish` rejects values that do not fit. @default no limit */
   readonly maxRequestBytes?: number | undefined;
 
   /** @internal Whether all nodes share one process, as in tests. */
   readonly inProcess?: boolean;
 
-  /** Throws if this transport can never reach a peer named `ip`. The message says what to write instead. */
+  /** Throws if `ip` is not a valid address for this transport. The message should show the expected form. */
   checkPeer?(ip: string): void;
 
   /**
-   * Starts to serve requests to the peer `local`, and passes each of them to `receive`.
+   * Starts accepting requests for the node `local`, and passes each one to `receive`.
    *
-   * @param failed must be called with a problem that somebody has to solve before the transport works again; the node emits it as `error`
-   * @param warn may be called at any time with a problem that does not stop the transport; the node emits it as `warning`
-   * @throws if it cannot serve this address
+   * @param failed reports a failure that needs an operator; the node emits it as `error`
+   * @param warn reports a problem that does not stop the transport; the node emits it as `warning`
+   * @throws if the transport cannot listen on this address
    */
   start(
     local: string,
@@ -55,21 +56,22 @@ export interface Transport {
   ): Promise<void>;
 
   /**
-   * Sends a request to the peer `to` and resolves with its reply, even an error reply. Needs no timeout: the node aborts `signal`.
+   * Sends a request to `to` and resolves with the reply, even if it is an error reply. No timeout is needed, because
+   * the node aborts `signal`.
    *
-   * @throws when `signal` is aborted, or earlier if the transport knows that no reply will come
+   * @throws when `signal` is aborted, or as soon as it is clear that no reply will arrive
    */
   request(to: string, request: RaftRequest, options: RequestOptions): Promise<unknown>;
 
   /**
-   * Publishes `request` once for all of `to`. Leave it out if the medium cannot do that. A leader then sends a beat without data as one
-   * message, however many peers listen. Others may receive it, too. Each peer answers it like any request.
+   * Sends one message to all of `to`, for media that support it. The leader uses this for heartbeats without data. Each
+   * peer replies individually, and delivery to additional nodes is harmless.
    */
   broadcast?(to: readonly string[], request: RaftRequest, options: BroadcastOptions): void;
 
   /**
-   * Stops serving and closes all connections. The node has already aborted its requests. It also calls this to clean up after a failed
-   * start, and may call `start` again afterwards.
+   * Stops accepting requests and closes all connections. Outbound requests have already been aborted. Also called after
+   * a failed `start`. The transport must be able to start again.
    */
   stop(): Promise<void>;
 }

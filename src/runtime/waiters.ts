@@ -1,10 +1,10 @@
 import { RaftError } from '../core/errors.js';
 
-/** Lets callers wait for a value that comes later, such as the next leader. */
+/** The callers that are waiting for a future value, such as the next leader. */
 export class Waiters<T> {
   readonly #waiting = new Set<{ resolve(value: T): void; reject(error: RaftError): void }>();
 
-  /** Resolves with the next value. @throws RaftError `ABORTED`, or the error of `rejectAll` */
+  /** Resolves with the next value. @throws RaftError `ABORTED`, or the error passed to `rejectAll` */
   next(signal?: AbortSignal): Promise<T> {
     return new Promise((resolve, reject) => {
       const abort = (): void => settle(() => reject(aborted()));

@@ -20,19 +20,18 @@ import type { Fields } from './fields.js';
 import { parseJson } from './parse-json.js';
 
 export const MAX_KEY_LENGTH = 1_024;
-/** The longest value, as JSON text, in characters. */
+/** The maximum length of a serialized value, in characters. */
 export const MAX_VALUE_LENGTH = 1_048_576;
-/** The most batches in a message, ops in a batch, keys on a page, and datums in a reply. */
+/** The limit on batches per message, operations per batch, keys per page and datums per reply. */
 export const MAX_ITEMS = 100_000;
-/** The most writes in one forwarded request: as many as may wait on the peer that sends it. */
+/** The limit on writes in a forwarded request, equal to the capacity of the sender's queue. */
 const MAX_WRITES = 10_000;
 
-/** Reads the answer to a write. */
 export function decodeWriteReply(raw: unknown): WriteReply {
   return readWriteReply(replyFields(raw));
 }
 
-/** Reads the answer to `count` forwarded writes: the outcome of each. */
+/** Decodes the outcome of each of `count` forwarded writes. */
 export function decodeWritesReply(raw: unknown, count: number): readonly (WriteReply | RaftError)[] {
   const fields = replyFields(raw);
   const outcomes = fields.list('outcomes', count, (each) => readErrorReply(each) ?? readWriteReply(each));
@@ -47,13 +46,11 @@ function readWriteReply(fields: Fields): WriteReply {
   };
 }
 
-/** Reads the answer to a read. */
 export function decodeReadReply(raw: unknown): ReadReply {
   const fields = replyFields(raw);
   return { datum: fields.has('datum') ? readDatum(fields.object('datum')) : null };
 }
 
-/** Reads a page of keys. */
 export function decodeKeysReply(raw: unknown): KeysReply {
   const fields = replyFields(raw);
   return {
@@ -64,13 +61,12 @@ export function decodeKeysReply(raw: unknown): KeysReply {
   };
 }
 
-/** Reads the values of listed keys. */
 export function decodeDatumsReply(raw: unknown): DatumsReply {
   const fields = replyFields(raw);
   return { at: readRevision(fields.object('at')), datums: fields.list('datums', MAX_ITEMS, readDatum) };
 }
 
-/** Reads the data of a beat. Its batches must follow `prev` and each other without a gap, and their terms must never decrease. */
+/** Decodes a heartbeat's registry data. Batches must be consecutive from `prev`, with non-decreasing terms. */
 export function readBeatData(fields: Fields): BeatData {
   const prev = readRevision(fields.object('prev'));
   const batches = fields.list('batches', MAX_ITEMS, readBatch);
@@ -142,7 +138,7 @@ function readWrite(fields: Fields): ForwardedWrite {
 
 export const USER_KEY: string = `a non-empty string that does not start with ${RESERVED_PREFIX}`;
 
-/** Whether `key` may be written by callers. */
+/** Whether applications may write `key`. */
 export function isUserKey(key: unknown): key is string {
   return typeof key === 'string' && key !== '' && !key.startsWith(RESERVED_PREFIX);
 }
@@ -175,7 +171,7 @@ function readChange(fields: Fields): MemberChange {
   };
 }
 
-/** Reads a value as text, and checks it here, because nobody could read a wrong one later. */
+/** Validates a serialized value. Once committed, invalid JSON would make every read of the key fail. */
 function readJson(fields: Fields): string {
   const text = fields.text('value', MAX_VALUE_LENGTH);
   try {

@@ -29,10 +29,10 @@ import { MAX_DATUMS, readDatumKey, readNacosRequest } from './nacos.js';
 import type { HoldReply } from './replies.js';
 
 /**
- * The format of requests, which they carry as `v`; without it they have format 1. The answer has the same format as its request.
+ * The message format version, sent as `v` in requests (1 if absent). A reply uses the format of its request.
  *
- * New fields that older peers can ignore, and new types of requests, which they refuse, need no new format. A change that they would
- * misread does. They refuse it, too, and the sender can ask again in the older format. Version 0.1.0 never looks at `v`.
+ * Raise it only for a change that older nodes would misread: they already ignore unknown fields and reject unknown
+ * request types. They also reject a newer format, so the sender can fall back. Version 0.1.0 ignores `v`.
  */
 export const MESSAGE_FORMAT = 1;
 
@@ -41,9 +41,9 @@ const MAX_TYPE_LENGTH = 20;
 type RequestOf<Type> = Extract<RaftRequest, { readonly type: Type }>;
 
 /**
- * Reads a request that came from outside.
+ * Validates an untrusted request.
  *
- * @throws RaftError `BAD_REQUEST` naming the field; `UNSUPPORTED` when a newer version may know what it is
+ * @throws RaftError `BAD_REQUEST` naming the invalid field, or `UNSUPPORTED` for an unknown type or a newer format
  */
 export function decodeRequest(raw: unknown): RaftRequest {
   const fields = new Fields(raw, 'request', 'BAD_REQUEST');
@@ -100,7 +100,7 @@ export function decodeRequest(raw: unknown): RaftRequest {
   }
 }
 
-/** Reads only the type of a request, as `decodeRequest` does; null if it has none. */
+/** Returns the type that `decodeRequest` would see, or null if it is missing or invalid. */
 export function decodeType(raw: unknown): string | null {
   try {
     return new Fields(raw, 'request', 'BAD_REQUEST').text('type', MAX_TYPE_LENGTH);
@@ -114,19 +114,18 @@ function tooNew(format: number): RaftError {
   return new RaftError('UNSUPPORTED', message);
 }
 
-/** Reads a vote request. @throws RaftError `BAD_REQUEST` naming the field */
+/** @throws RaftError `BAD_REQUEST` naming the invalid field */
 export function decodeVote(raw: unknown): Vote {
   const { type: _, ...vote } = readVote(new Fields(raw, 'vote', 'BAD_REQUEST'));
   return vote;
 }
 
-/** Reads a beat. @throws RaftError `BAD_REQUEST` naming the field */
+/** @throws RaftError `BAD_REQUEST` naming the invalid field */
 export function decodeBeat(raw: unknown): Beat {
   const { type: _, ...beat } = readBeat(new Fields(raw, 'beat', 'BAD_REQUEST'));
   return beat;
 }
 
-/** Reads the answer to a vote request. */
 export function decodeVoteReply(raw: unknown): VoteReply {
   const fields = replyFields(raw);
   const reply = readPeer(fields) as Draft<VoteReply>;
@@ -137,7 +136,6 @@ export function decodeVoteReply(raw: unknown): VoteReply {
   return reply;
 }
 
-/** Reads the answer to a beat. */
 export function decodeBeatReply(raw: unknown): BeatReply {
   const fields = replyFields(raw);
   const reply = readPeer(fields) as Draft<BeatReply>;
@@ -149,7 +147,6 @@ export function decodeBeatReply(raw: unknown): BeatReply {
   return reply;
 }
 
-/** Reads the answer to a peer fetch. */
 export function decodePeerReply(raw: unknown): PeerReply {
   const fields = replyFields(raw);
   return {
@@ -165,7 +162,6 @@ export function decodePeerReply(raw: unknown): PeerReply {
   };
 }
 
-/** Reads the answer to a request to be held. */
 export function decodeHoldReply(raw: unknown): HoldReply {
   if (!replyFields(raw).boolean('held')) throw new RaftError('BAD_REPLY', 'reply.held: expected true');
   return { held: true };
@@ -212,7 +208,7 @@ function readBatchedRequest(fields: Fields): GroupRequests['requests'][number] {
   return { group, request: readGroupRequest(request.text('type', MAX_TYPE_LENGTH), request) };
 }
 
-/** Reads a request that both nodes and groups get. */
+/** Decodes the request types that nodes and groups share. */
 function readGroupRequest(type: string, fields: Fields): GroupRequest {
   switch (type) {
     case 'vote':

@@ -1,14 +1,14 @@
 import { type ErrorReply, RaftError, type RaftErrorCode, shortText, textOf } from '../core/errors.js';
 import { Fields } from './fields.js';
 
-/** The longest message that is accepted from another peer, in characters. */
+/** The maximum length of a peer's error message, in characters. */
 const MAX_MESSAGE_LENGTH = 1_000;
 const MAX_CODE_LENGTH = 50;
 
 /**
- * Returns the fields of an answer. All functions `decode...Reply` begin with this.
+ * Returns the fields of a successful reply. Every reply decoder starts here.
  *
- * @throws the refusal that it is, or RaftError `BAD_REPLY` naming the field
+ * @throws RaftError with the code of an error reply, or `BAD_REPLY` naming the invalid field
  */
 export function replyFields(raw: unknown, knownCodes: ReadonlySet<string> = REMOTE_ERROR_CODES): Fields {
   const fields = new Fields(raw, 'reply', 'BAD_REPLY');
@@ -17,7 +17,7 @@ export function replyFields(raw: unknown, knownCodes: ReadonlySet<string> = REMO
   return fields;
 }
 
-/** Returns the refusal in these fields, or null if it is none. */
+/** Converts an error reply to a `RaftError`. Returns null for a successful reply. */
 export function readErrorReply(
   fields: Fields,
   knownCodes: ReadonlySet<string> = REMOTE_ERROR_CODES,
@@ -34,7 +34,7 @@ export function readErrorReply(
   );
 }
 
-/** Returns the code of one refusal of many, or `BAD_REPLY` for a code that only a newer version knows. */
+/** Reads an error code within a batch. Unknown codes become `BAD_REPLY`, so they do not fail the whole batch. */
 export function readErrorCode(fields: Fields): RaftErrorCode {
   const code = fields.text('code', MAX_CODE_LENGTH) as RaftErrorCode;
   return REMOTE_ERROR_CODES.has(code) ? code : 'BAD_REPLY';

@@ -7,13 +7,10 @@ import { GROUP_NAME, isGroupName } from './limits.js';
 
 const STATES: readonly PeerState[] = ['FOLLOWER', 'CANDIDATE', 'LEADER'];
 
-/** How deep the value of a datum may be nested: JSON.stringify needs stack for each level. */
+/** The nesting limit for a datum's value, which keeps `JSON.stringify` from overflowing the stack. */
 const MAX_DEPTH = 100;
 
-/**
- * Reads the fields of an object that came from outside. It reads only own fields, checks the type and the bounds of each, and ignores
- * all fields that nobody asks for.
- */
+/** Validating accessors for an untrusted object. Inherited and unknown properties are ignored. */
 export class Fields {
   readonly #source: object;
   readonly #name: string;
@@ -21,7 +18,7 @@ export class Fields {
   readonly #parent: Fields | null;
   readonly #item: number | null;
 
-  /** @param parent the object whose field `name` this is; with `item`, it is an item of that list */
+  /** @param parent the enclosing object; together with `name` and the array index `item`, it gives the path for errors */
   constructor(
     source: unknown,
     name: string,
@@ -38,7 +35,7 @@ export class Fields {
     throw new RaftError(code, `${this.#path}: expected an object, got ${shortText(source)}`);
   }
 
-  /** Whether the field is there; null counts as absent, as in the original's JSON. */
+  /** Null counts as absent, as in Nacos JSON. */
   has(name: string): boolean {
     return this.#value(name) !== undefined;
   }
@@ -97,7 +94,7 @@ export class Fields {
   texts(name: string, maxItems: number, maxLength: number): readonly string[] {
     const value = this.#value(name);
     const isText = (item: unknown): item is string => typeof item === 'string' && item.length <= maxLength;
-    // Not `every`: it would skip the holes of a sparse list.
+    // `Array.from` fills the holes of a sparse array, which `every` would skip.
     if (Array.isArray(value) && value.length <= maxItems && Array.from(value).every(isText)) return value;
     throw this.invalid(
       name,
@@ -119,20 +116,20 @@ export class Fields {
   list<T>(name: string, maxLength: number, read: (fields: Fields) => T): readonly T[] {
     const items = this.items(name, maxLength);
     const all: T[] = [];
-    // Not `map`: it would skip the holes of a sparse list.
+    // `map` would skip the holes of a sparse array.
     for (let at = 0; at < items.length; at++)
       all.push(read(new Fields(items[at], name, this.#code, this, at)));
     return all;
   }
 
-  /** Returns the items of a list, unchecked. */
+  /** Returns an array without validating its items. */
   items(name: string, maxLength: number): readonly unknown[] {
     const value = this.#value(name);
     if (Array.isArray(value) && value.length <= maxLength) return value;
     throw this.invalid(name, `an array of at most ${maxLength} items`, value);
   }
 
-  /** Does the same as `list`, but returns null for each item that is wrong. */
+  /** Like `list`, but invalid items become null. */
   lenientList<T>(name: string, maxLength: number, read: (fields: Fields) => T): readonly (T | null)[] {
     return Array.from(this.items(name, maxLength), (item: unknown) => {
       try {
@@ -149,7 +146,7 @@ export class Fields {
     return (this.#source as Record<string, unknown>)[name] ?? undefined;
   }
 
-  /** Computed only for errors, because messages have many fields. */
+  /** Computed lazily, because only errors need it. */
   get #path(): string {
     const path = this.#parent === null ? this.#name : `${this.#parent.#path}.${this.#name}`;
     return this.#item === null ? path : `${path}[${this.#item}]`;
@@ -177,7 +174,7 @@ function isJsonObject(value: unknown): value is NacosValue {
   return prototype === Object.prototype || prototype === null;
 }
 
-/** Loops, makes no lists, and asks last whose a field is: there may be hundreds of thousands of objects. */
+/** Avoids allocation and defers the `hasOwn` check, because a value may contain hundreds of thousands of objects. */
 function isJson(value: unknown, depth: number): boolean {
   if (typeof value === 'number') return Number.isFinite(value);
   if (value === null || typeof value === 'string' || typeof value === 'boolean') return true;

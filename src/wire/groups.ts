@@ -26,7 +26,6 @@ export function readBeats(fields: Fields): Beats {
   };
 }
 
-/** Reads the answer to the beats of a host. */
 export function decodeBeatsReply(raw: unknown): BeatsReply {
   const fields = replyFields(raw);
   return {
@@ -38,7 +37,7 @@ export function decodeBeatsReply(raw: unknown): BeatsReply {
   };
 }
 
-/** Reads the answers to `count` requests of groups. Each of them still has to be checked. */
+/** Decodes a batch of `count` replies. The caller must validate each one. */
 export function decodeGroupReplies(raw: unknown, count: number): readonly unknown[] {
   const replies = replyFields(raw).items('replies', MAX_GROUP_REQUESTS);
   if (replies.length === count) return replies;

@@ -1,13 +1,13 @@
-/** The deepest nesting; the value of a datum has at most 100 levels. */
+/** Allows 100 levels for a datum's value, plus the enclosing message. */
 const MAX_DEPTH = 110;
-/** The fewest characters for each object or list, on average. Messages of peers have more, and so have lists of number pairs. */
+/** The minimum average number of characters per object or array. Even an array of number pairs has more. */
 const MIN_LENGTH = 5;
-/** About how many different names fields may have, and how long one may be. Each new name costs as much as many values. */
+/** Limits on distinct property names (approximate) and their length. A new name costs far more than a value. */
 const MAX_NAMES = 20_000;
 const MAX_NAME_LENGTH = 65_536;
 /**
- * The most short texts, besides names. V8 keeps each of them in a table. When they are no longer used, it removes a million of them at
- * once, which takes 60 ms.
+ * The limit on short strings, excluding property names. V8 interns them, and collecting a million at once pauses the
+ * process for 60 ms.
  */
 const MAX_SHORT_STRINGS = 250_000;
 const SHORT_LENGTH = 10;
@@ -17,11 +17,11 @@ const [OPEN_LIST, CLOSE_LIST, OPEN, CLOSE] = [91, 93, 123, 125] as const;
 const BLANK = /^[ \t\n\r]*$/;
 
 /**
- * Parses JSON part by part, and yields after each. Values that are longer than a part are assembled from parts. Some texts take a hundred
- * times as long, or as much memory, as the messages of peers do, and are refused.
+ * Parses JSON incrementally, yielding after each part. Rejects pathological input, which can take a hundred times the
+ * CPU or memory of a normal message.
  *
- * @param partLength about how many characters to parse at once; infinity for all
- * @throws SyntaxError if it is not JSON, or costs too much
+ * @param partLength the approximate number of characters per part; Infinity never yields
+ * @throws SyntaxError if the input is invalid or exceeds a complexity limit
  */
 export function* readLongJson(text: string, partLength: number): Generator<void, unknown> {
   const containers = new ContainerStack(text, partLength);
@@ -51,12 +51,12 @@ export function* readLongJson(text: string, partLength: number): Generator<void,
   return containers.value();
 }
 
-/** The lists and objects that are open at the present position. */
+/** The arrays and objects that enclose the current position. */
 class ContainerStack {
   readonly #text: string;
   readonly #partLength: number;
   readonly #outer: Container[] = [];
-  /** The innermost; at first the whole text, treated like the items of a list. */
+  /** The innermost container. The top level is treated as the contents of an array. */
   #inner: Container;
   #opened = 0;
 
@@ -77,7 +77,7 @@ class ContainerStack {
     this.#inner.comma(at, this.#partLength);
   }
 
-  /** @returns whether the closed value was long, so that it is parsed now */
+  /** @returns whether the container was longer than a part, and has therefore just been parsed */
   close(at: number): boolean {
     const closed = this.#inner;
     const parent = this.#outer.pop();
@@ -96,17 +96,15 @@ class ContainerStack {
   }
 }
 
-/**
- * An open list or object, or the whole text as a list. Long items are parsed by themselves, and all others in parts.
- */
+/** An array or object under construction. Short items are parsed in batches, and long ones separately. */
 class Container {
   readonly start: number;
   readonly #text: string;
   readonly #value: unknown[] | object;
-  /** The start of the next part to parse, and of the last item in it. */
+  /** The offsets of the unparsed part and of its last item. */
   #part: number;
   #item: number;
-  /** Whether the item before that part was parsed by itself. */
+  /** Whether the unparsed part comes directly after a separately parsed item. */
   #followsLongItem = false;
 
   constructor(text: string, start: number) {
@@ -121,13 +119,12 @@ class Container {
     return this.#text.charCodeAt(at) === (Array.isArray(this.#value) ? CLOSE_LIST : CLOSE);
   }
 
-  /** An item ended at `at`, and another one follows. */
   comma(at: number, partLength: number): void {
     if (this.#followsLongItem || at - this.#part > partLength) this.#parse(at);
     this.#item = at + 1;
   }
 
-  /** Takes over the item `inner`, which ended at `at`. */
+  /** Appends the long item `inner`, which ends at `at`. */
   addLongItem(inner: Container, at: number): void {
     if (this.#followsLongItem) throw new SyntaxError('missing comma between items');
     if (this.#item > this.#part) this.#parse(this.#item - 1);
@@ -139,7 +136,7 @@ class Container {
     this.#followsLongItem = true;
   }
 
-  /** Returns the whole value, which ended at `at`. */
+  /** Parses the remainder up to `at` and returns the complete value. */
   end(at: number): unknown[] | object {
     this.#parse(at);
     return this.#value;
@@ -166,7 +163,7 @@ class Container {
   }
 }
 
-/** Sets a field as JSON.parse does, for which `__proto__` is a field like any other. */
+/** Like `JSON.parse`, treats `__proto__` as an ordinary property. */
 function setOwn(target: object, name: string, value: unknown): void {
   if (name !== '__proto__') (target as Record<string, unknown>)[name] = value;
   else Object.defineProperty(target, name, { value, writable: true, enumerable: true, configurable: true });
@@ -178,14 +175,14 @@ function isEscaped(text: string, at: number): boolean {
   return backslashes % 2 === 1;
 }
 
-/** Counts the short texts, and the different names of fields. Names are compared by a hash that an attacker cannot predict. */
+/** Counts short strings and distinct property names. The hash is randomized so that collisions cannot be forced. */
 class StringCounter {
   static readonly #factor = Math.floor(Math.random() * 2 ** 31) * 2 + 1;
   readonly #text: string;
   readonly #seen = new Uint8Array(65_536);
   #names = 0;
   #short = 0;
-  /** The position of the last text, while it may still be a name. Otherwise `to` is before `from`. */
+  /** The range of the last string, while it could still be a property name. Otherwise `to` < `from`. */
   #from = 1;
   #to = 0;
 
@@ -193,14 +190,14 @@ class StringCounter {
     this.#text = text;
   }
 
-  /** Adds the text between the quotes at `from - 1` and `to`. */
+  /** Counts the string between the quotes at `from - 1` and `to`. */
   add(from: number, to: number): void {
     this.#from = from;
     this.#to = to;
     if (this.#isShort && ++this.#short > MAX_SHORT_STRINGS) throw new SyntaxError('too many short strings');
   }
 
-  /** The last text turns out to be the name of a field. */
+  /** Reclassifies the last string as a property name. */
   markAsKey(): void {
     const length = this.#to - this.#from;
     if (length < 0) throw new SyntaxError('missing property name before a colon');

@@ -3,43 +3,43 @@ import type { RaftRequest } from '../core/messages.js';
 import type { PeerState } from '../core/peer.js';
 import type { Revision } from '../core/revision.js';
 
-/** Counters by name. A missing name stands for 0. */
+/** Counters by name. A missing counter is 0. */
 export type Tally<Name extends string> = Readonly<Partial<Record<Name, number>>>;
 
-/** How the requests of one kind ended that this process sent. */
+/** The outcomes of outbound requests of one type. */
 export interface SentMetrics {
   readonly answered: number;
-  /** The other peer refused the request. */
+  /** The peer replied with an error. */
   readonly refused: number;
   readonly timedOut: number;
-  /** The other peer could not be reached, or this one stopped meanwhile. */
+  /** The peer was unreachable, or this node stopped before the reply arrived. */
   readonly failed: number;
 }
 
-/** How the requests of one kind ended that this process received. */
+/** The outcomes of inbound requests of one type. */
 export interface ReceivedMetrics {
   readonly answered: number;
   readonly refused: number;
 }
 
-/** The connection to another peer, judged by its answers. A leader knows most, because it asks the others all the time. */
+/** The state of the link to a peer. It is most accurate on the leader, which sends regular heartbeats. */
 export interface LinkMetrics {
   readonly ip: string;
-  /** The time from the newest beat to its answer, including saves on the other side; null before the first answer. */
+  /** The round-trip time of the latest heartbeat, including any save on the peer; null before the first reply. */
   readonly roundTripMs: number | null;
-  /** The same, smoothed: each new value counts for an eighth. */
+  /** An exponential moving average of `roundTripMs`, with a weight of 1/8. */
   readonly smoothedRoundTripMs: number | null;
-  /** The time since its last answer; null if it never answered. */
+  /** The time since the peer's last reply; null if it has never replied. */
   readonly silentMs: number | null;
-  /** Why it does not take part, as far as this peer knows; null if it does. */
+  /** Why requests to the peer are failing, or null. */
   readonly problem: PeerProblem | null;
 }
 
-/** Why another peer does not take part, as far as this one sees. */
+/** Why a peer is unreachable or rejects this node's requests. */
 export interface PeerProblem {
   readonly code: RaftErrorCode;
   readonly message: string;
-  /** For how many ms it has been so. */
+  /** How long requests have been failing, in ms. */
   readonly sinceMs: number;
 }
 
@@ -72,22 +72,22 @@ export interface EventLoopDelay {
   readonly suggestedTimeoutMs: number;
 }
 
-/** Another member of the cluster of a node. */
+/** A peer of a `RaftNode`. */
 export interface PeerMetrics extends LinkMetrics {
-  /** As this peer last heard of it. */
+  /** The peer's last known state. */
   readonly state: PeerState;
   readonly term: number;
   readonly isVoter: boolean;
   /**
-   * The newest seq of this leader's data that it is known to hold. Null if that is unknown: before its first answer, if this peer does
-   * not lead, or without a registry.
+   * The highest sequence number known to be replicated to the peer. Null before its first reply, on a follower, and
+   * without a registry.
    */
   readonly matchSeq: number | null;
-  /** Whether it has reported to this leader that it lost its data and does not vote (see `RaftMetrics.learning`). */
+  /** Whether the peer has told this leader that it lost its data and cannot vote. See `RaftMetrics.learning`. */
   readonly isLearner: boolean;
 }
 
-/** The successful saves of a store. Failed ones are counted as errors. */
+/** Successful store writes. Failures are counted in `errors`. */
 export interface SaveMetrics {
   readonly count: number;
   readonly totalMs: number;
@@ -96,79 +96,79 @@ export interface SaveMetrics {
 
 /** A leader was announced or lost. */
 export interface LeaderChange {
-  /** When this peer noticed it: ms since 1970, by the wall clock. */
+  /** When this node observed the change, in ms since the epoch. */
   readonly atMs: number;
   /** Null if the leader was lost. */
   readonly leader: string | null;
   readonly term: number;
 }
 
-/** The metrics that nodes and hosts have in common, counted since they were created. A host counts all its groups together. */
+/** The metrics shared by nodes and hosts. Counters start at construction; a host sums them over its groups. */
 export interface CommonMetrics {
   readonly ip: string;
   readonly isRunning: boolean;
-  /** L, in ms. */
+  /** The election timeout, in ms. */
   readonly leaderTimeoutMs: number;
-  /** How many leaders were announced. */
+  /** The number of `makeLeader` events. */
   readonly leaderChanges: number;
-  /** How often this peer began an election, and how often it won one. */
+  /** The number of elections that this node has started; `electionsWon` counts the successful ones. */
   readonly electionsBegun: number;
   readonly electionsWon: number;
-  /** How often this peer stopped leading, because it lost its lease or handed over. */
+  /** How often this node lost or transferred leadership. */
   readonly leadershipsLost: number;
-  /** By type of request; `beat` comes from the leader of a node's cluster, `beats` from a host. */
+  /** Outbound requests by type. Heartbeats are `beat` on a node and `beats` on a host. */
   readonly sent: Readonly<Partial<Record<RaftRequest['type'], SentMetrics>>>;
-  /** The same for received requests; `unknown` counts those that could not be read. */
+  /** Inbound requests by type. Undecodable requests count as `unknown`. */
   readonly received: Readonly<Partial<Record<RaftRequest['type'] | 'unknown', ReceivedMetrics>>>;
   readonly saves: SaveMetrics;
   /** The schedules registered with `raftbeat/schedule`; absent if there are none. */
   readonly schedules?: readonly ScheduleStatus[];
-  /** The `error` events: `STORE_FAILED`, `LISTENER_FAILED`, `CONFLICTING_LEADER`, ... */
+  /** The number of `error` events, by code. */
   readonly errors: Tally<RaftErrorCode>;
 }
 
-/** The result of `RaftNode.metrics`: the present state, and counters since the node was created. It can be written as JSON. */
+/** The result of `RaftNode.metrics`: a JSON-serializable snapshot of the node's state and counters. */
 export interface RaftMetrics extends CommonMetrics {
   /** The result of `isLeader()`. */
   readonly isLeader: boolean;
   readonly state: PeerState;
   readonly term: number;
-  /** Who leads, as far as this peer knows. */
+  /** The id of the known leader, or null. */
   readonly leader: string | null;
-  /** When this peer learned of that leader: ms since 1970, by the wall clock; null while there is none. */
+  /** When this node learned of the leader, in ms since the epoch; null without a leader. */
   readonly leaderSinceMs: number | null;
-  /** The state of the cluster, as far as this peer knows; a leader knows most. */
+  /** Cluster health as this node sees it. The leader has the most complete view. */
   readonly health: Health;
-  /** How many ms of the lease are left: 0 if this peer does not lead, null if the lease has no end (one voter, rules of Nacos). */
+  /** The remaining lease: 0 unless this node is the leader, null if unlimited (a single voter, or the Nacos rules). */
   readonly leaseLeftMs: number | null;
-  /** Whether this peer recovers from an empty store, and does not take part yet. */
+  /** Whether the node started with an empty store and is waiting to hear from its peers before it votes. */
   readonly rejoining: boolean;
   /**
-   * Whether this peer came with an empty store to a cluster that holds data. Then it receives the data, but does not vote until it is
-   * removed, added again and promoted.
+   * Whether this voter joined a cluster that holds data with an empty store. It receives the data, but cannot vote
+   * until it is readmitted; see the `readmit` option.
    */
   readonly learning: boolean;
-  /** How many requests and answers wait for their turn, or for a save. */
+  /** The number of requests and replies that are queued or waiting for a save. */
   readonly queueLength: number;
-  /** How many writes and reads at this leader have no outcome yet. */
+  /** The number of pending reads and writes on this leader. */
   readonly callsWaiting: number;
-  /** The newest batch of the registry here, committed or not, and the newest that is. */
+  /** The newest local registry revision, which may be ahead of `committed`. */
   readonly last: Revision;
   readonly committed: Revision;
-  /** How many keys there are. */
+  /** The number of keys. */
   readonly datums: number;
-  /** The outcomes of `publish` and `remove`, and of `readDatum`, on this peer: `ok`, or the code of the error. */
+  /** Local `publish` and `remove` calls by outcome: `ok` or an error code. `reads` does the same for `readDatum`. */
   readonly writes: Tally<RaftErrorCode | 'ok'>;
   readonly reads: Tally<RaftErrorCode | 'ok'>;
   /** The other members. */
   readonly peers: readonly PeerMetrics[];
-  /** The last changes of leader, the newest last. */
+  /** The 20 most recent leader changes, oldest first. */
   readonly changes: readonly LeaderChange[];
 }
 
-/** The result of `RaftHost.metrics`, for all its groups together. */
+/** The result of `RaftHost.metrics`, aggregated over all groups. */
 export interface HostMetrics extends CommonMetrics {
-  /** How many groups it takes part in, and how many of them it leads. */
+  /** The number of open groups; `leads` counts those that this host leads. */
   readonly groups: number;
   readonly leads: number;
   /** How many of its groups have no leader. */

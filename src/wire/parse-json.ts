@@ -1,6 +1,6 @@
 import { readLongJson } from './long-json.js';
 
-/** Any text up to this length is parsed within a few ms. */
+/** Input up to this length parses within a few ms, whatever it contains. */
 const SHORT = 65_536;
 
 export function isShort(text: string): boolean {
@@ -8,9 +8,9 @@ export function isShort(text: string): boolean {
 }
 
 /**
- * Parses JSON that came from outside.
+ * Parses untrusted JSON.
  *
- * @throws SyntaxError if it is not JSON, or costs too much
+ * @throws SyntaxError if the input is invalid or exceeds a complexity limit
  */
 export function parseJson(text: string): unknown {
   if (isShort(text)) return JSON.parse(text);
@@ -26,10 +26,10 @@ export function parsed(text: string): unknown {
 }
 
 /**
- * Parses JSON that may be many MiB long, and lets other work run in between.
+ * Parses large JSON without blocking the event loop.
  *
- * @param turn called after each part; resolves when the other work had its turn. If it throws, parsing ends
- * @throws SyntaxError as {@link parseJson}
+ * @param turn awaited after each part, to yield; a rejection cancels parsing
+ * @throws SyntaxError like {@link parseJson}
  */
 export async function parseJsonIncrementally(text: string, turn: () => Promise<unknown>): Promise<unknown> {
   const reading = readLongJson(text, SHORT);

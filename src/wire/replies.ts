@@ -13,39 +13,39 @@ import type {
 import type { Revision } from '../core/revision.js';
 import type { Health, HostMetrics, RaftMetrics } from './metrics-reply.js';
 
-/** The answer to a `hold` request: it would be held, or is not held any longer. */
+/** The reply to `hold`. It confirms a probe, or releases a request that was held open. */
 export interface HoldReply {
   readonly held: true;
 }
 
-/** A group whose beat was refused, and the reason. */
+/** A group that rejected a heartbeat, and why. */
 export interface RefusedBeat {
   readonly group: string;
   readonly code: RaftErrorCode;
   readonly term?: number;
 }
 
-/** The answer to the beats of a host. They were accepted for all groups of its list, except those in `refused`. */
+/** The reply to a coalesced heartbeat. It acknowledges every listed group except those in `refused`. */
 export interface BeatsReply {
-  /** A number that no other process has, even if it uses the same ip. */
+  /** A random number that distinguishes processes with the same node id. */
   readonly process: number;
   readonly sentAt: number;
-  /** The version of the list that the receiver holds now. If the beats had another one, nothing was accepted. */
+  /** The receiver's version of the group list. If it differs from the heartbeat's, nothing is acknowledged. */
   readonly version: number;
   readonly refused: readonly RefusedBeat[];
   /** The groups whose job has failed or hangs on the receiver, if any. A hint for balancing. */
   readonly faulty?: readonly string[];
 }
 
-/** One reply to each request, in their order. */
+/** The replies to a batch of group requests, in request order. */
 export interface GroupReplies {
   readonly replies: readonly (VoteReply | PeerSnapshot | PeerReply | ErrorReply)[];
 }
 
-/** The answer of a host to `state`. */
+/** A host's reply to `state`. */
 export interface HostStateReply {
   readonly ip: string;
-  /** How many groups it takes part in, and how many of them it leads. */
+  /** The number of open groups; `leads` counts those that this host leads. */
   readonly groups: number;
   readonly leads: number;
   /** How many of its groups have no leader. Older versions send neither this nor the following fields. */
@@ -58,50 +58,50 @@ export interface HostStateReply {
   readonly health?: Health;
 }
 
-/** The answer to `leader`: the leader, as far as this peer knows. */
+/** The reply to `leader`: the leader known to this node. */
 export interface LeaderReply {
   readonly leader: PeerSnapshot | null;
 }
 
-/** The answer to `state`, for people and health checks. */
+/** The reply to `state`, for operators and health checks. */
 export interface StateReply {
   readonly ip: string;
   readonly state: PeerSnapshot['state'];
   readonly term: number;
-  /** The ip of the leader, or null. */
+  /** The id of the known leader, or null. */
   readonly leader: string | null;
   /** The result of `isLeader()` when this reply was made. */
   readonly isLeader: boolean;
-  /** How many ms of its lease were left then. Absent if it does not lead, or if its lease has no end (a single voter). */
+  /** The remaining lease. Absent unless the node is the leader, and for a single voter, whose lease is unlimited. */
   readonly leaseMs?: number;
-  /** The newest batch of data on this peer; absent without a registry. */
+  /** The newest local registry revision; absent without a registry. */
   readonly revision?: Revision;
-  /** True while the peer recovers from an empty store, and does not take part yet. */
+  /** Whether the node started with an empty store and is waiting to hear from its peers before it votes. */
   readonly rejoining: boolean;
-  /** Whether it votes, as far as it knows. Observers do not, nor does a peer that lost its data. */
+  /** Whether the node considers itself a voter. False for observers and for nodes that lost their data. */
   readonly votes: boolean;
-  /** All members, as this peer last heard of them. */
+  /** The last known state of every member. */
   readonly peers: readonly PeerSnapshot[];
   /** The members with their roles; absent in older versions. */
   readonly members?: readonly Required<Member>[];
   /** The remaining startup wait; absent in older versions. */
   readonly startupWaitMs?: number;
-  /** The state of the cluster, as far as this peer knows; absent if it has no metrics. */
+  /** Cluster health as this node sees it; absent if it collects no metrics. */
   readonly health?: Health;
 }
 
-/** The answer to `resign`. */
+/** The reply to `resign`. */
 export interface ResignReply {
-  /** The ip of the peer that accepted to take over. */
+  /** The id of the node that accepted the leadership transfer. */
   readonly successor: string;
 }
 
-/** The answer to `members`: the change is committed. */
+/** The reply to `members`, sent once the change is committed. */
 export interface MembersReply {
   readonly changed: true;
 }
 
-/** All answers of a peer. */
+/** Any reply from a node or host. */
 export type RaftReply =
   | VoteReply
   | BeatReply

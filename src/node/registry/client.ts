@@ -14,28 +14,33 @@ import type { Driver } from '../driver.js';
 import { Forwarder, otherLeader } from './forwarder.js';
 import { type Datum, toDatum } from './watchers.js';
 
-/** Options of a write. */
+/** Options for `publish` and `remove`. */
 export interface WriteOptions {
-  /** Write only if the key still has this timestamp; with 0, only if there is no such key. @default write in any case */
+  /**
+   * Compare-and-swap: writes only if the key has this timestamp, and otherwise fails with `CONFLICT`. Use 0 to require
+   * that the key does not exist.
+   *
+   * @default an unconditional write
+   */
   readonly ifTimestamp?: number;
 }
 
-/** Options of a new peer. */
+/** Options for `addPeer`. */
 export interface AddPeerOptions {
-  /** Members with the highest priority stand for election first; 0 never leads. An integer from 0 to 1000. @default 1 */
+  /** The election priority, an integer from 0 to 1000. Higher priorities campaign first; 0 never leads. @default 1 */
   readonly priority?: number;
 }
 
 /** A committed write. */
 export interface Published {
   readonly key: string;
-  /** The number of this change of the key: use it as `ifTimestamp` of the next one. */
+  /** The key's new version. Pass it as `ifTimestamp` to make the next write a compare-and-swap. */
   readonly timestamp: number;
-  /** The batch that contains it. */
+  /** The revision of the batch that contains the write. */
   readonly revision: Revision;
 }
 
-/** Writes and linearizable reads of one run of a node: on this peer if it leads, else through the leader. */
+/** Routes writes and linearizable reads to the leader, which may be this node. Created on each start. */
 export class RegistryClient {
   readonly #driver: Driver;
   readonly #limits: RegistryLimits;
@@ -68,7 +73,7 @@ export class RegistryClient {
     return datum === null ? null : toDatum(datum);
   }
 
-  /** Sends along what the new peer said of itself, so that only this very process is added. */
+  /** Includes the id that the new node reports for its store, so that the change admits only that instance. */
   async addPeer(ip: string, { priority = 1, ...unknown }: AddPeerOptions = {}): Promise<void> {
     checkUnknownOptions('addPeer', unknown);
     checkIp('ip', ip);
@@ -126,14 +131,14 @@ export class RegistryClient {
     if (text.length > maxValueLength)
       throw tooLarge(`value is ${text.length} characters long as JSON; the limit is ${maxValueLength}`);
     this.#checkBytes(key + text);
-    // The leader would refuse it from this peer, so a leader refuses it from itself, too.
+    // Apply the limits for forwarded writes everywhere, so that the result does not depend on which node is the leader.
     if (isShort(text) || parsed(text) !== null) return text;
     throw tooLarge(
       'value is too complex: it is nested too deeply, or has too many property names, arrays, objects or short strings',
     );
   }
 
-  /** Refuses a value that the leader could not send to its followers: trying to would cost it its leadership. */
+  /** Rejects a value that is too large to replicate. Heartbeats carrying it would fail, and the lease would expire. */
   #checkBytes(text: string): void {
     const { maxRequestBytes } = this.#driver.options.transport;
     if (maxRequestBytes === undefined) return;

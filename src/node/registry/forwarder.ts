@@ -10,13 +10,13 @@ import { decodeWriteReply, decodeWritesReply } from '../../wire/data.js';
 import { MAX_FORWARDED } from '../../wire/limits.js';
 import type { Driver } from '../driver.js';
 
-/** The most requests under way: the next one leaves while the answer to the first one travels back. */
+/** Two requests are pipelined, so one can be sent while the other's reply is in transit. */
 const MAX_IN_FLIGHT = 2;
 const MAX_WAITING = 10_000;
-/** About how many characters go into one request, unless the transport carries less. A single longer write is sent all the same. */
+/** The target size of a request, unless the transport's limit is lower. A larger write is sent on its own. */
 const MAX_CHARACTERS = 65_536;
 
-/** Refusals of a leader that wrote nothing. `NOT_RUNNING` is none: if this peer stops, the request may have left before. */
+/** Errors that guarantee that nothing was written. `NOT_RUNNING` does not: this node may stop after sending. */
 const NOT_WRITTEN: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
   'BAD_REQUEST',
   'BAD_TARGET',
@@ -47,26 +47,26 @@ export function otherLeader({ self, leader }: RaftPeerSet): Leader | null {
 }
 
 /**
- * Forwards writes to the leader (section 4, writes). While two requests are under way, further writes wait, and leave together in the
- * next one. Each write is sent once, to the peer that leads when its turn comes.
+ * Forwards writes to the leader (section 4, writes). Writes are batched while the pipeline is full. Each is sent at
+ * most once, to whichever node is the leader when it leaves the queue.
  */
 export class Forwarder {
   readonly #driver: Driver;
   readonly #maxSize: number;
-  /** A number that no other process has, so that the leader recognizes a write that arrives twice. */
+  /** A random process id, which the leader uses with the write's number to detect duplicates. */
   readonly #process: number;
   #waiting: QueuedWrite[] = [];
   #inFlight = 0;
   #number = 0;
 
-  /** @param maxMessageSize the most characters in one message of the registry */
+  /** @param maxMessageSize the registry's message size limit, in characters */
   constructor(driver: Driver, maxMessageSize: number) {
     this.#driver = driver;
     this.#maxSize = Math.min(MAX_CHARACTERS, maxMessageSize);
     this.#process = Math.floor(driver.options.random() * 2 ** 48);
   }
 
-  /** @throws RaftError as the leader refuses the write, or `BUSY`, `NO_LEADER`, `NOT_RUNNING`, `OUTCOME_UNKNOWN` */
+  /** @throws RaftError from the leader, or `BUSY`, `NO_LEADER`, `NOT_RUNNING`, `OUTCOME_UNKNOWN` */
   write(write: OwnWrite): Promise<WriteReply> {
     if (this.#waiting.length >= MAX_WAITING)
       return Promise.reject(
@@ -74,15 +74,15 @@ export class Forwarder {
       );
     return new Promise((resolve, reject) => {
       this.#waiting.push({ write, resolve, reject });
-      // Wait for the end of this turn: callers whose last writes were just acknowledged may write again at once.
+      // Defer to a microtask, so that callers resumed by the same commit share the next batch.
       if (this.#waiting.length === 1) queueMicrotask(() => this.#flush());
     });
   }
 
-  /** Asks `leader` to change the members, in a request of its own. @throws RaftError as `write` */
+  /** Forwards a membership change, without batching. @throws RaftError like `write` */
   async changeMembers(change: MemberChange, { ip, term }: Leader): Promise<void> {
     const request = { type: 'member', process: this.#process, number: ++this.#number, term, change } as const;
-    // If a leader is removed, its jobs end first.
+    // Allow extra time, because a leader waits for its jobs before it removes itself.
     await this.#sendOnce(ip, request, decodeWriteReply, this.#driver.options.handoverMs);
   }
 
@@ -131,9 +131,9 @@ export class Forwarder {
   }
 
   /**
-   * Sends a request that writes something, once: a request that may have arrived is never repeated.
+   * Sends a write request without retrying, since a failed attempt may still have arrived.
    *
-   * @throws RaftError `OUTCOME_UNKNOWN`, or another code if it is certain that nothing was written
+   * @throws RaftError `OUTCOME_UNKNOWN`, or another code if nothing was written
    */
   async #sendOnce<T>(
     to: string,
@@ -142,7 +142,7 @@ export class Forwarder {
     longerMs = 0,
   ): Promise<T> {
     const reply = await this.#driver.ask(to, request, longerMs).catch((cause: RaftError) => {
-      // The leader refuses by a reply. Of all other failures only this one means that nothing was sent.
+      // `TOO_LARGE` is the only transport error that proves that the request was not sent.
       throw cause.code === 'TOO_LARGE' ? cause : unknownOutcome(to, cause);
     });
     try {

@@ -5,7 +5,7 @@ import type { ReadReply, WriteReply } from '../../core/registry/messages.js';
 import { type MembersWrite, outcomeUnknown, type Write } from '../../core/registry/writes.js';
 import type { Submit } from '../../runtime/mailbox.js';
 
-/** The most writes and reads whose outcome is open. */
+/** The limit on pending reads and writes. */
 const MAX_CALLS = 10_000;
 
 interface Caller {
@@ -14,12 +14,12 @@ interface Caller {
   readonly isWrite: boolean;
 }
 
-/** Writes and reads on this peer while it leads. Their outcome comes after their turn, when a majority has answered. */
+/** Tracks a leader's reads and writes until the core reports their outcome, which may need replies from a quorum. */
 export class PendingCalls {
   readonly #post: Submit;
   readonly #callers = new Map<number, Caller>();
   #lastId = 0;
-  /** Writes that wait for their turn. The core takes all of them at once, and they are saved together. */
+  /** Queued writes. They reach the core together and share one save. */
   #writes: Write[] = [];
 
   constructor(post: Submit) {
@@ -30,18 +30,22 @@ export class PendingCalls {
     return this.#callers.size;
   }
 
-  /** Returns a promise for each write, which resolves when it is committed. @throws RaftError as `RaftCore.write`, `BUSY`, `OUTCOME_UNKNOWN` */
+  /**
+   * Returns one promise per write, which resolves on commit.
+   *
+   * @throws RaftError like `RaftCore.write`, `BUSY`, `OUTCOME_UNKNOWN`
+   */
   write(writes: readonly Omit<Write, 'id'>[]): readonly Promise<WriteReply>[] {
     const isFlushScheduled = this.#writes.length > 0;
     const outcomes = writes.map((write) =>
       this.#register<WriteReply>(true, (id) => this.#writes.push({ ...write, id })),
     );
-    // Wait for the end of this turn: callers whose last writes were just committed may write again at once.
+    // Defer to a microtask, so that callers resumed by the same commit share the next batch.
     if (!isFlushScheduled && this.#writes.length > 0) queueMicrotask(() => this.#postWrites());
     return outcomes;
   }
 
-  /** Reads everything that was committed before the call. @throws RaftError as `RaftCore.read`, `BUSY` */
+  /** A linearizable read. @throws RaftError like `RaftCore.read`, `BUSY` */
   read(key: string): Promise<ReadReply> {
     return this.#submit<ReadReply>(false, (core, id, now) => core.read(id, key, now));
   }
@@ -59,7 +63,7 @@ export class PendingCalls {
     });
   }
 
-  /** The core has the outcome of a call. */
+  /** Settles a call. */
   ended({ id, result }: Pick<AnswerOutput, 'id' | 'result'>): void {
     const caller = this.#callers.get(id);
     this.#callers.delete(id);
@@ -67,7 +71,7 @@ export class PendingCalls {
     else caller?.resolve(result as never);
   }
 
-  /** Ends all calls: reads with `error`, and writes with `OUTCOME_UNKNOWN`. */
+  /** Rejects pending reads with `error`, and pending writes with `OUTCOME_UNKNOWN`. */
   abortAll(error: RaftError): void {
     for (const [id, { isWrite }] of this.#callers)
       this.ended({ id, result: isWrite ? outcomeUnknown() : error });
@@ -96,7 +100,7 @@ export class PendingCalls {
       core.write(this.#writes, now);
       this.#writes = [];
     };
-    // If the input is refused, none of the writes was made.
+    // If the core rejects the input, it has applied none of the writes.
     this.#post(input).catch((result: RaftError) => {
       for (const { id } of this.#writes.splice(0)) this.ended({ id, result });
     });

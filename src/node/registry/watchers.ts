@@ -5,37 +5,37 @@ import { RESERVED_PREFIX } from '../../core/registry/members.js';
 import type { Revision } from '../../core/revision.js';
 import { checkUnknownOptions } from '../../runtime/unknown-options.js';
 
-/** A committed datum of the registry. */
+/** A committed registry entry. */
 export interface Datum {
   readonly key: string;
   /** The published JSON value. */
   readonly value: unknown;
-  /** The number of its newest change. It rises with each publication of the key, and never repeats. */
+  /** The key's version, not a time. It increases with every write to the key and is never reused. */
   readonly timestamp: number;
-  /** The batch that wrote it; the same on all peers. */
+  /** The revision of the batch that wrote this value. It is the same on every node. */
   readonly revision: Revision;
 }
 
 /** One key, or all keys that begin with `prefix`. */
 export type KeyPattern = string | { readonly prefix: string };
 
-/** Called with the present datum, and then with each change; null means that the key was removed. */
+/** Receives the current datum, then each change. `datum` is null when the key is removed. */
 export type DatumListener = (datum: Datum | null, key: string) => unknown;
 
 interface Watcher {
-  /** The prefix of its keys, or the whole key if it listens to a single one. */
+  /** The watched prefix, or the exact key. */
   readonly prefix: string;
   readonly listener: DatumListener;
-  /** The listener got all data up to this seq when it was added. Infinity once it is removed. */
+  /** The sequence number of the initial data that the listener received; Infinity after removal. */
   since: number;
 }
 
-/** Converts a datum for a caller. Each caller gets its own copy of the value. */
+/** Parses the value on every call, so that callers cannot modify each other's copies. */
 export function toDatum({ key, value, timestamp, revision }: StoredDatum): Datum {
   return { key, value: JSON.parse(value), timestamp, revision };
 }
 
-/** Whether `key` begins with `prefix`. The library's own keys match only a prefix that begins as they do. */
+/** Whether `key` starts with `prefix`. Reserved keys match only a reserved prefix. */
 export function matches(prefix: string, key: string): boolean {
   const isHidden = key.startsWith(RESERVED_PREFIX) && !prefix.startsWith(RESERVED_PREFIX);
   return key.startsWith(prefix) && !isHidden;
@@ -50,17 +50,18 @@ function checkPattern(pattern: KeyPattern): void {
 }
 
 /**
- * The listeners of the registry, and the data that callers see. Each listener gets the present data, then each change once and in order.
+ * Serves local reads and registry listeners. A listener receives the current data, then each change exactly once and in
+ * order.
  *
- * Data that was visible never disappears again. After a restart the store may hold less than the node has shown, so the former data stays visible
- * until this run has caught up with it.
+ * Reads are monotonic. After a restart the store may be behind the data that the node has already exposed, so that data
+ * stays visible until the node catches up.
  */
 export class Watchers {
   readonly #failed: (error: RaftError) => void;
-  /** Listeners of single keys, apart from those of prefixes: so a change costs nothing for the listeners of other keys. */
+  /** Indexed by key, so that a change does not scan the listeners of other keys. */
   readonly #byKey = new Map<string, Set<Watcher>>();
   readonly #prefixWatchers = new Set<Watcher>();
-  /** All listeners got the changes up to this seq. */
+  /** Changes up to this sequence number have been delivered. */
   #notifiedSeq = -1;
   #datums: Datums | null = null;
   /** The data that was visible before the start; null once this run has caught up with it. */
@@ -72,15 +73,15 @@ export class Watchers {
     this.#failed = failed;
   }
 
-  /** All committed data that callers see, by key. */
+  /** The committed data that local reads return. */
   get visible(): ReadonlyMap<string, StoredDatum> {
     return this.#visible.datums;
   }
 
   /**
-   * A node starts, perhaps not for the first time, with `datums` from its store. Listeners get what has changed meanwhile.
+   * Switches to the data loaded at a start or restart, and notifies listeners of any differences.
    *
-   * @param isNewCluster whether the cluster is new, so that its data never catches up with the former
+   * @param isNewCluster whether the cluster has started over, and so will never catch up with the previous data
    */
   attach(datums: Datums | null, isNewCluster: () => boolean = () => false): void {
     const previous = this.#visible;
@@ -95,7 +96,7 @@ export class Watchers {
     this.#notifyDifferences(previous);
   }
 
-  /** Calls the listener with the present data, at once, and then with each change. */
+  /** Calls the listener synchronously with the current data, and subscribes it to changes. */
   add(pattern: KeyPattern, listener: DatumListener): void {
     checkPattern(pattern);
     checkOption('listener', typeof listener === 'function', 'a function', listener);
@@ -122,12 +123,12 @@ export class Watchers {
     return true;
   }
 
-  /** Calls the listeners with committed changes that they did not get before. */
+  /** Delivers committed changes, skipping any that were already delivered. */
   changed(changes: readonly DatumChange[]): void {
     const previous = this.#previous;
     if (this.#isBehind) return;
     this.#previous = null;
-    // If this peer fetched all data anew, the changes in between are missing, so compare the data itself.
+    // Installing a snapshot skips the intermediate changes, so diff the data instead.
     if (previous === null || this.#datums?.holds(previous.revision) === true) this.#notifyAll(changes);
     else this.#notifyDifferences(previous);
   }
@@ -145,17 +146,17 @@ export class Watchers {
 
   #notifyDifferences(previous: Base): void {
     const visible = this.#visible;
-    // In a new cluster the seqs begin again.
+    // Sequence numbers restart in a new cluster.
     this.#notifiedSeq = -1;
     for (const all of [this.#prefixWatchers, ...this.#byKey.values()]) for (const one of all) one.since = -1;
     this.#notifyAll(
       differences(this.#watched(previous.datums), { ...visible, datums: this.#watched(visible.datums) }),
     );
-    // Also what nobody listens to was shown.
+    // The diff omits unwatched keys, so it may not have reached this revision.
     this.#notifiedSeq = visible.revision.seq;
   }
 
-  /** Those of `datums` that somebody may listen to: to look at a million others would take long. */
+  /** Narrows `datums` to the watched keys, to avoid diffing a large registry. */
   #watched(datums: ReadonlyMap<string, StoredDatum>): ReadonlyMap<string, StoredDatum> {
     if (this.#prefixWatchers.size > 0) return datums;
     const watched = [...this.#byKey.keys()].flatMap((key) => datums.get(key) ?? []);

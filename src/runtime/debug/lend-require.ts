@@ -1,8 +1,8 @@
 /**
- * Defines a global `require` for Node's own modules, until the returned function is called.
+ * Installs a temporary global `require` for Node.js built-ins, and returns a function that removes it.
  *
- * The CommonJS packages `debug` and `ws` require such modules while they load. When esbuild bundles them into an ES module, that becomes a
- * call of a global `require`. Without one, the service would end with `Dynamic require of "tty" is not supported`.
+ * `debug` and `ws` are CommonJS and require built-ins at load time. In an esbuild ESM bundle those calls need a global
+ * `require`, or the process crashes with `Dynamic require of "tty" is not supported`.
  */
 export function lendRequire(): () => void {
   // Browsers have no process.
@@ -10,7 +10,7 @@ export function lendRequire(): () => void {
   if ('require' in globalThis || process?.getBuiltinModule === undefined) return () => {};
   const require = (name: string): unknown => {
     const found = process.getBuiltinModule?.(name);
-    // Both packages also try optional modules, and work without them.
+    // Both packages probe for optional dependencies and catch this error.
     if (found === undefined) throw new Error(`Cannot find module '${name}'`);
     return found;
   };

@@ -22,7 +22,7 @@ export class OutcomeCounter {
   }
 }
 
-/** The counters of a node or a host. They begin when it is created, and go on through all its starts and stops. */
+/** The counters of a node or host. They persist across `stop()` and `start()`. */
 export class Counters {
   readonly rpcStats: RpcStats = new RpcStats();
   readonly writes: OutcomeCounter = new OutcomeCounter();

@@ -9,13 +9,13 @@ interface Link {
   roundTripMs: number | null;
   smoothedMs: number | null;
   answeredAt: number | null;
-  /** Why its last request failed or was refused, and since when; null once it answers one without refusing. */
+  /** The latest error and when the failures began. Cleared by a successful reply. */
   problem: (Failure & { readonly since: number }) | null;
 }
 
 const NEW_LINK: Readonly<Link> = { roundTripMs: null, smoothedMs: null, answeredAt: null, problem: null };
 
-/** Refusals of a peer that takes no part. All others are a normal part of the protocol. */
+/** Errors that mean a peer is not participating. Other rejections are normal protocol traffic. */
 const PROBLEMS: ReadonlySet<unknown> = new Set<RaftErrorCode>([
   'DUPLICATE_PEER',
   'REJOINING',
@@ -24,19 +24,19 @@ const PROBLEMS: ReadonlySet<unknown> = new Set<RaftErrorCode>([
   'UNSUPPORTED',
 ]);
 
-/** How much a new round trip counts in the smoothed one. */
+/** The weight of a new sample in the smoothed round-trip time. */
 const WEIGHT = 1 / 8;
 
-/** How many characters to keep of another peer's message. */
+/** A peer's error message is truncated to this length. */
 const MAX_TEXT = 300;
 
-/** Counts the requests that are sent and received. That takes a few additions for each, and allocates nothing. */
+/** Counts requests and tracks the link to each peer. It runs for every message, so it avoids allocation. */
 export class RpcStats {
   readonly #sent: Partial<Record<RequestType, Draft<SentMetrics>>> = {};
   readonly #received: Partial<Record<RequestType | 'unknown', Draft<ReceivedMetrics>>> = {};
   readonly #links = new Map<string, Link>();
 
-  /** `from` answered a request that was sent at `sentAt`. */
+  /** Records a reply, which may be an error reply. */
   answered(from: string, type: RequestType, reply: unknown, sentAt: number, now: number): void {
     const sent = this.#sentOf(type);
     const link = this.#linkOf(from);
@@ -56,7 +56,7 @@ export class RpcStats {
     link.roundTripMs = ms;
   }
 
-  /** A request to `to` ended without an answer. With `NOT_RUNNING` this peer itself was stopped. */
+  /** Records a request that got no reply. `NOT_RUNNING` means a local stop, which is not the peer's fault. */
   unanswered(to: string, type: RequestType, error: Failure, now: number): void {
     const sent = this.#sentOf(type);
     if (error.code === 'TIMEOUT') sent.timedOut++;

@@ -1,7 +1,7 @@
 import type { RaftError, RaftErrorCode } from '../../core/errors.js';
 import type { RaftWarning } from './warnings.js';
 
-/** Advice for errors that an operator has to do something about. */
+/** Advice for errors that need an operator. */
 const ADVICE: Readonly<Partial<Record<string, string>>> = {
   CONFLICTING_LEADER:
     "check whether a voter's store was lost, copied or restored. Stop both leaders, and empty that store before restarting them",
@@ -42,7 +42,7 @@ export class StderrFallback {
     this.#printed.set(code, printed.add(cause));
     const advice = ADVICE[code];
     const text = advice === undefined ? message : `${message}. What to do: ${advice}`;
-    // biome-ignore lint/suspicious/noConsole: nobody else would report it
+    // biome-ignore lint/suspicious/noConsole: there is no logger or listener to report to
     console.error(`raftbeat ${this.#ip}: ${code}: ${text} (listen for '${event}' to handle it)`);
   }
 }

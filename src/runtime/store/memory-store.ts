@@ -4,8 +4,8 @@ import { copyChanges, RegistryState } from './registry-state.js';
 import type { RaftStore, Stored } from './store.js';
 
 /**
- * Keeps everything in memory, and nothing longer than this object. A peer that restarts has forgotten its term and vote, and takes part
- * again only when the others have reported their terms (section 3, empty store).
+ * A store that lasts only as long as this object. After a process restart the node has lost its term and vote, so it
+ * must learn its peers' terms before it can vote again (protocol, section 3, empty store).
  */
 export class MemoryStore implements RaftStore {
   readonly durable = false;
@@ -17,7 +17,7 @@ export class MemoryStore implements RaftStore {
     return this.#data === null ? { ...this.#state } : { ...this.#state, data: this.#data.copy() };
   }
 
-  /** @throws RaftError `INTERNAL` when `data` would cut what is committed, or leave a gap */
+  /** @throws RaftError `INTERNAL` if `data` would truncate committed batches or leave a gap */
   async save(state: StoredState, data?: DataChanges): Promise<void> {
     if (data !== undefined) {
       const kept = this.#data ?? new RegistryState();

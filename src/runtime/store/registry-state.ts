@@ -11,7 +11,7 @@ import {
 } from '../../core/registry/datum.js';
 import { sizeOfOp } from '../../core/registry/datums.js';
 
-/** How many datums to copy before others have their turn. */
+/** How many datums to copy before yielding to the event loop. */
 const COPIED_AT_ONCE = 2_000;
 
 interface OwnBase extends Base {
@@ -24,10 +24,10 @@ export interface OwnChanges extends DataChanges {
 }
 
 /**
- * Copies data of any size without blocking the process.
+ * Copies registry data without blocking the event loop.
  *
- * @param turn resolves when others had their turn
- * @returns the copy, and about how many characters are in its base
+ * @param turn awaited between chunks, to yield
+ * @returns the copy, and the approximate size of its snapshot in characters
  */
 export async function copyIncrementally(
   { base, tail }: StoredData,
@@ -44,7 +44,7 @@ export async function copyIncrementally(
   return { stored: { base: { ...base, datums }, tail: [...tail] }, ownSize };
 }
 
-/** Copies `changes`, because the caller goes on to modify its map and its list. */
+/** Makes a defensive copy, because the caller keeps modifying the map and the array. */
 export function copyChanges(changes: DataChanges): OwnChanges {
   const { base, append = [], ...others } = changes;
   const copy = { ...others, append: [...append] };
@@ -52,8 +52,8 @@ export function copyChanges(changes: DataChanges): OwnChanges {
 }
 
 /**
- * @param lastSeq the seq of the last batch in the tail
- * @throws RaftError `INTERNAL` if `changes` would remove committed batches, or leave a gap
+ * @param lastSeq the sequence number of the last batch in the log
+ * @throws RaftError `INTERNAL` if `changes` would truncate committed batches or leave a gap
  */
 export function checkChanges(changes: DataChanges, committedSeq: number, lastSeq: number): void {
   const { base, cutFrom, append = [] } = changes;
@@ -63,7 +63,7 @@ export function checkChanges(changes: DataChanges, committedSeq: number, lastSeq
   for (const { revision } of append) assert(revision.seq === ++seq, 'appended batches must be consecutive');
 }
 
-/** The registry's data in the memory of a store. It keeps the map that it is given, and modifies it. */
+/** A store's in-memory copy of the registry: a snapshot and a log. It takes ownership of the snapshot's map. */
 export class RegistryState {
   #base: OwnBase;
   readonly #tail: Batch[] = [];
@@ -75,7 +75,7 @@ export class RegistryState {
     this.#committedSeq = base.revision.seq;
   }
 
-  /** The seq of the newest batch that is known to be committed. */
+  /** The highest sequence number known to be committed. */
   get committedSeq(): number {
     return this.#committedSeq;
   }
@@ -88,7 +88,7 @@ export class RegistryState {
     return { base: { ...this.#base, datums: new Map(this.#base.datums) }, tail: [...this.#tail] };
   }
 
-  /** As `copy`, without blocking the process. Nothing may change meanwhile. */
+  /** A non-blocking `copy`. The data must not change until it resolves. */
   async copyIncrementally(turn: () => Promise<unknown>): Promise<StoredData> {
     return (await copyIncrementally({ base: this.#base, tail: this.#tail }, turn)).stored;
   }
@@ -98,7 +98,7 @@ export class RegistryState {
     checkChanges(changes, this.#committedSeq, this.#lastSeq);
   }
 
-  /** Applies `changes`, which have passed `check`. Returns the object that holds the data now: this one, or a new one. */
+  /** Applies changes that have passed `check`. Returns a new instance if they replace the snapshot, otherwise `this`. */
   change({ base, cutFrom, append = [] }: OwnChanges): RegistryState {
     const data = base === undefined ? this : new RegistryState(base);
     if (cutFrom !== undefined) data.#tail.splice(cutFrom - data.#base.revision.seq - 1);
@@ -106,7 +106,7 @@ export class RegistryState {
     return data;
   }
 
-  /** Moves the batches up to `seq` into the base. While the base is frozen, they wait for `thaw`. */
+  /** Applies the log up to `seq` to the snapshot. While frozen, this is deferred until `thaw`. */
   fold(seq: number): void {
     this.#committedSeq = Math.max(this.#committedSeq, Math.min(seq, this.#lastSeq));
     if (this.#isFrozen) return;
@@ -114,7 +114,7 @@ export class RegistryState {
     for (const batch of this.#tail.splice(0, count)) this.#foldBatch(batch);
   }
 
-  /** Returns the present data. Its map is not copied, which would take long, but does not change before `thaw`. */
+  /** Returns a view that stays unchanged until `thaw`, which avoids copying a large map. */
   freeze(): StoredData {
     this.#isFrozen = true;
     return { base: this.#base, tail: [...this.#tail] };
