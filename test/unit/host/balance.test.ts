@@ -18,7 +18,7 @@ interface Known {
   readonly isStable?: boolean;
 }
 
-/** Returns the groups that the host `at` hands over, if the hosts lead as many groups as `hosts` says. */
+/** The transfers that host `at` plans for the distribution in `hosts`. */
 function moves(hosts: readonly Known[], at: number): readonly PlannedTransfer[] {
   const able = hosts.map(({ priority = 1 }, host) => ({ ip: IPS[host]!, priority, observer: false }));
   const steady = able.filter((_, host) => host !== at && hosts[host]!.isStable !== false);
@@ -31,7 +31,7 @@ function moves(hosts: readonly Known[], at: number): readonly PlannedTransfer[] 
   });
 }
 
-/** Returns how many groups each host leads after all have made their moves at once. */
+/** The number of groups per host after all hosts have executed their plans concurrently. */
 function moved(hosts: readonly Known[]): readonly Known[] {
   const counts = hosts.map(({ count }) => count);
   for (const at of hosts.keys()) {
@@ -46,8 +46,8 @@ function moved(hosts: readonly Known[]): readonly Known[] {
 const counts = (hosts: readonly Known[]) => hosts.map(({ count }) => count);
 const leading = (...each: readonly number[]): readonly Known[] => each.map((count) => ({ count }));
 
-describe('the moves of a host', () => {
-  test('of all hosts at once leave nobody with more than its share, or with less if none are left over', () => {
+describe('planned transfers', () => {
+  test('give every host its share when all hosts execute them concurrently', () => {
     const hosts = fc.array(fc.nat(60), { minLength: 1, maxLength: IPS.length });
     fc.assert(
       fc.property(hosts, (each) => {
@@ -60,7 +60,7 @@ describe('the moves of a host', () => {
     );
   });
 
-  test('move no more than is needed for that, and nothing once it is so', () => {
+  test('are minimal, and stop once leadership is balanced', () => {
     const hosts = fc.array(fc.nat(60), { minLength: 1, maxLength: IPS.length });
     fc.assert(
       fc.property(hosts, (each) => {
@@ -77,14 +77,14 @@ describe('the moves of a host', () => {
     );
   });
 
-  test('are at most a hundred at a time, and the rest follows', () => {
+  test('are limited to 100 per round', () => {
     let hosts = leading(900, 0, 0);
     expect(moves(hosts, 0).length).toBe(100);
     for (let round = 0; round < 6; round++) hosts = moved(hosts);
     expect(counts(hosts)).toEqual([300, 300, 300]);
   });
 
-  test('go to the hosts of the highest priority that are there, all of them', () => {
+  test('move all groups to the available hosts with the highest priority', () => {
     const hosts = [
       { priority: 1, count: 6 },
       { priority: 5, count: 0 },
@@ -94,7 +94,7 @@ describe('the moves of a host', () => {
     expect(counts(moved(hosts))).toEqual([0, 4, 4, 0]);
   });
 
-  test('spare a host of a lower priority that already leads nothing', () => {
+  test('skip a lower-priority host that leads no groups', () => {
     expect(
       counts(
         moved([
@@ -105,16 +105,16 @@ describe('the moves of a host', () => {
     ).toEqual([0, 7]);
   });
 
-  test('give nothing to a host of priority 0', () => {
+  test('never target a host with priority 0', () => {
     expect(counts(moved([{ count: 9 }, { priority: 0, count: 0 }, { count: 0 }]))).toEqual([5, 0, 4]);
   });
 
-  test('give nothing to a host that is not steady, and share among those that are', () => {
+  test('target only stable hosts', () => {
     expect(counts(moved([{ count: 9 }, { count: 0, isStable: false }, { count: 1 }]))).toEqual([5, 0, 5]);
     expect(moves([{ count: 9 }, { count: 0, isStable: false }], 0)).toEqual([]);
   });
 
-  test('leave out groups that are being saved, and those of which the other has accepted no beat', () => {
+  test('skip groups that are saving, or that the receiver has not confirmed', () => {
     const steady = [new RemoteFollower(B)];
     const led = Array.from({ length: 4 }, (_, at) => ({ isSaving: at === 0 }) as unknown as GroupReplica);
     steady[0]!.unconfirmed.add(led[1]!);
@@ -130,7 +130,7 @@ describe('the moves of a host', () => {
 describe('hosts', () => {
   const options = { groups: 12 };
 
-  test('of the highest priority come to lead all groups, and those of priority 0 never lead one', async () => {
+  test('with the highest priority end up leading all groups, and priority 0 never leads', async () => {
     const members = [
       { ip: A, priority: 5 },
       { ip: B, priority: 5 },
@@ -142,14 +142,14 @@ describe('hosts', () => {
     expect(hosts.site(A).events.some((event) => event.includes(`makeLeader ${C}`))).toBe(false);
   });
 
-  test('that observe know all leaders, and lead nothing', async () => {
+  test('that are observers know every leader and never lead', async () => {
     const hosts = new HostLab([A, B, { ip: C, observer: true }], options);
     await hosts.spread().catch(() => {});
     expect(hosts.isLed()).toBe(true);
     expect(hosts.sites.map(({ raft }) => leads(raft).length)).toEqual([6, 6, 0]);
   });
 
-  test('hand over nothing without `balance`', async () => {
+  test('do not rebalance with `balance: false`', async () => {
     const hosts = new HostLab([A, B, C], { ...options, balance: false });
     await hosts.site(A).raft.start();
     await hosts.site(B).raft.start();
@@ -159,7 +159,7 @@ describe('hosts', () => {
     expect(leads(hosts.site(C).raft)).toEqual([]);
   });
 
-  test('give nothing to a host that does not answer each beat', async () => {
+  test('do not transfer to a host that misses heartbeats', async () => {
     const hosts = new HostLab([A, B, C], options);
     await hosts.site(A).raft.start();
     await hosts.site(B).raft.start();

@@ -24,8 +24,8 @@ function fresh(): HeapItem {
   return { due: Number.POSITIVE_INFINITY, heapIndex: -1 };
 }
 
-describe('deadlines', () => {
-  test('are as a list that is sorted at each question, whatever is set, moved, deleted and taken', () => {
+describe('DeadlineHeap', () => {
+  test('matches a sorted list under any sequence of set, delete and take', () => {
     fc.assert(
       fc.property(steps, (all) => {
         const deadlines = new DeadlineHeap<HeapItem>();
@@ -55,7 +55,7 @@ describe('deadlines', () => {
     );
   });
 
-  test('give what is due in its order', () => {
+  test('returns due items in deadline order', () => {
     const deadlines = new DeadlineHeap<HeapItem>();
     for (const due of [5, 1, 4, 2, 3, 6, 0]) deadlines.set(fresh(), due);
     const taken: number[] = [];

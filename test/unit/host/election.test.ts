@@ -16,20 +16,20 @@ describe('hosts that start', () => {
     }
   });
 
-  test('are done with it in L and a few round trips', async () => {
+  test('finish within one election timeout plus a few round trips', async () => {
     const hosts = new HostLab([A, B, C], { groups: 300 });
     await hosts.start();
     expect(await hosts.until(() => hosts.isLed())).toBeLessThan(2 * L);
   });
 
-  test('come to lead equally many groups, at most one apart', async () => {
+  test('balance leadership to within one group', async () => {
     const hosts = new HostLab([A, B, C], { groups: 40 });
     await hosts.spread();
     expect(hosts.sites.map(({ raft }) => leads(raft).length).toSorted()).toEqual([13, 13, 14]);
   });
 });
 
-test('one message to each other host and heartbeat stands for all groups, however many', async () => {
+test('sends one heartbeat per peer and interval for any number of groups', async () => {
   for (const groups of [3, 300]) {
     const hosts = new HostLab([A, B, C], { groups });
     await hosts.spread();
@@ -42,7 +42,7 @@ test('one message to each other host and heartbeat stands for all groups, howeve
   }
 });
 
-test('what many groups save in one turn goes along in one write', async () => {
+test('batches the saves of one turn into a single write', async () => {
   const hosts = new HostLab([A, B, C], { groups: 100 });
   await hosts.elect();
   for (const { store } of hosts.sites) {
@@ -51,8 +51,8 @@ test('what many groups save in one turn goes along in one write', async () => {
   }
 });
 
-describe('nothing leaves before what it depends on is durable (D4)', () => {
-  test('no vote request, and no vote', async () => {
+describe('until a save is durable (D4)', () => {
+  test('no vote request or vote is sent', async () => {
     const hosts = new HostLab([A, B, C], { groups: 30 });
     for (const { store } of hosts.sites) store.hangs = true;
     await hosts.start();
@@ -63,7 +63,7 @@ describe('nothing leaves before what it depends on is durable (D4)', () => {
     await hosts.until(() => hosts.isLed());
   });
 
-  test('no acknowledgement of a first beat', async () => {
+  test('the first heartbeat is not acknowledged', async () => {
     const hosts = new HostLab([A, B, C], { groups: 30 });
     await hosts.elect();
     const { leader, others } = hosts.rolesOf('g0');

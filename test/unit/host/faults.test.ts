@@ -13,7 +13,7 @@ import { forbidUnhandledRejections, settle } from '../node/virtual.js';
 
 forbidUnhandledRejections();
 
-/** A replica of its own, whose host does nothing but what a test gives it. */
+/** A standalone replica with a stub host. */
 function replicaOf(core: object, driver: object = {}): GroupReplica {
   const group = { name: 'g' } as unknown as RaftGroup;
   return new GroupReplica(
@@ -23,7 +23,7 @@ function replicaOf(core: object, driver: object = {}): GroupReplica {
   );
 }
 
-/** Requests that note who is asked what, and end as a test says. */
+/** A stub RPC client that records requests and lets the test settle them. */
 function noted() {
   const begun: { to: string; request: RaftRequest; answered: (raw: unknown) => void }[] = [];
   const begin = (
@@ -36,7 +36,7 @@ function noted() {
   return { begun, requests: { begin } as unknown as RpcClient };
 }
 
-describe('a core that refuses an input that it accepted before', () => {
+describe('a core that rejects a coalesced heartbeat', () => {
   const failures: RaftError[] = [];
   const driver = {
     options: { random: Math.random },
@@ -45,7 +45,7 @@ describe('a core that refuses an input that it accepted before', () => {
   };
   const heartbeats = new CoalescedHeartbeats(driver as unknown as HostDriver, ['b:1']);
 
-  test('is a bug, which ends its host and is thrown at nobody', () => {
+  test('stops the host with an internal error instead of throwing', () => {
     const core = {
       peers: { self: { state: 'LEADER' } },
       receivedBeat: () => {
@@ -60,7 +60,7 @@ describe('a core that refuses an input that it accepted before', () => {
     expect(failures).toMatchObject([{ code: 'INTERNAL', cause: { code: 'OUT_OF_DATE' } }]);
   });
 
-  test('is given no further input: its host is closed by then', async () => {
+  test('receives no further input', async () => {
     const host: { replica: GroupReplica | null } = { replica: null };
     let inputs = 0;
     host.replica = replicaOf({ takeOutputs: () => [] }, { heartbeats: { sync: () => host.replica?.stop() } });
@@ -69,8 +69,8 @@ describe('a core that refuses an input that it accepted before', () => {
   });
 });
 
-describe('what waits to be sent', () => {
-  test('goes out together at the end of its turn, and not at all when the host has stopped', async () => {
+describe('queued requests', () => {
+  test('are sent together at the end of the turn, unless the host has stopped', async () => {
     const { begun, requests } = noted();
     const driver = {
       options: { timing: resolveTiming() },

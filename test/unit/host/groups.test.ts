@@ -33,7 +33,7 @@ describe('a group that is left and opened again', () => {
     expect(again.term).toBe(before);
   });
 
-  test('keeps what was being saved as it was left', async () => {
+  test('keeps the state that was being saved during leave()', async () => {
     const { raft, store, granted, left } = await leftDuringSave();
     store.release();
     await left;
@@ -41,7 +41,7 @@ describe('a group that is left and opened again', () => {
     expect(raft.group('g0').term).toBe(7);
   });
 
-  test('that is being saved is left at once if the host stops', async () => {
+  test('finishes leave() immediately if the host stops during a save', async () => {
     const { raft, store, granted, left } = await leftDuringSave();
     const stopped = raft.stop();
     await left;
@@ -50,7 +50,7 @@ describe('a group that is left and opened again', () => {
     expect(await granted).toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('takes part in nothing if it had not recovered from an empty store before', async () => {
+  test('stays inactive if it had not yet recovered from an empty store', async () => {
     const hosts = new HostLab([A, B, C], { groups: 1, empty: true });
     await hosts.site(A).raft.start();
     await hosts.advance(H);
@@ -64,7 +64,7 @@ describe('a group that is left and opened again', () => {
     expect(await hosts.ask(A, 'g0', vote)).toMatchObject({ code: 'REJOINING' });
   });
 
-  test('is not left by the object of the group that was left before', async () => {
+  test('is not affected by leave() on the old group object', async () => {
     const hosts = new HostLab();
     await hosts.elect();
     const { others } = hosts.rolesOf('g0');
@@ -77,7 +77,7 @@ describe('a group that is left and opened again', () => {
     await hosts.until(() => again.leader !== null);
   });
 
-  test('is another object from the moment on at which the former has left, however often that was asked', async () => {
+  test('gets a new object once leave() completes, even after repeated calls', async () => {
     const hosts = new HostLab();
     await hosts.elect();
     const { leader } = hosts.rolesOf('g0');
@@ -88,7 +88,7 @@ describe('a group that is left and opened again', () => {
     expect(hosts.group(leader.ip)).not.toBe(old);
   });
 
-  test('that is left while the host starts takes no part, and can be opened again at once', async () => {
+  test('stays inactive if it is left during start(), and can be reopened immediately', async () => {
     const hosts = new HostLab();
     const site = hosts.site(A);
     let open = (): void => {};
@@ -108,8 +108,8 @@ describe('a group that is left and opened again', () => {
   });
 });
 
-describe('a group that only some hosts take part in', () => {
-  test('elects if they are a majority', async () => {
+describe('a group that only some hosts have opened', () => {
+  test('elects a leader if they form a quorum', async () => {
     const hosts = new HostLab([A, B, C], { groups: 3 });
     await hosts.site(C).raft.group('g0').leave();
     await hosts.start();
@@ -119,7 +119,7 @@ describe('a group that only some hosts take part in', () => {
     expect(hosts.site(C).raft.groups.map(({ name }) => name)).toEqual(['g1', 'g2']);
   });
 
-  test('never elects if they are none, and raises no term', async () => {
+  test('neither elects a leader nor raises its term without a quorum', async () => {
     const hosts = new HostLab([A, B, C], { groups: 3 });
     for (const ip of [B, C]) await hosts.group(ip).leave();
     await hosts.start();
@@ -131,8 +131,8 @@ describe('a group that only some hosts take part in', () => {
   });
 });
 
-describe('a host whose store was emptied', () => {
-  test('takes part in nothing until it has recovered, and follows then', async () => {
+describe('a host with a wiped store', () => {
+  test('stays inactive until it has recovered, then follows', async () => {
     const hosts = new HostLab([A, B, C], { groups: 3 });
     await hosts.spread();
     const { leader, others } = hosts.rolesOf('g0');
@@ -156,13 +156,13 @@ describe('a host whose store was emptied', () => {
     expect(emptied.store.states.size).toBe(3);
   });
 
-  test('begins together with others that are empty if the operator says that they are new', async () => {
+  test('forms a cluster with other empty hosts when bootstrap is set', async () => {
     const hosts = new HostLab([A, B, C], { groups: 5, empty: true, bootstrap: true });
     await Promise.all([A, B].map((ip) => hosts.site(ip).raft.start()));
     await hosts.until(() => hosts.isLed([hosts.site(A), hosts.site(B)]));
   });
 
-  test('begins a single group of which the operator says so', async () => {
+  test('can bootstrap a single group', async () => {
     const hosts = new HostLab([A, B, C], { groups: 0, empty: true });
     await Promise.all([A, B].map((ip) => hosts.site(ip).raft.start()));
     const groups = [A, B].map((ip) => hosts.site(ip).raft.group('new', { bootstrap: true }));
@@ -172,7 +172,7 @@ describe('a host whose store was emptied', () => {
   });
 });
 
-test('a group that is refused for a higher term steps down, while all others keep their leader', async () => {
+test("a rejection with a higher term deposes only that group's leader", async () => {
   const hosts = new HostLab();
   await hosts.spread();
   const { leader, others } = hosts.rolesOf('g0');

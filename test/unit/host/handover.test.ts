@@ -4,7 +4,7 @@ import { checkHosts, HostLab } from './lab.js';
 
 checkHosts();
 
-/** Hosts of groups whose jobs work in steps; notes which groups were ever worked on by two hosts at a time. */
+/** Hosts whose jobs work in steps. Records any group whose steps overlap across hosts. */
 async function atWork(stepMs: number) {
   const hosts = new HostLab([A, B, C], { groups: 6 });
   const steps = new Map<string, string>();
@@ -24,7 +24,7 @@ async function atWork(stepMs: number) {
   return { hosts, steps, together };
 }
 
-describe('Another host leads a group when the job of its former leader has ended, also', () => {
+describe("a group's handover waits for its job", () => {
   test('when a host stops', async () => {
     const { hosts, steps, together } = await atWork(L);
     const site = hosts.sites.find(({ raft }) => raft.groups.some((group) => group.isLeader()));
@@ -36,7 +36,7 @@ describe('Another host leads a group when the job of its former leader has ended
     expect([...together]).toEqual([]);
   });
 
-  test('when hosts balance what they lead', async () => {
+  test('during rebalancing', async () => {
     const { hosts, steps, together } = await atWork(L);
     await hosts.until(() => new Set(steps.values()).size === 3 && steps.size === 6, 60 * L);
     await settle();

@@ -6,7 +6,7 @@ import { checkHosts, HostLab, leads } from './lab.js';
 
 checkHosts();
 
-/** Hosts whose groups nobody has looked at for many leases, and the names of those that A leads. */
+/** Hosts whose groups have been idle for many leases, and the groups that A leads. */
 async function resting(members: ConstructorParameters<typeof HostLab>[0] = [A, B, C]) {
   const hosts = new HostLab(members, { groups: 30, balance: false });
   await hosts.elect();
@@ -14,13 +14,13 @@ async function resting(members: ConstructorParameters<typeof HostLab>[0] = [A, B
   expect(led).not.toEqual([]);
   await hosts.advance(10 * L);
   for (const { events } of hosts.sites) events.length = 0;
-  /** Reads only events, because a question would bring the group its news. */
+  /** Uses events only, because querying a group would sync it. */
   const lostAt = (ip: string) =>
     led.filter((name) => hosts.site(ip).events.some((event) => event.startsWith(`${name} leaderLost ${A}`)));
   return { hosts, led, lostAt };
 }
 
-test('While all hosts answer, no group is looked at, and each leader keeps its lease', async () => {
+test('idle groups keep their leases without being processed while all hosts respond', async () => {
   const { hosts, led } = await resting();
   const looked = vi.spyOn(RaftCore.prototype, 'nextDeadline');
   await hosts.advance(10 * L);
@@ -31,7 +31,7 @@ test('While all hosts answer, no group is looked at, and each leader keeps its l
   expect(hosts.sites.flatMap(({ events }) => events)).toEqual([]);
 });
 
-test('Groups that rest lose a leader that is cut off within L, on both sides', async () => {
+test('idle groups lose a partitioned leader within one election timeout, on both sides', async () => {
   const { hosts, led, lostAt } = await resting();
   hosts.network.treat((from, to) => (from === A || to === A ? LOSE : null));
   await hosts.advance(L / 2);
@@ -43,14 +43,14 @@ test('Groups that rest lose a leader that is cut off within L, on both sides', a
 test.each([
   ['one of four voters', [A, B, C, 'd:1', 'e:1']],
   ['an observer', [A, { ip: B, observer: true }, C, 'd:1']],
-])('The answers of %s do not keep the leases of groups that rest', async (_, members) => {
+])('replies from %s do not renew the leases of idle groups', async (_, members) => {
   const { hosts, led, lostAt } = await resting(members);
   hosts.network.treat((from, to) => ([from, to].includes(A) && ![from, to].includes(B) ? LOSE : null));
   await hosts.advance(L);
   expect(lostAt(A)).toEqual(led);
 });
 
-test('A group that rests loses its lease when the other hosts leave it, though they answer for all others', async () => {
+test('an idle group loses its lease when the other hosts leave it but still acknowledge other groups', async () => {
   const { hosts, led, lostAt } = await resting();
   await Promise.all([B, C].map((ip) => hosts.group(ip, led[0]).leave()));
   const acknowledged = hosts.sent(A, 'beats').at(-1)!;
@@ -58,7 +58,7 @@ test('A group that rests loses its lease when the other hosts leave it, though t
   expect(lostAt(A)).toEqual([led[0]]);
 });
 
-test('A group that rests gives its leader up when it is no longer on the list of that host', async () => {
+test('an idle group loses its leader when that host stops listing it', async () => {
   const { hosts, led, lostAt } = await resting();
   hosts.network.treat((_from, _to, { type }) => (type === 'groups' ? LOSE : null));
   await hosts.group(A, led[0]).leave();

@@ -30,7 +30,7 @@ import {
 /** A store of groups that can be made to fail or to hang. */
 export class TestGroupStore extends HangingSaves implements GroupStore {
   readonly durable = false;
-  /** Its contents. A group that is not in it counts as used before, unless the store is `empty`. */
+  /** A missing group counts as initialized, unless the store is `empty`. */
   readonly states = new Map<string, StoredState>();
   /** All writes that were requested, whether they succeeded or not. */
   readonly writes: ReadonlyMap<string, StoredState>[] = [];
@@ -62,7 +62,7 @@ export class TestGroupStore extends HangingSaves implements GroupStore {
   }
 }
 
-/** A host of groups and its surroundings. */
+/** A host and its test doubles. */
 export interface Site {
   readonly ip: string;
   readonly raft: RaftHost;
@@ -86,19 +86,16 @@ export function namesOf(count: number): readonly string[] {
   return Array.from({ length: count }, (_, at) => `g${at}`);
 }
 
-/** Messages of all labs in a test that left before their content was durable. */
+/** The messages in the current test that revealed unsaved state. */
 const tooEarly: string[] = [];
 
-/** Makes the tests of a file fail if a message left too early (D4), or if nobody handled a rejection. */
+/** Fails the tests of a file on a message that reveals unsaved state (D4), or on an unhandled rejection. */
 export function checkHosts(): void {
   forbidUnhandledRejections();
   afterEach(() => expect(tooEarly.splice(0)).toEqual([]));
 }
 
-/**
- * Hosts of groups on virtual time. Whatever a test does, each message that leaves a host is compared with the contents of its store at that
- * moment (D4).
- */
+/** Hosts on virtual time. Each outbound message is checked against the sender's store (D4). */
 export class HostLab {
   readonly world = new World();
   readonly network = new Network(this.world);
@@ -142,7 +139,7 @@ export class HostLab {
     return this.world.advance(ms);
   }
 
-  /** Lets time pass until `holds` is true; returns how long it took. */
+  /** Advances time until `holds` is true, and returns the elapsed time. */
   async until(holds: () => boolean, ms: number = 5 * L): Promise<number> {
     const start = this.now;
     if (!(await this.world.until(holds, ms))) throw new Error(`not within ${ms} ms: ${holds}`);
@@ -174,7 +171,7 @@ export class HostLab {
     return total === this.names.length && Math.max(...counts) - Math.min(...counts) <= 1;
   }
 
-  /** The ips of all hosts that say that they lead `name`. */
+  /** The ids of the hosts that claim to lead `name`. */
   leadersOf(name: string): readonly string[] {
     return this.sites.filter(({ raft }) => raft.group(name).isLeader()).map(({ ip }) => ip);
   }

@@ -9,8 +9,8 @@ function others(hosts: HostLab, site: Site): readonly Site[] {
   return hosts.sites.filter((other) => other !== site);
 }
 
-describe('a stop', () => {
-  test('hands over all that the host leads, to the others in turn, before the host is gone', async () => {
+describe('stop()', () => {
+  test("distributes the host's groups over its peers before shutting down", async () => {
     const hosts = new HostLab([A, B, C], { groups: 30, balance: false });
     await hosts.elect();
     const site = hosts.sites.find(({ raft }) => leads(raft).length > 0)!;
@@ -44,7 +44,7 @@ describe('a stop', () => {
     await expect(waiting).rejects.toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('rejects callers that wait to be elected; a leader gets its leadership at once', async () => {
+  test('rejects pending elect() calls, while elect() on a leader resolves immediately', async () => {
     const hosts = new HostLab([A, B, C], { groups: 3 });
     await hosts.spread();
     const { leader, others } = hosts.rolesOf('g0');
@@ -59,7 +59,7 @@ describe('a stop', () => {
     expect(signal.aborted).toBe(true);
   });
 
-  test('leaves nothing behind: no timer, no open store, nobody who leads, no more messages', async () => {
+  test('leaves no timers, open store, leadership or traffic', async () => {
     const hosts = new HostLab();
     await hosts.spread();
     const site = hosts.site(A);
@@ -74,7 +74,7 @@ describe('a stop', () => {
     expect(hosts.network.sent.slice(from).filter((sent) => sent.from === A)).toEqual([]);
   });
 
-  test('ends in time, whatever elections go on that nobody answers', async () => {
+  test('is not delayed by unanswered elections', async () => {
     const hosts = new HostLab([A, B, C], { groups: 3 });
     const site = hosts.site(A);
     for (let at = 0; at < 300; at++) site.raft.group(`only here ${at}`);
@@ -88,7 +88,7 @@ describe('a stop', () => {
     expect(hosts.now - from).toBeLessThanOrEqual(L);
   });
 
-  test('ends in time, however many groups recover from an empty store and ask a host that is gone', async () => {
+  test('is not delayed by recovering groups that poll a dead host', async () => {
     const hosts = new HostLab();
     await hosts.spread();
     const [site, gone] = [hosts.site(A), hosts.site(C)];
@@ -101,7 +101,7 @@ describe('a stop', () => {
     expect(hosts.now - from).toBeLessThanOrEqual(L);
   });
 
-  test('may be asked again, and before the start, and the host starts again and catches up', async () => {
+  test('is idempotent, is safe before start(), and allows a restart', async () => {
     const hosts = new HostLab();
     await hosts.site(A).raft.stop();
     await hosts.spread();
@@ -114,8 +114,8 @@ describe('a stop', () => {
   });
 });
 
-describe('a host that comes back', () => {
-  test('is given its share again, as soon as it has been steady for 2 L', async () => {
+describe('a restarted host', () => {
+  test('regains its share after being responsive for two election timeouts', async () => {
     const hosts = new HostLab([A, B, C], { groups: 40 });
     await hosts.spread();
     const site = hosts.site(A);
@@ -129,7 +129,7 @@ describe('a host that comes back', () => {
     expect(hosts.now - from).toBeLessThan(6 * L);
   });
 
-  test('is given its share also by hosts that have groups of their own, which nobody can be elected in', async () => {
+  test('regains its share even if its peers have groups without a quorum', async () => {
     const hosts = new HostLab([A, B, C], { groups: 40 });
     for (const { ip, raft, store } of hosts.sites) {
       for (let at = 0; at < 300; at++) {
@@ -148,7 +148,7 @@ describe('a host that comes back', () => {
     expect(hosts.now - from).toBeLessThan(8 * L);
   });
 
-  test('moves nothing any more once all lead equally many', async () => {
+  test('causes no more transfers once leadership is balanced', async () => {
     const hosts = new HostLab([A, B, C], { groups: 40 });
     await hosts.spread();
     const events = hosts.sites.map((site) => site.events.length);
@@ -157,7 +157,7 @@ describe('a host that comes back', () => {
   });
 });
 
-test('a host that is gone without a word loses all its groups to the others within 2 L', async () => {
+test('all groups of a crashed host fail over within two election timeouts', async () => {
   const hosts = new HostLab([A, B, C], { groups: 200 });
   await hosts.spread();
   const site = hosts.site(A);
@@ -169,7 +169,7 @@ test('a host that is gone without a word loses all its groups to the others with
 });
 
 describe('a save that fails', () => {
-  test('stops the host: it leads no group any more, and reports the error once', async () => {
+  test('stops the host, ends all its leaderships and is reported once', async () => {
     const hosts = new HostLab([A, B, C], { groups: 30 });
     await hosts.spread();
     const { leader: site } = hosts.rolesOf('g0');
@@ -195,7 +195,7 @@ describe('a save that fails', () => {
     await hosts.until(() => hosts.isLed(others(hosts, site)));
   });
 
-  test('lets the host start again when the store is well', async () => {
+  test('allows a restart once the store recovers', async () => {
     const hosts = new HostLab();
     await hosts.site(A).raft.start();
     hosts.site(A).store.saveFault = new Error('the disk is full');
@@ -207,7 +207,7 @@ describe('a save that fails', () => {
     await hosts.until(() => hosts.isLed());
   });
 
-  test('lets nothing leave afterwards that was on its way in the same turn', async () => {
+  test('discards messages queued in the same turn', async () => {
     const hosts = new HostLab([A, B, C], { groups: 30 });
     await hosts.site(A).raft.start();
     const site = hosts.site(A);
@@ -221,7 +221,7 @@ describe('a save that fails', () => {
     expect(site.process.timers).toBe(0);
   });
 
-  test('that waits for another when the host stops is not written any more', async () => {
+  test('is not written if it is still queued when the host stops', async () => {
     const hosts = new HostLab([A, B, C], { groups: 1 });
     hosts.site(A).store.hangs = true;
     const [site] = hosts.sites as [Site];
@@ -250,7 +250,7 @@ describe('a save that fails', () => {
 
 describe('a start that fails', () => {
   test.each(['store', 'transport'] as const)(
-    'for its %s leaves nothing behind, and can be tried again',
+    'because of its %s cleans up and can be retried',
     async (what) => {
       const hosts = new HostLab();
       const site = hosts.site(A);
@@ -270,7 +270,7 @@ describe('a start that fails', () => {
 });
 
 describe('resign', () => {
-  test('hands over one group, to whom it names, and touches no other', async () => {
+  test('transfers one group to the requested host without affecting others', async () => {
     const hosts = new HostLab([A, B, C], { balance: false });
     await hosts.elect();
     const { leader, others } = hosts.rolesOf('g0');
@@ -282,7 +282,7 @@ describe('resign', () => {
     expect(hosts.names.slice(1).map((name) => hosts.leadersOf(name))).toEqual(before);
   });
 
-  test('is refused where the group is not led, to whom cannot lead, and while the host is stopped', async () => {
+  test('rejects on a follower, for an ineligible target, and on a stopped host', async () => {
     const hosts = new HostLab();
     await hosts.elect();
     const { leader, others } = hosts.rolesOf('g0');
@@ -294,7 +294,7 @@ describe('resign', () => {
   });
 });
 
-test('the host emits each event with its group, and so does the group', async () => {
+test('events are emitted on both the group and its host', async () => {
   const hosts = new HostLab([A, B, C], { groups: 2 });
   const told: string[] = [];
   for (const group of hosts.site(A).raft.groups) {

@@ -23,7 +23,7 @@ function beats(fields: Partial<Beats>): Beats {
 const led = (...names: readonly string[]) => names.map((group) => ({ group, term: 1 }));
 
 describe('the list of led groups', () => {
-  test('that a host holds of another has no more groups than a host can have', () => {
+  test('is capped at the maximum number of groups on the receiver', () => {
     const host = new RemoteLeader(A);
     const names = Array.from({ length: 100_001 }, (_, at) => `group ${at}`);
     host.applyChanges(beats({ led: led(...names) }), (group) => group);
@@ -38,7 +38,7 @@ describe('the list of led groups', () => {
   const answer = (version: number) => ({ process: 1, sentAt: version, version, refused: [] });
   const termOf = (group: string): number | null => (group === 'a' ? null : 7);
 
-  test('reaches another host whole at first, and then by what changed since, each group once', () => {
+  test('is sent in full once, then as deltas with one entry per group', () => {
     const host = new RemoteFollower(A);
     for (const [at, group] of ['a', 'b', 'c', 'a'].entries()) host.changed(group, at + 1);
     const led = ['b', 'c'].map((group) => ({ group, term: 7 }));
@@ -49,7 +49,7 @@ describe('the list of led groups', () => {
     expect(host.changes(4, termOf)).toEqual({ since: 4, version: 4, led: [], unled: [] });
   });
 
-  test('reaches it in messages of less than 1 MiB, however many groups there are, in any script', () => {
+  test('is split into messages under 1 MiB, for any number of groups and any characters', () => {
     const host = new RemoteFollower(A);
     const names = Array.from({ length: 5_000 }, (_, at) => `${at}${'\u7d44'.repeat(250)}`);
     for (const [at, name] of names.entries()) host.changed(name, at + 1);
@@ -65,8 +65,8 @@ describe('the list of led groups', () => {
   });
 });
 
-describe('the list of another host', () => {
-  /** A host that holds version 3 of the list of a and b, which follow. */
+describe("the local copy of a remote leader's list", () => {
+  /** Version 3 of a list with the confirmed groups a and b. */
   function held(): RemoteLeader {
     const host = new RemoteLeader(A);
     expect(host.applyChanges(beats({ version: 3, led: led('a', 'b') }), (group) => group)).toBe(true);
@@ -74,7 +74,7 @@ describe('the list of another host', () => {
     return host;
   }
 
-  /** What `host` holds after these beats, of whom it takes leave, and who is apart. */
+  /** Applies a heartbeat, and returns the resulting list with its detached and unconfirmed groups. */
   function taken(host: RemoteLeader, fields: Partial<Beats>) {
     const left: string[] = [];
     const counts = host.applyChanges(beats(fields), (group) => {
@@ -85,7 +85,7 @@ describe('the list of another host', () => {
     return { counts, left, terms, unconfirmed: [...host.unconfirmed], version: host.version };
   }
 
-  test('has each of its groups apart until its core has accepted a beat', () => {
+  test('keeps each group unconfirmed until its core accepts a heartbeat', () => {
     const host = new RemoteLeader(A);
     expect(taken(host, { version: 3, led: led('a', 'b') })).toEqual({
       counts: true,
@@ -96,7 +96,7 @@ describe('the list of another host', () => {
     });
   });
 
-  test('stays as it is with beats that bring no change', () => {
+  test('is unchanged by a heartbeat without a delta', () => {
     expect(taken(held(), { since: 3, version: 3 })).toEqual({
       counts: true,
       left: [],
@@ -106,7 +106,7 @@ describe('the list of another host', () => {
     });
   });
 
-  test('takes leave of what changes, and of nothing else', () => {
+  test('detaches only the groups that change', () => {
     const change = { since: 3, version: 6, led: [{ group: 'b', term: 2 }, ...led('c')], unled: ['a'] };
     expect(taken(held(), change)).toEqual({
       counts: true,
@@ -118,12 +118,12 @@ describe('the list of another host', () => {
     expect(taken(held(), { since: 3, version: 4, led: led('c') }).left).toEqual(['c']);
   });
 
-  test('keeps a group that is unled and led in the same beats: it was left, and opened again', () => {
+  test('keeps a group that one heartbeat both removes and adds', () => {
     const change = { since: 3, version: 5, led: [{ group: 'a', term: 2 }], unled: ['a'] };
     expect(taken(held(), change)).toMatchObject({ counts: true, terms: [2, 1, null], unconfirmed: ['a'] });
   });
 
-  test('takes a change since an earlier version: it was repeated until it was answered', () => {
+  test('accepts a resent delta that is based on an earlier version', () => {
     expect(taken(held(), { since: 2, version: 4, led: led('b', 'c') })).toMatchObject({
       counts: true,
       left: ['c'],
@@ -131,7 +131,7 @@ describe('the list of another host', () => {
     });
   });
 
-  test('does not count beats with a gap', () => {
+  test('ignores a heartbeat with a version gap', () => {
     expect(taken(held(), { since: 4, version: 5, led: led('c') })).toMatchObject({
       counts: false,
       left: [],
@@ -140,7 +140,7 @@ describe('the list of another host', () => {
     });
   });
 
-  test('does not count beats of an older version, whole or not: they were overtaken', () => {
+  test('ignores an older version, whether full or a delta', () => {
     for (const since of [0, 1])
       expect(taken(held(), { since, version: 2, led: led('c'), unled: ['a'] })).toMatchObject({
         counts: false,
@@ -150,7 +150,7 @@ describe('the list of another host', () => {
       });
   });
 
-  test('is replaced by a newer complete one, and groups that stay in their term go on', () => {
+  test('is replaced by a newer full list, without disturbing unchanged groups', () => {
     expect(taken(held(), { since: 0, version: 9, led: led('b', 'c') })).toEqual({
       counts: true,
       left: ['a', 'c'],
@@ -160,7 +160,7 @@ describe('the list of another host', () => {
     });
   });
 
-  test('is forgotten when a new process sends beats, whatever their version', () => {
+  test('is discarded on a heartbeat from a new process, whatever its version', () => {
     for (const version of [2, 3, 4])
       expect(taken(held(), { process: 2, since: 0, version, led: led('b') })).toEqual({
         counts: true,
@@ -177,7 +177,7 @@ describe('the list of another host', () => {
     });
   });
 
-  test('comes to be that of the leader, whatever is lost, repeated or overtaken, as soon as beats count', () => {
+  test("matches the leader's list whenever a heartbeat is accepted, despite loss, duplication and reordering", () => {
     // Two of these fill a message, so that the list goes out in pieces.
     const names = ['a', 'b', 'c', 'd', 'e'].map((name) => name.repeat(100_000));
     const change = fc.record({
@@ -218,7 +218,7 @@ describe('the list of another host', () => {
   });
 });
 
-describe('an answer to beats', () => {
+describe('a reply to a coalesced heartbeat', () => {
   const answer = (fields: { process?: number; sentAt?: number; version?: number }) => ({
     process: 1,
     sentAt: 10,
@@ -227,7 +227,7 @@ describe('an answer to beats', () => {
     ...fields,
   });
 
-  /** A host that has acknowledged the beat of 10, with version 5. */
+  /** A host that has acknowledged the heartbeat sent at time 10, with version 5. */
   function heard(): RemoteFollower {
     const host = new RemoteFollower(A);
     expect(host.onReply(answer({}), 5, 20)).toBe(true);
@@ -235,14 +235,14 @@ describe('an answer to beats', () => {
     return host;
   }
 
-  test('counts if it is of the version that the beats had, and acknowledges no older one than before', () => {
+  test('counts only if its version matches and it is not older than the last acknowledgement', () => {
     expect(heard().onReply(answer({ sentAt: 11 }), 5, 21)).toBe(true);
     expect(heard().onReply(answer({ sentAt: 10 }), 5, 21)).toBe(true);
     expect(heard().onReply(answer({ sentAt: 11, version: 4 }), 5, 21)).toBe(false);
     expect(heard().onReply(answer({ sentAt: 9 }), 5, 21)).toBe(false);
   });
 
-  test('contains the version that the host holds, unless a later one has overtaken it', () => {
+  test('updates the known list version, unless it arrives out of order', () => {
     const host = heard();
     host.onReply(answer({ sentAt: 11, version: 3 }), 5, 21);
     expect(host.version).toBe(3);
@@ -250,14 +250,14 @@ describe('an answer to beats', () => {
     expect(host.version).toBe(3);
   });
 
-  test('of a new process contains the version that it holds, and does not count if its beat is older', () => {
+  test('from a new process updates the version, but does not count for an older heartbeat', () => {
     const host = heard();
     expect(host.onReply(answer({ process: 2, sentAt: 9, version: 0 }), 5, 21)).toBe(false);
     expect(host.version).toBe(0);
     expect(heard().onReply(answer({ process: 2, sentAt: 9 }), 5, 22)).toBe(false);
   });
 
-  test('shows since when the host answers each beat', () => {
+  test('tracks how long the host has been responsive', () => {
     const host = heard();
     expect(host.upSince).toBe(20);
     host.onReply(answer({ sentAt: 30 }), 5, 31);
@@ -268,7 +268,7 @@ describe('an answer to beats', () => {
     expect(host.upSince).toBe(41);
   });
 
-  test('makes the host steady after 2 L in which it answered each beat, as long as it is sent some', () => {
+  test('marks the host stable after two election timeouts without a failure, while heartbeats continue', () => {
     const host = heard();
     expect(host.isStable(20 + 2 * L, L)).toBe(false);
     host.record(30, 21 + L, 2);
@@ -281,7 +281,7 @@ describe('an answer to beats', () => {
     expect(host.isStable(22 + 2 * L, L)).toBe(false);
   });
 
-  test('is that of each group, in its term', () => {
+  test("is converted to a per-group reply with that group's term", () => {
     expect(heard().replyFor(7)).toMatchObject({
       ip: A,
       term: 7,

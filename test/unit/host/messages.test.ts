@@ -23,15 +23,15 @@ const beats = (fields: Partial<Beats> = {}): RaftRequest => ({
 const vote = (ip: string, term: number) =>
   ({ type: 'vote', peer: peer(ip, { term, state: 'CANDIDATE', voteFor: ip }) }) as const;
 
-describe('a host refuses', () => {
-  test('beats of a stranger, and of its own ip', async () => {
+describe('a host rejects', () => {
+  test('heartbeats from an unknown peer or its own id', async () => {
     const hosts = new HostLab();
     await hosts.start();
     expect(await hosts.network.receive(A, beats({ ip: 'x:1' }))).toMatchObject({ code: 'UNKNOWN_PEER' });
     expect(await hosts.network.receive(A, beats({ ip: A }))).toMatchObject({ code: 'DUPLICATE_PEER' });
   });
 
-  test('requests of strangers, and of its own ip, for each group', async () => {
+  test('each group request from an unknown peer or its own id', async () => {
     const hosts = new HostLab();
     await hosts.start();
     expect(await hosts.ask(A, 'g0', vote('x:1', 1))).toMatchObject({ code: 'UNKNOWN_PEER' });
@@ -39,7 +39,7 @@ describe('a host refuses', () => {
     expect(hosts.site(A).errors.map(({ code }) => code)).toEqual(['DUPLICATE_PEER']);
   });
 
-  test('requests of groups that it does not take part in, and answers those of the others', async () => {
+  test('requests for groups that are not open, but answers the rest of the batch', async () => {
     const hosts = new HostLab();
     await hosts.start();
     const requests = ['x', 'g0', 'y'].map((group) => ({ group, request: { type: 'peer' } as const }));
@@ -48,7 +48,7 @@ describe('a host refuses', () => {
     });
   });
 
-  test('what only nodes take', async () => {
+  test('request types that only nodes support', async () => {
     const hosts = new HostLab();
     await hosts.start();
     const requests: readonly RaftRequest[] = [
@@ -66,7 +66,7 @@ describe('a host refuses', () => {
     }
   });
 
-  test('all while it is stopped, and what cannot be read', async () => {
+  test('malformed requests, and all requests while it is stopped', async () => {
     const hosts = new HostLab();
     await hosts.start();
     expect(await hosts.network.receive(A, { ...beats(), version: 'x' })).toMatchObject({
@@ -78,14 +78,14 @@ describe('a host refuses', () => {
   });
 });
 
-test('a node refuses what only hosts take', async () => {
+test('a node rejects request types that only hosts support', async () => {
   const nodes = new Lab();
   await nodes.start();
   for (const request of [beats(), { type: 'groups', requests: [] }])
     expect(await nodes.network.receive(A, request)).toMatchObject({ code: 'UNSUPPORTED' });
 });
 
-test('a host reports how many groups it takes part in, and how many of them it leads', async () => {
+test('a host reports how many groups it has open and how many it leads', async () => {
   const hosts = new HostLab([A, B, C], { groups: 30 });
   await hosts.spread();
   expect(await hosts.network.receive(A, { type: 'state' })).toEqual({
@@ -100,8 +100,8 @@ test('a host reports how many groups it takes part in, and how many of them it l
   });
 });
 
-describe('beats', () => {
-  test('are answered with the version that is held, and with what was refused, and why', async () => {
+describe('a coalesced heartbeat', () => {
+  test("is answered with the list version and each group's rejection", async () => {
     const hosts = new HostLab();
     await hosts.start();
     const led = [
@@ -119,13 +119,13 @@ describe('beats', () => {
     expect(gap).toMatchObject({ version: 7, refused: [] });
   });
 
-  describe('of more groups than a host should look at in one turn', () => {
+  describe('with too many groups for one event loop turn', () => {
     const led = [
       ...namesOf(2_100).map((name) => ({ group: `x-${name}`, term: 1 })),
       { group: 'g0', term: 1 },
     ];
 
-    /** Sends beats, and returns an object that gets their answer as soon as there is one. */
+    /** Sends a heartbeat, and returns an object that will hold the reply. */
     async function sent(hosts: HostLab) {
       const answer: { reply: BeatsReply | null } = { reply: null };
       await hosts.start();
@@ -136,7 +136,7 @@ describe('beats', () => {
       return answer;
     }
 
-    test('are answered in a later one: other mail comes before', async () => {
+    test('yields to other messages before it is answered', async () => {
       const hosts = new HostLab();
       const answer = await sent(hosts);
       expect(await hosts.network.receive(A, { type: 'state' })).toMatchObject({ ip: A });
@@ -146,7 +146,7 @@ describe('beats', () => {
       expect(hosts.group(A, 'g0').leader).toMatchObject({ ip: B, term: 1 });
     });
 
-    test('count for no group that is led no longer by then', async () => {
+    test('skips groups that are removed from the list meanwhile', async () => {
       const hosts = new HostLab();
       const answer = await sent(hosts);
       void hosts.network.receive(A, beats({ since: 1, version: 2, led: [], unled: ['g0'] }));
@@ -157,7 +157,7 @@ describe('beats', () => {
     });
   });
 
-  test('of a lower term are refused with the higher one', async () => {
+  test('from an older term is rejected with the current term', async () => {
     const hosts = new HostLab([A, B, C], { groups: 1 });
     hosts.site(A).store.states.set('g0', { ...IN_USE, term: 9 });
     await hosts.start();
@@ -166,7 +166,7 @@ describe('beats', () => {
     });
   });
 
-  test('bring the whole list to a host that came back, at once', async () => {
+  test('immediately resends the full list to a restarted host', async () => {
     const hosts = new HostLab([A, B, C], { groups: 9, balance: false });
     await hosts.elect();
     const [first] = hosts.sites.filter(({ raft }) => leads(raft).length > 0);
@@ -179,7 +179,7 @@ describe('beats', () => {
   });
 });
 
-test('a host that came back learns all leaders, though their list is longer than a message', async () => {
+test('a restarted host learns every leader from a list that spans several messages', async () => {
   const followers = [B, C].map((ip) => ({ ip, priority: 0 }));
   const hosts = new HostLab([A, ...followers], { groups: 0 });
   for (const name of namesOf(1_500).map((each) => `${each}${'\u7d44'.repeat(250)}`))
@@ -196,10 +196,10 @@ test('a host that came back learns all leaders, though their list is longer than
   await hosts.until(() => hosts.isLed(), L);
 });
 
-describe('groups that come up all at once', () => {
+describe('groups that start simultaneously', () => {
   const GROUPS = 4_500;
 
-  /** Counts the open requests of one host to each of the others, and keeps the highest number. */
+  /** Tracks the peak number of in-flight requests between hosts. */
   function watch(hosts: HostLab): Map<string, number> {
     const open = new Map<string, number>();
     const most = new Map<string, number>();
@@ -229,7 +229,7 @@ describe('groups that come up all at once', () => {
       'three hosts and two that observe',
       [A, B, C, { ip: 'd:1', observer: true }, { ip: 'e:1', observer: true }],
     ],
-  ])('do so in portions, so that their rounds are over in time: %s', async (_, members) => {
+  ])('campaign in batches, so that their elections do not time out: %s', async (_, members) => {
     const hosts = new HostLab(members, { groups: GROUPS });
     const most = watch(hosts);
     await hosts.start();
@@ -238,7 +238,7 @@ describe('groups that come up all at once', () => {
     for (const letters of most.values()) expect(letters).toBeLessThan(1_300);
   });
 
-  test('are not kept waiting by one host that answers nothing', async () => {
+  test('are not delayed by one unresponsive host', async () => {
     const hosts = new HostLab([A, B, C], { groups: 1_500 });
     hosts.network.treat((from, to) => (from === C || to === C ? LOSE : null));
     await hosts.start();

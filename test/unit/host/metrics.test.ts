@@ -5,7 +5,7 @@ import { checkHosts, HostLab } from './lab.js';
 
 checkHosts();
 
-test('metrics of a host are of all its groups together', async () => {
+test('host metrics aggregate all groups', async () => {
   const hosts = new HostLab();
   await hosts.elect();
   await hosts.advance(2 * H);
@@ -28,7 +28,7 @@ test('metrics of a host are of all its groups together', async () => {
   expect(JSON.parse(JSON.stringify(all))).toEqual(all);
 });
 
-test('the metrics of a host count lost leaderships, and show which hosts are silent', async () => {
+test('host metrics count lost leaderships and show unresponsive hosts', async () => {
   const hosts = new HostLab();
   await hosts.elect();
   const before = hosts.site(A).raft.metrics();
@@ -41,7 +41,7 @@ test('the metrics of a host count lost leaderships, and show which hosts are sil
   expect(after.sent.beats?.timedOut).toBeGreaterThan(0);
 });
 
-test('metrics of a host count its errors, and outlast its stop', async () => {
+test('host metrics count errors and persist after stop()', async () => {
   const hosts = new HostLab();
   const { raft, store } = hosts.site(A);
   raft.on('makeLeader', () => {
@@ -56,7 +56,7 @@ test('metrics of a host count its errors, and outlast its stop', async () => {
   expect(raft.metrics()).toMatchObject({ isRunning: false, leads: 0, groups: 12 });
 });
 
-test('a host answers the request for its metrics', async () => {
+test('a host answers a metrics request', async () => {
   const hosts = new HostLab();
   await hosts.elect();
   const reply = (await hosts.network.receive(A, { type: 'metrics' })) as HostMetrics;

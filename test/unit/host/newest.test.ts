@@ -6,8 +6,8 @@ import { beat, candidate, leaderOf } from '../core/support.js';
 import { SEED } from '../node/messages.js';
 
 /**
- * Proves the rule that the beats of hosts depend on (CoalescedHeartbeats). Of a series of beats, or of answers to its own beats, a core may get
- * only the newest, just before any other input or its deadline. Afterwards it behaves like a core that got each of them when it came.
+ * Checks the property that CoalescedHeartbeats relies on. A core that receives only the latest heartbeat or replies,
+ * just before its next input or deadline, behaves like one that received them all on arrival.
  */
 
 type From = typeof B | typeof C;
@@ -59,14 +59,14 @@ type Input = (host: Host) => unknown;
 /** Two cores with the same inputs. The eager one gets them at once, and the lazy one as late as possible. */
 class Pair {
   now = 0;
-  /** How many inputs the lazy core did not get. */
+  /** How many inputs the lazy core skipped. */
   spared = 0;
   readonly #eager: Host;
   readonly #lazy: Host;
   readonly #theirs: number;
-  /** The inputs that the lazy core has still to get, by their sender. */
+  /** The lazy core's deferred inputs, by sender. */
   readonly #untold = new Map<From, Input>();
-  /** When the newest beat was sent that each member has acknowledged, by member and term. */
+  /** The send time of the latest acknowledged heartbeat, by member and term. */
   readonly #heard = new Map<string, number>();
   #aheadMs = 0;
 
@@ -88,7 +88,7 @@ class Pair {
     this.both((host) => host.core.tick(0));
   }
 
-  /** Makes a complete step. First it does everything that becomes due meanwhile. */
+  /** Runs one step, after processing the deadlines that pass before it. */
   step(step: Step): void {
     const until = this.now + step.afterMs;
     for (let due = this.#due(); due <= until; due = this.#due()) {
@@ -96,7 +96,7 @@ class Pair {
       this.both((host) => host.core.tick(this.now));
     }
     this.now = until;
-    // If the lease ends as far as the lazy core knows, check it before an answer can extend it (CoalescedHeartbeats).
+    // Like CoalescedHeartbeats, check the lazy core's lease for expiry before a reply can extend it.
     if (this.state === 'LEADER' && this.#lazy.core.nextDeadline() <= until) this.#catchUp();
     if (step.does === 'beat') this.#beat(step.from, this.#term + step.terms);
     else if (step.does === 'answer') this.#answer(step.from, step.agoMs);
@@ -120,7 +120,7 @@ class Pair {
     return this.#lazy.self.term;
   }
 
-  /** Returns when the eager core is due. That is never earlier than the assumed time of the lazy one (IdleGroups). */
+  /** The eager core's deadline, which is never earlier than the one IdleGroups assumes for the lazy core. */
   #due(): number {
     return this.#eager.core.nextDeadline();
   }
@@ -145,7 +145,7 @@ class Pair {
     const term = this.#term;
     const sentAt = now + this.#aheadMs - agoMs;
     const heard = this.#heard.get(`${from} ${term}`);
-    // An answer that a later one has overtaken goes to neither core (RemoteFollower.onReply).
+    // Neither core receives an out-of-order reply (RemoteFollower.onReply).
     if (heard !== undefined && sentAt < heard) return;
     this.#heard.set(`${from} ${term}`, sentAt);
     const reply = { ...peer(from, { term }), requestTerm: term, sentAt };
@@ -190,7 +190,7 @@ class Pair {
     }
   }
 
-  /** Gives news to the eager core at once. It must not react to them. */
+  /** Delivers a heartbeat or reply to the eager core, which must not react. */
   #tell(from: From, input: Input): void {
     if (this.#untold.has(from)) this.spared++;
     input(this.#eager);
@@ -198,19 +198,19 @@ class Pair {
     this.#untold.set(from, input);
   }
 
-  /** Any other input: the lazy core first gets the newest news. Then both must react in the same way. */
+  /** Syncs the lazy core, then checks that both cores react identically to `input`. */
   both(input: Input): void {
     this.#catchUp();
     expect(this.#take(this.#lazy, input)).toEqual(this.#take(this.#eager, input));
   }
 
-  /** Gives the news by member, not by time, as a host does. */
+  /** Delivers deferred inputs in member order rather than arrival order, as a host does. */
   #catchUp(): void {
     for (const from of [B, C] as const) this.#untold.get(from)?.(this.#lazy);
     this.#untold.clear();
   }
 
-  /** Returns everything that can be seen of a core after `input`. */
+  /** The observable state of a core after `input`. */
   #take(host: Host, input: Input): unknown {
     const { core, events, errors } = host;
     const reply = attempt(() => input(host));
@@ -250,7 +250,7 @@ const draws = fc.record({
 });
 
 describe('a core that gets only the newest message right before any other input', () => {
-  test('behaves as if it got each beat when it came', () => {
+  test('behaves as if it had received every heartbeat', () => {
     let spared = 0;
     fc.assert(
       fc.property(draws, stepsOf(beats), ({ random, own, theirs }, all) => {
@@ -263,7 +263,7 @@ describe('a core that gets only the newest message right before any other input'
     expect(spared).toBeGreaterThan(100);
   });
 
-  test('behaves as if it got each answer to its beats when it came, even if the wall clock went ahead', () => {
+  test('behaves as if it had received every heartbeat reply, even across wall clock jumps', () => {
     let spared = 0;
     fc.assert(
       fc.property(draws, stepsOf(answers), ({ random, own, theirs }, all) => {

@@ -8,7 +8,7 @@ import { refusal, TestGroupStore } from './lab.js';
 const transport = new MemoryTransport(new MemoryNetwork());
 const GIVEN: RaftHostOptions = { ip: A, members: [A, B, C], transport };
 
-describe('options of a host', () => {
+describe('host options', () => {
   test.each<readonly [string, unknown]>([
     ['ip', ''],
     ['ip', 1],
@@ -52,7 +52,7 @@ describe('options of a host', () => {
       expect(refusal(() => new RaftHost(options as unknown as RaftHostOptions)).code).toBe('BAD_OPTION');
   });
 
-  test('have defaults: balance, a store in memory, the times of lan, and L for the next in turn and for another try', () => {
+  test('default to balancing, a memory store, the lan preset, and stagger and jitter of one election timeout', () => {
     const { balance, store, timing, bootstrap, rejoin } = resolveHostOptions(GIVEN);
     expect({ balance, bootstrap, rejoin, durable: store.durable }).toEqual({
       balance: true,
@@ -67,7 +67,7 @@ describe('options of a host', () => {
     });
   });
 
-  test('are taken as given', () => {
+  test('keep explicit values', () => {
     const store = new TestGroupStore();
     const resolved = resolveHostOptions({ ...GIVEN, store, balance: false, staggerMs: 7, rejoin: 'strict' });
     expect(resolved).toMatchObject({ ip: A, store, balance: false, rejoin: 'strict' });
@@ -76,8 +76,8 @@ describe('options of a host', () => {
   });
 });
 
-describe('the name of a group', () => {
-  test('is a text of 1 to 256 characters without control characters', () => {
+describe('group()', () => {
+  test('requires a name of 1 to 256 characters without control characters', () => {
     const host = new RaftHost(GIVEN);
     for (const name of ['', 'a\n', 'x'.repeat(257), 1, null, undefined])
       expect(refusal(() => host.group(name as string)).code).toBe('BAD_OPTION');
@@ -85,7 +85,7 @@ describe('the name of a group', () => {
     expect(host.groups.length).toBe(4);
   });
 
-  test('stands for the same object as long as the host has not left the group', async () => {
+  test('returns the same object until the host leaves the group', async () => {
     const host = new RaftHost(GIVEN);
     const group = host.group('a');
     expect(host.group('a')).toBe(group);
@@ -94,7 +94,7 @@ describe('the name of a group', () => {
     expect(host.group('a')).not.toBe(group);
   });
 
-  test('may come with bootstrap, which is true or false', () => {
+  test('accepts only a boolean for bootstrap', () => {
     const host = new RaftHost(GIVEN);
     expect(refusal(() => host.group('a', { bootstrap: 1 as unknown as boolean })).code).toBe('BAD_OPTION');
     expect(host.groups).toEqual([]);

@@ -11,7 +11,7 @@ checkHosts();
 
 type Message = [string[], GroupRequests, (reply: unknown) => void, (error: RaftError) => void, number];
 
-/** An outbox whose requests have 500 ms, with two messages under way. */
+/** An outbox with a 500 ms deadline and two messages in flight. */
 async function busy(isAnyDown = false) {
   const messages: Message[] = [];
   const clock = { ms: 0, now: () => clock.ms, afterMail: (run: () => void) => queueMicrotask(run) };
@@ -49,8 +49,8 @@ async function busy(isAnyDown = false) {
   return { outbox, messages, ask, receivedAt, answer, fail, later };
 }
 
-describe('While two messages to a host are under way, further requests', () => {
-  test('wait for an answer, and then share a message', async () => {
+describe('with two messages in flight to a host, further requests', () => {
+  test('wait for a reply, then share one message', async () => {
     const { ask, answer, later } = await busy();
     await ask('x');
     await ask('y');
@@ -60,7 +60,7 @@ describe('While two messages to a host are under way, further requests', () => {
     expect(later()).toEqual(['x,y in 500 ms']);
   });
 
-  test('leave with the next beat at the latest, and their wait is part of their time limit', async () => {
+  test('are sent by the next heartbeat, and queueing counts toward their deadline', async () => {
     const { ask, receivedAt, later } = await busy();
     await ask('x');
     await receivedAt(80);
@@ -78,7 +78,7 @@ describe('While two messages to a host are under way, further requests', () => {
     expect(replica.pendingRequests).toBe(0);
   });
 
-  test('fail unsent if the process was paused beyond their time limit', async () => {
+  test('fail without being sent if the process pauses past their deadline', async () => {
     const { ask, receivedAt, later } = await busy();
     const replica = await ask('x');
     await receivedAt(500);
@@ -88,7 +88,7 @@ describe('While two messages to a host are under way, further requests', () => {
 });
 
 test.each([
-  ['UNREACHABLE', 'only from the next beat on', ['y in 500 ms']],
+  ['UNREACHABLE', 'only after the next heartbeat', ['y in 500 ms']],
   ['TIMEOUT', 'as before', ['x in 500 ms', 'y in 500 ms']],
 ] as const)('After %s a host is asked for votes %s', async (code, _, expected) => {
   const { ask, receivedAt, fail, later } = await busy();
@@ -99,7 +99,7 @@ test.each([
   expect(later()).toEqual(expected);
 });
 
-test('A host that is gone gets only the regular beats, however many groups are elected meanwhile', async () => {
+test('a dead host gets only periodic heartbeats, however many groups are elected', async () => {
   const hosts = new HostLab([A, B, C], { groups: 60 });
   await hosts.spread();
   hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : null));
@@ -109,7 +109,7 @@ test('A host that is gone gets only the regular beats, however many groups are e
   expect(hosts.sent(A, 'beats').filter(({ to, at }) => to === C && at > since)).toHaveLength((2 * L) / H);
 });
 
-test('Groups wait for room at a slow host, instead of standing for election before a dead one alone', async () => {
+test('groups wait for capacity on a slow host instead of sending vote requests only to a dead one', async () => {
   const hosts = new HostLab([{ ip: A, priority: 9 }, { ip: B, priority: 0 }, C], { groups: 400 });
   hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : HOLD));
   await hosts.start();
@@ -124,7 +124,7 @@ test('Groups wait for room at a slow host, instead of standing for election befo
   expect(askedOf(C).filter((group) => !living.has(group))).toEqual([]);
 });
 
-test('A host that answers no beats is asked neither for votes nor for its state', async () => {
+test('a host that ignores heartbeats gets no vote or peer requests', async () => {
   const hosts = new HostLab([A, B, C], { groups: 60 });
   await hosts.spread();
   hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : null));
@@ -134,7 +134,7 @@ test('A host that answers no beats is asked neither for votes nor for its state'
   expect(hosts.sent(A, 'groups').filter(({ to, at }) => to === C && at > since)).toEqual([]);
 });
 
-test('A host that has missed two beats is still asked for its vote', async () => {
+test('a host that has missed two heartbeats still gets vote requests', async () => {
   const hosts = new HostLab([A, B, C], { groups: 6, balance: false });
   await hosts.elect();
   const [name = ''] = leads(hosts.site(B).raft);
@@ -153,7 +153,7 @@ test('A host that has missed two beats is still asked for its vote', async () =>
   expect(hosts.group(A, name).state).toBe('LEADER');
 });
 
-test('Groups that are elected while a long list is under way get their first beat together, when it is answered', async () => {
+test('groups elected while a long list is in flight share one heartbeat after its reply', async () => {
   const hosts = new HostLab([A, B, C], { groups: 300, balance: false });
   await hosts.elect();
   const heartbeats = () => hosts.sent(A, 'beats').filter(({ to }) => to === C);
@@ -178,9 +178,9 @@ test('Groups that are elected while a long list is under way get their first bea
 });
 
 test.each([
-  [1_000, 'all hosts are there', false],
-  [2_500, 'another one is gone', true],
-])('A host that answers in time may get up to %i requests at once while %s', async (most, _, isAnyDown) => {
+  [1_000, 'all hosts are up', false],
+  [2_500, 'another host is down', true],
+])('a responsive host gets up to %i concurrent requests while %s', async (most, _, isAnyDown) => {
   const { outbox, messages, ask, receivedAt } = await busy(isAnyDown);
   await Promise.all(namesOf(2_500).map(ask));
   await receivedAt(0);

@@ -5,7 +5,7 @@ import { checkHosts, HostLab } from './lab.js';
 
 checkHosts();
 
-test('hosts that lost their majority for good continue from a remaining one, with empty ones for the others', async () => {
+test('recovers from a permanent loss of quorum with one surviving store and empty replacements', async () => {
   const hosts = new HostLab([A, B, C], { empty: true });
   const { store } = hosts.site(A);
   for (const name of hosts.names) store.states.set(name, IN_USE);

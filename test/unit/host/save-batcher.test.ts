@@ -13,7 +13,7 @@ function written({ writes }: TestGroupStore): readonly string[] {
   return writes.map((states) => [...states].map(([group, { term }]) => `${group} ${term}`).join(', '));
 }
 
-/** A saver whose first write is under way, and hangs. */
+/** A batcher whose first write hangs. */
 async function writing() {
   const store = new TestGroupStore();
   const saveBatcher = new SaveBatcher(store);
@@ -24,7 +24,7 @@ async function writing() {
 }
 
 describe('saves', () => {
-  test('of one turn go along in one write', async () => {
+  test('in the same turn share one write', async () => {
     const store = new TestGroupStore();
     const saveBatcher = new SaveBatcher(store);
     await Promise.all([
@@ -35,7 +35,7 @@ describe('saves', () => {
     expect(written(store)).toEqual(['a 1, b 2, c 3']);
   });
 
-  test('that come during a write go along in the next, and in no other', async () => {
+  test('during a write are batched into the next one', async () => {
     const { store, saveBatcher, first } = await writing();
     const later = [saveBatcher.save('b', state(2))];
     await settle();
@@ -49,7 +49,7 @@ describe('saves', () => {
     expect(written(store).at(-1)).toBe('a 4');
   });
 
-  test('are done when their own write is durable, not when the former is', async () => {
+  test('resolve only when their own write is durable', async () => {
     const { store, saveBatcher, first } = await writing();
     const second = saveBatcher.save('b', state(2));
     expect([await outcome(first), await outcome(second)]).toEqual(['pending', 'pending']);
@@ -65,7 +65,7 @@ describe('a write that fails', () => {
   test.each([
     ['rejects', false],
     ['throws at once', true],
-  ])('reaches all who wait for it, as STORE_FAILED with its cause, if the store %s', async (_, throws) => {
+  ])('rejects all its saves with STORE_FAILED and the cause if the store %s', async (_, throws) => {
     const store = new TestGroupStore();
     const saveBatcher = new SaveBatcher(store);
     const cause = new Error('the disk is full');
@@ -78,13 +78,13 @@ describe('a write that fails', () => {
       expect(save).toMatchObject({ status: 'rejected', reason: { code: 'STORE_FAILED', cause } });
   });
 
-  test('reaches its callers as it is, if it is a RaftError', async () => {
+  test('passes a RaftError through unchanged', async () => {
     const store = new TestGroupStore();
     store.saveFault = new RaftError('STORE_CORRUPT', 'what is this?');
     await expect(new SaveBatcher(store).save('a', state(1))).rejects.toBe(store.saveFault);
   });
 
-  test('does not keep the next from being done', async () => {
+  test('does not block the next write', async () => {
     const { store, saveBatcher, first } = await writing();
     const second = saveBatcher.save('b', state(2));
     store.fail(new Error('once'));

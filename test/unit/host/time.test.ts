@@ -4,7 +4,7 @@ import { checkHosts, HostLab, leads, type Site } from './lab.js';
 
 checkHosts();
 
-/** Hosts of a few groups, spread, and one of them, that leads some. */
+/** Balanced hosts with a few groups, and one host that leads some of them. */
 async function spread(
   groups = 6,
 ): Promise<{ readonly hosts: HostLab; readonly site: Site; readonly led: readonly string[] }> {
@@ -14,7 +14,7 @@ async function spread(
   return { hosts, site, led: leads(site.raft) };
 }
 
-/** Runs a job for each group while `site` leads it; the signals. */
+/** Runs a job in each group that `site` leads, and returns their signals. */
 async function signalsOf(
   hosts: HostLab,
   { raft }: Site,
@@ -27,8 +27,8 @@ async function signalsOf(
   return signals;
 }
 
-describe('the leader of no group any more', () => {
-  test('is a host that was stalled beyond its lease, at the first question', async () => {
+describe('a host loses all its groups', () => {
+  test('at the first isLeader() call after a stall longer than the lease', async () => {
     const { hosts, site, led } = await spread();
     const signals = await signalsOf(hosts, site, led);
     site.process.stall();
@@ -42,7 +42,7 @@ describe('the leader of no group any more', () => {
     expect(signals.every(({ aborted }) => aborted)).toBe(true);
   });
 
-  test('is a host that was suspended, while its monotonic clock stood still, at the first question', async () => {
+  test('at the first isLeader() call after a suspend that stopped its monotonic clock', async () => {
     const { hosts, site, led } = await spread();
     const signals = await signalsOf(hosts, site, led);
     site.process.suspend();
@@ -52,7 +52,7 @@ describe('the leader of no group any more', () => {
     expect(signals.every(({ aborted }) => aborted)).toBe(true);
   });
 
-  test('is a host that nobody answers, when its lease ends: not earlier, and the signals are aborted by then', async () => {
+  test('exactly at lease expiry if no peer responds, and aborts their signals', async () => {
     const { hosts, site, led } = await spread();
     const signals = await signalsOf(hosts, site, led);
     hosts.network.isolate(B);
@@ -65,7 +65,7 @@ describe('the leader of no group any more', () => {
     expect(site.raft.groups.some(({ state }) => state === 'LEADER')).toBe(false);
   });
 
-  test('is never led by two at a time meanwhile', async () => {
+  test('without any group having two leaders', async () => {
     const { hosts, site } = await spread(20);
     hosts.network.isolate(B);
     for (let time = 0; time < 3 * L; time += 7) {
@@ -77,32 +77,35 @@ describe('the leader of no group any more', () => {
   });
 });
 
-describe('answers that come after the lease has ended', () => {
-  test.each(['stalled', 'suspended'] as const)('revive nothing, when the host was %s', async (how) => {
-    const { hosts, site, led } = await spread();
-    let isSlow = true;
-    hosts.network.treat((from, _, { type }) =>
-      from === B && type === 'beats' && isSlow ? { does: 'carry', replyMs: 20 } : null,
-    );
-    // Beats have just gone out, and their answers are under way.
-    await hosts.until(() => hosts.sent(B, 'beats').at(-1)!.at === hosts.now);
-    await hosts.advance(2);
-    const terms = led.map((name) => site.raft.group(name).term);
-    if (how === 'stalled') site.process.stall();
-    else site.process.suspend();
-    await hosts.advance(LEASE + 1);
-    isSlow = false;
-    site.process.resume();
-    for (let time = 0; time < 50; time++) {
-      await hosts.advance(1);
-      for (const [at, name] of led.entries()) {
-        const group = site.raft.group(name);
-        expect(group.isLeader() && group.term === terms[at]).toBe(false);
+describe('replies that arrive after lease expiry', () => {
+  test.each(['stalled', 'suspended'] as const)(
+    'do not revive the lease after the host was %s',
+    async (how) => {
+      const { hosts, site, led } = await spread();
+      let isSlow = true;
+      hosts.network.treat((from, _, { type }) =>
+        from === B && type === 'beats' && isSlow ? { does: 'carry', replyMs: 20 } : null,
+      );
+      // Heartbeats have just been sent, and the replies are in flight.
+      await hosts.until(() => hosts.sent(B, 'beats').at(-1)!.at === hosts.now);
+      await hosts.advance(2);
+      const terms = led.map((name) => site.raft.group(name).term);
+      if (how === 'stalled') site.process.stall();
+      else site.process.suspend();
+      await hosts.advance(LEASE + 1);
+      isSlow = false;
+      site.process.resume();
+      for (let time = 0; time < 50; time++) {
+        await hosts.advance(1);
+        for (const [at, name] of led.entries()) {
+          const group = site.raft.group(name);
+          expect(group.isLeader() && group.term === terms[at]).toBe(false);
+        }
       }
-    }
-  });
+    },
+  );
 
-  test('revive nothing, when the clock on the wall was set ahead', async () => {
+  test('do not revive the lease after a forward wall clock jump', async () => {
     const { hosts, site, led } = await spread();
     hosts.network.isolate(A);
     hosts.network.treat((from, to, { type }) =>
@@ -122,7 +125,7 @@ describe('answers that come after the lease has ended', () => {
   });
 });
 
-test('a new leader whose first answers come too late for a lease leads with the next one, the moment it comes', async () => {
+test('a new leader whose first replies are too late gets its lease from the next reply', async () => {
   const clockDrift = 0.4;
   const leaseMs = (L * (1 - clockDrift)) / (1 + clockDrift);
   const hosts = new HostLab([A, B, C], { groups: 1, clockDrift });
@@ -146,14 +149,14 @@ test('a new leader whose first answers come too late for a lease leads with the 
   expect(events).toEqual([`g0 makeLeader ${ip} 1`]);
 });
 
-test('a wall clock that is set back ends no lease', async () => {
+test('a backward wall clock jump does not end a lease', async () => {
   const { hosts, site, led } = await spread();
   site.process.stepWall(-10 * L);
   await hosts.advance(2 * L);
   expect(leads(site.raft)).toEqual(led);
 });
 
-test('a host whose wall clock was set ahead once leads groups that are opened later', async () => {
+test('a host can lead groups that are opened after a forward wall clock jump', async () => {
   const { hosts, site } = await spread();
   site.process.stepWall(10 * L);
   await hosts.advance(5 * L);
@@ -168,7 +171,7 @@ test('a host whose wall clock was set ahead once leads groups that are opened la
   expect(site.raft.group('late').isLeader()).toBe(true);
 });
 
-test('a single lost beat, or a lost answer, costs no leadership', async () => {
+test('leadership survives one lost heartbeat or reply', async () => {
   const { hosts } = await spread();
   const events = hosts.sites.map((site) => site.events.length);
   const counts = new Map<string, number>();
@@ -183,7 +186,7 @@ test('a single lost beat, or a lost answer, costs no leadership', async () => {
   expect(hosts.sites.map((site) => site.events.length)).toEqual(events);
 });
 
-test('beats that are repeated, and that come late, do no harm', async () => {
+test('duplicated and delayed heartbeats are harmless', async () => {
   const { hosts, led } = await spread();
   let count = 0;
   hosts.network.treat((_, __, { type }) => {
@@ -195,12 +198,12 @@ test('beats that are repeated, and that come late, do no harm', async () => {
   expect(leads(hosts.site(B).raft)).toEqual(led);
 });
 
-test('a stall that is shorter than what is left of the lease costs no leadership, whenever it begins', async () => {
+test('leadership survives any stall shorter than the remaining lease', async () => {
   const { hosts, site } = await spread();
   const events = hosts.sites.map((one) => one.events.length);
   for (let time = 0; time < 15; time++) {
     await hosts.advance(L + 37);
-    // The answers to its newest beats wait for it; those to the former ones make the lease that it has.
+    // The latest replies are still queued, so the lease comes from the previous heartbeat.
     await hosts.until(() => hosts.sent(B, 'beats').at(-1)?.at === hosts.now);
     site.process.stall();
     await hosts.advance(L / 2 - 20);

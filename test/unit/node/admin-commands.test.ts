@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { withoutAdminCommands } from '../../../src/node/controller.js';
 
 test.each([{ type: 'resign' }, { type: 'members' }, { type: 'resign', to: 7, v: 99 }])(
-  'A sender without permission is refused the order %j, well formed or not',
+  'rejects the unauthorized admin command %j, even if it is malformed',
   async (order) => {
     const receive = vi.fn();
     expect(await withoutAdminCommands(receive)(order, 'b')).toMatchObject({ code: 'UNAUTHORIZED' });
@@ -11,7 +11,7 @@ test.each([{ type: 'resign' }, { type: 'members' }, { type: 'resign', to: 7, v: 
 );
 
 test.each([{ type: 'beat' }, { type: ['resign'] }, {}, null])(
-  '%j is no order, and is passed on',
+  'passes on %j, which is not an admin command',
   async (raw) => {
     const receive = vi.fn();
     const gone = new AbortController().signal;

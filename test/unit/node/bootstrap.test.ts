@@ -3,7 +3,7 @@ import { A, B, C, forbidUnhandledRejections, L, Lab, smallNumbers } from './virt
 
 forbidUnhandledRejections();
 
-test('What a member still holds is not given up for a new cluster, though all were started with bootstrap: true', async () => {
+test('bootstrap: true does not start a new cluster while a reachable member still has data', async () => {
   const random = smallNumbers();
   const lab = new Lab([A, B, C], { stored: null, bootstrap: true, registry: true, random });
   await lab.start();
@@ -17,7 +17,7 @@ test('What a member still holds is not given up for a new cluster, though all we
     await stopped;
     Object.assign(lab.peer(ip).store, { state: null, kept: null });
   }
-  // The one that is left takes longer to answer than they take to hear each other.
+  // The surviving node replies more slowly than the empty ones.
   lab.network.treat((_, to) => (to === C ? { does: 'carry', replyMs: 5 } : null));
   await Promise.all([A, B].map((ip) => lab.node(ip).start()));
   await lab.advance(20 * L);

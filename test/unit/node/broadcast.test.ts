@@ -15,7 +15,7 @@ import {
 
 forbidUnhandledRejections();
 
-/** The requests that a peer published, and those that it sent to a single peer. */
+/** A node's broadcast and unicast requests. */
 interface Sendings {
   readonly published: { readonly to: readonly string[]; readonly request: RaftRequest }[];
   readonly direct: RaftRequest[];
@@ -23,7 +23,7 @@ interface Sendings {
 
 type Broadcast = (to: readonly string[], request: RaftRequest, options: BroadcastOptions) => void;
 
-/** Adds a broadcast without faults to the transport. */
+/** Adds a reliable broadcast to the transport. */
 function publishing({ transport }: Peer): Sendings {
   const sendings: Sendings = { published: [], direct: [] };
   const request = transport.request.bind(transport);
@@ -56,8 +56,8 @@ function beatsOf({ direct }: Sendings): readonly RaftRequest[] {
   return direct.filter(({ type }) => type === 'beat');
 }
 
-describe('where the transport has a broadcast', () => {
-  test('each beat goes to all others by one, and the answers keep the lease', async () => {
+describe('with a transport that supports broadcast', () => {
+  test('each heartbeat is one broadcast, and the replies renew the lease', async () => {
     const { lab, sendings } = labThatPublishes();
     const { leader, followers } = await lab.elect();
     const own = sendings.get(leader.ip) as Sendings;
@@ -69,7 +69,7 @@ describe('where the transport has a broadcast', () => {
     expect(leader.node.isLeader()).toBe(true);
   });
 
-  test('votes do not go by it', async () => {
+  test('vote requests are not broadcast', async () => {
     const { lab, sendings } = labThatPublishes();
     await lab.elect();
     const types = [...sendings.values()].flatMap(({ published }) =>
@@ -78,7 +78,7 @@ describe('where the transport has a broadcast', () => {
     expect(new Set(types)).toEqual(new Set(['beat']));
   });
 
-  test('a beat with data goes to those that lack it, and steady beats by it again', async () => {
+  test('heartbeats with data are sent individually, then broadcasts resume', async () => {
     const { lab, sendings } = labThatPublishes({ registry: true });
     const { leader } = await lab.elect();
     await lab.advance(3 * H);
@@ -94,7 +94,7 @@ describe('where the transport has a broadcast', () => {
     for (const { request } of own.published) expect(request).not.toHaveProperty('data.batches.0');
   });
 
-  test('a beat for one does not go by it, though there are no others', async () => {
+  test('a heartbeat to the only peer is not broadcast', async () => {
     const { lab, sendings } = labThatPublishes({}, [A, B]);
     const { leader } = await lab.elect();
     await lab.advance(10 * H);
@@ -102,7 +102,7 @@ describe('where the transport has a broadcast', () => {
     expect([own.published.length, beatsOf(own).length > 10]).toEqual([0, true]);
   });
 
-  test('a beat that is not for all does not go by it', async () => {
+  test('a heartbeat to a subset of peers is not broadcast', async () => {
     const { lab, sendings } = labThatPublishes({ registry: true }, [A, B, C, 'd:1']);
     const { leader, followers } = await lab.elect();
     await lab.advance(3 * H);
@@ -125,9 +125,9 @@ describe('where the transport has a broadcast', () => {
         throw new Error('not connected');
       },
     ],
-    ['is answered by strangers', (_to, _request, { answered }) => answered('x:1', {})],
-    ['is answered by what is none', (to, _request, { answered }) => to.map((ip) => answered(ip, undefined))],
-  ])('a broadcast that %s ends a leadership as if the others were gone', async (_, broadcast) => {
+    ['is answered by unknown peers', (_to, _request, { answered }) => answered('x:1', {})],
+    ['gets malformed replies', (to, _request, { answered }) => to.map((ip) => answered(ip, undefined))],
+  ])('a broadcast that %s ends leadership like a partition', async (_, broadcast) => {
     let breaks = false;
     const { lab } = labThatPublishes();
     const { leader } = await lab.elect();
@@ -143,7 +143,7 @@ describe('where the transport has a broadcast', () => {
     expect(lab.peers.flatMap(({ errors }) => errors)).toEqual([]);
   });
 
-  test('nothing is left of it when its time is over, or its node stops', async () => {
+  test('a broadcast is cleaned up at its deadline or on stop()', async () => {
     const { lab } = labThatPublishes();
     const { leader, followers } = await lab.elect();
     const signals: AbortSignal[] = [];

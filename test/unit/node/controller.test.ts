@@ -33,7 +33,7 @@ import {
 
 forbidUnhandledRejections();
 
-/** A controller over a core alone, whose start wait is over; `inputs` counts what reached the core. */
+/** A controller over a bare core, past its startup wait. `inputs` counts the calls that reach the core. */
 function bare() {
   const peers = new RaftPeerSet({ local: A, members: [{ ip: A, priority: 0 }, B, C] });
   const core = new RaftCore({ peers, random: () => 0, timing: TIMING, stored: IN_USE });
@@ -60,7 +60,7 @@ function isRefusal(reply: RaftReply): reply is ErrorReply {
 }
 
 describe('getPeer', () => {
-  test('returns this peer as it sees itself, with the id of the request', async () => {
+  test('returns the local state and echoes the request id', async () => {
     const { controller } = bare();
     const own = { ip: A, state: 'FOLLOWER', term: 0, voteFor: null, empty: false };
     expect(await controller.getPeer()).toMatchObject(own);
@@ -70,7 +70,7 @@ describe('getPeer', () => {
     expect(await controller.receive({ type: 'peer' })).not.toHaveProperty('id');
   });
 
-  test('returns how many ms are left, and fewer at a later call', async () => {
+  test('returns remaining times that count down', async () => {
     const lab = new Lab();
     await lab.elect();
     await lab.advance(H / 2);
@@ -105,7 +105,7 @@ describe('getLeader', () => {
     }
   });
 
-  test('returns null on a winner without a lease, and on a leader whose lease is over', async () => {
+  test('returns null before the first lease and after the lease expires', async () => {
     const lab = new Lab();
     const heal = lab.network.treat((_from, _to, { type }) => (type === 'beat' ? { does: 'lose' } : null));
     await lab.start();
@@ -119,7 +119,7 @@ describe('getLeader', () => {
     expect(await lab.network.receive(winner.ip, { type: 'leader' })).toEqual({ leader: null });
   });
 
-  test('returns a copy, which no longer changes', async () => {
+  test('returns a snapshot', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     const reply = (await leader.transport.receive?.({ type: 'leader' }, 'test')) as LeaderReply;
@@ -132,8 +132,8 @@ describe('getLeader', () => {
   });
 });
 
-describe('an order to change the members', () => {
-  test('is carried out by the leader, and refused where the options fix them', async () => {
+describe('a members admin command', () => {
+  test('is executed by the leader, and rejected if membership is static', async () => {
     const order = { type: 'members', action: 'removePeer', ip: C } as const;
     const lab = new Lab([A, B, C], { registry: true });
     const { leader } = await lab.elect();
@@ -148,7 +148,7 @@ describe('an order to change the members', () => {
 });
 
 describe('getState', () => {
-  test('returns everything that a person asks for, as this peer sees it', async () => {
+  test("returns the node's view of itself and the cluster", async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     await lab.advance(2 * H);
@@ -167,7 +167,7 @@ describe('getState', () => {
     }
   });
 
-  test('returns the time left of the lease, only on the leader', async () => {
+  test('includes the remaining lease only on the leader', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     for (const { ip } of lab.peers) {
@@ -177,7 +177,7 @@ describe('getState', () => {
     }
   });
 
-  test('returns no time for a cluster of one, whose lease has no end', async () => {
+  test('omits the unlimited lease of a single-node cluster', async () => {
     const lab = new Lab([A]);
     await lab.elect();
     const reply = await lab.network.receive(A, { type: 'state' });
@@ -198,7 +198,7 @@ describe('getState', () => {
     expect(await bare.network.receive(A, { type: 'state' })).not.toHaveProperty('revision');
   });
 
-  test('does not call one the leader whose lease is over', async () => {
+  test('does not report a leader whose lease has expired', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     leader.host.stall();
@@ -209,7 +209,7 @@ describe('getState', () => {
     });
   });
 
-  test('says that this peer recovers from an empty store', async () => {
+  test('reports recovery from an empty store', async () => {
     const lab = new Lab([A, B, C], { stored: null });
     await lab.node(A).start();
     expect(await lab.network.receive(A, { type: 'state' })).toMatchObject({ rejoining: true, leader: null });
@@ -217,7 +217,7 @@ describe('getState', () => {
 });
 
 describe('receive', () => {
-  test('answers what a core throws with its code, message and term', async () => {
+  test('converts a core error to a reply with its code, message and term', async () => {
     const { controller } = bare();
     await controller.receive(beat(B, 5));
     const reply = await controller.receive(beat(B, 4));
@@ -232,7 +232,7 @@ describe('receive', () => {
     });
   });
 
-  test('answers what is no RaftError with INTERNAL, and what has no term without one', async () => {
+  test('maps other errors to INTERNAL, and omits a missing term', async () => {
     for (const [cause, expected] of [
       [new TypeError('a bug'), { code: 'INTERNAL', message: 'TypeError: a bug' }],
       [undefined, { code: 'INTERNAL', message: 'undefined' }],
@@ -244,12 +244,12 @@ describe('receive', () => {
     }
   });
 
-  test('never rejects, also for what cannot be shown', async () => {
+  test('never rejects, even for a value that cannot be converted to a string', async () => {
     const controller = new RaftController(() => Promise.reject(Object.create(null)));
     expect(await controller.receive({ type: 'state' })).toMatchObject({ code: 'INTERNAL' });
   });
 
-  test('takes a thousand writes of one request, and refuses the others for certain', async () => {
+  test('accepts 1,000 writes per request and rejects the rest', async () => {
     const outcome = { timestamp: 1, revision: { term: 1, seq: 1 } };
     const write = vi.fn((writes: readonly unknown[]) => writes.map(async () => outcome));
     const controller = new RaftController(() => Promise.reject(), { write } as unknown as LateCalls);
@@ -261,7 +261,7 @@ describe('receive', () => {
     expect(outcomes.slice(1_000)).toEqual(Array(2).fill(expect.objectContaining({ code: 'BUSY' })));
   });
 
-  test('hands to the core what each type stands for', async () => {
+  test('routes each request type to the core', async () => {
     const { controller, core } = bare();
     expect(
       await controller.receive({ type: 'vote', peer: peer(B, { term: 2, state: 'CANDIDATE', voteFor: B }) }),
@@ -283,7 +283,7 @@ describe('receive', () => {
     expect(core.peers.leader?.ip).toBe(B);
   });
 
-  test('answers within the bounds that replies have, also after the longest promise that a request can ask for', async () => {
+  test('returns valid replies even after the longest possible promise', async () => {
     const { controller } = bare();
     const request = { ...beat(B, 2), leaderTimeoutMs: 2 ** 31 - 1 };
     expect(decodeBeatReply(await controller.receive(request))).toMatchObject({ requestTerm: 2 });
@@ -292,7 +292,7 @@ describe('receive', () => {
     expect(decodeVoteReply(refused)).toMatchObject({ granted: false, promiseMs: 2 ** 31 - 1 });
   });
 
-  test('of a transfer makes a peer that may lead a candidate, with the vote of the order', async () => {
+  test("makes an eligible node a candidate on a transfer, counting the sender's vote", async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     const [{ ip }] = followers;
@@ -310,7 +310,7 @@ describe('receive', () => {
   });
 });
 
-test('a controller without a registry of Nacos refuses to publish and to remove', async () => {
+test('a controller without a Nacos registry rejects publish and remove', async () => {
   const { controller } = bare();
   const key = 'com.alibaba.nacos.naming.domains.meta.a';
   for (const request of [
@@ -321,7 +321,7 @@ test('a controller without a registry of Nacos refuses to publish and to remove'
 });
 
 describe('vote and beat', () => {
-  test('answer what they are given, or throw the refusal', async () => {
+  test('return the reply or throw the error', async () => {
     const { controller } = bare();
     expect(
       await controller.vote({ peer: peer(B, { term: 2, state: 'CANDIDATE', voteFor: B }) }),
@@ -336,8 +336,8 @@ describe('vote and beat', () => {
   });
 });
 
-describe('whatever comes from outside', () => {
-  /** Requests with something wrong in them, some only a little. */
+describe('untrusted input', () => {
+  /** Malformed requests, some of them almost valid. */
   const raw = fc.oneof(
     fc.anything({ withBigInt: true, withNullPrototype: true, withSparseArray: true }),
     fc.json().map((text) => JSON.parse(text) as unknown),
@@ -361,7 +361,7 @@ describe('whatever comes from outside', () => {
       })),
   );
 
-  test('is answered by a refusal or by a valid reply, and a BAD_REQUEST changes nothing', async () => {
+  test('gets an error or a valid reply, and BAD_REQUEST changes no state', async () => {
     const seen = new Set<string>();
     await fc.assert(
       fc.asyncProperty(fc.array(raw, { maxLength: 8 }), async (requests) => {
@@ -389,7 +389,7 @@ describe('whatever comes from outside', () => {
     expect([...seen]).not.toContain('INTERNAL');
   });
 
-  test('does not stop a node, and costs no leadership when it is no valid request of a member', async () => {
+  test("never stops a node, and only a member's valid request can depose the leader", async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(raw, { minLength: 5, maxLength: 20 }), async (requests) => {
         const lab = new Lab();

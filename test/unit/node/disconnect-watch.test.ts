@@ -15,7 +15,7 @@ interface Asked {
   readonly fail: (cause: unknown) => void;
 }
 
-/** The holds of A, before peers that answer when a test says so. */
+/** A DisconnectWatch for A, whose peers reply when the test tells them to. */
 function holds() {
   const world = new World();
   const asked: Asked[] = [];
@@ -45,7 +45,7 @@ function holds() {
 const lostConnection = new RaftError('UNREACHABLE', 'the connection was closed');
 
 describe('a follower', () => {
-  test('asks its leader first whether it holds, and then to be held', async () => {
+  test('probes the leader before sending a long-poll request', async () => {
     const { own, asked, answer } = holds();
     own.follow(B);
     await answer(HELD);
@@ -55,7 +55,7 @@ describe('a follower', () => {
     ]);
   });
 
-  test('reports once that the request has broken off', async () => {
+  test('reports a dropped connection once', async () => {
     const { own, lost, answer, fail } = holds();
     own.follow(B);
     await answer(HELD);
@@ -64,7 +64,7 @@ describe('a follower', () => {
     expect(lost).toEqual([B]);
   });
 
-  test('takes the word of a leader that stops for its end', async () => {
+  test('treats a shutdown reply as the loss of the leader', async () => {
     const { own, lost, answer } = holds();
     own.follow(B);
     await answer(HELD);
@@ -73,7 +73,7 @@ describe('a follower', () => {
   });
 
   test.each([HELD, { code: 'BUSY', message: 'no room' }])(
-    'takes the answer %j for a sign of life',
+    'treats the reply %j as proof that the leader is alive',
     async (reply) => {
       const { own, lost, answer, asked, world } = holds();
       own.follow(B);
@@ -85,7 +85,7 @@ describe('a follower', () => {
     },
   );
 
-  test('holds on to its leader without a deadline, and again when a transport has one', async () => {
+  test('sets no deadline, and retries if the transport times out', async () => {
     const { own, lost, asked, answer, fail, world } = holds();
     own.follow(B);
     await answer(HELD);
@@ -96,7 +96,7 @@ describe('a follower', () => {
     expect(asked).toHaveLength(3);
   });
 
-  test('assumes that it was never connected to a leader that it never reached, and asks again', async () => {
+  test('retries without reporting a disconnect if it never reached the leader', async () => {
     const { own, lost, asked, fail, world } = holds();
     own.follow(B);
     await fail(lostConnection);
@@ -105,7 +105,7 @@ describe('a follower', () => {
     expect(asked).toHaveLength(2);
   });
 
-  test('does not ask again if the leader holds no requests', async () => {
+  test('does not retry if the leader does not support hold requests', async () => {
     const { own, asked, answer, world } = holds();
     own.follow(B);
     await answer({ code: 'UNSUPPORTED', message: 'not here' });
@@ -113,7 +113,7 @@ describe('a follower', () => {
     expect(asked).toHaveLength(1);
   });
 
-  test('holds again after a loss, if it follows the same leader still', async () => {
+  test('reconnects after a disconnect if the leader is unchanged', async () => {
     const { own, asked, answer, fail, world } = holds();
     own.follow(B);
     await answer(HELD);
@@ -122,7 +122,7 @@ describe('a follower', () => {
     expect(asked.slice(2).map(({ request }) => request)).toEqual([{ type: 'hold', ip: A, wait: false }]);
   });
 
-  test('forgets what it began with a former leader', async () => {
+  test('ignores requests still pending to a former leader', async () => {
     const { own, asked, lost, newest, answer, fail, world } = holds();
     own.follow(B);
     const probe = newest();
@@ -136,7 +136,7 @@ describe('a follower', () => {
     expect([lost, asked.length]).toEqual([[], 3]);
   });
 
-  test('does not ask a former leader again that it could not reach', async () => {
+  test('cancels retries to a former leader', async () => {
     const { own, asked, newest, answer, world } = holds();
     own.follow(B);
     const probe = newest();
@@ -148,7 +148,7 @@ describe('a follower', () => {
     expect(asked.map(({ to }) => to)).toEqual([B, C, C]);
   });
 
-  test('does not ask itself, nor anybody while nobody leads', async () => {
+  test('sends nothing to itself, or without a leader', async () => {
     const { own, asked } = holds();
     own.follow(A);
     own.follow(null);
@@ -159,7 +159,7 @@ describe('a follower', () => {
 describe('a leader', () => {
   const wait = { ip: B, wait: true } as const;
 
-  test('answers at once who only asks, and holds who waits until it is gone', async () => {
+  test('answers a probe immediately, and holds a long poll until the follower disconnects', async () => {
     const { own, lost } = holds();
     const { signal } = new AbortController();
     const gone = new AbortController();
@@ -170,13 +170,13 @@ describe('a leader', () => {
     expect([await outcome(held), lost]).toEqual(['resolved', [B]]);
   });
 
-  test('notices that a follower was gone before its request was held', async () => {
+  test('detects a follower that disconnected before its request was held', async () => {
     const { own, lost } = holds();
     await own.received(wait, AbortSignal.abort());
     expect(lost).toEqual([B]);
   });
 
-  test('holds one request of each follower: the newest', async () => {
+  test('holds only the latest request from each follower', async () => {
     const { own, lost } = holds();
     const [first, second] = [new AbortController(), new AbortController()];
     const former = own.received(wait, first.signal);
@@ -188,12 +188,12 @@ describe('a leader', () => {
     expect([await held, lost]).toEqual([HELD, [B]]);
   });
 
-  test('refuses a request whose end its transport cannot notice', async () => {
+  test('rejects the request if the transport cannot detect disconnects', async () => {
     const { own } = holds();
     await expect(own.received(wait, undefined)).rejects.toMatchObject({ code: 'UNSUPPORTED' });
   });
 
-  test('says so when it stops, and reports no loss', async () => {
+  test('rejects held requests when it stops, without reporting a disconnect', async () => {
     const { own, lost } = holds();
     const gone = new AbortController();
     const held = own.received(wait, gone.signal);

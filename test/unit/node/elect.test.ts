@@ -3,7 +3,7 @@ import { forbidUnhandledRejections, L, Lab, outcome } from './virtual.js';
 
 forbidUnhandledRejections();
 
-test('Exactly one of those that ask to be elected is, with its term for a token', async () => {
+test('elect() resolves on exactly one node, with its term as the fencing token', async () => {
   const lab = new Lab();
   const asked = lab.peers.map(({ node }) => node.elect());
   await lab.advance(10 * L);
@@ -14,7 +14,7 @@ test('Exactly one of those that ask to be elected is, with its term for a token'
   expect([signal.aborted, fencingToken]).toEqual([false, lab.node(leader ?? '').fencingToken]);
 });
 
-test('A leader that calls it gets its present leadership at once; that ends when the peer resigns', async () => {
+test('elect() on the leader returns the current leadership, which resign() ends', async () => {
   const lab = new Lab();
   const { leader } = await lab.elect();
   const [one, two] = [await leader.node.elect(), await leader.node.elect()];
@@ -27,7 +27,7 @@ test('A leader that calls it gets its present leadership at once; that ends when
   expect(await outcome(again)).toBe('pending');
 });
 
-test('A wait for leadership ends when the signal is aborted, or the node is stopped', async () => {
+test('elect() rejects when its signal is aborted or the node stops', async () => {
   const lab = new Lab();
   const { followers } = await lab.elect();
   const [one, two] = followers.map(({ node }) => node);
@@ -41,7 +41,7 @@ test('A wait for leadership ends when the signal is aborted, or the node is stop
   await expect(stopped).rejects.toMatchObject({ code: 'NOT_RUNNING' });
 });
 
-test('What keeps a node from starting keeps it from being elected', async () => {
+test('elect() rejects if start() fails', async () => {
   const lab = new Lab();
   const [peer] = lab.peers;
   peer!.store.open = () => Promise.reject(new Error('no disk'));

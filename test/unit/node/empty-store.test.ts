@@ -3,8 +3,8 @@ import { A, B, C, forbidUnhandledRejections, L, Lab, LOSE } from './virtual.js';
 
 forbidUnhandledRejections();
 
-describe('A peer with an empty store', () => {
-  test('asks who refuses it again soon, and who does not answer only after 4 L: that one may be busy', async () => {
+describe('a node with an empty store', () => {
+  test('retries soon after a rejection, but waits four election timeouts for a silent peer', async () => {
     const lab = new Lab([A, B, C], { stored: null });
     lab.network.treat((_, to) => (to === B ? LOSE : { does: 'reject', cause: new Error('not there yet') }));
     await lab.node(A).start();
@@ -18,7 +18,7 @@ describe('A peer with an empty store', () => {
     expect(asked(B)).toBe(2);
   });
 
-  test('takes an answer that comes much later than a leader may be silent', async () => {
+  test('accepts a reply that takes much longer than an election timeout', async () => {
     const lab = new Lab([A, B, C], { stored: null });
     lab.network.treat((_from, _to, { type }) =>
       type === 'peer' ? { does: 'carry', replyMs: 3.9 * L } : null,

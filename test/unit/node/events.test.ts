@@ -17,8 +17,8 @@ import {
 
 forbidUnhandledRejections();
 
-describe('the order of events', () => {
-  test('of an election: state by state, the win, and the leader with its first lease', async () => {
+describe('event order', () => {
+  test('an election emits state changes, leaderElectFinished, then makeLeader with the first lease', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     expect(leader.events).toEqual([
@@ -30,7 +30,7 @@ describe('the order of events', () => {
     for (const { events } of followers) expect(events).toEqual([`makeLeader ${leader.ip} 1`]);
   });
 
-  test('of a lost lease: the state, and then the leader that is lost', async () => {
+  test('lease expiry emits stateChange, then leaderLost', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     lab.network.isolate(leader.ip);
@@ -39,7 +39,7 @@ describe('the order of events', () => {
     expect(leader.events).toEqual(['stateChange LEADER>FOLLOWER 1', `leaderLost ${leader.ip} 1`]);
   });
 
-  test('of a new leader in a higher term: the former is lost first', async () => {
+  test('leaderLost precedes the makeLeader of a higher term', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     const { ip, events } = followers[0];
@@ -48,7 +48,7 @@ describe('the order of events', () => {
     expect(events).toEqual([`leaderLost ${leader.ip} 1`, `makeLeader ${followers[1].ip} 5`]);
   });
 
-  test('of a leader that learns of another: its state, its loss, the other', async () => {
+  test('a deposed leader emits stateChange, leaderLost, then makeLeader', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     leader.events.length = 0;
@@ -60,7 +60,7 @@ describe('the order of events', () => {
     ]);
   });
 
-  test('of state changes is a chain: each begins where the last one ended', async () => {
+  test("each stateChange starts from the previous one's state", async () => {
     const lab = new Lab();
     await lab.elect();
     for (let round = 0; round < 5; round++) {
@@ -83,7 +83,7 @@ describe('the order of events', () => {
     expect(lab.tooEarly).toEqual([]);
   });
 
-  test('reports each leader once, and one loss between two of them', async () => {
+  test('each leader is announced once, with one leaderLost between leaders', async () => {
     const lab = new Lab();
     await lab.elect();
     for (let round = 0; round < 5; round++) {
@@ -102,7 +102,7 @@ describe('the order of events', () => {
     }
   });
 
-  test('is the same whether the state is asked inside or after: an event comes when the state is whole', async () => {
+  test('listeners see fully updated state', async () => {
     const lab = new Lab();
     const seen: unknown[] = [];
     for (const { node } of lab.peers) {
@@ -126,8 +126,8 @@ describe('the order of events', () => {
   });
 });
 
-describe('a warning', () => {
-  test('EMPTY_STORE comes for a durable store that is empty, and for no other', async () => {
+describe('warnings', () => {
+  test('EMPTY_STORE is emitted only for an empty durable store', async () => {
     for (const [durable, stored, expected] of [
       [true, null, ['warning EMPTY_STORE']],
       [true, { term: 0, voteFor: null, promisedMs: 0 }, []],
@@ -149,7 +149,7 @@ describe('a warning', () => {
     }
   });
 
-  test('NACOS_RULES comes at each start under the rules of Nacos', async () => {
+  test('NACOS_RULES is emitted on each start under the Nacos rules', async () => {
     const lab = new Lab([A, B, C], { rules: 'nacos' });
     const { node, events } = lab.peer(A);
     await node.start();
@@ -159,7 +159,7 @@ describe('a warning', () => {
     expect(events).toEqual(['warning NACOS_RULES', 'warning NACOS_RULES']);
   });
 
-  test('under the rules of Nacos a member shows drawn dues until it is heard of', async () => {
+  test('under the Nacos rules, a peer has random timer values until first contact', async () => {
     const { node } = new Lab([A, B, C], { rules: 'nacos', random: () => 0.5 }).peer(A);
     expect(node.peers[1]).toMatchObject({ ip: B, leaderDueMs: 0.5 * L, heartbeatDueMs: 0.5 * H });
     expect(new Lab([A, B, C], { random: () => 0.5 }).peer(A).node.peers[1]).toMatchObject({
@@ -168,7 +168,7 @@ describe('a warning', () => {
     });
   });
 
-  test('that a listener cannot take does not fail the start', async () => {
+  test('a failing warning listener does not fail start()', async () => {
     const lab = new Lab([A, B, C], { durable: true, stored: null });
     const { node, errors } = lab.peer(A);
     node.on('warning', () => {
@@ -189,7 +189,7 @@ describe('an error event', () => {
     expect(followers[0].node.leader?.ip).toBe(leader.ip);
   });
 
-  test('reports it on the refused leader, too', async () => {
+  test('reports the conflict on the rejected leader too', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     lab.network.treat((from, to, { type }) =>
@@ -201,20 +201,17 @@ describe('an error event', () => {
     expect(leader.errors).toMatchObject([{ code: 'CONFLICTING_LEADER' }]);
   });
 
-  test.each(['beat', 'vote', 'transfer'] as const)(
-    'tells of another process with the ip of this peer (%s)',
-    async (type) => {
-      const lab = new Lab();
-      await lab.elect();
-      const { errors } = lab.peer(A);
-      const reply = await lab.network.receive(A, { ...beat(A, 3), type });
-      expect(reply).toMatchObject({ code: 'DUPLICATE_PEER' });
-      expect(errors).toMatchObject([{ code: 'DUPLICATE_PEER' }]);
-      expect(lab.node(A).term).toBe(1);
-    },
-  );
+  test.each(['beat', 'vote', 'transfer'] as const)('reports a duplicate node id (%s)', async (type) => {
+    const lab = new Lab();
+    await lab.elect();
+    const { errors } = lab.peer(A);
+    const reply = await lab.network.receive(A, { ...beat(A, 3), type });
+    expect(reply).toMatchObject({ code: 'DUPLICATE_PEER' });
+    expect(errors).toMatchObject([{ code: 'DUPLICATE_PEER' }]);
+    expect(lab.node(A).term).toBe(1);
+  });
 
-  test('without a listener harms nothing', async () => {
+  test('does not throw without a listener', async () => {
     const lab = new Lab([A, B, C], { listens: false });
     for (const { node } of lab.peers) {
       node.on('makeLeader', () => {
@@ -258,7 +255,7 @@ const BAD_LISTENERS: readonly (readonly [string, Listener])[] = [
     },
   ],
   [
-    'throws what cannot be shown',
+    'throws an unprintable value',
     () => {
       throw Object.create(null);
     },
@@ -270,7 +267,7 @@ const BAD_LISTENERS: readonly (readonly [string, Listener])[] = [
     },
   ],
   [
-    'rejects with what cannot be shown',
+    'rejects with an unprintable value',
     async () => {
       throw Object.create(null);
     },
@@ -287,7 +284,7 @@ const BAD_LISTENERS: readonly (readonly [string, Listener])[] = [
 ];
 
 describe.each(BAD_LISTENERS)('a listener that %s', (_, fail) => {
-  test.each(NAMES)('of %s harms nothing, is reported, and keeps no other from being called', async (name) => {
+  test.each(NAMES)('on %s is reported without affecting the node or other listeners', async (name) => {
     const lab = new Lab();
     const after: string[] = [];
     for (const { node } of lab.peers) {
@@ -309,7 +306,7 @@ describe.each(BAD_LISTENERS)('a listener that %s', (_, fail) => {
     expect(after.length).toBeGreaterThan(0);
   });
 
-  test('of error is not reported to anybody, and harms nothing', async () => {
+  test('on error is ignored', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     followers[0].node.on('error', () => fail(followers[0].node) as undefined);
@@ -333,7 +330,7 @@ describe('a listener', () => {
     expect(errors[0]?.message).toContain('makeLeader');
   });
 
-  test('given to `once` is called once, also when it fails', async () => {
+  test('added with `once` is called once, even if it fails', async () => {
     const lab = new Lab();
     let calls = 0;
     const { node } = lab.peer(A);
@@ -347,7 +344,7 @@ describe('a listener', () => {
     expect(calls).toBe(1);
   });
 
-  test('that never returns a settled promise blocks nothing', async () => {
+  test('does not block the node with a promise that never settles', async () => {
     const lab = new Lab();
     for (const { node } of lab.peers)
       for (const name of NAMES) node.on(name, () => new Promise<void>(() => {}) as unknown as undefined);
@@ -356,7 +353,7 @@ describe('a listener', () => {
     expect(lab.leaders).toEqual([leader.ip]);
   });
 
-  test('that blocks the event loop beyond the lease ends the leadership, and the next question is answered so', async () => {
+  test('that blocks the event loop past the lease makes isLeader() false', async () => {
     const lab = new Lab();
     const answers: boolean[] = [];
     for (const { node } of lab.peers) {
@@ -372,7 +369,7 @@ describe('a listener', () => {
     await lab.until(() => lab.leaders.length === 1);
   });
 
-  test.each(NAMES)('of %s that asks the node is answered, and asks in vain for nothing', async (name) => {
+  test.each(NAMES)('for %s can call back into the node', async (name) => {
     const lab = new Lab();
     const answers: unknown[] = [];
     for (const { node } of lab.peers) {
@@ -390,7 +387,7 @@ describe('a listener', () => {
     expect(lab.peers.map(({ store }) => store.opens)).toEqual([1, 1, 1]);
   });
 
-  test.each(NAMES)('of %s that stops its node stops it, and no other', async (name) => {
+  test.each(NAMES)('for %s can stop its own node without affecting others', async (name) => {
     const lab = new Lab();
     const stopped = new Set<string>();
     const stops: Promise<void>[] = [];
@@ -421,7 +418,7 @@ describe('a listener', () => {
     if (first !== undefined && name !== 'leaderLost') expect(lab.leaders).toHaveLength(1);
   });
 
-  test('of makeLeader that resigns at once hands over, again and again', async () => {
+  test('for makeLeader can resign immediately, every time', async () => {
     const lab = new Lab();
     let resigns = 0;
     for (const { node } of lab.peers) {
@@ -436,7 +433,7 @@ describe('a listener', () => {
     expect(lab.peers.flatMap(({ errors }) => errors)).toEqual([]);
   });
 
-  test('that causes an event during another one sees that the first reaches all listeners before', async () => {
+  test('that triggers another event does not interrupt delivery of the current one', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     const { node } = followers[0];
@@ -451,7 +448,7 @@ describe('a listener', () => {
     expect(order).toEqual(['first 5', 'second 5', 'first 6', 'second 6']);
   });
 
-  test('that fails in a cluster of one does not keep waitForLeader or whileLeader from their turn', async () => {
+  test('that fails on a single node does not block waitForLeader or whileLeader', async () => {
     const lab = new Lab([A]);
     const { node } = lab.peer(A);
     node.on('makeLeader', () => {
@@ -467,7 +464,7 @@ describe('a listener', () => {
   });
 });
 
-test('events carry copies: what a listener does to them harms nothing', async () => {
+test('modifying an event payload does not affect the node', async () => {
   const lab = new Lab();
   for (const { node } of lab.peers)
     for (const name of ['leaderLost', 'leaderElectFinished', 'makeLeader'] as const)
@@ -484,7 +481,7 @@ test('events carry copies: what a listener does to them harms nothing', async ()
   expect(lab.peers.map(({ node }) => node.peers.map(({ ip }) => ip))).toEqual(Array(3).fill([A, B, C]));
 });
 
-test('two nodes of one process do not hear of each other', async () => {
+test('two nodes in one process do not share events', async () => {
   const lab = new Lab([A]);
   const other = new RaftNode({ ...TIMING, ip: A, clock: lab.world.host(), random: () => 0 });
   await lab.elect();

@@ -4,7 +4,7 @@ import { A, B, C, forbidUnhandledRejections, L, Lab, smallNumbers } from './virt
 
 forbidUnhandledRejections();
 
-/** A new cluster with data, which two of its three members began. */
+/** A new cluster with data, bootstrapped by two of its three members. */
 async function begun(ms = 3 * L): Promise<Lab> {
   const random = smallNumbers();
   const lab = new Lab([A, B, C], { stored: null, bootstrap: true, registry: true, readmit: false, random });
@@ -18,7 +18,7 @@ async function begun(ms = 3 * L): Promise<Lab> {
 const warnings = (lab: Lab, ip: string): readonly string[] =>
   lab.peer(ip).events.filter((event) => event.startsWith('warning'));
 
-test('A member that comes late to a new cluster with data warns once that it does not vote, and again at its next start', async () => {
+test('a member that joins a cluster with data late emits LEARNING once per start', async () => {
   const lab = await begun();
   expect([A, B, C].map((ip) => warnings(lab, ip).filter((it) => it === 'warning LEARNING').length)).toEqual([
     0, 0, 1,
@@ -31,14 +31,14 @@ test('A member that comes late to a new cluster with data warns once that it doe
   expect(warnings(lab, C).filter((it) => it === 'warning LEARNING')).toHaveLength(2);
 });
 
-test('The warning comes as soon as that is saved', async () => {
+test('LEARNING is emitted as soon as the learner state is saved', async () => {
   const lab = await begun(0);
   await lab.until(() => lab.node(C).metrics().learning === true);
   await lab.advance(1);
   expect(warnings(lab, C)).toContain('warning LEARNING');
 });
 
-test('The warning says how to give the member a vote again, and that works', async () => {
+test('following the advice in LEARNING restores the vote', async () => {
   const lab = await begun();
   const messages: string[] = [];
   lab.node(C).on('warning', ({ message }) => messages.push(message));
@@ -57,7 +57,7 @@ test('The warning says how to give the member a vote again, and that works', asy
   expect(lab.leaders).toEqual([leader]);
 });
 
-test('A peer that joins does not warn, because it is not expected to vote', async () => {
+test('a joining node does not emit LEARNING', async () => {
   const network = new MemoryNetwork();
   const [leader, joiner] = ['a', 'd'].map(
     (ip) =>

@@ -19,7 +19,7 @@ import {
 
 forbidUnhandledRejections();
 
-/** Everything that a node holds is let go of. */
+/** Asserts that the node has released all its resources. */
 function expectClosed(lab: Lab, ip: string): void {
   const { host, store, transport } = lab.peer(ip);
   expect({ isOpen: store.isOpen, isServing: transport.isServing, timers: host.timers }).toEqual({
@@ -30,7 +30,7 @@ function expectClosed(lab: Lab, ip: string): void {
 }
 
 describe('start', () => {
-  test('opens the store and serves once, however often it is called', async () => {
+  test('opens the store and starts the transport once for repeated calls', async () => {
     const lab = new Lab();
     const { node, store, transport } = lab.peer(A);
     await Promise.all([node.start(), node.start()]);
@@ -39,7 +39,7 @@ describe('start', () => {
   });
 
   test.each(['reject', 'throw'] as const)(
-    'fails as the store does (%s), serves nothing, and can be tried again',
+    'rejects with a store error (%s) before starting the transport, and can be retried',
     async (how) => {
       const lab = new Lab([A]);
       const { node, store, transport } = lab.peer(A);
@@ -56,7 +56,7 @@ describe('start', () => {
   );
 
   test.each(['reject', 'throw'] as const)(
-    'fails as the transport does (%s), closes both again, and can be tried again',
+    'rejects with a transport error (%s), closes the store and transport, and can be retried',
     async (how) => {
       const lab = new Lab([A]);
       const { node, store, transport } = lab.peer(A);
@@ -71,7 +71,7 @@ describe('start', () => {
     },
   );
 
-  test('fails with its own cause, whatever closing says', async () => {
+  test('rejects with the original error if cleanup also fails', async () => {
     const { node, store, transport } = new Lab([A]).peer(A);
     transport.startFault = { how: 'reject', cause: new Error('the port is taken') };
     transport.stopFault = { how: 'throw', cause: new Error('never started') };
@@ -80,7 +80,7 @@ describe('start', () => {
     expect([store.closes, transport.stops]).toEqual([1, 1]);
   });
 
-  test('takes no part before it is called', async () => {
+  test('is required before the node joins elections', async () => {
     const lab = new Lab([A]);
     await lab.advance(10 * L);
     expect(lab.node(A).isLeader()).toBe(false);
@@ -116,7 +116,7 @@ describe('start', () => {
     expect([store.opens, transport.starts]).toEqual([1, 1]);
   });
 
-  test('between two stops changes nothing: the last word counts', async () => {
+  test('between two stops leaves the node stopped', async () => {
     const lab = new Lab([A]);
     const { node, store } = lab.peer(A);
     const closing = gate();
@@ -131,7 +131,7 @@ describe('start', () => {
     expect(node.isLeader()).toBe(false);
   });
 
-  test('during a stop that fails starts all the same', async () => {
+  test('succeeds after waiting for a stop that fails', async () => {
     const lab = new Lab([A]);
     const { node, transport } = lab.peer(A);
     transport.stopFault = { how: 'reject', cause: new Error('stuck') };
@@ -142,7 +142,7 @@ describe('start', () => {
     await lab.until(() => node.isLeader());
   });
 
-  test('fails when the node fails before the transport serves', async () => {
+  test('rejects if the node fails while the transport is starting', async () => {
     const lab = new Lab();
     const { node, store, transport, errors } = lab.peer(A);
     const serving = gate();
@@ -161,7 +161,7 @@ describe('start', () => {
 });
 
 describe('stop', () => {
-  test('closes both once for all who call at the same time, and can be called again', async () => {
+  test('closes the store and transport once for concurrent calls, and can be repeated', async () => {
     const lab = new Lab();
     const { node, store, transport } = lab.peer(A);
     await node.start();
@@ -171,7 +171,7 @@ describe('stop', () => {
     expectClosed(lab, A);
   });
 
-  test('before the start harms nothing', async () => {
+  test('is safe before start()', async () => {
     const lab = new Lab([A]);
     const { node } = lab.peer(A);
     await node.stop();
@@ -179,7 +179,7 @@ describe('stop', () => {
     await lab.until(() => node.isLeader());
   });
 
-  test('during the start waits for it, and closes all', async () => {
+  test('waits for a pending start, then closes everything', async () => {
     const lab = new Lab();
     const { node, store, transport } = lab.peer(A);
     const opening = gate();
@@ -193,7 +193,7 @@ describe('stop', () => {
     expectClosed(lab, A);
   });
 
-  test('during a start that fails succeeds', async () => {
+  test('succeeds even if the pending start fails', async () => {
     const lab = new Lab();
     const { node, store } = lab.peer(A);
     store.openFault = { how: 'reject', cause: new Error('broken') };
@@ -204,7 +204,7 @@ describe('stop', () => {
     expectClosed(lab, A);
   });
 
-  test('can be called again when it failed, and then closes again', async () => {
+  test('can be retried after a failure', async () => {
     const lab = new Lab([A]);
     const { node, transport } = lab.peer(A);
     await node.start();
@@ -215,27 +215,30 @@ describe('stop', () => {
     expect(transport.stops).toBe(2);
   });
 
-  test.each(['reject', 'throw'] as const)('closes both even if one fails (%s)', async (how) => {
-    const lab = new Lab();
-    const { node, store, transport } = lab.peer(A);
-    const cause = new Error('stuck');
-    await node.start();
-    transport.stopFault = { how, cause };
-    await expect(node.stop()).rejects.toBe(cause);
-    expect(store.closes).toBe(1);
-    transport.stopFault = null;
+  test.each(['reject', 'throw'] as const)(
+    'closes both the store and the transport if one fails (%s)',
+    async (how) => {
+      const lab = new Lab();
+      const { node, store, transport } = lab.peer(A);
+      const cause = new Error('stuck');
+      await node.start();
+      transport.stopFault = { how, cause };
+      await expect(node.stop()).rejects.toBe(cause);
+      expect(store.closes).toBe(1);
+      transport.stopFault = null;
 
-    await node.start();
-    store.closeFault = { how, cause };
-    await expect(node.stop()).rejects.toBe(cause);
-    expect(transport.stops).toBe(2);
-    store.closeFault = null;
+      await node.start();
+      store.closeFault = { how, cause };
+      await expect(node.stop()).rejects.toBe(cause);
+      expect(transport.stops).toBe(2);
+      store.closeFault = null;
 
-    await node.start();
-    expect(transport.isServing).toBe(true);
-  });
+      await node.start();
+      expect(transport.isServing).toBe(true);
+    },
+  );
 
-  test('fails with the first error of the two', async () => {
+  test('rejects with the first error if both fail', async () => {
     const { node, store, transport } = new Lab().peer(A);
     await node.start();
     transport.stopFault = { how: 'reject', cause: new Error('of the transport') };
@@ -243,7 +246,7 @@ describe('stop', () => {
     await expect(node.stop()).rejects.toThrow('of the transport');
   });
 
-  test('hands over leadership: another leads long before a timeout', async () => {
+  test('transfers leadership well within an election timeout', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     await lab.advance(2 * H);
@@ -254,7 +257,7 @@ describe('stop', () => {
     expectClosed(lab, leader.ip);
   });
 
-  test('leads no longer from the moment at which it is called', async () => {
+  test('makes isLeader() false synchronously', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     void leader.node.stop();
@@ -262,7 +265,7 @@ describe('stop', () => {
     expect(leader.node.isLeader()).toBe(false);
   });
 
-  test('ends within the deadline of a request when nobody answers', async () => {
+  test('finishes within one request deadline if no peer responds', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     lab.network.treat((_from, _to, { type }) => (type === 'transfer' ? LOSE : null));
@@ -273,7 +276,7 @@ describe('stop', () => {
     expectClosed(lab, leader.ip);
   });
 
-  test('of a follower needs no time, and the others go on', async () => {
+  test('is immediate on a follower, and does not affect the cluster', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     await followers[0].node.stop();
@@ -282,7 +285,7 @@ describe('stop', () => {
     expect(lab.leaders).toEqual([leader.ip]);
   });
 
-  test('aborts the requests that are open, and sends no more', async () => {
+  test('aborts in-flight requests and sends no more', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     lab.network.treat((_from, _to, { type }) => (type === 'beat' ? LOSE : null));
@@ -300,7 +303,7 @@ describe('stop', () => {
     expect(leader.host.timers).toBe(0);
   });
 
-  test('leaves a node that knows nothing and refuses everything', async () => {
+  test('clears the leader and rejects further requests', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     for (const { ip, node, transport } of [leader, followers[0]]) {
@@ -314,7 +317,7 @@ describe('stop', () => {
     }
   });
 
-  test('is what an `await using` block ends with', async () => {
+  test('is called at the end of an `await using` block', async () => {
     const lab = new Lab();
     {
       await using node = lab.node(A);
@@ -326,7 +329,7 @@ describe('stop', () => {
 });
 
 describe('a restart', () => {
-  test('goes on from the stored term, and leads with a higher token', async () => {
+  test('resumes from the stored term, and leads with a higher fencing token', async () => {
     const lab = new Lab([A]);
     const { node } = lab.peer(A);
     const tokens: (number | null)[] = [];
@@ -363,8 +366,8 @@ test('a node needs neither a transport nor a store to lead a cluster of one', as
   expect(node.isLeader()).toBe(false);
 });
 
-describe('a start that was asked for after a stop', () => {
-  /** A start that is under way while the one before it, and the stop between them, are not over. */
+describe('a start queued behind a stop', () => {
+  /** Calls start, stop and start again while the first start is still pending. */
   function restarting() {
     let isListening = false;
     const signals = { listen: () => (isListening = true), unlisten: () => (isListening = false) };
@@ -379,14 +382,14 @@ describe('a start that was asked for after a stop', () => {
     return { lifecycle, first, stop, failing, stopping, starting, listens: () => isListening };
   }
 
-  test('is not forgotten when the one before it fails', async () => {
+  test('survives the failure of the previous start', async () => {
     const { lifecycle, first, failing, starting, listens } = restarting();
     first.open();
     await expect(failing).rejects.toThrow('too late');
     expect([lifecycle.start(async () => {}) === starting, listens()]).toEqual([true, true]);
   });
 
-  test('is stopped once, also when the stop before it ends meanwhile', async () => {
+  test('is stopped once, even if the previous stop finishes meanwhile', async () => {
     const { lifecycle, stop, stopping } = restarting();
     const later = lifecycle.stop(() => new Promise(() => {}));
     stop.open();
@@ -394,7 +397,7 @@ describe('a start that was asked for after a stop', () => {
     expect(lifecycle.stop(async () => {}) === later).toBe(true);
   });
 
-  test('is not ended by the failure of the run before it', async () => {
+  test('survives the failure of the previous run', async () => {
     const { lifecycle, first, stop, failing, stopping, starting } = restarting();
     lifecycle.fail(() => Promise.reject(new Error('closed twice')));
     expect(lifecycle.start(async () => {})).toBe(starting);
@@ -404,7 +407,7 @@ describe('a start that was asked for after a stop', () => {
     expect(lifecycle.start(async () => {})).toBe(starting);
   });
 
-  test('listens to signals when that stop is over', async () => {
+  test('still handles signals after that stop finishes', async () => {
     const { stop, stopping, listens } = restarting();
     stop.open();
     await stopping;

@@ -18,7 +18,7 @@ test.each([
   ['10.0.0.2', "'10.0.0.2:7001'"],
   ['web-2:99999', "'web-2:7001'"],
   ['web-2:', "'web-2:7001'"],
-])('A member that HTTP cannot reach, %s, is refused with what to write', (member, better) => {
+])('rejects the invalid HTTP member %s and shows the expected form', (member, better) => {
   const make = (options = {}) =>
     new RaftNode({ ip: OWN, members: [OWN, member], transport: new HttpTransport(options) });
   expect(make).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }));
@@ -26,12 +26,12 @@ test.each([
   expect(() => make({ address: () => OWN })).not.toThrow();
 });
 
-test('A member with white space is refused', () => {
+test('rejects a member id that contains whitespace', () => {
   const members = [OWN, ' 10.0.0.2:7001'];
   expect(() => new RaftNode({ ip: OWN, members, transport: new HttpTransport() })).toThrow('whitespace');
 });
 
-/** Starts the nodes, and returns their warnings, which grow. */
+/** Starts the nodes and returns a live list of their warnings. */
 async function warned(all: readonly RaftNodeOptions[]) {
   const nodes = all.map((options) => new RaftNode({ bootstrap: true, ...options }));
   const warnings: RaftWarning[] = [];
@@ -43,7 +43,7 @@ async function warned(all: readonly RaftNodeOptions[]) {
   return { nodes, warnings, errors, [Symbol.asyncDispose]: async () => void (await stop()) };
 }
 
-describe('A node that leads alone', () => {
+describe('a single-node cluster', () => {
   test('warns if it has a transport and no list of members', async () => {
     const transport = new MemoryNetwork().transport();
     await using run = await warned([{ ip: 'a:1', transport }]);
@@ -51,7 +51,7 @@ describe('A node that leads alone', () => {
   });
 
   test.each([{ members: ['a:1'], transport: new MemoryNetwork().transport() }, {}])(
-    'does not warn if that was meant: %j',
+    'does not warn if it is intentional: %j',
     async (options) => {
       await using run = await warned([{ ip: 'a:1', ...options }]);
       expect(run.warnings).toEqual([]);
@@ -59,7 +59,7 @@ describe('A node that leads alone', () => {
   );
 });
 
-test('A stranger that lists this cluster is named with both lists, and its leader leads on', async () => {
+test('an unknown peer is reported with both member lists, and does not depose the leader', async () => {
   const network = new MemoryNetwork();
   const clock = new PatientClock();
   const own = ['a:1', 'b:1'];
@@ -75,22 +75,19 @@ test('A stranger that lists this cluster is named with both lists, and its leade
   expect(node.leader?.term).toBe(term);
 });
 
-test.each([HttpTransport, WebSocketTransport])(
-  'A second process with the ip of a member is reported over %o',
-  async (Served) => {
-    const clock = new PatientClock();
-    const [reached, other] = [await freeAddress(), await freeAddress()];
-    const transport = (at: string) =>
-      new Served({ address: () => reached, bind: { port: Number(at.split(':')[1]) } });
-    await using first = await warned([{ ip: 'a', clock, members: ['a'], transport: transport(reached) }]);
-    await using second = await warned([{ ip: 'a', clock, members: ['a'], transport: transport(other) }]);
-    await clock.until(() => second.errors.length > 0);
-    expect(second.errors).toMatchObject([{ code: 'DUPLICATE_PEER', ip: 'a' }]);
-    expect(first.errors).toEqual([]);
-  },
-);
+test.each([HttpTransport, WebSocketTransport])('reports a duplicate node id over %o', async (Served) => {
+  const clock = new PatientClock();
+  const [reached, other] = [await freeAddress(), await freeAddress()];
+  const transport = (at: string) =>
+    new Served({ address: () => reached, bind: { port: Number(at.split(':')[1]) } });
+  await using first = await warned([{ ip: 'a', clock, members: ['a'], transport: transport(reached) }]);
+  await using second = await warned([{ ip: 'a', clock, members: ['a'], transport: transport(other) }]);
+  await clock.until(() => second.errors.length > 0);
+  expect(second.errors).toMatchObject([{ code: 'DUPLICATE_PEER', ip: 'a' }]);
+  expect(first.errors).toEqual([]);
+});
 
-test('A second process with the ip of a member is reported even if it takes seconds to answer', async () => {
+test('reports a duplicate node id even if the other process takes seconds to reply', async () => {
   const lab = new Lab([A, B, C]);
   const reply = { ip: A };
   lab.network.treat((from, to) =>

@@ -5,7 +5,7 @@ import type { GroupRequest } from '../../../src/core/messages.js';
 
 const MAX_MS = 2 ** 31 - 1;
 
-/** The seed of all properties, so that a failure can be repeated. */
+/** A fixed seed, so that property test failures are reproducible. */
 export const SEED = 7_001;
 
 const ms = (min: number): fc.Arbitrary<number> =>
@@ -92,7 +92,7 @@ export const arbitraryRequest: fc.Arbitrary<RaftRequest> = fc.oneof(
   fc.record({ type: fc.constantFrom('leader' as const, 'state' as const, 'metrics' as const) }),
 );
 
-/** A function that reads data from outside. */
+/** A decoder for untrusted data. */
 export type Decode = (raw: unknown) => unknown;
 
 /** Returns the code of the error that `decode` throws for `raw`, with the field that it names; null if it accepts `raw`. */

@@ -31,8 +31,8 @@ async function elected(options: ConstructorParameters<typeof Lab>[1] = {}) {
   return { lab, ...roles };
 }
 
-describe('metrics', () => {
-  test('of a node that never ran show that nothing happened', () => {
+describe('metrics()', () => {
+  test('is empty before the first start', () => {
     const never = {
       roundTripMs: null,
       smoothedRoundTripMs: null,
@@ -84,7 +84,7 @@ describe('metrics', () => {
     } satisfies RaftMetrics);
   });
 
-  test('are plain data: what JSON makes of them is the same, and no later event changes them', async () => {
+  test('returns a JSON-serializable snapshot', async () => {
     const { lab, leader } = await elected({ registry: true });
     const metrics = leader.node.metrics();
     const copy = JSON.parse(JSON.stringify(metrics));
@@ -94,7 +94,7 @@ describe('metrics', () => {
     expect(leader.node.metrics()).not.toEqual(copy);
   });
 
-  test('show who leads since when, and the time left of the lease, which only the leader knows', async () => {
+  test('reports the leader and its start time, and the remaining lease only on the leader', async () => {
     const lab = new Lab();
     const heardAt = new Map<string, number>();
     for (const { ip, node, host } of lab.peers)
@@ -117,7 +117,7 @@ describe('metrics', () => {
     }
   });
 
-  test('show no lease and no leader as soon as the lease has ended', async () => {
+  test('reports no lease and no leader as soon as the lease expires', async () => {
     const { lab, leader } = await elected();
     leader.host.stall();
     await lab.advance(2 * L);
@@ -133,13 +133,13 @@ describe('metrics', () => {
   test.each([
     ['alone', {}],
     ['by the rules of Nacos', { rules: 'nacos' } as const],
-  ])('show no end of the lease of a peer that leads %s', async (_, options) => {
+  ])('reports an unlimited lease for a node that leads %s', async (_, options) => {
     const lab = new Lab([A], options);
     await lab.elect();
     expect(lab.node(A).metrics()).toMatchObject({ isLeader: true, leaseLeftMs: null });
   });
 
-  test('count elections, and the leaders that were announced and lost, and keep the last of them', async () => {
+  test('counts elections and leader changes, and lists the recent ones', async () => {
     const { lab, leader, followers } = await elected();
     const heal = lab.network.isolate(leader.ip);
     await lab.until(() => lab.leaders.length === 1 && lab.leaders[0] !== leader.ip);
@@ -170,20 +170,20 @@ describe('metrics', () => {
     );
   });
 
-  test('keep the last twenty changes of leader', async () => {
+  test('keeps the last 20 leader changes', async () => {
     const { lab, leader } = await elected();
     for (let term = 2; term < 30; term++) await lab.network.receive(leader.ip, beat(B, term));
     const terms = leader.node.metrics().changes.map(({ term }) => term);
     expect([terms.length, terms.at(-1)]).toEqual([20, 29]);
   });
 
-  test('show that a peer recovers from an empty store', async () => {
+  test('reports recovery from an empty store', async () => {
     const lab = new Lab([A, B, C], { stored: null });
     await lab.node(A).start();
     expect(lab.node(A).metrics().rejoining).toBe(true);
   });
 
-  test('show that a peer lost its data, on itself and on the leader', async () => {
+  test('reports a learner both on that node and on the leader', async () => {
     const random = smallNumbers();
     const lab = new Lab([A, B, C], { stored: null, bootstrap: true, registry: true, readmit: false, random });
     await Promise.all([A, B].map((ip) => lab.node(ip).start()));
@@ -199,7 +199,7 @@ describe('metrics', () => {
     ]);
   });
 
-  test('outlast a stop, and go on counting at the next start', async () => {
+  test('keeps its counters across a restart', async () => {
     const lab = new Lab([A]);
     const { node } = lab.peer(A);
     await lab.elect();
@@ -218,7 +218,7 @@ describe('metrics', () => {
   });
 });
 
-describe('requests', () => {
+describe('request metrics', () => {
   const TREATMENTS: readonly (readonly [keyof SentMetrics, Treatment])[] = [
     ['answered', { does: 'carry' }],
     ['refused', { does: 'answer', reply: { code: 'BUSY', message: 'too many' } }],
@@ -227,7 +227,7 @@ describe('requests', () => {
     ['failed', { does: 'throw', cause: new Error('reset') }],
   ];
 
-  test.each(TREATMENTS)('that are sent are counted by their kind, as %s', async (outcome, treatment) => {
+  test.each(TREATMENTS)('count outbound requests by type as %s', async (outcome, treatment) => {
     const { lab, leader, followers } = await elected();
     const { beat: before = NOTHING_SENT, ...others } = leader.node.metrics().sent;
     const heal = lab.network.treat((from, to) =>
@@ -245,7 +245,7 @@ describe('requests', () => {
     expect(others).toEqual({ vote: { ...NOTHING_SENT, answered: 4 } });
   });
 
-  test('that are received are counted by their kind, as answered or refused', async () => {
+  test('count inbound requests by type and outcome', async () => {
     const { lab, followers } = await elected();
     const [{ ip, node }] = followers;
     const before = node.metrics().received;
@@ -263,7 +263,7 @@ describe('requests', () => {
     });
   });
 
-  test('show how long a beat and its answer take: the newest, and smoothed by an eighth', async () => {
+  test('report the latest and the smoothed heartbeat round-trip time', async () => {
     const { lab, leader, followers } = await elected();
     const linkOf = (ip: string) => leader.node.metrics().peers.find((peer) => peer.ip === ip);
     const [{ ip }] = followers;
@@ -275,7 +275,7 @@ describe('requests', () => {
     expect(linkOf(followers[1].ip)).toMatchObject({ roundTripMs: 2, smoothedRoundTripMs: 2 });
   });
 
-  test('show for how long another peer was silent', async () => {
+  test('report the time since a peer last replied', async () => {
     const { lab, leader, followers } = await elected();
     const [{ ip }] = followers;
     lab.network.isolate(ip);
@@ -288,8 +288,8 @@ describe('requests', () => {
   });
 });
 
-describe('the store', () => {
-  test('shows how many saves there were, and how long they took', async () => {
+describe('store metrics', () => {
+  test('report the number and duration of saves', async () => {
     const { lab, followers } = await elected();
     const [{ node, store, ip }] = followers;
     const before = node.metrics().saves;
@@ -309,7 +309,7 @@ describe('the store', () => {
     expect(node.metrics().queueLength).toBe(0);
   });
 
-  test('that fails is an error, and not a save', async () => {
+  test('count a failed save only as an error', async () => {
     const { lab, followers } = await elected();
     const [{ node, store, ip }] = followers;
     const { count } = node.metrics().saves;
@@ -320,7 +320,7 @@ describe('the store', () => {
   });
 });
 
-test('errors are counted by their code, be they listened to or not', async () => {
+test('counts errors by code, with or without a listener', async () => {
   const { lab, leader, followers } = await elected({ listens: false });
   const [{ node, ip }] = followers;
   node.on('leaderLost', () => {
@@ -333,8 +333,8 @@ test('errors are counted by their code, be they listened to or not', async () =>
   expect(node.metrics().errors).toEqual({ CONFLICTING_LEADER: 2, LISTENER_FAILED: 1 });
 });
 
-describe('the registry', () => {
-  test('shows its keys, its revisions, and how far each follower is', async () => {
+describe('registry metrics', () => {
+  test('report the key count, revisions and follower progress', async () => {
     const { lab, leader, followers } = await elected({ registry: true });
     const [, cut] = followers;
     lab.network.isolate(cut.ip);
@@ -353,7 +353,7 @@ describe('the registry', () => {
     });
   });
 
-  test('shows the outcomes of the calls on this peer, and how many wait', async () => {
+  test('report call outcomes and pending calls', async () => {
     const { lab, leader, followers } = await elected({ registry: true });
     const [{ node }] = followers;
     const calls = [
@@ -378,7 +378,7 @@ describe('the registry', () => {
     expect(leader.node.metrics().reads).toEqual({ NO_LEADER: 1 });
   });
 
-  test('of original peers shows its keys', async () => {
+  test('count keys under the Nacos rules', async () => {
     const lab = new Lab([A], { rules: 'nacos' });
     await lab.elect();
     await lab.node(A).nacos.publish('com.alibaba.nacos.naming.domains.meta.public##a', { name: 'a' });
@@ -386,8 +386,8 @@ describe('the registry', () => {
   });
 });
 
-describe('the request for metrics', () => {
-  test('is answered with them, also while a save is waited for', async () => {
+describe('a metrics request', () => {
+  test('is answered even during a save', async () => {
     const { lab, followers } = await elected();
     const [{ node, store, ip }] = followers;
     store.hangs = true;
@@ -401,7 +401,7 @@ describe('the request for metrics', () => {
     store.release();
   });
 
-  test('is refused where nobody counts', async () => {
+  test('is rejected by a controller without metrics', async () => {
     const controller = new RaftController(() => Promise.reject(new Error('not to be asked')));
     expect(await controller.receive({ type: 'metrics' })).toMatchObject({ code: 'UNSUPPORTED' });
   });

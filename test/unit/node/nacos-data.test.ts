@@ -19,14 +19,14 @@ async function cluster() {
   return { lab, leader, follower };
 }
 
-/** What changes at `node` from now on. */
+/** Records the subsequent changes on `node`. */
 function changesOf({ node }: Peer): readonly NacosChange[] {
   const changes: NacosChange[] = [];
   node.on('nacosDatum', (change) => changes.push(change));
   return changes;
 }
 
-/** Lets `call` end, in virtual time. */
+/** Advances virtual time until `call` settles. */
 async function done<T>(lab: Lab, call: Promise<T>): Promise<T> {
   let isOver = false;
   const ended = (): void => {
@@ -101,9 +101,9 @@ describe('node.nacos', () => {
   });
 
   test.each([
-    ['a key of no kind', 'a', VALUE],
-    ['a value that is no object', KEY, 'text'],
-    ['a value without JSON', KEY, { at: new Date() }],
+    ['an unrecognized key', 'a', VALUE],
+    ['a value that is not an object', KEY, 'text'],
+    ['a value that cannot be serialized', KEY, { at: new Date() }],
   ])('rejects %s', async (_what, key, value) => {
     const { lab, leader } = await cluster();
     const publish = leader.node.nacos.publish(key, value as never);

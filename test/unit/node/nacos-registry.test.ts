@@ -7,7 +7,7 @@ const key = 'com.alibaba.nacos.naming.domains.meta.a';
 const value = { name: 'a' };
 const refused = new RaftError('TIMEOUT', 'no majority', { cause: new Error('refused') });
 
-/** A registry before a core that carries out nothing, and what it asked. */
+/** A registry over a core whose outputs are not executed, and the requests that it forwards. */
 function registry(leader: string | null, rules: RulesName = 'nacos') {
   const peers = new RaftPeerSet({ local: A, members: [A, B, C], rules });
   const core = new RaftCore({
@@ -32,7 +32,7 @@ function registry(leader: string | null, rules: RulesName = 'nacos') {
   const answerWith = (next: () => unknown): void => {
     answer = next;
   };
-  /** The terms of what was published here. */
+  /** The terms of the local publishes. */
   const terms = (): readonly number[] =>
     (published = published.concat(
       core
@@ -108,13 +108,13 @@ describe('a publish', () => {
   });
 
   test.each([
-    ['all that wait behind it fail', new RaftError('TIMEOUT', 'nobody answered'), 'rejected'],
+    ['all queued writes fail', new RaftError('TIMEOUT', 'nobody answered'), 'rejected'],
     [
       'the queue fails if peers are unreachable',
       new RaftError('TIMEOUT', '', { cause: new RaftError('UNREACHABLE', '') }),
       'rejected',
     ],
-    ['the next one has its turn if it was refused', refused, 'pending'],
+    ['the next write runs if it was rejected', refused, 'pending'],
   ])('fails without a quorum, and %s', async (_what, error, next) => {
     const { nacos } = registry(A);
     const first = nacos.publish({ key, value });

@@ -6,7 +6,7 @@ import { MAX_KEY_LENGTH, MAX_VALUE_LENGTH } from '../../../src/wire/data.js';
 
 const IP = 'a:1';
 
-/** Returns the error of a node for options that it refuses. They may have the wrong types. */
+/** Returns the constructor's error for invalid options. */
 function refusal(options: unknown): RaftError {
   try {
     new RaftNode(options as RaftNodeOptions);
@@ -20,13 +20,13 @@ function refusal(options: unknown): RaftError {
 describe('the registry', () => {
   const BOUNDS = Object.keys(REGISTRY_LIMITS) as (keyof RegistryLimits)[];
 
-  test('is left out unless it is asked for', () => {
+  test('is disabled by default', () => {
     for (const registry of [undefined, false])
       expect(resolveOptions({ ip: IP, registry: registry as false }).registry).toBeUndefined();
     expect(resolveOptions({ ip: IP, registry: true }).registry).toEqual(REGISTRY_LIMITS);
   });
 
-  test.each(BOUNDS)('takes %s, and the other bounds by default', (name) => {
+  test.each(BOUNDS)('accepts %s and keeps the defaults for other limits', (name) => {
     expect(resolveOptions({ ip: IP, registry: { [name]: 1 } }).registry).toEqual({
       ...REGISTRY_LIMITS,
       [name]: 1,
@@ -37,7 +37,7 @@ describe('the registry', () => {
       );
   });
 
-  test('has no key and no value that is longer than messages bear', () => {
+  test('rejects key and value limits above those of the wire format', () => {
     for (const [name, most] of [
       ['maxKeyLength', MAX_KEY_LENGTH],
       ['maxValueLength', MAX_VALUE_LENGTH],
@@ -49,7 +49,7 @@ describe('the registry', () => {
     }
   });
 
-  test('sends messages that its transport carries, if each character takes three bytes', () => {
+  test("caps messages at the transport's limit, allowing three bytes per character", () => {
     const transport: Transport = {
       start: async () => {},
       request: async () => ({}),
@@ -60,21 +60,21 @@ describe('the registry', () => {
     expect(registry).toEqual({ ...REGISTRY_LIMITS, maxMessageSize: 1_000 });
   });
 
-  test('has no other bounds', () => {
+  test('rejects unknown limits', () => {
     expect(refusal({ ip: IP, registry: { maxKeys: 1 } }).message).toMatch(/^registry\.maxKeys/);
   });
 
-  test.each([null, 1, 'true', () => {}])('must be true, false or bounds, not %s', (registry) => {
+  test.each([null, 1, 'true', () => {}])('must be a boolean or an object of limits, not %s', (registry) => {
     expect(refusal({ ip: IP, registry }).message).toMatch(/^registry: expected/);
   });
 
-  test('is not for the rules of Nacos, nor for a store that keeps no data', () => {
+  test('is rejected with the Nacos rules or a store without fold()', () => {
     expect(refusal({ ip: IP, registry: true, rules: 'nacos' }).message).toMatch(/^registry: expected/);
     const store = { open: () => {}, save: () => {}, close: () => {} };
     expect(refusal({ ip: IP, registry: true, store }).message).toMatch(/^store: expected/);
   });
 
-  test('lets a peer join that knows no member but itself, as an observer', () => {
+  test('lets a node without a member list join as an observer', () => {
     const transport = new MemoryNetwork().transport();
     const { members } = resolveOptions({ ip: IP, members: [], registry: true, transport });
     expect(members).toEqual([{ ip: IP, observer: true }]);
@@ -89,7 +89,7 @@ test.each([null, 0, 'true', {}])(
   },
 );
 
-test('releaseOnDisconnect is not for the rules of Nacos, which know no promise', () => {
+test('rejects releaseOnDisconnect with the Nacos rules', () => {
   const options = { ip: IP, rules: 'nacos', releaseOnDisconnect: true };
   expect(refusal(options).message).toMatch(/^releaseOnDisconnect: expected/);
   expect(resolveOptions({ ip: IP, rules: 'nacos', releaseOnDisconnect: false }).rules).toBe('nacos');
@@ -114,7 +114,7 @@ describe('nacosDatums', () => {
       );
   });
 
-  test('is for the rules of Nacos alone', () => {
+  test('requires the Nacos rules', () => {
     expect(refusal({ ip: IP, nacosDatums: half() }).message).toMatch(/^nacosDatums: expected/);
   });
 });
@@ -122,7 +122,7 @@ describe('nacosDatums', () => {
 test.each([
   ['lan', 500],
   [undefined, 500],
-] as const)('the preset %s has a leader timeout of %i ms', (preset, leaderTimeoutMs) => {
+] as const)('the %s preset has an election timeout of %i ms', (preset, leaderTimeoutMs) => {
   expect(resolveOptions({ ip: IP, ...(preset === undefined ? {} : { preset }) }).timing).toMatchObject({
     leaderTimeoutMs,
   });

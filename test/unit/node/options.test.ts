@@ -13,7 +13,7 @@ import { systemClock } from '../../../src/runtime/clock.js';
 
 const IP = 'a:1';
 
-/** Returns the error of a node for options that it refuses. They may have the wrong types. */
+/** Returns the constructor's error for invalid options. */
 function refusal(options: unknown): RaftError {
   try {
     new RaftNode(options as RaftNodeOptions);
@@ -25,7 +25,7 @@ function refusal(options: unknown): RaftError {
   throw new Error(`these options were taken: ${Object.keys(options as object)}`);
 }
 
-/** An object that JSON cannot show. */
+/** An object that cannot be serialized. */
 function circular(): object {
   const object: { self?: object } = {};
   object.self = object;
@@ -44,7 +44,7 @@ const TIMES = [
 ] as const satisfies readonly (keyof Timing)[];
 
 describe('the defaults', () => {
-  test('are a cluster of one, in memory, with the times of a LAN and the rules of raftbeat', () => {
+  test('are a single in-memory node with the lan preset and the raftbeat rules', () => {
     const options = resolveOptions({ ip: IP });
     expect(options).toMatchObject({
       ip: IP,
@@ -72,7 +72,7 @@ describe('the defaults', () => {
     expect(options.store).toBeInstanceOf(MemoryStore);
   });
 
-  test('stand in for options that are given as undefined', () => {
+  test('apply to options that are explicitly undefined', () => {
     const names = [
       ...TIMES,
       'members',
@@ -97,11 +97,11 @@ describe('the defaults', () => {
     expect(transport).toHaveProperty('request');
   });
 
-  test('are a store for each node, not one for all', () => {
+  test('give each node its own store', () => {
     expect(resolveOptions({ ip: IP }).store).not.toBe(resolveOptions({ ip: IP }).store);
   });
 
-  test('are a transport that reaches nobody, in a cluster of one', async () => {
+  test('give a single node a transport that rejects every request', async () => {
     const { transport } = resolveOptions({ ip: IP });
     const { signal } = new AbortController();
     await expect(transport.request('b:1', { type: 'peer' }, { signal })).rejects.toMatchObject({
@@ -115,14 +115,11 @@ test.each([0, 2 ** 31 - 1])('handoverMs may be %i', (handoverMs) => {
   expect(resolveOptions({ ip: IP, handoverMs }).handoverMs).toBe(handoverMs);
 });
 
-test.each([-1, 2 ** 31, Number.NaN, '5', null])(
-  'handoverMs must be a number of ms for a timer, not %j',
-  (handoverMs) => {
-    expect(refusal({ ip: IP, handoverMs }).message).toMatch(/^handoverMs: expected/);
-  },
-);
+test.each([-1, 2 ** 31, Number.NaN, '5', null])('rejects handoverMs: %j', (handoverMs) => {
+  expect(refusal({ ip: IP, handoverMs }).message).toMatch(/^handoverMs: expected/);
+});
 
-test('The transport checks the ips of all other members, and not that of this peer', () => {
+test('the transport validates every member id except the local one', () => {
   const checked: string[] = [];
   const transport = Object.assign(new MemoryNetwork().transport(), {
     checkPeer: (ip: string) => checked.push(ip),
@@ -137,7 +134,7 @@ describe('a preset', () => {
     ['lan', 500, 100, 100, 50, 50, 'raftbeat'],
     ['wan', 5_000, 1_000, 1_000, 500, 500, 'raftbeat'],
     ['nacos', 15_000, 5_000, 5_000, 1_500, 1_500, 'nacos'],
-  ] as const)('%s sets the times and the rules', (preset, L, H, R, stagger, request, rules) => {
+  ] as const)('%s sets the timing and the rules', (preset, L, H, R, stagger, request, rules) => {
     const options = resolveOptions(preset === undefined ? { ip: IP } : { ip: IP, preset });
     expect(options.rules).toBe(rules);
     expect(options.timing).toEqual({
@@ -150,7 +147,7 @@ describe('a preset', () => {
     });
   });
 
-  test('gives way to each time and to the rules that are given beside it', () => {
+  test('is overridden by explicit timing and rules', () => {
     const given = {
       leaderTimeoutMs: 8_000,
       heartbeatMs: 900,
@@ -165,7 +162,7 @@ describe('a preset', () => {
     expect(resolveOptions({ ip: IP, rules: 'nacos' }).timing.leaderTimeoutMs).toBe(500);
   });
 
-  test('is scaled by a leader timeout of its own', () => {
+  test('scales with an explicit leaderTimeoutMs', () => {
     expect(resolveOptions({ ip: IP, leaderTimeoutMs: 2_000 }).timing).toEqual({
       leaderTimeoutMs: 2_000,
       heartbeatMs: 400,
@@ -177,7 +174,7 @@ describe('a preset', () => {
   });
 
   test.each(['LAN', '', 'toString', '__proto__', 'constructor', null, 5, {}, circular(), 5n])(
-    'is no other: %s',
+    'is rejected if unknown: %s',
     (preset) => {
       expect(refusal({ ip: IP, preset }).message).toMatch(
         /^preset: expected one of lan, service, wan, nacos, got /,
@@ -191,13 +188,13 @@ describe('ip', () => {
     expect(new RaftNode({ ip }).ip).toBe(ip);
   });
 
-  test('must be a text without blanks, of 1 to 300 characters', () => {
+  test('must be a string of 1 to 300 characters without whitespace', () => {
     const texts = ['', ' ', 'a b', 'a\n', 'a\u0000', 'x'.repeat(301)];
     for (const ip of [...texts, undefined, ...NO_OBJECTS.filter((value) => typeof value !== 'string')])
       expect(refusal({ ip }).message).toMatch(/^ip: expected/);
   });
 
-  test('must be given', () => {
+  test('is required', () => {
     expect(refusal({}).message).toMatch(/^ip: expected/);
   });
 });
@@ -205,7 +202,7 @@ describe('ip', () => {
 describe('members', () => {
   const transport = new MemoryNetwork().transport();
 
-  test('are ips, or members with a priority or the mark of an observer', () => {
+  test('accepts ids, and objects with a priority or an observer flag', () => {
     const members = [
       IP,
       { ip: 'b:1', priority: 0 },
@@ -216,18 +213,18 @@ describe('members', () => {
     expect(node.peers.map(({ ip }) => ip)).toEqual([IP, 'b:1', 'c:1', 'd:1']);
   });
 
-  test('may hold this peer as an object', () => {
+  test('may list the local node as an object', () => {
     expect(new RaftNode({ ip: IP, members: [{ ip: IP, priority: 3 }] }).peers).toHaveLength(1);
   });
 
   test.each([
     ['nothing', []],
-    ['not this peer', ['b:1']],
+    ['a list without this node', ['b:1']],
     ['not this peer, but its name', [{ name: IP }, 'b:1']],
     ['a text', 'a:1,b:1'],
     ['null', null],
     ['an object', { 0: IP, length: 1 }],
-    ['one twice', [IP, 'b:1', 'b:1']],
+    ['a list with a duplicate', [IP, 'b:1', 'b:1']],
     ['this peer twice', [IP, { ip: IP }]],
     ['null beside it', [IP, null]],
     ['null before it', [null, IP]],
@@ -238,7 +235,7 @@ describe('members', () => {
     ['a member without ip', [IP, {}]],
     ['a bigint', [IP, 5n]],
     ['something circular', [IP, circular()]],
-    ['nobody who votes', [{ ip: IP, observer: true }]],
+    ['a list without voters', [{ ip: IP, observer: true }]],
     [
       'only observers',
       [
@@ -258,13 +255,13 @@ describe('members', () => {
     },
   );
 
-  test.each([0, 1, 'true', null, {}])('must not be an observer by %j', (observer) => {
+  test.each([0, 1, 'true', null, {}])('rejects observer: %j', (observer) => {
     const members = [IP, { ip: 'b:1', observer }];
     expect(refusal({ ip: IP, members, transport }).message).toMatch(/^members\[1\]\.observer: expected/);
   });
 });
 
-describe('a time', () => {
+describe('timing options', () => {
   test.each([
     ['leaderTimeoutMs', 9.9, { leaderTimeoutMs: 10 }],
     ['heartbeatMs', 0, { heartbeatMs: 0.001 }],
@@ -272,7 +269,7 @@ describe('a time', () => {
     ['staggerMs', -0.001, { staggerMs: 0 }],
     ['requestTimeoutMs', 0, { requestTimeoutMs: 0.001 }],
     ['clockDrift', -0.001, { clockDrift: 0 }],
-  ] as const)('%s has a lowest value, below which it is refused', (name, tooLow, lowest) => {
+  ] as const)('rejects %s below its minimum', (name, tooLow, lowest) => {
     expect(refusal({ ip: IP, [name]: tooLow }).message).toMatch(new RegExp(`^${name}: expected a number`));
     expect(resolveOptions({ ip: IP, ...lowest }).timing).toMatchObject(lowest);
   });
@@ -284,12 +281,12 @@ describe('a time', () => {
     ['staggerMs', 2 ** 31, { staggerMs: 2 ** 31 - 1 }],
     ['requestTimeoutMs', 2 ** 31, { leaderTimeoutMs: 2 ** 31 - 1, requestTimeoutMs: 2 ** 27 }],
     ['clockDrift', 0.5, { clockDrift: 0.2 }],
-  ] as const)('%s has a highest value, above which it is refused', (name, tooHigh, highest) => {
+  ] as const)('rejects %s above its maximum', (name, tooHigh, highest) => {
     expect(refusal({ ip: IP, [name]: tooHigh }).message).toMatch(new RegExp(`^${name}: expected a number`));
     expect(resolveOptions({ ip: IP, ...highest }).timing).toMatchObject(highest);
   });
 
-  test.each(TIMES)('%s must be a number, and null is none', (name) => {
+  test.each(TIMES)('rejects null and other non-numbers for %s', (name) => {
     for (const value of ['500', null, Number.NaN, Number.POSITIVE_INFINITY, true, {}, [], 500n]) {
       expect(refusal({ ip: IP, [name]: value }).message).toMatch(new RegExp(`^${name}: expected a number`));
     }
@@ -301,7 +298,7 @@ describe('a time', () => {
     ['heartbeatMs', { leaderTimeoutMs: 1_000, heartbeatMs: 350, clockDrift: 0.2 }],
     ['heartbeatMs', { preset: 'nacos', leaderTimeoutMs: 5_000 }],
     ['clockDrift', { clockDrift: 0.45 }],
-  ] as const)('must fit the others, %s for one', (name, times) => {
+  ] as const)('rejects a value of %s that conflicts with the others', (name, times) => {
     expect(refusal({ ip: IP, ...times }).message).toContain(name);
   });
 
@@ -309,18 +306,18 @@ describe('a time', () => {
     { leaderTimeoutMs: 1_000, requestTimeoutMs: 100 },
     { leaderTimeoutMs: 1_000, heartbeatMs: 400, requestTimeoutMs: 100 },
     { leaderTimeoutMs: 1_000, heartbeatMs: 250, clockDrift: 0.2 },
-  ])('that fits the others is taken: %j', (times) => {
+  ])('accepts the consistent combination %j', (times) => {
     expect(resolveOptions({ ip: IP, ...times }).timing).toMatchObject(times);
   });
 
-  test('of 2H and a round trip must stay below the lease, not merely reach it', () => {
+  test('two heartbeat intervals plus a round trip must be strictly shorter than the lease', () => {
     const times = { leaderTimeoutMs: 1_000, clockDrift: 0, requestTimeoutMs: 100 };
     expect(refusal({ ip: IP, ...times, heartbeatMs: 450 }).message).toContain('heartbeatMs');
     expect(resolveOptions({ ip: IP, ...times, heartbeatMs: 449 }).timing.heartbeatMs).toBe(449);
   });
 });
 
-describe('an option', () => {
+describe('option validation', () => {
   test.each([
     [circular(), 'an unprintable value'],
     [5n, '5'],
@@ -328,7 +325,7 @@ describe('an option', () => {
     [Symbol('odd'), 'Symbol(odd)'],
     [{ a: 1 }, '{"a":1}'],
     ['x'.repeat(1_000), `"${'x'.repeat(199)}`],
-  ])('that is wrong is shown as it came, in short, whatever it is: %#', (bootstrap, shown) => {
+  ])('quotes an invalid value of any type in shortened form: %#', (bootstrap, shown) => {
     expect(refusal({ ip: IP, bootstrap }).message).toBe(`bootstrap: expected true or false, got ${shown}`);
   });
 
@@ -382,7 +379,7 @@ describe('an option', () => {
   });
 
   test.each(['ips', 'leaderTimeout', 'heartbeat', 'Members', 'revision', 'toString'])(
-    '%s does not exist, and what does is told',
+    'rejects the unknown option %s and lists the valid ones',
     (name) => {
       const { message } = refusal({ ip: IP, [name]: 5 });
       expect(message).toContain(`${name}: there is no such option`);
@@ -403,7 +400,7 @@ describe('an option', () => {
     },
   );
 
-  test('of an unknown name is refused though it is undefined', () => {
+  test('rejects an unknown option even if it is undefined', () => {
     expect(refusal({ ip: IP, leaderTimeout: undefined }).message).toContain('leaderTimeout');
   });
 });
@@ -412,7 +409,7 @@ test.each([undefined, null, 5, 'a:1', true, () => {}])('options must be an objec
   expect(refusal(options).message).toMatch(/^options: expected an object/);
 });
 
-test('all that is right is taken as it is', () => {
+test('keeps valid options unchanged', () => {
   const given = {
     ip: IP,
     members: [IP, 'b:1'],

@@ -20,7 +20,7 @@ forbidUnhandledRejections();
 type Pattern = Parameters<RaftNode['listen']>[0];
 type Listener = Parameters<RaftNode['listen']>[1];
 
-/** Listens at `node`. Returns a list that gets each call: `k=1@1`, `k gone`. */
+/** Adds a listener and returns its call log: `k=1@1`, `k gone`. */
 function listen(node: RaftNode, pattern: Pattern = { prefix: '' }): string[] {
   const heard: string[] = [];
   node.listen(pattern, noting(heard));
@@ -50,7 +50,7 @@ async function done(lab: Lab, promise: Promise<unknown>): Promise<void> {
   await lab.until(() => isDone);
 }
 
-/** Returns a beat of b:1 with `k`, which is committed already. */
+/** A heartbeat from b:1 that carries an already committed write to `k`. */
 function committing(): unknown {
   const peer = { ip: B, state: 'LEADER', term: 1, voteFor: B, leaderDueMs: 0, heartbeatDueMs: 0 };
   const batch = { revision: { term: 1, seq: 1 }, ops: [{ key: 'k', value: '1', timestamp: 1 }] };
@@ -64,7 +64,7 @@ function committing(): unknown {
 }
 
 describe('a listener', () => {
-  test('gets the present data at once, and then each change, once and in order', async () => {
+  test('receives the current data immediately, then each change once and in order', async () => {
     const { lab, leader, followers } = await cluster();
     await done(lab, leader.node.publish('a', 1));
     await done(lab, leader.node.publish('b', 1));
@@ -79,7 +79,7 @@ describe('a listener', () => {
     for (const heard of all) expect(heard.slice(2)).toEqual(changes);
   });
 
-  test('hears of one key, or of all that begin with a prefix, and of no others', async () => {
+  test('receives only its key or prefix', async () => {
     const { lab, leader } = await cluster();
     const one = listen(leader.node, 'a/1');
     const some = listen(leader.node, { prefix: 'a/' });
@@ -87,7 +87,7 @@ describe('a listener', () => {
     expect([one, some]).toEqual([['a/1=1@1'], ['a/1=1@1', 'a/2=1@1', 'a/11=1@1']]);
   });
 
-  test('has heard of a write when its caller at the leader is answered', async () => {
+  test('on the leader is called before the write resolves', async () => {
     const { lab, leader } = await cluster();
     const heard = listen(leader.node);
     const seen: number[] = [];
@@ -98,7 +98,7 @@ describe('a listener', () => {
     expect(seen).toEqual([1]);
   });
 
-  test('gets nothing that is not committed', async () => {
+  test('never receives uncommitted data', async () => {
     const { lab, leader, followers } = await cluster();
     const all = [leader, ...followers].map(({ node }) => listen(node));
     lab.network.treat((from, _to, request) => (from === leader.ip && request.type === 'beat' ? LOSE : null));
@@ -108,7 +108,7 @@ describe('a listener', () => {
     expect(all[0]).toEqual([]);
   });
 
-  test('that begins during a pending save gets the data of that save once, when it is committed', async () => {
+  test('added during a save receives that data once, on commit', async () => {
     const lab = new Lab([A, B, C], { registry: true });
     const { node, store, transport } = lab.peer(A);
     const early = listen(node);
@@ -124,7 +124,7 @@ describe('a listener', () => {
     await done(lab, node.stop());
   });
 
-  test('that throws or rejects harms nothing, and is reported', async () => {
+  test('that throws or rejects is reported without affecting the node', async () => {
     const { lab, leader } = await cluster();
     leader.node.listen('k', () => {
       throw new Error('no');
@@ -139,7 +139,7 @@ describe('a listener', () => {
     expect(leader.node.isLeader()).toBe(true);
   });
 
-  test('may publish, listen and stop listening itself', async () => {
+  test('may call publish, listen and unlisten', async () => {
     const { lab, leader } = await cluster();
     const inner: string[][] = [];
     const once: Listener = () => {
@@ -155,7 +155,7 @@ describe('a listener', () => {
     expect(inner[0]?.slice(1).sort()).toEqual(['echo=1@1', 'k=2@2']);
   });
 
-  test('that is removed gets nothing more; removing it returns whether it listened', async () => {
+  test('is not called after unlisten, which returns whether it was registered', async () => {
     const { lab, leader } = await cluster();
     const heard: string[] = [];
     const listener = noting(heard);
@@ -167,7 +167,7 @@ describe('a listener', () => {
     expect(heard).toEqual([]);
   });
 
-  test('gets a value of its own', async () => {
+  test('receives its own copy of the value', async () => {
     const { lab, leader } = await cluster();
     leader.node.listen('k', (datum) => {
       const value = datum?.value as number[];
@@ -208,7 +208,7 @@ describe('across restarts, a listener', () => {
     expect(heard).toEqual(['k=1@1']);
   });
 
-  test('gets the changes from while its node was stopped, and nothing twice', async () => {
+  test('receives the changes made while its node was stopped, without duplicates', async () => {
     const { lab, leader, followers } = await cluster();
     const [follower] = followers;
     await done(lab, leader.node.publish('old', 1));
@@ -240,7 +240,7 @@ describe('across restarts, a listener', () => {
     expect(heard).toEqual(['k=1@1', 'k=2@2', 'k=3@3', 'k gone', 'k=4@4']);
   });
 
-  test('gets after a failed save what that save would have shown', async () => {
+  test('receives the data of a failed save', async () => {
     const { lab, leader, followers } = await cluster();
     const [follower] = followers;
     const heard = listen(follower.node);
@@ -255,7 +255,7 @@ describe('across restarts, a listener', () => {
     expect(heard).toEqual(['k=1@1', 'k=2@2']);
   });
 
-  test('misses nothing that the store has kept, at whichever step of a message its node is stopped', async () => {
+  test('misses no stored change, wherever a stop interrupts a message', async () => {
     for (let steps = 0; steps < 25; steps++) {
       const lab = new Lab([A, B, C], { registry: true });
       const { node, transport } = lab.peer(A);
@@ -272,7 +272,7 @@ describe('across restarts, a listener', () => {
     }
   });
 
-  test('gets the differences when its node has caught up by the list of keys', async () => {
+  test('receives the differences after catching up from a snapshot', async () => {
     const { lab, leader, followers } = await cluster({ registry: { maxHistorySize: 500 } });
     const [follower] = followers;
     const heard = listen(follower.node);
@@ -287,7 +287,7 @@ describe('across restarts, a listener', () => {
     expect(heard).toEqual(['gone=1@1', 'gone gone', 'k=19@21']);
   });
 
-  test('gets removals from while its node was stopped, even if the store is behind and a whole copy comes', async () => {
+  test('receives missed removals when a stale store is replaced by a snapshot', async () => {
     const { lab, leader, followers } = await cluster({ registry: { maxHistorySize: 500 } });
     const [follower] = followers;
     follower.store.fold = () => {};
@@ -306,7 +306,7 @@ describe('across restarts, a listener', () => {
   test.each([
     ['is kept', (store: TestStore) => store.release()],
     ['is lost', (store: TestStore) => store.fail(new Error('gone'))],
-  ])('gets once the data of a whole copy whose save hung at the stop, and then %s', async (_, end) => {
+  ])('receives a snapshot once if its save hung during stop() and then %s', async (_, end) => {
     const { lab, leader, followers } = await cluster({ registry: { maxHistorySize: 500 } });
     const [follower] = followers;
     const heard = listen(follower.node);
@@ -329,7 +329,7 @@ describe('across restarts, a listener', () => {
     expect(heard).toEqual(['gone=1@1', 'gone gone', 'k=19@21', 'k=20@22']);
   });
 
-  test('gets each change once if its node has shown one whose save then failed', async () => {
+  test('receives each change once, even if a visible change failed to save', async () => {
     const { lab, leader, followers } = await cluster();
     const [{ ip, node, store }] = followers;
     const heard = listen(node);
@@ -350,7 +350,7 @@ describe('across restarts, a listener', () => {
     expect(late).toEqual(['k=2@2', 'k=3@3', 'k=4@4']);
   });
 
-  test('learns that everything is gone if its cluster has lost all stores and begins again', async () => {
+  test('sees every key removed when the cluster loses all stores and starts over', async () => {
     const lab = new Lab([A], { registry: true });
     const { node, store } = lab.peer(A);
     await lab.elect();
@@ -368,7 +368,10 @@ describe('across restarts, a listener', () => {
 });
 
 describe('getDatum and keys', () => {
-  /** Restarts a follower that has shown `k` = 2, after `spoil` has changed its store. Returns what it shows from then on. */
+  /**
+   * Restarts a follower that has exposed `k` = 2, after `spoil` modifies its store. Returns the values visible
+   * afterwards.
+   */
   async function shownBy(spoil: (store: TestStore) => void) {
     const { lab, leader, followers } = await cluster({ registry: { maxHistorySize: 500 } });
     const [{ node, store }] = followers;
@@ -391,7 +394,7 @@ describe('getDatum and keys', () => {
   }
 
   test.each<[string, (store: TestStore) => void]>([
-    ['kept all, and does not know that it is committed', () => {}],
+    ['has the data but not its commit', () => {}],
     [
       'lost everything',
       (store) => {
@@ -399,7 +402,7 @@ describe('getDatum and keys', () => {
         store.state = null;
       },
     ],
-  ])('never go back across a restart, when the store %s', async (_, spoil) => {
+  ])('stay monotonic across a restart when the store %s', async (_, spoil) => {
     expect(await shownBy(spoil)).toEqual(['2 k', '3 k']);
   });
 });

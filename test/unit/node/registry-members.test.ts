@@ -19,7 +19,7 @@ forbidUnhandledRejections();
 
 const D = 'd:1';
 
-/** Returns a cluster that `d:1` wants to join. That peer describes itself by `view`, and answers nothing else. */
+/** A cluster and a joining node `d:1`, which answers only peer requests, with `view`. */
 async function cluster(view: object = {}) {
   let draws = 0;
   const lab = new Lab([A, B, C], { registry: true, random: () => (++draws % 1_000) / 1_000_000 });
@@ -49,7 +49,7 @@ async function came(lab: Lab, promise: Promise<unknown>): Promise<string> {
 
 const ipsOf = (lab: Lab, ip: string): readonly string[] => lab.node(ip).peers.map((known) => known.ip);
 
-/** Returns the entries of `d:1` in the lists of members that the leader sent. */
+/** The entries for `d:1` in the member lists that the leader sent. */
 function listed(lab: Lab, leader: string): unknown {
   const ops = lab
     .sent(leader, 'beat')
@@ -60,7 +60,7 @@ function listed(lab: Lab, leader: string): unknown {
 }
 
 describe('addPeer', () => {
-  test.each(['leader', 'follower'] as const)('at a %s adds an observer that all know', async (role) => {
+  test.each(['leader', 'follower'] as const)('on a %s adds an observer on every node', async (role) => {
     const { lab, leader, follower } = await cluster();
     const { node } = role === 'leader' ? leader : follower;
     expect(await came(lab, node.addPeer(D))).toBe('done');
@@ -69,7 +69,7 @@ describe('addPeer', () => {
     expect(listed(lab, leader.ip)).toEqual({ ip: D, priority: 1, voter: false });
   });
 
-  test('notes the priority, and what the peer drew when it found its store empty', async () => {
+  test("records the priority and the new node's learner id", async () => {
     for (const [view, learner] of [
       [{ learner: 5, rejoinId: 6 }, 5],
       [{ rejoinId: 6 }, 6],
@@ -80,20 +80,20 @@ describe('addPeer', () => {
     }
   });
 
-  test('of a peer that does not answer fails, and adds nobody', async () => {
+  test('fails without a change if the new node does not respond', async () => {
     const { lab, leader } = await cluster();
     lab.network.treat((_from, to) => (to === D ? LOSE : null));
     expect(await came(lab, leader.node.addPeer(D))).toBe('TIMEOUT');
     expect(ipsOf(lab, leader.ip)).toEqual([A, B, C]);
   });
 
-  test('at a leader that loses its majority is of unknown outcome', async () => {
+  test('rejects with OUTCOME_UNKNOWN if the leader loses its quorum', async () => {
     const { lab, leader } = await cluster();
     lab.network.treat((from, _to, request) => (from === leader.ip && request.type === 'beat' ? LOSE : null));
     expect(await came(lab, leader.node.addPeer(D))).toBe('OUTCOME_UNKNOWN');
   });
 
-  test('at a leader that can not save it is of unknown outcome', async () => {
+  test("rejects with OUTCOME_UNKNOWN if the leader's save fails", async () => {
     const { lab, leader } = await cluster();
     leader.store.saveFault = { how: 'reject', cause: new Error('full') };
     expect(await came(lab, leader.node.addPeer(D))).toBe('OUTCOME_UNKNOWN');
@@ -103,7 +103,7 @@ describe('addPeer', () => {
 
 describe('promote and removePeer', () => {
   test.each(['leader', 'follower'] as const)(
-    'at a %s say for certain why nothing was changed',
+    'on a %s reject an invalid change with a definite error',
     async (role) => {
       const { lab, leader, follower } = await cluster();
       const { node } = role === 'leader' ? leader : follower;
@@ -114,7 +114,7 @@ describe('promote and removePeer', () => {
     },
   );
 
-  test('removes a peer for all that remain', async () => {
+  test('removePeer takes effect on all remaining nodes', async () => {
     const { lab, leader, follower } = await cluster();
     const others = [A, B, C].filter((ip) => ip !== follower.ip);
     expect(await came(lab, leader.node.removePeer(follower.ip))).toBe('done');
@@ -122,7 +122,7 @@ describe('promote and removePeer', () => {
     for (const ip of others) expect(ipsOf(lab, ip)).toEqual(others);
   });
 
-  test('need an ip', async () => {
+  test('require a valid node id', async () => {
     const { lab, leader } = await cluster();
     for (const call of ['addPeer', 'promote', 'removePeer'] as const) {
       const refused = leader.node[call]('a b').catch((error: RaftError) => error.message);
@@ -131,7 +131,7 @@ describe('promote and removePeer', () => {
     expect(lab.sent(leader.ip, 'peer')).toEqual([]);
   });
 
-  test('without a leader are NO_LEADER, and with none that runs NOT_RUNNING', async () => {
+  test('reject with NO_LEADER without a leader, and NOT_RUNNING on a stopped node', async () => {
     const { lab, leader, follower } = await cluster();
     lab.network.isolate(follower.ip);
     await lab.advance(3 * L);
@@ -140,7 +140,7 @@ describe('promote and removePeer', () => {
     expect(await came(lab, leader.node.promote(B))).toBe('NOT_RUNNING');
   });
 
-  test('at a node without a registry are answered UNSUPPORTED', async () => {
+  test('get UNSUPPORTED from a node without a registry', async () => {
     const lab = new Lab([A, B, C]);
     const { leader } = await lab.elect();
     const request = { type: 'member', process: 5, number: 6, term: 1, change: { action: 'promote', ip: B } };
@@ -148,7 +148,7 @@ describe('promote and removePeer', () => {
   });
 });
 
-describe('what a leader answers to a forward', () => {
+describe("a leader's error for forwarded writes", () => {
   const certain: readonly RaftErrorCode[] = [
     'BAD_REQUEST',
     'BAD_TARGET',
@@ -167,7 +167,7 @@ describe('what a leader answers to a forward', () => {
       code,
       told: 'OUTCOME_UNKNOWN',
     })),
-  ])('by $code is reported as $told, for one write and for all', async ({ code, told }) => {
+  ])('$code is reported as $told, per write and per request', async ({ code, told }) => {
     for (const reply of [{ outcomes: [{ code, message: 'no' }] }, { code, message: 'no' }]) {
       const { lab, follower } = await cluster();
       lab.network.treat((_from, _to, { type }) => (type === 'writes' ? { does: 'answer', reply } : null));
@@ -175,7 +175,7 @@ describe('what a leader answers to a forward', () => {
     }
   });
 
-  test('a forward that the transport finds too long was not sent, for certain', async () => {
+  test('a forwarded write that is too large for the transport fails with a definite error', async () => {
     const { lab, follower } = await cluster();
     const cause = new RaftError('TOO_LARGE', 'too long');
     lab.network.treat((_from, _to, request) =>
@@ -193,7 +193,7 @@ describe('what a leader answers to a forward', () => {
 });
 
 describe('a driver with many callers', () => {
-  test('refuses the one beyond 10000 as BUSY, and takes others when these are answered', async () => {
+  test('rejects with BUSY beyond 10,000 pending calls, and recovers when they settle', async () => {
     const { lab, leader } = await cluster();
     const release = lab.network.treat((from, to) => (from === leader.ip || to === leader.ip ? LOSE : null));
     const reads = Array.from({ length: 10_000 }, () => leader.node.publish('k', 1));

@@ -20,7 +20,7 @@ import {
 
 forbidUnhandledRejections();
 
-/** Returns numbers that differ, so that each process has its own id, and that are the same in each run. */
+/** A deterministic random source that gives each process a distinct id. */
 function draws(): () => number {
   let count = 0;
   return () => (++count % 1_000) / 1_000_000;
@@ -33,7 +33,7 @@ async function cluster(options: LabOptions = {}) {
   return { lab, leader, followers };
 }
 
-/** Lets time pass until `promise` has settled. Returns its value, or the code of its error. */
+/** Advances time until `promise` settles. Returns its value or its error code. */
 async function came<T>(lab: Lab, promise: Promise<T>, ms = 5 * L): Promise<T | string> {
   let result: { readonly value: T | string } | null = null;
   promise.then(
@@ -48,7 +48,7 @@ async function came<T>(lab: Lab, promise: Promise<T>, ms = 5 * L): Promise<T | s
   return (result as unknown as { readonly value: T | string }).value;
 }
 
-/** Treats every request of `type` by `treatment`. */
+/** Applies `treatment` to every request of `type`. */
 function treat(lab: Lab, type: string, treatment: Parameters<Lab['network']['treat']>[0]) {
   return lab.network.treat((from, to, request) =>
     request.type === type ? treatment(from, to, request) : null,
@@ -57,7 +57,7 @@ function treat(lab: Lab, type: string, treatment: Parameters<Lab['network']['tre
 
 describe('publish', () => {
   test.each(['leader', 'follower'])(
-    'at the %s resolves when a majority has it, and all show it soon',
+    'on the %s resolves once a quorum has the write, which then reaches every node',
     async (role) => {
       const { lab, leader, followers } = await cluster();
       const { node } = role === 'leader' ? leader : followers[0];
@@ -82,7 +82,7 @@ describe('publish', () => {
   test.each([
     { who: 'followers', hang: [false, true, true] },
     { who: 'leader and a follower', hang: [true, true, false] },
-  ])('does not resolve, and shows nowhere, while the stores of $who have not saved it', async ({ hang }) => {
+  ])('stays pending and invisible while the stores of $who have not saved it', async ({ hang }) => {
     const { lab, leader, followers } = await cluster();
     const hanging = [leader, ...followers].filter((_, at) => hang[at]);
     for (const { store } of hanging) store.hangs = true;
@@ -94,7 +94,7 @@ describe('publish', () => {
     expect(await came(lab, published)).toMatchObject({ timestamp: 1 });
   });
 
-  test('writes that are made at once are saved as one', async () => {
+  test('batches concurrent writes into one save', async () => {
     const { lab, leader } = await cluster();
     const { length } = leader.store.asked;
     const all = Promise.all(Array.from({ length: 20 }, (_, at) => leader.node.publish(`k${at}`, at)));
@@ -102,18 +102,18 @@ describe('publish', () => {
     expect(leader.store.asked.length - length).toBe(1);
   });
 
-  test.each(['', 'raftbeat:members', undefined, 7])('refuses the key %j as BAD_REQUEST', async (key) => {
+  test.each(['', 'raftbeat:members', undefined, 7])('rejects the key %j with BAD_REQUEST', async (key) => {
     const { lab, leader } = await cluster();
     expect(await came(lab, leader.node.publish(key as string, 1))).toBe('BAD_REQUEST');
     expect(await came(lab, leader.node.remove(key as string))).toBe('BAD_REQUEST');
   });
 
-  test('takes a key that ends as the keys of the library begin', async () => {
+  test('accepts a key that ends with the reserved prefix', async () => {
     const { lab, leader } = await cluster();
     expect(await came(lab, leader.node.publish('of-raftbeat:', 1))).toMatchObject({ timestamp: 1 });
   });
 
-  test('a leader refuses the keys of the library, and the empty key, from other peers too', async () => {
+  test('the leader also rejects reserved and empty keys in forwarded writes', async () => {
     const { lab, leader } = await cluster();
     for (const key of ['raftbeat:members', '']) {
       const request = { type: 'writes', process: 1, term: 1, writes: [{ number: 1, key, value: '1' }] };
@@ -125,12 +125,12 @@ describe('publish', () => {
     { what: 'undefined', value: undefined },
     { what: 'a function', value: () => 1 },
     { what: 'a bigint', value: 1n },
-  ])('refuses $what as BAD_REQUEST, for it has no JSON', async ({ value }) => {
+  ])('rejects $what with BAD_REQUEST, because it is not JSON-serializable', async ({ value }) => {
     const { lab, leader } = await cluster();
     expect(await came(lab, leader.node.publish('k', value))).toBe('BAD_REQUEST');
   });
 
-  test('tells why a value has no JSON', async () => {
+  test('explains why a value cannot be serialized', async () => {
     const { leader } = await cluster();
     const cause = new Error('no text');
     const value = {
@@ -141,14 +141,14 @@ describe('publish', () => {
     await expect(leader.node.publish('k', value)).rejects.toMatchObject({ code: 'BAD_REQUEST', cause });
   });
 
-  test.each([-1, 1.5, Number.NaN, '1'])('refuses ifTimestamp %j as BAD_REQUEST', async (ifTimestamp) => {
+  test.each([-1, 1.5, Number.NaN, '1'])('rejects ifTimestamp %j with BAD_REQUEST', async (ifTimestamp) => {
     const { lab, leader } = await cluster();
     expect(await came(lab, leader.node.publish('k', 1, { ifTimestamp: ifTimestamp as number }))).toBe(
       'BAD_REQUEST',
     );
   });
 
-  test('refuses a long value of too many names at any peer: the leader would not take it from another', async () => {
+  test('rejects a large value with too many property names on every node', async () => {
     const { lab, leader, followers } = await cluster({ registry: { maxValueLength: 1_000_000 } });
     const named = (count: number) =>
       Object.fromEntries(Array.from({ length: count }, (_, at) => [`n${at}`, 1]));
@@ -162,7 +162,7 @@ describe('publish', () => {
     ['x', 993],
     ['€', 331],
     ['"', 248],
-  ])('refuses a value of %s that takes more bytes than the transport carries', async (letter, most) => {
+  ])("rejects a value of %s that exceeds the transport's byte limit", async (letter, most) => {
     const lab = new Lab([A], { registry: true });
     Object.assign(lab.peer(A).transport, { maxRequestBytes: MESSAGE_FRAME_BYTES + 1_000 });
     const { node } = (await lab.elect()).leader;
@@ -170,7 +170,7 @@ describe('publish', () => {
     expect(await came(lab, node.publish('k', letter.repeat(most + 1)))).toBe('TOO_LARGE');
   });
 
-  test('refuses what is too long as TOO_LARGE, here and at the leader', async () => {
+  test('rejects an oversized write with TOO_LARGE, locally and on the leader', async () => {
     const { lab, leader, followers } = await cluster({ registry: { maxKeyLength: 5, maxValueLength: 10 } });
     for (const { node } of [leader, followers[0]]) {
       expect(await came(lab, node.publish('123456', 1))).toBe('TOO_LARGE');
@@ -187,7 +187,7 @@ describe('publish', () => {
   });
 
   test.each(['leader', 'follower'])(
-    'with a condition that does not hold is a CONFLICT at the %s',
+    'rejects a failed compare-and-swap with CONFLICT on the %s',
     async (role) => {
       const { lab, leader, followers } = await cluster();
       const { node } = role === 'leader' ? leader : followers[0];
@@ -198,7 +198,7 @@ describe('publish', () => {
     },
   );
 
-  test('is refused as BUSY when too much waits to be committed', async () => {
+  test('rejects with BUSY when too much data is uncommitted', async () => {
     const { lab, leader } = await cluster({ registry: { maxTailSize: 500 } });
     treat(lab, 'beat', () => LOSE);
     const outcomes = Array.from({ length: 10 }, (_, at) => leader.node.publish(`k${at}`, 'x'.repeat(100)));
@@ -206,7 +206,7 @@ describe('publish', () => {
     expect(new Set(codes)).toEqual(new Set(['OUTCOME_UNKNOWN', 'BUSY']));
   });
 
-  test('is refused when all data would exceed maxDataSize, and whatever makes it no larger works', async () => {
+  test('rejects growth beyond maxDataSize, but accepts writes that do not grow the data', async () => {
     const { lab, leader } = await cluster({ registry: { maxDataSize: 3_000 } });
     const { node } = leader;
     const warnings: string[] = [];
@@ -227,7 +227,7 @@ describe('publish', () => {
     expect(await came(lab, node.publish('d', value))).toMatchObject({ key: 'd' });
   });
 
-  test('without a leader is NO_LEADER', async () => {
+  test('rejects with NO_LEADER without a leader', async () => {
     const { lab, followers } = await cluster();
     const [follower] = followers;
     lab.network.isolate(follower.ip);
@@ -236,13 +236,13 @@ describe('publish', () => {
     expect(await came(lab, follower.node.readDatum('k'))).toBe('NO_LEADER');
   });
 
-  test('at a leader that loses its majority is of unknown outcome', async () => {
+  test('rejects with OUTCOME_UNKNOWN if the leader loses its quorum', async () => {
     const { lab, leader } = await cluster();
     lab.network.isolate(leader.ip);
     expect(await came(lab, leader.node.publish('k', 1))).toBe('OUTCOME_UNKNOWN');
   });
 
-  test('at a leader that is stopped is of unknown outcome', async () => {
+  test('rejects with OUTCOME_UNKNOWN if the leader is stopped', async () => {
     const { lab, leader } = await cluster();
     treat(lab, 'beat', () => LOSE);
     const published = leader.node.publish('k', 1);
@@ -252,7 +252,7 @@ describe('publish', () => {
     await came(lab, stopped);
   });
 
-  test('at a leader is saved at once, however many others wait to be committed', async () => {
+  test('is saved on the leader without waiting for earlier commits', async () => {
     const { lab, leader } = await cluster();
     const release = treat(lab, 'beat', () => HOLD);
     const { length } = leader.store.asked;
@@ -267,7 +267,7 @@ describe('publish', () => {
     for (const write of writes) expect(await came(lab, write)).toMatchObject({ timestamp: 1 });
   });
 
-  test('at a node that does not run is NOT_RUNNING', async () => {
+  test('rejects with NOT_RUNNING on a stopped node', async () => {
     const lab = new Lab([A, B, C], { registry: true });
     const { node } = lab.peer(A);
     expect(await came(lab, node.publish('k', 1))).toBe('NOT_RUNNING');
@@ -276,13 +276,13 @@ describe('publish', () => {
     expect([node.getDatum('k'), node.keys()]).toEqual([null, []]);
   });
 
-  test('at a node without a registry is UNSUPPORTED', async () => {
+  test('rejects with UNSUPPORTED without a registry', async () => {
     const { lab, leader } = await cluster({ registry: false });
     expect(await came(lab, leader.node.publish('k', 1))).toBe('UNSUPPORTED');
     expect(await came(lab, leader.node.readDatum('k'))).toBe('UNSUPPORTED');
   });
 
-  test('of another peer at a node without a registry is answered UNSUPPORTED, not left open', async () => {
+  test('gets UNSUPPORTED when forwarded to a node without a registry', async () => {
     const { lab, leader } = await cluster({ registry: false });
     const writes = [{ number: 1, key: 'k', value: '1' }];
     const refusal = { code: 'UNSUPPORTED' };
@@ -296,7 +296,7 @@ describe('publish', () => {
       expect(await came(lab, lab.network.receive(leader.ip, request))).toMatchObject(refusal);
   });
 
-  test('a save that fails ends the node: a write is of unknown outcome, a read was not done', async () => {
+  test("a failed save stops the node, leaves a write's outcome unknown and fails a read", async () => {
     // With this option a read waits for the answers of other peers.
     const { lab, leader } = await cluster({ releaseOnDisconnect: true });
     const read = leader.node.readDatum('k');
@@ -309,14 +309,14 @@ describe('publish', () => {
   });
 });
 
-describe('forwards', () => {
+describe('forwarded writes', () => {
   /** The keys of each request with writes that `peer` has sent. */
   const sentBy = (lab: Lab, { ip }: Peer): readonly (readonly string[])[] =>
     lab.sent(ip, 'writes').map(({ request }) => {
       return request.type === 'writes' ? request.writes.map(({ key }) => key) : [];
     });
 
-  test('of writes that are made at once go in one request, each with an outcome of its own', async () => {
+  test('share a request when concurrent, with separate outcomes', async () => {
     const { lab, leader, followers } = await cluster();
     const [follower] = followers;
     await came(lab, leader.node.publish('b', 0));
@@ -337,7 +337,7 @@ describe('forwards', () => {
     expect(leader.store.asked.length - length).toBe(1);
   });
 
-  test('are at most two at a time: what is written meanwhile goes together in the next', async () => {
+  test('are batched while two requests are in flight', async () => {
     const { lab, followers } = await cluster();
     const [follower] = followers;
     const release = treat(lab, 'writes', () => HOLD);
@@ -353,7 +353,7 @@ describe('forwards', () => {
     expect(sentBy(lab, follower)).toEqual([['a'], ['b'], ['c', 'd']]);
   });
 
-  test('of writers that one answer has told go together again', async () => {
+  test('are batched again when one reply resumes several writers', async () => {
     const { lab, followers } = await cluster();
     const [follower] = followers;
     const writer = async (key: string): Promise<void> => {
@@ -363,18 +363,18 @@ describe('forwards', () => {
     expect(sentBy(lab, follower)).toEqual(Array(3).fill(['a', 'b', 'c']));
   });
 
-  test('are split when they are long: into requests of 65536 characters at most, or of one write', async () => {
+  test('are split into requests of at most 65,536 characters, or of a single write', async () => {
     const { lab, followers } = await cluster({ registry: { maxValueLength: 100_000 } });
     const [follower] = followers;
     const MAX = 65_536;
-    // Each write is longer than its text, by its key and two quotes. The last one is longer than a request may be.
+    // The key and two quotes add to the size of each write. The last write alone exceeds the request limit.
     const lengths = [MAX / 2, MAX / 2, 4, MAX, 10, MAX + 10];
     const writes = lengths.map((length, at) => follower.node.publish(`${at}`, 'x'.repeat(length - 3)));
     for (const write of writes) expect(await came(lab, write)).toMatchObject({ timestamp: 1 });
     expect(sentBy(lab, follower)).toEqual([['0', '1'], ['2'], ['3'], ['4'], ['5']]);
   });
 
-  test('are split when there are many: into requests of a thousand', async () => {
+  test('are split into requests of at most 1,000 writes', async () => {
     const { lab, followers } = await cluster();
     const [follower] = followers;
     const writes = Array.from({ length: 1_500 }, (_, at) => follower.node.publish(`${at}`, 1));
@@ -382,7 +382,7 @@ describe('forwards', () => {
     expect(sentBy(lab, follower).map(({ length }) => length)).toEqual([1_000, 500]);
   });
 
-  test('that wait when the leader is lost are not sent, for certain', async () => {
+  test('fail with a definite error if the leader is lost while they are queued', async () => {
     const { lab, followers } = await cluster();
     const [follower] = followers;
     treat(lab, 'writes', () => LOSE);
@@ -397,7 +397,7 @@ describe('forwards', () => {
     expect(sentBy(lab, follower)).toEqual([['a'], ['b']]);
   });
 
-  test('that wait when their own peer comes to lead are written there', async () => {
+  test('are written locally if the node is elected while they are queued', async () => {
     const { lab, leader, followers } = await cluster();
     const [follower] = followers;
     treat(lab, 'writes', () => LOSE);
@@ -414,7 +414,7 @@ describe('forwards', () => {
     expect(sentBy(lab, follower)).toEqual([['a'], ['b']]);
   });
 
-  test('that wait when their own node stops were not sent, for certain', async () => {
+  test('fail with a definite error if the node stops while they are queued', async () => {
     const { lab, followers } = await cluster();
     const [follower] = followers;
     treat(lab, 'writes', () => LOSE);
@@ -427,7 +427,7 @@ describe('forwards', () => {
     expect(await Promise.all(writes)).toEqual(['OUTCOME_UNKNOWN', 'OUTCOME_UNKNOWN', 'NOT_RUNNING']);
   });
 
-  test('are refused as BUSY when 10000 wait', async () => {
+  test('are rejected with BUSY when 10,000 are queued', async () => {
     const { lab, followers } = await cluster();
     const [follower] = followers;
     treat(lab, 'writes', () => HOLD);
@@ -442,8 +442,8 @@ describe('forwards', () => {
   });
 });
 
-describe('a forward', () => {
-  test('that the network delivers twice counts once', async () => {
+describe('a forwarded write', () => {
+  test('is applied once if the network duplicates it', async () => {
     const { lab, followers } = await cluster();
     treat(lab, 'writes', () => ({ ...CARRY, times: 3 }));
     expect(await came(lab, followers[0].node.publish('k', 1))).toMatchObject({ timestamp: 1 });
@@ -456,7 +456,7 @@ describe('a forward', () => {
     { what: 'loses its answer', treatment: { does: 'loseReply' } as const },
     { what: 'is answered by nonsense', treatment: { does: 'answer', reply: 7 } as const },
     { what: 'fails in the transport', treatment: { does: 'reject', cause: new Error('reset') } as const },
-  ])('that $what is sent once, and is of unknown outcome', async ({ treatment }) => {
+  ])('that $what is not retried, and rejects with OUTCOME_UNKNOWN', async ({ treatment }) => {
     const { lab, followers } = await cluster();
     treat(lab, 'writes', () => treatment);
     expect(await came(lab, followers[0].node.publish('k', 1))).toBe('OUTCOME_UNKNOWN');
@@ -464,7 +464,7 @@ describe('a forward', () => {
     expect(lab.sent(followers[0].ip, 'writes')).toHaveLength(1);
   });
 
-  test('of unknown outcome names who was asked, and why there is no answer', async () => {
+  test('names the leader and the cause in OUTCOME_UNKNOWN', async () => {
     const { lab, leader, followers } = await cluster();
     const cause = new Error('reset');
     treat(lab, 'writes', () => ({ does: 'reject', cause }));
@@ -473,7 +473,7 @@ describe('a forward', () => {
     await expect(published).rejects.toMatchObject({ ip: leader.ip, cause: { code: 'UNREACHABLE', cause } });
   });
 
-  test('that is under way while its own node stops is of unknown outcome', async () => {
+  test('rejects with OUTCOME_UNKNOWN if the node stops while it is in flight', async () => {
     const { lab, leader, followers } = await cluster();
     treat(lab, 'writes', () => ({ ...CARRY, replyMs: L }));
     const published = followers[0].node.publish('k', 1);
@@ -484,7 +484,7 @@ describe('a forward', () => {
     await came(lab, stopped);
   });
 
-  test('that reaches one who leads no longer is refused for certain', async () => {
+  test('gets a definite error from a former leader', async () => {
     const { lab, leader, followers } = await cluster();
     const release = treat(lab, 'writes', () => HOLD);
     const published = followers[0].node.publish('k', 1);
@@ -498,7 +498,7 @@ describe('a forward', () => {
     expect(leader.node.getDatum('k')).toBeNull();
   });
 
-  test('of two processes with the same number count each', async () => {
+  test("is not mistaken for another process's write with the same number", async () => {
     const { lab, followers } = await cluster();
     const [one, other] = followers as readonly [Peer, Peer];
     const both = Promise.all([one.node.publish('k', 1), other.node.publish('k', 2)]);
@@ -510,7 +510,7 @@ describe('a forward', () => {
 });
 
 describe('remove', () => {
-  test('tells whether there was such a key', async () => {
+  test('returns whether the key existed', async () => {
     const { lab, leader, followers } = await cluster();
     await came(lab, leader.node.publish('k', 1));
     expect(await came(lab, followers[0].node.remove('k'))).toBe(true);
@@ -521,7 +521,7 @@ describe('remove', () => {
 });
 
 describe('reads', () => {
-  test('readDatum sees, at any peer, what was acknowledged before, though getDatum may lag there', async () => {
+  test('readDatum reflects acknowledged writes on every node, even where getDatum lags', async () => {
     const { lab, leader, followers } = await cluster();
     const [follower] = followers;
     const heal = treat(lab, 'beat', (_from, to) => (to === follower.ip ? LOSE : null));
@@ -538,7 +538,7 @@ describe('reads', () => {
     expect(follower.node.getDatum('k')).toMatchObject({ value: 'v' });
   });
 
-  test('readDatum at a leader whose lease is over is refused', async () => {
+  test('readDatum rejects on a leader whose lease has expired', async () => {
     const { lab, leader } = await cluster();
     leader.host.stall();
     await lab.advance(2 * L);
@@ -546,13 +546,13 @@ describe('reads', () => {
     expect(['NOT_LEADER', 'NO_LEADER']).toContain(await came(lab, leader.node.readDatum('k')));
   });
 
-  test('readDatum that is not answered is a TIMEOUT', async () => {
+  test('readDatum rejects with TIMEOUT if the leader does not respond', async () => {
     const { lab, followers } = await cluster();
     treat(lab, 'read', () => LOSE);
     expect(await came(lab, followers[0].node.readDatum('k'))).toBe('TIMEOUT');
   });
 
-  test('keys are told in order, by prefix if wanted', async () => {
+  test('keys() is sorted and can filter by prefix', async () => {
     const { lab, leader } = await cluster();
     for (const key of ['b/2', 'a/1', 'b/1']) await came(lab, leader.node.publish(key, 1));
     expect([leader.node.keys(), leader.node.keys('b/')]).toEqual([
@@ -561,7 +561,7 @@ describe('reads', () => {
     ]);
   });
 
-  test('each caller gets a value of its own', async () => {
+  test('each caller gets its own copy of the value', async () => {
     const { lab, leader } = await cluster();
     const value = { list: [1] };
     await came(lab, leader.node.publish('k', value));
@@ -573,7 +573,7 @@ describe('reads', () => {
 });
 
 describe('restarts', () => {
-  test('all that was acknowledged is there when all peers were stopped and started again', async () => {
+  test('acknowledged writes survive a full cluster restart', async () => {
     const { lab, leader } = await cluster();
     for (let at = 0; at < 5; at++) await came(lab, leader.node.publish(`k${at}`, at));
     await came(lab, Promise.all(lab.peers.map(({ node }) => node.stop())));
@@ -585,7 +585,7 @@ describe('restarts', () => {
 });
 
 describe('sendBeatOnly', () => {
-  test('writes resolve and reads are answered while beats bring no data', async () => {
+  test('writes and reads work while heartbeats carry no data', async () => {
     const { lab, leader, followers } = await cluster({ sendBeatOnly: true });
     await lab.advance(L);
     expect(await came(lab, followers[0].node.readDatum('k'))).toBeNull();
@@ -597,7 +597,7 @@ describe('sendBeatOnly', () => {
     expect(beats.filter(({ request }) => 'data' in request)).toEqual([]);
   });
 
-  test('is for nothing at a peer that keeps no data, and refused nowhere', async () => {
+  test('is accepted and has no effect without a registry', async () => {
     const { leader } = await cluster({ registry: false });
     leader.node.sendBeatOnly = true;
     expect(leader.node.sendBeatOnly).toBe(true);

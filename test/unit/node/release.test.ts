@@ -19,7 +19,7 @@ forbidUnhandledRejections();
 
 const hold = (ip: string, wait = true) => ({ type: 'hold', ip, wait });
 
-/** A cluster with a leader, and what each of its peers answers to a request to be held. */
+/** A cluster with a leader, and a helper that sends hold requests to its nodes. */
 async function cluster(options: { releaseOnDisconnect?: boolean } = { releaseOnDisconnect: true }) {
   const lab = new Lab([A, B, C], options);
   const { leader } = await lab.elect();
@@ -30,8 +30,8 @@ async function cluster(options: { releaseOnDisconnect?: boolean } = { releaseOnD
   return { lab, leader, follower, other, gone, ask };
 }
 
-describe('a request to be held (D17)', () => {
-  test('is kept open by a leader, which says at once that it would', async () => {
+describe('a hold request (D17)', () => {
+  test('is kept open by the leader, which answers a probe immediately', async () => {
     const { leader, follower, ask } = await cluster();
     expect(await ask(leader.ip, hold(follower.ip, false))).toEqual({ held: true });
     expect(await outcome(ask(leader.ip, hold(follower.ip)))).toBe('pending');
@@ -39,26 +39,26 @@ describe('a request to be held (D17)', () => {
 
   test.each<[string, object, (it: Awaited<ReturnType<typeof cluster>>) => Promise<unknown>]>([
     [
-      'of who is no member',
+      'from an unknown peer',
       { code: 'UNKNOWN_PEER', message: 'can not find peer: x:1' },
       (it) => it.ask(it.leader.ip, hold('x:1')),
     ],
-    ['at one that does not lead', { code: 'NOT_LEADER' }, (it) => it.ask(it.follower.ip, hold(it.other.ip))],
+    ['to a follower', { code: 'NOT_LEADER' }, (it) => it.ask(it.follower.ip, hold(it.other.ip))],
     [
-      'over a transport that does not tell of ends',
+      'over a transport that cannot detect disconnects',
       { code: 'UNSUPPORTED' },
       (it) => it.lab.network.receive(it.leader.ip, hold(it.follower.ip)),
     ],
-  ])('%s is refused', async (_what, refusal, asked) => {
+  ])('%s is rejected', async (_what, refusal, asked) => {
     expect(await asked(await cluster())).toMatchObject(refusal);
   });
 
-  test('is refused by a peer that does not release on disconnect', async () => {
+  test('is rejected without releaseOnDisconnect', async () => {
     const { leader, follower, ask } = await cluster({});
     expect(await ask(leader.ip, hold(follower.ip))).toMatchObject({ code: 'UNSUPPORTED' });
   });
 
-  test('is refused by a leader that can not go on, though it gave up nothing', async () => {
+  test('is rejected by a leader that has failed without stepping down', async () => {
     const { lab, leader, follower, gone, ask } = await cluster();
     leader.store.saveFault = { how: 'reject', cause: new Error('full') };
     await ask(leader.ip, beat(follower.ip, 4));
@@ -67,7 +67,7 @@ describe('a request to be held (D17)', () => {
     expect(lab.leaders).toEqual([]);
   });
 
-  test('is ended by a leader that stops', async () => {
+  test('ends when the leader stops', async () => {
     const { lab, leader, follower, ask } = await cluster();
     const held = ask(leader.ip, hold(follower.ip));
     const stopped = leader.node.stop();
@@ -77,7 +77,7 @@ describe('a request to be held (D17)', () => {
     await stopped;
   });
 
-  test('whose askers are gone, all of them, costs a leader its lease at once', async () => {
+  test('ends the lease immediately when every follower disconnects', async () => {
     const { leader, follower, other, gone, ask } = await cluster();
     for (const { ip } of [follower, other]) void ask(leader.ip, hold(ip));
     await outcome(Promise.resolve());
@@ -88,11 +88,11 @@ describe('a request to be held (D17)', () => {
   });
 });
 
-describe('followers with the option (D17)', () => {
+describe('followers with releaseOnDisconnect (D17)', () => {
   const isHold = ({ request }: Sent): boolean => request.type === 'hold';
   const held: Treatment = { does: 'answer', reply: { held: true } };
 
-  test('ask their leader to be held, and nobody while none leads', async () => {
+  test('send hold requests only while there is a leader', async () => {
     const lab = new Lab([A, B, C], { releaseOnDisconnect: true });
     let isCut = false;
     lab.network.treat((_from, _to, { type }) => {
@@ -111,7 +111,7 @@ describe('followers with the option (D17)', () => {
     expect(asked().slice(length)).toEqual([]);
   });
 
-  test('elect another leader as soon as the process of theirs is gone', async () => {
+  test("fail over as soon as the leader's process dies", async () => {
     const lab = new Lab([A, B, C], { releaseOnDisconnect: true });
     lab.network.treat((_from, _to, { type, ...request }) => {
       if (type !== 'hold') return null;
@@ -126,7 +126,7 @@ describe('followers with the option (D17)', () => {
   });
 });
 
-test('peers do not ask to be held without the option', async () => {
+test('sends no hold requests without releaseOnDisconnect', async () => {
   const { lab } = await cluster({});
   await lab.advance(10 * H);
   expect(lab.network.sent.filter(({ request }) => request.type === 'hold')).toEqual([]);

@@ -4,7 +4,7 @@ import { A, B, C, forbidUnhandledRejections, L, Lab } from './virtual.js';
 forbidUnhandledRejections();
 
 test.each([150, 250, 350, 450])(
-  'Peers elect a leader, and keep it, though each answer takes %i ms, and a round trip should take 100',
+  'elects a stable leader when replies take %i ms instead of the expected 100',
   async (replyMs) => {
     let draw = 1;
     const random = (): number => {

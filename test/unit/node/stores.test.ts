@@ -23,7 +23,7 @@ function vote(ip: string, term: number): unknown {
   return { type: 'vote', peer: peer(ip, { state: 'CANDIDATE', term, voteFor: ip }) };
 }
 
-/** A node of a cluster whose others are silent, past its start wait: free to vote. */
+/** A node with silent peers that is past its startup wait, and so free to vote. */
 async function voter(): Promise<{ readonly lab: Lab; readonly own: Peer }> {
   const lab = new Lab([{ ip: A, priority: 0 }, B, C]);
   const own = lab.peer(A);
@@ -32,8 +32,8 @@ async function voter(): Promise<{ readonly lab: Lab; readonly own: Peer }> {
   return { lab, own };
 }
 
-describe('before its save is durable', () => {
-  test('no vote request leaves, and no vote of its own counts', async () => {
+describe('until a save is durable', () => {
+  test('a candidate neither requests votes nor counts its own', async () => {
     const lab = new Lab();
     for (const { store } of lab.peers) store.hangs = true;
     await lab.start();
@@ -48,7 +48,7 @@ describe('before its save is durable', () => {
     expect(lab.tooEarly).toEqual([]);
   });
 
-  test('no cluster of one leads', async () => {
+  test('a single node does not become the leader', async () => {
     const lab = new Lab([A]);
     const { node, store, events } = lab.peer(A);
     store.hangs = true;
@@ -63,7 +63,7 @@ describe('before its save is durable', () => {
     expect(events.at(-1)).toBe(`makeLeader ${A} 1`);
   });
 
-  test('no vote is answered', async () => {
+  test('no vote reply is sent', async () => {
     const { lab, own } = await voter();
     own.store.hangs = true;
     const reply = lab.network.receive(A, vote(B, 4));
@@ -73,7 +73,7 @@ describe('before its save is durable', () => {
     expect(await reply).toMatchObject({ granted: true, term: 4, voteFor: B });
   });
 
-  test('no refusal that shows the new term is answered', async () => {
+  test('no rejection reveals the new term', async () => {
     const { lab, own } = await voter();
     await lab.network.receive(A, vote(B, 4));
     own.store.hangs = true;
@@ -87,7 +87,7 @@ describe('before its save is durable', () => {
     ]);
   });
 
-  test('no beat is acknowledged, and no leader is announced', async () => {
+  test('no heartbeat is acknowledged and no leader is announced', async () => {
     const { lab, own } = await voter();
     own.store.hangs = true;
     const reply = lab.network.receive(A, beat(B, 4));
@@ -102,7 +102,7 @@ describe('before its save is durable', () => {
     expect((await waiting).ip).toBe(B);
   });
 
-  test('no beat that promises for longer is acknowledged', async () => {
+  test('a heartbeat that needs a longer promise is not acknowledged', async () => {
     const { lab, own } = await voter();
     await lab.network.receive(A, beat(B, 4));
     own.store.hangs = true;
@@ -113,7 +113,7 @@ describe('before its save is durable', () => {
     expect(await outcome(reply)).toBe('resolved');
   });
 
-  test('nothing that came later is answered or sent, and then all of it is, in order', async () => {
+  test('later inputs wait, and are then processed in order', async () => {
     const { lab, own } = await voter();
     own.store.hangs = true;
     const order: string[] = [];
@@ -130,7 +130,7 @@ describe('before its save is durable', () => {
     expect(order).toEqual(['vote', 'peer', 'state', 'beat']);
   });
 
-  test('nothing leaves, whatever happens to the cluster', async () => {
+  test('no message reveals unsaved state, even under faults', async () => {
     const lab = new Lab();
     await lab.elect();
     for (let round = 0; round < 6; round++) {
@@ -161,7 +161,7 @@ describe('before its save is durable', () => {
 });
 
 describe('a save that fails', () => {
-  test.each(['reject', 'throw'] as const)('stops the node, and says so (%s)', async (how) => {
+  test.each(['reject', 'throw'] as const)('stops the node and emits an error (%s)', async (how) => {
     const { lab, own } = await voter();
     const cause = new Error('the disk is full');
     own.store.saveFault = { how, cause };
@@ -180,7 +180,7 @@ describe('a save that fails', () => {
     expect(await own.transport.receive?.(vote(B, 4), 'test')).toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('with an error of this library reports that error', async () => {
+  test('with a RaftError reports it unchanged', async () => {
     const { lab, own } = await voter();
     const cause = new RaftError('STORE_CORRUPT', 'it holds something else');
     own.store.saveFault = { how: 'reject', cause };
@@ -189,14 +189,14 @@ describe('a save that fails', () => {
     expect(own.errors[0]).toBe(cause);
   });
 
-  test('with something that cannot be shown still reports STORE_FAILED', async () => {
+  test('with an unprintable value still reports STORE_FAILED', async () => {
     const { lab, own } = await voter();
     own.store.saveFault = { how: 'reject', cause: Object.create(null) };
     expect(await lab.network.receive(A, vote(B, 4))).toMatchObject({ code: 'STORE_FAILED' });
     expect(own.errors).toMatchObject([{ code: 'STORE_FAILED' }]);
   });
 
-  test('keeps back all that was behind it', async () => {
+  test('discards the work queued behind it', async () => {
     const lab = new Lab();
     for (const { store } of lab.peers) store.hangs = true;
     await lab.start();
@@ -213,7 +213,7 @@ describe('a save that fails', () => {
     expect(candidate.transport.isServing).toBe(false);
   });
 
-  test('leaves no leader that was never acknowledged, and announces none', async () => {
+  test('does not expose or announce an unacknowledged leader', async () => {
     const { lab, own } = await voter();
     const waiting = own.node.waitForLeader();
     waiting.catch(() => {});
@@ -225,7 +225,7 @@ describe('a save that fails', () => {
     await expect(waiting).rejects.toMatchObject({ code: 'STORE_FAILED' });
   });
 
-  test('on a leader ends its leadership for those who listen, too', async () => {
+  test('on the leader notifies listeners that leadership is lost', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     leader.store.saveFault = { how: 'reject', cause: new Error('full') };
@@ -249,7 +249,7 @@ describe('a save that fails', () => {
     expect(await lab.network.receive(A, vote(B, 4))).toMatchObject({ granted: true });
   });
 
-  test('while the node is stopped and started again leaves the new run alone', async () => {
+  test('during a restart does not affect the new run', async () => {
     const lab = new Lab([A], { registry: true });
     const { node, store, errors } = lab.peer(A);
     await lab.elect();
@@ -267,7 +267,7 @@ describe('a save that fails', () => {
     expect(store.isOpen).toBe(false);
   });
 
-  test('leaves a node that can be started again by the listener of the error', async () => {
+  test('lets an error listener restart the node', async () => {
     const { lab, own } = await voter();
     own.store.saveFault = { how: 'reject', cause: new Error('full') };
     let started: Promise<void> | null = null;
@@ -282,7 +282,7 @@ describe('a save that fails', () => {
     expect(await lab.network.receive(A, { type: 'peer' })).toMatchObject({ ip: A });
   });
 
-  test('closes both though closing fails, without a rejection that nobody handles', async () => {
+  test('closes the store and transport without an unhandled rejection, even if closing fails', async () => {
     const { lab, own } = await voter();
     own.store.saveFault = { how: 'reject', cause: new Error('full') };
     own.store.closeFault = { how: 'throw', cause: new Error('stuck') };
@@ -309,7 +309,7 @@ describe('a save that hangs', () => {
     expect([leader.transport.isServing, leader.store.isOpen, leader.host.timers]).toEqual([false, false, 0]);
   });
 
-  test('leaves what waits for it refused when the node is stopped', async () => {
+  test('has its queued requests rejected by stop()', async () => {
     const { lab, own } = await voter();
     own.store.hangs = true;
     const reply = lab.network.receive(A, vote(B, 4));
@@ -319,7 +319,7 @@ describe('a save that hangs', () => {
     expect(await reply).toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('lets 1000 inputs wait, and refuses the next with BUSY', async () => {
+  test('queues 1,000 inputs and rejects the next with BUSY', async () => {
     const { lab, own } = await voter();
     own.store.hangs = true;
     const first = lab.network.receive(A, vote(B, 4));
@@ -335,7 +335,7 @@ describe('a save that hangs', () => {
     expect(await lab.network.receive(A, { type: 'peer' })).toMatchObject({ ip: A });
   });
 
-  test('does not keep the others from another leader', async () => {
+  test('does not prevent failover', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     leader.store.hangs = true;
@@ -344,7 +344,7 @@ describe('a save that hangs', () => {
     expect(lab.tooEarly).toEqual([]);
   });
 
-  test('and ends after the stop reports nothing more', async () => {
+  test('emits no events if it completes after stop()', async () => {
     const { lab, own } = await voter();
     own.store.hangs = true;
     const reply = lab.network.receive(A, beat(B, 4));
@@ -355,7 +355,7 @@ describe('a save that hangs', () => {
     expect([own.node.leader, own.events, own.errors]).toEqual([null, [], []]);
   });
 
-  test('and ends after the stop wins no election', async () => {
+  test('wins no election if it completes after stop()', async () => {
     const lab = new Lab([A]);
     const { node, store, events } = lab.peer(A);
     store.hangs = true;
@@ -367,7 +367,7 @@ describe('a save that hangs', () => {
     expect([node.isLeader(), node.leader, events]).toEqual([false, null, []]);
   });
 
-  test('and fails after the stop is no failure of the node', async () => {
+  test('is not reported if it fails after stop()', async () => {
     const { lab, own } = await voter();
     own.store.hangs = true;
     const reply = lab.network.receive(A, beat(B, 4));
@@ -398,13 +398,13 @@ describe('a save that hangs', () => {
 });
 
 describe('an empty store', () => {
-  test('of the whole cluster does not keep it from a leader', async () => {
+  test('on every node still allows an election', async () => {
     const lab = new Lab([A, B, C], { stored: null });
     await lab.elect();
     expect(lab.leaders).toHaveLength(1);
   });
 
-  test('of one member keeps it out until it has heard of the others; then it follows', async () => {
+  test('on one node keeps it out until it has heard from its peers', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     const [{ ip, node, store }] = followers;
@@ -423,7 +423,7 @@ describe('an empty store', () => {
     expect(lab.leaders).toEqual([leader.ip]);
   });
 
-  test('is a cluster of one that begins again', async () => {
+  test('on a single node starts a new cluster', async () => {
     const lab = new Lab([A], { stored: null, durable: true });
     await lab.elect();
     expect(lab.node(A).fencingToken).toBe(1);
@@ -431,7 +431,7 @@ describe('an empty store', () => {
   });
 });
 
-test('what the store held is where a node begins', async () => {
+test('a node starts from its stored state', async () => {
   const lab = new Lab([A, B, C], { stored: { term: 41, voteFor: B, promisedMs: 3 * L } });
   await lab.start();
   expect(await lab.network.receive(A, { type: 'peer' })).toMatchObject({

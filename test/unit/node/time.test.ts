@@ -18,7 +18,7 @@ import {
 
 forbidUnhandledRejections();
 
-/** Stalls the leader until the others have another one. */
+/** Stalls the leader until failover completes. */
 async function replace(lab: Lab, leader: Peer): Promise<Peer> {
   leader.host.stall();
   const others = lab.peers.filter((peer) => peer !== leader);
@@ -27,7 +27,7 @@ async function replace(lab: Lab, leader: Peer): Promise<Peer> {
 }
 
 describe('a leader whose event loop was blocked beyond its lease', () => {
-  test('answers false to the first question, before any timer or mail has run', async () => {
+  test('returns false from isLeader() before any timer or I/O runs', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     await replace(lab, leader);
@@ -39,7 +39,7 @@ describe('a leader whose event loop was blocked beyond its lease', () => {
     ]);
   });
 
-  test('answers false to the first question from a timer of its own process, which runs before all others', async () => {
+  test('returns false from isLeader() in an application timer that fires first', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     const answers: boolean[] = [];
@@ -56,7 +56,7 @@ describe('a leader whose event loop was blocked beyond its lease', () => {
     expect(answers.slice(0, -1)).not.toContain(false);
   });
 
-  test('says so until it has heard of the new leader, and follows it then', async () => {
+  test('steps down and follows the new leader', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     const other = await replace(lab, leader);
@@ -70,7 +70,7 @@ describe('a leader whose event loop was blocked beyond its lease', () => {
     );
   });
 
-  test('sends no beat any more, though the timer for one is overdue', async () => {
+  test('does not send its overdue heartbeat', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     await lab.advance(H);
@@ -81,7 +81,7 @@ describe('a leader whose event loop was blocked beyond its lease', () => {
     expect(lab.sent(leader.ip, 'beat').at(-1)!.at).toBe(last);
   });
 
-  test('does not win its lease back by the acknowledgements that wait in its mail', async () => {
+  test('does not regain the lease from queued acknowledgements', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     await lab.until(() => lab.sent(leader.ip, 'beat').at(-1)!.at === lab.now);
@@ -96,7 +96,7 @@ describe('a leader whose event loop was blocked beyond its lease', () => {
     expect(answers).not.toContain(true);
   });
 
-  test('ends the jobs of whileLeader with the first turn of the event loop', async () => {
+  test('aborts its jobs in the first event loop turn', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     let signal: AbortSignal | null = null;
@@ -112,7 +112,7 @@ describe('a leader whose event loop was blocked beyond its lease', () => {
     expect(aborted).toEqual([true]);
   });
 
-  test('ends the jobs of whileLeader before any mail is read', async () => {
+  test('aborts its jobs before reading any message', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     let signal: AbortSignal | null = null;
@@ -144,7 +144,7 @@ describe('a leader whose event loop was blocked beyond its lease', () => {
 });
 
 describe('a follower whose event loop was blocked', () => {
-  test('reads the beats in its mail before it believes its alarm: it neither loses its leader nor campaigns', async () => {
+  test('reads queued heartbeats before acting on its election timer, and keeps its leader', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     const [follower] = followers;
@@ -163,7 +163,7 @@ describe('a follower whose event loop was blocked', () => {
     expect(lab.leaders).toEqual([leader.ip]);
   });
 
-  test('does so, too, when its alarm had rung while a save was under way', async () => {
+  test('reads queued heartbeats first even if the timer fired during a save', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     const [next, follower] = followers;
@@ -182,7 +182,7 @@ describe('a follower whose event loop was blocked', () => {
     expect(follower.node.leader?.ip).toBe(next.ip);
   });
 
-  test('loses its leader and asks for votes when no beat was in its mail', async () => {
+  test('campaigns if no heartbeat was queued', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     const [follower] = followers;
@@ -200,8 +200,8 @@ describe('a follower whose event loop was blocked', () => {
   });
 });
 
-describe('a leader whose host was suspended', () => {
-  test('answers false to the first question, though its monotonic clock stood still', async () => {
+describe('a leader whose machine was suspended', () => {
+  test('returns false from isLeader() immediately, although its monotonic clock stopped', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     const before = leader.host.now();
@@ -227,7 +227,7 @@ describe('a leader whose host was suspended', () => {
     expect((signal as AbortSignal | null)?.aborted).toBe(true);
   });
 
-  test('steps down, and its events say so, with the first turn that it gets', async () => {
+  test('steps down and emits its events in the first event loop turn', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     await lab.advance(H / 2);
@@ -239,7 +239,7 @@ describe('a leader whose host was suspended', () => {
     expect(leader.events).toContain(`leaderLost ${leader.ip} 1`);
   });
 
-  test('is never a second leader while others were elected meanwhile', async () => {
+  test('never overlaps with a leader that was elected meanwhile', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     leader.host.suspend();
@@ -254,7 +254,7 @@ describe('a leader whose host was suspended', () => {
     expect(lab.tooEarly).toEqual([]);
   });
 
-  test('counts what several short suspensions took', async () => {
+  test('adds up several short suspends', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     lab.network.isolate(leader.ip);
@@ -267,7 +267,7 @@ describe('a leader whose host was suspended', () => {
   });
 });
 
-test('a clock that runs backwards brings no lease back: false after true stays so for the term', async () => {
+test('a clock that runs backwards does not revive an expired lease', async () => {
   const lab = new Lab();
   const { leader } = await lab.elect();
   await lab.advance(H + 4 * LATENCY);
@@ -285,7 +285,7 @@ test('a clock that runs backwards brings no lease back: false after true stays s
 });
 
 describe('a wall clock', () => {
-  test('that jumps ahead by more than the lease ends it; stepped back, it does not bring it back', async () => {
+  test('that jumps past the lease ends it, and jumping back does not revive it', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     leader.host.stepWall(2 * L);
@@ -299,7 +299,7 @@ describe('a wall clock', () => {
     expect(leader.node.state).toBe('FOLLOWER');
   });
 
-  test('stepped back prolongs nothing: the lease ends when the monotonic clock says so', async () => {
+  test('that jumps back does not extend the lease', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     await lab.advance(H + 4 * LATENCY);
@@ -313,7 +313,7 @@ describe('a wall clock', () => {
     expect(leader.node.isLeader()).toBe(false);
   });
 
-  test('that was stepped back and gains afterwards counts from there', async () => {
+  test('that jumps back does not mask a later forward jump', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     leader.host.stepWall(-100 * L);
@@ -324,7 +324,7 @@ describe('a wall clock', () => {
     expect(leader.node.isLeader()).toBe(false);
   });
 
-  test('that runs 1 ms coarser or jitters by it costs no leadership', async () => {
+  test('with 1 ms of jitter or rounding does not end leadership', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     for (let round = 0; round < 2_000; round++) {
@@ -336,7 +336,7 @@ describe('a wall clock', () => {
     expect(leader.node.term).toBe(1);
   });
 
-  test('that jumps ahead on followers ends no promise early: nobody votes or campaigns before L of its own time', async () => {
+  test('that jumps ahead on followers does not shorten their promises', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     await lab.advance(H + 4 * LATENCY);
@@ -358,7 +358,7 @@ describe('a wall clock', () => {
     await lab.until(() => followers.some(({ node }) => node.isLeader()));
   });
 
-  test('that jumps ahead does not shorten the wait after a start', async () => {
+  test('that jumps ahead does not shorten the startup wait', async () => {
     const lab = new Lab();
     await lab.start();
     await lab.advance(L / 2);
@@ -368,8 +368,8 @@ describe('a wall clock', () => {
   });
 });
 
-describe('an alarm', () => {
-  test('that rings early does nothing but look at the clock', async () => {
+describe('the deadline timer', () => {
+  test('has no effect if it fires early', async () => {
     const lab = new Lab();
     for (const { host } of lab.peers) {
       const { setTimer } = host;
@@ -384,7 +384,7 @@ describe('an alarm', () => {
     expect(lab.leaders).toEqual([leader.ip]);
   });
 
-  test('that rings 30 ms late costs no leadership', async () => {
+  test('can fire 30 ms late without ending leadership', async () => {
     const lab = new Lab();
     for (const { host } of lab.peers) {
       const { setTimer } = host;
@@ -396,7 +396,7 @@ describe('an alarm', () => {
     expect(lab.peers.map(({ node }) => node.term)).toEqual([1, 1, 1]);
   });
 
-  test('is one at a time: a node at rest keeps no more timers than requests and one', async () => {
+  test("is an idle node's only timer, apart from request deadlines", async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     await lab.advance(10 * L);
@@ -404,7 +404,7 @@ describe('an alarm', () => {
   });
 });
 
-test('a bug of the core stops the node, and says so with the cause', async () => {
+test('a bug in the core stops the node and is reported with its cause', async () => {
   const lab = new Lab();
   const { leader } = await lab.elect();
   const cause = new TypeError('undefined is not a function');
@@ -417,7 +417,7 @@ test('a bug of the core stops the node, and says so with the cause', async () =>
   expect(leader.transport.isServing).toBe(false);
 });
 
-test('a clock that answers nonsense stops the node, and says so', async () => {
+test('an invalid clock value stops the node and is reported', async () => {
   const lab = new Lab([A]);
   const host = lab.world.host();
   let isBroken = false;

@@ -21,29 +21,32 @@ forbidUnhandledRejections();
 
 const refusal: ErrorReply = { code: 'OUT_OF_DATE', message: 'over', term: 1 };
 
-/** Every way in which a transport can fail to bring an answer. */
+/** The ways in which a transport can fail to return a reply. */
 const FAILURES: readonly (readonly [string, Treatment])[] = [
   ['never answers', LOSE],
   ['answers after the deadline', { does: 'carry', replyMs: DEADLINE + 1 }],
   ['answers undefined', { does: 'answer', reply: undefined }],
   ['answers null', { does: 'answer', reply: null }],
-  ['answers a text', { does: 'answer', reply: 'ok' }],
-  ['answers a list', { does: 'answer', reply: [] }],
+  ['returns a string', { does: 'answer', reply: 'ok' }],
+  ['returns a list', { does: 'answer', reply: [] }],
   ['answers an empty object', { does: 'answer', reply: {} }],
-  ['answers half of it', { does: 'answer', reply: { ip: B, term: 1 } }],
-  ['answers a refusal', { does: 'answer', reply: refusal }],
-  ['answers an unknown refusal', { does: 'answer', reply: { code: 'TEAPOT', message: 'short and stout' } }],
+  ['returns an incomplete reply', { does: 'answer', reply: { ip: B, term: 1 } }],
+  ['returns an error reply', { does: 'answer', reply: refusal }],
+  [
+    'returns an unknown error code',
+    { does: 'answer', reply: { code: 'TEAPOT', message: 'short and stout' } },
+  ],
   ['throws at once', { does: 'throw', cause: new Error('not connected') }],
   ['throws undefined at once', { does: 'throw', cause: undefined }],
   ['rejects', { does: 'reject', cause: new Error('reset') }],
   ['rejects with undefined', { does: 'reject', cause: undefined }],
-  ['rejects with a text', { does: 'reject', cause: 'reset' }],
-  ['rejects with what cannot be shown', { does: 'reject', cause: Object.create(null) }],
-  ['throws what cannot be shown', { does: 'throw', cause: Object.create(null) }],
+  ['rejects with a string', { does: 'reject', cause: 'reset' }],
+  ['rejects with an unprintable value', { does: 'reject', cause: Object.create(null) }],
+  ['throws an unprintable value', { does: 'throw', cause: Object.create(null) }],
 ];
 
 describe.each(FAILURES)('a transport that %s', (_, treatment) => {
-  test('ends a leadership as if the others were gone, and harms nothing', async () => {
+  test('ends leadership like a partition, without failing the node', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     await lab.advance(2 * H);
@@ -58,7 +61,7 @@ describe.each(FAILURES)('a transport that %s', (_, treatment) => {
     expect(lab.tooEarly).toEqual([]);
   });
 
-  test('on the way to one of two others costs no leadership', async () => {
+  test('for only one of two peers does not end leadership', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     lab.network.treat((from, to) => (from === leader.ip && to === followers[0].ip ? treatment : null));
@@ -90,7 +93,7 @@ describe.each(FAILURES)('a transport that %s', (_, treatment) => {
 });
 
 describe('a request', () => {
-  test('is aborted at its deadline, below the leader timeout, with TIMEOUT', async () => {
+  test('is aborted with TIMEOUT at its deadline, before the election timeout', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     lab.network.isolate(leader.ip);
@@ -104,7 +107,7 @@ describe('a request', () => {
     expect(signal.reason).toMatchObject({ code: 'TIMEOUT' });
   });
 
-  test('that is answered is not aborted, neither then nor at its deadline nor by a stop', async () => {
+  test('is never aborted once it has been answered', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     const first = lab.sent(leader.ip, 'beat')[0]!;
@@ -126,7 +129,7 @@ describe('a request', () => {
     expect(signal.reason).toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('that takes as long as the deadline allows is answered in time', async () => {
+  test('succeeds if the reply arrives just within the deadline', async () => {
     const lab = new Lab();
     lab.network.treat((_from, _to, { type }) =>
       type === 'beat' ? { does: 'carry', replyMs: DEADLINE - 2 * LATENCY } : null,
@@ -136,8 +139,8 @@ describe('a request', () => {
   });
 });
 
-describe('an answer', () => {
-  test('after the deadline counts for nothing, though it would renew the lease', async () => {
+describe('a reply', () => {
+  test('after the deadline does not renew the lease', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     await lab.advance(H);
@@ -149,7 +152,7 @@ describe('an answer', () => {
     expect(lab.now - last).toBeLessThan(L);
   });
 
-  test('after the deadline bears no term that is adopted', async () => {
+  test('after the deadline does not change the term', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     await lab.advance(H);
@@ -168,9 +171,9 @@ describe('an answer', () => {
     expect(lab.leaders).toEqual([leader.ip]);
   });
 
-  test('that bears the ip of another counts for the peer that was asked, in votes and in beats (D6)', async () => {
+  test('to a vote or heartbeat counts for the addressed peer, whatever id it claims (D6)', async () => {
     const lab = new Lab([A, B, C, 'd:1', 'e:1']);
-    // All answer as if they were one and the same: counted by what they say, that would be no majority.
+    // Every peer claims the same id, so counting by claimed id would not reach a quorum.
     lab.network.treat((_from, to) => ({
       does: 'carry',
       alter: (reply) => (to === A ? reply : { ...(reply as PeerSnapshot), ip: 'nobody:1' }),
@@ -182,7 +185,7 @@ describe('an answer', () => {
     expect(leader.errors).toEqual([]);
   });
 
-  test('of one peer that bears the ips of the others is one vote, and one acknowledgement (D6)', async () => {
+  test('counts as one vote or acknowledgement even if its sender claims several ids (D6)', async () => {
     const lab = new Lab([A, B, C, 'd:1', 'e:1']);
     const others = [B, C, 'd:1', 'e:1'];
     let turn = 0;
@@ -201,7 +204,7 @@ describe('an answer', () => {
     expect(lab.leaders).toEqual([]);
   });
 
-  test('with a higher term unseats the leader, be it a reply or a refusal (D1)', async () => {
+  test('with a higher term deposes the leader, even if it is an error reply (D1)', async () => {
     for (const alter of [
       (reply: unknown) => ({ ...(reply as PeerSnapshot), term: 8 }),
       () => ({ ...refusal, term: 8 }),
@@ -218,7 +221,7 @@ describe('an answer', () => {
     }
   });
 
-  test('that is malformed is as none: no term of it is adopted', async () => {
+  test('that is malformed is ignored, including its term', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     const beats = (alter: (reply: PeerSnapshot) => unknown): Treatment => ({
@@ -279,7 +282,7 @@ describe('a request that arrives', () => {
     expect(lab.leaders).toHaveLength(1);
   });
 
-  test('from a stranger is refused, and nothing changes (D6)', async () => {
+  test('from an unknown peer is rejected without changing state (D6)', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     for (const { ip } of [leader, followers[0]]) {
@@ -294,7 +297,7 @@ describe('a request that arrives', () => {
   });
 });
 
-test('a cluster on lossy lines has one leader at a time, and never sends before it saved', async () => {
+test('a cluster on a lossy network has at most one leader and never sends unsaved state', async () => {
   const lab = new Lab([A, B, C, 'd:1', 'e:1']);
   let draw = 1;
   lab.network.treat(() => {

@@ -87,13 +87,13 @@ test.each(Object.entries({ RaftNode, RaftHost }))(
   },
 );
 
-test('A text where a number is expected is shown as a text', () => {
+test('a string passed for a numeric option is quoted in the error', () => {
   expect(() => new HttpTransport({ authWindowMs: '5' as never })).toThrow('got "5"');
   const members = [{ ip: 'a', observer: 'true' as never }];
   expect(() => new RaftNode({ ip: 'a', members })).toThrow('got "true"');
 });
 
-test('The end of a line after a secret is no part of it', () => {
+test('strips a trailing newline from the secret', () => {
   const request = { method: 'POST', path: '/raft/vote', to: 'a', body: Buffer.from('{}') };
   const [one, other] = [SECRET, `${SECRET}\r\n`].map((secret) => settingsOf({ secret }).auth);
   expect(other?.verify(request, one?.sign(request).header ?? '')).not.toBeNull();
@@ -115,7 +115,7 @@ test.each<[string, string, (node: RaftNode) => unknown]>([
   ['remove', 'ifTimestap', (it) => it.remove('a', { ifTimestap: 0 } as object)],
   ['addPeer', 'an integer from 0 to 1000, got NaN', (it) => it.addPeer('b', { priority: Number.NaN })],
   ['addPeer', 'an integer from 0 to 1000, got "2"', (it) => it.addPeer('b', { priority: '2' as never })],
-])('%s refuses what it cannot use: %s', async (_name, what, call) => {
+])('%s rejects an invalid argument: %s', async (_name, what, call) => {
   const node = new RaftNode({ ip: 'a', registry: true });
   nodes.push(node);
   await node.start();

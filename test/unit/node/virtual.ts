@@ -17,7 +17,7 @@ import type { DataChanges } from '../../../src/core/registry/datum.js';
 import { copyChanges, RegistryState } from '../../../src/runtime/store/registry-state.js';
 import type { Stored } from '../../../src/runtime/store/store.js';
 
-/** L, in ms. It and the times that depend on it are whole numbers, so that a test can say when something happens. */
+/** The election timeout, in ms. It is a round number, so that tests can predict exact times. */
 export const L = 1_000;
 export const H = 100;
 export const TIMING = {
@@ -28,23 +28,23 @@ export const TIMING = {
   randomMs: 100,
   clockDrift: 0.05,
 };
-/** How long a lease lasts after the sending of a beat. */
+/** The lease duration, measured from when a heartbeat is sent. */
 export const LEASE = (L * 0.95) / 1.05;
-/** How long a message travels, in ms. */
+/** The one-way network latency, in ms. */
 export const LATENCY = 1;
-/** How long a request waits for its answer. */
+/** The request timeout. */
 export const DEADLINE = Math.floor(LEASE);
 
 export const A = 'a:1';
 export const B = 'b:1';
 export const C = 'c:1';
 
-/** A store that is empty but was in use. A peer of a running cluster finds it when it starts. */
+/** An initialized store at term 0, which lets a node skip empty-store recovery. */
 export const IN_USE: StoredState = { term: 0, voteFor: null, promisedMs: 0 };
 
 const WALL_START = 1_700_000_000_000;
 
-/** Runs everything that waits only for its turn. Afterwards all promises that can settle have settled. */
+/** Runs pending callbacks until every promise that can settle has settled. */
 export function settle(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
@@ -64,7 +64,7 @@ export async function outcome(promise: Promise<unknown>): Promise<'pending' | 'r
   return result;
 }
 
-/** Makes the tests of a file fail if nobody handled a rejection. */
+/** Fails the tests of a file on an unhandled rejection. */
 export function forbidUnhandledRejections(): void {
   const unhandled: unknown[] = [];
   const note = (cause: unknown): void => {
@@ -93,8 +93,8 @@ interface Mail {
 }
 
 /**
- * One process, with its clocks and its event loop. A turn of the loop is as in Node: first the timers that are due, then the mail that waits,
- * then everything that was to run after the mail.
+ * A virtual process with its own clocks and event loop. As in Node.js, each turn runs due timers, then I/O ("mail"),
+ * then `afterMail` callbacks.
  */
 export class Host implements Clock {
   readonly #time: () => number;
@@ -135,12 +135,12 @@ export class Host implements Clock {
     return this.#timers.size;
   }
 
-  /** Blocks the event loop, so that timers are late and mail waits. */
+  /** Blocks the event loop, delaying timers and I/O. */
   stall(): void {
     this.#isStalled = true;
   }
 
-  /** Ends a stall or a suspension. Everything that waited runs when time passes next. */
+  /** Ends a stall or suspend. Pending work runs the next time the clock advances. */
   resume(): void {
     this.#isStalled = false;
     if (this.#suspendedAt !== null) this.#lostMs += this.#time() - this.#suspendedAt;
@@ -158,7 +158,7 @@ export class Host implements Clock {
     this.#wallAheadMs += ms;
   }
 
-  /** Runs `run` as mail that arrives at `at`. */
+  /** Schedules `run` as I/O that arrives at `at`. */
   post(at: number, run: () => void): void {
     this.#mail.push({ at, run });
   }
@@ -204,12 +204,12 @@ export class World {
     return host;
   }
 
-  /** Lets `ms` pass. */
+  /** Advances time by `ms`. */
   async advance(ms: number): Promise<void> {
     await this.until(() => false, ms);
   }
 
-  /** Lets time pass until `holds` is true, at most `ms`; returns whether it is. */
+  /** Advances time by up to `ms` until `holds` is true, and returns whether it is. */
   async until(holds: () => boolean, ms: number): Promise<boolean> {
     const end = this.now + ms;
     let turns = 0;
@@ -231,20 +231,20 @@ export class World {
 
 /** How the network treats a request. */
 export type Treatment =
-  /** It arrives, `times` times. Its answer comes back, changed by `alter`. */
+  /** Delivers it `times` times, and passes the reply through `alter`. */
   | {
       readonly does: 'carry';
       readonly times?: number;
       readonly replyMs?: number;
       readonly alter?: (reply: unknown) => unknown;
     }
-  /** It does not arrive, and nobody answers. */
+  /** Drops the request. */
   | { readonly does: 'lose' }
-  /** It arrives, but its answer is lost. */
+  /** Delivers the request and drops the reply. */
   | { readonly does: 'loseReply' }
   /** It waits for `Network.release`. */
   | { readonly does: 'hold' }
-  /** It does not arrive; `reply` is the answer. */
+  /** Returns `reply` without delivering the request. */
   | { readonly does: 'answer'; readonly reply: unknown; readonly replyMs?: number }
   | { readonly does: 'reject'; readonly cause: unknown }
   | { readonly does: 'throw'; readonly cause: unknown };
@@ -273,7 +273,7 @@ export interface Answered {
   readonly reply: unknown;
 }
 
-/** Carries requests between hosts as a test says. By default they arrive at once and unchanged. */
+/** A scriptable network. By default it delivers every request unchanged. */
 export class Network {
   readonly world: World;
   /** Requests in the order in which nodes gave them to their transports. */
@@ -290,7 +290,7 @@ export class Network {
     this.world = world;
   }
 
-  /** Asks `treat` how to treat each request, before all functions that were given earlier. Returns a function that removes it. */
+  /** Adds a rule that takes precedence over earlier ones. Returns a function that removes it. */
   treat(treat: Treat): () => void {
     this.#treats.unshift(treat);
     return () => {
@@ -298,7 +298,7 @@ export class Network {
     };
   }
 
-  /** Loses everything to and from `ip`. Returns a function that ends this. */
+  /** Partitions `ip` from all other nodes. Returns a function that heals the partition. */
   isolate(ip: string): () => void {
     return this.treat((from, to) => (from === ip || to === ip ? LOSE : null));
   }
@@ -328,7 +328,7 @@ export class Network {
   }
 
   request(from: string, host: Host, to: string, request: RaftRequest, signal: AbortSignal): Promise<unknown> {
-    // A node asks its own ip, too, to find out whether another process uses it.
+    // A node also probes its own id, to detect a duplicate.
     if (from !== to) this.sent.push({ at: this.world.now, from, to, request, signal });
     this.onLeaving(from, request, undefined);
     const treatment = this.#treats.map((treat) => treat(from, to, request)).find((t) => t !== null) ?? CARRY;
@@ -527,7 +527,7 @@ export class TestStore extends HangingSaves implements RaftStore {
   }
 }
 
-/** A node and its surroundings. */
+/** A node and its test doubles. */
 export interface Peer {
   readonly ip: string;
   readonly node: RaftNode;
@@ -548,13 +548,13 @@ export function smallNumbers(): () => number {
 export interface LabOptions extends Partial<RaftNodeOptions> {
   readonly stored?: StoredState | null;
   readonly durable?: boolean;
-  /** Whether somebody listens for events. @default true */
+  /** Whether to register event listeners. @default true */
   readonly listens?: boolean;
 }
 
 /**
- * Nodes on virtual time. Whatever a test does, each message that leaves a node is compared with the contents of that node's store at that
- * moment (D4). Messages that left too early are in `tooEarly`.
+ * A cluster on virtual time. Each outbound message is checked against the sender's store (D4), and `tooEarly` collects
+ * those that reveal unsaved state.
  */
 export class Lab {
   readonly world = new World();
@@ -591,7 +591,7 @@ export class Lab {
     return this.world.advance(ms);
   }
 
-  /** Lets time pass until `holds` is true; returns how long it took. */
+  /** Advances time until `holds` is true, and returns the elapsed time. */
   async until(holds: () => boolean, ms = 5 * L): Promise<number> {
     const start = this.now;
     if (!(await this.world.until(holds, ms))) throw new Error(`not within ${ms} ms: ${holds}`);
@@ -606,7 +606,7 @@ export class Lab {
     return { leader, followers: followers as unknown as readonly [Peer, Peer, ...Peer[]] };
   }
 
-  /** The ips of all nodes that say that they lead. */
+  /** The ids of the nodes that claim to be the leader. */
   get leaders(): readonly string[] {
     return this.peers.filter(({ node }) => node.isLeader()).map(({ ip }) => ip);
   }
@@ -680,7 +680,7 @@ export function peer(ip: string, fields: Partial<PeerSnapshot> = {}): PeerSnapsh
   return { ip, state: 'FOLLOWER', term: 0, voteFor: null, leaderDueMs: L, heartbeatDueMs: H, ...fields };
 }
 
-/** Returns a beat of `ip`, the leader of `term`. */
+/** A heartbeat from `ip` as the leader of `term`. */
 export function beat(ip: string, term: number): RaftRequest {
   return {
     type: 'beat',

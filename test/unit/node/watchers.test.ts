@@ -15,7 +15,7 @@ function holding(...batches: readonly (readonly Op[])[]): Datums {
 
 const put = (key: string, timestamp = 1): Op => ({ key, value: '1', timestamp });
 
-/** Returns listeners, and one of them that records its calls. */
+/** A Watchers instance and a listener that records its calls. */
 function noting() {
   const errors: RaftError[] = [];
   const listeners = new Watchers((error) => errors.push(error));
@@ -26,7 +26,7 @@ function noting() {
   return { listeners, heard, note, errors };
 }
 
-describe('listeners that are taken back', () => {
+describe('remove', () => {
   const same: readonly (readonly [KeyPattern, KeyPattern])[] = [
     ['a', 'a'],
     [{ prefix: 'a' }, { prefix: 'a' }],
@@ -38,7 +38,7 @@ describe('listeners that are taken back', () => {
     [{ prefix: 'a' }, { prefix: 'b' }],
   ];
 
-  test.each(same)('of %j by %j hear nothing more', (pattern, given) => {
+  test.each(same)('unsubscribes a listener on %j when given %j', (pattern, given) => {
     const { listeners, heard, note } = noting();
     listeners.add(pattern, note);
     expect([listeners.remove(given, note), listeners.remove(given, note)]).toEqual([true, false]);
@@ -46,7 +46,7 @@ describe('listeners that are taken back', () => {
     expect(heard).toEqual([]);
   });
 
-  test.each(others)('of %j by %j are others', (pattern, given) => {
+  test.each(others)('keeps a listener on %j when given %j', (pattern, given) => {
     const { listeners, heard, note } = noting();
     listeners.add(pattern, note);
     expect(listeners.remove(given, note)).toBe(false);
@@ -54,7 +54,7 @@ describe('listeners that are taken back', () => {
     expect(heard).toEqual(['a']);
   });
 
-  test('leave the others of the same key', () => {
+  test('keeps other listeners on the same key', () => {
     const { listeners, heard, note } = noting();
     const other = (): void => {};
     for (const each of [note, other]) listeners.add('a', each);
@@ -63,7 +63,7 @@ describe('listeners that are taken back', () => {
     expect(heard).toEqual(['a']);
   });
 
-  test('by another function are others', () => {
+  test('keeps the listener when given a different function', () => {
     const { listeners, heard, note } = noting();
     listeners.add('a', note);
     expect(listeners.remove('a', () => {})).toBe(false);
@@ -71,7 +71,7 @@ describe('listeners that are taken back', () => {
     expect(heard).toEqual(['a']);
   });
 
-  test('between two changes of one commit do not get the second', () => {
+  test('takes effect between two changes of one commit', () => {
     const { listeners, heard } = noting();
     const once = (_: unknown, key: string): void => {
       heard.push(key);
@@ -110,7 +110,7 @@ describe('a pattern', () => {
     [{ prefix: 'raftbeat:' }, ['raftbeat:members']],
     [{ prefix: 'raftbeat:m' }, ['raftbeat:members']],
     ['raftbeat:members', ['raftbeat:members']],
-  ])('%j means the keys %j: those of the library only if they are asked for', (pattern, keys) => {
+  ])('%j matches %j, hiding reserved keys unless requested', (pattern, keys) => {
     const { listeners, heard, note } = noting();
     listeners.attach(holding(['a', 'ab', 'b', 'raftbeat:members'].map((key) => put(key))));
     listeners.add(pattern, note);

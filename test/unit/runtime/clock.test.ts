@@ -2,7 +2,7 @@ import { readFile } from 'node:fs';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { suspendAwareNow, systemClock } from '../../../src/runtime/clock.js';
 
-/** A clock that shows what a test says, and what was gained on it so far. */
+/** A manual clock, and the jumps reported so far. */
 function host() {
   const shown = { now: 1_000, wall: 50_000 };
   const clock = { ...systemClock, now: () => shown.now, wallNow: () => shown.wall };
@@ -15,14 +15,14 @@ function host() {
   return { look, gained };
 }
 
-describe('the time of a host', () => {
-  test('is the monotonic one; a wall clock that goes along gains nothing', () => {
+describe('suspendAwareNow', () => {
+  test('returns monotonic time, and reports no jump while both clocks agree', () => {
     const { look, gained } = host();
     expect([look(1_000, 50_000), look(1_500, 50_500)]).toEqual([1_000, 1_500]);
     expect(gained).toEqual([]);
   });
 
-  test('reports once what the wall clock gains, if that is more than its resolution of 2 ms', () => {
+  test('reports a wall clock jump of more than 2 ms once', () => {
     const { look, gained } = host();
     look(1_000, 50_002);
     expect(gained).toEqual([]);
@@ -32,7 +32,7 @@ describe('the time of a host', () => {
     expect(gained).toEqual([3]);
   });
 
-  test('adds up gains below the grain until they are above it', () => {
+  test('accumulates small jumps until they exceed the threshold', () => {
     const { look, gained } = host();
     for (const ms of [1, 2, 3, 4]) look(1_000, 50_000 + ms);
     expect(gained).toEqual([3]);
@@ -43,25 +43,20 @@ describe('the time of a host', () => {
   test.each([
     [0, []],
     [30, [30]],
-  ])(
-    'takes a pause between its two readings for no gain, and still sees a gain of %d ms',
-    (aheadMs, expected) => {
-      const shown = { now: 1_000, pauseMs: 0, aheadMs: 0 };
-      const wallNow = () => {
-        shown.now += shown.pauseMs;
-        return 49_000 + shown.now + shown.aheadMs;
-      };
-      const gained: number[] = [];
-      const time = suspendAwareNow({ ...systemClock, now: () => shown.now, wallNow }, (ms) =>
-        gained.push(ms),
-      );
-      Object.assign(shown, { pauseMs: 20, aheadMs });
-      expect(time()).toBe(1_020);
-      expect(gained).toEqual(expected);
-    },
-  );
+  ])('ignores a pause between its reads, but still detects a jump of %d ms', (aheadMs, expected) => {
+    const shown = { now: 1_000, pauseMs: 0, aheadMs: 0 };
+    const wallNow = () => {
+      shown.now += shown.pauseMs;
+      return 49_000 + shown.now + shown.aheadMs;
+    };
+    const gained: number[] = [];
+    const time = suspendAwareNow({ ...systemClock, now: () => shown.now, wallNow }, (ms) => gained.push(ms));
+    Object.assign(shown, { pauseMs: 20, aheadMs });
+    expect(time()).toBe(1_020);
+    expect(gained).toEqual(expected);
+  });
 
-  test('counts from where the wall clock was set back to', () => {
+  test('measures from the new wall clock time after a backward jump', () => {
     const { look, gained } = host();
     look(1_000, 40_000);
     look(1_000, 40_010);
@@ -69,7 +64,7 @@ describe('the time of a host', () => {
   });
 });
 
-test('Pauses of the process between any readings of the two clocks are no gain, then or later', () => {
+test('never mistakes a pause between clock reads for a jump', () => {
   const gains: number[] = [];
   for (let pauses = 0; pauses < 2 ** 8; pauses++) {
     let [ms, readings] = [0, 0];
@@ -85,19 +80,19 @@ test('Pauses of the process between any readings of the two clocks are no gain, 
   expect(gains).toEqual([]);
 });
 
-describe('the clock of the system', () => {
+describe('the system clock', () => {
   afterEach(() => {
     vi.unstubAllGlobals();
   });
 
-  test('goes on, beside a wall clock', async () => {
+  test('provides monotonic and wall clock time', async () => {
     const before = systemClock.now();
     expect(Math.abs(systemClock.wallNow() - Date.now())).toBeLessThan(60_000);
     await new Promise<void>((resolve) => systemClock.afterMail(resolve));
     expect(systemClock.now()).toBeGreaterThan(before);
   });
 
-  test('lets the mail that waits come before a timer that was set earlier', async () => {
+  test('runs afterMail from an I/O callback before an earlier zero-delay timer', async () => {
     const order: string[] = [];
     await new Promise<void>((resolve) => {
       readFile(import.meta.filename, () => {
@@ -111,7 +106,7 @@ describe('the clock of the system', () => {
     expect(order).toEqual(['after the mail', 'timer']);
   });
 
-  test('calls back after the mail where there is no setImmediate, too', async () => {
+  test('supports afterMail without setImmediate', async () => {
     vi.stubGlobal('setImmediate', undefined);
     const calls: string[] = [];
     await new Promise<void>((resolve) => {
@@ -121,7 +116,7 @@ describe('the clock of the system', () => {
     expect(calls).toEqual(['after the mail']);
   });
 
-  test('rings once, unless that was taken back', async () => {
+  test('fires a timer once, unless it is cancelled', async () => {
     const rung: string[] = [];
     const takeBack = systemClock.setTimer(() => rung.push('never'), 1);
     takeBack();

@@ -1,7 +1,7 @@
 import { RaftNode } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
 
-test('The process ends after the last of its nodes has stopped, whichever copy of the package it is of', async () => {
+test('exits only after the nodes of every loaded copy of the package have stopped', async () => {
   const kill = vi.spyOn(process, 'kill').mockReturnValue(true);
   const node = new RaftNode({ ip: 'a', stopOnSignals: ['SIGUSR2'] });
   await node.start();
@@ -16,7 +16,7 @@ test('The process ends after the last of its nodes has stopped, whichever copy o
   await slow.start();
   process.emit('SIGUSR2', 'SIGUSR2');
   await node.stop();
-  await node.start(); // as a program does that restarts what has stopped
+  await node.start(); // Like a program that restarts stopped nodes.
   process.emit('SIGUSR2', 'SIGUSR2');
   await node.stop();
   expect(kill).not.toHaveBeenCalled();

@@ -10,7 +10,7 @@ afterEach(() => {
   for (const child of children.splice(0)) child.kill('SIGKILL');
 });
 
-/** A process with two nodes, which is ready; and what it said. */
+/** Starts a process with two nodes, waits until it is ready, and captures its output. */
 async function processWith(...args: readonly string[]) {
   const child = spawn(process.execPath, [program, ...args], { stdio: ['ignore', 'pipe', 'inherit'] });
   children.push(child);
@@ -21,7 +21,7 @@ async function processWith(...args: readonly string[]) {
   return { child, lines };
 }
 
-/** How such a process ends by a signal, as its exit code or the signal, and what it said. */
+/** Signals such a process, and returns its exit code or signal along with its output. */
 async function endOf(...args: readonly string[]) {
   const { child, lines } = await processWith(...args);
   const ended = once(child, 'close');
@@ -32,11 +32,11 @@ async function endOf(...args: readonly string[]) {
 
 const STOPPED = ['a stopped', 'b stopped'];
 
-test('A signal stops all nodes, and then ends the process as it would have', async () => {
+test('a signal stops all nodes, then terminates the process', async () => {
   expect(await endOf()).toEqual({ end: 'SIGUSR2', lines: STOPPED });
 });
 
-test('A signal that somebody else listens to stops the nodes, and leaves the end of the process to them', async () => {
+test('with an application handler, a signal stops the nodes without exiting', async () => {
   const { child, lines } = await processWith('listener');
   child.kill('SIGUSR2');
   await vi.waitUntil(() => lines.length === 3, PATIENCE_MS);
@@ -54,19 +54,19 @@ test.each([
   ['sends it again at once', 'before', 'SIGUSR2'],
   ['signal-exit', 'after', 'SIGUSR2'],
 ])(
-  'A clean-up (%s), registered %s the start of the nodes, is done before the process ends',
+  'a cleanup handler (%s) registered %s start() finishes before the process exits',
   async (other, when, end) => {
     expect(await endOf(other, when)).toEqual({ end, lines: [...STOPPED, 'cleaned up'] });
   },
 );
 
 test.each(['process 1', 'signal-exit that waits for another version'])(
-  'A process that the signal does not end (%s) exits with the code that stands for it',
+  'a process that survives the signal (%s) exits with 128 + the signal number',
   async (other) => {
     expect(await endOf(other)).toEqual({ end: 128 + 12, lines: STOPPED });
   },
 );
 
-test('Nodes that were stopped listen to no signal', async () => {
+test('stopped nodes leave no signal listeners', async () => {
   expect(await endOf('stop')).toEqual({ end: 'SIGUSR2', lines: [] });
 });

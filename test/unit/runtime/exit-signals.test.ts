@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { ExitSignals } from '../../../src/runtime/exit-signals.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 
-// As if no copy of the package had listened yet.
+// Reset the handlers that all copies of the package share.
 beforeEach(() => void vi.stubGlobal(Symbol.for('raftbeat: exits by signal'), undefined));
 
 afterEach(() => {
@@ -13,7 +13,7 @@ afterEach(() => {
   vi.unstubAllGlobals();
 });
 
-/** Stands for the process. Tells what happens to it and to its nodes. */
+/** A fake process that records what happens to it and its nodes. */
 function newProcess({ pid = 7 } = {}) {
   const done: string[] = [];
   // The test runner may use and restore `nextTick` meanwhile.
@@ -35,7 +35,7 @@ function newProcess({ pid = 7 } = {}) {
       run();
     });
   };
-  // The test runner needs the real ones again as soon as it has its turn.
+  // Restore the real globals before the test runner resumes.
   const putBack = (): void => {
     vi.stubGlobal('process', real.process);
     vi.stubGlobal('setTimeout', real.setTimeout);
@@ -52,7 +52,7 @@ function newProcess({ pid = 7 } = {}) {
     return signals;
   });
   putBack();
-  /** Sends the signal, and returns what happened when all that it caused is over. */
+  /** Sends the signal, waits for its effects, and returns them. */
   const signal = async () => {
     putOwn();
     own.emit('SIGTERM', 'SIGTERM');
@@ -93,23 +93,20 @@ test.each<[others: string, process: string, then: readonly string[], add: (own: 
   ['signal-exit 4', 'ends', FORCED, signalExit4],
   ['signal-exit in two versions', 'ends', FORCED, (own) => [signalExit3(own), signalExit4(own)]],
   ['signal-exit with a listener', 'goes on', [], (own) => signalExit4(own.on('SIGTERM', () => {}))],
-])(
-  'If besides the nodes %s hears a signal, the process %s once they have stopped',
-  async (_, _process, then, add) => {
-    const { own, signal } = newProcess();
-    add(own);
-    expect(await signal()).toEqual(['a stopped', 'b stopped', ...then]);
-  },
-);
+])('if %s also handles the signal, the process %s after the nodes stop', async (_, _process, then, add) => {
+  const { own, signal } = newProcess();
+  add(own);
+  expect(await signal()).toEqual(['a stopped', 'b stopped', ...then]);
+});
 
-test('A clean-up ends the process by sending the signal again, even after the nodes have stopped', async () => {
+test('a cleanup handler can exit by re-raising the signal, even after the nodes have stopped', async () => {
   const { own, signal } = newProcess();
   own.prependOnceListener('SIGTERM', () => {});
   expect(await signal()).toEqual(['a stopped', 'b stopped']);
   expect(await signal()).toEqual(ENDED);
 });
 
-test('A process listens until the last of its nodes has stopped, and then to nothing', async () => {
+test('removes its signal listeners when the last node stops', async () => {
   const { own, nodes } = newProcess();
   nodes[0]?.unlisten();
   expect(own.listenerCount('SIGTERM')).toBe(1);
@@ -117,11 +114,11 @@ test('A process listens until the last of its nodes has stopped, and then to not
   expect(own.eventNames()).toEqual([]);
 });
 
-test('Process 1, which no signal ends, exits with the code of the signal', async () => {
+test('PID 1 exits with 128 + the signal number', async () => {
   expect(await newProcess({ pid: 1 }).signal()).toEqual(['a stopped', 'b stopped', 'exit 143']);
 });
 
-/** A node that listens to a signal, and what was done to the process. */
+/** A node with stopOnSignals, and a record of the calls on the process. */
 async function listening() {
   const kill = vi.spyOn(process, 'kill').mockReturnValue(true);
   const node = new RaftNode({ ip: 'a', stopOnSignals: ['SIGUSR2'] });
@@ -129,7 +126,7 @@ async function listening() {
   return { kill, node };
 }
 
-test('The process ends by the signal that was heard, when the node has stopped', async () => {
+test('re-raises the received signal after the node has stopped', async () => {
   const { kill, node } = await listening();
   const wasRunning: boolean[] = [];
   kill.mockImplementation(() => {
@@ -146,7 +143,7 @@ test('The process ends by the signal that was heard, when the node has stopped',
 test.each([
   ['node', (options: object) => new RaftNode({ ip: 'a', ...options })],
   ['host', (options: object) => new RaftHost({ ip: 'a', ...options })],
-])('A %s listens to the signals from its start to its stop, however often', async (_, make) => {
+])('a %s handles signals from each start() until the next stop()', async (_, make) => {
   const listeners = (): number[] => ['SIGTERM', 'SIGINT'].map((name) => process.listenerCount(name));
   const before = listeners();
   const one = make({ stopOnSignals: true });
@@ -159,7 +156,7 @@ test.each([
   }
 });
 
-test('A node listens for no signal by default, and cannot where there is no process', async () => {
+test('stopOnSignals is off by default, and requires a process object', async () => {
   const before = process.listenerCount('SIGTERM');
   const node = new RaftNode({ ip: 'a' });
   await node.start();
@@ -172,7 +169,7 @@ test('A node listens for no signal by default, and cannot where there is no proc
   vi.unstubAllGlobals();
 });
 
-test('A node in a worker thread, where no signal arrives, can not wait for one', () => {
+test('rejects stopOnSignals in a worker thread', () => {
   vi.spyOn(process, 'getBuiltinModule').mockReturnValue({ isMainThread: false });
   const make = (stopOnSignals: boolean) => () => new RaftNode({ ip: 'a', stopOnSignals });
   expect(make(true)).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }));
@@ -180,7 +177,7 @@ test('A node in a worker thread, where no signal arrives, can not wait for one',
   expect(make(false)).not.toThrow();
 });
 
-test('A node that could not be started listens for no signal', async () => {
+test('a failed start leaves no signal listener', async () => {
   const before = process.listenerCount('SIGTERM');
   const store = {
     durable: false,
@@ -194,7 +191,7 @@ test('A node that could not be started listens for no signal', async () => {
 });
 
 test.each([[['SIGKILL']], [['SIGSTOP']], [['-SIGTERM']], [['SIGTERM-']], [['']], [7], ['SIGTERM']])(
-  'What is no list of signals that can be caught is refused: %j',
+  'rejects stopOnSignals: %j',
   (stopOnSignals) => {
     expect(() => new RaftNode({ ip: 'a', stopOnSignals: stopOnSignals as never })).toThrow(
       expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringMatching(/^stopOnSignals: /) }),

@@ -21,7 +21,7 @@ function filled(): RegistryState {
   return data;
 }
 
-/** The keys in the base, and those in the tail. */
+/** The keys in the snapshot and in the log. */
 function keysIn({ base, tail }: StoredData): readonly [base: string, tail: string] {
   return [[...base.datums.keys()].join(), tail.flatMap(({ ops }) => ops.map(({ key }) => key)).join()];
 }
@@ -33,7 +33,7 @@ test.each<[DataChanges, tail: string]>([
   [{ cutFrom: 4, append: [batch(4)] }, '3,4'],
   [{ base: baseAt(9), append: [batch(10)] }, '10'],
   [{ base: baseAt(9), cutFrom: 10 }, ''],
-])('What is not committed can be cut and continued: %j', (changes, tail) => {
+])('truncates and appends uncommitted batches: %j', (changes, tail) => {
   const data = filled();
   data.check(changes);
   expect(keysIn(data.change(changes as object).copy())[1]).toBe(tail);
@@ -47,7 +47,7 @@ test.each<DataChanges>([
   { append: [batch(5), batch(7)] },
   { cutFrom: 3, append: [batch(4)] },
   { base: baseAt(9), append: [batch(5)] },
-])('What is committed is never cut, and no batch is missing: %j is refused', (changes) => {
+])('rejects truncating committed batches or leaving a gap: %j', (changes) => {
   expect(() => filled().check(changes)).toThrow(expect.objectContaining({ code: 'INTERNAL' }));
 });
 
@@ -55,13 +55,13 @@ test.each([
   [1, '1,2', '3,4'],
   [3, '1,2,3', '4'],
   [9, '1,2,3,4', ''],
-])('A commit up to %i moves what is there into the base, and never takes a batch back', (seq, base, tail) => {
+])('fold(%i) applies the available batches to the snapshot and never moves it back', (seq, base, tail) => {
   const data = filled();
   data.fold(seq);
   expect(keysIn(data.copy())).toEqual([base, tail]);
 });
 
-test('Frozen data stays as it is until it thaws, whatever is committed meanwhile', () => {
+test('commits do not change frozen data until thaw()', () => {
   const data = filled();
   const frozen = data.freeze();
   data.fold(3);
@@ -72,7 +72,7 @@ test('Frozen data stays as it is until it thaws, whatever is committed meanwhile
   expect(keysIn(data.copy())).toEqual(['1,2,3', '4,5']);
 });
 
-test('A large copy lets others have their turn after each 2,000 datums, and knows its size', async () => {
+test('a large copy yields every 2,000 datums and reports its size', async () => {
   const datums = new Map(
     Array.from({ length: 5_000 }, (_, at) => {
       const key = String(at);

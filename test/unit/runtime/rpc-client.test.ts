@@ -5,7 +5,7 @@ import { systemClock } from '../../../src/runtime/clock.js';
 import { RpcStats } from '../../../src/runtime/health/rpc-stats.js';
 import { RpcClient } from '../../../src/runtime/rpc-client.js';
 
-/** A transport that answers nothing, and keeps the options of its requests. */
+/** A transport that never replies, and records the options of each request. */
 function silent(): { transport: Transport; options: RequestOptions[] } {
   const options: RequestOptions[] = [];
   const transport: Transport = {
@@ -21,7 +21,7 @@ function silent(): { transport: Transport; options: RequestOptions[] } {
 
 const ignore = (): void => {};
 
-test('a signal is aborted when its request is given up, whether it was asked for before or after', async () => {
+test('aborts the signal of an abandoned request, whether it was read before or after', async () => {
   const { transport, options } = silent();
   const requests = new RpcClient(transport, systemClock, 1_000);
   const error = new RaftError('NOT_RUNNING', 'over');
@@ -33,7 +33,7 @@ test('a signal is aborted when its request is given up, whether it was asked for
   expect([before?.aborted, options[0]?.signal, options[1]?.signal.reason]).toEqual([true, before, error]);
 });
 
-test('at most five peers share a signal, so that Node does not warn of its listeners', () => {
+test('shares a signal among at most five peers, to avoid MaxListenersExceededWarning', () => {
   const { transport, options } = silent();
   const to = Array.from({ length: 12 }, (_, at) => `p${at}:1`);
   new RpcClient(transport, systemClock, 1).begin(to, { type: 'peer' }, ignore, ignore);
@@ -54,19 +54,19 @@ test('the options of a request can be copied', () => {
   return expect(asked).rejects.toMatchObject({ code: 'NOT_RUNNING' });
 });
 
-test('a request that fails in the transport names who was asked, and the cause', async () => {
+test('a transport error names the peer and the cause', async () => {
   const cause = new Error('reset');
   const transport: Transport = { ...silent().transport, request: () => Promise.reject(cause) };
   const asked = new RpcClient(transport, systemClock, 1_000).ask('b:1', { type: 'peer' });
   await expect(asked).rejects.toMatchObject({ code: 'UNREACHABLE', ip: 'b:1', cause });
 });
 
-test('a request that is not answered in time names who was asked', async () => {
+test('a timeout names the peer', async () => {
   const asked = new RpcClient(silent().transport, systemClock, 1).ask('b:1', { type: 'peer' });
   await expect(asked).rejects.toMatchObject({ code: 'TIMEOUT', ip: 'b:1' });
 });
 
-test('a request without a deadline is not timed: a timer that long would ring at once', () => {
+test('sets no timer for an infinite deadline', () => {
   const timed: number[] = [];
   const setTimer = (_run: () => void, ms: number) => {
     timed.push(ms);
@@ -78,7 +78,7 @@ test('a request without a deadline is not timed: a timer that long would ring at
   expect(timed).toEqual([1_000]);
 });
 
-test('of a publication each peer answers once, or fails once, and is counted so', () => {
+test('a broadcast settles and is counted once per peer', () => {
   let heard = (_from: string, _reply: unknown): void => {};
   let ring = (): void => {};
   const transport: Transport = {
@@ -110,7 +110,7 @@ test('of a publication each peer answers once, or fails once, and is counted so'
   expect(traffic.metrics().sent.peer).toMatchObject({ timedOut: 1, failed: 0 });
 });
 
-test('of a publication that all have answered nothing is left', () => {
+test('a broadcast is cleaned up once all peers have replied', () => {
   const { transport, options } = silent();
   const timers = new Set<() => void>();
   const clock = {
@@ -131,7 +131,7 @@ test('of a publication that all have answered nothing is left', () => {
   expect(options[0]?.signal.reason).toMatchObject({ code: 'ABORTED' });
 });
 
-test('the signal of a publication is aborted when all have answered, and not before: what waits for them is let go of', () => {
+test("aborts a broadcast's signal only after the last reply", () => {
   const { transport } = silent();
   const before: boolean[] = [];
   let signal: AbortSignal | undefined;
@@ -147,7 +147,7 @@ test('the signal of a publication is aborted when all have answered, and not bef
   expect([before, signal?.aborted]).toEqual([[false, false], true]);
 });
 
-test('a publication that the transport throws at fails at once for each, with the cause', () => {
+test('a broadcast that throws fails immediately for every peer, with the cause', () => {
   const cause = new Error('not connected');
   const transport: Transport = {
     ...silent().transport,
@@ -164,7 +164,7 @@ test('a publication that the transport throws at fails at once for each, with th
   ]);
 });
 
-test('an answer that comes after the request was given up is not taken', async () => {
+test('ignores a reply to an abandoned request', async () => {
   let reply = (_reply: unknown): void => {};
   const late = new Promise<unknown>((resolve) => {
     reply = resolve;

@@ -18,21 +18,21 @@ import { describe, expectTypeOf, test } from 'vitest';
 
 declare const raft: RaftNode;
 
-describe('The options of a node', () => {
-  test('ask for an ip, and for nothing else', () => {
+describe('node options', () => {
+  test('require only ip', () => {
     expectTypeOf<{ ip: 'a:1' }>().toExtend<RaftNodeOptions>();
-    // @ts-expect-error: whose options these are must be said
+    // @ts-expect-error: ip is required
     new RaftNode({ members: ['a:1'] });
   });
 
-  test('know no option that there is not', () => {
+  test('reject unknown names and presets', () => {
     // @ts-expect-error: it is called leaderTimeoutMs
     new RaftNode({ ip: 'a:1', electionTimeoutMs: 500 });
     // @ts-expect-error: there is no such preset
     new RaftNode({ ip: 'a:1', preset: 'man' });
   });
 
-  test('take members by their ips, or with a priority, also when they may not be changed', () => {
+  test('accept a readonly array of ids and member objects', () => {
     expectTypeOf<readonly ['a:1', { readonly ip: 'b:1'; readonly observer: true }]>().toExtend<
       NonNullable<RaftNodeOptions['members']>
     >();
@@ -48,12 +48,12 @@ describe('A node', () => {
     expectTypeOf(raft.isLeader()).toEqualTypeOf<boolean>();
   });
 
-  test('has no fencing token while it does not lead, and the types say so', () => {
+  test('has a nullable fencing token', () => {
     expectTypeOf(raft.fencingToken).toEqualTypeOf<number | null>();
     expectTypeOf<LeaderContext['fencingToken']>().toEqualTypeOf<number>();
   });
 
-  test('takes jobs that wait, and jobs that do not', () => {
+  test('accepts synchronous and asynchronous jobs', () => {
     expectTypeOf(raft.whileLeader).toBeCallableWith(async ({ signal }) => signal.throwIfAborted());
     expectTypeOf(raft.whileLeader).toBeCallableWith(() => 1);
     expectTypeOf(raft.whileLeader).returns.toEqualTypeOf<Promise<void>>();
@@ -65,7 +65,7 @@ describe('A node', () => {
     expectTypeOf(raft).toExtend<AsyncDisposable>();
   });
 
-  test('gives each listener its event', () => {
+  test("types each listener's payload", () => {
     raft.on('makeLeader', (event) => expectTypeOf(event).toEqualTypeOf<MakeLeaderEvent>());
     raft.on('leaderLost', (event) => expectTypeOf(event).toEqualTypeOf<LeaderLostEvent>());
     raft.on('leaderElectFinished', (event) => expectTypeOf(event).toEqualTypeOf<LeaderElectFinishedEvent>());
@@ -78,7 +78,7 @@ describe('A node', () => {
 });
 
 describe('The registry', () => {
-  test('takes any value, and returns one that has to be checked', () => {
+  test('accepts any value and returns unknown', () => {
     expectTypeOf(raft.publish).toBeCallableWith('key', { any: ['value', null] }, { ifTimestamp: 0 });
     expectTypeOf(raft.publish).returns.resolves.toEqualTypeOf<Published>();
     expectTypeOf(raft.getDatum).returns.toEqualTypeOf<Datum | null>();
@@ -86,13 +86,13 @@ describe('The registry', () => {
     expectTypeOf<Datum['value']>().toBeUnknown();
   });
 
-  test('is listened to by a key, or by a prefix', () => {
+  test('can be watched by key or by prefix', () => {
     expectTypeOf(raft.listen).toBeCallableWith('key', () => {});
     raft.listen({ prefix: 'service/' }, (datum, key) => {
       expectTypeOf(datum).toEqualTypeOf<Datum | null>();
       expectTypeOf(key).toBeString();
     });
-    // @ts-expect-error: a pattern is no regular expression
+    // @ts-expect-error: regular expressions are not supported
     raft.listen(/service/, () => {});
   });
 });

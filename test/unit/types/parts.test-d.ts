@@ -10,13 +10,13 @@ import { storeContract, transportContract } from 'raftbeat/testing';
 import type { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expectTypeOf, test } from 'vitest';
 
-describe('A transport', () => {
-  test('is each of those that there are', () => {
+describe('Transport', () => {
+  test('is implemented by the built-in stores', () => {
     expectTypeOf<HttpTransport | NacosTransport | WebSocketTransport>().toExtend<Transport>();
     expectTypeOf(new MemoryNetwork().transport()).toExtend<Transport>();
   });
 
-  test('of three methods suffices, and they need not look into what they carry', () => {
+  test('needs only three methods, which may treat messages as opaque', () => {
     class OfOnesOwn {
       async start(_local: string, _receive: Receive) {}
       async request(_to: string, _request: object, _options: { signal: AbortSignal }) {}
@@ -25,18 +25,18 @@ describe('A transport', () => {
     expectTypeOf<OfOnesOwn>().toExtend<Transport>();
   });
 
-  test('that cannot be stopped is none', () => {
+  test('requires stop()', () => {
     expectTypeOf<Omit<Transport, 'stop'>>().not.toExtend<Transport>();
   });
 });
 
-describe('A store', () => {
-  test('is each of those that there are', () => {
+describe('RaftStore', () => {
+  test('is implemented by the built-in stores', () => {
     expectTypeOf<FileStore | LmdbStore | MemoryStore>().toExtend<RaftStore>();
     expectTypeOf<FileGroupStore>().not.toExtend<RaftStore>();
   });
 
-  test('without `fold` is one, which keeps no data', () => {
+  test('does not require fold()', () => {
     expectTypeOf<Omit<RaftStore, 'fold'>>().toExtend<RaftStore>();
   });
 });
@@ -53,13 +53,13 @@ describe('The core', () => {
     heartbeatDueMs: 1,
   } as const;
 
-  test('answers a beat at once', () => {
+  test('handles a heartbeat synchronously', () => {
     expectTypeOf(core.receivedBeat({ peer, datums: [] }, 0)).toEqualTypeOf<BeatReply>();
     // @ts-expect-error: time is given by the caller
     core.receivedBeat({ peer, datums: [] });
   });
 
-  test('distinguishes its outputs by their type', () => {
+  test('returns outputs as a discriminated union', () => {
     expectTypeOf(core.takeOutputs()).toEqualTypeOf<readonly Output[]>();
     expectTypeOf<Extract<Output, { type: 'save' }>['state']['term']>().toBeNumber();
     expectTypeOf<Extract<Output, { type: 'send' }>['to']>().toEqualTypeOf<readonly string[]>();
@@ -68,7 +68,7 @@ describe('The core', () => {
 });
 
 describe('A host', () => {
-  test('has groups that lead like nodes, and keep no registry', () => {
+  test("has groups with a node's leadership API but no registry", () => {
     const group = new RaftHost({ ip: 'a:1' }).group('billing');
     expectTypeOf(group).toEqualTypeOf<RaftGroup>();
     expectTypeOf(group.fencingToken).toEqualTypeOf<number | null>();
@@ -79,7 +79,7 @@ describe('A host', () => {
 });
 
 describe('The contracts', () => {
-  test('are cases for any test runner', () => {
+  test('provide test cases for any runner', () => {
     for (const contract of [storeContract, transportContract]) {
       expectTypeOf(contract).returns.toExtend<readonly { name: string; run: () => Promise<void> }[]>();
     }

@@ -61,41 +61,31 @@ const SHAPES: readonly (readonly [string, Decode, object, string])[] = [
     { type: 'member', process: 5, number: 6, term: 3, change: { action: 'remove', ip: 'd:1' } },
     'request',
   ],
-  ['a request to be held', decodeRequest, { type: 'hold', ip: 'd:1', wait: true }, 'request'],
-  ['an order to resign', decodeRequest, { type: 'resign', to: 'd:1' }, 'request'],
+  ['a hold request', decodeRequest, { type: 'hold', ip: 'd:1', wait: true }, 'request'],
+  ['a resign command', decodeRequest, { type: 'resign', to: 'd:1' }, 'request'],
+  ['a members command', decodeRequest, { type: 'members', action: 'promote', ip: 'd:1' }, 'request'],
+  ['an addPeer command', decodeRequest, { type: 'members', action: 'addPeer', ip: 'd:1' }, 'request'],
+  ['a removePeer command', decodeRequest, { type: 'members', action: 'removePeer', ip: 'd:1' }, 'request'],
+  ['a hold reply', decodeHoldReply, { held: true }, 'reply'],
+  ['a keys request', decodeRequest, { type: 'keys', at: REVISION, from: 5 }, 'request'],
   [
-    'an order to change the members',
-    decodeRequest,
-    { type: 'members', action: 'promote', ip: 'd:1' },
-    'request',
-  ],
-  ['one to add a member', decodeRequest, { type: 'members', action: 'addPeer', ip: 'd:1' }, 'request'],
-  ['one to remove one', decodeRequest, { type: 'members', action: 'removePeer', ip: 'd:1' }, 'request'],
-  ['its answer', decodeHoldReply, { held: true }, 'reply'],
-  ['a question for keys', decodeRequest, { type: 'keys', at: REVISION, from: 5 }, 'request'],
-  [
-    'a question for values',
+    'a datums request',
     decodeRequest,
     { type: 'datums', at: REVISION, keys: [{ key: 'k', revision: REVISION }] },
     'request',
   ],
   ['a vote', decodeVote, { peer: PEER, membersRevision: REVISION }, 'vote'],
   ['a beat', decodeBeat, { peer: PEER, datums: [], data: DATA }, 'beat'],
+  ['a heartbeat reply', decodeBeatReply, { ...PEER, requestTerm: 1, data: REPLY_DATA, learner: 7 }, 'reply'],
+  ['a peer reply', decodePeerReply, { ...PEER, rejoinId: 1, founder: true, learner: 2 }, 'reply'],
+  ['a reply to a write', decodeWriteReply, { timestamp: 1, revision: REVISION }, 'reply'],
   [
-    'an answer to a beat',
-    decodeBeatReply,
-    { ...PEER, requestTerm: 1, data: REPLY_DATA, learner: 7 },
-    'reply',
-  ],
-  ['a view of a peer', decodePeerReply, { ...PEER, rejoinId: 1, founder: true, learner: 2 }, 'reply'],
-  ['an answer to a write', decodeWriteReply, { timestamp: 1, revision: REVISION }, 'reply'],
-  [
-    'an answer to writes',
+    'a reply to writes',
     (raw) => ({ outcomes: decodeWritesReply(raw, 1) }),
     { outcomes: [{ timestamp: 1, revision: REVISION }] },
     'reply',
   ],
-  ['an answer to a read', decodeReadReply, { datum: DATUM }, 'reply'],
+  ['a reply to a read', decodeReadReply, { datum: DATUM }, 'reply'],
   [
     'a page of keys',
     decodeKeysReply,
@@ -103,26 +93,16 @@ const SHAPES: readonly (readonly [string, Decode, object, string])[] = [
     'reply',
   ],
   ['values', decodeDatumsReply, { at: REVISION, datums: [DATUM] }, 'reply'],
-  ['a question for datums of the original', decodeRequest, { type: 'nacosGet', keys: ['k'] }, 'request'],
+  ['a Nacos datum request', decodeRequest, { type: 'nacosGet', keys: ['k'] }, 'request'],
+  ['a Nacos commit', decodeRequest, { type: 'nacosCommit', datum: NACOS_DATUM, source: PEER }, 'request'],
+  ['a Nacos delete', decodeRequest, { type: 'nacosDelete', key: 'k', source: PEER }, 'request'],
   [
-    'a commit of the original',
-    decodeRequest,
-    { type: 'nacosCommit', datum: NACOS_DATUM, source: PEER },
-    'request',
-  ],
-  ['a deletion of the original', decodeRequest, { type: 'nacosDelete', key: 'k', source: PEER }, 'request'],
-  [
-    'a publication of the original',
+    'a Nacos publish',
     decodeRequest,
     { type: 'nacosPublish', key: 'k', forwarded: true, value: {} },
     'request',
   ],
-  [
-    'a removal of the original',
-    decodeRequest,
-    { type: 'nacosRemove', key: 'k', forwarded: false },
-    'request',
-  ],
+  ['a Nacos remove', decodeRequest, { type: 'nacosRemove', key: 'k', forwarded: false }, 'request'],
 ];
 
 /** Fields that may be absent: null counts as absent. */
@@ -151,7 +131,7 @@ const OPTIONAL = new Set([
   'request.source.voteFor',
 ]);
 
-/** The paths of all fields in `value`, those of the values of the original left out: they may be any JSON. */
+/** The paths of all fields in `value`, except inside Nacos values, which may be any JSON. */
 function pathsIn(value: object): readonly string[] {
   return Object.entries(value).flatMap(([name, inner]) => {
     const own = Array.isArray(value) ? `[${name}]` : `.${name}`;
@@ -162,7 +142,7 @@ function pathsIn(value: object): readonly string[] {
 }
 
 function changed(whole: object, path: string, put: (holder: Draft, key: string) => void): object {
-  // By JSON: a structured clone keeps what stands in two places one object.
+  // Copy through JSON, because `structuredClone` preserves shared references.
   const copy = JSON.parse(JSON.stringify(whole)) as object;
   const keys = path.split(/[.[\]]+/).filter((key) => key !== '');
   let holder = copy as Draft;
@@ -184,17 +164,17 @@ describe.each(SHAPES)('%s', (_name, decode, whole, root) => {
       : OPTIONAL.has(`${path} of ${type}`);
   const named = (path: string): string => `${code} ${root}${path.replace(/(keys)\[\d+\]$/, '$1')}`;
 
-  test('is taken over as it is, without what else it bears', () => {
+  test('is decoded without unknown fields', () => {
     expect(decode(whole)).toStrictEqual(whole);
     expect(decode({ ...whole, noise: 1 })).toStrictEqual(whole);
   });
 
-  test.each(pathsIn(whole))('%s must be of its type, or is named', (path) => {
+  test.each(pathsIn(whole))('names %s if it has the wrong type', (path) => {
     for (const value of [Symbol('a'), () => 1])
       expect(objection(decode, changed({ ...whole }, path, set(value)))).toBe(named(path));
   });
 
-  test.each(pathsIn(whole))('%s must be there, or may be left out', (path) => {
+  test.each(pathsIn(whole))('requires %s unless it is optional', (path) => {
     const without = changed(whole, path, (holder, key) => {
       delete holder[key];
     });
@@ -211,12 +191,12 @@ describe.each(SHAPES)('%s', (_name, decode, whole, root) => {
 
 const writesWith = (fields: object): object => ({ ...WRITES, writes: [{ ...WRITE, ...fields }] });
 
-describe('bounds', () => {
+describe('validation', () => {
   const beatWith = (batches: unknown) => ({ peer: PEER, datums: [], data: { ...DATA, batches } });
   const op = (key: string, value: string | null) =>
     beatWith([{ revision: REVISION, ops: [{ key, value, timestamp: 1 }] }]);
 
-  test('a key and a value may be as long as their bounds, and not longer', () => {
+  test('enforces the key and value length limits', () => {
     const key = 'k'.repeat(MAX_KEY_LENGTH);
     const value = JSON.stringify('x'.repeat(MAX_VALUE_LENGTH - 2));
     expect(objection(decodeRequest, writesWith({ key, value }))).toBeNull();
@@ -232,7 +212,7 @@ describe('bounds', () => {
     expect(objection(decodeRequest, { type: 'read', key: `${key}k` })).toBe('BAD_REQUEST request.key');
   });
 
-  test('lists may be as long as their bounds, and not longer', () => {
+  test('enforces the array length limits', () => {
     const keys = (count: number) => Array(count).fill({ key: 'k', revision: REVISION });
     const page = { at: REVISION, stampFloor: 1, total: 1 };
     expect(objection(decodeKeysReply, { ...page, keys: keys(MAX_ITEMS) })).toBeNull();
@@ -247,7 +227,7 @@ describe('bounds', () => {
     expect(objection(decodeRequest, texts(1, MAX_KEY_LENGTH + 1))).toBe('BAD_REQUEST request.keys');
   });
 
-  test('a list of texts holds nothing else, and no holes', () => {
+  test('rejects a string array with other types or holes', () => {
     for (const keys of [['k', 1], [null], Array(1), 'k', { length: 1, 0: 'k' }])
       expect(objection(decodeRequest, { type: 'nacosGet', keys })).toBe('BAD_REQUEST request.keys');
   });
@@ -258,16 +238,16 @@ describe('bounds', () => {
     expect(objection(decodeRequest, add(1_001))).toBe('BAD_REQUEST request.change.priority');
   });
 
-  test('there is no other order to change the members', () => {
+  test('rejects an unknown action in a members command', () => {
     const raw = { type: 'members', action: 'close', ip: 'd:1' };
     expect(objection(decodeRequest, raw)).toBe('BAD_REQUEST request.action');
   });
 
-  test('a question for what was counted has no further fields', () => {
+  test('a metrics request has no other fields', () => {
     expect(decodeRequest({ type: 'metrics', to: 'd:1' })).toStrictEqual({ type: 'metrics' });
   });
 
-  test.each(['', 'ADD', 'demote'])('there is no other change of the members: %j', (action) => {
+  test.each(['', 'ADD', 'demote'])('rejects the membership change %j', (action) => {
     const raw = { ...ADD, change: { ...ADD.change, action } };
     expect(objection(decodeRequest, raw)).toBe('BAD_REQUEST request.change.action');
   });
@@ -282,28 +262,31 @@ describe('bounds', () => {
     { revisions: ['1/2', '1/2'], fits: false },
     { revisions: ['0/2'], fits: false },
     { revisions: ['2/2', '1/3'], fits: false },
-  ])('batches go on from 1/1 without a gap, and terms never decrease: $revisions', ({ revisions, fits }) => {
-    const batches = revisions.map((text) => {
-      const [term, seq] = text.split('/').map(Number);
-      return { revision: { term, seq }, ops: [] };
-    });
-    expect(objection(decodeBeat, beatWith(batches))).toBe(fits ? null : 'BAD_REQUEST beat.data.batches');
-  });
+  ])(
+    'requires consecutive batches after 1/1 with non-decreasing terms: $revisions',
+    ({ revisions, fits }) => {
+      const batches = revisions.map((text) => {
+        const [term, seq] = text.split('/').map(Number);
+        return { revision: { term, seq }, ops: [] };
+      });
+      expect(objection(decodeBeat, beatWith(batches))).toBe(fits ? null : 'BAD_REQUEST beat.data.batches');
+    },
+  );
 
-  test.each(['', 'raftbeat:', 'raftbeat:members'])('the key %j is not for callers to write', (key) => {
+  test.each(['', 'raftbeat:', 'raftbeat:members'])('rejects a write to the key %j', (key) => {
     expect(objection(decodeRequest, writesWith({ key }))).toBe('BAD_REQUEST request.writes[0].key');
   });
 
-  test.each(['raftbeat', 'my-raftbeat:', ' '])('the key %j is', (key) => {
+  test.each(['raftbeat', 'my-raftbeat:', ' '])('accepts a write to the key %j', (key) => {
     expect(objection(decodeRequest, writesWith({ key }))).toBeNull();
   });
 
-  test.each(['', 'x', '{', "'a'"])('a value is JSON, which %j is not', (value) => {
+  test.each(['', 'x', '{', "'a'"])('rejects the invalid JSON value %j', (value) => {
     expect(objection(decodeRequest, writesWith({ value }))).toBe('BAD_REQUEST request.writes[0].value');
   });
 });
 
-describe('a value of the original', () => {
+describe('a Nacos value', () => {
   const publish = (value: unknown) => ({ type: 'nacosPublish', key: 'k', value });
   const nested = (depth: number): object => (depth === 0 ? {} : { a: nested(depth - 1) });
 
@@ -329,7 +312,7 @@ describe('a value of the original', () => {
     expect(objection(decodeRequest, publish(value))).toBe('BAD_REQUEST request.value');
   });
 
-  test('has no fields but its own, whatever others did to all objects', () => {
+  test('ignores properties added to Object.prototype', () => {
     const added = { value: () => {}, enumerable: true, configurable: true };
     Object.defineProperty(Object.prototype, 'added', added);
     let wrong: unknown;
@@ -342,13 +325,13 @@ describe('a value of the original', () => {
     expect(wrong).toBeNull();
   });
 
-  test('may not be deeper than anybody needs', () => {
+  test('must not exceed the nesting limit', () => {
     let depth = 0;
     while (objection(decodeRequest, publish(nested(depth))) === null && depth < 1_000) depth++;
     expect([depth > 10, depth < 1_000]).toEqual([true, true]);
   });
 
-  test('that can not be read is passed over, and its key asked for again', () => {
+  test('is skipped in a reply if it is malformed', () => {
     const datums = [NACOS_DATUM, { ...NACOS_DATUM, value: 5 }, null, { ...NACOS_DATUM, timestamp: -1 }];
     expect(decodeNacosDatumsReply({ datums })).toEqual({ datums: [NACOS_DATUM, null, null, null] });
     for (const wrong of [5, {}, Array(MAX_DATUMS + 1).fill(NACOS_DATUM)])
@@ -357,10 +340,10 @@ describe('a value of the original', () => {
   });
 });
 
-describe('an answer to several writes', () => {
+describe('a reply to forwarded writes', () => {
   const done = { timestamp: 1, revision: REVISION };
 
-  test('has one outcome each, in their order', () => {
+  test('has one outcome per write, in order', () => {
     const outcomes = [{ code: 'CONFLICT', message: 'no', term: 4 }, done];
     expect(decodeWritesReply({ outcomes }, 2)).toEqual([
       expect.objectContaining({ code: 'CONFLICT', message: 'no', term: 4 }),
@@ -368,13 +351,13 @@ describe('an answer to several writes', () => {
     ]);
   });
 
-  test('must have as many as there were writes', () => {
+  test('must match the number of writes', () => {
     const objected = (outcomes: unknown) => objection((raw) => decodeWritesReply(raw, 2), { outcomes });
     for (const outcomes of [[], [done], [done, done, done]])
       expect(objected(outcomes)).toBe('BAD_REPLY reply.outcomes');
   });
 
-  test('may refuse one for a reason that only a newer version knows, and the others stand', () => {
+  test('stays valid if one outcome has an unknown error code', () => {
     const outcomes = [done, { code: 'NEWER', message: 'no', term: 4 }];
     expect(decodeWritesReply({ outcomes }, 2)).toEqual([
       done,
@@ -386,7 +369,7 @@ describe('an answer to several writes', () => {
     ]);
   });
 
-  test('may be one refusal of all', () => {
+  test('may be a single error for all writes', () => {
     const refusal = { code: 'UNSUPPORTED', message: 'no' };
     expect(() => decodeWritesReply(refusal, 2)).toThrow(expect.objectContaining({ code: 'UNSUPPORTED' }));
   });

@@ -31,13 +31,13 @@ const REPLY = {
 const VOTE = { type: 'vote', peer: peer('b:1') };
 const LETTERS = { type: 'groups', requests: [{ group: 'g', request: VOTE }] };
 
-/** What no integer from 0 is. */
+/** Values that are not non-negative integers. */
 const NO_INTEGERS = [undefined, null, '1', -1, 1.5, 2 ** 53, Number.NaN, {}, [1]];
-/** What no name of a group is. */
+/** Invalid group names. */
 const NO_NAMES = [undefined, null, '', 1, 'a\n', '\u0007', 'x'.repeat(257), {}, ['a']];
 
-describe('the beats of a host', () => {
-  test('are read as they are, without what is not theirs', () => {
+describe('a coalesced heartbeat', () => {
+  test('is decoded without unknown fields', () => {
     expect(decodeRequest({ ...BEATS, more: 1, led: [{ ...LED, more: 1 }] })).toEqual(BEATS);
   });
 
@@ -50,12 +50,12 @@ describe('the beats of a host', () => {
     ['version', NO_INTEGERS],
     ['led', [undefined, null, 'g', {}, Array(MAX_GROUPS + 1).fill(LED)]],
     ['unled', [undefined, null, 'g', {}, Array(MAX_GROUPS + 1).fill('h')]],
-  ])('name %s when it is missing, of another type or out of bounds', (field, values) => {
+  ])('is rejected if %s is missing, mistyped or out of range', (field, values) => {
     for (const value of values)
       expect(objection(decodeRequest, { ...BEATS, [field]: value })).toBe(`BAD_REQUEST request.${field}`);
   });
 
-  test('name what is wrong with a group', () => {
+  test('is rejected with the path of an invalid group entry', () => {
     const led = (fields: object) => ({ ...BEATS, led: [LED, { ...LED, ...fields }] });
     for (const group of NO_NAMES)
       expect(objection(decodeRequest, led({ group }))).toBe('BAD_REQUEST request.led[1].group');
@@ -70,8 +70,8 @@ describe('the beats of a host', () => {
   });
 });
 
-describe('the answer to beats', () => {
-  test('is read as it is, without what is not its own', () => {
+describe('a reply to a coalesced heartbeat', () => {
+  test('is decoded without unknown fields', () => {
     expect(decodeBeatsReply({ ...REPLY, more: 1 })).toEqual(REPLY);
     const refused = [{ group: 'g', code: 'UNKNOWN_GROUP' }];
     expect(decodeBeatsReply({ ...REPLY, refused })).toEqual({ ...REPLY, refused });
@@ -82,12 +82,12 @@ describe('the answer to beats', () => {
     ['sentAt', [undefined, null, '1', Number.NaN]],
     ['version', NO_INTEGERS],
     ['refused', [undefined, null, 'g', {}, Array(MAX_GROUPS + 1).fill(REPLY.refused[0])]],
-  ])('names %s when it is missing, of another type or out of bounds', (field, values) => {
+  ])('is rejected if %s is missing, mistyped or out of range', (field, values) => {
     for (const value of values)
       expect(objection(decodeBeatsReply, { ...REPLY, [field]: value })).toBe(`BAD_REPLY reply.${field}`);
   });
 
-  test('names what is wrong with a group that is refused', () => {
+  test('is rejected with the path of an invalid rejection entry', () => {
     const refused = (fields: object) => ({ ...REPLY, refused: [{ ...REPLY.refused[0], ...fields }] });
     for (const group of NO_NAMES)
       expect(objection(decodeBeatsReply, refused({ group }))).toBe('BAD_REPLY reply.refused[0].group');
@@ -97,7 +97,7 @@ describe('the answer to beats', () => {
       expect(objection(decodeBeatsReply, refused({ code }))).toBe('BAD_REPLY reply.refused[0].code');
   });
 
-  test('may refuse one group for a reason that only a newer version knows, and stands for all others', () => {
+  test('stays valid if one group has an unknown error code', () => {
     for (const code of ['NEWER', '__proto__']) {
       const refused = [{ group: 'a', code, term: 3 }];
       expect(decodeBeatsReply({ ...REPLY, refused }).refused).toEqual([
@@ -106,15 +106,15 @@ describe('the answer to beats', () => {
     }
   });
 
-  test('is thrown if it is a refusal', () => {
+  test('is thrown if it is an error reply', () => {
     expect(objection(decodeBeatsReply, { code: 'UNSUPPORTED', message: 'no hosts here' })).toBe(
       'UNSUPPORTED no hosts here',
     );
   });
 });
 
-describe('requests of groups', () => {
-  test('are votes, transfers and questions for a peer, read as those of nodes', () => {
+describe('a batch of group requests', () => {
+  test('decodes vote, transfer and peer requests like a node does', () => {
     const requests = [
       { group: 'a', request: { ...VOTE, preVote: true, round: 3 } },
       { group: 'b', request: { type: 'transfer', peer: peer('b:1') } },
@@ -124,14 +124,14 @@ describe('requests of groups', () => {
     expect(decodeRequest({ type: 'groups', requests })).toEqual({ type: 'groups', requests });
   });
 
-  test('are nothing else', () => {
+  test('rejects other request types', () => {
     for (const type of ['beat', 'beats', 'groups', 'state', 'writes', 'x', '', '__proto__'])
       expect(
         objection(decodeRequest, { type: 'groups', requests: [{ group: 'g', request: { ...VOTE, type } }] }),
       ).toBe('BAD_REQUEST request.requests[0].request.type');
   });
 
-  test('name what is wrong with one of them', () => {
+  test('is rejected with the path of an invalid request', () => {
     const [letter] = LETTERS.requests;
     for (const group of NO_NAMES)
       expect(objection(decodeRequest, { type: 'groups', requests: [letter, { ...letter, group }] })).toBe(
@@ -146,7 +146,7 @@ describe('requests of groups', () => {
   });
 });
 
-test('answers to requests of groups are as many as were asked, and each is checked by itself', () => {
+test('a reply batch must match the request count, and leaves its items to be validated separately', () => {
   const decode = (raw: unknown): unknown => decodeGroupReplies(raw, 2);
   expect(decode({ replies: [1, { code: 'x' }] })).toEqual([1, { code: 'x' }]);
   for (const replies of [[], [1], [1, 2, 3], undefined, null, {}, 'ab'])
@@ -154,7 +154,7 @@ test('answers to requests of groups are as many as were asked, and each is check
   expect(objection(decode, { code: 'NOT_RUNNING', message: 'gone' })).toBe('NOT_RUNNING gone');
 });
 
-test('any valid request is read as it is', () => {
+test('every valid request is decoded unchanged', () => {
   fc.assert(
     fc.property(arbitraryRequest, (request) => {
       if (request.type === 'beats' || request.type === 'groups')

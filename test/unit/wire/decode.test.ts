@@ -48,7 +48,7 @@ interface Shape {
   readonly decode: Decode;
   readonly whole: object;
   readonly code: RaftErrorCode;
-  /** The beginning of the paths of its fields. */
+  /** The prefix of its field paths. */
   readonly root: string;
 }
 
@@ -160,7 +160,7 @@ const OPTIONAL = new Set([
   'voteFor',
 ]);
 
-/** Values of every type. A field of another type must refuse them. */
+/** Sample values of each type, which fields of other types must reject. */
 const OF_TYPE = {
   text: 'text',
   empty: '',
@@ -319,7 +319,7 @@ describe.each(CASES)('$path of $name', ({ decode, whole, code, root, path }) => 
   const field = FIELDS[name];
   if (field === undefined) throw new Error(`no rule for ${path}`);
 
-  test('must be of its type and within its bounds, or is named', () => {
+  test('is named in the error for a wrong type or an out-of-range value', () => {
     for (const value of wrong(field)) {
       const raw = changed(whole, path, (holder, key) => {
         holder[key] = value;
@@ -330,7 +330,7 @@ describe.each(CASES)('$path of $name', ({ decode, whole, code, root, path }) => 
     }
   });
 
-  test('may be all that is within its bounds', () => {
+  test('accepts values within its range', () => {
     if (name === 'type') return;
     for (const value of right(field)) {
       const raw = changed(whole, path, (holder, key) => {
@@ -340,7 +340,7 @@ describe.each(CASES)('$path of $name', ({ decode, whole, code, root, path }) => 
     }
   });
 
-  test(OPTIONAL.has(name) ? 'may be absent, or null' : 'must be there, and null is not', () => {
+  test(OPTIONAL.has(name) ? 'may be absent, or null' : 'is required, and must not be null', () => {
     for (const put of [
       (holder: Record<string, unknown>, key: string) => {
         delete holder[key];
@@ -366,7 +366,7 @@ describe.each(CASES)('$path of $name', ({ decode, whole, code, root, path }) => 
     }
   });
 
-  test('must be its own: an inherited one is none', () => {
+  test('is treated as missing if inherited', () => {
     const raw = changed(whole, path, (holder, key) => {
       const value = holder[key];
       delete holder[key];
@@ -405,7 +405,7 @@ describe.each(SHAPES)('$name', ({ decode, whole, code, root }) => {
     }
   });
 
-  test('is taken over field by field: a copy, in which unknown fields are left out wherever they stand', () => {
+  test('is copied without unknown fields at any depth', () => {
     const noisy = withNoise(whole);
     const decoded = decode(noisy);
     expect(decoded).toStrictEqual(whole);
@@ -413,7 +413,7 @@ describe.each(SHAPES)('$name', ({ decode, whole, code, root }) => {
     expect(decode(whole)).not.toBe(whole);
   });
 
-  test('may carry prototype keys, which do nothing', () => {
+  test('ignores prototype keys', () => {
     const text = JSON.stringify(whole).replaceAll(
       '{',
       '{"__proto__":{"term":99,"granted":true,"polluted":1},"constructor":{"prototype":{"polluted":1}},',
@@ -423,21 +423,21 @@ describe.each(SHAPES)('$name', ({ decode, whole, code, root }) => {
     expect(({} as { polluted?: number }).polluted).toBe(undefined);
   });
 
-  test('may come without a prototype', () => {
+  test('may have a null prototype', () => {
     expect(decode(Object.assign(Object.create(null), whole))).toStrictEqual(whole);
   });
 });
 
 describe('a request', () => {
   test.each(['votes', '', 'VOTE', 'toString', '__proto__', 'constructor', 'peers'])(
-    'of the unknown type %s is refused as what a newer version may know',
+    'of the unknown type %s is rejected as UNSUPPORTED',
     (type) => {
       const error = refusal(decodeRequest, { ...VOTE, ...BEAT, type });
       expect([error.code, error.message]).toEqual(['UNSUPPORTED', expect.stringContaining(`"${type}"`)]);
     },
   );
 
-  test('may name its format, or none; one of a newer format is refused, whatever else it says', () => {
+  test('may omit its format version, and is rejected if the version is newer', () => {
     for (const v of [undefined, null, 0, 1])
       expect(decodeRequest({ ...VOTE, type: 'vote', v })).toEqual({ ...VOTE, type: 'vote' });
     for (const raw of [{ ...VOTE, type: 'vote', v: 2 }, { v: 2 }]) {
@@ -456,21 +456,21 @@ describe.each([
   ['vote', decodeVoteReply],
   ['beat', decodeBeatReply],
   ['peer', decodePeerReply],
-] as const)('the refusal of a %s', (_, decode) => {
-  test('is thrown as the error that it is, with its term', () => {
+] as const)('an error reply in place of a %s', (_, decode) => {
+  test('is thrown as a RaftError with its term', () => {
     const error = refusal(decode, REFUSAL);
     expect([error.code, error.message, error.term]).toEqual(['OUT_OF_DATE', 'over', 8]);
     expect(refusal(decode, { code: 'BUSY', message: '' }).term).toBe(undefined);
     expect(refusal(decode, { code: 'BUSY', message: '', term: null }).term).toBe(undefined);
   });
 
-  test('is one also when it looks like a reply besides', () => {
+  test('takes precedence over the fields of a successful reply', () => {
     expect(refusal(decode, { ...VOTE_REPLY, ...BEAT_REPLY, ...PEER_REPLY, ...REFUSAL }).code).toBe(
       'OUT_OF_DATE',
     );
   });
 
-  test('may be each refusal that a peer can give', () => {
+  test('may have any code that a peer can send', () => {
     for (const code of [
       'BAD_REQUEST',
       'BUSY',
@@ -504,7 +504,7 @@ describe.each([
     ['term', { ...REFUSAL, term: 2 ** 53 }],
     ['term', { ...REFUSAL, term: '8' }],
     ['term', { ...REFUSAL, term: 1.5 }],
-  ])('must have its %s right', (field, raw) => {
+  ])('must have a valid %s', (field, raw) => {
     const error = refusal(decode, raw);
     expect([error.code, error.message.split(': ')[0], error.term]).toEqual([
       'BAD_REPLY',
@@ -514,7 +514,7 @@ describe.each([
   });
 
   test.each(['TEAPOT', '', 'toString', '__proto__', 'TIMEOUT', 'UNREACHABLE', 'BAD_REPLY', 'ABORTED'])(
-    "with the code %j that no peer gives is a BAD_REPLY, and its term is nobody's",
+    'with the unknown code %j becomes BAD_REPLY without a term',
     (code) => {
       const error = refusal(decode, { ...REFUSAL, code });
       expect([error.code, error.term]).toEqual(['BAD_REPLY', undefined]);
@@ -522,7 +522,7 @@ describe.each([
   );
 });
 
-test('a list with holes is refused: they are no objects', () => {
+test('rejects a sparse array', () => {
   expect(refusal(decodeBeat, { ...BEAT, datums: Array(1) })).toMatchObject({
     code: 'BAD_REQUEST',
     message: expect.stringContaining('beat.datums[0]'),
@@ -530,7 +530,7 @@ test('a list with holes is refused: they are no objects', () => {
 });
 
 describe('any message', () => {
-  test('that is valid comes through JSON and decoding as it was', () => {
+  test('survives a JSON round trip if it is valid', () => {
     fc.assert(
       fc.property(arbitraryRequest, (request) => {
         expect(decodeRequest(JSON.parse(JSON.stringify(request)))).toEqual(request);
@@ -550,7 +550,7 @@ describe('any message', () => {
     );
   });
 
-  test('that is not is refused with the code of its direction, whatever it is', () => {
+  test('is rejected with BAD_REQUEST or BAD_REPLY if it is invalid', () => {
     const decoders: readonly (readonly [Decode, RaftErrorCode])[] = [
       [decodeRequest, 'BAD_REQUEST'],
       [decodeVote, 'BAD_REQUEST'],

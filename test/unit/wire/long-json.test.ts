@@ -3,11 +3,11 @@ import { describe, expect, test, vi } from 'vitest';
 import { readLongJson } from '../../../src/wire/long-json.js';
 import { FUZZ } from '../../stress/fuzz/hostile.js';
 
-/** Makes a text longer, because only a long one may contain many lists. */
+/** Padding, because the limit on arrays is relative to the input length. */
 const ROOM = `"${'x'.repeat(500)}"`;
 const withRoom = (json: string): string => `[${ROOM},${json}]`;
 
-/** @returns the value, and in how many parts it was read */
+/** @returns the value and the number of parts */
 function read(text: string, partLength: number): readonly [value: unknown, parts: number] {
   const reading = readLongJson(text, partLength);
   let parts = 1;
@@ -16,7 +16,7 @@ function read(text: string, partLength: number): readonly [value: unknown, parts
   return [step.value, parts];
 }
 
-/** Returns the value as text, because equal objects may have different orders of fields; or that the text is not JSON. */
+/** Returns the serialized value, so that property order is compared too, or a marker for invalid JSON. */
 function outcome(parse: () => unknown): unknown {
   try {
     return JSON.stringify(parse());
@@ -26,7 +26,7 @@ function outcome(parse: () => unknown): unknown {
   }
 }
 
-describe('Whatever the length of a part', () => {
+describe('for any part length', () => {
   const lengths = Array.from({ length: 80 }, (_, at) => at);
 
   test.each([
@@ -37,7 +37,7 @@ describe('Whatever the length of a part', () => {
     '{"a":[1,2,3],"a":[4,5,6],"b":1,"b":2}',
     '{"__proto__":{"a":1},"b":{"__proto__":[1,2]}}',
     '[ 1 , [ 2 , 3 ] , { "a" : [ 4 , 5 ] , "b" : 6 } , [ ] , { } ]',
-  ])('%s is read as it is at once', (json) => {
+  ])('parses %s like JSON.parse', (json) => {
     const text = withRoom(json);
     for (const length of lengths) expect(read(text, length)[0]).toEqual(JSON.parse(text));
   });
@@ -64,23 +64,23 @@ describe('Whatever the length of a part', () => {
     '{"a":"b":[1,2,3]}',
     '{"a":1 "b":[1,2,3]}',
     '"a',
-  ])('%s is refused', (json) => {
+  ])('rejects %s', (json) => {
     for (const length of lengths) expect(() => read(withRoom(json), length)).toThrow(SyntaxError);
   });
 });
 
-test('Two values, or none, are refused', () => {
+test('rejects zero or two top-level values', () => {
   for (const text of [`${ROOM},${ROOM}`, `${ROOM} 1`, ' '.repeat(500)])
     for (const length of [1, 100, 10_000]) expect(() => read(text, length)).toThrow(SyntaxError);
 });
 
-test('A text takes as many parts as it is long, be it of small items, of one string, or of blanks', () => {
+test('yields in proportion to length for small items, one long string and whitespace', () => {
   const many = (count: number, item: string): string => `[${Array(count).fill(item).join()}]`;
   for (const text of [many(5_000, '1'), JSON.stringify('"'.repeat(5_000)), `1${' '.repeat(10_000)}`])
     expect(read(text, 1_000)[1]).toBeOneOf([10, 11]);
 });
 
-test('No part is much longer than it should be, nor much shorter, however the text is nested', () => {
+test('keeps parts close to the requested length at any nesting', () => {
   const fields = (count: number): string => Array.from({ length: count }, (_, at) => `"${at}":${at}`).join();
   const inside = (levels: number): string => `{${fields(100)},"in":`.repeat(levels) + 0 + '}'.repeat(levels);
   const parse = vi.spyOn(JSON, 'parse');
@@ -94,14 +94,14 @@ test('No part is much longer than it should be, nor much shorter, however the te
   parse.mockRestore();
 });
 
-test('What is refused is not parsed at once either', () => {
+test('does not parse invalid input in one large part', () => {
   const long = `[${Array(9_000).fill('100').join()}]`;
   const parse = vi.spyOn(JSON, 'parse');
   for (const text of [`[1,${long}`, `[${long}${long}]`]) expect(() => read(text, 1_000)).toThrow(SyntaxError);
   expect(Math.max(...parse.mock.calls.map(([part]) => part.length))).toBeLessThan(2_100);
 });
 
-test('A field named __proto__ is one like any other', () => {
+test('treats __proto__ as an ordinary property', () => {
   const text = withRoom('{"__proto__":[1,2,3]}');
   const fields = (value: unknown) => Object.getOwnPropertyDescriptors((value as object[])[1]);
   expect(fields(read(text, 1)[0])).toEqual(fields(JSON.parse(text)));
@@ -114,30 +114,30 @@ const texts = (count: number, length: number): string =>
 const named = (length: number): string => `{"${'n'.repeat(length)}":0}`;
 
 test.each([
-  ['a list for each 5 characters', '[123]', '[12]'],
+  ['one array per 5 characters', '[123]', '[12]'],
   ['a name of 65,536 characters', named(65_536), named(65_537)],
-  ['250,000 texts of 10 characters', `[${texts(250_000, 10)}]`, `[${texts(250_001, 10)}]`],
+  ['250,000 strings of 10 characters', `[${texts(250_000, 10)}]`, `[${texts(250_001, 10)}]`],
   [
-    'as many beside a short name',
+    '250,000 short strings plus a short name',
     `[${named(10)},${texts(250_000, 1)}]`,
     `[${named(10)},${texts(250_001, 1)}]`,
   ],
   [
-    'as many beside a long name',
+    '250,000 short strings plus a long name',
     `[${named(11)},${texts(250_000, 1)}]`,
     `[${named(11)},${texts(250_001, 1)}]`,
   ],
-])('%s and no more are parsed', (_, most, tooMuch) => {
+])('enforces the limit of %s', (_, most, tooMuch) => {
   expect(() => read(most, Infinity)).not.toThrow();
   expect(() => read(tooMuch, Infinity)).toThrow(SyntaxError);
 });
 
-test('Any number of longer texts is parsed, and one with many quotes counts once', () => {
+test('does not limit long strings, and counts a string with escaped quotes once', () => {
   for (const text of [`[${texts(250_001, 11)}]`, JSON.stringify(Array(130_000).fill('""'))])
     expect(() => read(text, Infinity)).not.toThrow();
 });
 
-/** A value as text, with blanks, and with names that are easily misread. */
+/** JSON with whitespace and tricky property names. */
 const json = fc
   .tuple(
     fc.jsonValue({ maxDepth: 4 }),
@@ -146,12 +146,12 @@ const json = fc
   )
   .map(([value, blank, name]) => JSON.stringify([{ [name]: value }, 'x'.repeat(2_000), value], null, blank));
 
-/** The same text with one character missing, or another one in its place. */
+/** The same JSON with one character deleted or replaced. */
 const broken = fc
   .tuple(json, fc.nat(), fc.constantFrom('', ',', '[', ']', '{', '}', '"', ':', ' ', '0'))
   .map(([text, at, letter]) => text.slice(0, at % text.length) + letter + text.slice((at % text.length) + 1));
 
-test('JSON means the same, read in parts or at once, and what is none is refused by both', () => {
+test('agrees with JSON.parse on valid and invalid input', () => {
   fc.assert(
     fc.property(fc.oneof(json, broken), fc.nat(60), (text, partLength) => {
       expect(outcome(() => read(text, partLength)[0])).toEqual(outcome(() => JSON.parse(text)));

@@ -4,24 +4,24 @@ import { long, nameOf } from '../../stress/security/long.js';
 
 const LENGTH = 1_000_000;
 
-describe('What peers say to each other is parsed, however long it is', () => {
+describe('parses large protocol messages', () => {
   test.each([
     ['keys with their times', long(LENGTH, (at) => `{"key":"${at}","timestamp":${at}}`)],
     ['batches without writes', long(LENGTH, (at) => `{"revision":{"term":1,"seq":${at}},"ops":[]}`)],
     ['names of groups', long(LENGTH, (at) => `"${at}"`)],
     ['pairs of numbers', long(LENGTH, () => '[0,1]')],
-    ['short texts', long(LENGTH, (at) => `"${nameOf(at)}"`)],
+    ['short strings', long(LENGTH, (at) => `"${nameOf(at)}"`)],
     ['fields with short names', long(4 * LENGTH, (at) => `{"a":${at},"b":0}`)],
-    ['one text', JSON.stringify('x'.repeat(LENGTH))],
-    ['a text that is JSON itself', JSON.stringify(long(LENGTH, (at) => `{"${nameOf(at)}":[[]]}`))],
-    ['a text of quotes and backslashes', JSON.stringify('\\"{[:'.repeat(LENGTH / 5))],
-    ['a text that ends in a backslash', JSON.stringify(['x'.repeat(LENGTH), '\\', '[[', '\\\\'])],
+    ['one long string', JSON.stringify('x'.repeat(LENGTH))],
+    ['a string that is JSON itself', JSON.stringify(long(LENGTH, (at) => `{"${nameOf(at)}":[[]]}`))],
+    ['a string of quotes and backslashes', JSON.stringify('\\"{[:'.repeat(LENGTH / 5))],
+    ['a string that ends in a backslash', JSON.stringify(['x'.repeat(LENGTH), '\\', '[[', '\\\\'])],
   ])('%s', (_, text) => {
     expect(parseJson(text)).toEqual(JSON.parse(text));
   });
 });
 
-test('Others have their turn again and again while a long text is parsed', async () => {
+test('yields repeatedly while parsing large input', async () => {
   const text = long(LENGTH, (at) => `{"key":"${at}","timestamp":${at}}`);
   let turns = 0;
   const value = await parseJsonIncrementally(text, async () => turns++);
@@ -29,12 +29,16 @@ test('Others have their turn again and again while a long text is parsed', async
   expect(turns).toBe(Math.floor(LENGTH / 65_536));
 });
 
-describe('What would take long is not parsed', () => {
+describe('rejects input that is expensive to parse', () => {
   test.each([
     ['nested lists', '['.repeat(LENGTH / 2) + ']'.repeat(LENGTH / 2), 'nested deeper than 110'],
     ['nested objects', `${'{"a":'.repeat(LENGTH / 6)}1${'}'.repeat(LENGTH / 6)}`, 'nested deeper than 110'],
     ['empty objects', long(LENGTH, () => '{}'), 'too many objects'],
-    ['fields of new names each time', long(LENGTH, (at) => `{"${nameOf(at)}":0}`), 'distinct property names'],
+    [
+      'objects with unique property names',
+      long(LENGTH, (at) => `{"${nameOf(at)}":0}`),
+      'distinct property names',
+    ],
     [
       'one object of many names',
       long(LENGTH, (at) => `"${nameOf(at)}" :0`, '{', '}'),
@@ -46,30 +50,30 @@ describe('What would take long is not parsed', () => {
       'name is too long',
     ],
     [
-      'a quarter of a million short texts',
+      'a quarter of a million short strings',
       long(2.5 * LENGTH, (at) => `"${nameOf(at)}"`),
       'too many short strings',
     ],
     [
-      'as many behind colons that name nothing',
+      'short strings followed by stray colons',
       `["a"${':'.repeat(LENGTH)},${long(2.5 * LENGTH, (at) => `"${nameOf(at)}"`)}]`,
       'missing property name',
     ],
-    ['a text without an end', `"${'\\'.repeat(LENGTH)}`, 'unterminated string'],
+    ['an unterminated string', `"${'\\'.repeat(LENGTH)}`, 'unterminated string'],
   ])('%s', (_, text, reason) => {
     expect(() => parseJson(text)).toThrow(new RegExp(reason));
     expect(() => parseJson(text)).toThrow(SyntaxError);
   });
 });
 
-test('Long texts may be nested 110 deep, and no deeper', () => {
+test('limits large input to 110 levels of nesting', () => {
   const nested = (depth: number) =>
     `["${'x'.repeat(LENGTH)}",${'['.repeat(depth - 1)}${']'.repeat(depth - 1)}]`;
   expect(parseJson(nested(110))).toEqual(JSON.parse(nested(110)));
   expect(() => parseJson(nested(111))).toThrow('nested deeper than 110');
 });
 
-test('Short texts are parsed, whatever they are made of', () => {
+test('applies no complexity limits to short input', () => {
   const text = `[${'{},'.repeat(21_000)}{}]`;
   expect(JSON.stringify(parseJson(text))).toBe(text);
 });

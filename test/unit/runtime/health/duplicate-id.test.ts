@@ -5,7 +5,7 @@ import { settle, World } from '../../node/virtual.js';
 
 type Question = Extract<RaftRequest, { readonly type: 'peer' }>;
 
-/** A process that looks for another `a`. The network calls `carry` with its question, and returns the result. */
+/** A detector for the id `a`. `carry` receives its probe and returns the reply. */
 function looking(carry: (question: Question) => unknown) {
   const found: RaftError[] = [];
   const asked: Question[] = [];
@@ -27,14 +27,14 @@ const OTHER = { ip: 'a', state: 'FOLLOWER' };
 test.each<
   [what: string, arrives: (id: number) => readonly (number | undefined)[], reply: unknown, isFound: boolean]
 >([
-  ['somebody answers a question that did not come here', () => [], OTHER, true],
-  ['it came here', (id) => [id], OTHER, false],
-  ['it came here without its id', () => [undefined], OTHER, false],
-  ['that of another process came here', () => [7], OTHER, true],
-  ['somebody refuses to answer', () => [], { code: 'BUSY', message: '' }, false],
-  ['the answer is nothing', () => [], null, false],
-  ['the answer is a text', () => [], 'ip', false],
-])('When %s, is there another process with the same ip?', async (_, arrives, reply, isFound) => {
+  ['the probe is answered without arriving here', () => [], OTHER, true],
+  ['the probe arrives here', (id) => [id], OTHER, false],
+  ['the probe arrives here without its id', () => [undefined], OTHER, false],
+  ['only a foreign probe arrives here', () => [7], OTHER, true],
+  ['the reply is an error', () => [], { code: 'BUSY', message: '' }, false],
+  ['the reply is empty', () => [], null, false],
+  ['the reply is a string', () => [], 'ip', false],
+])('decides whether the id is duplicated when %s', async (_, arrives, reply, isFound) => {
   const { detector, found } = looking(({ id }) => {
     for (const came of arrives(id ?? 0)) detector.onPeerRequest(came);
     return reply;
@@ -43,7 +43,7 @@ test.each<
   expect(found).toMatchObject(isFound ? [{ code: 'DUPLICATE_PEER', ip: 'a' }] : []);
 });
 
-test('A process looks again until it has found another one, with one question at a time', async () => {
+test('sends one probe at a time until it finds a duplicate', async () => {
   let reply: Promise<unknown> = Promise.reject(new Error('nobody listens'));
   const { detector, found, asked } = looking(() => reply);
   await Promise.all([detector.check(), detector.check()]);
@@ -54,7 +54,7 @@ test('A process looks again until it has found another one, with one question at
   expect([found.length, asked.length]).toEqual([1, 2]);
 });
 
-test('A process that stops finds nobody any more, and asks no more', async () => {
+test('neither probes nor reports after stop()', async () => {
   let answer = (_: unknown): void => {};
   const { detector, found, asked } = looking(() => new Promise((resolve) => (answer = resolve)));
   void detector.check();

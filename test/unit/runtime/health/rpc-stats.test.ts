@@ -4,7 +4,7 @@ import { RpcStats } from '../../../../src/runtime/health/rpc-stats.js';
 import { RpcClient } from '../../../../src/runtime/rpc-client.js';
 import { Host } from '../../node/virtual.js';
 
-test('the time of a vote, which waits for a save, is no round trip', () => {
+test('vote requests do not affect the round-trip time', () => {
   const traffic = new RpcStats();
   traffic.answered('b:1', 'vote', { granted: true }, 10, 40);
   expect(traffic.linkTo('b:1', 45)).toEqual({
@@ -16,7 +16,7 @@ test('the time of a vote, which waits for a save, is no round trip', () => {
   });
 });
 
-test('of a publication each answer is counted, and each peer that is silent', () => {
+test('counts each reply to a broadcast, and each peer that does not reply', () => {
   let now = 0;
   let heard = (_from: string, _reply: unknown): void => {};
   const transport: Transport = {

@@ -17,7 +17,7 @@ forbidUnhandledRejections();
 
 const LONGEST = 5_000;
 
-/** Runs a job on all nodes that works in steps of `stepMs`; notes who is in a step, and whether two ever were. */
+/** Runs a job with steps of `stepMs` on every node, and records whether steps ever overlap. */
 function work(lab: Lab, stepMs: number) {
   const seen = { atWork: new Set<string>(), together: false, steps: 0, last: null as LeaderContext | null };
   for (const { ip, node, host } of lab.peers)
@@ -59,7 +59,7 @@ describe.each([
     expect(seen.together).toBe(false);
   });
 
-  test('waits for a job no longer than handoverMs, and warns of it by that name', async () => {
+  test('waits at most handoverMs for a job, and names that option in the warning', async () => {
     const { lab, leader } = await atWork(100 * L);
     const { node } = leader;
     const warnings: string[] = [];
@@ -104,13 +104,13 @@ test('stop() during a handover lets the step end, too', async () => {
   expect(seen.together).toBe(false);
 });
 
-test('An order that cannot be given ends no job: resign() refuses it at once', async () => {
+test('resign() rejects an impossible transfer without aborting the job', async () => {
   const { lab, seen, leader } = await atWork(L);
   await expect(leader.node.resign('nobody:1')).rejects.toMatchObject({ code: 'BAD_TARGET' });
   expect([lab.leaders, seen.last?.signal.aborted]).toEqual([[leader.ip], false]);
 });
 
-test('When the heir is gone by the end of the job, leadership is given up all the same', async () => {
+test('steps down even if the successor fails while the job is ending', async () => {
   const { lab, leader } = await atWork(L, { registry: true });
   const heir = [A, B, C].find((ip) => ip !== leader.ip) ?? '';
   const resigned = leader.node.resign(heir);
@@ -121,7 +121,7 @@ test('When the heir is gone by the end of the job, leadership is given up all th
   expect(lab.leaders).not.toContain(leader.ip);
 });
 
-test('A leader that is removed ends its step before the change is appended', async () => {
+test('a leader finishes its step before appending its own removal', async () => {
   const { lab, seen, leader } = await atWork(4 * L, { registry: true });
   const others = lab.peers.filter((peer) => peer !== leader);
   const removed = others[0]?.node.removePeer(leader.ip);
@@ -133,7 +133,7 @@ test('A leader that is removed ends its step before the change is appended', asy
   expect([seen.together, others[0]?.node.members.length]).toEqual([false, 2]);
 });
 
-test('A removal that is refused ends no job', async () => {
+test('a rejected removal does not abort the job', async () => {
   const lab = new Lab([A], { registry: true });
   const seen = work(lab, L);
   await lab.start();
@@ -145,7 +145,7 @@ test('A removal that is refused ends no job', async () => {
 });
 
 describe('the signal of a job', () => {
-  test('is aborted in the first statement after a pause, also beside a signal of the caller', async () => {
+  test("is aborted in the first statement after a pause, even when combined with a caller's signal", async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     const contexts: LeaderContext[] = [];
@@ -156,7 +156,7 @@ describe('the signal of a job', () => {
     await settle();
     leader.host.stall();
     await lab.advance(2 * L);
-    // Each is asked first by one of the ways in which it can be asked.
+    // Read each signal through a different accessor first.
     expect(contexts[0]?.signal.reason).toMatchObject({ code: 'NOT_LEADER', term: 1 });
     expect(() => contexts[1]?.signal.throwIfAborted()).toThrow(
       expect.objectContaining({ code: 'NOT_LEADER' }),
@@ -164,7 +164,7 @@ describe('the signal of a job', () => {
     expect(contexts.map(({ signal }) => signal.aborted)).toEqual([true, true, true]);
   });
 
-  test('is aborted by its event at the end of the lease while a save hangs and mail waits', async () => {
+  test('fires its abort event at lease expiry, even while a hung save blocks the queue', async () => {
     const lab = new Lab([A, B, C], { registry: true });
     const { leader } = await lab.elect();
     const { signal } = await leader.node.elect();
@@ -183,7 +183,7 @@ describe('the signal of a job', () => {
   });
 });
 
-test('elect() does not resolve without a lease, whatever blocked the process since it was won', async () => {
+test('elect() does not resolve if the lease expired during a pause after the election', async () => {
   const lab = new Lab();
   let blocked = '';
   for (const { ip, node, host } of lab.peers)

@@ -10,8 +10,8 @@ function untilAborted({ signal }: LeaderContext): Promise<void> {
   return new Promise((resolve) => signal.addEventListener('abort', () => resolve()));
 }
 
-describe('a job that throws while its process leads', () => {
-  test('makes another process lead and work, and then whileLeader rejects with what it threw', async () => {
+describe('a job that throws on the leader', () => {
+  test('fails over to another node before whileLeader rejects with its error', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     const workers: string[] = [];
@@ -29,7 +29,7 @@ describe('a job that throws while its process leads', () => {
     expect([leader.node.isLeader(), leader.errors]).toEqual([false, []]);
   });
 
-  test('ends the other jobs of its process before another process begins', async () => {
+  test("ends the node's other jobs before the next leader starts", async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     let working = true;
@@ -44,7 +44,7 @@ describe('a job that throws while its process leads', () => {
     expect(working).toBe(false);
   });
 
-  test('leaves no leader idle in silence where nobody else can lead', async () => {
+  test('is reported if no other node can lead', async () => {
     const lab = new Lab([A]);
     const { node, errors } = lab.peer(A);
     await node.start();
@@ -57,7 +57,7 @@ describe('a job that throws while its process leads', () => {
     expect(errors).toMatchObject([{ code: 'JOB_FAILED', cause: failure }]);
   });
 
-  test('is reported again when its process comes to lead without a job', async () => {
+  test('is reported again if its node is re-elected without a job', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     const ended = leader.node.whileLeader(() => Promise.reject(failure)).catch(() => {});
@@ -91,7 +91,7 @@ describe('a job that throws while its process leads', () => {
     expect(await outcome(ended)).toBe('resolved');
   });
 
-  test('is run again with `retry` after the shortest delay if it had worked for long', async () => {
+  test('is retried with the minimum backoff after a long successful run', async () => {
     const lab = new Lab([A]);
     const { node } = (await lab.elect()).leader;
     const ended: number[] = [];
@@ -142,7 +142,7 @@ describe('a job that throws while its process leads', () => {
   });
 });
 
-test('an error that a job throws in its first turn after a pause is no failure of the job', async () => {
+test('an error thrown right after a pause past the lease does not count as a job failure', async () => {
   const lab = new Lab();
   const { leader } = await lab.elect();
   let wake = (): void => {};
@@ -160,7 +160,7 @@ test('an error that a job throws in its first turn after a pause is no failure o
   expect(leader.errors).toMatchObject([{ code: 'LISTENER_FAILED', cause: failure }]);
 });
 
-describe('a node that stops by itself', () => {
+describe('a node stopped by a failure', () => {
   test('rejects whileLeader after handoverMs even if its job never ends', async () => {
     const lab = new Lab([A], { registry: true, handoverMs: L });
     const { node, store } = (await lab.elect()).leader;
@@ -189,7 +189,7 @@ describe('a node that stops by itself', () => {
     expect(await result).toBeUndefined();
   });
 
-  test('rejects whileLeader also when its job has returned long ago', async () => {
+  test('rejects whileLeader even if its job has already returned', async () => {
     const lab = new Lab([A], { registry: true });
     const { node, store } = lab.peer(A);
     await node.start();
@@ -202,7 +202,7 @@ describe('a node that stops by itself', () => {
     await rejected;
   });
 
-  test('rejects all who wait for its leadership, or ask later, until it is started again', async () => {
+  test('rejects pending and later waits until it is restarted', async () => {
     const lab = new Lab([A]);
     const { node, store, errors } = lab.peer(A);
     store.saveFault = { how: 'reject', cause: new Error('full') };
@@ -219,7 +219,7 @@ describe('a node that stops by itself', () => {
   });
 });
 
-test('an error that nobody listens to is printed with its code and what to do, once for each cause', async () => {
+test('an error without a listener is printed once per cause, with its code and advice', async () => {
   const printed: string[] = [];
   const { error } = console;
   console.error = (text: string) => void printed.push(text);

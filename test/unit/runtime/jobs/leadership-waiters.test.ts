@@ -4,7 +4,7 @@ import { Leadership } from '../../../../src/runtime/jobs/lease-signal.js';
 import { Waiters } from '../../../../src/runtime/waiters.js';
 
 describe('a leadership', () => {
-  test('is aborted at its end, with its term as the reason, once', () => {
+  test('aborts its signal once when it ends, with the term in the reason', () => {
     const leadership = new Leadership(7);
     expect([leadership.fencingToken, leadership.signal.aborted]).toEqual([7, false]);
     leadership.end();
@@ -15,7 +15,7 @@ describe('a leadership', () => {
   });
 });
 
-/** A signal that counts who listens to it. */
+/** A signal that counts its listeners. */
 function counted() {
   const aborter = new AbortController();
   const { signal } = aborter;
@@ -33,7 +33,7 @@ function counted() {
   return { aborter, signal, listening };
 }
 
-describe('those who wait', () => {
+describe('waiters', () => {
   test('get the next value, once', async () => {
     const waiters = new Waiters<number>();
     const both = [waiters.next(), waiters.next()];
@@ -51,7 +51,7 @@ describe('those who wait', () => {
     await expect(waiting).rejects.toBe(error);
   });
 
-  test('wait no longer when their signal is aborted; its reason is the cause', async () => {
+  test('reject when their signal is aborted, with its reason as the cause', async () => {
     const waiters = new Waiters<number>();
     const { aborter, signal, listening } = counted();
     const waiting = waiters.next(signal);
@@ -61,12 +61,12 @@ describe('those who wait', () => {
     expect(listening.size).toBe(0);
   });
 
-  test('do not begin to wait when it is aborted already', async () => {
+  test('reject immediately if the signal is already aborted', async () => {
     const waiting = new Waiters<number>().next(AbortSignal.abort('enough'));
     await expect(waiting).rejects.toMatchObject({ code: 'ABORTED', cause: 'enough' });
   });
 
-  test.each(['value', 'error'])('leave nothing behind on their signal when a %s came', async (what) => {
+  test.each(['value', 'error'])('remove their abort listener once settled (%s)', async (what) => {
     const waiters = new Waiters<number>();
     const { signal, listening } = counted();
     const waiting = waiters.next(signal);

@@ -20,8 +20,8 @@ import {
 
 forbidUnhandledRejections();
 
-describe('who leads', () => {
-  test('is nobody before the start', () => {
+describe('leadership', () => {
+  test('there is no leader before start()', () => {
     const { node } = new Lab().peer(A);
     expect([node.ip, node.state, node.term, node.leader, node.fencingToken, node.isLeader()]).toEqual([
       A,
@@ -34,7 +34,7 @@ describe('who leads', () => {
     expect(node.peers.map(({ ip }) => ip)).toEqual([A, B, C]);
   });
 
-  test('is the same on all peers: one leads, with its term as its token, and the others know it', async () => {
+  test('all nodes agree on one leader, whose fencing token is its term', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     expect(lab.leaders).toEqual([leader.ip]);
@@ -47,7 +47,7 @@ describe('who leads', () => {
     expect(lab.tooEarly).toEqual([]);
   });
 
-  test('stays as it is while nothing fails', async () => {
+  test('is stable without failures', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     await lab.advance(50 * L);
@@ -56,7 +56,7 @@ describe('who leads', () => {
     expect(lab.peers.flatMap(({ errors }) => errors)).toEqual([]);
   });
 
-  test('is nobody on a winner that holds no lease yet', async () => {
+  test('does not begin until the winner holds a lease', async () => {
     const lab = new Lab();
     lab.network.treat((_from, _to, { type }) => (type === 'beat' ? HOLD : null));
     await lab.start();
@@ -79,7 +79,7 @@ describe('who leads', () => {
     expect((await waiting).ip).toBe(winner.ip);
   });
 
-  test('ends with the lease, which counts from the sending of the last beat that a majority acknowledged', async () => {
+  test('ends one lease after sending the last heartbeat that a quorum acknowledged', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     await lab.advance(5 * H);
@@ -104,7 +104,7 @@ describe('who leads', () => {
     expect(leader.node.leaseLeftMs).toBe(0);
   });
 
-  test('has no lease left where it does not lead, does not run, or has stopped', async () => {
+  test('leaseLeftMs is 0 on a follower, before start() and after stop()', async () => {
     const lab = new Lab();
     expect(lab.node(A).leaseLeftMs).toBe(0);
     const { leader, followers } = await lab.elect();
@@ -116,7 +116,7 @@ describe('who leads', () => {
     expect(leader.node.leaseLeftMs).toBe(0);
   });
 
-  test('is never two at a time when a leader is cut off and comes back', async () => {
+  test('never overlaps when the leader is partitioned and reconnects', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     const heal = lab.network.isolate(leader.ip);
@@ -132,7 +132,7 @@ describe('who leads', () => {
     expect(lab.tooEarly).toEqual([]);
   });
 
-  test('is this peer at once in a cluster of one, by a lease that does not end', async () => {
+  test('is immediate in a single-node cluster, with an unlimited lease', async () => {
     const lab = new Lab([A]);
     await lab.start();
     expect(await lab.until(() => lab.node(A).isLeader())).toBe(0);
@@ -141,7 +141,7 @@ describe('who leads', () => {
     expect(lab.node(A).leaseLeftMs).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test('is asked of the state under the rules of Nacos, as the original does', async () => {
+  test('depends only on the Raft state under the Nacos rules', async () => {
     let draws = 0;
     const lab = new Lab([A, B, C], { rules: 'nacos', random: () => (++draws * 0.37) % 1 });
     const { leader } = await lab.elect();
@@ -154,7 +154,7 @@ describe('who leads', () => {
   });
 });
 
-test('a candidate that nobody answers tries again after L at the earliest, under the rules of Nacos', async () => {
+test('under the Nacos rules, an unanswered candidate waits at least one election timeout to retry', async () => {
   const lab = new Lab([A, B, C], { rules: 'nacos', random: () => 0.5 });
   lab.network.treat(() => LOSE);
   const { node } = lab.peer(A);
@@ -176,7 +176,7 @@ describe('waitForLeader', () => {
     }
   });
 
-  test('resolves for all who wait as soon as there is one, also when they asked before the start', async () => {
+  test('resolves all pending calls, including those made before start()', async () => {
     const lab = new Lab();
     const { node } = lab.peer(B);
     const waiting = [node.waitForLeader(), node.waitForLeader({ signal: new AbortController().signal })];
@@ -226,7 +226,7 @@ describe('waitForLeader', () => {
     await expect(waiting).rejects.toMatchObject({ code: 'STORE_FAILED' });
   });
 
-  test('listens to a signal no longer than it waits', async () => {
+  test('removes its abort listener when it settles', async () => {
     const lab = new Lab();
     const listening = new Set<unknown>();
     const { signal } = new AbortController();
@@ -256,7 +256,7 @@ describe('resign', () => {
     },
   };
 
-  test('resolves with the peer that took the order, and that one leads the next term', async () => {
+  test('resolves with the successor, which leads the next term', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     await lab.advance(2 * H);
@@ -275,7 +275,7 @@ describe('resign', () => {
     expect(lab.tooEarly).toEqual([]);
   });
 
-  test.each([0, 1])('orders the peer that it is given, number %i', async (at) => {
+  test.each([0, 1])('transfers to the requested follower (%i)', async (at) => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     const target = followers[at as 0 | 1].ip;
@@ -285,7 +285,7 @@ describe('resign', () => {
     expect(lab.leaders).toEqual([target]);
   });
 
-  test.each([undefined, 0, 1])('does so by a request, too, and tells who took the order: %s', async (at) => {
+  test.each([undefined, 0, 1])('works as an admin command, and returns the successor: %s', async (at) => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     await lab.advance(2 * H);
@@ -296,7 +296,7 @@ describe('resign', () => {
     expect({ to: lab.leaders[0] }).toMatchObject(to);
   });
 
-  test('by a request is refused by a peer that does not lead, and by a peer that does not know the target', async () => {
+  test('as an admin command is rejected on a follower and for an unknown target', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     const answers = await Promise.all([
@@ -307,24 +307,24 @@ describe('resign', () => {
     expect(lab.leaders).toEqual([leader.ip]);
   });
 
-  test('is refused on a peer that does not lead', async () => {
+  test('rejects on a follower', async () => {
     const lab = new Lab();
     const { followers } = await lab.elect();
     await expect(followers[0].node.resign()).rejects.toMatchObject({ code: 'NOT_LEADER' });
   });
 
-  test('is refused before the start', async () => {
+  test('rejects before start()', async () => {
     await expect(new Lab().node(A).resign()).rejects.toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('is refused in a cluster of one, which goes on to lead', async () => {
+  test('rejects in a single-node cluster, which keeps its leader', async () => {
     const lab = new Lab([A]);
     const { leader } = await lab.elect();
     await expect(leader.node.resign()).rejects.toMatchObject({ code: 'BAD_TARGET' });
     expect(leader.node.isLeader()).toBe(true);
   });
 
-  test('is refused for oneself, an unknown peer, an observer, and one of priority 0; nothing changes', async () => {
+  test('rejects itself, an unknown node, an observer or priority 0 as the target, and stays the leader', async () => {
     const lab = new Lab([
       { ip: A, priority: 9 },
       { ip: B, priority: 0 },
@@ -352,25 +352,26 @@ describe('resign', () => {
       { code: 'REFUSED_TRANSFER' },
     ],
     ['answered with nonsense', { does: 'answer', reply: 'ok' }, { code: 'BAD_REPLY' }],
-    ['answered by what throws', { does: 'answer', reply: throwing }, { code: 'INTERNAL', cause: broken }],
-  ] as const)(
-    'rejects when the order is %s, and leadership is given up all the same',
-    async (_, treatment, error) => {
-      const lab = new Lab();
-      const { leader } = await lab.elect();
-      const heal = lab.network.treat((_from, _to, { type }) => (type === 'transfer' ? treatment : null));
-      const resigned = leader.node.resign();
-      resigned.catch(() => {});
-      await lab.advance(DEADLINE);
-      await expect(resigned).rejects.toMatchObject(error);
-      expect(leader.node.isLeader()).toBe(false);
-      heal();
-      await lab.until(() => lab.leaders.length === 1);
-      expect(lab.leaders).not.toContain(leader.ip);
-    },
-  );
+    [
+      'answered with an object that throws',
+      { does: 'answer', reply: throwing },
+      { code: 'INTERNAL', cause: broken },
+    ],
+  ] as const)('rejects but still steps down if the transfer request is %s', async (_, treatment, error) => {
+    const lab = new Lab();
+    const { leader } = await lab.elect();
+    const heal = lab.network.treat((_from, _to, { type }) => (type === 'transfer' ? treatment : null));
+    const resigned = leader.node.resign();
+    resigned.catch(() => {});
+    await lab.advance(DEADLINE);
+    await expect(resigned).rejects.toMatchObject(error);
+    expect(leader.node.isLeader()).toBe(false);
+    heal();
+    await lab.until(() => lab.leaders.length === 1);
+    expect(lab.leaders).not.toContain(leader.ip);
+  });
 
-  test('called twice at a time gives up leadership once', async () => {
+  test('steps down once for two concurrent calls', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     const [first, second] = [leader.node.resign(), leader.node.resign()];

@@ -43,7 +43,7 @@ class Job {
 }
 
 describe('a job', () => {
-  test('runs only where the leader is, and only while it leads, with the term for a token', async () => {
+  test('runs only on the current leader, with the term as its fencing token', async () => {
     const lab = new Lab();
     const jobs = lab.peers.map(({ node }) => {
       const job = new Job();
@@ -58,7 +58,7 @@ describe('a job', () => {
     expect(own.last.signal.aborted).toBe(false);
   });
 
-  test('starts at once where the node leads already', async () => {
+  test('starts immediately if the node is already the leader', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     const job = new Job();
@@ -67,7 +67,7 @@ describe('a job', () => {
     expect(job.runs).toHaveLength(1);
   });
 
-  test('does not start for a leadership that is over when its event comes', async () => {
+  test('does not start if the lease expires before makeLeader is emitted', async () => {
     const lab = new Lab();
     const job = new Job();
     for (const { node } of lab.peers) void node.whileLeader(job.run);
@@ -104,7 +104,7 @@ describe('a job', () => {
     expect(jobs.map(({ runs }) => runs.length).toSorted()).toEqual([0, 0, 1]);
   });
 
-  test('sees its signal aborted at the very moment at which the lease ends', async () => {
+  test('is aborted exactly when the lease expires', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     const job = new Job();
@@ -119,7 +119,7 @@ describe('a job', () => {
     expect(job.last.signal.reason).toMatchObject({ code: 'NOT_LEADER', term: 1 });
   });
 
-  test('sees its signal aborted when isLeader() has returned false', async () => {
+  test('is aborted once isLeader() has returned false', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     const job = new Job();
@@ -131,7 +131,7 @@ describe('a job', () => {
     expect(job.last.signal.aborted).toBe(true);
   });
 
-  test('sees its signal aborted when the node resigns, before the order leaves', async () => {
+  test('is aborted by resign() before the transfer request is sent', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     const job = new Job();
@@ -148,25 +148,22 @@ describe('a job', () => {
     await lab.advance(H);
   });
 
-  test.each([1, 3])(
-    'is told by its signal when the node stops, and whileLeader resolves, in a cluster of %i',
-    async (size) => {
-      const lab = new Lab([A, B, C].slice(0, size));
-      const { leader } = await lab.elect();
-      const job = new Job();
-      const ended = leader.node.whileLeader(job.run);
-      await settle();
-      const stopped = leader.node.stop();
-      await settle();
-      expect(job.last.signal.aborted).toBe(true);
-      await lab.advance(H);
-      await stopped;
-      expect(await outcome(ended)).toBe('resolved');
-      expect(job.runs).toHaveLength(1);
-    },
-  );
+  test.each([1, 3])('is aborted by stop(), and whileLeader resolves, in a cluster of %i', async (size) => {
+    const lab = new Lab([A, B, C].slice(0, size));
+    const { leader } = await lab.elect();
+    const job = new Job();
+    const ended = leader.node.whileLeader(job.run);
+    await settle();
+    const stopped = leader.node.stop();
+    await settle();
+    expect(job.last.signal.aborted).toBe(true);
+    await lab.advance(H);
+    await stopped;
+    expect(await outcome(ended)).toBe('resolved');
+    expect(job.runs).toHaveLength(1);
+  });
 
-  test('sees its signal aborted at once when a higher term is learnt, while the disk hangs', async () => {
+  test('is aborted immediately on a higher term, even while a save hangs', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     const job = new Job();
@@ -189,7 +186,7 @@ describe('a job', () => {
     expect(leader.events).toContain(`leaderLost ${leader.ip} 1`);
   });
 
-  test('sees its signal aborted when the node fails, and whileLeader rejects with that error', async () => {
+  test('is aborted when the node fails, and whileLeader rejects with that error', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     const job = new Job();
@@ -270,7 +267,7 @@ describe('a job', () => {
     expect(tokens).toEqual([1, 3]);
   });
 
-  test('is one of several: each call has its own job, and each runs', async () => {
+  test('runs alongside the jobs of other whileLeader calls', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     const jobs = [new Job(), new Job(), new Job()];
@@ -300,7 +297,7 @@ describe('whileLeader', () => {
     expect([first.tokens, second.tokens]).toEqual([[1], [2]]);
   });
 
-  test('resolves when the node is stopped that never led', async () => {
+  test('resolves on stop() even if the node was never the leader', async () => {
     const lab = new Lab();
     const { followers } = await lab.elect();
     const job = new Job();
@@ -338,7 +335,7 @@ describe('whileLeader', () => {
     expect(job.tokens).toEqual([1]);
   });
 
-  test('ends by its signal: before, while it waits, and while the job runs', async () => {
+  test('can be aborted before the call, while waiting and while the job runs', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     const before = new Job();
@@ -364,7 +361,7 @@ describe('whileLeader', () => {
     expect(leader.node.isLeader()).toBe(true);
   });
 
-  test('reports what the job throws after its leadership, and goes on', async () => {
+  test('reports an error thrown after leadership ended, and continues', async () => {
     const lab = new Lab();
     const { leader, followers } = await lab.elect();
     const failure = new Error('broken pipe');
@@ -400,7 +397,7 @@ describe('whileLeader', () => {
     expect(leader.errors).toEqual([]);
   });
 
-  test('survives a job that throws what cannot be shown', async () => {
+  test('survives a thrown value that cannot be converted to a string', async () => {
     const lab = new Lab();
     const { leader } = await lab.elect();
     const ended = leader.node.whileLeader(async ({ signal }) => {
@@ -428,7 +425,7 @@ test('a job that stops its own node ends like any other', async () => {
   expect(node.isLeader()).toBe(false);
 });
 
-test('jobs of all peers never overlap, no matter who is cut off', async () => {
+test('jobs never overlap across nodes under network partitions', async () => {
   const lab = new Lab();
   let running = 0;
   let most = 0;
