@@ -120,7 +120,7 @@ export class RegistryClient {
 
   #checkKey(key: string): void {
     const { maxKeyLength } = this.#limits;
-    if (!isUserKey(key)) throw new RaftError('BAD_REQUEST', `key: expected ${USER_KEY}`);
+    if (!isUserKey(key)) throw new RaftError('BAD_REQUEST', `key must be ${USER_KEY}`);
     if (key.length > maxKeyLength)
       throw tooLarge(`key is ${key.length} characters long; the limit is ${maxKeyLength}`);
   }
