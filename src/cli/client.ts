@@ -108,7 +108,7 @@ export function readView(raw: unknown): View {
   if (fields.has('groups'))
     throw new RaftError(
       'UNSUPPORTED',
-      'this is a RaftHost, where each group has its own leader; check it with `raftbeat ' + 'state --voters`',
+      'this is a RaftHost, where each group has its own leader; check it with `raftbeat state --voters`',
     );
   return {
     ip: fields.ip('ip'),

@@ -94,7 +94,7 @@ function noEcho(cause: unknown): RaftError {
     return new RaftError('BAD_OPTION', `client cannot publish: ${reasonOf(cause)}`, { cause });
   return new RaftError(
     'BAD_OPTION',
-    'subscriber did not receive the test message that client published; connect both to ' + 'the same server',
+    'subscriber did not receive the test message that client published; connect both to the same server',
   );
 }
 

@@ -11,7 +11,7 @@ const PHONE = { width: 390, height: 844 };
 beforeAll(() => promisify(execFile)('npm', ['run', 'docs'], { cwd: ROOT }), 600_000);
 afterAll(closeBrowser);
 
-test('the home of the site leads to a start, a playground that runs, the manual, and the API', async () => {
+test('the home page links to the quick start, a working playground, the manual and the API', async () => {
   const home = new URL('index.html', SITE).href;
   const page = await openPage(home);
   for (const [name, shown] of [
@@ -50,7 +50,7 @@ test.each([
   await page.locator('.col-content', { hasText: query }).waitFor();
 });
 
-test('on a phone wide tables and code scroll, and no page of the manual does so sideways', async () => {
+test('on a phone, wide tables scroll but manual pages do not overflow', async () => {
   const page = await openPage('about:blank', PHONE);
   const pages = readdirSync(new URL('documents/', SITE));
   let scrolling = 0;
