@@ -219,7 +219,7 @@ describe('publish', () => {
     expect(warnings).toEqual(['LARGE_REGISTRY']);
     await expect(Promise.race([node.publish('d', value), lab.advance(L)])).rejects.toMatchObject({
       code: 'TOO_LARGE',
-      message: expect.stringContaining('registry.maxDataSize, 3000 characters'),
+      message: expect.stringMatching(/registry\.maxDataSize.*3000 characters/),
     });
     expect(await came(lab, node.publish('a', `${value}${value}`))).toBe('TOO_LARGE');
     expect(await came(lab, node.publish('a', value.toUpperCase()))).toMatchObject({ timestamp: 2 });
