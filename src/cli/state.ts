@@ -31,7 +31,7 @@ Exit codes: 0: all members respond and agree on one leader, or the flag's condit
   run: async (args) => {
     const { values, positionals } = parseArgs({ args: [...args], options: OPTIONS, allowPositionals: true });
     const clientOptions = readClientOptions(values);
-    const addresses = positionals.flatMap((text) => text.match(/[^\s,]+/g) ?? []).map(readAddress);
+    const addresses = positionals.flatMap((text) => text.match(/[^\s,]+/g) ?? text).map(readAddress);
     if (addresses.length === 0) throw usageError('state: expected the URL of a member');
     if (values.voters && values.local) throw usageError('state: --voters and --local cannot be combined');
     const given = await Promise.all(addresses.map((address) => find(address, clientOptions)));

@@ -20,8 +20,12 @@ export function votersOf(statuses: readonly VotingStatus[]): readonly string[] {
 export function voterProblems(statuses: readonly VotingStatus[]): readonly string[] {
   if (statuses.length === 0) return ['no member responded'];
   if (statuses.every(({ memberIds }) => memberIds === null))
-    return ['the hosts that responded run a version that does not report its members'];
-  return votersOf(statuses).flatMap((id) => {
+    return [
+      'the hosts that responded run a version that does not report its members; pass the URL of an upgraded host',
+    ];
+  const voters = votersOf(statuses);
+  if (voters.length === 0) return statuses.map(({ ip }) => `${ip} does not know any voters yet`);
+  return voters.flatMap((id) => {
     const status = statuses.find(({ ip }) => isSameIp(ip, id));
     if (status === undefined) return `${id} did not respond; if it is running, pass its URL`;
     const problem = ownProblem(status) ?? reportedProblem(id, statuses);

@@ -130,3 +130,15 @@ test.each<[string, readonly object[]]>([
 ])('the gate stays closed: %s', (problem, replies) => {
   expect(voterProblems(replies.map(decodeVotingStatus))).toEqual([expect.stringContaining(problem)]);
 });
+
+test('--voters fails for a node that does not know the members yet', async () => {
+  const [ip = ''] = await freeAddresses(1);
+  await start({ ip, members: [], registry: true });
+  expect(await exitCode('--voters', ip)).toBe(1);
+});
+
+test('an empty argument, such as an unset shell variable, is a usage error', async () => {
+  const [ip = ''] = await freeAddresses(1);
+  await (await start({ ip, members: [ip] })).waitForLeader();
+  expect(await exitCode(ip, '')).toBe(2);
+});
