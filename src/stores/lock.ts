@@ -85,9 +85,13 @@ export class FileLock {
   async release(): Promise<void> {
     this.#isReleased = true;
     clearInterval(this.#timer);
-    releasedTokens.add(this.#token);
-    if (await retryWhileBusy(() => this.#verifyToken())) await rm(this.#path, { force: true });
-    releasedTokens.delete(this.#token);
+    try {
+      if (await retryWhileBusy(() => this.#verifyToken())) await rm(this.#path, { force: true });
+    } catch (error) {
+      // Any earlier, and another store in this process could take over, only to have its lock removed above.
+      releasedTokens.add(this.#token);
+      throw error;
+    }
   }
 
   async #verifyToken(): Promise<boolean> {

@@ -80,3 +80,24 @@ test.each([[[]], [['takeover']], [['takeover', 'takeover.1']]])(
     expect(await fs.readdir(directory)).toEqual([]);
   },
 );
+
+test('a lock stays held until its release ends, which would otherwise remove the next lock', async () => {
+  const lock = await FileLock.acquire(path, () => {});
+  const text = await fs.readFile(path, 'utf8');
+  let outcome: unknown;
+  fs.readFile.mockImplementationOnce(async () => {
+    outcome = await FileLock.acquire(path, () => {}).catch(({ code }) => code);
+    return text;
+  });
+  await lock.release();
+  expect(outcome).toBe('STORE_IN_USE');
+});
+
+test('a lock whose release failed can be acquired again', async () => {
+  const lock = await FileLock.acquire(path, () => {});
+  fs.readFile.mockRejectedValueOnce({ code: 'EIO' });
+  await expect(lock.release()).rejects.toEqual({ code: 'EIO' });
+  const next = await FileLock.acquire(path, () => {});
+  expect(await next.isHeld()).toBe(true);
+  await next.release();
+});
