@@ -60,10 +60,8 @@ export function onHeartbeatReply(core: Core, from: string, reply: BeatReply): vo
   const { sentAt, data, learner, store } = reply;
   const counts = replyCounts(core, from, reply);
   if (sentAt !== undefined && counts) core.state.lease.acknowledged(from, sentAt, core.state.now);
-  if (data !== undefined) {
-    core.registry?.answered(from, data, !counts, learner ?? store);
-    commit(core);
-  }
+  core.registry?.answered(from, data, !counts, learner ?? store);
+  if (data !== undefined) commit(core);
   // The commit may have removed this node from the cluster.
   if (core.self.state !== 'LEADER') return;
   leadOnceLeased(core);

@@ -234,7 +234,7 @@ export class Registry {
   }
 
   /** Records a follower's replication progress in the current term. */
-  answered(ip: string, reply: BeatDataReply, isLearner: boolean, store?: number): void {
+  answered(ip: string, reply: BeatDataReply | undefined, isLearner: boolean, store?: number): void {
     this.#replication.answered(ip, reply, isLearner, store);
   }
 

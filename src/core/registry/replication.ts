@@ -67,7 +67,7 @@ export class Replication {
   }
 
   /** Records a follower's reply in the current term. */
-  answered(ip: string, { ok, match, base, last }: BeatDataReply, isLearner: boolean, store?: number): void {
+  answered(ip: string, reply: BeatDataReply | undefined, isLearner: boolean, store?: number): void {
     const progress = this.#of(ip);
     // A new store does not hold what the previous one acknowledged.
     if (progress.isLearner !== isLearner || progress.store !== store) {
@@ -76,6 +76,9 @@ export class Replication {
     }
     progress.store = store;
     progress.isLearner = isLearner;
+    // With `sendBeatOnly`, a reply without data may be the only sign that the follower lost its store.
+    if (reply === undefined) return;
+    const { ok, match, base, last } = reply;
     if (!ok) {
       const known = this.#datums.holds(last) ? last : base;
       progress.from = Math.max(progress.match, Math.min(known.seq, this.#datums.last.seq));

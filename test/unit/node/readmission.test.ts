@@ -169,3 +169,11 @@ test('saves the member list before it drops the learner id, so a crash between t
   expect(state).toBeDefined();
   expect(data).toBeUndefined();
 });
+
+test('health reports a wiped voter even if heartbeats carry no data', async () => {
+  const cluster = await running({ sendBeatOnly: true, readmit: false });
+  await cluster.world.advance(L);
+  await cluster.start([C]);
+  await cluster.world.advance(3 * L);
+  expect(cluster.node(A).metrics().health).toMatchObject({ ok: false, failuresTolerated: 0, nonVoting: [C] });
+});
