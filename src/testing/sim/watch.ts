@@ -99,7 +99,8 @@ export class Watch {
     const { told } = arrival;
     const before = told?.has(this.group) ? told.get(this.group) : this.records.toldBy(name);
     // A node recovering from an empty store relays the highest term it has seen, without having entered it.
-    const term = 'rejoinId' in reply ? 0 : reply.term;
+    const isRelayed = request.type === 'peer' && 'rejoinId' in reply && reply.voteFor === null;
+    const term = isRelayed ? 0 : reply.term;
     this.records.told(name, { term, voteFor: reply.voteFor }, from.stored, before);
     this.ballots.isIn(name, reply.term);
     if (request.type === 'beat') {

@@ -1,0 +1,26 @@
+import { expect, test } from 'vitest';
+import type { RaftRequest } from '../../../src/core/messages.js';
+import type { Arrival } from '../../../src/testing/sim/network.js';
+import type { Told } from '../../../src/testing/sim/records.js';
+import type { Part, Scene } from '../../../src/testing/sim/scene.js';
+import { Watch } from '../../../src/testing/sim/watch.js';
+import type { RaftReply } from '../../../src/wire/replies.js';
+
+const RELAYED = { term: 5, voteFor: null, rejoinId: 1 };
+
+test.each([
+  ['a relayed term', 'peer', RELAYED, null, []],
+  ['a relayed term that never existed', 'peer', { ...RELAYED, term: 6 }, null, ['L2']],
+  ['an unsaved term', 'peer', { term: 5, voteFor: null }, null, ['S4']],
+  ['an unsaved term in a vote reply', 'vote', RELAYED, null, ['S4']],
+  ['an unsaved vote', 'peer', { ...RELAYED, voteFor: 'b' }, null, ['S4']],
+  ['a second vote', 'peer', { ...RELAYED, voteFor: 'b' }, { term: 5, voteFor: 'c' }, ['S4']],
+])('exempts only relayed terms from S4: %s', (_name, type, reply, stored, expected) => {
+  const violations: string[] = [];
+  const scene = { options: {}, report: (check: string) => violations.push(check) };
+  const watch = new Watch('', scene as unknown as Scene);
+  watch.ballots.existed(5);
+  const node = { ip: 'a', name: 'a', stored } as Part;
+  watch.answers(node, { type } as RaftRequest, reply as RaftReply & Told, {} as Arrival);
+  expect(violations).toEqual(expected);
+});
