@@ -1,7 +1,9 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
+import type { Socket } from 'node:net';
 import { expect, test, vi } from 'vitest';
 import { MessageBudget } from '../../../src/transports/websocket/message-budget.js';
-import { SNAPSHOT } from './http-kit.js';
+import { cleanups, PEER, SNAPSHOT } from './http-kit.js';
 import { dialed, introduction, peer } from './websocket-kit.js';
 
 const MIB = 1_048_576;
@@ -43,4 +45,23 @@ test('handled messages free their share of the budget', async () => {
   const reply = { ...SNAPSHOT, voteFor: LONG };
   const [a, b] = [await peer(OPTIONS), await peer(OPTIONS, async () => reply)];
   for (let sent = 0; sent < 70; sent++) expect(await a.ask(b.ip, { type: 'read', key: LONG })).toEqual(reply);
+});
+
+test('unread replies share the limit, and a peer is still served', async () => {
+  const reply = { ...SNAPSHOT, voteFor: LONG };
+  const [a, b] = [await peer(OPTIONS), await peer(OPTIONS, async () => reply)];
+  await a.ask(b.ip);
+  const accepted: Socket[] = [];
+  const onAccepted = (event: unknown): void => void accepted.push((event as { socket: Socket }).socket);
+  subscribe('net.server.socket', onAccepted);
+  cleanups.push(() => unsubscribe('net.server.socket', onAccepted));
+  const clients = await Promise.all(
+    Array.from({ length: 11 }, (_, at) => dialed(b.ip, introduction(b.ip, `client-${at}`))),
+  );
+  // Corking stands in for full kernel buffers. Three replies fit the limit per connection, but 33 exceed the shared one.
+  for (const socket of accepted) socket.cork();
+  for (const { socket } of clients) for (const q of [1, 2, 3]) socket.send(JSON.stringify({ q, m: PEER }));
+  await Promise.any(clients.map(({ socket }) => once(socket, 'close')));
+  expect(await a.ask(b.ip)).toEqual(reply);
+  expect(accepted.filter(({ destroyed }) => destroyed)).toHaveLength(1);
 });
