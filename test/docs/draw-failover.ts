@@ -49,7 +49,7 @@ async function record(): Promise<Recording> {
   await world.advance(CRASH_MS);
   const leader = processes.find(({ raft }) => raft.isLeader());
   assert(leader, 'no leader was elected');
-  const leaseEnd = CRASH_MS + leader.raft.metrics().leaseLeftMs;
+  const leaseEnd = CRASH_MS + (leader.raft.metrics().leaseLeftMs ?? 0);
   leader.clock.stall();
   network.detach(leader.raft.ip);
   await world.advance(END_MS - CRASH_MS);
