@@ -77,7 +77,7 @@ export class FileLock {
    */
   async isHeld(): Promise<boolean> {
     const isSameFile = (await ifExists(fileIdOf(this.#path))) === this.#fileId;
-    const isRecent = performance.now() - this.#verifiedAt < 2 * TOUCH_INTERVAL_MS;
+    const isRecent = performance.now() - this.#verifiedAt < (MISSED_TOUCHES - 1) * TOUCH_INTERVAL_MS;
     return (isSameFile && isRecent) || this.#verifyToken();
   }
 

@@ -37,7 +37,13 @@ await measureThroughput(await leaderOf(cluster));
 for (const clients of values.clients.split(',')) await measureLeadership(cluster, Number(clients));
 await stop(cluster);
 // The trials run side by side, because a blocked handler uses no CPU.
-await Promise.all(Array.from({ length: Number(values.kills) }, (_, trial) => measureFailover(trial)));
+for (const clients of values.clients.split(',')) {
+  const trials = Array.from({ length: Number(values.kills) }, (_, trial) =>
+    measureFailover(Number(clients), trial),
+  );
+  const timeouts = (await Promise.all(trials)).sort((a, b) => a - b).map((each) => each.toFixed(2));
+  console.log(`failover while one follower serves ${clients} clients, in timeouts: ${timeouts.join(', ')}`);
+}
 
 async function measureLeadership(services: readonly Service[], clients: number): Promise<void> {
   await Promise.all(services.map(({ process }) => process.ask('takeStats')));
@@ -81,19 +87,19 @@ async function measureThroughput(leader: Service): Promise<void> {
   await stop([plain]);
 }
 
-async function measureFailover(trial: number): Promise<void> {
-  const services = await startCluster(`failover-${trial}`);
+async function measureFailover(clients: number, trial: number): Promise<number> {
+  const services = await startCluster(`failover-${clients}-${trial}`);
   const leader = await leaderOf(services);
   const followers = services.filter((service) => service !== leader);
-  const load = startLoad(`http://${followers[trial % 2]!.address}/block`, 50);
+  const load = startLoad(`http://${followers[trial % 2]!.address}/block`, clients);
   await delay(8_000 + (Math.random() * TIMEOUT_MS) / 5);
   leader.process.kill();
   const killedAt = performance.now();
   await leaderOf(followers);
   const timeouts = (performance.now() - killedAt) / TIMEOUT_MS;
-  console.log(`failover with one busy follower (50 clients): ${timeouts.toFixed(2)} timeouts`);
   await load.stop();
   await stop(services);
+  return timeouts;
 }
 
 async function startCluster(name: string): Promise<readonly Service[]> {

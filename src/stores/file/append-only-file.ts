@@ -1,6 +1,6 @@
 import { constants } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
-import { open, replaceFile } from './files.js';
+import { open, replaceFile, supportsDsync } from './files.js';
 
 /**
  * The file grows in zero-filled steps of this size. Most appends then leave its length unchanged, which saves a metadata write.
@@ -59,9 +59,4 @@ export class AppendOnlyFile {
       done += bytesWritten;
     }
   }
-}
-
-/** `O_DSYNC` writes and syncs in one call. Outside Linux, the flag is missing or weaker than an explicit sync. */
-function supportsDsync(): boolean {
-  return process.platform === 'linux';
 }

@@ -17,7 +17,7 @@ import {
   corrupt,
   type FileStoreOptions,
   readFileOrNull,
-  replaceFile,
+  replaceSmallFile,
   rm,
   syncDirectory,
   tempPath,
@@ -133,7 +133,7 @@ export class FileStore implements RaftStore {
     const format = opened.data === null ? FORMATS.withoutData : FORMATS.withData;
     const text = encode({ format, ip: opened.options.ip, ...state });
     opened.saved = null;
-    await replaceFile(this.path, [text]);
+    await replaceSmallFile(this.path, text);
     opened.saved = JSON.stringify(state);
   }
 }

@@ -96,6 +96,38 @@ export async function replaceFile(
   return size;
 }
 
+/**
+ * Like `replaceFile`, in four event-loop turns instead of eight. An election waits for this write, and one turn of a saturated
+ * service can take hundreds of milliseconds.
+ */
+export async function replaceSmallFile(path: string, text: string): Promise<void> {
+  if (!supportsDsync()) {
+    await replaceFile(path, [text]);
+    return;
+  }
+  const { O_WRONLY, O_CREAT, O_TRUNC, O_SYNC, O_RDONLY } = constants;
+  const handles = [
+    open(tempPath(path), O_WRONLY | O_CREAT | O_TRUNC | O_SYNC),
+    open(dirname(path), O_RDONLY),
+  ] as const;
+  // If one fails, the other must not still be truncating the file during the next save.
+  const opened = await Promise.allSettled(handles);
+  try {
+    const [file, parent] = await Promise.all(handles);
+    await file.writeFile(text);
+    await fs.rename(tempPath(path), path);
+    await parent.sync();
+  } finally {
+    // Closing has no effect on durability, so the caller need not wait for it.
+    for (const handle of opened) if (handle.status === 'fulfilled') handle.value.close().catch(() => {});
+  }
+}
+
+/** `O_DSYNC` writes and syncs in one call. Outside Linux, the flag is missing or weaker than an explicit sync. */
+export function supportsDsync(): boolean {
+  return process.platform === 'linux';
+}
+
 export async function removeFiles(paths: readonly string[]): Promise<void> {
   for (const path of paths) await rm(path, { force: true });
   if (paths[0] !== undefined) await syncDirectory(dirname(paths[0]));

@@ -29,7 +29,8 @@ export function recorded(real: FileSystem, isOfStore: (name: string) => boolean)
     const file = ++disk.files;
     const isDurable = typeof flags === 'number' && (flags & constants.O_DSYNC) !== 0;
     const writes = typeof flags === 'string' || (flags & constants.O_WRONLY) !== 0;
-    if (writes) note({ type: 'open', file, name: basename(path), truncates: flags === 'w', isDurable });
+    const truncates = flags === 'w' || (Number(flags) & constants.O_TRUNC) !== 0;
+    if (writes) note({ type: 'open', file, name: basename(path), truncates, isDurable });
     const handle = await real.open(path, flags);
     opened.set(file, path);
     return {

@@ -19,6 +19,8 @@ export const DEFECTS: readonly PlantedDefect[] = [
     patches: [
       patch(FILES, 'await file.sync();', ''),
       patch(FILES, 'await directory.sync();', ''),
+      patch(FILES, 'await parent.sync();', ''),
+      patch(FILES, ' | O_SYNC', ''),
       patch('stores/file/append-only-file.ts', 'constants.O_DSYNC : 0', '0 : 0'),
     ],
   },

@@ -103,6 +103,16 @@ const SAVE = [
   'sync directory',
   'close directory',
 ];
+/** Each step that a vote waits for costs an event-loop turn. Both opens share one. */
+const LINUX_SAVE = [
+  'check state.lock',
+  'open state.tmp',
+  'open directory',
+  'write state.tmp',
+  'rename state.tmp to state',
+  'sync directory',
+];
+const LINUX_CLEANUP = ['close state.tmp', 'close directory'];
 const OPEN = [
   'mkdir directory',
   'remove state.tmp',
@@ -152,15 +162,20 @@ function termOnDisk(): unknown {
   return JSON.parse(readFileSync(path, 'utf8')).content.term;
 }
 
-describe('a save', () => {
+describe.each([
+  ['linux', LINUX_SAVE, LINUX_CLEANUP],
+  ['darwin', SAVE, []],
+] as const)('a save on %s', (platform, steps, cleanup) => {
+  beforeEach(() => void vi.spyOn(process, 'platform', 'get').mockReturnValue(platform));
+
   it('writes, syncs, renames, and syncs the directory, in this order', async () => {
     const store = await openedWithOld();
     await store.save(NEW);
-    expect(disk.steps).toEqual(SAVE);
+    expect(disk.steps).toEqual([...steps, ...cleanup]);
     await store.close();
   });
 
-  it.each(SAVE.map((step, index) => ({ step, index })))(
+  it.each(steps.map((step, index) => ({ step, index })))(
     'that fails at $step rejects and leaves an intact state',
     async ({ step, index }) => {
       const store = await openedWithOld();
@@ -168,7 +183,7 @@ describe('a save', () => {
       await expect(store.save(NEW)).rejects.toMatchObject({ code: 'STORE_FAILED', cause: { code: 'EIO' } });
       expect(disk.steps.at(index)).toBe(step);
       failAt(null);
-      expect(termOnDisk()).toBe(index <= SAVE.indexOf('rename state.tmp to state') ? OLD.term : NEW.term);
+      expect(termOnDisk()).toBe(index <= steps.indexOf('rename state.tmp to state') ? OLD.term : NEW.term);
       await store.close();
 
       const next = new FileStore(path);
@@ -178,7 +193,7 @@ describe('a save', () => {
     },
   );
 
-  it.each(SAVE.map((step, index) => ({ step, index })))(
+  it.each(steps.map((step, index) => ({ step, index })))(
     'succeeds after a failure at $step',
     async ({ index }) => {
       const store = await openedWithOld();
@@ -235,7 +250,7 @@ describe('a save of data', () => {
       { append: [batch(2)] },
       [...SAVE.slice(0, 1), ...APPEND],
     ],
-    ['saves a new state first', NEW, { append: [batch(2)] }, [...SAVE, ...APPEND]],
+    ['saves a new state first', NEW, { append: [batch(2)] }, [...LINUX_SAVE, ...LINUX_CLEANUP, ...APPEND]],
     [
       'begins a generation for a new base, its tail file first',
       OLD,
