@@ -22,9 +22,9 @@ import type { GroupReplica } from './group-replica.js';
 export interface GroupHost {
   readonly ip: string;
   readonly options: JobRunnerOptions;
-  /** Whether the host is stopping, and hands over everything that it leads. */
+  /** Whether the host is shutting down and handing over its groups. */
   readonly isStopping: () => boolean;
-  /** The failure that stopped the host, if there was one and it was not started again. */
+  /** The failure that stopped the host, until the next start. */
   readonly failure: () => RaftError | null;
   readonly schedules: ScheduleHost;
   readonly pendingStart: (group: RaftGroup) => Waiters<void> | null;
@@ -36,18 +36,16 @@ export interface GroupHost {
   readonly warn: JobOwner['warn'];
 }
 
-/**
- * One group of a `RaftHost`, as this host sees it. At most one host leads it at a time, with the same guarantees as `RaftNode`.
- */
+/** One election group on a `RaftHost`. At most one host leads it at a time, with the same guarantees as `RaftNode`. */
 export class RaftGroup extends Emitter<RaftEvents> {
-  /** The name, the same on all hosts. */
+  /** The name that identifies this group on every host. */
   readonly name: string;
-  /** @internal Whether this is a new group, which a majority of hosts with no state for it may begin. */
+  /** @internal Whether a quorum of hosts with no stored state may start this group. */
   readonly bootstrap: boolean;
   readonly #host: GroupHost;
   #replica: GroupReplica | null = null;
   readonly #view: LeaderView;
-  /** Created when somebody waits. */
+  /** Created on first use. */
   #jobs: JobRunner | null = null;
   #listenerDepth = 0;
 
@@ -65,30 +63,33 @@ export class RaftGroup extends Emitter<RaftEvents> {
     return { host: this.#host.schedules, namePrefix: `${this.name}/` };
   }
 
-  /** This peer's state. `LEADER` alone does not mean that it may act as the leader: ask `isLeader()`. `FOLLOWER` while the host is stopped. */
+  /**
+   * This host's Raft state in the group; `FOLLOWER` while the host is stopped. `LEADER` does not imply a valid lease,
+   * so guard leader-only work with `isLeader()`.
+   */
   get state(): PeerState {
     return this.#replica?.core.peers.self.state ?? 'FOLLOWER';
   }
 
-  /** This peer's term; 0 while the host is stopped. */
+  /** The group's current term on this host; 0 while the host is stopped. */
   get term(): number {
     return this.#replica?.core.peers.self.term ?? 0;
   }
 
-  /** The leader of the last `makeLeader` event, or null if it is lost. */
+  /** The leader from the latest `makeLeader` event, or null if there is currently no known leader. */
   get leader(): PeerSnapshot | null {
     return this.#view.leader;
   }
 
   /**
-   * The term of this host's leadership while it leads the group, else null. Send it with each write, so that the receiver can refuse writes of an
-   * older leader. It never repeats or decreases, unless all stores are lost.
+   * The current term while `isLeader()` is true, otherwise null. Send it with each external write, so that the receiver
+   * can reject writes from an earlier leader. Each leadership gets a higher token, unless all stores are lost.
    */
   get fencingToken(): number | null {
     return this.isLeader() ? this.term : null;
   }
 
-  /** Whether this host leads the group, computed from its lease at the call, like `RaftNode.isLeader`. */
+  /** Whether this host leads the group and holds a valid lease. See `RaftNode.isLeader`. */
   isLeader(): boolean {
     return this.#view.isLeader();
   }
@@ -99,29 +100,30 @@ export class RaftGroup extends Emitter<RaftEvents> {
   }
 
   /**
-   * Resolves with the leader, as soon as one is known.
+   * Resolves with the leader as soon as one is known.
    *
-   * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the host is stopped, or leaves the group, meanwhile
+   * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the host stops or leaves the group first
    */
   async waitForLeader({ signal }: WaitOptions = {}): Promise<PeerSnapshot> {
     return this.leader ?? this.#runner.nextLeader(signal);
   }
 
   /**
-   * Runs `job` each time this host becomes leader of the group, never twice at once. Its signal is aborted the moment this leadership ends.
-   * Resolves when the host is stopped or leaves the group, or when `signal` is aborted.
+   * Runs `job` each time this host becomes the group's leader, and aborts the job's signal when leadership ends. A new
+   * run never starts before the previous one has ended. Resolves when the host stops or leaves the group, or when
+   * `options.signal` is aborted.
    *
-   * @throws as `RaftNode.whileLeader`
+   * @throws the same errors as `RaftNode.whileLeader`
    */
   async whileLeader(job: (context: LeaderContext) => unknown, options: JobOptions = {}): Promise<void> {
     return this.#runner.whileLeader(job, options);
   }
 
   /**
-   * Resolves as soon as this host leads the group: `const { signal, fencingToken } = await group.elect()`. The signal is aborted the moment this
-   * leadership ends. To lead again, call `elect` again.
+   * Resolves once this host leads the group: `const { signal, fencingToken } = await group.elect()`. The returned
+   * signal is aborted when that leadership ends; call `elect` again to wait for the next one.
    *
-   * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the host is stopped, or leaves the group, meanwhile
+   * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the host stops or leaves the group first
    */
   async elect({ signal }: WaitOptions = {}): Promise<LeaderContext> {
     return this.#runner.elect(signal);
@@ -130,6 +132,8 @@ export class RaftGroup extends Emitter<RaftEvents> {
   /**
    * Transfers leadership to another voter: `to`, or the one that acknowledged the latest heartbeat. The jobs' signals are aborted at
    * once, and the transfer begins when the jobs have ended, or after `handoverMs`.
+   *
+   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last step.
    *
    * @returns the id of the host that accepted
    * @throws RaftError `NOT_LEADER`, `NOT_RUNNING`, or `BAD_TARGET` if the target is not another voter with priority > 0: nothing has
@@ -148,12 +152,14 @@ export class RaftGroup extends Emitter<RaftEvents> {
    * Hands over leadership and leaves the group on this host. The store keeps the group's state, so `RaftHost.group` can rejoin it. If
    * that is called while the host is still leaving, it rejoins as soon as it has left. A mere lookup by the group's own jobs or
    * listeners does not rejoin. Idempotent.
+   *
+   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last step.
    */
   leave(): Promise<void> {
     return this.#runner.exemptCaller(detached(() => this.#host.leave(this)));
   }
 
-  /** @internal Called by the host with the replica of this group, or null when it no longer takes part. */
+  /** @internal Sets the running replica, or null when the host stops or leaves the group. */
   attach(replica: GroupReplica | null): void {
     this.#replica = replica;
     this.#view.attach(replica);
@@ -189,22 +195,22 @@ export class RaftGroup extends Emitter<RaftEvents> {
     return this.#listenerDepth > 0 || this.#jobs?.includesCaller === true;
   }
 
-  /** @internal Called when the host leaves the group or stops, because of `error` if there is one. Ends everything that waits. */
+  /** @internal Settles pending calls when the host stops or leaves the group. `error` is the cause, if any. */
   stopped(error: RaftError | null = null): void {
     this.#jobs?.onStopped(error);
   }
 
-  /** @internal Called when the core gives up leadership, perhaps before that is saved. */
+  /** @internal Called as soon as the core steps down, without waiting for a save. */
   onLeaderLost(): void {
     this.#jobs?.onLeadershipLost();
   }
 
-  /** @internal Hands this leadership over to another host, for balance. Does nothing while a handover is under way. */
+  /** @internal Transfers leadership for load balancing, unless a handover is already in progress. */
   rebalanceTo(to: string): void {
     if (this.isLeader()) this.resign(to).catch(() => {});
   }
 
-  /** Passes each event to the host first; see the base class. */
+  /** Passes each event to the host before the group's listeners run. */
   override emit<Name extends EventEmitter.EventNames<RaftEvents>>(
     name: Name,
     ...args: Parameters<EventEmitter.EventListener<RaftEvents, Name>>
@@ -237,7 +243,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
     this.#view.jobs = this.#jobs;
     const failure = this.#host.failure();
     if (failure !== null) this.#jobs.onStopped(failure);
-    // This leadership may have begun before anybody waited for it.
+    // The group may have been elected before the runner existed.
     const { leader } = this;
     if (leader?.ip === this.#host.ip) this.#jobs.onLeader(leader);
     return this.#jobs;

@@ -45,7 +45,6 @@ export class HostDriver implements RunningHost {
   readonly saveBatcher: SaveBatcher;
   readonly heartbeats: CoalescedHeartbeats;
   readonly replicas: Map<string, GroupReplica> = new Map();
-  /** Reads the clock. */
   readonly now: () => number;
   readonly lease: SharedLease;
   readonly faultyGroups: FaultyGroups = new FaultyGroups();
@@ -221,7 +220,7 @@ export class HostDriver implements RunningHost {
       case 'metrics':
         return redactJobErrors(this.#metrics());
       default:
-        throw new RaftError('UNSUPPORTED', `this peer is a host of groups, and takes no ${request.type}`);
+        throw new RaftError('UNSUPPORTED', `a RaftHost does not support ${request.type} requests`);
     }
   }
 
@@ -242,7 +241,7 @@ export class HostDriver implements RunningHost {
     if (request.type === 'peer' && request.id !== undefined) this.monitor.onPeerRequest(request.id);
     const replica = this.replicas.get(group);
     if (replica !== undefined) return replica.submit(inputOf(request)).catch(errorReply);
-    return { code: 'UNKNOWN_GROUP', message: `this host does not take part in ${group}` };
+    return { code: 'UNKNOWN_GROUP', message: `group ${group} is not open on this host` };
   }
 
   async #drainOutboxes(): Promise<void> {
@@ -388,7 +387,7 @@ export class HostDriver implements RunningHost {
     const moves = planTransfers({ ip, able: this.#electable, steady, counts, led: this.heartbeats.led });
     if (moves.length > 0) this.#balanceDue = now + timing.heartbeatMs;
     for (const { replica, to } of moves) {
-      debug('%s goes to %s', replica.name, to);
+      debug('rebalancing %s to %s', replica.name, to);
       replica.rebalanceTo(to);
     }
   }
@@ -417,7 +416,7 @@ export class HostDriver implements RunningHost {
   fail(cause: unknown): void {
     if (!this.isRunning) return;
     const error = toRaftError(cause);
-    debug('stopped: %s %s; see to the cause, then start it again', error.code, error.message);
+    debug('stopped after a fatal error: %s %s', error.code, error.message);
     this.stop();
     this.#failed(error);
   }

@@ -27,15 +27,15 @@ export type { RaftGroup } from './group.js';
 export type { RaftHostOptions } from './host-options.js';
 export { recoverGroups } from './recover-groups.js';
 
-/** The events of a `RaftHost`, and their listeners. */
+/** The events of a `RaftHost`. */
 export interface RaftHostEvents {
-  /** A group has a (new) leader. */
+  /** A group has a new leader. */
   makeLeader: (group: RaftGroup, event: MakeLeaderEvent) => void;
-  /** A group lost the leader that was announced. */
+  /** A group has lost its leader. */
   leaderLost: (group: RaftGroup, event: LeaderLostEvent) => void;
   /** A condition that needs an operator's attention, although no call has failed. */
   warning: (warning: RaftWarning) => void;
-  /** Something failed. After `STORE_FAILED` and `INTERNAL` the host has stopped. */
+  /** An error in the host or one of its groups. `STORE_FAILED` and `INTERNAL` stop the host. */
   error: (error: RaftError) => void;
 }
 
@@ -48,15 +48,20 @@ interface Departure {
   wasLookedUp: boolean;
 }
 
-/** Options of a group. */
+/** Options for `RaftHost.group`. */
 export interface GroupOptions {
-  /** Whether the group is new: a majority of hosts without a state for it may then begin it. @default the option of the host */
+  /**
+   * Declares that the group is new, so a quorum of hosts with no stored state for it can elect a leader.
+   *
+   * @default the host's `bootstrap` option
+   */
   readonly bootstrap?: boolean;
 }
 
 /**
- * Many groups in one process, for shards, tenants or jobs. Each group has its own leader. They share one transport, one timer and one store. Quiet
- * groups cost next to nothing, because one beat between two hosts stands for those of all groups.
+ * Runs many independent elections in one process, such as one group per shard, tenant or job. The groups share a
+ * transport, a timer and a store. Heartbeats between two hosts are coalesced into one message, so idle groups use
+ * almost no CPU.
  */
 export class RaftHost extends Emitter<RaftHostEvents> {
   readonly #options: ResolvedHostOptions;
@@ -72,7 +77,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   readonly #reporter: Reporter;
   readonly #lifecycle: Lifecycle;
 
-  /** @throws RaftError `BAD_OPTION` naming the option, what was expected and what came */
+  /** @throws RaftError `BAD_OPTION` naming the invalid option */
   constructor(options: RaftHostOptions) {
     super();
     this.#options = resolveHostOptions(options);
@@ -97,21 +102,21 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     };
   }
 
-  /** This host's ip. */
+  /** This host's id. */
   get ip(): string {
     return this.#options.ip;
   }
 
-  /** The groups that this host takes part in. */
+  /** The groups that are open on this host. */
   get groups(): readonly RaftGroup[] {
     return [...this.#groups.values()];
   }
 
   /**
-   * Returns the group `name`, and joins it. If the host does not run yet, it joins at the start. Returns the same object until the host leaves the
-   * group.
+   * Opens the group `name` and joins its elections, as soon as the host is running. Repeated calls return the same
+   * object until the host leaves the group.
    *
-   * @param name a text of 1 to 256 characters without control characters, the same on all hosts
+   * @param name 1 to 256 characters, without control characters; use the same name on every host
    * @throws RaftError `BAD_OPTION`
    */
   group(name: string, options: GroupOptions = {}): RaftGroup {
@@ -133,20 +138,24 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   /**
-   * Opens the store, serves requests, and takes part in all groups. Safe to call again while the host runs.
+   * Opens the store, starts the transport and joins the elections of all open groups. Idempotent.
    *
-   * @throws RaftError of the store or the transport, after both are closed again
+   * @throws RaftError from the store or the transport; both are left closed
    */
   start(): Promise<void> {
     return this.#lifecycle.start(() => this.#start());
   }
 
   /**
-   * Stops the host. It first hands over all groups that it leads: the signals of their jobs are aborted at once, and other hosts lead when the
-   * jobs have ended, or after `handoverMs`. Then `whileLeader` and `waitForLeader` of all groups end, and everything is closed. Safe to call
-   * again, and before the start. The host can be started again, even while it stops.
+   * Shuts down gracefully. The host aborts its jobs' signals, waits up to `handoverMs` for the jobs to end, and
+   * transfers every group that it leads. Pending `whileLeader` and `waitForLeader` calls then settle, and the transport
+   * and store are closed.
    *
-   * @throws the first error of the transport or the store, after both are closed
+   * Idempotent, and safe to call before `start`. A `start` during the shutdown waits for it to finish.
+   *
+   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last step.
+   *
+   * @throws the first error from closing the transport and the store; both are always attempted
    */
   stop(): Promise<void> {
     const stopped = this.#lifecycle.stop((started) => this.#stop(started));
@@ -158,7 +167,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     return this.stop();
   }
 
-  /** Returns the state of this host, and its counters since it was created, for all groups together. The result can be written as JSON. */
+  /** Returns a JSON-serializable snapshot of this host's state, health and counters, aggregated over all groups. */
   metrics(): HostMetrics {
     return { ...hostMetricsOf(this.#state), ...this.#groupHost.schedules.metrics() };
   }
@@ -197,7 +206,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       rejoined: null,
       wasLookedUp: false,
     };
-    // The latest call counts.
+    // This call cancels any rejoin that was requested since the previous `leave()`.
     departure.rejoined?.rejectAll(notRunning('group'));
     departure.rejoined = null;
     departure.wasLookedUp = false;
@@ -298,10 +307,10 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   async #stop(started: Promise<void> | null): Promise<void> {
-    // In this same turn, so that nothing new begins.
+    // Before the first `await`, so that no leader-only work starts once `stop()` has been called.
     void this.#stopJobs();
     await started?.catch(() => {});
-    // Again, because that start may have begun a new run.
+    // Repeated, because the awaited start may have begun a new run.
     await this.#stopJobs();
     await this.#driver?.resignAll();
     await this.#shutDown();
@@ -312,7 +321,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     await Promise.all(this.groups.map((group) => group.beginStop()));
   }
 
-  /** Ends everything at once, without handing over; `error` is why, if nobody asked for it. */
+  /** Shuts down immediately, without a handover. `error` is the failure that caused the shutdown, if any. */
   async #shutDown(error: RaftError | null = null): Promise<void> {
     if (this.#driver !== null) this.#end(this.#driver);
     this.#failure = error;
@@ -337,7 +346,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     );
   }
 
-  /** A save or an assertion failed. The host stops, because it may have forgotten a vote (D4). */
+  /** Stops after a failed save or assertion. Continuing with a lost vote or promise could cause split brain (D4). */
   #failed(error: RaftError): void {
     this.#lifecycle.fail(() => this.#shutDown(error));
     this.emit('error', error);

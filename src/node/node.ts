@@ -190,6 +190,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * Idempotent, and safe to call before `start` or from inside a job. A `start` during the shutdown waits for it to
    * finish.
    *
+   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last step.
+   *
    * @throws the first error from closing the transport and the store; both are always attempted
    */
   stop(): Promise<void> {
@@ -225,6 +227,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   /**
    * Transfers leadership to `to`, or by default to the voter with the newest data. The jobs' signals are aborted
    * immediately, and the transfer begins when the jobs have ended, or after `handoverMs`.
+   *
+   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last step.
    *
    * @returns the id of the successor, which becomes the leader about two round trips later
    * @throws RaftError `NOT_LEADER`, `NOT_RUNNING`, `UNSUPPORTED` (Nacos rules), or `BAD_TARGET` if the target is not
