@@ -13,7 +13,8 @@ export function withoutScheme(address: string): string {
 
 /** @throws RaftError `BAD_OPTION` naming `name` */
 export function toEndpoint(name: string, address: string): Endpoint {
-  const endpoint = parseEndpoint(address);
+  // An unexpanded $VARIABLE or etcd's name=host:port would otherwise pass as a host that never resolves.
+  const endpoint = /[$=]/.test(address) ? null : parseEndpoint(address);
   checkOption(name, endpoint !== null, 'host:port, such as billing-0:7001', address);
   return endpoint as Endpoint;
 }

@@ -22,7 +22,8 @@ export function unquote(text: string): string {
  * @throws RaftError `BAD_OPTION`
  */
 export function parseMembers(name: string, text: string): readonly (string | Member)[] {
-  const list = unquote(text);
+  // Most env files do not interpret escapes such as \n.
+  const list = unquote(text).replace(/\\[nrt]/g, ' ');
   // An IPv6 address also starts with a bracket, but ends with its port.
   if (!list.includes('{')) return list.replace(/^\[(.*)\],?$/s, '$1').match(/[^\s,;"'“”‘’\\]+/g) ?? [];
   const members = parseJson(list.replace(/,(?=\s*(?:[\]}]|$))/g, ''));

@@ -72,6 +72,7 @@ test('lets options override the environment', () => {
 
 test.each([
   ['app-10.app:1,app-1.app:1', { HOSTNAME: 'app-1' }, 'app-1.app:1'],
+  ['a:1\\r\\nb:1', { HOSTNAME: 'b' }, 'b:1'],
   ['a:1,b:1', { HOSTNAME: 'B.example.com' }, 'b:1'],
   [`other.invalid:1,${hostname()}:1`, { HOSTNAME: '0.0.0.0' }, `${hostname()}:1`],
   ['127.0.0.1:1,127.0.0.1:2', { NODE_APP_INSTANCE: '1' }, '127.0.0.1:2'],
@@ -88,6 +89,8 @@ test.each([
   ['RAFTBEAT_MEMBERS', { NODE_ENV: 'production ', RAFTBEAT_MEMBERS: '[]' }],
   ['RAFTBEAT_MEMBERS', { ...CLUSTER, RAFTBEAT_MEMBERS: 'a,b:1' }],
   ['RAFTBEAT_MEMBERS', { ...CLUSTER, RAFTBEAT_MEMBERS: 'b:1,B:1' }],
+  ['RAFTBEAT_MEMBERS', { ...CLUSTER, RAFTBEAT_MEMBERS: 'b:1,$(PEER):1' }],
+  ['RAFTBEAT_MEMBERS', { ...CLUSTER, RAFTBEAT_MEMBERS: 'b:1,node2=c:1' }],
   ['RAFTBEAT_ADDRESS', { ...CLUSTER, RAFTBEAT_ADDRESS: 'b:2' }],
   ['RAFTBEAT_ADDRESS', { ...CLUSTER, RAFTBEAT_ADDRESS: '', NODE_APP_INSTANCE: '0' }],
   ['RAFTBEAT_ADDRESS', { RAFTBEAT_MEMBERS: '127.0.0.1:1,127.0.0.1:2' }],
