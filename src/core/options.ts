@@ -20,7 +20,7 @@ export interface RaftCoreOptions {
    * The state loaded from the store. Pass null for an empty store, so that the node recovers its term from its peers
    * before voting.
    *
-   * @default an intact store at term 0
+   * @default an intact store of term 0
    */
   readonly stored?: StoredState | null;
   /**
@@ -63,7 +63,7 @@ export interface RaftCoreOptions {
    * Enables the registry, a replicated key-value store: `(host) => new Registry(host)`. Using a factory keeps the
    * registry out of bundles that only need elections.
    *
-   * @default no registry
+   * @default none: this peer keeps no data
    */
   readonly registry?: ((host: RegistryHost) => Registry) | undefined;
   /**
