@@ -55,8 +55,9 @@ export interface RaftCoreOptions {
    */
   readonly group?: string;
   /**
-   * The revision of data that you replicate yourself. Candidates with an older revision are denied votes. @default {
-   * term: 0, seq: 0 }
+   * The revision of data that you replicate yourself. Candidates with an older revision are denied votes.
+   *
+   * @default { term: 0, seq: 0 }
    */
   readonly revision?: Revision;
   /**
