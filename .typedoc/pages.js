@@ -4,8 +4,8 @@ import { fileURLToPath } from 'node:url';
 import { Application, Converter, IndexEvent } from 'typedoc';
 
 const README = fileURLToPath(new URL('../README.md', import.meta.url));
-/** Ranks guides above API members with similar names, such as `heartbeatMs`. */
-const PAGE_BOOST = 5;
+/** Ranks guides above API members with similar names, such as `heartbeatMs`, which TypeDoc favors heavily. */
+const PAGE_BOOST = 70;
 
 export function load(app) {
   const pages = readPages();

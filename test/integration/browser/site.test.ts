@@ -44,7 +44,6 @@ test.each([
   const results = page.locator('#tsd-search-results a');
   await results.first().waitFor();
   const titles = (await results.allTextContents()).map((text) => text.trim());
-  console.log('RESULT', query, titles.slice(0, 5).join('|'));
   expect(titles.slice(0, 3)).toContain(title);
   await results.nth(titles.indexOf(title)).click();
   await page.locator('.col-content', { hasText: query }).waitFor();
