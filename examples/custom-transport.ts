@@ -84,7 +84,8 @@ async function parent(): Promise<void> {
     };
     for (const child of children.values()) child.on('message', deliver);
   });
-  console.log(`parent: killed ${killed}, failed over to ${await successor}`);
+  const next = await successor;
+  console.log(`parent: killed ${killed}, failed over to ${next}`);
   for (const child of children.values()) if (child.connected) child.disconnect();
 }
 
