@@ -39,7 +39,7 @@ interface QueuedWrite {
   readonly reject: (error: unknown) => void;
 }
 
-/** Returns the leader to forward to, or null if this peer leads. @throws RaftError `NO_LEADER` */
+/** Returns the leader to forward to, or null if this node is the leader. @throws RaftError `NO_LEADER` */
 export function otherLeader({ self, leader }: RaftPeerSet): Leader | null {
   if (self.state === 'LEADER') return null;
   if (leader === null) throw noLeader();
