@@ -70,7 +70,7 @@ export interface ReplicaOwner {
 interface Transfer {
   readonly to: string;
   readonly outcome: Promise<RaftError | null>;
-  readonly settle: (error: RaftError | null) => void;
+  wasElected: boolean;
 }
 
 /** Runs one group's core on this host, until the host stops or leaves the group. */
@@ -128,7 +128,7 @@ export class GroupReplica extends Mailbox implements HeapItem {
     if (name === 'leaderLost') this.#group.onLeaderLost();
     // The successor's election proves that it accepted the transfer, even if its reply is lost.
     if (name === 'makeLeader' && (event as MakeLeaderEvent).leader.ip === this.transfer?.to)
-      this.transfer.settle(null);
+      this.transfer.wasElected = true;
     this.deferEvent(() => this.#group.dispatch(name, event), name === 'leaderLost');
   }
 
@@ -139,7 +139,10 @@ export class GroupReplica extends Mailbox implements HeapItem {
   }
 
   protected override async lastTransfer(): Promise<RaftError | null> {
-    return this.transfer?.outcome ?? null;
+    const { transfer } = this;
+    if (transfer === null) return null;
+    const error = await transfer.outcome;
+    return transfer.wasElected ? null : error;
   }
 
   protected override now(): number {

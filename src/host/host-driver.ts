@@ -295,12 +295,10 @@ export class HostDriver implements RunningHost {
   }
 
   #sendTransfer(replica: GroupReplica, to: string, request: GroupRequest): void {
-    let settle = (_error: RaftError | null): void => {};
-    const outcome = new Promise<RaftError | null>((resolve) => {
-      settle = resolve;
-    });
-    replica.transfer = { to, outcome, settle };
-    this.#outboxes.get(to)?.put(replica, request, settle);
+    const outcome = new Promise<RaftError | null>((settle) =>
+      this.#outboxes.get(to)?.put(replica, request, settle),
+    );
+    replica.transfer = { to, outcome, wasElected: false };
     this.#transfers.add(outcome);
     void outcome.then(() => this.#transfers.delete(outcome));
   }
