@@ -24,6 +24,9 @@ const MISCONFIGURED = ['28000', '28P01', '3D000', '42703', '42P10'];
 /** Keeps the name within the size limit of an index entry. */
 const MAX_NAME_LENGTH = 500;
 
+/** A pooled query keeps its connection after a timeout. Without a limit, retries behind a lock would fill the application's pool. */
+const MAX_ABANDONED = 2;
+
 type Query = PostgresConnection['query'];
 
 /** One object per row. Schedules rely on its identity to batch their writes, and to stay out of a replica's lease. */
@@ -54,10 +57,17 @@ export function inPostgres(pool: PostgresPool, name: string): SharedRecord {
 }
 
 function pooledRecord(pool: ConnectingPool, name: string): SharedRecord {
-  const query: Query = (text, values, signal) => {
+  const pending = new Set<{ readonly signal: AbortSignal }>();
+  const query: Query = async (text, values, signal) => {
+    if ([...pending].filter((call) => call.signal.aborted).length >= MAX_ABANDONED)
+      throw new Error('earlier queries timed out and are still running; check for locks on raftbeat_records');
     // The query leaves an idle connection behind. If the server closes it, the pool discards it and emits `error`.
     if (pool.listenerCount('error') === 0) pool.on('error', () => {});
-    return abortable(signal, () => pool.query(text, values));
+    return abortable(signal, () => {
+      const call = { signal };
+      pending.add(call);
+      return pool.query(text, values).finally(() => pending.delete(call));
+    });
   };
   return {
     ...rowRecord(name, query),
