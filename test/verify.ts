@@ -34,6 +34,11 @@ const PARTS: Readonly<Record<string, Part>> = {
     commands: [tests('compat/install')],
   },
   commands: { about: 'the CLI and the demo', minutes: 1, commands: [tests('integration/cli')] },
+  processes: {
+    about: 'signals, exits and async context in real processes',
+    minutes: 1,
+    commands: [tests('integration/processes')],
+  },
   coverage: {
     about: 'code coverage of npm test',
     minutes: 2,

@@ -65,7 +65,7 @@ export default defineConfig({
       provider: 'v8',
       include: ['src/**/*.ts'],
       // Coverage misses child processes. The broker transports are tested by `npm run verify -- brokers`.
-      exclude: ['src/cli/**', 'src/transports/{shared/broker,nats,redis}.ts'],
+      exclude: ['src/cli/**', 'src/testing/sim/**', 'src/transports/{shared/broker,nats,redis}.ts'],
       reporter: ['text'],
       thresholds: { statements: 95, branches: 90, functions: 95, lines: 95 },
     },

@@ -1,9 +1,9 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { compiled } from '../../../support/compiled.js';
+import { compiled } from '../../support/compiled.js';
 
-const program = await compiled(new URL('process-program.ts', import.meta.url));
+const program = await compiled(new URL('jobs-program.ts', import.meta.url));
 
 async function exit(when: 'during-handover' | 'after-stop') {
   const { stdout, stderr } = await promisify(execFile)(process.execPath, [program, when]);

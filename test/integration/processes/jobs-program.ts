@@ -1,9 +1,9 @@
 /** Prints what finished jobs leave behind in a real process, then exits as the argument says. */
 import { executionAsyncResource } from 'node:async_hooks';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { RaftHost } from '../../../../src/host/host.js';
-import { RaftNode } from '../../../../src/index.js';
-import { heapBytes } from '../../../support/heap.js';
+import { RaftHost } from '../../../src/host/host.js';
+import { RaftNode } from '../../../src/index.js';
+import { heapBytes } from '../../support/heap.js';
 
 const CALLS = 2_000;
 const exitListeners = process.listenerCount('exit');
