@@ -34,6 +34,8 @@ export const DEFECTS: readonly PlantedDefect[] = [
         "if (JSON.parse(opened.saved ?? 'null') !== null) return; const format = opened.data",
       ),
     ],
+    // A single restarted node relearns the term from its peers, which can hide the bug.
+    faults: ['SIGKILL of all', 'resign'],
   },
   {
     name: 'lease from arrival',
