@@ -130,7 +130,7 @@ function readChange(values: Partial<Record<keyof typeof CHANGES, string[]>>) {
   if (change === undefined || more !== undefined)
     throw usageError(
       'members: expected --list or exactly one of --add, --promote and --remove; ' +
-        'membership changes one node at a time',
+        'change one member at a time',
     );
   return change;
 }

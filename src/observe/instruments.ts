@@ -140,7 +140,7 @@ export const INSTRUMENTS: readonly Instrument[] = [
   gauge(
     'queue.length',
     '{request}',
-    'Requests and replies waiting to be processed or for a store write',
+    'Requests and replies that are queued or waiting for a store write',
     field('queueLength'),
   ),
   counter('saves', '{save}', 'Number of store writes', ({ saves }) => sampleOf(saves, 'count')),

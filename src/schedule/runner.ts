@@ -278,7 +278,7 @@ export class Runner {
     const [last] = this.#options.calendar.backwards(first, until);
     const runs =
       last === undefined ? `run for ${iso(first)}` : `runs from ${iso(first)} through ${iso(last)}`;
-    this.#warn('SCHEDULE_SKIPPED', `skipped the missed ${runs}; raise catchUp to make up for more runs`);
+    this.#warn('SCHEDULE_SKIPPED', `skipped the missed ${runs}; raise catchUp to run more of them`);
   }
 
   #warn(code: RaftWarning['code'], text: string): void {

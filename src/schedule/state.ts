@@ -44,7 +44,7 @@ export function decodeState(value: unknown): State {
   if (value === undefined) return INITIAL;
   if (isState(value)) return value;
   checkVersion(value);
-  throw new RaftError('STORE_CORRUPT', 'the stored state is invalid; rename the schedule to start afresh');
+  throw new RaftError('STORE_CORRUPT', 'the stored state is invalid; rename the schedule to reset it');
 }
 
 /** @throws RaftError `STORE_TOO_NEW` */

@@ -66,7 +66,7 @@ export class LockedPath<Opened> {
     write: (opened: Opened, state: StoredState, changes: OwnChanges | null) => Promise<void>,
   ): Promise<void> {
     assert(!this.#saving, 'saves do not overlap');
-    assert(isStoredState(state), 'the state to save is valid');
+    assert(isStoredState(state), 'the state to save must be valid');
     const kept = stateOf(state);
     const changes = data === undefined ? null : copyChanges(data);
     this.#saving = true;

@@ -430,7 +430,7 @@ export class NacosDatums {
 
   #warn(leader: string): void {
     const [first = ''] = this.#missing.keys();
-    const message = `cannot fetch ${this.#missing.size} datum(s) from the leader ${leader}, so this node cannot become the leader. First missing key: ${first}: ${this.#fetchError}`;
+    const message = `cannot fetch ${this.#missing.size} key(s) from the leader ${leader}, so this node cannot become the leader. First missing key: ${first}: ${this.#fetchError}`;
     this.#host.peers.output({ type: 'nacosLacks', message });
   }
 

@@ -48,7 +48,7 @@ export class Snapshot {
   #listNext(): void {
     const { done, value } = this.#keys.next();
     for (const key of done === true ? this.former.keys() : [value]) this.#listOnce(key);
-    assert(done !== true || this.listed.length === this.total, 'each datum of a snapshot is listed once');
+    assert(done !== true || this.listed.length === this.total, 'a snapshot must list each key once');
   }
 
   /** The map's iterator visits a key twice if it is removed and re-created. */

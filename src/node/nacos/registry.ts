@@ -107,7 +107,7 @@ export class NacosRegistry {
     const changed = this.#queue.then(() => {
       this.#queued--;
       if (this.#unanswered === known) return change();
-      throw new RaftError('TIMEOUT', 'write not attempted: an earlier publish failed to notify majority');
+      throw new RaftError('TIMEOUT', 'write not attempted: an earlier publish did not reach a quorum');
     });
     this.#queue = changed.catch(() => {});
     return changed;

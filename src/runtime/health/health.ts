@@ -46,7 +46,7 @@ export function stoppedHealth(ip: string): Health {
 export function redactJobErrors<Reply extends { readonly health: Health }>(reply: Reply): Reply {
   const jobFaults = reply.health.jobFaults.map((fault) => ({
     ...fault,
-    message: 'see the log of this node',
+    message: "see this node's log",
   }));
   return { ...reply, health: { ...reply.health, jobFaults } };
 }
@@ -207,7 +207,7 @@ function describeNonVoting(members: readonly MemberStatus[]): readonly string[] 
 export function describeJobFaults(faults: readonly JobFault[]): readonly string[] {
   if (faults.length === 0) return [];
   const states = [...new Set(faults.map(({ state }) => state))].join(', ');
-  return [`${faults.length === 1 ? 'A job is' : 'Jobs are'} not running normally here (${states})`];
+  return [`${faults.length === 1 ? 'A job is' : 'Jobs are'} not running normally on this node (${states})`];
 }
 
 export function describeDelay(

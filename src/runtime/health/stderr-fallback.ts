@@ -5,7 +5,7 @@ import type { RaftWarning } from './warnings.js';
 const ADVICE: Readonly<Partial<Record<string, string>>> = {
   CONFLICTING_LEADER:
     "check whether a voter's store was lost, copied or restored. Stop both leaders, and empty that store before restarting them",
-  DUPLICATE_PEER: 'give each process a unique ip',
+  DUPLICATE_PEER: 'give each process a unique node id (the ip option)',
   INTERNAL: 'report this bug and restart the process; the node has stopped',
   STORE_FAILED: 'check the disk and restart the process; the node has stopped',
 } satisfies Partial<Record<RaftErrorCode, string>>;

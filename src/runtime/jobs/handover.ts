@@ -53,7 +53,7 @@ export class Handover {
     if (isDrained) return;
     owner.warn(
       'SLOW_JOB',
-      `a whileLeader job is still running ${handoverMs} ms into a handover and may overlap with the next leader's job. A job must end on its signal, not on leaderLost, which is emitted only after this wait. If it needs more time, raise handoverMs`,
+      `a whileLeader job is still running ${handoverMs} ms into a handover and may overlap with the next leader's job. A job must end when its signal is aborted, not on leaderLost, which is emitted only after this wait. If it needs more time, raise handoverMs`,
     );
   }
 }

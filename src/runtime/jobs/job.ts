@@ -150,7 +150,7 @@ export class Job {
 
   #awaitEnd({ fencingToken }: Leadership): void {
     const { handoverMs, timing } = this.#hooks.options;
-    const message = `the whileLeader job from term ${fencingToken} has not ended although its signal was aborted, so it cannot start again; make it return on its signal, or restart the process`;
+    const message = `the whileLeader job from term ${fencingToken} has not ended although its signal was aborted, so it cannot start again; make it return when the signal is aborted, or restart the process`;
     const fault: JobFault = { state: 'hung', message };
     this.#enter({ name: 'aborted', fault });
     this.#after(Math.max(handoverMs, timing.leaderTimeoutMs), () => {

@@ -66,8 +66,8 @@ export class FileGroupStore implements GroupStore {
    */
   async save(states: ReadonlyMap<string, StoredState>): Promise<void> {
     for (const [name, state] of states) {
-      assert(isGroupName(name), 'a group name has 1 to 256 characters and no control characters');
-      assert(isStoredState(state), 'the state to save is valid');
+      assert(isGroupName(name), 'a group name must have 1 to 256 characters and no control characters');
+      assert(isStoredState(state), 'the state to save must be valid');
     }
     const entries = [...states].map(entryOf);
     await this.#locked.write((log) => log.append(entries));

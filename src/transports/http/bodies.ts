@@ -92,7 +92,7 @@ export class BodyReader {
   parse(text: string, client: Socket): unknown {
     if (isShort(text)) return JSON.parse(text);
     if (this.#queuedLength + text.length > BUDGET_BODIES * this.#limitBytes)
-      throw new RaftError('BUSY', 'too many long bodies are waiting to be parsed');
+      throw new RaftError('BUSY', 'too many large bodies are waiting to be parsed');
     this.#queuedLength += text.length;
     const parsed = this.#lastParse.then(() =>
       parseJsonIncrementally(text, () => yieldWhileConnected(client)),
