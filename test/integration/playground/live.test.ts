@@ -4,8 +4,11 @@ import { leaderOf, type Mode, type PeerView } from '../../../examples/playground
 import { NEW_RUN } from '../../../examples/playground/run.js';
 
 /** Returns a cluster with a leader. */
-async function led(peers = 3): Promise<{ readonly live: Live; readonly leader: string }> {
-  const live = new Live({ ...NEW_RUN, peers });
+async function led(
+  peers = 3,
+  seed = NEW_RUN.seed,
+): Promise<{ readonly live: Live; readonly leader: string }> {
+  const live = new Live({ ...NEW_RUN, peers, seed });
   await live.goToFirstLeader();
   const leader = leaderOf(live.picture)?.ip ?? '';
   expect(leader).not.toBe('');
@@ -154,18 +157,23 @@ describe('user actions', () => {
   });
 
   test("a candidate's vote count grows, and freezes when it wins", async () => {
-    const { live, leader } = await led(5);
-    await live.act('kill', leader);
-    const seen: PeerView[] = [];
-    for (const end = live.now + 1_500; live.now < end; await live.goTo(live.now + 1))
-      seen.push(...live.picture.peers.filter(({ ip }) => ip !== leader));
-    const votesAs = (as: Mode): number[] => [
-      ...new Set(seen.flatMap(({ mode, votes }) => (mode === as ? [votes] : []))),
-    ];
-    expect(votesAs('candidate')).toEqual([1, 2]);
-    expect(votesAs('leads')).toHaveLength(1);
-    expect(votesAs('leads')[0]).toBeGreaterThanOrEqual(3);
-    expect(votesAs('elected')).toEqual(votesAs('leads'));
+    // Two votes can arrive between samples, so a single run may skip the intermediate count.
+    const candidateVotes = new Set<number>();
+    for (const seed of [1, 2, 3, 4]) {
+      const { live, leader } = await led(5, seed);
+      await live.act('kill', leader);
+      const seen: PeerView[] = [];
+      for (const end = live.now + 1_500; live.now < end; await live.goTo(live.now + 1))
+        seen.push(...live.picture.peers.filter(({ ip }) => ip !== leader));
+      const votesAs = (as: Mode): number[] => [
+        ...new Set(seen.flatMap(({ mode, votes }) => (mode === as ? [votes] : []))),
+      ];
+      for (const votes of votesAs('candidate')) candidateVotes.add(votes);
+      expect(votesAs('leads')).toHaveLength(1);
+      expect(votesAs('leads')[0]).toBeGreaterThanOrEqual(3);
+      expect(votesAs('elected')).toEqual(votesAs('leads'));
+    }
+    expect([...candidateVotes]).toEqual([1, 2]);
   });
 
   test('overlapping faults are cleared independently', async () => {
