@@ -170,9 +170,14 @@ export class RaftGroup extends Emitter<RaftEvents> {
     this.#jobs?.onStarted();
   }
 
+  /** @internal See `JobRunner.drainsOnStop`. */
+  get drainsOnStop(): boolean {
+    return this.#jobs?.drainsOnStop === true;
+  }
+
   /** @internal See `JobRunner.beginStop`. */
-  async beginStop(): Promise<void> {
-    await this.#callListeners(() => this.#jobs?.beginStop());
+  async beginStop(drains?: boolean): Promise<void> {
+    await this.#callListeners(() => this.#jobs?.beginStop(drains));
   }
 
   /** @internal See `JobRunner.exemptCaller`. */

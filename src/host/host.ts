@@ -318,7 +318,9 @@ export class RaftHost extends Emitter<RaftHostEvents> {
 
   async #stopJobs(): Promise<void> {
     this.#isStopping = true;
-    await Promise.all(this.groups.map((group) => group.beginStop()));
+    // While one group drains, the host can win another whose job from an earlier term is still running. So all of them drain.
+    const drains = this.groups.some((group) => group.drainsOnStop);
+    await Promise.all(this.groups.map((group) => group.beginStop(drains)));
   }
 
   /** Shuts down immediately, without a handover. `error` is the failure that caused the shutdown, if any. */

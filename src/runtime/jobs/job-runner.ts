@@ -131,11 +131,15 @@ export class JobRunner {
     return this.exemptCaller(detached(() => this.#handOver(mailbox, transfer)));
   }
 
+  /** Whether a stop would wait for the jobs, because the owner holds the lease or is already handing it over. */
+  get drainsOnStop(): boolean {
+    return this.#handover !== null || this.#owner.mailbox()?.isLeader() === true;
+  }
+
   /** Aborts the jobs at once. Resolves when the owner may give up its lease and close its transport. */
-  beginStop(): Promise<void> {
+  beginStop(drains: boolean = this.drainsOnStop): Promise<void> {
     if (this.#state.name === 'stopping') return this.#state.finished;
-    const hasLease = this.#owner.mailbox()?.isLeader() === true;
-    const handover = this.#handover ?? (hasLease ? this.#newHandover() : null);
+    const handover = this.#handover ?? (drains ? this.#newHandover() : null);
     const finished = handover?.finished() ?? Promise.resolve();
     this.#enter({ name: 'stopping', handover, finished });
     return finished;

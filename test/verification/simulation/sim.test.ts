@@ -168,3 +168,8 @@ describe('the scheduler', () => {
     expect(scheduler.now).toBe(5);
   });
 });
+
+test('a host that wins a group while it stops waits for the job of that group too', async () => {
+  const { violations } = await simulate({ seed: 41_653, peers: 3, groups: 2 });
+  expect(violations).toEqual([]);
+});
