@@ -13,7 +13,7 @@ export function volatileRegistryWarning({
   const isAlone = ips.length === 1 && voters.length === 1;
   if (registry === undefined || store.durable || transport.inProcess === true || isAlone) return null;
   const message =
-    'the registry has no durable store, so this node loses its data and its vote at every restart. If half of the nodes or more ' +
+    'the registry has no durable store, so this node loses its data at every restart. If half or more of the voters ' +
     'restart before they can vote again, the cluster loses its quorum permanently. Set the store option, for example to a FileStore';
   return { code: 'VOLATILE_REGISTRY', message };
 }
