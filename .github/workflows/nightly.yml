@@ -15,7 +15,7 @@ jobs:
     runs-on: ubuntu-latest
     container:
       image: node:24-bookworm
-      # Storms need network namespaces and file systems of their own.
+      # Chaos tests need their own network namespaces and file systems.
       options: --privileged
     timeout-minutes: 180
     steps:

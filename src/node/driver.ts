@@ -170,7 +170,7 @@ export class Driver extends Mailbox {
       throw new RaftError('UNSUPPORTED', 'releaseOnDisconnect is not enabled on this node');
     if (!peers.contains(request.ip)) throw new RaftError('UNKNOWN_PEER', `can not find peer: ${request.ip}`);
     if (peers.self.state !== 'LEADER')
-      throw new RaftError('NOT_LEADER', 'only the leader accepts hold requests');
+      throw new RaftError('NOT_LEADER', 'only the leader accepts releaseOnDisconnect requests');
     return this.#disconnectWatch.received({ ...request, ip: peers.spelled(request.ip) }, gone);
   }
 

@@ -54,7 +54,7 @@ export const INSTRUMENTS: readonly Instrument[] = [
   gauge(
     'leader_known',
     '{leader}',
-    'Whether a leader is known (1) or not (0); on a host, 1 requires a leader in every group',
+    'Whether a leader is known (1) or not (0); a host reports 1 only if every group has a leader',
     (metrics) => [
       { labels: {}, value: Number(isNode(metrics) ? metrics.leader !== null : metrics.leaderless === 0) },
     ],

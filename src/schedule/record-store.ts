@@ -139,7 +139,8 @@ export class RecordStore {
 
   /** Bounds a call even if the record ignores its signal. */
   async #call<T>(call: (options: RecordCallOptions) => Promise<T>): Promise<T> {
-    const closed = (): RaftError => new RaftError('NOT_RUNNING', 'all schedules of this record have stopped');
+    const closed = (): RaftError =>
+      new RaftError('NOT_RUNNING', 'all schedules that use this record have stopped');
     if (this.#calendars.size === 0) throw closed();
     const controller = new AbortController();
     const { signal } = controller;

@@ -53,7 +53,7 @@ export class RemoteLeader {
     return this.#terms.get(group) ?? null;
   }
 
-  /** The latest heartbeat, as that of one listed group. */
+  /** Extracts one group's heartbeat from the latest coalesced heartbeat. */
   heartbeatFor(group: string): Beat {
     const { ip, leaderTimeoutMs } = this;
     const term = this.#terms.get(group) ?? 0;

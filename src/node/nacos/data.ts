@@ -8,7 +8,7 @@ export interface NacosChange {
 }
 
 /**
- * The data that a node with `rules: 'nacos'` shares with Nacos servers. The guarantees are those of Nacos: a value is visible
+ * The data that a node with `rules: 'nacos'` shares with Nacos servers. Only Nacos's guarantees apply: a value is visible
  * before a quorum has it, and a failover can lose acknowledged writes.
  */
 export class NacosData {

@@ -43,7 +43,7 @@ export async function connected(
   await delay(WARM_UP_MS);
   const leads = await Promise.all(voters.map((worker) => worker.ask('leads')));
   const leader = voters[leads.indexOf(true)];
-  if (leader === undefined) throw new Error('nobody leads');
+  if (leader === undefined) throw new Error('there is no leader');
   const pids = all.map(({ pid }) => pid);
   const look = async () => ({
     at: performance.now(),

@@ -42,7 +42,7 @@ export async function simulated(cluster: Cluster, seed: number): Promise<Trial> 
 /** Kills the leader at a random moment, and restarts it after the failover. */
 async function failover(world: CountedWorld): Promise<{ ms: number; messages: number }> {
   const leaderPlace = world.leaderOf();
-  if (leaderPlace === null) throw new Error('nobody leads');
+  if (leaderPlace === null) throw new Error('there is no leader');
   await world.advance(leaderPlace.random.between(0, L_MS));
   const term = leaderPlace.process?.node?.term ?? 0;
   const before = world.messages;

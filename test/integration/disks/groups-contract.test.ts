@@ -54,9 +54,9 @@ const faults = {
   'forgets learner': [EACH],
   'keeps the learner that is gone': [LAST],
   'rounds promisedMs': ['preserves fractional milliseconds'],
-  'cuts terms to 32 bits': ['preserves the largest safe integer as a term'],
-  'speaks only ASCII': ['preserves special characters in a vote', NAMES],
-  'takes zeros for emptiness': ['distinguishes a state of zeros from an empty store'],
+  'truncates terms to 32 bits': ['preserves the largest safe integer as a term'],
+  'supports only ASCII': ['preserves special characters in a vote', NAMES],
+  'treats a state of zeros as empty': ['distinguishes a state of zeros from an empty store'],
   'has a group when empty': [
     'open() returns null for an empty store',
     'stays empty when opened and closed without a save',
@@ -70,21 +70,23 @@ const faults = {
   'takes letters for their lower case': [NAMES],
   'keeps names in an object': [NAMES],
   'has room for 9,999 groups': [MANY],
-  'does saves that overlap in any order': [OVERLAP],
+  'reorders overlapping saves': [OVERLAP],
   'drops a save that overlaps another': [OVERLAP],
   'keeps the mutable object': [STATE_SAVED, STATE_READ],
-  'reads what it saves only later': [STATE_SAVED],
-  'lends the object that it keeps': [STATE_READ],
+  'copies its input too late': [STATE_SAVED],
+  'returns its internal state object': [STATE_READ],
   'returns nothing when corrupt': [DAMAGE],
-  'heals a corrupt place by refusing it once': [DAMAGE],
+  'reports corruption only once': [DAMAGE],
   'allows two openers': [SECOND_STORE, 'closing a rejected instance does not release the lock'],
-  'never frees the place': ['close() releases the lock'],
-  'frees the place when a refused store closes': ['closing a rejected instance does not release the lock'],
+  'never releases the lock': ['close() releases the lock'],
+  'releases the lock when a rejected instance closes': [
+    'closing a rejected instance does not release the lock',
+  ],
   'ignores the ip': [ANOTHER_IP],
-  'stays locked after a refused ip': [ANOTHER_IP],
+  'stays locked after rejecting a node id': [ANOTHER_IP],
   'fails to close twice': ['close() is idempotent and allowed before open()'],
   'cannot be reopened': ['a reopened store keeps its state and can save again'],
-  'has one place for all': ['stores at different locations are independent'],
+  'uses one location for all stores': ['stores at different locations are independent'],
 } as const;
 type Fault = keyof typeof faults;
 
@@ -124,7 +126,7 @@ class FaultyStore implements GroupStore {
     try {
       return this.#read(ip);
     } catch (error) {
-      if (fault !== 'stays locked after a refused ip') disk.holder = null;
+      if (fault !== 'stays locked after rejecting a node id') disk.holder = null;
       throw error;
     }
   }
@@ -133,28 +135,28 @@ class FaultyStore implements GroupStore {
     const [disk, fault] = [this.#disk, this.#fault];
     if (disk.isDamaged) {
       if (fault === 'returns nothing when corrupt') return new Map();
-      if (fault === 'heals a corrupt place by refusing it once') disk.isDamaged = false;
+      if (fault === 'reports corruption only once') disk.isDamaged = false;
       throw new RaftError('STORE_CORRUPT', 'damaged');
     }
     if (fault !== 'ignores the ip' && disk.ip !== null && disk.ip !== ip)
       throw new RaftError('STORE_MISMATCH', 'of another');
     disk.ip = ip;
-    if (fault === 'keeps the mutable object' || fault === 'lends the object that it keeps')
+    if (fault === 'keeps the mutable object' || fault === 'returns its internal state object')
       return disk.states;
     const read = structuredClone(disk.states);
     if (fault === 'has a group when empty' && read.size === 0)
       read.set('', { term: 0, voteFor: null, promisedMs: 0 });
-    if (fault !== 'takes zeros for emptiness') return read;
+    if (fault !== 'treats a state of zeros as empty') return read;
     return new Map([...read].filter(([, { term }]) => term > 0));
   }
 
   save(states: ReadonlyMap<string, StoredState>): Promise<void> {
     const fault = this.#fault;
-    const isByReference = fault === 'keeps the mutable object' || fault === 'reads what it saves only later';
+    const isByReference = fault === 'keeps the mutable object' || fault === 'copies its input too late';
     const own = isByReference ? states : structuredClone(states);
     if (fault === 'drops a save that overlaps another' && this.#underWay > 0) return Promise.resolve();
     this.#underWay += 1;
-    const former = fault === 'does saves that overlap in any order' ? this.#later(states) : this.#saving;
+    const former = fault === 'reorders overlapping saves' ? this.#later(states) : this.#saving;
     this.#saving = former.then(() => {
       this.#underWay -= 1;
       this.#put(own);
@@ -191,7 +193,7 @@ class FaultyStore implements GroupStore {
         return name.slice(0, 255);
       case 'takes letters for their lower case':
         return name.toLowerCase();
-      case 'speaks only ASCII':
+      case 'supports only ASCII':
         return name.replace(/[^\x20-\x7e]/g, '?');
       default:
         return name;
@@ -209,9 +211,9 @@ class FaultyStore implements GroupStore {
         return { ...former, ...state };
       case 'rounds promisedMs':
         return { ...state, promisedMs: Math.round(state.promisedMs) };
-      case 'cuts terms to 32 bits':
+      case 'truncates terms to 32 bits':
         return { ...state, term: state.term >>> 0 };
-      case 'speaks only ASCII':
+      case 'supports only ASCII':
         return { ...state, voteFor: state.voteFor?.replace(/[^\x20-\x7e]/g, '?') ?? null };
       default:
         return state;
@@ -223,8 +225,8 @@ class FaultyStore implements GroupStore {
     if (fault === 'fails to close twice' && this.#closed)
       throw new RaftError('STORE_FAILED', 'closed already');
     this.#closed = true;
-    const frees = disk.holder === this || fault === 'frees the place when a refused store closes';
-    if (frees && fault !== 'never frees the place') disk.holder = null;
+    const frees = disk.holder === this || fault === 'releases the lock when a rejected instance closes';
+    if (frees && fault !== 'never releases the lock') disk.holder = null;
   }
 }
 
@@ -232,7 +234,7 @@ function harnessOf(fault: Fault | null): StoreHarness<GroupStore> {
   const shared = emptyDisk();
   return {
     create: async () => {
-      const disk = fault === 'has one place for all' ? shared : emptyDisk();
+      const disk = fault === 'uses one location for all stores' ? shared : emptyDisk();
       return {
         open: () => new FaultyStore(disk, fault),
         damage: async () => {

@@ -159,7 +159,10 @@ export class Site implements AsyncDisposable {
 
   /** Installs the tools that the commands need. */
   async #equip(): Promise<void> {
-    await this.#client.start('operator', async () => ({ code: 'UNSUPPORTED', message: 'nobody is served' }));
+    await this.#client.start('operator', async () => ({
+      code: 'UNSUPPORTED',
+      message: 'this client accepts no requests',
+    }));
     const bin = join(this.#directory, 'bin');
     mkdirSync(bin);
     symlinkSync(join(HERE, 'systemctl'), join(bin, 'systemctl'));

@@ -24,7 +24,7 @@ const others: Readonly<Record<string, () => unknown>> = {
     process.on('SIGUSR2', () => {});
   },
   'process 1': () => Object.defineProperty(process, 'pid', { value: 1 }),
-  listener: () => process.on('SIGUSR2', () => console.log('somebody else heard it')),
+  listener: () => process.on('SIGUSR2', () => console.log('another listener ran')),
   stop: () => Promise.all(nodes.map((node) => node.stop())),
 };
 

@@ -123,7 +123,7 @@ export class Trio {
   async #leader(): Promise<Member> {
     let found: Member | undefined;
     await until(
-      'somebody leads',
+      'there is a leader',
       async () => {
         const leads = await this.#all((worker) => worker.ask('leads'));
         found = this.#members[leads.indexOf(true)];

@@ -312,7 +312,7 @@ describe('RaftPeerSet and RaftCore without a driver', () => {
   test.each([
     ['a wrong time', { leaderTimeoutMs: 9 }],
     ['not a number', { heartbeatMs: Number.NaN }],
-    ['beats too far apart for the lease', { leaderTimeoutMs: 1_000, heartbeatMs: 403 }],
+    ['heartbeats too far apart for the lease', { leaderTimeoutMs: 1_000, heartbeatMs: 403 }],
     ['a round trip above a tenth of L', { leaderTimeoutMs: 1_000, requestTimeoutMs: 101 }],
     ['a drift that leaves no lease', { clockDrift: 0.5 }],
     ['a negative wait', { randomMs: -1 }],

@@ -553,7 +553,7 @@ describe('D15: the start-up wait', () => {
     expect(cluster.leaders).toEqual([A]);
   });
 
-  test('beats are accepted during the start-up wait', () => {
+  test('heartbeats are accepted during the startup wait', () => {
     const { core } = follower();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     expect(core.peers.leader?.ip).toBe(B);

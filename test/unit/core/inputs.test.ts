@@ -89,9 +89,9 @@ describe('a reply during a pending save', () => {
 
   test.each<[string, (core: RaftCore) => unknown]>([
     ['a vote that is asked for again', (core) => core.receivedVote(vote, L)],
-    ['a vote that is refused', (core) => core.receivedVote({ peer: candidate(C, 6) }, L)],
+    ['a rejected vote', (core) => core.receivedVote({ peer: candidate(C, 6) }, L)],
     ['a pre-vote', (core) => core.receivedVote({ peer: candidate(C, 7), preVote: true, round: 1 }, L)],
-    ['a beat that is refused', (core) => refusal(() => core.receivedBeat(beat(C, 5), L))],
+    ['a rejected heartbeat', (core) => refusal(() => core.receivedBeat(beat(C, 5), L))],
     ['a rejected transfer', (core) => refusal(() => core.receivedTransfer({ peer: leaderOf(B, 5) }, L))],
     ['the view of this peer', (core) => core.getPeer(L)],
   ])('waits for a save of its own: %s', (_what, reply) => {

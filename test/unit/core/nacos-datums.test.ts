@@ -282,7 +282,7 @@ describe('a follower', () => {
     ['a non-leader', { ...commit(5), source: leaderOf(C, 5) }, 'NOT_LEADER'],
     ['a lower term', commit(4), 'OUT_OF_DATE'],
     ['no value', { ...commit(5), datum: { key: KEY, timestamp: 1, value: null as never } }, 'BAD_REQUEST'],
-    ['a text', { ...commit(5), datum: { key: KEY, timestamp: 1, value: 'a' as never } }, 'BAD_REQUEST'],
+    ['a string', { ...commit(5), datum: { key: KEY, timestamp: 1, value: 'a' as never } }, 'BAD_REQUEST'],
   ])('rejects a commit without side effects: %s', (_, given, code) => {
     const host = follower();
     const due = host.core.nextDeadline();

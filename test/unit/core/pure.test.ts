@@ -28,7 +28,7 @@ function coreErrors(texts: readonly string[]): readonly (readonly string[])[] {
   );
 }
 
-/** Code that the core must not contain, and that the compiler refuses there. */
+/** Code that the core must not contain, and that the compiler rejects there. */
 const IMPURE = [
   'setTimeout(() => {}, 1);',
   'setInterval(() => {}, 1);',

@@ -31,7 +31,7 @@ export function refusal(call: () => unknown): RaftError {
   } catch (error) {
     return error as RaftError;
   }
-  throw new Error('it was not refused');
+  throw new Error('expected a rejection');
 }
 
 /** Completes the pending saves immediately. */

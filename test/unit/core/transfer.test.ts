@@ -56,9 +56,9 @@ describe('transfer and resign', () => {
     ['an unknown peer', [A, B, C], () => 'x:1'],
     ['an observer', [A, B, { ip: C, observer: true }], () => C],
     ['a peer of priority 0', [A, B, { ip: C, priority: 0 }], () => C],
-    ['anybody in a cluster of one', [A], () => undefined],
+    ['any node in a single-node cluster', [A], () => undefined],
     [
-      'anybody where no other voter may lead',
+      'any node when all other voters have priority 0',
       [A, { ip: B, priority: 0 }, { ip: C, priority: 0 }],
       () => undefined,
     ],

@@ -46,7 +46,7 @@ describe('pre-vote', () => {
   });
 
   test.each<[string, (host: Host, now: number) => unknown]>([
-    ['accepting a beat', (host, now) => host.core.receivedBeat(beat(C, 5), now)],
+    ['accepting a heartbeat', (host, now) => host.core.receivedBeat(beat(C, 5), now)],
     ['granting a vote', (host, now) => host.core.receivedVote({ peer: candidate(C, 5) }, now)],
     ['changing the term', (host, now) => host.core.receivedPeer(C, peer(C, { term: 6 }), now)],
     ['a new round', (host, now) => host.core.tick(now + TIMING.requestTimeoutMs)],

@@ -179,7 +179,7 @@ export class HostLab {
   /** The host that leads `name`, and the others. */
   rolesOf(name: string): { readonly leader: Site; readonly others: readonly [Site, Site, ...Site[]] } {
     const [ip] = this.leadersOf(name);
-    if (ip === undefined) throw new Error(`nobody leads ${name}`);
+    if (ip === undefined) throw new Error(`group ${name} has no leader`);
     const others = this.sites.filter((site) => site.ip !== ip);
     return { leader: this.site(ip), others: others as unknown as readonly [Site, Site, ...Site[]] };
   }
@@ -296,5 +296,5 @@ export function refusal(call: () => unknown): RaftError {
     if (error instanceof RaftError) return error;
     throw error;
   }
-  throw new Error('it was not refused');
+  throw new Error('expected a rejection');
 }

@@ -118,7 +118,7 @@ describe('with a transport that supports broadcast', () => {
   });
 
   test.each<[string, Broadcast]>([
-    ['reaches nobody', () => {}],
+    ['reaches no peer', () => {}],
     [
       'throws',
       () => {

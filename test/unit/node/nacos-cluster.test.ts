@@ -51,7 +51,7 @@ async function cluster(options: Partial<RaftNodeOptions> = {}) {
   await lab.advance(2 * H);
   const leader = lab.peers.find(({ node }) => node.isLeader());
   const followers = lab.peers.filter((peer) => peer !== leader);
-  if (leader === undefined) throw new Error('nobody leads');
+  if (leader === undefined) throw new Error('there is no leader');
   return { lab, leader, followers, nacosDatums };
 }
 

@@ -15,7 +15,7 @@ async function cluster() {
   await lab.until(() => lab.peers.every(({ node }) => node.leader !== null));
   const leader = lab.peers.find(({ node }) => node.isLeader());
   const follower = lab.peers.find((peer) => peer !== leader);
-  if (leader === undefined || follower === undefined) throw new Error('nobody leads');
+  if (leader === undefined || follower === undefined) throw new Error('there is no leader');
   return { lab, leader, follower };
 }
 

@@ -108,7 +108,7 @@ describe('a publish', () => {
   });
 
   test.each([
-    ['all queued writes fail', new RaftError('TIMEOUT', 'nobody answered'), 'rejected'],
+    ['all queued writes fail', new RaftError('TIMEOUT', 'no peer responded'), 'rejected'],
     [
       'the queue fails if peers are unreachable',
       new RaftError('TIMEOUT', '', { cause: new RaftError('UNREACHABLE', '') }),

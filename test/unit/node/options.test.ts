@@ -221,7 +221,7 @@ describe('members', () => {
     ['nothing', []],
     ['a list without this node', ['b:1']],
     ['not this peer, but its name', [{ name: IP }, 'b:1']],
-    ['a text', 'a:1,b:1'],
+    ['a string', 'a:1,b:1'],
     ['null', null],
     ['an object', { 0: IP, length: 1 }],
     ['a list with a duplicate', [IP, 'b:1', 'b:1']],

@@ -365,7 +365,7 @@ export class Network {
     const copy = structuredClone(request);
     const serving = this.#serving.get(to);
     if (serving === undefined) {
-      back(() => reject(new RaftError('UNREACHABLE', `nobody listens at ${to}`)));
+      back(() => reject(new RaftError('UNREACHABLE', `no node is listening at ${to}`)));
       return;
     }
     for (let time = 0; time < times; time++) {
@@ -623,7 +623,7 @@ export class Lab {
 
   #roles(): { readonly leader: Peer; readonly followers: readonly Peer[] } {
     const leader = this.peers.find(({ node }) => node.isLeader());
-    if (leader === undefined) throw new Error('nobody leads');
+    if (leader === undefined) throw new Error('there is no leader');
     return { leader, followers: this.peers.filter((peer) => peer !== leader) };
   }
 

@@ -84,7 +84,7 @@ test.each<[others: string, process: string, then: readonly string[], add: (own: 
   ['a listener of `once`', 'goes on', [], (own) => own.once('SIGTERM', () => {})],
   ['an earlier listener of `once`', 'goes on', [], (own) => own.prependOnceListener('SIGTERM', () => {})],
   [
-    'nobody, as a listener to SIGINT was removed,',
+    'no listener, after a SIGINT listener was removed,',
     'ends',
     ENDED,
     (own) => own.once('SIGINT', () => {}).emit('SIGINT'),

@@ -41,15 +41,15 @@ const lmdb: StoreHarness = {
   },
 };
 
-describe('the memory store keeps the contract', () => {
+describe('the memory store satisfies the contract', () => {
   for (const { name, run } of storeContract(memory)) it(name, run);
 });
 
-describe('the file store keeps the contract', () => {
+describe('the file store satisfies the contract', () => {
   for (const { name, run } of storeContract(file)) it(name, run);
 });
 
-describe('the LMDB store keeps the contract', () => {
+describe('the LMDB store satisfies the contract', () => {
   for (const { name, run } of storeContract(lmdb)) it(name, run);
 });
 
@@ -64,33 +64,35 @@ const REOPENED = 'a reopened store keeps its state and can save again';
 /** Faults of a store, and the cases that must notice them. */
 const faults = {
   'forgets voteFor': ['reads back the saved state', 'preserves special characters in a vote'],
-  'votes for "null" instead of nobody': ['preserves a null vote', 'a save replaces every field'],
+  'saves a null vote as a string': ['preserves a null vote', 'a save replaces every field'],
   'rounds promisedMs': ['preserves fractional milliseconds', HUNDRED],
-  'cuts terms to 32 bits': ['preserves the largest safe integer as a term'],
-  'speaks only ASCII': ['preserves special characters in a vote'],
-  'takes zeros for emptiness': ['distinguishes a state of zeros from an empty store'],
-  'gives zeros when empty': [
+  'truncates terms to 32 bits': ['preserves the largest safe integer as a term'],
+  'supports only ASCII': ['preserves special characters in a vote'],
+  'treats a state of zeros as empty': ['distinguishes a state of zeros from an empty store'],
+  'returns zeros when empty': [
     'open() returns null for an empty store',
     'stays empty when opened and closed without a save',
   ],
   'returns null when corrupt': [DAMAGE],
-  'heals a corrupt place by refusing it once': [DAMAGE],
+  'reports corruption only once': [DAMAGE],
   'loses the last save': ['the last save wins', 'reads back the saved state', REOPENED],
   'keeps the first save': ['the last save wins', HUNDRED, REOPENED],
   'allows two openers': [SECOND_STORE, 'closing a rejected instance does not release the lock'],
-  'never frees the place': ['close() releases the lock'],
-  'frees the place when a refused store closes': ['closing a rejected instance does not release the lock'],
+  'never releases the lock': ['close() releases the lock'],
+  'releases the lock when a rejected instance closes': [
+    'closing a rejected instance does not release the lock',
+  ],
   'ignores the ip': [ANOTHER_IP],
-  'stays locked after a refused ip': [ANOTHER_IP],
+  'stays locked after rejecting a node id': [ANOTHER_IP],
   'keeps the mutable object': [STATE_SAVED, STATE_READ],
-  'lends the object that it keeps': [STATE_READ],
+  'returns its internal state object': [STATE_READ],
   'fails to close twice': ['close() is idempotent and allowed before open()'],
   'cannot be reopened': [REOPENED, 'close() releases the lock'],
-  'has one place for all': ['stores at different locations are independent'],
+  'uses one location for all stores': ['stores at different locations are independent'],
 } as const;
 type Fault = keyof typeof faults;
 
-/** The contents of a place. `text` stands for the bytes on a disk. */
+/** The contents of a storage location. `text` represents the bytes on disk. */
 interface Disk {
   text: string | null;
   former: string | null;
@@ -126,7 +128,7 @@ class FaultyStore implements RaftStore {
     try {
       return this.#read(ip);
     } catch (error) {
-      if (fault !== 'stays locked after a refused ip') disk.holder = null;
+      if (fault !== 'stays locked after rejecting a node id') disk.holder = null;
       throw error;
     }
   }
@@ -135,16 +137,17 @@ class FaultyStore implements RaftStore {
     const [disk, fault] = [this.#disk, this.#fault];
     const zeros = { term: 0, voteFor: null, promisedMs: 0 };
     const text = fault === 'loses the last save' ? disk.former : disk.text;
-    if (text === null) return fault === 'gives zeros when empty' ? zeros : null;
+    if (text === null) return fault === 'returns zeros when empty' ? zeros : null;
     if (text === 'damaged') {
       if (fault === 'returns null when corrupt') return null;
-      if (fault === 'heals a corrupt place by refusing it once') disk.text = null;
+      if (fault === 'reports corruption only once') disk.text = null;
       throw new RaftError('STORE_CORRUPT', 'damaged');
     }
     if (disk.ip !== ip && fault !== 'ignores the ip') throw new RaftError('STORE_MISMATCH', 'of another');
-    if (fault === 'keeps the mutable object' || fault === 'lends the object that it keeps') return disk.kept;
+    if (fault === 'keeps the mutable object' || fault === 'returns its internal state object')
+      return disk.kept;
     const state = JSON.parse(text) as StoredState;
-    return fault === 'takes zeros for emptiness' && state.term === 0 ? null : state;
+    return fault === 'treats a state of zeros as empty' && state.term === 0 ? null : state;
   }
 
   async save(state: StoredState): Promise<void> {
@@ -160,13 +163,13 @@ class FaultyStore implements RaftStore {
     switch (this.#fault) {
       case 'forgets voteFor':
         return { ...state, voteFor: null };
-      case 'votes for "null" instead of nobody':
+      case 'saves a null vote as a string':
         return { ...state, voteFor: state.voteFor ?? 'null' };
       case 'rounds promisedMs':
         return { ...state, promisedMs: Math.round(state.promisedMs) };
-      case 'cuts terms to 32 bits':
+      case 'truncates terms to 32 bits':
         return { ...state, term: state.term >>> 0 };
-      case 'speaks only ASCII':
+      case 'supports only ASCII':
         return { ...state, voteFor: state.voteFor?.replace(/[^\x20-\x7e]/g, '?') ?? null };
       default:
         return state;
@@ -178,8 +181,8 @@ class FaultyStore implements RaftStore {
     if (fault === 'fails to close twice' && this.#closed)
       throw new RaftError('STORE_FAILED', 'closed already');
     this.#closed = true;
-    const frees = disk.holder === this || fault === 'frees the place when a refused store closes';
-    if (frees && fault !== 'never frees the place') disk.holder = null;
+    const frees = disk.holder === this || fault === 'releases the lock when a rejected instance closes';
+    if (frees && fault !== 'never releases the lock') disk.holder = null;
   }
 }
 
@@ -187,7 +190,7 @@ function harnessOf(fault: Fault | null): StoreHarness {
   const shared = emptyDisk();
   return {
     create: async (): Promise<StorePlace> => {
-      const disk = fault === 'has one place for all' ? shared : emptyDisk();
+      const disk = fault === 'uses one location for all stores' ? shared : emptyDisk();
       return {
         open: () => new FaultyStore(disk, fault),
         damage: async () => {
@@ -212,7 +215,7 @@ describe('the contract', () => {
     });
   }
 
-  it('has no case that rejects none of these stores', async () => {
+  it('catches at least one faulty store with every case', async () => {
     const names: string[] = [];
     for (const { name, run } of storeContract(harnessOf(null))) {
       const skip = vi.fn();
@@ -225,7 +228,7 @@ describe('the contract', () => {
     expect(new Set(rejecting.flat())).toEqual(new Set(names));
   });
 
-  it('asks no durability of a store that does not claim it', async () => {
+  it('does not require durability from a volatile store', async () => {
     class Forgetful extends FaultyStore {
       override readonly durable = false;
     }
@@ -238,7 +241,7 @@ describe('the contract', () => {
     expect(await rejectedBy(storeContract(harness))).toEqual([]);
   });
 
-  it('closes every store and disposes of every place, also when a case fails', async () => {
+  it('closes every store and disposes of every location, even when a case fails', async () => {
     const [places, stores] = [{ made: 0, gone: 0 }, new Set<RaftStore>()];
     class Counted extends FaultyStore {
       override async open(ip: string): Promise<StoredState | null> {
@@ -263,7 +266,7 @@ describe('the contract', () => {
     expect(places.gone).toBe(places.made);
   });
 
-  it('reports what was expected and what came', async () => {
+  it('reports the expected and actual values', async () => {
     const failed = storeContract(harnessOf('forgets voteFor')).find(
       ({ name }) => name === 'the last save wins',
     );
@@ -274,7 +277,7 @@ describe('the contract', () => {
     await expect(locked?.run()).rejects.toThrow(/STORE_IN_USE.*empty.*null/);
   });
 
-  it('checks by throwing the message', () => {
+  it('throws the message of a failed check', () => {
     expect(() => check(true, 'unseen')).not.toThrow();
     expect(() => check(false, 'seen')).toThrow(new Error('seen'));
   });

@@ -273,7 +273,7 @@ describe('the contract about data', async () => {
     });
   }
 
-  it('has no case that rejects none of these stores', async () => {
+  it('catches at least one faulty store with every case', async () => {
     const rejecting = await Promise.all(
       Object.keys(faults).map((fault) => rejectedBy(aboutData(fault as Fault))),
     );

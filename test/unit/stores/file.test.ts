@@ -55,7 +55,7 @@ async function codeOf(action: Promise<unknown>): Promise<RaftErrorCode> {
   return (await failure(action)).code;
 }
 
-/** A file with a right checksum, whatever its content. */
+/** A file with arbitrary content and a valid checksum. */
 function sealed(content: string): string {
   return `{"checksum":"${createHash('sha256').update(content).digest('hex')}","content":${content}}\n`;
 }
@@ -98,7 +98,7 @@ describe('the file', () => {
     expect(await read()).toEqual(STATE);
   });
 
-  it('of another ip is STORE_MISMATCH, naming both', async () => {
+  it('is rejected with STORE_MISMATCH for another node, naming both ids', async () => {
     await saved();
     const error = await failure(read('b:1'));
     expect(error).toMatchObject({ code: 'STORE_MISMATCH', ip: IP });
@@ -110,7 +110,7 @@ describe('reports STORE_CORRUPT instead of an empty store', () => {
   it('when any bit is flipped', async () => {
     await saved();
     const intact = await readFile(path);
-    // Each byte, and each place in a byte: all 8 of each would take as many times as long.
+    // Covers every byte and every bit position. All combinations would take eight times as long.
     for (let bit = 0; bit < intact.length * 8; bit += 7) {
       const tampered = Buffer.from(intact);
       tampered[bit >> 3] = (tampered[bit >> 3] ?? 0) ^ (1 << (bit & 7));
@@ -119,7 +119,7 @@ describe('reports STORE_CORRUPT instead of an empty store', () => {
     }
   });
 
-  it('when any byte is zeroed, or made a digit', async () => {
+  it('when any byte is zeroed or replaced with a digit', async () => {
     await saved();
     const intact = await readFile(path);
     for (const byte of [0, '0'.charCodeAt(0), '9'.charCodeAt(0)]) {
@@ -154,18 +154,18 @@ describe('reports STORE_CORRUPT instead of an empty store', () => {
   it.each([
     ['a negative term', { term: -1 }],
     ['a term above 2^53-1', { term: 2 ** 53 }],
-    ['a broken term', { term: 1.5 }],
-    ['a term in letters', { term: '7' }],
+    ['a fractional term', { term: 1.5 }],
+    ['a string as its term', { term: '7' }],
     ['no term', { term: undefined }],
-    ['a vote that is no string', { voteFor: 7 }],
+    ['a vote that is not a string', { voteFor: 7 }],
     ['no vote', { voteFor: undefined }],
     ['a negative promise', { promisedMs: -1 }],
-    ['an endless promise', { promisedMs: Number.POSITIVE_INFINITY }],
-    ['a promise in letters', { promisedMs: '5' }],
+    ['an infinite promise', { promisedMs: Number.POSITIVE_INFINITY }],
+    ['a string as its promise', { promisedMs: '5' }],
     ['no promise', { promisedMs: undefined }],
     ['no ip', { ip: undefined }],
-    ['an ip that is no string', { ip: 7 }],
-  ])('when it has %s, though its checksum is right', async (_, changes) => {
+    ['an ip that is not a string', { ip: 7 }],
+  ])('when it has %s, despite a valid checksum', async (_, changes) => {
     await writeFile(path, content(changes));
     expect(await failure(read())).toMatchObject({
       code: 'STORE_CORRUPT',
@@ -181,13 +181,10 @@ describe('reports STORE_CORRUPT instead of an empty store', () => {
     });
   });
 
-  it.each(['{}', '{{}', '{"format":1}'])(
-    'when its content is %s, though its checksum is right',
-    async (text) => {
-      await writeFile(path, sealed(text));
-      expect(await codeOf(read())).toBe('STORE_CORRUPT');
-    },
-  );
+  it.each(['{}', '{{}', '{"format":1}'])('when its content is %s, despite a valid checksum', async (text) => {
+    await writeFile(path, sealed(text));
+    expect(await codeOf(read())).toBe('STORE_CORRUPT');
+  });
 
   it('and the message names the file, says why, and what to do', async () => {
     await writeFile(path, '');
@@ -309,7 +306,7 @@ describe('open, save and close', () => {
     expect(existsSync(path)).toBe(false);
   });
 
-  it('close waits for the save before it, and for the open before it', async () => {
+  it('close waits for a pending save or open', async () => {
     const store = new FileStore(path);
     const opening = store.open(IP);
     const saving = store.save(STATE);
@@ -328,7 +325,7 @@ describe('open, save and close', () => {
     expect(await read()).toEqual(STATE);
   });
 
-  it('of two stores that open at once, one is refused', async () => {
+  it('rejects one of two concurrent opens', async () => {
     const stores = [new FileStore(path), new FileStore(path)];
     const outcomes = await Promise.allSettled(stores.map((store) => store.open(IP)));
     expect(outcomes.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
@@ -337,7 +334,7 @@ describe('open, save and close', () => {
   });
 });
 
-/** The content of the lock that a store of this process makes. */
+/** The contents of a lock file created by this process. */
 async function ownLock(): Promise<Record<string, unknown>> {
   const store = new FileStore(path);
   await store.open(IP);
@@ -411,7 +408,7 @@ describe('the lock', () => {
       expect(error.message).toContain(`held by process ${process.ppid}:`);
     });
 
-    it('is judged by its pid alone if an older version made it, which never touches it', async () => {
+    it('is checked by pid only if it comes from an older version that never touches it', async () => {
       await leaveLock(await lockOf());
       const outcome = await read().catch(({ code }) => code);
       expect(outcome).toBe('start' in elsewhere ? 'STORE_IN_USE' : null);
@@ -482,7 +479,7 @@ describe('the lock', () => {
     const opening = store.open(IP).then(() => {
       opened = true;
     });
-    // The draft of its lock shows that it has tried.
+    // Its temporary lock file shows that it has tried to acquire the lock.
     while ((await readdir(directory)).length < 3) await tick();
     expect(opened).toBe(false);
     await rmdir(`${path}.lock.takeover`);
@@ -501,14 +498,14 @@ describe('the lock', () => {
   });
 });
 
-/** A process that has ended and that its parent never asks about; `parent` must be killed afterwards. */
+/** A zombie process, which its parent never reaps; `parent` must be killed afterwards. */
 async function zombie(): Promise<{ pid: number; parent: ChildProcess }> {
   const parent = spawn('sh', ['-c', 'sleep 60 & echo $!; exec sleep 61'], {
     stdio: ['ignore', 'pipe', 'ignore'],
   });
   const [line] = await once(parent.stdout, 'data');
   const pid = Number(String(line));
-  // A shell would still ask about its child; what it becomes does not.
+  // A shell would reap its child, but the program that it execs does not.
   while (readFileSync(`/proc/${parent.pid}/comm`, 'utf8') !== 'sleep\n') await tick();
   process.kill(pid, 'SIGKILL');
   while (statOf(pid)[0] !== 'Z') await tick();
@@ -522,7 +519,7 @@ function statOf(pid: number): readonly string[] {
 }
 
 describe('between processes', () => {
-  it('the second is refused, naming the pid of the first, until the first closes', async () => {
+  it('rejects a second process until the owner closes, naming the pid of the owner', async () => {
     await withOpeners(2, async ([first, second]) => {
       const order = { type: 'open', path, ip: IP } as const;
       expect(await first!.bid(order)).toEqual({ ok: true, state: null });
@@ -542,7 +539,7 @@ describe('between processes', () => {
         const found = (answer as unknown as { state: StoredState | null }).state;
         expect(answer.ok).toBe(true);
         if (least > 0) {
-          // Nothing that was reported as saved is lost, and no save is there in part.
+          // Acknowledged saves are durable, and every save is atomic.
           expect(found?.term).toBeGreaterThanOrEqual(least);
           expect(found).toEqual({ term: found?.term, voteFor: 'b:1', promisedMs: (found?.term ?? 0) / 8 });
         }
@@ -590,7 +587,7 @@ describe('between processes', () => {
   });
 });
 
-/** Kills the opener while it saves; the answer is the last term that it reported as saved. */
+/** Kills the opener during a save, and returns the last term that it reported as saved. */
 async function killedWhileSaving(opener: Opener, found: number): Promise<number> {
   let last = 0;
   opener.child.on('message', (message) => {

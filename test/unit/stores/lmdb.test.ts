@@ -43,7 +43,7 @@ async function saved(...saves: readonly DataChanges[]): Promise<LmdbStore> {
   return store;
 }
 
-/** Changes the database behind the back of the store. */
+/** Modifies the database directly, bypassing the store. */
 async function tamper(change: (root: RootDatabase<string, string>) => unknown): Promise<void> {
   const root = openDatabase<string, string>(path, { noSubdir: true, encoding: 'string' });
   await change(root);
@@ -101,7 +101,7 @@ describe('a save in LMDB', () => {
     await store.close();
   });
 
-  it('is refused when the store is not open, or has lost its lock', async () => {
+  it('is rejected when the store is not open, or has lost its lock', async () => {
     const store = new LmdbStore(path);
     await expect(store.save(STATE)).rejects.toMatchObject({ code: 'STORE_FAILED' });
     await store.open(IP);

@@ -46,21 +46,21 @@ describe('NacosDatumFiles', () => {
     'null',
     '{"key":"k","value":1,"timestamp":1}',
     JSON.stringify({ ...datum, key: 'another' }),
-  ])('refuses a file that holds %j', async (text) => {
+  ])('rejects a file that contains %j', async (text) => {
     const files = new NacosDatumFiles(folder);
     await files.write(datum);
     writeFileSync(join(folder, readdirSync(folder)[0] as string), text);
     await expect(files.open()).rejects.toMatchObject({ code: 'STORE_CORRUPT' });
   });
 
-  test('fails with STORE_FAILED where it cannot write', async () => {
+  test('fails with STORE_FAILED if it cannot write', async () => {
     const files = new NacosDatumFiles(join(folder, 'missing'));
     await expect(files.write(datum)).rejects.toMatchObject({ code: 'STORE_FAILED' });
     expect(() => new NacosDatumFiles('')).toThrow('path: expected');
   });
 });
 
-describe('a node under the rules of Nacos', () => {
+describe('a node in Nacos mode', () => {
   test('stores a datum before acknowledging it, and reloads it after a restart', async () => {
     const ip = await freeAddress();
     const store = new MemoryStore();

@@ -365,7 +365,7 @@ const BROKEN: readonly (readonly [what: string, make: Make, rules: readonly stri
   ['answers in the order of the requests', (network) => new InOrder(network), [OWN_REPLY]],
   ['ignores the abort signal', (network) => new DeafToAbort(network), [ABORT, NO_WAIT]],
   ['sends aborted requests', (network) => new SendsAborted(network), [ABORTED]],
-  ['delivers to everybody', (network) => new Broadcasts(network), [REACHES]],
+  ['delivers to every node', (network) => new Broadcasts(network), [REACHES]],
   ['delivers to the wrong peer', (network) => new Misdelivers(network), [REACHES]],
   ['loses nulls of the request', lossy(dropsNulls, 'request'), [UNCHANGED]],
   ['loses nulls of the reply', lossy(dropsNulls, 'reply'), [REACHES, UNCHANGED]],

@@ -208,10 +208,10 @@ describe('The status event stream', () => {
 
 describe('Status page access', () => {
   const CASES: readonly (readonly [string, HttpTransportOptions, number])[] = [
-    ['everybody, without a secret', {}, 200],
-    ['nobody, with a secret', { secret: SECRET }, 404],
-    ['nobody, when it is off', { ui: false }, 404],
-    ['everybody, when it is on in spite of a secret', { secret: SECRET, ui: true }, 200],
+    ['all clients if no secret is set', {}, 200],
+    ['no client if a secret is set', { secret: SECRET }, 404],
+    ['no client if ui is false', { ui: false }, 404],
+    ['all clients if ui is true, even with a secret', { secret: SECRET, ui: true }, 200],
     ['token holders only, if a token is set', { ui: { token: TOKEN } }, 401],
     ['token holders only, if a token and a secret are set', { secret: SECRET, ui: { token: TOKEN } }, 401],
   ];

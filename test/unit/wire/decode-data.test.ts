@@ -75,7 +75,7 @@ const SHAPES: readonly (readonly [string, Decode, object, string])[] = [
     'request',
   ],
   ['a vote', decodeVote, { peer: PEER, membersRevision: REVISION }, 'vote'],
-  ['a beat', decodeBeat, { peer: PEER, datums: [], data: DATA }, 'beat'],
+  ['a heartbeat', decodeBeat, { peer: PEER, datums: [], data: DATA }, 'beat'],
   ['a heartbeat reply', decodeBeatReply, { ...PEER, requestTerm: 1, data: REPLY_DATA, learner: 7 }, 'reply'],
   ['a peer reply', decodePeerReply, { ...PEER, rejoinId: 1, founder: true, learner: 2 }, 'reply'],
   ['a reply to a write', decodeWriteReply, { timestamp: 1, revision: REVISION }, 'reply'],

@@ -61,7 +61,7 @@ const SHAPES: readonly Shape[] = [
     root: 'request',
   },
   {
-    name: 'a beat request',
+    name: 'a heartbeat request',
     decode: decodeRequest,
     whole: { type: 'beat', ...BEAT },
     code: 'BAD_REQUEST',
@@ -103,9 +103,9 @@ const SHAPES: readonly Shape[] = [
     root: 'request',
   },
   { name: 'a vote', decode: decodeVote, whole: VOTE, code: 'BAD_REQUEST', root: 'vote' },
-  { name: 'a beat', decode: decodeBeat, whole: BEAT, code: 'BAD_REQUEST', root: 'beat' },
+  { name: 'a heartbeat', decode: decodeBeat, whole: BEAT, code: 'BAD_REQUEST', root: 'beat' },
   { name: 'a vote reply', decode: decodeVoteReply, whole: VOTE_REPLY, code: 'BAD_REPLY', root: 'reply' },
-  { name: 'a beat reply', decode: decodeBeatReply, whole: BEAT_REPLY, code: 'BAD_REPLY', root: 'reply' },
+  { name: 'a heartbeat reply', decode: decodeBeatReply, whole: BEAT_REPLY, code: 'BAD_REPLY', root: 'reply' },
   { name: 'a peer reply', decode: decodePeerReply, whole: PEER_REPLY, code: 'BAD_REPLY', root: 'reply' },
 ];
 

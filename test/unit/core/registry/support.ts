@@ -172,7 +172,7 @@ export class Bench {
     const reply = this.give(() =>
       this.host.core.receivedBeat(this.#beatOf(from, term, data), this.cluster.now),
     );
-    if (reply.data === undefined) throw new Error('the beat was not answered for its data');
+    if (reply.data === undefined) throw new Error('the heartbeat reply has no data field');
     return reply.data;
   }
 

@@ -44,7 +44,7 @@ test.each<
 });
 
 test('sends one probe at a time until it finds a duplicate', async () => {
-  let reply: Promise<unknown> = Promise.reject(new Error('nobody listens'));
+  let reply: Promise<unknown> = Promise.reject(new Error('no node is listening'));
   const { detector, found, asked } = looking(() => reply);
   await Promise.all([detector.check(), detector.check()]);
   expect(asked).toMatchObject([{ type: 'peer', id: 2 ** 47 }]);

@@ -121,7 +121,7 @@ describe.each([
     expect([b.health().ok, b.clock.timers]).toEqual([false, 0]);
     await world.advance(2 * L);
     expect(a.health()).toMatchObject({ ok: false, failuresTolerated: 0, missing: [B] });
-    expect(a.health().text).toContain(`nobody listens at ${B}`);
+    expect(a.health().text).toContain(`no node is listening at ${B}`);
   });
 
   test('tolerates one lost heartbeat', async () => {

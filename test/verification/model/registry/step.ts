@@ -410,7 +410,7 @@ function told({ ok, match, base, last }: BeatDataReply): BeatDataReply {
 
 function answerOf({ id, result }: Output & { type: 'answer' }): Answer {
   if ('code' in result) return { id, result: result.code };
-  if ('datum' in result) throw new Error('nobody reads');
+  if ('datum' in result) throw new Error('unexpected read result');
   return { id, result };
 }
 
