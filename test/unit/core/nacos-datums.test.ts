@@ -530,7 +530,7 @@ describe('a node with missing datums', () => {
       host.core.receivedBeat({ ...beat(B, TERM), datums: NAMED }, at);
       return host.core.takeOutputs().filter(({ type }) => type === 'nacosLacks');
     };
-    const message = expect.stringMatching(/ 1 datum.* b:1.*G@@a: .*did not return/);
+    const message = expect.stringMatching(/ 1 key.* b:1.*G@@a: .*did not return/);
     expect([1, 2, 3, 4, 5].map(warned)).toEqual([[], [], [], [{ type: 'nacosLacks', message }], []]);
   });
 
