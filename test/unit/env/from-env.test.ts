@@ -54,7 +54,10 @@ describe.each([
     vi.stubEnv('NODE_APP_INSTANCE', '0');
     const clock = { ...systemClock, setTimer: vi.fn(systemClock.setTimer) };
     const node = create({ ...options(), clock });
-    const outcome = node.start().then(() => 'started', (error) => error.code);
+    const outcome = node.start().then(
+      () => 'started',
+      (error) => error.code,
+    );
     await expect.poll(() => clock.setTimer).toHaveBeenCalled();
     return { node, clock, outcome };
   }
