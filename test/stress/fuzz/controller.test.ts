@@ -28,7 +28,7 @@ function peerIn(role: Role) {
     core.receivedTransfer({ peer: peer('b:1', { term: 3 }) }, NOW);
   if (role === 'leader') lead(core);
   settle(core);
-  const look = (): unknown =>
+  const look = () =>
     structuredClone({
       peers: peers.allPeers().map((known) => known.snapshot()),
       leader: peers.leader === null ? null : { ...peers.leader },
@@ -93,6 +93,15 @@ describe(`controller, seed ${FUZZ.seed}`, () => {
         if ('code' in reply) codes.add(reply.code);
         expect('code' in reply ? reply.code : '').not.toBe('INTERNAL');
         expect(JSON.stringify(reply).length).toBeLessThan(3_000);
+        // The one exception: a node with an empty store remembers a member's term, so that fencing tokens keep rising.
+        if ('code' in reply && reply.code === 'REJOINING') {
+          const {
+            type,
+            peer: sender,
+            preVote,
+          } = raw as { type: string; peer: { term: number }; preVote?: boolean };
+          if (!(type === 'vote' && preVote)) seen.answer = { ...seen.answer, term: sender.term };
+        }
         if (refuses(reply)) expect(look()).toEqual(seen);
       }),
       FUZZ,
