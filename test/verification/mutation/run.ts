@@ -41,7 +41,7 @@ async function runHalf(half: Half): Promise<readonly MutantResult[]> {
       plugins: ['runner', 'texts', 'types'].map((name) => `./test/verification/mutation/${name}.js`),
       ignorers: ['texts'],
       checkers: ['types'],
-      ignorePatterns: ['/dist', '/coverage'],
+      ignorePatterns: ['/dist', '/coverage', '/.docs'],
       tempDirName: join(work, 'sandbox'),
       coverageAnalysis: 'perTest',
       concurrency: 1,

@@ -1,0 +1,68 @@
+import { type PeerReply, RaftPeerSet } from 'raftbeat';
+import { expect, test } from 'vitest';
+import { Rejoin } from '../../../src/core/rejoin.js';
+import { resolveTiming } from '../../../src/core/timing.js';
+import { A, B, C, D, L, peer, TIMING } from './cluster.js';
+
+function recovering(rules = {}, observer = false) {
+  const peers = new RaftPeerSet({ local: A, members: [{ ip: A, observer }, B, C] });
+  const rejoin = new Rejoin({ peers, timing: resolveTiming(TIMING), random: () => 0, ...rules });
+  rejoin.start(0);
+  const answer = (from: string, reply: Partial<PeerReply> = {}) =>
+    rejoin.answered(from, { ...peer(from), id: rejoin.id, empty: true, ...reply });
+  return { rejoin, answer };
+}
+
+test.each([
+  ['voter', { senderRole: 'voter' }, true],
+  ['voter', {}, true],
+  ['voter', { senderRole: 'observer' }, false],
+  ['voter', { senderRole: 'unlisted' }, false],
+  ['observer', { senderRole: 'observer' }, true],
+  ['observer', { senderRole: 'unlisted' }, false],
+] as const)('an empty %s counts the answer %j: %s', (role, reply, counts) => {
+  const { rejoin, answer } = recovering({}, role === 'observer');
+  answer(B);
+  answer(C, reply);
+  expect(rejoin.recovers(L)).toBe(counts);
+});
+
+test("only a peer's latest answer decides whether it lists the node", () => {
+  const { rejoin, answer } = recovering();
+  answer(B);
+  for (const from of [B, C, C]) answer(from, { senderRole: 'unlisted' });
+  expect(rejoin.state.unlistedBy).toEqual([B, C]);
+  answer(C);
+  expect([rejoin.state.unlistedBy, rejoin.recovers(L)]).toEqual([[B], false]);
+  answer(B);
+  expect(rejoin.recovers(L)).toBe(true);
+});
+
+test('a peer that does not list the node vetoes bootstrap', () => {
+  const { rejoin, answer } = recovering({ bootstrap: true });
+  answer(B);
+  expect(rejoin.recovers(L)).toBe(true);
+  answer(C, { senderRole: 'unlisted' });
+  expect(rejoin.recovers(L)).toBe(false);
+});
+
+test('strict rejoining ignores bootstrap', () => {
+  const { rejoin, answer } = recovering({ bootstrap: true, rejoin: 'strict' });
+  answer(B);
+  expect(rejoin.recovers(L)).toBe(false);
+});
+
+test('a delayed answer does not shorten the promise that a newer one reported', () => {
+  const { rejoin, answer } = recovering();
+  answer(B, { empty: false, term: 1, promisedMs: L });
+  answer(B, { empty: false, term: 2, promisedMs: 3 * L });
+  for (const term of [1, 2]) answer(B, { empty: false, term, promisedMs: L });
+  expect(rejoin.longestPromiseMs).toBe(3 * L);
+});
+
+test('remembers only the terms of members', () => {
+  const { rejoin } = recovering();
+  rejoin.noteTerm(peer(B, { term: 4 }));
+  rejoin.noteTerm(peer(D, { term: 9 }));
+  expect(rejoin.highestTerm).toBe(4);
+});

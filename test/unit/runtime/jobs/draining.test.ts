@@ -1,0 +1,47 @@
+import { expect, test, vi } from 'vitest';
+import { resolveTiming } from '../../../../src/core/timing.js';
+import { systemClock } from '../../../../src/runtime/clock.js';
+import { Handover } from '../../../../src/runtime/jobs/handover.js';
+import { RunningJobs } from '../../../../src/runtime/jobs/running-jobs.js';
+import { gate, settle } from '../../node/virtual.js';
+
+/** A clock whose timers never fire. */
+const frozen = { ...systemClock, setTimer: () => () => {} };
+const handoverOf = (running: RunningJobs) =>
+  new Handover(
+    running,
+    { warn() {} },
+    { ip: 'a', clock: frozen, handoverMs: 60_000, timing: resolveTiming() },
+  );
+
+test('a job is exempt from draining only until its own handover call settles', async () => {
+  const running = new RunningJobs(frozen);
+  await running.run(async () => {
+    const call = running.exemptCaller(Promise.resolve());
+    expect(running.isDrained).toBe(true);
+    await call;
+    expect(await running.drain(0)).toBe(false);
+  });
+});
+
+test('a job that stops another node is still awaited by its own node', async () => {
+  const [own, other] = [new RunningJobs(frozen), new RunningJobs(frozen)];
+  await own.run(() => {
+    void other.exemptCaller(gate().shut);
+    expect([own.includesCaller, other.includesCaller, own.isDrained]).toEqual([true, false, false]);
+  });
+});
+
+test('a handover finishes only after its last transfer', async () => {
+  const handover = handoverOf(new RunningJobs(frozen));
+  const finished = vi.fn();
+  handover.beginTransfer();
+  handover.beginTransfer();
+  void handover.finished().then(finished);
+  await settle();
+  for (const calls of [0, 1]) {
+    handover.endTransfer();
+    await settle();
+    expect(finished).toHaveBeenCalledTimes(calls);
+  }
+});
