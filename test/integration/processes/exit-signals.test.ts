@@ -42,7 +42,7 @@ test('with an application handler, a signal stops the nodes without exiting', as
   await vi.waitUntil(() => lines.length === 3, PATIENCE_MS);
   child.kill('SIGUSR2');
   await vi.waitUntil(() => lines.length === 4, PATIENCE_MS);
-  expect(lines.sort()).toEqual([...STOPPED, 'another listener ran', 'another listener ran']);
+  expect(lines.sort()).toEqual([...STOPPED, 'another listener ran', 'another listener ran'].sort());
   expect(child.exitCode ?? child.signalCode).toBeNull();
 });
 
