@@ -27,7 +27,6 @@ export {
   type RaftEvents,
   StateChangeEvent,
 } from './core/events.js';
-export type { Dues } from './core/heard.js';
 export { type Member, Membership, type Standpoint } from './core/membership.js';
 export type {
   Beat,
@@ -75,6 +74,7 @@ export type {
 } from './core/outputs.js';
 export { type PeerSnapshot, type PeerState, RaftPeer } from './core/peer.js';
 export { RaftPeerSet, type RaftPeerSetOptions } from './core/peer-set.js';
+export type { Dues } from './core/peer-table.js';
 export type { Base, Batch, DataChanges, Op, StoredData, StoredDatum } from './core/registry/datum.js';
 export type { DatumChange, Datums } from './core/registry/datums.js';
 export type { RegistryLimits } from './core/registry/limits.js';

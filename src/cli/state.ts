@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
 import { RaftError, textOf } from '../core/errors.js';
-import { keyOf } from '../core/spelling.js';
+import { nodeIdKey } from '../core/node-id.js';
 import { parseEndpoint } from '../transports/http/wire.js';
 import { decodeVotingStatus, type ReportedHealth, type VotingStatus } from '../wire/voting-status.js';
 import { type Address, readAddress } from './address.js';
@@ -71,7 +71,7 @@ export function agreementOf(findings: readonly Finding[]): Agreement {
   const views = findings.flatMap(({ view }) => view ?? []);
   const ledViews = views.filter(({ leader }) => leader !== null);
   const named = new Map(
-    ledViews.map(({ leader, term }) => [`${keyOf(String(leader))} ${term}`, `${leader} in term ${term}`]),
+    ledViews.map(({ leader, term }) => [`${nodeIdKey(String(leader))} ${term}`, `${leader} in term ${term}`]),
   );
   const [only] = ledViews;
   const leader = named.size === 1 && only !== undefined ? { ip: String(only.leader), term: only.term } : null;
@@ -91,8 +91,8 @@ function noLeaderProblem({ ip, rejoining }: View): string {
 /** Like `agreementOf`, but ignores observers and requires every voter to be able to vote. */
 function agreementOfVoters(findings: readonly Finding[]): Agreement {
   const statuses = findings.flatMap(({ status }) => status ?? []);
-  const voters = new Set(votersOf(statuses).map(keyOf));
-  const nodes = agreementOf(findings.filter(({ view }) => view !== null && voters.has(keyOf(view.ip))));
+  const voters = new Set(votersOf(statuses).map(nodeIdKey));
+  const nodes = agreementOf(findings.filter(({ view }) => view !== null && voters.has(nodeIdKey(view.ip))));
   const problems = [...nodes.problems, ...voterProblems(statuses)];
   const unreachable = agreementOf(findings.filter(({ status }) => status === undefined)).problems;
   const informed = statuses.find(({ health }) => typeof health?.failuresTolerated === 'number');
@@ -119,11 +119,11 @@ async function findOthers(
   if (address === undefined) return [];
   const queried = new Set(
     [...given.flatMap(({ status }) => status?.ip ?? []), ...addresses.map(({ endpoint }) => endpoint)].map(
-      keyOf,
+      nodeIdKey,
     ),
   );
   const others = (given[first]?.status?.memberIds ?? []).filter(
-    (ip) => !queried.has(keyOf(ip)) && parseEndpoint(ip) !== null,
+    (ip) => !queried.has(nodeIdKey(ip)) && parseEndpoint(ip) !== null,
   );
   return Promise.all(others.map((ip) => find({ ...address, url: ip, endpoint: ip }, clientOptions)));
 }

@@ -1,4 +1,4 @@
-import { isSameIp } from '../core/spelling.js';
+import { isSameNodeId } from '../core/node-id.js';
 import type { VotingStatus } from '../wire/voting-status.js';
 
 /** The ids of all voters. If only older versions replied, which do not report roles, every member counts as one. */
@@ -8,7 +8,7 @@ export function votersOf(statuses: readonly VotingStatus[]): readonly string[] {
     withRoles.length > 0
       ? withRoles.filter(({ observer }) => !observer).map(({ ip }) => ip)
       : statuses.flatMap(({ ip, memberIds }) => memberIds ?? ip);
-  return [...new Set(ids)].filter((id, at, all) => all.findIndex((other) => isSameIp(id, other)) === at);
+  return [...new Set(ids)].filter((id, at, all) => all.findIndex((other) => isSameNodeId(id, other)) === at);
 }
 
 /**
@@ -26,7 +26,7 @@ export function voterProblems(statuses: readonly VotingStatus[]): readonly strin
   const voters = votersOf(statuses);
   if (voters.length === 0) return statuses.map(({ ip }) => `${ip} does not know any voters yet`);
   return voters.flatMap((id) => {
-    const status = statuses.find(({ ip }) => isSameIp(ip, id));
+    const status = statuses.find(({ ip }) => isSameNodeId(ip, id));
     if (status === undefined) return `${id} did not respond; if it is running, pass its URL`;
     const problem = ownProblem(status) ?? reportedProblem(id, statuses);
     return problem === null ? [] : `${id} ${problem}`;
@@ -43,11 +43,12 @@ function ownProblem({ rejoining, votes, members, startupWaitMs, leaderless }: Vo
 }
 
 function reportedProblem(id: string, statuses: readonly VotingStatus[]): string | null {
-  const isLeading = ({ ip, isHost, leader }: VotingStatus): boolean => isHost || isSameIp(ip, leader ?? '');
+  const isLeading = ({ ip, isHost, leader }: VotingStatus): boolean =>
+    isHost || isSameNodeId(ip, leader ?? '');
   const reporter = statuses
     .filter(isLeading)
     .find(({ health }) =>
-      [...(health?.missing ?? []), ...(health?.nonVoting ?? [])].some((ip) => isSameIp(ip, id)),
+      [...(health?.missing ?? []), ...(health?.nonVoting ?? [])].some((ip) => isSameNodeId(ip, id)),
     );
   return reporter === undefined ? null : `does not count toward the quorum of ${reporter.ip}`;
 }

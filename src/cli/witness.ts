@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { RaftError } from '../core/errors.js';
-import { isSameIp } from '../core/spelling.js';
+import { isSameNodeId } from '../core/node-id.js';
 import { idOf, parseMembers, SECRET_VARIABLES, secretVariables } from '../env/parse.js';
 import { RaftNode } from '../node/node.js';
 import type { Receive, Transport } from '../runtime/transport.js';
@@ -42,7 +42,7 @@ Exit codes: 0: stopped by a signal; 1: the witness failed; 2: usage error.`,
       throw usageError("witness: expected one IP (the witness's own host:port)");
     const { data, bind } = values;
     const others = parseMembers('--members', values.members ?? '').filter(
-      (member) => !isSameIp(idOf(member), ip),
+      (member) => !isSameNodeId(idOf(member), ip),
     );
     if (others.length < 2) throw usageError('--members must list at least two members besides the witness');
     if (data === undefined)

@@ -2,8 +2,8 @@ import type { RaftError } from './errors.js';
 import type { Vote } from './messages.js';
 import type { PeerSnapshot } from './peer.js';
 import type { Revision } from './revision.js';
-import { adoptTerm, type Core, promisedForMs, refusal, reported } from './state.js';
-import { isNewerMemberList, mayEverCampaign, standings } from './voting-rights.js';
+import { adoptTerm, type Core, promisedForMs, refusal, reportedRefusal } from './state.js';
+import { isNewerMemberList, mayEverCampaign, pendingMemberEntries } from './voting-rights.js';
 
 // Admission checks, which `core.ts` applies to each message before a role handles it.
 
@@ -20,12 +20,12 @@ export function checkSender(core: Core, ip: string, membersRevision?: Revision):
   const isUnlisted = !core.peers.isListed(ip);
   const isAdmitted =
     (isUnlisted || !core.peers.isSelfListed) &&
-    (isNewerMemberList(core, membersRevision) || standings(core, ip).length > 0);
+    (isNewerMemberList(core, membersRevision) || pendingMemberEntries(core, ip).length > 0);
   if (isAdmitted) core.peers.admit(ip);
   if (isUnlisted && !core.peers.contains(ip)) throw unknownPeer(core, ip);
   core.peers.local();
   if (ip === core.self.ip && !core.peers.isNacos)
-    throw reported(core, 'DUPLICATE_PEER', `duplicate node id: another process is running as ${ip}`);
+    throw reportedRefusal(core, 'DUPLICATE_PEER', `duplicate node id: another process is running as ${ip}`);
   return isUnlisted && isAdmitted;
 }
 
@@ -35,7 +35,8 @@ export function checkSender(core: Core, ip: string, membersRevision?: Revision):
  */
 export function checkBeatSender(core: Core, ip: string, membersRevision?: Revision): void {
   const isAdmitted = checkSender(core, ip, membersRevision);
-  const mayBeForeign = isAdmitted && core.peers.leader !== null && standings(core, ip).length === 0;
+  const mayBeForeign =
+    isAdmitted && core.peers.leader !== null && pendingMemberEntries(core, ip).length === 0;
   if (mayBeForeign && promisedForMs(core, ip, false) > 0) throw unknownPeer(core, ip);
 }
 
@@ -66,14 +67,14 @@ export function checkSingleLeader(core: Core, { ip, term }: PeerSnapshot): void 
   const known = core.peers.lastLeader;
   if (known?.term !== term || known.ip === ip) return;
   const message = `two leaders in term ${term}: ${known.ip} and ${ip}; a voter's store was lost or modified`;
-  throw reported(core, 'CONFLICTING_LEADER', message);
+  throw reportedRefusal(core, 'CONFLICTING_LEADER', message);
 }
 
 export function checkTransfer(core: Core, peer: PeerSnapshot): void {
   const { term, state } = core.self;
   const leader = core.peers.lastLeader;
   const isFromLeader = leader === null || leader.term !== term || leader.ip === peer.ip;
-  const isEligible = core.state.now >= core.state.awayUntil && mayEverCampaign(core);
+  const isEligible = core.state.now >= core.state.ineligibleUntil && mayEverCampaign(core);
   if (peer.term === term && state !== 'LEADER' && isFromLeader && isEligible) return;
   const message = `${core.self.ip} rejected a leadership transfer from ${peer.ip} in term ${peer.term}`;
   throw refusal(core, 'REFUSED_TRANSFER', message);

@@ -1,7 +1,7 @@
 import { elected } from './leader.js';
 import type { Draft, Vote, VoteReply } from './messages.js';
 import { type PeerSnapshot, reportedBy } from './peer.js';
-import { type Core, newestOf, type PreVoteRound, save, send, snapshot } from './state.js';
+import { type Core, lastRevision, type PreVoteRound, save, send, snapshot } from './state.js';
 import { replyCounts } from './voting-rights.js';
 
 // When its election timer fires, a follower first holds a pre-vote. Only if a quorum agrees does it increment its term and
@@ -15,7 +15,7 @@ export function openRound(core: Core): void {
   const peer: Draft<PeerSnapshot> = snapshot(core);
   peer.term++;
   const round = core.state.roundNumber;
-  askForVotes(core, { type: 'vote', peer, preVote: true, round, revision: newestOf(core) });
+  askForVotes(core, { type: 'vote', peer, preVote: true, round, revision: lastRevision(core) });
   closeRoundIfWon(core, core.state.round);
 }
 
@@ -55,7 +55,7 @@ export function campaign(core: Core, transfer: boolean): void {
   core.state.heartbeatDue = core.state.now + core.timing.heartbeatMs;
   core.state.electionDue = core.elections.retryDue(core);
   const peer = snapshot(core);
-  const revision = newestOf(core);
+  const revision = lastRevision(core);
   askForVotes(core, transfer ? { type: 'vote', peer, transfer, revision } : { type: 'vote', peer, revision });
 }
 

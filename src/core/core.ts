@@ -4,7 +4,7 @@ import { RAFTBEAT_ELECTIONS } from './elections.js';
 import { onRejoinReply, queryLeaderForRejoin, roleOf, tickRejoin } from './empty-store.js';
 import { assert, type RaftError } from './errors.js';
 import * as follower from './follower.js';
-import { enter, exit, exitWithReply, input, invalidTime } from './frame.js';
+import { beginInput, endInput, endInputWithReply, invalidTime, runInput } from './input.js';
 import * as leader from './leader.js';
 import type { Beat, BeatReply, PeerReply, RaftRequest, Transfer, Vote, VoteReply } from './messages.js';
 import type { NacosDatums } from './nacos/datums.js';
@@ -151,10 +151,10 @@ export class RaftCore implements Core {
 
   /** Sends heartbeats, starts an election or steps down, whichever is due at `now`. */
   tick(now: number): void {
-    enter(this, now);
+    beginInput(this, now);
     if (this.state.rejoin !== null) tickRejoin(this, this.state.rejoin);
     else this.elections.tick(this);
-    exit(this);
+    endInput(this);
   }
 
   /**
@@ -165,12 +165,12 @@ export class RaftCore implements Core {
    */
   receivedVote(asked: Vote, now: number): VoteReply {
     const vote = this.peers.normalized(asked);
-    enter(this, now);
+    beginInput(this, now);
     try {
       admission.checkCandidate(this, vote);
       return this.elections.answerVote(this, vote);
     } finally {
-      exitWithReply(this);
+      endInputWithReply(this);
     }
   }
 
@@ -188,7 +188,7 @@ export class RaftCore implements Core {
     const heartbeat = this.peers.normalized(beat);
     const remote = heartbeat.peer;
     const local = this.self;
-    enter(this, now);
+    beginInput(this, now);
     try {
       admission.checkBeatSender(this, remote.ip, heartbeat.data?.membersRevision);
       if (heartbeat.data !== undefined) queryLeaderForRejoin(this, remote.ip);
@@ -207,7 +207,7 @@ export class RaftCore implements Core {
       const progress = follower.syncData(this, heartbeat); // Does nothing with `sendBeatOnly`.
       return follower.localPeerReply(this, heartbeat, progress);
     } finally {
-      exitWithReply(this);
+      endInputWithReply(this);
     }
   }
 
@@ -219,7 +219,7 @@ export class RaftCore implements Core {
    */
   receivedTransfer(order: Transfer, now: number): PeerSnapshot {
     const { peer } = this.peers.normalized(order);
-    enter(this, now);
+    beginInput(this, now);
     try {
       admission.checkSender(this, peer.ip);
       admission.checkRejoined(this, peer);
@@ -227,7 +227,7 @@ export class RaftCore implements Core {
       candidate.campaign(this, true);
       return snapshot(this);
     } finally {
-      exitWithReply(this);
+      endInputWithReply(this);
     }
   }
 
@@ -238,11 +238,11 @@ export class RaftCore implements Core {
   getPeer(now: number, id?: number, sender?: string): PeerReply {
     this.#checkQueryTime(now);
     saveForReply(this);
-    const { rejoin, founders, foundingTerm, saving } = this.state;
-    const isForFounder = id !== undefined && founders.includes(id);
+    const { rejoin, bootstrapPeerIds, bootstrapTerm, saving } = this.state;
+    const isForFounder = id !== undefined && bootstrapPeerIds.includes(id);
     return {
       ...snapshot(this, Math.max(now, this.state.now)),
-      empty: rejoin !== null || (isForFounder && this.self.term === foundingTerm),
+      empty: rejoin !== null || (isForFounder && this.self.term === bootstrapTerm),
       promisedMs: Math.max(this.timing.leaderTimeoutMs, saving.promisedMs),
       ...(id === undefined ? {} : { id }),
       ...(rejoin === null ? {} : { rejoinId: rejoin.id, term: rejoin.highestTerm }),
@@ -255,17 +255,17 @@ export class RaftCore implements Core {
   /** Handles a vote or pre-vote reply. It counts for `from`, whichever id the reply names (D6). */
   receivedVoteReply(from: string, reply: VoteReply, now: number): void {
     const sender = this.peers.spelled(from);
-    enter(this, now);
+    beginInput(this, now);
     if (admission.admitReply(this, sender, reply)) candidate.onVoteReply(this, sender, reply);
-    exit(this);
+    endInput(this);
   }
 
   /** Handles a heartbeat acknowledgement, which extends the lease. */
   receivedBeatReply(from: string, reply: BeatReply, now: number): void {
     const sender = this.peers.spelled(from);
-    enter(this, now);
+    beginInput(this, now);
     if (admission.admitReply(this, sender, reply)) leader.onHeartbeatReply(this, sender, reply);
-    exit(this);
+    endInput(this);
   }
 
   /**
@@ -284,35 +284,35 @@ export class RaftCore implements Core {
    */
   receivedPeer(from: string, reply: PeerReply, now: number): void {
     const sender = this.peers.spelled(from);
-    enter(this, now);
+    beginInput(this, now);
     if (this.state.rejoin !== null) onRejoinReply(this, this.state.rejoin, sender, reply);
     else if (admission.admitReply(this, sender, reply)) this.peers.receivedPeer(sender, reply);
-    exit(this);
+    endInput(this);
   }
 
   /** Reports that `to` rejected `request` or did not reply. A rejection with a higher term makes a leader step down (D1). */
   requestFailed(to: string, request: RaftRequest, error: RaftError, now: number): void {
     const target = this.peers.spelled(to);
-    enter(this, now);
+    beginInput(this, now);
     if (error.code === 'CONFLICTING_LEADER') this.peers.report(error);
     if (request.type === 'peer') this.peers.fetchFailed(target);
     else (this.registry ?? this.nacosDatums)?.failed(target, request, error);
     // A peer that does not know this node may belong to another cluster, whose terms are unrelated.
     if (error.term !== undefined && error.code !== 'UNKNOWN_PEER')
       admission.admitReply(this, target, { term: error.term });
-    exit(this);
+    endInput(this);
   }
 
   /** Reports that `state` and `data` are on disk. */
   saved(state: StoredState, now: number, data?: DataChanges): void {
-    enter(this, now);
+    beginInput(this, now);
     this.state.durable = state;
     if (this.state.openSaves > 0) this.state.openSaves--;
     if (data !== undefined) this.registry?.saved(data);
     if (this.self.state === 'LEADER') leader.commit(this);
     // A candidate's own vote counts only once it is durable (D4). In any other role this has no effect.
     if (state.term === this.self.term) candidate.decide(this, this.self);
-    exit(this);
+    endInput(this);
   }
 
   /**
@@ -321,7 +321,7 @@ export class RaftCore implements Core {
    */
   disconnected(ip: string, now: number): void {
     const peer = this.peers.spelled(ip);
-    input(this, now, () => {
+    runInput(this, now, () => {
       if (!this.#releases) return;
       if (this.self.state === 'LEADER') leader.lostFollower(this, peer);
       else if (this.state.promise.holder === peer && this.state.now < this.state.promise.until)
@@ -337,7 +337,7 @@ export class RaftCore implements Core {
    * @throws RaftError `UNSUPPORTED` without a registry
    */
   write(writes: readonly Write[], now: number): void {
-    input(this, now, () => {
+    runInput(this, now, () => {
       const registry = this.#data();
       if (this.self.state === 'LEADER') registry.write(writes, this.self.term);
       else registry.refuse(writes);
@@ -356,7 +356,7 @@ export class RaftCore implements Core {
    * @throws RaftError `NOT_LEADER`, `BUSY`, `BAD_TARGET`, `UNSUPPORTED`; nothing was changed
    */
   changeMembers(asked: MembersWrite, now: number): void {
-    input(this, now, () => {
+    runInput(this, now, () => {
       const registry = this.#data();
       if (registry.isRepeated(asked)) return;
       leader.checkLeads(this, asked.term);
@@ -424,18 +424,18 @@ export class RaftCore implements Core {
 
   /** Handles a page of the leader's keys that starts at offset `place`. */
   receivedKeys(from: string, place: number, reply: KeysReply, now: number): void {
-    enter(this, now);
+    beginInput(this, now);
     this.registry?.receivedKeys(this.peers.spelled(from), place, reply, this.self.term);
     applyMembers(this);
-    exit(this);
+    endInput(this);
   }
 
   /** Handles the leader's values for the keys in `asked`. */
   receivedDatums(from: string, asked: readonly ListedKey[], reply: DatumsReply, now: number): void {
-    enter(this, now);
+    beginInput(this, now);
     this.registry?.receivedDatums(this.peers.spelled(from), asked, reply, this.self.term);
     applyMembers(this);
-    exit(this);
+    endInput(this);
   }
 
   /**
@@ -445,7 +445,7 @@ export class RaftCore implements Core {
    * @throws RaftError in the same cases as `successor`, without stepping down
    */
   resign(now: number, to?: string): string {
-    return input(this, now, () => leader.handOver(this, this.successor(to)));
+    return runInput(this, now, () => leader.handOver(this, this.successor(to)));
   }
 
   /**
@@ -466,10 +466,10 @@ export class RaftCore implements Core {
 
   /** Steps down, transferring leadership if possible, and backs off: for `ms`, this node neither campaigns nor accepts a transfer. */
   standBack(ms: number, now: number): void {
-    input(this, now, () => {
+    runInput(this, now, () => {
       if (this.self.state === 'LEADER') leader.retire(this);
-      this.state.awayUntil = this.state.now + ms;
-      this.state.electionDue = Math.max(this.state.electionDue, this.state.awayUntil);
+      this.state.ineligibleUntil = this.state.now + ms;
+      this.state.electionDue = Math.max(this.state.electionDue, this.state.ineligibleUntil);
     });
   }
 
@@ -495,7 +495,7 @@ export class RaftCore implements Core {
   }
 
   #asLeader<T>(now: number, answer: (registry: Registry) => T): T {
-    return input(this, now, () => {
+    return runInput(this, now, () => {
       const registry = this.#data();
       leader.checkLeads(this);
       return answer(registry);

@@ -12,24 +12,24 @@ export function queryLeaderForRejoin(core: Core, leader: string): void {
 }
 
 export function tickRejoin(core: Core, rejoin: Rejoin): void {
-  if (rejoin.recovers(core.state.now)) recover(core, rejoin);
+  if (rejoin.canFinish(core.state.now)) recover(core, rejoin);
   else
-    for (const from of rejoin.questions(core.state.now))
+    for (const from of rejoin.peersToQuery(core.state.now))
       core.peers.output({ type: 'fetchPeer', from, id: rejoin.id });
 }
 
 /** Records a peer's state, and completes recovery if enough peers have now replied. */
 export function onRejoinReply(core: Core, rejoin: Rejoin, from: string, reply: PeerReply): void {
   rejoin.answered(from, reply);
-  if (rejoin.recovers(core.state.now)) recover(core, rejoin);
+  if (rejoin.canFinish(core.state.now)) recover(core, rejoin);
 }
 
 /** Adopts the highest known term. This node may already have voted in it, so its vote is marked as used. */
 function recover(core: Core, rejoin: Rejoin): void {
   core.state.rejoin = null;
-  core.state.founders = rejoin.founders;
-  if (rejoin.areAllEmpty && !rejoin.learnsOnly) core.state.foundingTerm = rejoin.highestTerm;
-  if (rejoin.learnsOnly) core.state.learner = rejoin.id;
+  core.state.bootstrapPeerIds = rejoin.emptyPeerIds;
+  if (rejoin.areAllEmpty && !rejoin.mustBecomeLearner) core.state.bootstrapTerm = rejoin.highestTerm;
+  if (rejoin.mustBecomeLearner) core.state.learner = rejoin.id;
   core.self.term = rejoin.highestTerm;
   core.self.voteFor = core.self.ip;
   save(core, rejoin.longestPromiseMs);

@@ -2,7 +2,7 @@ import { checkSingleLeader } from './admission.js';
 import { openRound } from './candidate.js';
 import type { Beat, BeatReply, Draft } from './messages.js';
 import type { BeatDataReply } from './registry/messages.js';
-import { adoptTerm, type Core, left, promisedForMs, save } from './state.js';
+import { adoptTerm, type Core, promisedForMs, save, toWireMs } from './state.js';
 import type { Timing } from './timing.js';
 import { applyMembers, mayEverCampaign, storeIdentity } from './voting-rights.js';
 
@@ -13,7 +13,7 @@ export function tickFollower(core: Core): void {
   if (core.state.now >= core.state.promise.until) core.peers.loseLeader();
   if (core.state.now < core.state.electionDue || !mayEverCampaign(core)) return;
   const freeAt = core.state.now + promisedForMs(core, core.self.ip, false);
-  const mayAt = Math.max(freeAt, core.state.noCampaignBefore, core.state.awayUntil);
+  const mayAt = Math.max(freeAt, core.state.campaignBackoffUntil, core.state.ineligibleUntil);
   if (mayAt > core.state.now) core.state.electionDue = core.timeouts.after(mayAt);
   else openRound(core);
 }
@@ -77,8 +77,8 @@ export function localPeerReply(core: Core, beat: Beat, progress: BeatDataReply |
     ip,
     voteFor,
     term,
-    leaderDueMs: left(electionDue - now),
-    heartbeatDueMs: left(heartbeatDue - now),
+    leaderDueMs: toWireMs(electionDue - now),
+    heartbeatDueMs: toWireMs(heartbeatDue - now),
     state,
     requestTerm: beat.peer.term,
   };

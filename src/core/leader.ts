@@ -11,14 +11,14 @@ import {
   send,
   snapshot,
 } from './state.js';
-import { applyMembers, isRemoved, needed, replyCounts } from './voting-rights.js';
+import { applyMembers, isRemoved, replyCounts, requiredAcks } from './voting-rights.js';
 
 // A leader sends heartbeats, extends its lease as they are acknowledged, commits data, and steps down.
 
 export function elected(core: Core): void {
   core.state.round = null;
   if (core.state.lease === NO_LEASE) core.state.lease = new Lease(core.timing, core.state.aheadMs);
-  core.state.lease.begin(core.state.now, core.peers.others, core.peers.otherVoters, needed(core));
+  core.state.lease.begin(core.state.now, core.peers.others, core.peers.otherVoters, requiredAcks(core));
   core.registry?.lead(core.self.term, core.peers.members);
   applyMembers(core);
   if (!core.peers.isNacos) beat(core);
@@ -106,7 +106,7 @@ export function commit(core: Core): void {
 
 /** Announces leadership with the first lease (D8). Until then, no other node may know the election result. */
 function leadOnceLeased(core: Core): void {
-  if (!core.state.lease.gains(core.state.now)) return;
+  if (!core.state.lease.tryAcquire(core.state.now)) return;
   core.timeouts.succeeded();
   core.peers.announceLeader();
 }
@@ -122,7 +122,7 @@ function leaseEnded(core: Core): void {
 }
 
 function backOff(core: Core): void {
-  core.state.noCampaignBefore = core.state.now + 2 * core.timing.leaderTimeoutMs;
+  core.state.campaignBackoffUntil = core.state.now + 2 * core.timing.leaderTimeoutMs;
 }
 
 function stepDown(core: Core): void {

@@ -16,7 +16,7 @@ export interface LeaseState {
   others: readonly string[];
   voters: readonly number[];
   /** How many of these voters the leader needs for a quorum. */
-  needed: number;
+  requiredAcks: number;
   /** For each of `others`, the send time of the latest heartbeat it acknowledged. */
   sentAt: number[];
   /** For each of `others`, when it last disconnected. Heartbeats sent before then do not count. */
@@ -40,7 +40,7 @@ export class Lease {
   readonly state: LeaseState = {
     others: [],
     voters: [],
-    needed: 0,
+    requiredAcks: 0,
     sentAt: NEVER,
     lostAt: NEVER,
     electedAt: -Infinity,
@@ -62,29 +62,29 @@ export class Lease {
    *
    * @param others the other members
    * @param voters the voters among them
-   * @param needed how many of these voters the leader needs for a quorum
+   * @param requiredAcks how many of these voters the leader needs for a quorum
    */
-  begin(now: number, others: readonly string[], voters: readonly string[], needed: number): void {
+  begin(now: number, others: readonly string[], voters: readonly string[], requiredAcks: number): void {
     this.state.electedAt = now;
     this.state.isGained = false;
     this.state.isOver = false;
     this.state.sentAt = others.map(() => -Infinity);
     this.state.lostAt = this.state.sentAt.slice();
-    this.#setMembers(others, voters, needed);
+    this.#setMembers(others, voters, requiredAcks);
   }
 
   /** Applies a membership change, keeping the acknowledgements of the remaining members. */
-  changeMembers(others: readonly string[], voters: readonly string[], needed: number): void {
+  changeMembers(others: readonly string[], voters: readonly string[], requiredAcks: number): void {
     const places = others.map((ip) => this.state.others.indexOf(ip));
     this.state.lostAt = places.map((at) => this.state.lostAt[at] ?? -Infinity);
     this.state.sentAt = places.map((at) => this.state.sentAt[at] ?? -Infinity);
-    this.#setMembers(others, voters, needed);
+    this.#setMembers(others, voters, requiredAcks);
   }
 
-  #setMembers(others: readonly string[], voters: readonly string[], needed: number): void {
+  #setMembers(others: readonly string[], voters: readonly string[], requiredAcks: number): void {
     this.state.others = others;
     this.state.voters = voters.map((ip) => others.indexOf(ip));
-    this.state.needed = needed;
+    this.state.requiredAcks = requiredAcks;
     this.#count();
   }
 
@@ -132,7 +132,7 @@ export class Lease {
   }
 
   /** Returns true once per term: on the first call after a quorum has acknowledged a heartbeat in time. */
-  gains(now: number): boolean {
+  tryAcquire(now: number): boolean {
     if (this.state.isGained || this.timeOf(now) >= this.state.end) return false;
     this.state.isGained = true;
     return true;
@@ -144,7 +144,7 @@ export class Lease {
   }
 
   /** Whether the lease is valid at `now`. Observing it expired is final. */
-  lasts(now: number): boolean {
+  checkValid(now: number): boolean {
     if (!this.state.isGained || this.state.isOver) return false;
     this.state.isOver = this.timeOf(now) >= this.state.end;
     return !this.state.isOver;
@@ -168,7 +168,7 @@ export class Lease {
 
   /** Recomputes the expiry from the latest heartbeat acknowledged by a quorum. */
   #count(): void {
-    let newest = this.state.needed > 0 ? -Infinity : Infinity;
+    let newest = this.state.requiredAcks > 0 ? -Infinity : Infinity;
     for (const at of this.state.voters) {
       const sentAt = this.state.sentAt[at] as number;
       if (sentAt > newest && this.#hasEnough(sentAt)) newest = sentAt;
@@ -181,7 +181,7 @@ export class Lease {
   #hasEnough(since: number): boolean {
     let count = 0;
     for (const at of this.state.voters) if ((this.state.sentAt[at] as number) >= since) count++;
-    return count >= this.state.needed;
+    return count >= this.state.requiredAcks;
   }
 }
 

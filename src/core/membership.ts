@@ -1,5 +1,5 @@
 import { checkOption } from './errors.js';
-import { keyOf } from './spelling.js';
+import { nodeIdKey } from './node-id.js';
 
 /** One member of the cluster. */
 export interface Member {
@@ -43,7 +43,9 @@ export class Membership {
     this.members = members;
     this.ips = members.map(({ ip }) => ip);
     this.voters = members.filter(({ observer }) => !observer);
-    this.#places = new Map([...this.ips.map(keyOf), ...this.ips].map((ip, at) => [ip, at % this.ips.length]));
+    this.#places = new Map(
+      [...this.ips.map(nodeIdKey), ...this.ips].map((ip, at) => [ip, at % this.ips.length]),
+    );
   }
 
   /** Validates a member list. @throws RaftError `BAD_OPTION` for an invalid or duplicate member */
@@ -53,7 +55,7 @@ export class Membership {
 
   /** The index of `ip` in the member list. Any spelling of the id matches. */
   placeOf(ip: string): number | undefined {
-    return this.#places.get(ip) ?? this.#places.get(keyOf(ip));
+    return this.#places.get(ip) ?? this.#places.get(nodeIdKey(ip));
   }
 
   /** The entry of `ip`, or null. */
@@ -84,7 +86,7 @@ function checkMembers(given: readonly (string | Member)[]): readonly Required<Me
   checkOption('members', Array.isArray(given), 'an array of node ids');
   const members = given.map((member, at) => checkMember(`members[${at}]`, member));
   const ips = members.map(({ ip }) => ip);
-  checkOption('members', new Set(ips.map(keyOf)).size === ips.length, 'unique node ids', ips);
+  checkOption('members', new Set(ips.map(nodeIdKey)).size === ips.length, 'unique node ids', ips);
   return members;
 }
 

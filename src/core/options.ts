@@ -1,5 +1,5 @@
 import { checkOption } from './errors.js';
-import { input } from './frame.js';
+import { runInput } from './input.js';
 import type { NacosDatums, NacosHost } from './nacos/datums.js';
 import type { StoredState } from './outputs.js';
 import type { RaftPeerSet } from './peer-set.js';
@@ -105,7 +105,7 @@ export function newNacosDatums(core: Core, { nacosDatums }: RaftCoreOptions): Na
   if (nacosDatums === undefined) return null;
   return nacosDatums({
     peers: core.peers,
-    input: (now, act) => input(core, now, () => act(core.state.now)),
+    input: (now, act) => runInput(core, now, () => act(core.state.now)),
     renewElectionDue: () => postponeElection(core),
     save: () => save(core),
     snapshot: (now) => snapshot(core, now),

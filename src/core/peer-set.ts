@@ -1,12 +1,12 @@
 import { checkOption, RaftError } from './errors.js';
 import { LeaderElectFinishedEvent, LeaderLostEvent, MakeLeaderEvent, StateChangeEvent } from './events.js';
-import { endFetch, type FormerLeaders, record, recount, startFetches } from './former-leaders.js';
-import { type Dues, Heard } from './heard.js';
+import { endFetch, type FormerLeaders, recount, setPeerState, startFetches } from './former-leaders.js';
 import { checkIp, type Member, Membership, type Standpoint } from './membership.js';
+import { isSameNodeId } from './node-id.js';
+import { OutputBuffer } from './output-buffer.js';
 import { type PeerSnapshot, type PeerState, RaftPeer, reportedBy } from './peer.js';
-import { Pending } from './pending.js';
+import { type Dues, PeerTable } from './peer-table.js';
 import { RULES, type Rules, type RulesName } from './rules.js';
-import { isSameIp } from './spelling.js';
 
 /** Options of `RaftPeerSet`. */
 export interface RaftPeerSetOptions {
@@ -42,7 +42,7 @@ export interface LeaderState extends FormerLeaders {
  * Emits `RaftEvents`. A listener that throws only causes an `error` event. Listeners may call back into the set: they see a
  * consistent state, and any events they cause are emitted after those already queued.
  */
-export class RaftPeerSet extends Pending {
+export class RaftPeerSet extends OutputBuffer {
   /** The local node, whether or not it is a member. */
   readonly self: RaftPeer;
   /** The rules in force. */
@@ -56,10 +56,10 @@ export class RaftPeerSet extends Pending {
     announced: null,
     lastLeader: null,
     votes: null,
-    markedLeaders: 0,
+    leaderCount: 0,
     fetching: null,
   };
-  readonly #heard: Heard;
+  readonly #table: PeerTable;
   #standpoint: Standpoint;
   /** Whether this node is a member in its own list, or may be one in a peer's newer list. */
   #isMember = false;
@@ -72,8 +72,8 @@ export class RaftPeerSet extends Pending {
     this.rules = RULES[rules];
     this.isNacos = rules === 'nacos';
     this.self = new RaftPeer(checkIp('local', local));
-    this.#heard = new Heard(this.self, freshDues);
-    this.#standpoint = this.#heard.membership.seenBy(local);
+    this.#table = new PeerTable(this.self, freshDues);
+    this.#standpoint = this.#table.membership.seenBy(local);
     this.#setMembers(members instanceof Membership ? members : Membership.of(members));
   }
 
@@ -113,17 +113,17 @@ export class RaftPeerSet extends Pending {
 
   /** The member `ip`, or null. */
   get(ip: string): RaftPeer | null {
-    return this.#heard.find(ip) ?? null;
+    return this.#table.find(ip) ?? null;
   }
 
   /** Whether messages from `ip` are accepted: it is a member, or was admitted ahead of a membership change. */
   contains(ip: string): boolean {
-    return this.#heard.contains(ip);
+    return this.#table.contains(ip);
   }
 
   /** Whether `ip` is in the current list of members. */
   isListed(ip: string): boolean {
-    return this.#heard.membership.placeOf(ip) !== undefined;
+    return this.#table.membership.placeOf(ip) !== undefined;
   }
 
   /** Whether this node is in the current member list. */
@@ -144,12 +144,12 @@ export class RaftPeerSet extends Pending {
 
   /** All members, with the defaults filled in. */
   get members(): readonly Required<Member>[] {
-    return this.#heard.membership.members;
+    return this.#table.membership.members;
   }
 
   /** The ids of all members. */
   get ips(): readonly string[] {
-    return this.#heard.membership.ips;
+    return this.#table.membership.ips;
   }
 
   /** The ids of all other members, which receive heartbeats. */
@@ -164,7 +164,7 @@ export class RaftPeerSet extends Pending {
 
   /** All members that vote. */
   get voters(): readonly Required<Member>[] {
-    return this.#heard.membership.voters;
+    return this.#table.membership.voters;
   }
 
   /** Whether `ip` is a member that votes. */
@@ -174,7 +174,7 @@ export class RaftPeerSet extends Pending {
 
   /** The entry of `ip` in the list of members, or null. */
   member(ip: string): Required<Member> | null {
-    return ip === this.self.ip ? this.#standpoint.self : this.#heard.membership.member(ip);
+    return ip === this.self.ip ? this.#standpoint.self : this.#table.membership.member(ip);
   }
 
   /** The quorum size for n voters: `floor(n / 2) + 1`. */
@@ -203,7 +203,7 @@ export class RaftPeerSet extends Pending {
    */
   replaceMembers(members: readonly Required<Member>[]): void {
     this.#setMembers(new Membership(members));
-    if (this.state.leader !== null) this.#heard.admit(this.state.leader.ip);
+    if (this.state.leader !== null) this.#table.admit(this.state.leader.ip);
   }
 
   /**
@@ -212,13 +212,13 @@ export class RaftPeerSet extends Pending {
    * @internal
    */
   admit(ip: string): void {
-    this.#heard.admit(ip);
+    this.#table.admit(ip);
     this.#isMember = true;
   }
 
   /** Normalizes a node id to the spelling under which this node knows it. An unknown id is returned unchanged. */
   spelled(ip: string): string {
-    return this.#heard.idOf(ip) ?? (isSameIp(ip, this.self.ip) ? this.self.ip : ip);
+    return this.#table.idOf(ip) ?? (isSameNodeId(ip, this.self.ip) ? this.self.ip : ip);
   }
 
   /** @internal `message` with its sender's id normalized. */
@@ -235,10 +235,10 @@ export class RaftPeerSet extends Pending {
     const membership = isKnown
       ? given
       : new Membership(given.members.map((member) => ({ ...member, ip: this.spelled(member.ip) })));
-    this.#heard.setMembers(membership);
+    this.#table.setMembers(membership);
     this.#standpoint = membership.seenBy(self.ip);
     this.#isMember = this.#standpoint.self !== null;
-    recount(this.state, this.#heard);
+    recount(this.state, this.#table);
     for (const ip of this.state.votes ?? []) if (!this.contains(ip)) this.state.votes?.delete(ip);
   }
 
@@ -256,8 +256,8 @@ export class RaftPeerSet extends Pending {
     const known = this.#known(peer.ip);
     if (known === this.self || (!this.isNacos && peer.term < known.term)) return known;
     // This supersedes the reply to any fetch in flight.
-    if (this.state.fetching?.has(known.ip) === true) this.state.fetching.set(known.ip, false);
-    if (known.state !== peer.state) record(this.state, known, peer.state);
+    if (this.state.fetching?.has(known.ip) === true) this.state.fetching.set(known.ip, 'stale');
+    if (known.state !== peer.state) setPeerState(this.state, known, peer.state);
     if (this.state.isLeaderFresh && this.state.leader?.ip === known.ip) this.state.isLeaderFresh = false;
     return known.assign(peer);
   }
@@ -288,8 +288,8 @@ export class RaftPeerSet extends Pending {
   /** Requests the state of every peer other than `leader` that is still recorded as LEADER (D14). */
   #fetchFormerLeaders(leader: RaftPeer): void {
     const isMarked = leader !== this.self && leader.state === 'LEADER';
-    if (this.state.markedLeaders <= (isMarked ? 1 : 0)) return;
-    for (const from of startFetches(this.state, this.#heard, leader.ip))
+    if (this.state.leaderCount <= (isMarked ? 1 : 0)) return;
+    for (const from of startFetches(this.state, this.#table, leader.ip))
       this.output({ type: 'fetchPeer', from });
   }
 
@@ -318,7 +318,7 @@ export class RaftPeerSet extends Pending {
     this.hold();
     this.loseLeader();
     this.state.votes = null;
-    for (const peer of this.#heard.all()) peer.voteFor = null;
+    for (const peer of this.#table.all()) peer.voteFor = null;
     this.release();
   }
 
@@ -387,8 +387,9 @@ export class RaftPeerSet extends Pending {
 
   /** Marks an unresponsive former leader as a follower, so that it is not fetched again on every heartbeat (D14). */
   fetchFailed(from: string): void {
-    const peer = this.#heard.find(from);
-    if (endFetch(this.state, this.spelled(from)) && peer !== undefined) record(this.state, peer, 'FOLLOWER');
+    const peer = this.#table.find(from);
+    if (endFetch(this.state, this.spelled(from)) && peer !== undefined)
+      setPeerState(this.state, peer, 'FOLLOWER');
   }
 
   #isNewLeader(ip: string, term: number): boolean {
@@ -410,7 +411,7 @@ export class RaftPeerSet extends Pending {
   }
 
   #known(ip: string): RaftPeer {
-    const known = this.#heard.find(ip);
+    const known = this.#table.find(ip);
     if (known === undefined) throw new RaftError('UNKNOWN_PEER', `can not find peer: ${ip}`, { ip });
     return known;
   }

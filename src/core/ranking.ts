@@ -1,5 +1,5 @@
+import { nodeIdKey } from './node-id.js';
 import type { RaftPeerSet } from './peer-set.js';
-import { keyOf } from './spelling.js';
 import type { Timing } from './timing.js';
 
 export interface Ranked {
@@ -99,7 +99,7 @@ function comesBefore(a: Ranked, b: Ranked, lastLeader: string | null, election: 
   if (a === b || a.ip === lastLeader) return false;
   if (b.ip === lastLeader) return true;
   if (a.priority !== b.priority) return a.priority > b.priority;
-  const byHash = hash(`${election}:${keyOf(a.ip)}`) - hash(`${election}:${keyOf(b.ip)}`);
+  const byHash = hash(`${election}:${nodeIdKey(a.ip)}`) - hash(`${election}:${nodeIdKey(b.ip)}`);
   return byHash === 0 ? a.ip < b.ip : byHash < 0;
 }
 

@@ -22,7 +22,7 @@ export interface RejoinState {
   /** The highest term seen from a member, in an answer or in a rejected request. */
   seenTerm: number;
   /** With a registry, a reply proving that the cluster is not new. It makes this node a learner. */
-  witness: PeerReply | null;
+  existingClusterReply: PeerReply | null;
   startedAt: number;
   askDue: number;
 }
@@ -42,7 +42,7 @@ export class Rejoin {
     answers: new Map(),
     unlistedBy: [],
     seenTerm: 0,
-    witness: null,
+    existingClusterReply: null,
     startedAt: -Infinity,
     askDue: -Infinity,
   };
@@ -64,7 +64,7 @@ export class Rejoin {
   }
 
   /** The voters to query at `now`. A voter is queried repeatedly until it reports a non-empty store. */
-  questions(now: number): readonly string[] {
+  peersToQuery(now: number): readonly string[] {
     if (now < this.due) return [];
     this.state.askDue = now + this.#rules.timing.requestTimeoutMs;
     return this.#rules.peers.otherVoters.filter((ip) => this.state.answers.get(ip)?.empty !== false);
@@ -76,7 +76,8 @@ export class Rejoin {
     const { state } = this;
     const isListed = this.isListedIn(reply);
     const isCofounder = reply.founder === true && isListed;
-    if (this.#rules.registry !== undefined && reply.empty === false && !isCofounder) state.witness = reply;
+    if (this.#rules.registry !== undefined && reply.empty === false && !isCofounder)
+      state.existingClusterReply = reply;
     if (!this.#rules.peers.otherVoters.includes(from)) return;
     state.seenTerm = Math.max(state.seenTerm, reply.term);
     state.unlistedBy = state.unlistedBy.filter((ip) => ip !== from).concat(isListed ? [] : from);
@@ -100,12 +101,12 @@ export class Rejoin {
     if (this.#rules.peers.isListed(ip)) this.state.seenTerm = Math.max(this.state.seenTerm, term);
   }
 
-  recovers(now: number): boolean {
-    return this.state.witness !== null || (this.#suffices() && now >= this.#recoverDue());
+  canFinish(now: number): boolean {
+    return this.state.existingClusterReply !== null || (this.#suffices() && now >= this.#recoverDue());
   }
 
   get highestTerm(): number {
-    return Math.max(this.state.seenTerm, this.state.witness?.term ?? 0);
+    return Math.max(this.state.seenTerm, this.state.existingClusterReply?.term ?? 0);
   }
 
   /** Whether every answer that counts came from an empty store. */
@@ -121,13 +122,13 @@ export class Rejoin {
    * Whether this node must become a learner because it may have lost data (section 4, members). That is ruled out only
    * if its peers were also empty, or founded the cluster with this process.
    */
-  get learnsOnly(): boolean {
+  get mustBecomeLearner(): boolean {
     const { peers, registry } = this.#rules;
-    return registry !== undefined && (this.state.witness !== null || peers.voters.length === 0);
+    return registry !== undefined && (this.state.existingClusterReply !== null || peers.voters.length === 0);
   }
 
   /** The recovery ids of the peers that were also empty. */
-  get founders(): readonly number[] {
+  get emptyPeerIds(): readonly number[] {
     return this.#replies().flatMap(({ rejoinId }) => rejoinId ?? []);
   }
 

@@ -33,18 +33,18 @@ export interface CoreState {
   readonly promise: LeaderPromise;
   electionDue: number;
   heartbeatDue: number;
-  noCampaignBefore: number;
+  campaignBackoffUntil: number;
   /** Until this time, this node neither campaigns nor accepts a transfer. */
-  awayUntil: number;
+  ineligibleUntil: number;
   /** The pre-vote round in progress, and the number of the latest round. */
   round: PreVoteRound | null;
   roundNumber: number;
   /** Set during recovery from an empty store. */
   rejoin: Rejoin | null;
   /** The recovery ids of the processes that founded the cluster with this one. */
-  founders: readonly number[];
+  bootstrapPeerIds: readonly number[];
   /** The term at founding: 0, unless the founders had seen a term from nodes that have since lost their stores. */
-  foundingTerm: number;
+  bootstrapTerm: number;
   /** The current member list, as encoded in the registry. */
   membersValue: string | null;
 
@@ -78,13 +78,13 @@ export function newCoreState(
     promise: { holder: null, until: -Infinity },
     electionDue: 0,
     heartbeatDue: 0,
-    noCampaignBefore: -Infinity,
-    awayUntil: -Infinity,
+    campaignBackoffUntil: -Infinity,
+    ineligibleUntil: -Infinity,
     round: null,
     roundNumber,
     rejoin: null,
-    founders: NOBODY,
-    foundingTerm: 0,
+    bootstrapPeerIds: NO_IDS,
+    bootstrapTerm: 0,
     membersValue: null,
     lease: NO_LEASE,
     aheadMs: 0,
@@ -93,7 +93,7 @@ export function newCoreState(
 }
 
 export const NO_LEASE: Lease = new Lease(resolveTiming());
-export const NOBODY: readonly number[] = [];
+export const NO_IDS: readonly number[] = [];
 
 /** The internals of a `RaftCore`, as the role modules see them. */
 export interface Core {
@@ -108,13 +108,13 @@ export interface Core {
   readonly revision: Revision;
   readonly registry: Registry | null;
   /** The Nacos data store, or null under the default rules. */
-  readonly nacosDatums: NacosData | null;
+  readonly nacosDatums: NacosStore | null;
   /** The heartbeat interval in milliseconds; Infinity for a group, whose host sends the heartbeats. */
   readonly beatEveryMs: number;
 }
 
 /** The part of `NacosDatums` that the roles use. */
-export interface NacosData {
+export interface NacosStore {
   readonly due: number;
   beatKeys(): readonly DatumKey[];
   reconcile(beat: Beat): void;
@@ -144,7 +144,7 @@ export function ageLease(core: Core, ms: number): void {
 }
 
 export function isLeader(core: Core, now: number): boolean {
-  return core.self.state === 'LEADER' && core.state.lease.lasts(Math.max(now, core.state.now));
+  return core.self.state === 'LEADER' && core.state.lease.checkValid(Math.max(now, core.state.now));
 }
 
 export function leaseLeftMs(core: Core, now: number): number {
@@ -169,8 +169,8 @@ export function promisedForMs(core: Core, ip: string, transfer: boolean): number
 
 /** The local peer, as sent in messages. */
 export function snapshot(core: Core, now: number = core.state.now): PeerSnapshot {
-  core.self.leaderDueMs = left(core.state.electionDue - now);
-  core.self.heartbeatDueMs = left(core.state.heartbeatDue - now);
+  core.self.leaderDueMs = toWireMs(core.state.electionDue - now);
+  core.self.heartbeatDueMs = toWireMs(core.state.heartbeatDue - now);
   return core.self.snapshot();
 }
 
@@ -179,7 +179,7 @@ export function refusal(core: Core, code: RaftErrorCode, message: string): RaftE
 }
 
 /** A rejection that is also emitted as an `error` event, because it needs an operator's attention. */
-export function reported(core: Core, code: RaftErrorCode, message: string): RaftError {
+export function reportedRefusal(core: Core, code: RaftErrorCode, message: string): RaftError {
   const error = refusal(core, code, message);
   core.peers.report(error);
   return error;
@@ -190,7 +190,7 @@ export function send(core: Core, to: readonly string[], request: RaftRequest): v
 }
 
 /** This node's latest revision. Voters compare it so that a node with stale data cannot win (D11). */
-export function newestOf(core: Core): Revision {
+export function lastRevision(core: Core): Revision {
   return core.registry?.datums.last ?? core.revision;
 }
 
@@ -234,7 +234,7 @@ export function save(core: Core, promisedMs: number = core.state.saving.promised
   core.state.saving = learner === undefined ? state : { ...state, learner };
   // The founders are irrelevant after the first election, except with a registry: a founder that is still recovering
   // needs confirmation that it has not lost any data.
-  if (term > core.state.foundingTerm && core.registry === null) core.state.founders = NOBODY;
+  if (term > core.state.bootstrapTerm && core.registry === null) core.state.bootstrapPeerIds = NO_IDS;
   queueSave(core, data);
 }
 
@@ -261,6 +261,6 @@ export function assertOwnVoteSaved(core: Core): void {
 }
 
 /** Rounds and clamps a remaining time for the wire, where Nacos expects a non-negative integer. */
-export function left(ms: number): number {
+export function toWireMs(ms: number): number {
   return Math.round(Math.min(Math.max(ms, 0), MAX_MS));
 }

@@ -1,5 +1,5 @@
 import { localPeerReply, promiseMs, resetTimers } from './follower.js';
-import { advance } from './frame.js';
+import { advance } from './input.js';
 import type { Beat, BeatReply } from './messages.js';
 import type { Core } from './state.js';
 
@@ -17,7 +17,7 @@ export function isSteady(core: Core, { peer, leaderTimeoutMs = 0 }: Beat): boole
     voteFor !== null &&
     leaderTimeoutMs <= core.state.saving.promisedMs &&
     core.state.openSaves === 0 &&
-    core.peers.state.markedLeaders === 1 &&
+    core.peers.state.leaderCount === 1 &&
     core.registry === null &&
     core.nacosDatums === null
   );

@@ -1,10 +1,10 @@
 import type { Draft, Vote, VoteReply } from './messages.js';
 import type { PeerSnapshot } from './peer.js';
 import { compareRevisions, NO_REVISION } from './revision.js';
-import { adoptTerm, type Core, newestOf, postponeElection, promisedForMs, snapshot } from './state.js';
+import { adoptTerm, type Core, lastRevision, postponeElection, promisedForMs, snapshot } from './state.js';
 import { mayVote, storeIdentity } from './voting-rights.js';
 
-// Handles vote requests. `frame.ts` saves a vote before its reply is sent.
+// Handles vote requests. `input.ts` saves a vote before its reply is sent.
 
 /** RequestVote in the Raft paper (section 3, vote). The order of the checks matters. */
 export function answerVote(core: Core, vote: Vote): VoteReply {
@@ -16,7 +16,7 @@ export function answerVote(core: Core, vote: Vote): VoteReply {
   if (promisedMs > 0) return voteReply(core, false, promisedMs);
   if (peer.term < core.self.term) return voteReply(core, false);
   if (peer.term > core.self.term) adoptTerm(core, peer.term);
-  if (compareRevisions(revision, newestOf(core)) < 0) return voteReply(core, false);
+  if (compareRevisions(revision, lastRevision(core)) < 0) return voteReply(core, false);
   const { voteFor } = core.self;
   if (voteFor !== null && voteFor !== peer.ip) return voteReply(core, false);
   grant(core, peer);
@@ -27,7 +27,7 @@ export function answerVote(core: Core, vote: Vote): VoteReply {
 export function answerPreVote(core: Core, vote: Vote): VoteReply {
   const { peer, round = 0, revision = NO_REVISION } = vote;
   const promisedMs = promisedForMs(core, peer.ip, false);
-  const isFresh = compareRevisions(revision, newestOf(core)) >= 0;
+  const isFresh = compareRevisions(revision, lastRevision(core)) >= 0;
   const granted = promisedMs === 0 && peer.term > core.self.term && isFresh && mayVote(core, vote);
   return voteReply(core, granted, promisedMs, round);
 }

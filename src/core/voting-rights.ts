@@ -28,7 +28,7 @@ export function isNewerMemberList(core: Core, membersRevision: Revision = NO_REV
 }
 
 /** The entries for `ip` in every member list that could still apply. Empty unless a change is pending. */
-export function standings(core: Core, ip: string): readonly StoredMember[] {
+export function pendingMemberEntries(core: Core, ip: string): readonly StoredMember[] {
   return core.registry?.datums.standings(ip) ?? [];
 }
 
@@ -38,7 +38,7 @@ export function standings(core: Core, ip: string): readonly StoredMember[] {
  */
 function formerVoterEntry(core: Core): StoredMember | undefined {
   if (core.state.learner !== undefined) return undefined;
-  return standings(core, core.self.ip).find(({ observer }) => !observer);
+  return pendingMemberEntries(core, core.self.ip).find(({ observer }) => !observer);
 }
 
 /**
@@ -67,7 +67,7 @@ export function isRemoved(core: Core): boolean {
  * How many other voters must acknowledge a heartbeat for the lease. A leader that is removing itself does not count
  * toward the quorum. The Nacos rules have no lease, so they need none.
  */
-export function needed(core: Core): number {
+export function requiredAcks(core: Core): number {
   if (core.peers.isNacos) return 0;
   return core.peers.majorityCount() - (core.peers.isVoter(core.self.ip) ? 1 : 0);
 }
@@ -85,5 +85,5 @@ export function applyMembers(core: Core): void {
   if (learner === undefined && core.state.learner !== undefined) save(core);
   core.state.learner = learner;
   if (core.self.state === 'LEADER')
-    core.state.lease.changeMembers(core.peers.others, core.peers.otherVoters, needed(core));
+    core.state.lease.changeMembers(core.peers.others, core.peers.otherVoters, requiredAcks(core));
 }

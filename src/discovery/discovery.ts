@@ -1,7 +1,7 @@
 import type { EventEmitter } from 'eventemitter3';
 import { Emitter } from '../core/emitter.js';
 import { checkOption, RaftError } from '../core/errors.js';
-import { findMember } from '../core/spelling.js';
+import { findMember } from '../core/node-id.js';
 import { systemClock } from '../runtime/clock.js';
 import { createDebug } from '../runtime/debug/debug.js';
 import { StderrFallback } from '../runtime/health/stderr-fallback.js';

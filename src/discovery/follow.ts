@@ -1,6 +1,6 @@
 import { checkOption } from '../core/errors.js';
 import type { MembersRequest } from '../core/messages.js';
-import { findMember } from '../core/spelling.js';
+import { findMember } from '../core/node-id.js';
 import type { RaftNode } from '../node/node.js';
 import { createDebug } from '../runtime/debug/debug.js';
 import type { LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.js';

@@ -2,7 +2,7 @@
 import { isIP, isIPv6 } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
 import { checkOption, RaftError } from '../core/errors.js';
-import { isSameIp, keyOf } from '../core/spelling.js';
+import { isSameNodeId, nodeIdKey } from '../core/node-id.js';
 import { type Endpoint, isLoopback, parseEndpoint } from '../transports/http/wire.js';
 import type { Environment } from './parse.js';
 
@@ -30,7 +30,7 @@ export function findOwnAddress(
   address: string | undefined,
   env: Environment,
 ): string {
-  const exact = members.find((member) => isSameIp(member, address ?? ''));
+  const exact = members.find((member) => isSameNodeId(member, address ?? ''));
   const local = exact ? [exact] : address ? onHost(members, address) : onThisMachine(members, env);
   if (local.length === 0) {
     const subject = address ? `RAFTBEAT_ADDRESS (${address})` : `this host (${hostname()})`;
@@ -62,7 +62,7 @@ function onThisMachine(members: readonly string[], env: Environment): readonly s
 
 /** Either name may be fully qualified: the pod `billing-1` is the member `billing-1.billing:7001`, but not `billing-10:7001`. */
 function onHost(members: readonly string[], name: string): readonly string[] {
-  const own = `${keyOf(name)}.`;
+  const own = `${nodeIdKey(name)}.`;
   return members.filter((member) => {
     const host = `${hostOf(member)}.`;
     return host.startsWith(own) || own.startsWith(host);
@@ -70,7 +70,7 @@ function onHost(members: readonly string[], name: string): readonly string[] {
 }
 
 function hostOf(member: string): string {
-  return keyOf(parseEndpoint(member)?.host ?? member);
+  return nodeIdKey(parseEndpoint(member)?.host ?? member);
 }
 
 /**

@@ -4,7 +4,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { RaftError } from '../core/errors.js';
 import { type Member, Membership } from '../core/membership.js';
-import { keyOf } from '../core/spelling.js';
+import { nodeIdKey } from '../core/node-id.js';
 import type { RaftNodeOptions } from '../node/options.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import { FileStore } from '../stores/file/file.js';
@@ -60,7 +60,7 @@ function readMembers(env: Environment, canJoin: boolean): Members | undefined {
   const members = parseMembers('RAFTBEAT_MEMBERS', text).map((member) =>
     typeof member === 'string' ? withoutScheme(member) : { ...member, ip: withoutScheme(member.ip) },
   );
-  const keys = members.map(idOf).map(keyOf);
+  const keys = members.map(idOf).map(nodeIdKey);
   const repeated = keys.find((key, at) => keys.indexOf(key) !== at);
   if (repeated !== undefined) throw new RaftError('BAD_OPTION', `RAFTBEAT_MEMBERS lists ${repeated} twice`);
   if (members.length > 0 || (canJoin && text.startsWith('['))) return members;
@@ -106,5 +106,5 @@ function newStore(env: Environment, ip: string): FileStore {
   // No shell expands `~` in a .env file or a systemd unit.
   const directory =
     readVariable(env, 'RAFTBEAT_DATA_DIR')?.replace(/^~(?=$|[/\\])/, () => homedir()) ?? '.raftbeat';
-  return new FileStore(join(directory, `raft-${keyOf(ip).replace(/[^\p{L}\d.-]/gu, '_')}`));
+  return new FileStore(join(directory, `raft-${nodeIdKey(ip).replace(/[^\p{L}\d.-]/gu, '_')}`));
 }

@@ -1,6 +1,6 @@
 import { checkOption, RaftError } from '../core/errors.js';
 import { checkIp, type Member, Membership } from '../core/membership.js';
-import { isSameIp } from '../core/spelling.js';
+import { isSameNodeId } from '../core/node-id.js';
 import { MAX_MS, resolveTiming, type Timing } from '../core/timing.js';
 import { type Clock, systemClock } from './clock.js';
 import { ownProcess } from './exit-signals.js';
@@ -176,7 +176,7 @@ function resolveMembers(
   // A joining node knows only itself, and must not elect itself.
   if (members.length === 0 && canJoin) return [{ ip, observer: true }];
   const isOwn = (member: string | Member): boolean =>
-    isSameIp(String(typeof member === 'string' ? member : member?.ip), ip);
+    isSameNodeId(String(typeof member === 'string' ? member : member?.ip), ip);
   checkOption('members', members.some(isOwn), `a list that includes this node (${ip})`, members);
   const hasVoter = members.some((member) => typeof member === 'string' || member?.observer !== true);
   checkOption('members', hasVoter, 'at least one voting member', members);

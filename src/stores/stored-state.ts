@@ -1,10 +1,10 @@
 import { RaftError } from '../core/errors.js';
+import { isSameNodeId } from '../core/node-id.js';
 import type { StoredState } from '../core/outputs.js';
-import { isSameIp } from '../core/spelling.js';
 
 /** @throws RaftError `STORE_MISMATCH` unless the store at `path` belongs to `ip` */
 export function checkOwner(path: string, owner: string, ip: string): void {
-  if (isSameIp(owner, ip)) return;
+  if (isSameNodeId(owner, ip)) return;
   const remedy = 'check the store path and the `ip` option';
   throw new RaftError('STORE_MISMATCH', `${path} belongs to ${owner}, not to ${ip}: ${remedy}`, {
     ip: owner,

@@ -1,6 +1,6 @@
 import { RaftError } from '../core/errors.js';
 import type { RaftRequest } from '../core/messages.js';
-import { keyOf } from '../core/spelling.js';
+import { nodeIdKey } from '../core/node-id.js';
 import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../runtime/transport.js';
 
 /** An in-process network for tests. */
@@ -14,19 +14,19 @@ export class MemoryNetwork {
 
   /** @internal */
   attach(ip: string, receive: Receive): void {
-    if (this.#receivers.has(keyOf(ip)))
+    if (this.#receivers.has(nodeIdKey(ip)))
       throw new RaftError('DUPLICATE_PEER', `${ip} is already on this network`, { ip });
-    this.#receivers.set(keyOf(ip), receive);
+    this.#receivers.set(nodeIdKey(ip), receive);
   }
 
   /** @internal */
   detach(ip: string): void {
-    this.#receivers.delete(keyOf(ip));
+    this.#receivers.delete(nodeIdKey(ip));
   }
 
   /** @internal */
   receiver(ip: string): Receive {
-    const receive = this.#receivers.get(keyOf(ip));
+    const receive = this.#receivers.get(nodeIdKey(ip));
     if (receive === undefined) throw new RaftError('UNREACHABLE', `no node is listening at ${ip}`, { ip });
     return receive;
   }

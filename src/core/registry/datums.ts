@@ -1,6 +1,6 @@
 import { assert } from '../errors.js';
+import { findMember } from '../node-id.js';
 import { NO_REVISION, type Revision, sameRevision } from '../revision.js';
-import { findMember } from '../spelling.js';
 import {
   type Base,
   type Batch,

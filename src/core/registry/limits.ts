@@ -36,7 +36,7 @@ export const REGISTRY_LIMITS: Required<RegistryLimits> = {
 };
 
 /** The error to reject a write with, or null. `tailSize` is the size of the uncommitted writes ahead of it. */
-export function objection(
+export function validateWrite(
   { key, value }: Write,
   datums: Datums,
   limits: Required<RegistryLimits>,

@@ -1,5 +1,5 @@
 import { RaftError } from '../errors.js';
-import { findMember } from '../spelling.js';
+import { findMember } from '../node-id.js';
 import type { Datums } from './datums.js';
 import {
   changeMembers,
@@ -25,7 +25,7 @@ interface LeaderView {
 }
 
 /** Decides which membership change, manual or automatic, a leader may append next (section 4, members; readmission). */
-export class MemberChanges {
+export class MemberChangePlanner {
   /** A manual change that waits for a readmission step to commit. Its caller could not have foreseen a `BUSY` error. */
   queued: MembersWrite | null = null;
   /** The position of this leader's latest readmission step. */

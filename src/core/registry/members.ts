@@ -1,6 +1,6 @@
 import { RaftError } from '../errors.js';
 import type { Member } from '../membership.js';
-import { findMember } from '../spelling.js';
+import { findMember } from '../node-id.js';
 
 /** The prefix of keys reserved for raftbeat. */
 export const RESERVED_PREFIX: string = 'raftbeat:';

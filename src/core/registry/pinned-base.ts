@@ -4,7 +4,7 @@ import type { StoredDatum } from './datum.js';
 import type { Datums } from './datums.js';
 import type { DatumsReply, KeysReply, ListedKey } from './messages.js';
 import type { Snapshot } from './snapshot.js';
-import type { RegistryState } from './state.js';
+import type { RegistryProgress } from './state.js';
 
 /** The maximum number of keys per page, and the wire overhead per key in characters. */
 const KEYS_PAGE = 4_000;
@@ -18,7 +18,7 @@ export class PinnedBase {
   readonly #datums: Datums;
   readonly #maxReplySize: number;
   readonly #idleMs: number;
-  readonly #state: Pick<RegistryState, 'pinned' | 'pinnedAskedAt'>;
+  readonly #state: Pick<RegistryProgress, 'pinned' | 'pinnedAskedAt'>;
 
   /**
    * @param maxReplySize the maximum size of the keys or values in a reply, in characters
@@ -26,7 +26,7 @@ export class PinnedBase {
    */
   constructor(
     datums: Datums,
-    state: Pick<RegistryState, 'pinned' | 'pinnedAskedAt'>,
+    state: Pick<RegistryProgress, 'pinned' | 'pinnedAskedAt'>,
     maxReplySize: number,
     idleMs: number,
   ) {

@@ -9,14 +9,14 @@ import { CatchUp } from './catch-up.js';
 import { type Base, type DataChanges, NO_DATA, type StoredData } from './datum.js';
 import { Datums, sizeOfOp } from './datums.js';
 import { Forwards } from './forwards.js';
-import { objection, REGISTRY_LIMITS, type RegistryLimits } from './limits.js';
-import { MemberChanges } from './member-changes.js';
+import { REGISTRY_LIMITS, type RegistryLimits, validateWrite } from './limits.js';
+import { MemberChangePlanner } from './member-changes.js';
 import { encodeMembers, MEMBERS_KEY, type MemberChange, type StoredMember } from './members.js';
 import type { BeatData, BeatDataReply, DatumsReply, KeysReply, ListedKey } from './messages.js';
 import { PinnedBase } from './pinned-base.js';
 import { Readmission } from './readmission.js';
 import { type Addressed, Replication } from './replication.js';
-import type { Read, RegistryState } from './state.js';
+import type { Read, RegistryProgress } from './state.js';
 import { StoreBinding } from './store-binding.js';
 import { type MembersWrite, noLeader, type Write, Writes } from './writes.js';
 
@@ -50,13 +50,13 @@ export interface RegistryOptions {
 export class Registry {
   readonly datums: Datums;
   /** @internal Followers, waiting writes and catch-ups. */
-  readonly state: RegistryState;
+  readonly state: RegistryProgress;
   /** @internal */
   readonly binding: StoreBinding;
   /** @internal Null if readmission is turned off. */
   readonly readmission: Readmission | null;
   /** @internal */
-  readonly memberChanges: MemberChanges;
+  readonly memberChanges: MemberChangePlanner;
   /**
    * Omits replication data from idle heartbeats, as in Nacos. Writes and commits are still replicated, but a follower
    * that misses one catches up only on the next write.
@@ -83,7 +83,7 @@ export class Registry {
     this.state = {
       ownSince: Infinity,
       savedSeq: this.datums.last.seq,
-      toldSeq: 0,
+      announcedCommitSeq: 0,
       progress: new Map(),
       waiting: new Map(),
       reads: [],
@@ -111,7 +111,7 @@ export class Registry {
     this.#lastSentAt = lastSentAt;
     this.binding = new StoreBinding(datums, peers.self.ip);
     this.readmission = readmit ? new Readmission(timing.leaderTimeoutMs) : null;
-    this.memberChanges = new MemberChanges(this, this.#replication);
+    this.memberChanges = new MemberChangePlanner(this, this.#replication);
   }
 
   /** Returns the changes to save, if any. */
@@ -223,14 +223,16 @@ export class Registry {
   messages(followers: readonly string[], isBeat: boolean, now: number): readonly Addressed[] {
     if (isBeat) {
       this.#pinned.release(now);
-      this.state.toldSeq = this.datums.base.seq;
+      this.state.announcedCommitSeq = this.datums.base.seq;
     }
     return this.#replication.messages(followers, isBeat, now);
   }
 
   /** Whether there are unsent writes or commits, or a learner needs data to be readmitted. */
   get hasNews(): boolean {
-    return this.datums.last.seq > this.state.toldSeq || (this.readmission?.applicants.size ?? 0) > 0;
+    return (
+      this.datums.last.seq > this.state.announcedCommitSeq || (this.readmission?.applicants.size ?? 0) > 0
+    );
   }
 
   /** Records a follower's replication progress in the current term. */
@@ -372,7 +374,7 @@ export class Registry {
     const { id, forward } = write;
     if (this.isRepeated(write)) return false;
     if (forward !== undefined) this.#forwards.note(id, forward);
-    const error = objection(write, this.datums, this.#limits, tailSize);
+    const error = validateWrite(write, this.datums, this.#limits, tailSize);
     if (error !== null) this.#forwards.answered({ type: 'answer', id, result: error });
     return error === null;
   }

@@ -5,14 +5,14 @@ import type { Progress } from './replication.js';
 import type { Snapshot } from './snapshot.js';
 import type { Waiting } from './writes.js';
 
-export interface RegistryState {
+export interface RegistryProgress {
   // ---- Volatile, leader only
 
   /** The sequence number of this leader's first batch; Infinity on a follower. */
   ownSince: number;
   savedSeq: number;
   /** The commit point announced in the latest heartbeat. */
-  toldSeq: number;
+  announcedCommitSeq: number;
   readonly progress: Map<string, Progress>;
   /** Callers awaiting a commit, by ascending sequence number. */
   readonly waiting: Map<number, Waiting[]>;

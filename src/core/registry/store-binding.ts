@@ -1,4 +1,4 @@
-import { findMember } from '../spelling.js';
+import { findMember } from '../node-id.js';
 import type { Datums } from './datums.js';
 import type { StoredMember } from './members.js';
 import type { StoreIdentity } from './messages.js';

@@ -1,6 +1,6 @@
 import type { Member } from '../../core/membership.js';
+import { isSameNodeId } from '../../core/node-id.js';
 import type { Revision } from '../../core/revision.js';
-import { isSameIp } from '../../core/spelling.js';
 import type { EventLoopDelay, PeerProblem } from '../../wire/metrics-reply.js';
 import type { VotingStatus } from '../../wire/voting-status.js';
 import type { PollResult } from './peer-poller.js';
@@ -46,11 +46,11 @@ function findMismatch(
   peer: MemberStatus,
   self: MemberStatus,
 ): Omit<PeerProblem, 'sinceMs'> | null {
-  if (memberIds?.some((ip) => isSameIp(ip, self.ip)) === false)
+  if (memberIds?.some((ip) => isSameNodeId(ip, self.ip)) === false)
     return { code: 'UNKNOWN_PEER', message: `it lists ${memberIds.join(', ')}` };
   const voters = [self, peer].filter(({ observer }) => !observer);
   const demoted = members?.find(
-    ({ ip, observer }) => observer && voters.some((voter) => isSameIp(voter.ip, ip)),
+    ({ ip, observer }) => observer && voters.some((voter) => isSameNodeId(voter.ip, ip)),
   );
   if (demoted !== undefined) return { code: 'NOT_A_VOTER', message: `it lists ${demoted.ip} as an observer` };
   // A reply to a poll does not disprove these rejections.

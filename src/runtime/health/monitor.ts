@@ -1,7 +1,7 @@
 import type { RaftError } from '../../core/errors.js';
 import type { Member } from '../../core/membership.js';
 import type { RaftRequest } from '../../core/messages.js';
-import { isSameIp } from '../../core/spelling.js';
+import { isSameNodeId } from '../../core/node-id.js';
 import type { Health } from '../../wire/metrics-reply.js';
 import { systemClock } from '../clock.js';
 import type { ResolvedRuntimeOptions } from '../options.js';
@@ -110,7 +110,7 @@ export class HealthMonitor {
   checkSender(request: RaftRequest, raw: unknown): void {
     const sender = senderOf(request);
     const members = this.#owner.members().map(({ ip }) => ip);
-    const isListed = (id: string): boolean => members.some((ip) => isSameIp(ip, id));
+    const isListed = (id: string): boolean => members.some((ip) => isSameNodeId(ip, id));
     // A node that was removed rejects every sender.
     if (sender !== undefined && !isListed(sender) && isListed(this.#options.ip))
       this.#unknownPeers.onRejected(sender, raw, members);
@@ -140,7 +140,9 @@ export class HealthMonitor {
   }
 
   get #otherVoters(): readonly Member[] {
-    return this.#owner.members().filter(({ ip, observer }) => !observer && !isSameIp(ip, this.#options.ip));
+    return this.#owner
+      .members()
+      .filter(({ ip, observer }) => !observer && !isSameNodeId(ip, this.#options.ip));
   }
 
   get #usesLeases(): boolean {

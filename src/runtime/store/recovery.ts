@@ -1,9 +1,9 @@
 import { RaftError } from '../../core/errors.js';
+import { findMember } from '../../core/node-id.js';
 import type { StoredState } from '../../core/outputs.js';
 import type { Base, StoredData, StoredDatum } from '../../core/registry/datum.js';
 import { Datums } from '../../core/registry/datums.js';
 import { decodeMembers, encodeMembers, MEMBERS_KEY } from '../../core/registry/members.js';
-import { findMember } from '../../core/spelling.js';
 
 /** An upper bound on missed changes, used if the clock is behind: ten thousand per second for three years. */
 const MISSED = 2 ** 40;

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { RaftError, textOf } from '../../core/errors.js';
-import { isSameIp } from '../../core/spelling.js';
+import { isSameNodeId } from '../../core/node-id.js';
 import type { Receive } from '../../runtime/transport.js';
 import { AUTH_HEADER, type HttpAuth } from './auth.js';
 import { BaseHandler, type HttpReply, jsonResponse, remoteAddressOf } from './base-handler.js';
@@ -158,7 +158,7 @@ export class HttpHandler extends BaseHandler {
     const header = headers[TO_HEADER];
     if (header === undefined || header === this.#localHeader) return local;
     const to = decodeHeader(headers, TO_HEADER);
-    return to !== null && isSameIp(to, local) ? to : null;
+    return to !== null && isSameNodeId(to, local) ? to : null;
   }
 }
 

@@ -1,6 +1,6 @@
 import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
-import { isSameIp, keyOf } from '../../core/spelling.js';
+import { isSameNodeId, nodeIdKey } from '../../core/node-id.js';
 import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../../runtime/transport.js';
 import { type Frame, RpcChannel, stopped } from './rpc-channel.js';
 
@@ -118,7 +118,7 @@ export class BusTransport implements Transport {
     this.#processes.add(process);
     const listener = {
       onMessage: (message: unknown) => this.#received(message),
-      onUndeliverable: (ip: string) => running.peers.get(keyOf(ip))?.onUndeliverable(),
+      onUndeliverable: (ip: string) => running.peers.get(nodeIdKey(ip))?.onUndeliverable(),
       failed: (error: RaftError) => this.#running === running && failed(error),
     };
     const opened = this.#lifecycle.then(() => this.#bus.open(local, listener));
@@ -141,7 +141,7 @@ export class BusTransport implements Transport {
   async request(to: string, request: RaftRequest, options: RequestOptions): Promise<unknown> {
     if (this.#running === null) throw new RaftError('NOT_RUNNING', 'transport is not running');
     const { names } = this.#running;
-    if (!names.has(keyOf(to))) names.set(keyOf(to), to);
+    if (!names.has(nodeIdKey(to))) names.set(nodeIdKey(to), to);
     return this.#peer(this.#running, to).ask(request, options.signal);
   }
 
@@ -149,7 +149,9 @@ export class BusTransport implements Transport {
     const running = this.#running;
     if (running === null || signal.aborted) return;
     const id = --this.#lastBroadcastId;
-    running.published.set(id, (from, reply) => answered(to.find((ip) => isSameIp(ip, from)) ?? from, reply));
+    running.published.set(id, (from, reply) =>
+      answered(to.find((ip) => isSameNodeId(ip, from)) ?? from, reply),
+    );
     signal.addEventListener('abort', () => running.published.delete(id), { once: true });
     this.#send(running, to, { q: id, m: request });
   }
@@ -171,7 +173,7 @@ export class BusTransport implements Transport {
   }
 
   #peer(running: Running, ip: string): BusPeer {
-    const key = keyOf(ip);
+    const key = nodeIdKey(ip);
     const known = running.peers.get(key);
     if (known !== undefined) return known;
     const peer = new BusPeer({
@@ -190,9 +192,9 @@ export class BusTransport implements Transport {
     const running = this.#running;
     if (running === null || !isBusMessage(message)) return;
     const { from, process, to, frame } = message;
-    const isOwn = isSameIp(from, running.local);
+    const isOwn = isSameNodeId(from, running.local);
     if (isOwn && !this.#processes.has(process)) this.#reportDuplicate(running);
-    if (isOwn || !(to === null || to.some((ip) => isSameIp(ip, running.local)))) return;
+    if (isOwn || !(to === null || to.some((ip) => isSameNodeId(ip, running.local)))) return;
     trackSender(running, message);
     const peer = this.#peer(running, from);
     if (frame.end !== undefined) peer.ended(process);
@@ -236,7 +238,7 @@ export class BusTransport implements Transport {
 
 /** Tracks only peers that this node has sent requests to, because anyone on the bus can use any name. */
 function trackSender({ names, alive }: Running, { from, frame }: BusMessage): void {
-  const key = keyOf(from);
+  const key = nodeIdKey(from);
   if (!names.has(key)) return;
   names.set(key, from);
   if (frame.end === undefined) alive.add(key);

@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { RaftError } from '../../core/errors.js';
-import { isSameIp } from '../../core/spelling.js';
+import { isSameNodeId } from '../../core/node-id.js';
 import { AUTH_HEADER, type HttpAuth } from '../http/auth.js';
 import { decodeHeader, encodeHeader, TO_HEADER } from '../http/wire.js';
 import type { LinkPeer } from './link.js';
@@ -66,7 +66,7 @@ export class Handshake {
     if (peer === null || to === null)
       throw new RaftError('BAD_REQUEST', 'handshake is missing the sender or recipient header');
     const { ip } = this.#local;
-    if (!isSameIp(to, ip))
+    if (!isSameNodeId(to, ip))
       throw new RaftError('UNKNOWN_PEER', `request is addressed to ${to}, but this node is ${ip}`, { ip });
     const headers = identityHeaders(this.#local);
     if (this.#auth === null) return { peer, signer: null, headers };
@@ -89,7 +89,7 @@ export class Handshake {
 
   #verifyResponse(to: string, { headers }: IncomingMessage, digest: string | null): PeerIdentity {
     const peer = readIdentity(headers);
-    if (peer === null || !isSameIp(peer.ip, to))
+    if (peer === null || !isSameNodeId(peer.ip, to))
       throw new RaftError('BAD_REPLY', `the server at ${to} did not identify itself as that node`, {
         ip: to,
       });

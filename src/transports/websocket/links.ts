@@ -1,5 +1,5 @@
 import type { RaftRequest } from '../../core/messages.js';
-import { isSameIp, keyOf } from '../../core/spelling.js';
+import { isSameNodeId, nodeIdKey } from '../../core/node-id.js';
 import { aborted, stopped } from '../shared/rpc-channel.js';
 import type { Link } from './link.js';
 
@@ -64,7 +64,7 @@ export class Links {
     this.#all.add(link);
     link.onEnd = () => {
       this.#all.delete(link);
-      const key = keyOf(link.peer.ip);
+      const key = nodeIdKey(link.peer.ip);
       if (this.#open.get(key) === link) this.#open.delete(key);
     };
     if (link.isAuthenticated) this.#use(link);
@@ -75,13 +75,13 @@ export class Links {
     const { ip } = link.peer;
     const former = this.#openTo(ip);
     const isBetter = former === null || this.#isBetter(link, former);
-    if (isBetter) this.#open.set(keyOf(ip), link);
+    if (isBetter) this.#open.set(nodeIdKey(ip), link);
     const better = isBetter ? link : former;
     const other = isBetter ? former : link;
     // After one round trip, the peer has switched to the preferred connection too.
     if (other !== null && shouldClose(better, other)) better.whenCaughtUp(() => other.retire());
-    for (const { resolve } of this.#dialStates.get(keyOf(ip))?.waiting ?? []) resolve(better);
-    this.#dialStates.delete(keyOf(ip));
+    for (const { resolve } of this.#dialStates.get(nodeIdKey(ip))?.waiting ?? []) resolve(better);
+    this.#dialStates.delete(nodeIdKey(ip));
   }
 
   /** Rejects pending requests and stops dialing. */
@@ -98,7 +98,7 @@ export class Links {
   }
 
   #openTo(ip: string): Link | null {
-    const link = this.#open.get(keyOf(ip));
+    const link = this.#open.get(nodeIdKey(ip));
     return link?.isOpen === true ? link : null;
   }
 
@@ -117,8 +117,8 @@ export class Links {
   async #connected(to: string, signal: AbortSignal): Promise<Link> {
     if (this.#stopped.signal.aborted) throw stopped();
     if (signal.aborted) throw aborted(to, signal.reason);
-    const dialState = this.#dialStates.get(keyOf(to)) ?? newDialState();
-    this.#dialStates.set(keyOf(to), dialState);
+    const dialState = this.#dialStates.get(nodeIdKey(to)) ?? newDialState();
+    this.#dialStates.set(nodeIdKey(to), dialState);
     if (!dialState.isDialed && dialState.retryAt > performance.now()) throw dialState.cause;
     if (!dialState.isDialed) void this.#attemptDial(to, dialState);
     let abort = (): void => {};
@@ -137,7 +137,7 @@ export class Links {
       if (this.#stopped.signal.aborted) link.terminate();
       else this.add(link);
       // A node dials its own id only to detect a duplicate, which needs a single reply.
-      if (isSameIp(to, this.#local)) link.retire();
+      if (isSameNodeId(to, this.#local)) link.retire();
     } catch (error) {
       dialState.isDialed = false;
       dialState.cause = error;

@@ -127,7 +127,7 @@ class Replay {
     };
   }
 
-  get #fetching(): Map<string, boolean> {
+  get #fetching(): Map<string, 'current' | 'stale'> {
     this.#peers.state.fetching ??= new Map();
     return this.#peers.state.fetching;
   }
@@ -139,8 +139,8 @@ class Replay {
     for (const peer of peers.values()) {
       if (peer.ip === local) continue;
       this.#peers.get(peer.ip)?.assign(peer);
-      if (peer.state === 'LEADER') this.#peers.state.markedLeaders++;
-      if (isBeingAsked(this.#world, peer.ip)) this.#fetching.set(peer.ip, true);
+      if (peer.state === 'LEADER') this.#peers.state.leaderCount++;
+      if (isBeingAsked(this.#world, peer.ip)) this.#fetching.set(peer.ip, 'current');
     }
   }
 
@@ -169,7 +169,7 @@ class Replay {
   #endlessLease(): Lease {
     const lease = new Lease(this.#core.timing);
     lease.begin(this.#now, [], [], 0);
-    lease.gains(this.#now);
+    lease.tryAcquire(this.#now);
     return lease;
   }
 
@@ -344,7 +344,8 @@ class Replay {
     const { target, what, isForgotten } = pending;
     const isInFlight = !isForgotten && target !== this.#world.local;
     if (what === 'peer' && !isInFlight) this.#fetching.delete(target);
-    else if (what === 'peer') this.#fetching.set(target, isNewest(this.#world, pending));
+    else if (what === 'peer')
+      this.#fetching.set(target, isNewest(this.#world, pending) ? 'current' : 'stale');
     return pending;
   }
 

@@ -103,9 +103,9 @@ describe('lease', () => {
     lease.acknowledged(C, 5, 5);
     lease.disconnected(D, 10);
     lease.changeMembers([C, D], [C, D], 1);
-    expect(lease.gains(10)).toBe(false);
+    expect(lease.tryAcquire(10)).toBe(false);
     lease.acknowledged(D, 10, 10);
-    expect(lease.gains(10)).toBe(true);
+    expect(lease.tryAcquire(10)).toBe(true);
   });
 
   test('expiry is final for the term, and the next input steps down', () => {

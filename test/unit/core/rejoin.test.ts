@@ -24,7 +24,7 @@ test.each([
   const { rejoin, answer } = recovering({}, role === 'observer');
   answer(B);
   answer(C, reply);
-  expect(rejoin.recovers(L)).toBe(counts);
+  expect(rejoin.canFinish(L)).toBe(counts);
 });
 
 test("only a peer's latest answer decides whether it lists the node", () => {
@@ -33,23 +33,23 @@ test("only a peer's latest answer decides whether it lists the node", () => {
   for (const from of [B, C, C]) answer(from, { senderRole: 'unlisted' });
   expect(rejoin.state.unlistedBy).toEqual([B, C]);
   answer(C);
-  expect([rejoin.state.unlistedBy, rejoin.recovers(L)]).toEqual([[B], false]);
+  expect([rejoin.state.unlistedBy, rejoin.canFinish(L)]).toEqual([[B], false]);
   answer(B);
-  expect(rejoin.recovers(L)).toBe(true);
+  expect(rejoin.canFinish(L)).toBe(true);
 });
 
 test('a peer that does not list the node vetoes bootstrap', () => {
   const { rejoin, answer } = recovering({ bootstrap: true });
   answer(B);
-  expect(rejoin.recovers(L)).toBe(true);
+  expect(rejoin.canFinish(L)).toBe(true);
   answer(C, { senderRole: 'unlisted' });
-  expect(rejoin.recovers(L)).toBe(false);
+  expect(rejoin.canFinish(L)).toBe(false);
 });
 
 test('strict rejoining ignores bootstrap', () => {
   const { rejoin, answer } = recovering({ bootstrap: true, rejoin: 'strict' });
   answer(B);
-  expect(rejoin.recovers(L)).toBe(false);
+  expect(rejoin.canFinish(L)).toBe(false);
 });
 
 test('a delayed answer does not shorten the promise that a newer one reported', () => {

@@ -152,9 +152,9 @@ describe('a leader that loses the connection to a follower (D17)', () => {
     lease.changeMembers([B, C, D], [B, C, D], 2);
     lease.acknowledged(B, 10, 11);
     lease.acknowledged(C, 10, 11);
-    expect(lease.gains(11)).toBe(false);
+    expect(lease.tryAcquire(11)).toBe(false);
     lease.acknowledged(D, 10, 11);
-    expect(lease.gains(11)).toBe(true);
+    expect(lease.tryAcquire(11)).toBe(true);
   });
 
   test('recomputes its lease from the remaining acknowledgements', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { Membership } from '../../../src/core/membership.js';
+import { isSameNodeId } from '../../../src/core/node-id.js';
 import { RaftPeerSet } from '../../../src/core/peer-set.js';
-import { isSameIp } from '../../../src/core/spelling.js';
 
 describe('node id spellings', () => {
   test.each([
@@ -16,7 +16,7 @@ describe('node id spellings', () => {
     ['as an IPv6 address without brackets and port', '::1', '[::1]'],
     ['as an IPv6 address in capital letters', '[FD00::A]:7001', '[fd00::a]:7001'],
   ])('%s', (_how, one, other) => {
-    expect(isSameIp(one, other)).toBe(true);
+    expect(isSameNodeId(one, other)).toBe(true);
     expect(() => Membership.of([one, other])).toThrow('unique');
     const peers = new RaftPeerSet({ local: one, members: [other, 'b:1'] });
     expect(peers.others).toEqual(['b:1']);
@@ -33,5 +33,5 @@ test.each([
   ['[a]:1/b', 'a:1/b'],
   ['x[a]:1', 'xa:1'],
 ])('%s and %s are two members', (one, other) => {
-  expect(isSameIp(one, other)).toBe(false);
+  expect(isSameNodeId(one, other)).toBe(false);
 });

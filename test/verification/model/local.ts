@@ -94,23 +94,23 @@ export const FIELDS: {
       'lease',
     ] as const),
     // Timers may fire at any time.
-    ...(['electionDue', 'heartbeatDue', 'noCampaignBefore', 'awayUntil'] as const),
+    ...(['electionDue', 'heartbeatDue', 'campaignBackoffUntil', 'ineligibleUntil'] as const),
     // Only relevant to inputs during a save, which this model defers.
     'openSaves',
     // Only used for bootstrap, the registry, machine suspension or releaseOnDisconnect.
-    ...(['founders', 'foundingTerm', 'membersValue', 'aheadMs', 'lastSentAt'] as const),
+    ...(['bootstrapPeerIds', 'bootstrapTerm', 'membersValue', 'aheadMs', 'lastSentAt'] as const),
   ],
   leaders: [
     ...(['leader', 'lastLeader', 'votes'] as const),
     // Events, and views of other peers.
-    ...(['announced', 'isLeaderFresh', 'markedLeaders', 'fetching'] as const),
+    ...(['announced', 'isLeaderFresh', 'leaderCount', 'fetching'] as const),
   ],
   lease: [
-    ...(['others', 'voters', 'needed', 'sentAt', 'electedAt', 'end', 'isGained', 'isOver'] as const),
+    ...(['others', 'voters', 'requiredAcks', 'sentAt', 'electedAt', 'end', 'isGained', 'isOver'] as const),
     ...(['aheadMs', 'lostAt', 'majoritySentAt'] as const),
   ],
-  // Without a registry there is no witness, and all nodes have the same member list.
-  rejoin: ['answers', 'startedAt', 'askDue', 'seenTerm', 'witness', 'unlistedBy'],
+  // Without a registry no reply makes a node a learner, and all nodes have the same member list.
+  rejoin: ['answers', 'startedAt', 'askDue', 'seenTerm', 'existingClusterReply', 'unlistedBy'],
 };
 
 /** One round number suffices, because messages from older rounds are dropped. */
@@ -301,7 +301,7 @@ export class Cores {
     const { state } = lease;
     state.others = others;
     state.voters = otherVoters.map((ip) => others.indexOf(ip));
-    state.needed = peers.majorityCount() - (peers.isVoter(peers.self.ip) ? 1 : 0);
+    state.requiredAcks = peers.majorityCount() - (peers.isVoter(peers.self.ip) ? 1 : 0);
     state.sentAt = others.map((ip) => {
       const age = local.sent[this.#at(ip)] ?? NONE;
       return age === NONE ? Number.NEGATIVE_INFINITY : NOW - age * UNIT;

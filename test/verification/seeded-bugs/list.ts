@@ -224,7 +224,7 @@ export const DEFECTS: readonly Defect[] = [
     'a node that resigned does not campaign for two election timeouts',
     scenario('order-lost'),
     wrong(RaftCore, 'tick', function (right, now) {
-      this.state.noCampaignBefore = NEVER;
+      this.state.campaignBackoffUntil = NEVER;
       right(now);
     }),
   ),

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { MemberChanges } from '../../../../src/core/registry/member-changes.js';
+import { MemberChangePlanner } from '../../../../src/core/registry/member-changes.js';
 import { Readmission } from '../../../../src/core/registry/readmission.js';
 import { StoreBinding } from '../../../../src/core/registry/store-binding.js';
 import { Rejoin } from '../../../../src/core/rejoin.js';
@@ -50,7 +50,7 @@ describe('the checker finds a violation', () => {
     ],
     [
       'if the vote is bound before the suspension commits (R3)',
-      wrong(MemberChanges, 'isIdle', () => true),
+      wrong(MemberChangePlanner, 'isIdle', () => true),
       {},
       /deposed leader/,
     ],

@@ -77,12 +77,22 @@ export class Process {
     return JSON.stringify([
       [this.#origin, this.#stored, this.log, registry?.datums.base, self.state, leadership],
       [peers.leader?.ip, peers.lastLeader?.term === self.term, [...(peers.state.votes ?? [])].sort()],
-      [state.founders.toSorted(), state.foundingTerm, registry === null && this.heardTerm],
+      [this.#bootstrapState, registry === null && this.heardTerm],
       [rejoin?.seenTerm, rejoin?.unlistedBy],
       [...(rejoin?.answers ?? [])]
         .map(([ip, { term, empty, rejoinId }]) => [ip, term, empty, rejoinId])
         .sort(),
     ]);
+  }
+
+  /** Released versions use other names for these fields. */
+  get #bootstrapState(): unknown {
+    const { state } = this.core;
+    const { founders = state.bootstrapPeerIds, foundingTerm = state.bootstrapTerm } = state as {
+      founders?: readonly number[];
+      foundingTerm?: number;
+    };
+    return [founders.toSorted(), foundingTerm];
   }
 
   /** Applies an input, and returns the reply to a request or the requests of a `send`. */
@@ -117,7 +127,8 @@ export class Process {
 
   #expireTimers(): void {
     const { state, registry, self } = this.core;
-    state.promise.until = state.electionDue = state.heartbeatDue = state.noCampaignBefore = NOW;
+    state.promise.until = state.electionDue = state.heartbeatDue = state.campaignBackoffUntil = NOW;
+    Object.assign(state, { noCampaignBefore: NOW }); // The backoff's name in released versions.
     if (state.rejoin !== null) state.rejoin.state.startedAt = 0;
     if (self.state !== 'LEADER') return;
     state.lease.state.sentAt.fill(NOW - 1);

@@ -10,7 +10,7 @@ import { Datums, sizeOf } from '../../../../src/core/registry/datums.js';
 import type { RegistryLimits } from '../../../../src/core/registry/limits.js';
 import { Registry } from '../../../../src/core/registry/registry.js';
 import { Snapshot } from '../../../../src/core/registry/snapshot.js';
-import type { RegistryState } from '../../../../src/core/registry/state.js';
+import type { RegistryProgress } from '../../../../src/core/registry/state.js';
 import { resolveTiming } from '../../../../src/core/timing.js';
 import type { RegistryBounds } from './bounds.js';
 import type { Keeper, KeptBase, KeptCatchUp, KeptLeadership, KeptSnapshot } from './keeper.js';
@@ -22,7 +22,7 @@ export const ROUND = 1;
 
 /** Every registry field must be modeled in `Keeper` or listed here as deliberately omitted. */
 export const FIELDS: {
-  readonly registry: readonly (keyof RegistryState)[];
+  readonly registry: readonly (keyof RegistryProgress)[];
   readonly datums: readonly (keyof DatumsState)[];
 } = {
   registry: [
@@ -30,7 +30,7 @@ export const FIELDS: {
     // Releasing a pinned snapshot is a separate move, and reads never wait for a lease.
     ...(['pinnedAskedAt', 'reads'] as const),
     // Used with `sendBeatOnly` only.
-    'toldSeq',
+    'announcedCommitSeq',
   ],
   datums: [
     ...(['datums', 'base', 'stampFloor', 'batches', 'since', 'pinned'] as const),
@@ -185,7 +185,7 @@ export class Keepers {
     progress: known,
     waiting: all,
     pinned,
-  }: RegistryState): KeptLeadership {
+  }: RegistryProgress): KeptLeadership {
     const progress = this.names.map((ip) => {
       const of = known.get(ip);
       return of === undefined ? null : { match: of.match, from: of.from };

@@ -207,7 +207,7 @@ class Run {
     const { state } = this.#core;
     if (this.#keeper.state === 'LEADER') {
       state.electionDue = NOW;
-      state.noCampaignBefore = Number.NEGATIVE_INFINITY;
+      state.campaignBackoffUntil = Number.NEGATIVE_INFINITY;
       this.#core.tick(NOW);
     }
     this.#winPreVotes();

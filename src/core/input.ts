@@ -7,17 +7,17 @@ import { assertOwnVoteSaved, type Core, isLeader, save, saveForReply } from './s
 // visible.
 
 /** Runs `act` as one input. */
-export function input<T>(core: Core, now: number, act: () => T): T {
-  enter(core, now);
+export function runInput<T>(core: Core, now: number, act: () => T): T {
+  beginInput(core, now);
   try {
     return act();
   } finally {
-    exit(core);
+    endInput(core);
   }
 }
 
 /** Begins an input. A leader with an expired lease steps down first, so it never replies as the leader. */
-export function enter(core: Core, now: number): void {
+export function beginInput(core: Core, now: number): void {
   advance(core, now);
   core.peers.hold();
   checkLease(core);
@@ -33,7 +33,7 @@ export function advance(core: Core, now: number): void {
 }
 
 /** Ends an input: queues the save of what changed, then emits the events. */
-export function exit(core: Core): void {
+export function endInput(core: Core): void {
   if (core.registry === null) save(core);
   else saveData(core, core.registry);
   if (core.self.state === 'LEADER') assertOwnVoteSaved(core);
@@ -41,8 +41,8 @@ export function exit(core: Core): void {
 }
 
 /** Ends an input that produces a reply or rejection, which must wait for all pending saves. */
-export function exitWithReply(core: Core): void {
-  exit(core);
+export function endInputWithReply(core: Core): void {
+  endInput(core);
   saveForReply(core);
 }
 

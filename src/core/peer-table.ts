@@ -1,6 +1,6 @@
 import { Membership } from './membership.js';
+import { nodeIdKey } from './node-id.js';
 import { type PeerSnapshot, RaftPeer } from './peer.js';
-import { keyOf } from './spelling.js';
 
 /** The limit on admitted peers that are not in the local member list; far more than ever join at once. */
 const MAX_UNLISTED = 1_000;
@@ -9,7 +9,7 @@ const MAX_UNLISTED = 1_000;
 export type Dues = Pick<PeerSnapshot, 'leaderDueMs' | 'heartbeatDueMs'>;
 
 /** The last reported state of each member, and of admitted peers that are not in the local member list. */
-export class Heard {
+export class PeerTable {
   membership: Membership = NO_MEMBERS;
   readonly #self: RaftPeer;
   readonly #freshDues: (() => Dues) | undefined;
@@ -25,14 +25,14 @@ export class Heard {
   /** The last known state of `ip`, or undefined for an unknown peer. */
   find(ip: string): RaftPeer | undefined {
     const place = this.membership.placeOf(ip);
-    if (place === undefined) return this.#unlisted?.get(keyOf(ip));
+    if (place === undefined) return this.#unlisted?.get(nodeIdKey(ip));
     this.#members[place] ??= this.#fresh(ip);
     return this.#members[place];
   }
 
   /** The spelling under which `ip` is known, if it is. */
   idOf(ip: string): string | undefined {
-    return (this.membership.member(ip) ?? this.#unlisted?.get(keyOf(ip)))?.ip;
+    return (this.membership.member(ip) ?? this.#unlisted?.get(nodeIdKey(ip)))?.ip;
   }
 
   #fresh(ip: string): RaftPeer {
@@ -50,28 +50,28 @@ export class Heard {
   }
 
   contains(ip: string): boolean {
-    return this.membership.placeOf(ip) !== undefined || this.#unlisted?.has(keyOf(ip)) === true;
+    return this.membership.placeOf(ip) !== undefined || this.#unlisted?.has(nodeIdKey(ip)) === true;
   }
 
   /** Accepts messages from `ip` until the next membership change. */
   admit(ip: string): void {
     if (this.contains(ip)) return;
     this.#unlisted ??= new Map();
-    if (this.#unlisted.size < MAX_UNLISTED) this.#unlisted.set(keyOf(ip), new RaftPeer(ip));
+    if (this.#unlisted.size < MAX_UNLISTED) this.#unlisted.set(nodeIdKey(ip), new RaftPeer(ip));
   }
 
   /** Replaces the members. Those that remain keep their state. */
   setMembers(membership: Membership): void {
-    this.#members = membership.ips.map((ip) => (ip === this.#self.ip ? this.#self : this.#lastHeard(ip)));
+    this.#members = membership.ips.map((ip) => (ip === this.#self.ip ? this.#self : this.#lastKnown(ip)));
     this.#unlisted = null;
     this.membership = membership;
   }
 
   /** With `freshDues`, state is created eagerly so that random numbers are drawn in a deterministic order. */
-  #lastHeard(ip: string): RaftPeer | null {
+  #lastKnown(ip: string): RaftPeer | null {
     const place = this.membership.placeOf(ip);
-    const heard = place === undefined ? this.#unlisted?.get(keyOf(ip)) : this.#members[place];
-    return heard ?? (this.#freshDues === undefined ? null : this.#fresh(ip));
+    const known = place === undefined ? this.#unlisted?.get(nodeIdKey(ip)) : this.#members[place];
+    return known ?? (this.#freshDues === undefined ? null : this.#fresh(ip));
   }
 }
 

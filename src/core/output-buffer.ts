@@ -4,7 +4,7 @@ import type { RaftEvents } from './events.js';
 import type { Output } from './outputs.js';
 
 /** Buffers outputs and events during an input, so that callers never see a partially updated state. */
-export class Pending extends Emitter<RaftEvents> {
+export class OutputBuffer extends Emitter<RaftEvents> {
   #outputs: Output[] | null = null;
   #events: (() => void)[] | null = null;
   #holds = 0;

@@ -8,14 +8,14 @@
 const PLAIN = /^[a-z\d:_-]+(?:\.[a-z\d_-][a-z\d:_-]*)*$/;
 
 /** A lookup key shared by all spellings of a node id. It is not necessarily a valid address. */
-export function keyOf(ip: string): string {
+export function nodeIdKey(ip: string): string {
   if (PLAIN.test(ip)) return ip;
   const bare = ip.replace(/^\[(.*)\](?=:\d+$|$)/, '$1').replace(/(?<=.)\.(?=:\d+$|$)/, '');
   return bare.toLowerCase().normalize();
 }
 
-export function isSameIp(a: string, b: string): boolean {
-  return a === b || keyOf(a) === keyOf(b);
+export function isSameNodeId(a: string, b: string): boolean {
+  return a === b || nodeIdKey(a) === nodeIdKey(b);
 }
 
 /** Finds a node in a list that is not normalized, such as a replicated member list, which must be identical on all nodes. */
@@ -23,5 +23,5 @@ export function findMember<Entry extends { readonly ip: string }>(
   members: readonly Entry[],
   ip: string,
 ): Entry | undefined {
-  return members.find((member) => isSameIp(member.ip, ip));
+  return members.find((member) => isSameNodeId(member.ip, ip));
 }
