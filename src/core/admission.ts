@@ -1,8 +1,11 @@
+import { scheduleCampaign } from './election-timer.js';
 import type { RaftError } from './errors.js';
 import type { Vote } from './messages.js';
+import { refusal, reportedRefusal } from './outgoing.js';
 import type { PeerSnapshot } from './peer.js';
+import { promisedForMs } from './promise.js';
 import type { Revision } from './revision.js';
-import { adoptTerm, type Core, promisedForMs, refusal, reportedRefusal } from './state.js';
+import type { Core } from './state.js';
 import { isNewerMemberList, mayEverCampaign, pendingMemberEntries } from './voting-rights.js';
 
 // Admission checks, which `core.ts` applies to each message before a role handles it.
@@ -78,6 +81,13 @@ export function checkTransfer(core: Core, peer: PeerSnapshot): void {
   if (peer.term === term && state !== 'LEADER' && isFromLeader && isEligible) return;
   const message = `${core.self.ip} rejected a leadership transfer from ${peer.ip} in term ${peer.term}`;
   throw refusal(core, 'REFUSED_TRANSFER', message);
+}
+
+/** Enters a higher term as a follower, with no vote cast and no known leader (D1). */
+export function adoptTerm(core: Core, term: number): void {
+  core.state.round = null;
+  core.peers.adopt(term);
+  scheduleCampaign(core);
 }
 
 /** Whether a reply from `from` counts. If its term is higher, this node adopts that term and becomes a follower. */

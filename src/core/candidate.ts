@@ -1,7 +1,10 @@
+import { retryWithin, scheduleRetry } from './election-timer.js';
 import { elected } from './leader.js';
 import type { Draft, Vote, VoteReply } from './messages.js';
+import { lastRevision, send, snapshot } from './outgoing.js';
 import { type PeerSnapshot, reportedBy } from './peer.js';
-import { type Core, lastRevision, type PreVoteRound, save, send, snapshot } from './state.js';
+import { save } from './persistence.js';
+import type { Core, PreVoteRound } from './state.js';
 import { replyCounts } from './voting-rights.js';
 
 // When its election timer fires, a follower first holds a pre-vote. Only if a quorum agrees does it increment its term and
@@ -11,7 +14,7 @@ export function openRound(core: Core): void {
   core.state.roundNumber++;
   const own = core.peers.isVoter(core.self.ip) ? [core.self.ip] : [];
   core.state.round = { number: core.state.roundNumber, grants: new Set(own) };
-  core.state.electionDue = core.timeouts.retryAfter(core.state.now);
+  scheduleRetry(core);
   const peer: Draft<PeerSnapshot> = snapshot(core);
   peer.term++;
   const round = core.state.roundNumber;
@@ -31,8 +34,7 @@ export function onVoteReply(core: Core, from: string, reply: VoteReply): void {
   else if (reply.granted) decide(core, reportedBy(from, reply));
   else core.peers.update(reportedBy(from, reply));
   const isOpen = core.state.round !== null || core.self.state === 'CANDIDATE';
-  if (!reply.granted && reply.promiseMs !== undefined && isOpen)
-    core.state.electionDue = Math.min(core.state.electionDue, core.state.now + reply.promiseMs);
+  if (!reply.granted && reply.promiseMs !== undefined && isOpen) retryWithin(core, reply.promiseMs);
 }
 
 function countPreVote(core: Core, from: string, reply: VoteReply): void {
@@ -53,7 +55,7 @@ export function campaign(core: Core, transfer: boolean): void {
   core.peers.campaign();
   save(core);
   core.state.heartbeatDue = core.state.now + core.timing.heartbeatMs;
-  core.state.electionDue = core.elections.retryDue(core);
+  core.elections.scheduleRetry(core);
   const peer = snapshot(core);
   const revision = lastRevision(core);
   askForVotes(core, transfer ? { type: 'vote', peer, transfer, revision } : { type: 'vote', peer, revision });

@@ -1,17 +1,22 @@
 import * as admission from './admission.js';
 import * as candidate from './candidate.js';
+import { becomeIneligible } from './election-timer.js';
 import { RAFTBEAT_ELECTIONS } from './elections.js';
 import { onRejoinReply, queryLeaderForRejoin, roleOf, tickRejoin } from './empty-store.js';
 import { assert, type RaftError } from './errors.js';
 import * as follower from './follower.js';
-import { beginInput, endInput, endInputWithReply, invalidTime, runInput } from './input.js';
+import { invalidTime, runInput, runRequest } from './input.js';
 import * as leader from './leader.js';
+import { ageLease, isLeader, leaseLeftMs } from './leadership.js';
 import type { Beat, BeatReply, PeerReply, RaftRequest, Transfer, Vote, VoteReply } from './messages.js';
 import type { NacosDatums } from './nacos/datums.js';
 import { checkCoreOptions, newNacosDatums, newRegistry, type RaftCoreOptions } from './options.js';
+import { refusal, snapshot } from './outgoing.js';
 import type { Output, StoredState } from './outputs.js';
 import type { PeerSnapshot, RaftPeer } from './peer.js';
 import type { RaftPeerSet } from './peer-set.js';
+import { markDurable, saveForReply } from './persistence.js';
+import { isPromisedTo } from './promise.js';
 import { ElectionTimeouts } from './ranking.js';
 import type { DataChanges } from './registry/datum.js';
 import type { Datums } from './registry/datums.js';
@@ -22,19 +27,9 @@ import type { MembersWrite, Write } from './registry/writes.js';
 import { Rejoin } from './rejoin.js';
 import { NO_REVISION, type Revision } from './revision.js';
 import type { SharedLease } from './shared-lease.js';
-import {
-  ageLease,
-  type Core,
-  type CoreState,
-  type Elections,
-  isLeader,
-  leaseLeftMs,
-  newCoreState,
-  refusal,
-  saveForReply,
-  snapshot,
-} from './state.js';
+import { type Core, type CoreState, type Elections, newCoreState } from './state.js';
 import { acceptSteady, isSteady } from './steady-heartbeat.js';
+import { restoreTerm } from './term.js';
 import { resolveTiming, type Timing } from './timing.js';
 import { applyMembers, storeIdentity, votes } from './voting-rights.js';
 
@@ -83,8 +78,7 @@ export class RaftCore implements Core {
     const { stored } = options;
     const durable = stored?.voteFor ? { ...stored, voteFor: this.peers.spelled(stored.voteFor) } : stored;
     this.state = newCoreState(Math.floor(options.random() * 2 ** 31), durable ?? undefined);
-    this.self.term = this.state.durable.term;
-    this.self.voteFor = this.state.durable.voteFor;
+    restoreTerm(this.self, this.state.durable);
     this.nacosDatums = newNacosDatums(this, options);
     this.elections = this.nacosDatums?.elections ?? RAFTBEAT_ELECTIONS;
     if (stored === null && !this.peers.isNacos)
@@ -151,10 +145,10 @@ export class RaftCore implements Core {
 
   /** Sends heartbeats, starts an election or steps down, whichever is due at `now`. */
   tick(now: number): void {
-    beginInput(this, now);
-    if (this.state.rejoin !== null) tickRejoin(this, this.state.rejoin);
-    else this.elections.tick(this);
-    endInput(this);
+    runInput(this, now, () => {
+      if (this.state.rejoin !== null) tickRejoin(this, this.state.rejoin);
+      else this.elections.tick(this);
+    });
   }
 
   /**
@@ -165,13 +159,10 @@ export class RaftCore implements Core {
    */
   receivedVote(asked: Vote, now: number): VoteReply {
     const vote = this.peers.normalized(asked);
-    beginInput(this, now);
-    try {
+    return runRequest(this, now, () => {
       admission.checkCandidate(this, vote);
       return this.elections.answerVote(this, vote);
-    } finally {
-      endInputWithReply(this);
-    }
+    });
   }
 
   /**
@@ -188,8 +179,7 @@ export class RaftCore implements Core {
     const heartbeat = this.peers.normalized(beat);
     const remote = heartbeat.peer;
     const local = this.self;
-    beginInput(this, now);
-    try {
+    return runRequest(this, now, () => {
       admission.checkBeatSender(this, remote.ip, heartbeat.data?.membersRevision);
       if (heartbeat.data !== undefined) queryLeaderForRejoin(this, remote.ip);
       admission.checkRejoined(this, remote);
@@ -206,9 +196,7 @@ export class RaftCore implements Core {
       this.peers.makeLeader(remote);
       const progress = follower.syncData(this, heartbeat); // Does nothing with `sendBeatOnly`.
       return follower.localPeerReply(this, heartbeat, progress);
-    } finally {
-      endInputWithReply(this);
-    }
+    });
   }
 
   /**
@@ -219,16 +207,13 @@ export class RaftCore implements Core {
    */
   receivedTransfer(order: Transfer, now: number): PeerSnapshot {
     const { peer } = this.peers.normalized(order);
-    beginInput(this, now);
-    try {
+    return runRequest(this, now, () => {
       admission.checkSender(this, peer.ip);
       admission.checkRejoined(this, peer);
       admission.checkTransfer(this, peer);
       candidate.campaign(this, true);
       return snapshot(this);
-    } finally {
-      endInputWithReply(this);
-    }
+    });
   }
 
   /**
@@ -239,7 +224,8 @@ export class RaftCore implements Core {
     this.#checkQueryTime(now);
     saveForReply(this);
     const { rejoin, bootstrapPeerIds, bootstrapTerm, saving } = this.state;
-    const isForFounder = id !== undefined && bootstrapPeerIds.includes(id);
+    const isKnown = this.registry !== null || this.self.term === bootstrapTerm;
+    const isForFounder = isKnown && id !== undefined && bootstrapPeerIds.includes(id);
     return {
       ...snapshot(this, Math.max(now, this.state.now)),
       empty: rejoin !== null || (isForFounder && this.self.term === bootstrapTerm),
@@ -255,17 +241,17 @@ export class RaftCore implements Core {
   /** Handles a vote or pre-vote reply. It counts for `from`, whichever id the reply names (D6). */
   receivedVoteReply(from: string, reply: VoteReply, now: number): void {
     const sender = this.peers.spelled(from);
-    beginInput(this, now);
-    if (admission.admitReply(this, sender, reply)) candidate.onVoteReply(this, sender, reply);
-    endInput(this);
+    runInput(this, now, () => {
+      if (admission.admitReply(this, sender, reply)) candidate.onVoteReply(this, sender, reply);
+    });
   }
 
   /** Handles a heartbeat acknowledgement, which extends the lease. */
   receivedBeatReply(from: string, reply: BeatReply, now: number): void {
     const sender = this.peers.spelled(from);
-    beginInput(this, now);
-    if (admission.admitReply(this, sender, reply)) leader.onHeartbeatReply(this, sender, reply);
-    endInput(this);
+    runInput(this, now, () => {
+      if (admission.admitReply(this, sender, reply)) leader.onHeartbeatReply(this, sender, reply);
+    });
   }
 
   /**
@@ -284,35 +270,34 @@ export class RaftCore implements Core {
    */
   receivedPeer(from: string, reply: PeerReply, now: number): void {
     const sender = this.peers.spelled(from);
-    beginInput(this, now);
-    if (this.state.rejoin !== null) onRejoinReply(this, this.state.rejoin, sender, reply);
-    else if (admission.admitReply(this, sender, reply)) this.peers.receivedPeer(sender, reply);
-    endInput(this);
+    runInput(this, now, () => {
+      if (this.state.rejoin !== null) onRejoinReply(this, this.state.rejoin, sender, reply);
+      else if (admission.admitReply(this, sender, reply)) this.peers.receivedPeer(sender, reply);
+    });
   }
 
   /** Reports that `to` rejected `request` or did not reply. A rejection with a higher term makes a leader step down (D1). */
   requestFailed(to: string, request: RaftRequest, error: RaftError, now: number): void {
     const target = this.peers.spelled(to);
-    beginInput(this, now);
-    if (error.code === 'CONFLICTING_LEADER') this.peers.report(error);
-    if (request.type === 'peer') this.peers.fetchFailed(target);
-    else (this.registry ?? this.nacosDatums)?.failed(target, request, error);
-    // A peer that does not know this node may belong to another cluster, whose terms are unrelated.
-    if (error.term !== undefined && error.code !== 'UNKNOWN_PEER')
-      admission.admitReply(this, target, { term: error.term });
-    endInput(this);
+    runInput(this, now, () => {
+      if (error.code === 'CONFLICTING_LEADER') this.peers.report(error);
+      if (request.type === 'peer') this.peers.fetchFailed(target);
+      else (this.registry ?? this.nacosDatums)?.failed(target, request, error);
+      // A peer that does not know this node may belong to another cluster, whose terms are unrelated.
+      if (error.term !== undefined && error.code !== 'UNKNOWN_PEER')
+        admission.admitReply(this, target, { term: error.term });
+    });
   }
 
   /** Reports that `state` and `data` are on disk. */
   saved(state: StoredState, now: number, data?: DataChanges): void {
-    beginInput(this, now);
-    this.state.durable = state;
-    if (this.state.openSaves > 0) this.state.openSaves--;
-    if (data !== undefined) this.registry?.saved(data);
-    if (this.self.state === 'LEADER') leader.commit(this);
-    // A candidate's own vote counts only once it is durable (D4). In any other role this has no effect.
-    if (state.term === this.self.term) candidate.decide(this, this.self);
-    endInput(this);
+    runInput(this, now, () => {
+      markDurable(this, state);
+      if (data !== undefined) this.registry?.saved(data);
+      if (this.self.state === 'LEADER') leader.commit(this);
+      // A candidate's own vote counts only once it is durable (D4). In any other role this has no effect.
+      if (state.term === this.self.term) candidate.decide(this, this.self);
+    });
   }
 
   /**
@@ -324,8 +309,7 @@ export class RaftCore implements Core {
     runInput(this, now, () => {
       if (!this.#releases) return;
       if (this.self.state === 'LEADER') leader.lostFollower(this, peer);
-      else if (this.state.promise.holder === peer && this.state.now < this.state.promise.until)
-        follower.releasePromise(this);
+      else if (isPromisedTo(this, peer)) follower.releasePromise(this);
     });
   }
 
@@ -424,18 +408,18 @@ export class RaftCore implements Core {
 
   /** Handles a page of the leader's keys that starts at offset `place`. */
   receivedKeys(from: string, place: number, reply: KeysReply, now: number): void {
-    beginInput(this, now);
-    this.registry?.receivedKeys(this.peers.spelled(from), place, reply, this.self.term);
-    applyMembers(this);
-    endInput(this);
+    runInput(this, now, () => {
+      this.registry?.receivedKeys(this.peers.spelled(from), place, reply, this.self.term);
+      applyMembers(this);
+    });
   }
 
   /** Handles the leader's values for the keys in `asked`. */
   receivedDatums(from: string, asked: readonly ListedKey[], reply: DatumsReply, now: number): void {
-    beginInput(this, now);
-    this.registry?.receivedDatums(this.peers.spelled(from), asked, reply, this.self.term);
-    applyMembers(this);
-    endInput(this);
+    runInput(this, now, () => {
+      this.registry?.receivedDatums(this.peers.spelled(from), asked, reply, this.self.term);
+      applyMembers(this);
+    });
   }
 
   /**
@@ -468,8 +452,7 @@ export class RaftCore implements Core {
   standBack(ms: number, now: number): void {
     runInput(this, now, () => {
       if (this.self.state === 'LEADER') leader.retire(this);
-      this.state.ineligibleUntil = this.state.now + ms;
-      this.state.electionDue = Math.max(this.state.electionDue, this.state.ineligibleUntil);
+      becomeIneligible(this, ms);
     });
   }
 

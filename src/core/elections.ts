@@ -1,19 +1,19 @@
+import { scheduleCampaign, scheduleRetry } from './election-timer.js';
 import { becomeFollower, nextDue, tickFollower } from './follower.js';
 import { beat } from './leader.js';
 import type { Vote, VoteReply } from './messages.js';
-import { type Core, type Elections, scheduleCampaign } from './state.js';
+import { beginStartupWait } from './promise.js';
+import type { Core, Elections } from './state.js';
 import { answerPreVote, answerVote } from './voter.js';
 import { applyMembers } from './voting-rights.js';
 
 /** The default election rules (section 3). Their counterpart is `nacos/elections.ts`. */
 export const RAFTBEAT_ELECTIONS: Elections = {
   start(core: Core): void {
-    const { now, promise, durable, rejoin } = core.state;
     core.peers.fixMembers();
     applyMembers(core);
-    rejoin?.start(now);
-    // A promise made before the restart may still back a leader's lease (D15).
-    if (!core.peers.isAlone) promise.until = now + Math.max(core.timing.leaderTimeoutMs, durable.promisedMs);
+    core.state.rejoin?.start(core.state.now);
+    beginStartupWait(core);
     scheduleCampaign(core);
   },
 
@@ -27,9 +27,7 @@ export const RAFTBEAT_ELECTIONS: Elections = {
     return Math.min(core.state.heartbeatDue, core.state.lease.stepDownDue);
   },
 
-  retryDue(core: Core): number {
-    return core.timeouts.retryAfter(core.state.now);
-  },
+  scheduleRetry,
 
   answerVote(core: Core, vote: Vote): VoteReply {
     return vote.preVote === true ? answerPreVote(core, vote) : answerVote(core, vote);

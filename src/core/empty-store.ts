@@ -1,6 +1,9 @@
+import { campaignAfter } from './election-timer.js';
 import type { PeerReply } from './messages.js';
+import { save } from './persistence.js';
 import type { Rejoin } from './rejoin.js';
-import { type Core, save } from './state.js';
+import type { Core } from './state.js';
+import { enterTermWithUsedVote } from './term.js';
 
 // A node with an empty store may have forgotten votes and promises, so it queries its peers before it participates
 // (section 3, empty store).
@@ -30,10 +33,9 @@ function recover(core: Core, rejoin: Rejoin): void {
   core.state.bootstrapPeerIds = rejoin.emptyPeerIds;
   if (rejoin.areAllEmpty && !rejoin.mustBecomeLearner) core.state.bootstrapTerm = rejoin.highestTerm;
   if (rejoin.mustBecomeLearner) core.state.learner = rejoin.id;
-  core.self.term = rejoin.highestTerm;
-  core.self.voteFor = core.self.ip;
+  enterTermWithUsedVote(core.self, rejoin.highestTerm);
   save(core, rejoin.longestPromiseMs);
-  core.state.electionDue = core.timeouts.after(core.state.now);
+  campaignAfter(core, core.state.now);
 }
 
 /** The role of `ip` in this node's member list. */

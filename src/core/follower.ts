@@ -1,9 +1,13 @@
-import { checkSingleLeader } from './admission.js';
+import { adoptTerm, checkSingleLeader } from './admission.js';
 import { openRound } from './candidate.js';
+import { campaignAfter, campaignAfterRelease } from './election-timer.js';
 import type { Beat, BeatReply, Draft } from './messages.js';
+import { toWireMs } from './outgoing.js';
+import { save } from './persistence.js';
+import { endPromise, makePromise, promisedForMs, promiseMs } from './promise.js';
 import type { BeatDataReply } from './registry/messages.js';
-import { adoptTerm, type Core, promisedForMs, save, toWireMs } from './state.js';
-import type { Timing } from './timing.js';
+import type { Core } from './state.js';
+import { castUnusedVote } from './term.js';
 import { applyMembers, mayEverCampaign, storeIdentity } from './voting-rights.js';
 
 // A follower accepts heartbeats (AppendEntries in the Raft paper), renews its promise with each one, and campaigns when they
@@ -14,7 +18,7 @@ export function tickFollower(core: Core): void {
   if (core.state.now < core.state.electionDue || !mayEverCampaign(core)) return;
   const freeAt = core.state.now + promisedForMs(core, core.self.ip, false);
   const mayAt = Math.max(freeAt, core.state.campaignBackoffUntil, core.state.ineligibleUntil);
-  if (mayAt > core.state.now) core.state.electionDue = core.timeouts.after(mayAt);
+  if (mayAt > core.state.now) campaignAfter(core, mayAt);
   else openRound(core);
 }
 
@@ -33,26 +37,19 @@ export function becomeFollower(core: Core, beat: Beat): void {
   const { peer } = beat;
   checkSingleLeader(core, peer);
   if (peer.term > core.self.term) adoptTerm(core, peer.term);
-  core.self.voteFor ??= peer.ip;
+  castUnusedVote(core.self, peer.ip);
   core.peers.become('FOLLOWER');
   core.state.round = null;
   core.timeouts.succeeded();
-  const promisedMs = promiseMs(core.timing, beat);
-  core.state.promise.holder = peer.ip;
-  core.state.promise.until = core.state.now + promisedMs;
+  const promisedMs = makePromise(core, beat);
   save(core, promisedMs);
 }
 
 /** Restarts the election timer and the heartbeat timer. */
 export function resetTimers(core: Core, beat: Beat): void {
   const { state, timing } = core;
-  state.electionDue = core.timeouts.after(state.now + promiseMs(timing, beat), beat.peer.ip);
+  campaignAfter(core, state.now + promiseMs(timing, beat), beat.peer.ip);
   state.heartbeatDue = state.now + timing.heartbeatMs;
-}
-
-/** How long a heartbeat binds its receiver: the longer of the two nodes' election timeouts. */
-export function promiseMs(timing: Timing, { leaderTimeoutMs = 0 }: Pick<Beat, 'leaderTimeoutMs'>): number {
-  return Math.max(timing.leaderTimeoutMs, leaderTimeoutMs);
 }
 
 /**
@@ -89,7 +86,7 @@ export function localPeerReply(core: Core, beat: Beat, progress: BeatDataReply |
 
 /** Ends the promise early because the leader disconnected. This node may now vote, or campaign in rank order. */
 export function releasePromise(core: Core): void {
-  core.state.promise.until = core.state.now;
+  endPromise(core);
   core.peers.loseLeader();
-  core.state.electionDue = core.timeouts.afterRelease(core.state.now);
+  campaignAfterRelease(core);
 }

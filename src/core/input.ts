@@ -1,7 +1,9 @@
 import { RaftError, shortText } from './errors.js';
 import { checkLease } from './leader.js';
+import { isLeader } from './leadership.js';
+import { assertOwnVoteSaved, save, saveForReply } from './persistence.js';
 import type { Registry } from './registry/registry.js';
-import { assertOwnVoteSaved, type Core, isLeader, save, saveForReply } from './state.js';
+import type { Core } from './state.js';
 
 // The steps around every input: advance the clock, step down if the lease has expired, and save changes before they are
 // visible.
@@ -16,8 +18,17 @@ export function runInput<T>(core: Core, now: number, act: () => T): T {
   }
 }
 
-/** Begins an input. A leader with an expired lease steps down first, so it never replies as the leader. */
-export function beginInput(core: Core, now: number): void {
+/** Runs `act` as one input that produces a reply or rejection, which must wait for all pending saves. */
+export function runRequest<T>(core: Core, now: number, act: () => T): T {
+  try {
+    return runInput(core, now, act);
+  } finally {
+    saveForReply(core);
+  }
+}
+
+/** A leader with an expired lease steps down first, so it never replies as the leader. */
+function beginInput(core: Core, now: number): void {
   advance(core, now);
   core.peers.hold();
   checkLease(core);
@@ -32,18 +43,12 @@ export function advance(core: Core, now: number): void {
   if (isFirst) core.elections.start(core);
 }
 
-/** Ends an input: queues the save of what changed, then emits the events. */
-export function endInput(core: Core): void {
+/** Queues the save of what changed, then emits the events. */
+function endInput(core: Core): void {
   if (core.registry === null) save(core);
   else saveData(core, core.registry);
   if (core.self.state === 'LEADER') assertOwnVoteSaved(core);
   core.peers.release();
-}
-
-/** Ends an input that produces a reply or rejection, which must wait for all pending saves. */
-export function endInputWithReply(core: Core): void {
-  endInput(core);
-  saveForReply(core);
 }
 
 function saveData(core: Core, registry: Registry): void {

@@ -1,16 +1,10 @@
+import { backOff, postponeElection, scheduleCampaign } from './election-timer.js';
+import { isLeader } from './leadership.js';
 import { Lease } from './lease.js';
 import type { Beat, BeatReply, DatumKey } from './messages.js';
+import { refusal, send, snapshot } from './outgoing.js';
 import { reportedBy } from './peer.js';
-import {
-  type Core,
-  isLeader,
-  NO_LEASE,
-  postponeElection,
-  refusal,
-  scheduleCampaign,
-  send,
-  snapshot,
-} from './state.js';
+import { type Core, NO_LEASE } from './state.js';
 import { applyMembers, isRemoved, replyCounts, requiredAcks } from './voting-rights.js';
 
 // A leader sends heartbeats, extends its lease as they are acknowledged, commits data, and steps down.
@@ -119,10 +113,6 @@ export function checkLease(core: Core): void {
 function leaseEnded(core: Core): void {
   if (!core.state.lease.isGained) backOff(core);
   stepDown(core);
-}
-
-function backOff(core: Core): void {
-  core.state.campaignBackoffUntil = core.state.now + 2 * core.timing.leaderTimeoutMs;
 }
 
 function stepDown(core: Core): void {

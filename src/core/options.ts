@@ -1,11 +1,14 @@
+import { postponeElection } from './election-timer.js';
 import { checkOption } from './errors.js';
 import { runInput } from './input.js';
 import type { NacosDatums, NacosHost } from './nacos/datums.js';
+import { snapshot } from './outgoing.js';
 import type { StoredState } from './outputs.js';
 import type { RaftPeerSet } from './peer-set.js';
+import { save } from './persistence.js';
 import type { Registry, RegistryHost } from './registry/registry.js';
 import type { Revision } from './revision.js';
-import { type Core, postponeElection, save, snapshot } from './state.js';
+import type { Core } from './state.js';
 import type { Timing } from './timing.js';
 
 /** Options of `RaftCore`. */

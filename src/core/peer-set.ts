@@ -7,6 +7,7 @@ import { OutputBuffer } from './output-buffer.js';
 import { type PeerSnapshot, type PeerState, RaftPeer, reportedBy } from './peer.js';
 import { type Dues, PeerTable } from './peer-table.js';
 import { RULES, type Rules, type RulesName } from './rules.js';
+import { castVote, clearVote, enterTerm, raiseTerm } from './term.js';
 
 /** Options of `RaftPeerSet`. */
 export interface RaftPeerSetOptions {
@@ -318,17 +319,18 @@ export class RaftPeerSet extends OutputBuffer {
     this.hold();
     this.loseLeader();
     this.state.votes = null;
-    for (const peer of this.#table.all()) peer.voteFor = null;
+    for (const peer of this.#table.all()) clearVote(peer);
     this.release();
   }
 
   /** Enters the next term as a candidate that votes for itself. */
   campaign(): void {
     this.hold();
-    this.self.term++;
+    // The old vote stays until `reset`, because the `leaderLost` event reports it.
+    raiseTerm(this.self, this.self.term + 1);
     this.become('CANDIDATE');
     this.reset();
-    this.self.voteFor = this.self.ip;
+    castVote(this.self, this.self.ip);
     this.release();
   }
 
@@ -336,8 +338,7 @@ export class RaftPeerSet extends OutputBuffer {
   adopt(term: number): void {
     this.hold();
     this.state.votes = null;
-    this.self.term = term;
-    this.self.voteFor = null;
+    enterTerm(this.self, term);
     this.become('FOLLOWER');
     this.loseLeader();
     this.release();

@@ -1,18 +1,19 @@
-import { assert, RaftError, type RaftErrorCode } from './errors.js';
 import { type LeaderPromise, Lease } from './lease.js';
-import type { Beat, DatumKey, RaftRequest, Vote, VoteReply } from './messages.js';
+import type { Beat, DatumKey, Vote, VoteReply } from './messages.js';
 import type { StoredState } from './outputs.js';
-import type { PeerSnapshot, RaftPeer } from './peer.js';
+import type { RaftPeer } from './peer.js';
 import type { RaftPeerSet } from './peer-set.js';
 import type { ElectionTimeouts } from './ranking.js';
-import type { DataChanges } from './registry/datum.js';
 import type { Registry } from './registry/registry.js';
 import type { Rejoin } from './rejoin.js';
 import type { Revision } from './revision.js';
-import { MAX_MS, resolveTiming, type Timing } from './timing.js';
+import { resolveTiming, type Timing } from './timing.js';
 
 // The state that a node keeps between inputs, grouped as in Figure 2 of the Raft paper. It consists of plain objects, so that
 // the model checker can load any state and apply one input.
+//
+// These fields each have one owner that assigns them: the term and vote `term.ts`, the election timer `election-timer.ts`, the
+// promise `promise.ts`, the saved state `persistence.ts`, and the joining state `joining/`.
 
 /** The state of a `RaftCore`, except its role, term and vote: these are in `peers.self`. */
 export interface CoreState {
@@ -131,136 +132,8 @@ export interface Elections {
   start(core: Core): void;
   tick(core: Core): void;
   nextDeadline(core: Core): number;
-  /** When an election that starts now is retried. */
-  retryDue(core: Core): number;
+  /** Schedules the retry of an election that starts now. */
+  scheduleRetry(core: Core): void;
   answerVote(core: Core, vote: Vote): VoteReply;
   becomeFollower(core: Core, beat: Beat): void;
-}
-
-/** Advances lease time by `ms` relative to the clock. */
-export function ageLease(core: Core, ms: number): void {
-  core.state.aheadMs += ms;
-  if (core.state.lease !== NO_LEASE) core.state.lease.age(ms);
-}
-
-export function isLeader(core: Core, now: number): boolean {
-  return core.self.state === 'LEADER' && core.state.lease.checkValid(Math.max(now, core.state.now));
-}
-
-export function leaseLeftMs(core: Core, now: number): number {
-  return isLeader(core, now) ? core.state.lease.leftMs(Math.max(now, core.state.now)) : 0;
-}
-
-/**
- * How many more milliseconds a promise or lease blocks a vote or pre-vote for `ip`, including this node's own candidacy; 0 if
- * nothing does. This also covers the start-up wait.
- *
- * A leader with a valid lease grants no vote, even for a transfer. Otherwise it could form a quorum with a flapping node and
- * depose itself.
- *
- * @param transfer whether the leader requested the election. It gave up its lease first, so promises to it no longer apply
- */
-export function promisedForMs(core: Core, ip: string, transfer: boolean): number {
-  const { holder, until } = core.state.promise;
-  const leaseMs = leaseLeftMs(core, core.state.now);
-  if (leaseMs <= 0 && (transfer || ip === holder)) return 0;
-  return Math.max(0, leaseMs, until - core.state.now);
-}
-
-/** The local peer, as sent in messages. */
-export function snapshot(core: Core, now: number = core.state.now): PeerSnapshot {
-  core.self.leaderDueMs = toWireMs(core.state.electionDue - now);
-  core.self.heartbeatDueMs = toWireMs(core.state.heartbeatDue - now);
-  return core.self.snapshot();
-}
-
-export function refusal(core: Core, code: RaftErrorCode, message: string): RaftError {
-  return new RaftError(code, message, { term: core.self.term, ip: core.self.ip });
-}
-
-/** A rejection that is also emitted as an `error` event, because it needs an operator's attention. */
-export function reportedRefusal(core: Core, code: RaftErrorCode, message: string): RaftError {
-  const error = refusal(core, code, message);
-  core.peers.report(error);
-  return error;
-}
-
-export function send(core: Core, to: readonly string[], request: RaftRequest): void {
-  if (to.length > 0) core.peers.output({ type: 'send', to, request });
-}
-
-/** This node's latest revision. Voters compare it so that a node with stale data cannot win (D11). */
-export function lastRevision(core: Core): Revision {
-  return core.registry?.datums.last ?? core.revision;
-}
-
-/** Enters a higher term as a follower, with no vote cast and no known leader (D1). */
-export function adoptTerm(core: Core, term: number): void {
-  core.state.round = null;
-  core.peers.adopt(term);
-  scheduleCampaign(core);
-}
-
-/** Schedules the next campaign for when the promise expires. */
-export function scheduleCampaign(core: Core): void {
-  core.state.electionDue = core.timeouts.after(Math.max(core.state.now, core.state.promise.until));
-}
-
-/** Schedules the next campaign one election timeout from now. */
-export function postponeElection(core: Core): void {
-  core.state.electionDue = core.timeouts.after(core.state.now + core.timing.leaderTimeoutMs);
-}
-
-/**
- * Queues a save if anything changed. Call it before queueing a message that depends on the change: otherwise a peer that
- * crashes can forget its vote and vote twice in one term (D4).
- */
-export function save(core: Core, promisedMs: number = core.state.saving.promisedMs): void {
-  const { term, voteFor } = core.self;
-  const { saving: last, learner } = core.state;
-  const data = core.registry === null ? null : core.registry.takeChanges();
-  const isSame =
-    term === last.term &&
-    voteFor === last.voteFor &&
-    promisedMs <= last.promisedMs &&
-    learner === last.learner;
-  if (isSame && data === null) return;
-  assert(term >= last.term, `a term never decreases: ${last.term}, ${term}`);
-  assert(
-    term > last.term || last.voteFor === null || voteFor === last.voteFor || core.peers.isNacos,
-    'a vote never changes within its term',
-  );
-  const state = { term, voteFor, promisedMs: Math.max(promisedMs, last.promisedMs) };
-  core.state.saving = learner === undefined ? state : { ...state, learner };
-  // The founders are irrelevant after the first election, except with a registry: a founder that is still recovering
-  // needs confirmation that it has not lost any data.
-  if (term > core.state.bootstrapTerm && core.registry === null) core.state.bootstrapPeerIds = NO_IDS;
-  queueSave(core, data);
-}
-
-export function queueSave(core: Core, data: DataChanges | null): void {
-  core.state.openSaves++;
-  const state = core.state.saving;
-  core.peers.output(data === null ? { type: 'save', state } : { type: 'save', state, data });
-}
-
-/**
- * Queues another save if one is pending, so that the reply waits for it. Counterexample: b votes for a, a retries while b is
- * saving, and b replies immediately. Then b crashes, forgets its vote and votes for c, so the term has two leaders.
- */
-export function saveForReply(core: Core): void {
-  if (core.state.openSaves > 0 && !core.peers.hasSaveQueued()) queueSave(core, null);
-}
-
-export function assertOwnVoteSaved(core: Core): void {
-  const { term, voteFor, ip } = core.self;
-  assert(
-    voteFor === ip && (core.state.durable.term === term || core.peers.isNacos),
-    'a leader has saved its own vote',
-  );
-}
-
-/** Rounds and clamps a remaining time for the wire, where Nacos expects a non-negative integer. */
-export function toWireMs(ms: number): number {
-  return Math.round(Math.min(Math.max(ms, 0), MAX_MS));
 }

@@ -1,6 +1,7 @@
-import { localPeerReply, promiseMs, resetTimers } from './follower.js';
+import { localPeerReply, resetTimers } from './follower.js';
 import { advance } from './input.js';
 import type { Beat, BeatReply } from './messages.js';
+import { makePromise } from './promise.js';
 import type { Core } from './state.js';
 
 // An optimization of `RaftCore.receivedBeat` that adds no rules. Without it, that method is 3.8 times as fast as liferaft
@@ -26,7 +27,7 @@ export function isSteady(core: Core, { peer, leaderTimeoutMs = 0 }: Beat): boole
 /** The steps of `receivedBeat` that have an effect on a steady heartbeat. */
 export function acceptSteady(core: Core, beat: Beat, now: number): BeatReply {
   advance(core, now);
-  core.state.promise.until = core.state.now + promiseMs(core.timing, beat);
+  makePromise(core, beat);
   resetTimers(core, beat);
   core.peers.update(beat.peer);
   return localPeerReply(core, beat, undefined);

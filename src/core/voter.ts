@@ -1,7 +1,12 @@
+import { adoptTerm } from './admission.js';
+import { postponeElection } from './election-timer.js';
 import type { Draft, Vote, VoteReply } from './messages.js';
+import { lastRevision, snapshot } from './outgoing.js';
 import type { PeerSnapshot } from './peer.js';
+import { promisedForMs } from './promise.js';
 import { compareRevisions, NO_REVISION } from './revision.js';
-import { adoptTerm, type Core, lastRevision, postponeElection, promisedForMs, snapshot } from './state.js';
+import type { Core } from './state.js';
+import { castVote } from './term.js';
 import { mayVote, storeIdentity } from './voting-rights.js';
 
 // Handles vote requests. `input.ts` saves a vote before its reply is sent.
@@ -33,7 +38,7 @@ export function answerPreVote(core: Core, vote: Vote): VoteReply {
 }
 
 export function grant(core: Core, peer: PeerSnapshot): void {
-  core.self.voteFor = peer.ip;
+  castVote(core.self, peer.ip);
   core.peers.become('FOLLOWER');
   core.state.round = null;
   postponeElection(core);

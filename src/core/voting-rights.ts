@@ -1,8 +1,9 @@
 import type { Vote } from './messages.js';
+import { save } from './persistence.js';
 import type { StoredMember } from './registry/members.js';
 import type { StoreIdentity } from './registry/messages.js';
 import { compareRevisions, NO_REVISION, type Revision } from './revision.js';
-import { type Core, save } from './state.js';
+import type { Core } from './state.js';
 
 // Decides which nodes may vote and campaign, including during an uncommitted membership change.
 

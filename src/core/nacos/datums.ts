@@ -3,6 +3,7 @@ import type { Beat, DatumKey, RaftRequest } from '../messages.js';
 import type { PeerSnapshot } from '../peer.js';
 import type { RaftPeerSet } from '../peer-set.js';
 import type { Elections } from '../state.js';
+import { raiseTerm } from '../term.js';
 import { NACOS_ELECTIONS } from './elections.js';
 import {
   batchesOf,
@@ -388,8 +389,7 @@ export class NacosDatums {
 
   /** The term never decreases (D4). In Nacos, a late reply can lower it. */
   #raiseTerm(term: number): void {
-    const { self } = this.#host.peers;
-    self.term = Math.max(self.term, term);
+    raiseTerm(this.#host.peers.self, term);
   }
 
   // ---- Helpers

@@ -1,17 +1,26 @@
 import { campaign } from '../candidate.js';
+import { campaignAfter, postponeElection } from '../election-timer.js';
 import { beat } from '../leader.js';
 import type { Beat, Vote, VoteReply } from '../messages.js';
 import type { Core, Elections } from '../state.js';
+import { castUnusedVote, castVote, enterTerm } from '../term.js';
 import { grant, voteReply } from '../voter.js';
 import { mayEverCampaign } from '../voting-rights.js';
 
 /** The election rules of Nacos (section 1): a heartbeat timer and an election timer, with no promises, leases or pre-votes. */
-export const NACOS_ELECTIONS: Elections = { start, tick, nextDeadline, retryDue, answerVote, becomeFollower };
+export const NACOS_ELECTIONS: Elections = {
+  start,
+  tick,
+  nextDeadline,
+  scheduleRetry: postponeElection,
+  answerVote,
+  becomeFollower,
+};
 
 function start(core: Core): void {
   const { now } = core.state;
   // Otherwise a restarted node would depose a healthy leader before its first heartbeat arrives.
-  core.state.electionDue = core.timeouts.after(core.peers.isAlone ? now : now + core.timing.leaderTimeoutMs);
+  campaignAfter(core, core.peers.isAlone ? now : now + core.timing.leaderTimeoutMs);
   core.state.heartbeatDue = now + core.timeouts.random() * core.timing.heartbeatMs;
 }
 
@@ -22,7 +31,7 @@ function tick(core: Core): void {
   }
   if (core.state.now >= core.state.electionDue && mayEverCampaign(core)) {
     if (core.nacosDatums?.seeksLacking() === true)
-      core.state.electionDue = core.timeouts.after(core.state.now + core.timing.heartbeatMs);
+      campaignAfter(core, core.state.now + core.timing.heartbeatMs);
     else campaign(core, false);
   }
   core.nacosDatums?.expire(core.state.now);
@@ -34,22 +43,18 @@ function nextDeadline(core: Core): number {
   return mayEverCampaign(core) ? Math.min(core.state.electionDue, writesDue) : writesDue;
 }
 
-function retryDue(core: Core): number {
-  return core.timeouts.after(core.state.now + core.timing.leaderTimeoutMs);
-}
-
 function answerVote(core: Core, { peer }: Vote): VoteReply {
   const isHigher = peer.term > core.self.term;
   if (isHigher) {
-    core.self.term = peer.term;
+    enterTerm(core.self, peer.term);
     grant(core, peer);
   } else {
-    core.self.voteFor ??= core.self.ip;
+    castUnusedVote(core.self, core.self.ip);
   }
   return voteReply(core, isHigher);
 }
 
 function becomeFollower(core: Core, { peer }: Beat): void {
-  if (core.self.state !== 'FOLLOWER') core.self.voteFor = peer.ip;
+  if (core.self.state !== 'FOLLOWER') castVote(core.self, peer.ip);
   core.peers.become('FOLLOWER');
 }

@@ -1,4 +1,4 @@
-import { promiseMs } from '../../core/follower.js';
+import { promiseMs } from '../../core/promise.js';
 import type { GroupReplica, RunningHost } from '../group-replica.js';
 import type { RemoteFollower } from './remote-follower.js';
 import type { RemoteLeader } from './remote-leader.js';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { Lease } from '../../../src/core/lease.js';
-import { promisedForMs } from '../../../src/core/state.js';
+import { promisedForMs } from '../../../src/core/promise.js';
 import { resolveTiming } from '../../../src/core/timing.js';
 import { A, B, C, D, E, H, type Host, IN_USE, L, LEASE, peer, STAGGER, TIMING } from './cluster.js';
 import { ack, candidate, leaderOf, one, requests, winner } from './support.js';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { objection } from '../../../../src/core/registry/limits.js';
+import { validateWrite } from '../../../../src/core/registry/limits.js';
 import { batch, drop, holding, LIMITS, put, rev } from './support.js';
 
 /** The size of a key of one character and a value whose JSON text has `length`. */
@@ -17,7 +17,7 @@ function registry() {
 /** The error code, if any, for writing a value of `length` to `key`. */
 function codeOf(key: string, length: number | null, maxDataSize: number, tailSize = 0): string | undefined {
   const write = { id: 1, key, value: length === null ? null : json(length) };
-  return objection(write, registry(), { ...LIMITS, maxDataSize }, tailSize)?.code;
+  return validateWrite(write, registry(), { ...LIMITS, maxDataSize }, tailSize)?.code;
 }
 
 describe('maxDataSize', () => {

@@ -1,0 +1,43 @@
+import type { Core } from './state.js';
+// Every change to the election timer goes through this file. `ElectionTimeouts` adds this node's rank and the jitter.
+
+/** Schedules a campaign for this node's turn after `base`. `leader` ranks last, and defaults to the last known leader. */
+export function campaignAfter(core: Core, base: number, leader?: string): void {
+  core.state.electionDue = core.timeouts.after(base, leader);
+}
+
+/** Schedules the next campaign for when the promise expires. */
+export function scheduleCampaign(core: Core): void {
+  campaignAfter(core, Math.max(core.state.now, core.state.promise.until));
+}
+
+/** Schedules the next campaign one election timeout from now. */
+export function postponeElection(core: Core): void {
+  campaignAfter(core, core.state.now + core.timing.leaderTimeoutMs);
+}
+
+/** Schedules a campaign without jitter, because the leader has disconnected (D17). */
+export function campaignAfterRelease(core: Core): void {
+  core.state.electionDue = core.timeouts.afterRelease(core.state.now);
+}
+
+/** Schedules the retry of a pre-vote or election that starts now. */
+export function scheduleRetry(core: Core): void {
+  core.state.electionDue = core.timeouts.retryAfter(core.state.now);
+}
+
+/** Brings the retry forward to at most `ms` from now. */
+export function retryWithin(core: Core, ms: number): void {
+  core.state.electionDue = Math.min(core.state.electionDue, core.state.now + ms);
+}
+
+/** Prevents campaigns for two election timeouts, so that another node can win. */
+export function backOff(core: Core): void {
+  core.state.campaignBackoffUntil = core.state.now + 2 * core.timing.leaderTimeoutMs;
+}
+
+/** Prevents both campaigns and incoming transfers for `ms`. */
+export function becomeIneligible(core: Core, ms: number): void {
+  core.state.ineligibleUntil = core.state.now + ms;
+  core.state.electionDue = Math.max(core.state.electionDue, core.state.ineligibleUntil);
+}

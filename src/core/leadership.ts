@@ -1,0 +1,16 @@
+import { type Core, NO_LEASE } from './state.js';
+// Queries on the leader's own lease.
+
+/** Advances lease time by `ms` relative to the clock. */
+export function ageLease(core: Core, ms: number): void {
+  core.state.aheadMs += ms;
+  if (core.state.lease !== NO_LEASE) core.state.lease.age(ms);
+}
+
+export function isLeader(core: Core, now: number): boolean {
+  return core.self.state === 'LEADER' && core.state.lease.checkValid(Math.max(now, core.state.now));
+}
+
+export function leaseLeftMs(core: Core, now: number): number {
+  return isLeader(core, now) ? core.state.lease.leftMs(Math.max(now, core.state.now)) : 0;
+}

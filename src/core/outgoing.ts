@@ -1,0 +1,39 @@
+import { RaftError, type RaftErrorCode } from './errors.js';
+import type { RaftRequest } from './messages.js';
+import type { PeerSnapshot } from './peer.js';
+import type { Revision } from './revision.js';
+import type { Core } from './state.js';
+import { MAX_MS } from './timing.js';
+// Builds and queues what a node sends to its peers.
+
+/** The local peer, as sent in messages. */
+export function snapshot(core: Core, now: number = core.state.now): PeerSnapshot {
+  core.self.leaderDueMs = toWireMs(core.state.electionDue - now);
+  core.self.heartbeatDueMs = toWireMs(core.state.heartbeatDue - now);
+  return core.self.snapshot();
+}
+
+export function refusal(core: Core, code: RaftErrorCode, message: string): RaftError {
+  return new RaftError(code, message, { term: core.self.term, ip: core.self.ip });
+}
+
+/** A rejection that is also emitted as an `error` event, because it needs an operator's attention. */
+export function reportedRefusal(core: Core, code: RaftErrorCode, message: string): RaftError {
+  const error = refusal(core, code, message);
+  core.peers.report(error);
+  return error;
+}
+
+export function send(core: Core, to: readonly string[], request: RaftRequest): void {
+  if (to.length > 0) core.peers.output({ type: 'send', to, request });
+}
+
+/** This node's latest revision. Voters compare it so that a node with stale data cannot win (D11). */
+export function lastRevision(core: Core): Revision {
+  return core.registry?.datums.last ?? core.revision;
+}
+
+/** Rounds and clamps a remaining time for the wire, where Nacos expects a non-negative integer. */
+export function toWireMs(ms: number): number {
+  return Math.round(Math.min(Math.max(ms, 0), MAX_MS));
+}

@@ -1,0 +1,57 @@
+import { assert } from './errors.js';
+import type { StoredState } from './outputs.js';
+import type { DataChanges } from './registry/datum.js';
+import type { Core } from './state.js';
+// Decides what must be on disk before a message may leave this node.
+
+/**
+ * Queues a save if anything changed. Call it before queueing a message that depends on the change: otherwise a peer that
+ * crashes can forget its vote and vote twice in one term (D4).
+ */
+export function save(core: Core, promisedMs: number = core.state.saving.promisedMs): void {
+  const { term, voteFor } = core.self;
+  const { saving: last, learner } = core.state;
+  const data = core.registry === null ? null : core.registry.takeChanges();
+  const isSame =
+    term === last.term &&
+    voteFor === last.voteFor &&
+    promisedMs <= last.promisedMs &&
+    learner === last.learner;
+  if (isSame && data === null) return;
+  assert(term >= last.term, `a term never decreases: ${last.term}, ${term}`);
+  assert(
+    term > last.term || last.voteFor === null || voteFor === last.voteFor || core.peers.isNacos,
+    'a vote never changes within its term',
+  );
+  const state = { term, voteFor, promisedMs: Math.max(promisedMs, last.promisedMs) };
+  core.state.saving = learner === undefined ? state : { ...state, learner };
+  queueSave(core, data);
+}
+
+function queueSave(core: Core, data: DataChanges | null): void {
+  core.state.openSaves++;
+  const state = core.state.saving;
+  core.peers.output(data === null ? { type: 'save', state } : { type: 'save', state, data });
+}
+
+/**
+ * Queues another save if one is pending, so that the reply waits for it. Counterexample: b votes for a, a retries while b is
+ * saving, and b replies immediately. Then b crashes, forgets its vote and votes for c, so the term has two leaders.
+ */
+export function saveForReply(core: Core): void {
+  if (core.state.openSaves > 0 && !core.peers.hasSaveQueued()) queueSave(core, null);
+}
+
+export function assertOwnVoteSaved(core: Core): void {
+  const { term, voteFor, ip } = core.self;
+  assert(
+    voteFor === ip && (core.state.durable.term === term || core.peers.isNacos),
+    'a leader has saved its own vote',
+  );
+}
+
+/** Records a completed save. */
+export function markDurable(core: Core, state: StoredState): void {
+  core.state.durable = state;
+  if (core.state.openSaves > 0) core.state.openSaves--;
+}

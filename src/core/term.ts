@@ -1,0 +1,40 @@
+import type { RaftPeer } from './peer.js';
+// Every change to a node's term or vote goes through this file. `persistence.ts` saves them, and asserts that the term never
+// decreases and that a vote never changes within its term.
+
+/** Loads the term and vote from the store. */
+export function restoreTerm(self: RaftPeer, { term, voteFor }: Pick<RaftPeer, 'term' | 'voteFor'>): void {
+  self.term = term;
+  self.voteFor = voteFor;
+}
+
+/** Enters a higher term with no vote cast. */
+export function enterTerm(self: RaftPeer, term: number): void {
+  self.term = term;
+  self.voteFor = null;
+}
+
+/** Enters `term` with the vote marked as used, because this node may have voted in that term and forgotten it. */
+export function enterTermWithUsedVote(self: RaftPeer, term: number): void {
+  self.term = term;
+  self.voteFor = self.ip;
+}
+
+export function castVote(self: RaftPeer, ip: string): void {
+  self.voteFor = ip;
+}
+
+/** Votes for `ip` unless this node has already voted in its term. */
+export function castUnusedVote(self: RaftPeer, ip: string): void {
+  self.voteFor ??= ip;
+}
+
+/** Clears the recorded vote of any peer, as Nacos does before an election. */
+export function clearVote(peer: RaftPeer): void {
+  peer.voteFor = null;
+}
+
+/** Raises the term and keeps the vote, as Nacos does for a write and at the start of a campaign. */
+export function raiseTerm(self: RaftPeer, term: number): void {
+  self.term = Math.max(self.term, term);
+}
