@@ -1,5 +1,6 @@
 import { scheduleCampaign } from './election-timer.js';
 import type { RaftError } from './errors.js';
+import { checkRejoined } from './joining/joining.js';
 import type { Vote } from './messages.js';
 import { refusal, reportedRefusal } from './outgoing.js';
 import type { PeerSnapshot } from './peer.js';
@@ -55,14 +56,6 @@ export function checkCandidate(core: Core, { peer, preVote, membersRevision }: V
 
 function unknownPeer(core: Core, ip: string): RaftError {
   return refusal(core, 'UNKNOWN_PEER', `can not find peer: ${ip}`);
-}
-
-/** Rejects a request while this node recovers from an empty store, but remembers the term of its `sender`. */
-export function checkRejoined(core: Core, sender: PeerSnapshot | null): void {
-  if (core.state.rejoin === null) return;
-  if (sender !== null) core.state.rejoin.noteTerm(sender);
-  const message = `${core.self.ip} is still recovering from an empty store`;
-  throw refusal(core, 'REJOINING', message);
 }
 
 /** Rejects a heartbeat if its term already has another leader (D5). */

@@ -2,10 +2,17 @@ import * as admission from './admission.js';
 import * as candidate from './candidate.js';
 import { becomeIneligible } from './election-timer.js';
 import { RAFTBEAT_ELECTIONS } from './elections.js';
-import { onRejoinReply, queryLeaderForRejoin, roleOf, tickRejoin } from './empty-store.js';
 import { assert, type RaftError } from './errors.js';
 import * as follower from './follower.js';
 import { invalidTime, runInput, runRequest } from './input.js';
+import {
+  beginJoining,
+  checkRejoined,
+  onRejoinReply,
+  queryLeaderForRejoin,
+  tickRejoin,
+} from './joining/joining.js';
+import { peerReply } from './joining/peer-reply.js';
 import * as leader from './leader.js';
 import { ageLease, isLeader, leaseLeftMs } from './leadership.js';
 import type { Beat, BeatReply, PeerReply, RaftRequest, Transfer, Vote, VoteReply } from './messages.js';
@@ -24,14 +31,13 @@ import type { MemberChange } from './registry/members.js';
 import type { DatumsReply, KeysReply, ListedKey } from './registry/messages.js';
 import type { Registry } from './registry/registry.js';
 import type { MembersWrite, Write } from './registry/writes.js';
-import { Rejoin } from './rejoin.js';
 import { NO_REVISION, type Revision } from './revision.js';
 import type { SharedLease } from './shared-lease.js';
 import { type Core, type CoreState, type Elections, newCoreState } from './state.js';
 import { acceptSteady, isSteady } from './steady-heartbeat.js';
 import { restoreTerm } from './term.js';
 import { resolveTiming, type Timing } from './timing.js';
-import { applyMembers, storeIdentity, votes } from './voting-rights.js';
+import { applyMembers, votes } from './voting-rights.js';
 
 /**
  * One node's election protocol, as a pure state machine. A driver passes it messages and the time; it never reads a clock, sets
@@ -81,8 +87,7 @@ export class RaftCore implements Core {
     restoreTerm(this.self, this.state.durable);
     this.nacosDatums = newNacosDatums(this, options);
     this.elections = this.nacosDatums?.elections ?? RAFTBEAT_ELECTIONS;
-    if (stored === null && !this.peers.isNacos)
-      this.state.rejoin = new Rejoin({ ...options, timing: this.timing });
+    beginJoining(this, options, stored);
   }
 
   /** Whether this node is still recovering from an empty store, during which it neither votes nor leads. */
@@ -182,7 +187,7 @@ export class RaftCore implements Core {
     return runRequest(this, now, () => {
       admission.checkBeatSender(this, remote.ip, heartbeat.data?.membersRevision);
       if (heartbeat.data !== undefined) queryLeaderForRejoin(this, remote.ip);
-      admission.checkRejoined(this, remote);
+      checkRejoined(this, remote);
 
       if (remote.state !== 'LEADER')
         throw refusal(this, 'INVALID_STATE', `invalid state from master, state: ${remote.state}`);
@@ -209,7 +214,7 @@ export class RaftCore implements Core {
     const { peer } = this.peers.normalized(order);
     return runRequest(this, now, () => {
       admission.checkSender(this, peer.ip);
-      admission.checkRejoined(this, peer);
+      checkRejoined(this, peer);
       admission.checkTransfer(this, peer);
       candidate.campaign(this, true);
       return snapshot(this);
@@ -223,19 +228,7 @@ export class RaftCore implements Core {
   getPeer(now: number, id?: number, sender?: string): PeerReply {
     this.#checkQueryTime(now);
     saveForReply(this);
-    const { rejoin, bootstrapPeerIds, bootstrapTerm, saving } = this.state;
-    const isKnown = this.registry !== null || this.self.term === bootstrapTerm;
-    const isForFounder = isKnown && id !== undefined && bootstrapPeerIds.includes(id);
-    return {
-      ...snapshot(this, Math.max(now, this.state.now)),
-      empty: rejoin !== null || (isForFounder && this.self.term === bootstrapTerm),
-      promisedMs: Math.max(this.timing.leaderTimeoutMs, saving.promisedMs),
-      ...(id === undefined ? {} : { id }),
-      ...(rejoin === null ? {} : { rejoinId: rejoin.id, term: rejoin.highestTerm }),
-      ...(isForFounder ? { founder: true } : {}),
-      ...(sender === undefined ? {} : { senderRole: roleOf(this, sender) }),
-      ...(rejoin === null ? storeIdentity(this) : {}),
-    };
+    return peerReply(this, Math.max(now, this.state.now), id, sender);
   }
 
   /** Handles a vote or pre-vote reply. It counts for `from`, whichever id the reply names (D6). */

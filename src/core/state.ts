@@ -1,3 +1,4 @@
+import type { Rejoin } from './joining/rejoin.js';
 import { type LeaderPromise, Lease } from './lease.js';
 import type { Beat, DatumKey, Vote, VoteReply } from './messages.js';
 import type { StoredState } from './outputs.js';
@@ -5,7 +6,6 @@ import type { RaftPeer } from './peer.js';
 import type { RaftPeerSet } from './peer-set.js';
 import type { ElectionTimeouts } from './ranking.js';
 import type { Registry } from './registry/registry.js';
-import type { Rejoin } from './rejoin.js';
 import type { Revision } from './revision.js';
 import { resolveTiming, type Timing } from './timing.js';
 

@@ -1,5 +1,5 @@
+import { onMembersChanged } from './joining/joining.js';
 import type { Vote } from './messages.js';
-import { save } from './persistence.js';
 import type { StoredMember } from './registry/members.js';
 import type { StoreIdentity } from './registry/messages.js';
 import { compareRevisions, NO_REVISION, type Revision } from './revision.js';
@@ -17,7 +17,7 @@ export function storeIdentity(core: Core): StoreIdentity | undefined {
   return core.registry?.binding.identity(core.state.learner);
 }
 
-/** Whether a reply comes from the store that holds the vote of `ip` (section 4, readmission, R4). */
+/** Whether a reply comes from the store that holds the vote of `ip` (section 4, readmission). */
 export function replyCounts(core: Core, ip: string, reply: StoreIdentity): boolean {
   return core.registry?.binding.counts(ip, reply) ?? reply.learner === undefined;
 }
@@ -80,11 +80,7 @@ export function applyMembers(core: Core): void {
   if (registry === null || value === undefined || value === core.state.membersValue) return;
   core.state.membersValue = value;
   core.peers.replaceMembers(registry.datums.memberList);
-  const learner = registry.binding.onMembersChanged(core.state.learner);
-  // A store may write its state before its data. If the learner id went first, a crash would leave this node with an older
-  // list, and it would pass for the store that it replaces.
-  if (learner === undefined && core.state.learner !== undefined) save(core);
-  core.state.learner = learner;
+  onMembersChanged(core, registry);
   if (core.self.state === 'LEADER')
     core.state.lease.changeMembers(core.peers.others, core.peers.otherVoters, requiredAcks(core));
 }

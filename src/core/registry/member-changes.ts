@@ -1,4 +1,6 @@
 import { RaftError } from '../errors.js';
+import type { Readmission } from '../joining/readmission.js';
+import type { StoreBinding } from '../joining/store-binding.js';
 import { findMember } from '../node-id.js';
 import type { Datums } from './datums.js';
 import {
@@ -8,9 +10,7 @@ import {
   type MemberChange,
   type StoredMember,
 } from './members.js';
-import type { Readmission } from './readmission.js';
 import type { Replication } from './replication.js';
-import type { StoreBinding } from './store-binding.js';
 import type { MembersWrite } from './writes.js';
 
 /** How many batches a node may lack and still be given a vote. */

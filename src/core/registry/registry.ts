@@ -1,4 +1,6 @@
 import { RaftError } from '../errors.js';
+import { Readmission } from '../joining/readmission.js';
+import { StoreBinding } from '../joining/store-binding.js';
 import type { RaftRequest } from '../messages.js';
 import type { Output } from '../outputs.js';
 import type { RaftPeerSet } from '../peer-set.js';
@@ -14,10 +16,8 @@ import { MemberChangePlanner } from './member-changes.js';
 import { encodeMembers, MEMBERS_KEY, type MemberChange, type StoredMember } from './members.js';
 import type { BeatData, BeatDataReply, DatumsReply, KeysReply, ListedKey } from './messages.js';
 import { PinnedBase } from './pinned-base.js';
-import { Readmission } from './readmission.js';
 import { type Addressed, Replication } from './replication.js';
 import type { Read, RegistryProgress } from './state.js';
-import { StoreBinding } from './store-binding.js';
 import { type MembersWrite, noLeader, type Write, Writes } from './writes.js';
 
 /** The part of the core that the registry uses. */

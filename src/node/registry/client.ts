@@ -1,9 +1,9 @@
 import { RaftError, shortText, textOf } from '../../core/errors.js';
+import { ORIGINAL_STORE } from '../../core/joining/store-binding.js';
 import { checkIp, checkMember } from '../../core/membership.js';
 import type { RegistryLimits } from '../../core/registry/limits.js';
 import type { MemberChange } from '../../core/registry/members.js';
 import type { WriteReply } from '../../core/registry/messages.js';
-import { ORIGINAL_STORE } from '../../core/registry/store-binding.js';
 import type { Revision } from '../../core/revision.js';
 import { checkUnknownOptions } from '../../runtime/unknown-options.js';
 import { decodeReadReply, isUserKey, USER_KEY } from '../../wire/data.js';

@@ -1,6 +1,6 @@
 import { type PeerReply, RaftPeerSet } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { Rejoin } from '../../../src/core/rejoin.js';
+import { Rejoin } from '../../../src/core/joining/rejoin.js';
 import { resolveTiming } from '../../../src/core/timing.js';
 import { A, B, C, D, L, peer, TIMING } from './cluster.js';
 

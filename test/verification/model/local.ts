@@ -1,4 +1,5 @@
 import { RaftCore } from '../../../src/core/core.js';
+import type { Rejoin, RejoinState } from '../../../src/core/joining/rejoin.js';
 import type { LeaseState } from '../../../src/core/lease.js';
 import { Lease } from '../../../src/core/lease.js';
 import type { Beat, PeerReply, Vote } from '../../../src/core/messages.js';
@@ -6,7 +7,6 @@ import type { StoredState } from '../../../src/core/outputs.js';
 import { type PeerSnapshot, type PeerState, RaftPeer } from '../../../src/core/peer.js';
 import type { LeaderState } from '../../../src/core/peer-set.js';
 import { RaftPeerSet } from '../../../src/core/peer-set.js';
-import type { Rejoin, RejoinState } from '../../../src/core/rejoin.js';
 import type { CoreState } from '../../../src/core/state.js';
 import { leaseMs, type Timing } from '../../../src/core/timing.js';
 import type { Bounds } from './bounds.js';

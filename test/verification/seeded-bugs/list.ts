@@ -1,4 +1,5 @@
 import { RaftCore } from '../../../src/core/core.js';
+import { Rejoin } from '../../../src/core/joining/rejoin.js';
 import { Lease } from '../../../src/core/lease.js';
 import { RaftPeerSet } from '../../../src/core/peer-set.js';
 import { ElectionTimeouts } from '../../../src/core/ranking.js';
@@ -10,7 +11,6 @@ import { Registry } from '../../../src/core/registry/registry.js';
 import { Replication } from '../../../src/core/registry/replication.js';
 import { Snapshot } from '../../../src/core/registry/snapshot.js';
 import { Writes } from '../../../src/core/registry/writes.js';
-import { Rejoin } from '../../../src/core/rejoin.js';
 import { CoalescedHeartbeats } from '../../../src/host/heartbeats/coalesced-heartbeats.js';
 import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.js';
 import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.js';

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
+import { Readmission } from '../../../../src/core/joining/readmission.js';
+import { Rejoin } from '../../../../src/core/joining/rejoin.js';
+import { StoreBinding } from '../../../../src/core/joining/store-binding.js';
 import { MemberChangePlanner } from '../../../../src/core/registry/member-changes.js';
-import { Readmission } from '../../../../src/core/registry/readmission.js';
-import { StoreBinding } from '../../../../src/core/registry/store-binding.js';
-import { Rejoin } from '../../../../src/core/rejoin.js';
 import { type Plant, planted, wrong } from '../../seeded-bugs/wrong.js';
 import { type MembershipBounds, SMALL_MEMBERSHIP } from './bounds.js';
 import { exploreMembership, type MembershipOutcome } from './space.js';

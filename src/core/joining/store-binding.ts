@@ -1,12 +1,12 @@
 import { findMember } from '../node-id.js';
-import type { Datums } from './datums.js';
-import type { StoredMember } from './members.js';
-import type { StoreIdentity } from './messages.js';
+import type { Datums } from '../registry/datums.js';
+import type { StoredMember } from '../registry/members.js';
+import type { StoreIdentity } from '../registry/messages.js';
 
 /** The id of a store whose member entry has never been bound, such as that of a founding node. */
 export const ORIGINAL_STORE = 0;
 
-/** Ties each vote to one store, so that two stores never count under the same node id (section 4, readmission, R4 and R5). */
+/** Ties each vote to one store, so that two stores never count under the same node id (section 4, readmission). */
 export class StoreBinding {
   readonly #datums: Datums;
   readonly #self: string;

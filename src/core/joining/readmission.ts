@@ -1,4 +1,4 @@
-import type { StoredMember } from './members.js';
+import type { StoredMember } from '../registry/members.js';
 
 /** A voter that replies as a learner. */
 interface Applicant {
@@ -7,7 +7,7 @@ interface Applicant {
   since: number;
 }
 
-/** A leader's decisions about restoring the vote of a node that lost its store (section 4, readmission, R1 to R3). */
+/** A leader's decisions about restoring the vote of a node that lost its store (section 4, readmission). */
 export class Readmission {
   /** @internal */
   readonly applicants: Map<string, Applicant> = new Map();

@@ -1,7 +1,7 @@
-import type { PeerReply } from './messages.js';
-import type { PeerSnapshot } from './peer.js';
-import type { RaftPeerSet } from './peer-set.js';
-import type { Timing } from './timing.js';
+import type { PeerReply } from '../messages.js';
+import type { PeerSnapshot } from '../peer.js';
+import type { RaftPeerSet } from '../peer-set.js';
+import type { Timing } from '../timing.js';
 
 export interface RejoinRules {
   readonly peers: RaftPeerSet;

@@ -1,0 +1,33 @@
+import type { PeerReply } from '../messages.js';
+import { snapshot } from '../outgoing.js';
+import type { Core } from '../state.js';
+import { storeIdentity } from '../voting-rights.js';
+/**
+ * What this node tells a peer that asks for its state.
+ *
+ * @param id the requester's recovery id, if its store is empty
+ * @param sender the requester's node id
+ */
+export function peerReply(core: Core, now: number, id?: number, sender?: string): PeerReply {
+  const { rejoin, bootstrapPeerIds, bootstrapTerm, saving } = core.state;
+  const isNew = core.self.term === bootstrapTerm;
+  // After the first election, only a registry needs to know the founders: they cannot have lost any data.
+  const isForFounder = (isNew || core.registry !== null) && id !== undefined && bootstrapPeerIds.includes(id);
+  return {
+    ...snapshot(core, now),
+    empty: rejoin !== null || (isForFounder && isNew),
+    promisedMs: Math.max(core.timing.leaderTimeoutMs, saving.promisedMs),
+    ...(id === undefined ? {} : { id }),
+    ...(rejoin === null ? {} : { rejoinId: rejoin.id, term: rejoin.highestTerm }),
+    ...(isForFounder ? { founder: true } : {}),
+    ...(sender === undefined ? {} : { senderRole: roleOf(core, sender) }),
+    ...(rejoin === null ? storeIdentity(core) : {}),
+  };
+}
+
+/** The role of `ip` in this node's member list. */
+function roleOf(core: Core, ip: string): NonNullable<PeerReply['senderRole']> {
+  const member = core.peers.member(core.peers.spelled(ip));
+  if (member === null) return 'unlisted';
+  return member.observer ? 'observer' : 'voter';
+}
