@@ -84,6 +84,7 @@ export type {
   BeatDataReply,
   DatumsReply,
   ForwardedWrite,
+  Founder,
   KeysReply,
   ListedKey,
   MemberRequest,

@@ -1,6 +1,6 @@
 import { scheduleCampaign } from './election-timer.js';
 import type { RaftError } from './errors.js';
-import { checkRejoined } from './joining/joining.js';
+import { checkRejoined, joinPhase } from './joining/joining.js';
 import type { Vote } from './messages.js';
 import { refusal, reportedRefusal } from './outgoing.js';
 import type { PeerSnapshot } from './peer.js';
@@ -21,16 +21,29 @@ import { isNewerMemberList, mayEverCampaign, pendingMemberEntries } from './voti
  * @returns whether the sender was admitted without being in the current list
  */
 export function checkSender(core: Core, ip: string, membersRevision?: Revision): boolean {
+  if (joinPhase(core) === 'superseded') {
+    const reason = `${core.self.ip} lost its store and founded a second cluster; see its health`;
+    throw refusal(core, 'UNKNOWN_PEER', `can not find peer: ${ip}; ${reason}`);
+  }
   const isUnlisted = !core.peers.isListed(ip);
   const isAdmitted =
     (isUnlisted || !core.peers.isSelfListed) &&
-    (isNewerMemberList(core, membersRevision) || pendingMemberEntries(core, ip).length > 0);
+    (mayHaveNewerList(core, membersRevision) || pendingMemberEntries(core, ip).length > 0);
   if (isAdmitted) core.peers.admit(ip);
   if (isUnlisted && !core.peers.contains(ip)) throw unknownPeer(core, ip);
   core.peers.local();
   if (ip === core.self.ip && !core.peers.isNacos)
     throw reportedRefusal(core, 'DUPLICATE_PEER', `duplicate node id: another process is running as ${ip}`);
   return isUnlisted && isAdmitted;
+}
+
+/**
+ * Whether the sender's member list may be a later one of this cluster. A sole voter has made every change itself, so a newer list
+ * belongs to another cluster, whose leader would overwrite this node's log.
+ */
+function mayHaveNewerList(core: Core, membersRevision?: Revision): boolean {
+  const isSoleVoter = core.peers.isAlone && core.state.learner === undefined;
+  return !isSoleVoter && isNewerMemberList(core, membersRevision);
 }
 
 /**

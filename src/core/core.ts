@@ -5,14 +5,19 @@ import { RAFTBEAT_ELECTIONS } from './elections.js';
 import { assert, type RaftError } from './errors.js';
 import * as follower from './follower.js';
 import { invalidTime, runInput, runRequest } from './input.js';
+import type { AwaitedVoter } from './joining/founding.js';
 import {
-  beginJoining,
+  awaitedVoters,
   checkRejoined,
-  onRejoinReply,
+  joiningDue,
+  joinPhase,
+  loadJoining,
+  onPeerReply,
   queryLeaderForRejoin,
-  tickRejoin,
+  tickJoining,
 } from './joining/joining.js';
 import { peerReply } from './joining/peer-reply.js';
+import { checkFounder } from './joining/second-cluster.js';
 import * as leader from './leader.js';
 import { ageLease, isLeader, leaseLeftMs } from './leadership.js';
 import type { Beat, BeatReply, PeerReply, RaftRequest, Transfer, Vote, VoteReply } from './messages.js';
@@ -67,6 +72,8 @@ export class RaftCore implements Core {
   readonly timeouts: ElectionTimeouts;
   /** @internal */
   readonly elections: Elections;
+  /** @internal */
+  readonly isBootstrap: boolean;
   readonly #releases: boolean;
   #hasReportedTime = false;
 
@@ -79,6 +86,7 @@ export class RaftCore implements Core {
     this.revision = options.revision ?? NO_REVISION;
     this.registry = newRegistry(this, options);
     this.#releases = options.releaseOnDisconnect ?? false;
+    this.isBootstrap = options.bootstrap === true && options.rejoin !== 'strict';
     this.beatEveryMs = options.group === undefined ? this.timing.heartbeatMs : Infinity;
     this.timeouts = new ElectionTimeouts(this.peers, this.timing, options.random, options.group);
     const { stored } = options;
@@ -87,17 +95,27 @@ export class RaftCore implements Core {
     restoreTerm(this.self, this.state.durable);
     this.nacosDatums = newNacosDatums(this, options);
     this.elections = this.nacosDatums?.elections ?? RAFTBEAT_ELECTIONS;
-    beginJoining(this, options, stored);
+    loadJoining(this, options, stored);
   }
 
   /** Whether this node is still recovering from an empty store, during which it neither votes nor leads. */
   get rejoining(): boolean {
-    return this.state.rejoin !== null;
+    return joinPhase(this) === 'empty';
   }
 
   /** Whether this node lost its store in a cluster that holds data, and replicates without voting. */
   get isLearner(): boolean {
-    return this.state.learner !== undefined;
+    return joinPhase(this) === 'learner';
+  }
+
+  /** @internal The voters that hold up the first election. Empty unless the cluster may be new. */
+  get awaitedVoters(): readonly AwaitedVoter[] {
+    return awaitedVoters(this);
+  }
+
+  /** @internal The leader that this node yielded to, if it founded a second cluster after losing its store. */
+  get supersededBy(): string | undefined {
+    return this.registry?.founder.supersededBy;
   }
 
   /** Whether this node is a voter in its latest member list. */
@@ -135,8 +153,7 @@ export class RaftCore implements Core {
    */
   nextDeadline(): number {
     if (this.state.now === -Infinity) return -Infinity;
-    if (this.state.rejoin !== null) return this.state.rejoin.due;
-    return this.elections.nextDeadline(this);
+    return joiningDue(this) ?? this.elections.nextDeadline(this);
   }
 
   /**
@@ -151,8 +168,8 @@ export class RaftCore implements Core {
   /** Sends heartbeats, starts an election or steps down, whichever is due at `now`. */
   tick(now: number): void {
     runInput(this, now, () => {
-      if (this.state.rejoin !== null) tickRejoin(this, this.state.rejoin);
-      else this.elections.tick(this);
+      if (joiningDue(this) === null) this.elections.tick(this);
+      else tickJoining(this);
     });
   }
 
@@ -185,6 +202,7 @@ export class RaftCore implements Core {
     const remote = heartbeat.peer;
     const local = this.self;
     return runRequest(this, now, () => {
+      checkFounder(this, heartbeat);
       admission.checkBeatSender(this, remote.ip, heartbeat.data?.membersRevision);
       if (heartbeat.data !== undefined) queryLeaderForRejoin(this, remote.ip);
       checkRejoined(this, remote);
@@ -258,14 +276,14 @@ export class RaftCore implements Core {
   }
 
   /**
-   * Handles the reply to a `fetchPeer` output. These go to former leaders after a leader change (D14), and to all voters during
-   * recovery from an empty store.
+   * Handles the reply to a `fetchPeer` output. These go to former leaders after a leader change (D14), and to all voters while
+   * this node recovers from an empty store or founds a cluster.
    */
   receivedPeer(from: string, reply: PeerReply, now: number): void {
     const sender = this.peers.spelled(from);
     runInput(this, now, () => {
-      if (this.state.rejoin !== null) onRejoinReply(this, this.state.rejoin, sender, reply);
-      else if (admission.admitReply(this, sender, reply)) this.peers.receivedPeer(sender, reply);
+      if (admission.admitReply(this, sender, reply)) this.peers.receivedPeer(sender, reply);
+      onPeerReply(this, sender, reply);
     });
   }
 
@@ -324,11 +342,12 @@ export class RaftCore implements Core {
   }
 
   /**
-   * Adds, promotes or removes a member on the leader of `asked.term`. Only one change can be pending. It takes effect
-   * immediately, and an `answer` output follows once it is committed.
+   * Adds, promotes or removes a member on the leader of `asked.term`. Only one change can be pending. It takes effect once a
+   * quorum of the new member list has acknowledged a heartbeat, and an `answer` output follows when it is committed.
    *
-   * Two kinds of rejection arrive as an `answer` instead of being thrown: any rejection of a forwarded change, and `BAD_TARGET`
-   * with `releaseOnDisconnect`, where the leader first confirms its leadership with a heartbeat round.
+   * Some rejections arrive as an `answer` instead of being thrown: `BUSY` if no such quorum responds within one election timeout,
+   * any rejection of a forwarded change, and `BAD_TARGET` with `releaseOnDisconnect`, where the leader first confirms its
+   * leadership with a heartbeat round.
    *
    * @throws RaftError `NOT_LEADER`, `BUSY`, `BAD_TARGET`, `UNSUPPORTED`; nothing was changed
    */
@@ -337,16 +356,11 @@ export class RaftCore implements Core {
       const registry = this.#data();
       if (registry.isRepeated(asked)) return;
       leader.checkLeads(this, asked.term);
-      registry.changeMembers({ ...asked, change: this.#normalized(asked.change) }, asked.term);
-      applyMembers(this);
-      // Recent acknowledgements may not form a quorum of the new membership.
-      leader.checkLease(this);
-      leader.sendData(this, false);
-      leader.startReadRound(this);
+      leader.requestChange(this, registry, { ...asked, change: this.#normalized(asked.change) });
     });
   }
 
-  /** Whether this node is the leader and would accept `change` now. */
+  /** Whether this node is the leader and would accept `change`, judging by the latest replies. */
   mayChangeMembers(change: MemberChange): boolean {
     return this.self.state === 'LEADER' && this.registry?.mayChangeMembers(this.#normalized(change)) === true;
   }

@@ -1,6 +1,7 @@
 import { scheduleCampaign, scheduleRetry } from './election-timer.js';
 import { becomeFollower, nextDue, tickFollower } from './follower.js';
-import { beat } from './leader.js';
+import { startJoining } from './joining/joining.js';
+import { tickLeader } from './leader.js';
 import type { Vote, VoteReply } from './messages.js';
 import { beginStartupWait } from './promise.js';
 import type { Core, Elections } from './state.js';
@@ -12,19 +13,23 @@ export const RAFTBEAT_ELECTIONS: Elections = {
   start(core: Core): void {
     core.peers.fixMembers();
     applyMembers(core);
-    core.state.rejoin?.start(core.state.now);
+    startJoining(core);
     beginStartupWait(core);
     scheduleCampaign(core);
   },
 
   tick(core: Core): void {
     if (core.self.state !== 'LEADER') tickFollower(core);
-    else if (core.state.now >= core.state.heartbeatDue) beat(core);
+    else tickLeader(core);
   },
 
   nextDeadline(core: Core): number {
     if (core.self.state !== 'LEADER') return nextDue(core);
-    return Math.min(core.state.heartbeatDue, core.state.lease.stepDownDue);
+    return Math.min(
+      core.state.heartbeatDue,
+      core.state.lease.stepDownDue,
+      core.registry?.memberChanges.queued?.until ?? Infinity,
+    );
   },
 
   scheduleRetry,

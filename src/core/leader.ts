@@ -4,6 +4,8 @@ import { Lease } from './lease.js';
 import type { Beat, BeatReply, DatumKey } from './messages.js';
 import { refusal, send, snapshot } from './outgoing.js';
 import { reportedBy } from './peer.js';
+import type { Registry } from './registry/registry.js';
+import type { MembersWrite } from './registry/writes.js';
 import { type Core, NO_LEASE } from './state.js';
 import { applyMembers, isRemoved, replyCounts, requiredAcks } from './voting-rights.js';
 
@@ -13,7 +15,7 @@ export function elected(core: Core): void {
   core.state.round = null;
   if (core.state.lease === NO_LEASE) core.state.lease = new Lease(core.timing, core.state.aheadMs);
   core.state.lease.begin(core.state.now, core.peers.others, core.peers.otherVoters, requiredAcks(core));
-  core.registry?.lead(core.self.term, core.peers.members);
+  core.registry?.lead(core.self.term, core.peers.members, core.timeouts.random);
   applyMembers(core);
   if (!core.peers.isNacos) beat(core);
   leadOnceLeased(core);
@@ -33,7 +35,9 @@ function newBeat(core: Core): { readonly type: 'beat' } & Beat {
   const sentAt = core.state.lease.timeOf(core.state.now);
   core.state.lastSentAt = sentAt;
   const datums = core.nacosDatums?.beatKeys() ?? NO_KEYS;
-  return { type: 'beat', peer: snapshot(core), datums, leaderTimeoutMs, sentAt };
+  const heartbeat = { type: 'beat', peer: snapshot(core), datums, leaderTimeoutMs, sentAt } as const;
+  const founder = core.registry?.founder.announced;
+  return founder === undefined ? heartbeat : { ...heartbeat, founder };
 }
 
 /**
@@ -55,6 +59,7 @@ export function onHeartbeatReply(core: Core, from: string, reply: BeatReply): vo
   const counts = replyCounts(core, from, reply);
   if (sentAt !== undefined && counts) core.state.lease.acknowledged(from, sentAt, core.state.now);
   core.registry?.answered(from, data, !counts, learner ?? store);
+  if (sentAt !== undefined) core.registry?.followers.onReply(from, sentAt);
   if (data !== undefined) commit(core);
   // The commit may have removed this node from the cluster.
   if (core.self.state !== 'LEADER') return;
@@ -64,15 +69,37 @@ export function onHeartbeatReply(core: Core, from: string, reply: BeatReply): vo
   startReadRound(core);
 }
 
-/** Takes the next step in readmitting a voter that lost its store (section 4, readmission). */
+/** Appends a membership change that was waiting for this reply, or the next step of a readmission. */
 function advanceMembers(core: Core, from: string, { learner, sentAt = -Infinity }: BeatReply): void {
   const { registry, state } = core;
   if (registry === null) return;
   const applicant = core.peers.isVoter(from) ? learner : undefined;
   registry.readmission?.onReply(from, applicant, state.lease.timeOf(state.now));
-  if (!isLeader(core, state.now) || !registry.advanceMembers(from, sentAt, core.self.term)) return;
+  if (isLeader(core, state.now) && registry.advanceMembers(from, sentAt, core.self.term))
+    activateMembers(core);
+}
+
+/** Sends a heartbeat if one is due, and settles a membership change that has waited long enough. */
+export function tickLeader(core: Core): void {
+  if (core.state.now >= core.state.heartbeatDue) beat(core);
+  if (core.registry?.expireChange(core.state.now, core.self.term) === true) activateMembers(core);
+}
+
+/** Appends a membership change, or queues it and sends the heartbeat that shows whether it can commit. */
+export function requestChange(core: Core, registry: Registry, write: MembersWrite): void {
+  const { lease, now } = core.state;
+  const wait = { since: lease.timeOf(now), until: now + core.timing.leaderTimeoutMs };
+  registry.changeMembers(write, write.term, wait);
+  if (registry.memberChanges.queued?.write === write) beat(core);
+  else activateMembers(core);
+  startReadRound(core);
+}
+
+/** Activates and replicates a new member list. The acknowledgements so far may not form a quorum of it. */
+function activateMembers(core: Core): void {
   applyMembers(core);
   checkLease(core);
+  sendData(core, false);
 }
 
 /** Starts a heartbeat round for pending reads. Reads that arrive during a round share the next one. */
@@ -115,7 +142,7 @@ function leaseEnded(core: Core): void {
   stepDown(core);
 }
 
-function stepDown(core: Core): void {
+export function stepDown(core: Core): void {
   core.peers.become('FOLLOWER');
   core.peers.loseLeader();
   scheduleCampaign(core);

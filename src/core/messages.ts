@@ -3,6 +3,7 @@ import type { PeerSnapshot } from './peer.js';
 import type {
   BeatData,
   BeatDataReply,
+  Founder,
   ListedKey,
   MemberRequest,
   StoreIdentity,
@@ -47,6 +48,8 @@ export interface Beat {
   readonly sentAt?: number;
   /** Replication data. Omitted without a registry, and from idle heartbeats with `sendBeatOnly`. */
   readonly data?: BeatData;
+  /** Set if the cluster grew from a single voter that is still a member (section 4, sole founder). */
+  readonly founder?: Founder;
 }
 
 /** A resigning leader's request that the receiver campaign immediately (section 3, transfer). */
@@ -125,8 +128,10 @@ export interface PeerReply extends PeerSnapshot, StoreIdentity {
   readonly empty?: boolean;
   /** The responder's own recovery id, while it is recovering. */
   readonly rejoinId?: number;
-  /** Whether the responder and the requesting process founded the cluster together. */
+  /** Whether the responder and the requesting process founded the cluster together, or are still founding it. */
   readonly founder?: boolean;
+  /** Whether the responder's registry has never held any data. A learner omits it, and so does version 0.3.0. */
+  readonly blank?: boolean;
   /** The role of the request's `sender` in this node's member list. Version 0.2.0 omits it. */
   readonly senderRole?: 'voter' | 'observer' | 'unlisted';
   /** The responder's longest promise or its election timeout, whichever is greater, in milliseconds. */

@@ -38,7 +38,7 @@ export interface SendOutput {
 export interface FetchPeerOutput {
   readonly type: 'fetchPeer';
   readonly from: string;
-  /** Set during recovery from an empty store. Pass it to the peer's `getPeer`, with this node's id as `sender`. */
+  /** Set while this node recovers from an empty store or founds a cluster. Pass it to the peer's `getPeer`, with this node's id as `sender`. */
   readonly id?: number;
 }
 

@@ -1,3 +1,4 @@
+import type { Founding } from './joining/founding.js';
 import type { Rejoin } from './joining/rejoin.js';
 import { type LeaderPromise, Lease } from './lease.js';
 import type { Beat, DatumKey, Vote, VoteReply } from './messages.js';
@@ -42,6 +43,8 @@ export interface CoreState {
   roundNumber: number;
   /** Set during recovery from an empty store. */
   rejoin: Rejoin | null;
+  /** Set while this node founds a cluster and waits for the other founders to save their stores. */
+  founding: Founding | null;
   /** The recovery ids of the processes that founded the cluster with this one. */
   bootstrapPeerIds: readonly number[];
   /** The term at founding: 0, unless the founders had seen a term from nodes that have since lost their stores. */
@@ -84,6 +87,7 @@ export function newCoreState(
     round: null,
     roundNumber,
     rejoin: null,
+    founding: null,
     bootstrapPeerIds: NO_IDS,
     bootstrapTerm: 0,
     membersValue: null,
@@ -110,6 +114,8 @@ export interface Core {
   readonly registry: Registry | null;
   /** The Nacos data store, or null under the default rules. */
   readonly nacosDatums: NacosStore | null;
+  /** Whether a quorum may found the cluster without the other voters. */
+  readonly isBootstrap: boolean;
   /** The heartbeat interval in milliseconds; Infinity for a group, whose host sends the heartbeats. */
   readonly beatEveryMs: number;
 }

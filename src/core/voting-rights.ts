@@ -1,4 +1,4 @@
-import { onMembersChanged } from './joining/joining.js';
+import { joinPhase, onMembersChanged } from './joining/joining.js';
 import type { Vote } from './messages.js';
 import type { StoredMember } from './registry/members.js';
 import type { StoreIdentity } from './registry/messages.js';
@@ -7,9 +7,10 @@ import type { Core } from './state.js';
 
 // Decides which nodes may vote and campaign, including during an uncommitted membership change.
 
-/** Whether this node is a voter in its latest member list, and not a learner. */
+/** Whether this node is a voter in its latest member list, and neither a learner nor superseded. */
 export function votes(core: Core): boolean {
-  return core.state.learner === undefined && core.peers.isVoter(core.self.ip);
+  const phase = joinPhase(core);
+  return phase !== 'learner' && phase !== 'superseded' && core.peers.isVoter(core.self.ip);
 }
 
 /** The fields that identify this node's store in a reply; undefined without a registry. */
@@ -79,7 +80,7 @@ export function applyMembers(core: Core): void {
   const value = registry?.datums.members?.value;
   if (registry === null || value === undefined || value === core.state.membersValue) return;
   core.state.membersValue = value;
-  core.peers.replaceMembers(registry.datums.memberList);
+  core.peers.replaceMembers(registry.datums.memberList.map(({ founder: _, ...member }) => member));
   onMembersChanged(core, registry);
   if (core.self.state === 'LEADER')
     core.state.lease.changeMembers(core.peers.others, core.peers.otherVoters, requiredAcks(core));

@@ -21,7 +21,7 @@ import type { HostMetrics } from '../wire/metrics-reply.js';
 import { type GroupHost, RaftGroup } from './group.js';
 import { HostDriver } from './host-driver.js';
 import { type RaftHostOptions, type ResolvedHostOptions, resolveHostOptions } from './host-options.js';
-import { type HostState, hostHealthOf, hostMetricsOf } from './metrics.js';
+import { awaitedVotersOf, type HostState, hostHealthOf, hostMetricsOf } from './metrics.js';
 
 export type { RaftGroup } from './group.js';
 export type { RaftHostOptions } from './host-options.js';
@@ -300,6 +300,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     return new HealthMonitor(this.#options, {
       kind: 'host',
       members: () => this.#options.members.members,
+      awaited: () => (this.#driver === null ? [] : awaitedVotersOf(this.#driver)),
       health: () => hostHealthOf(this.#state),
       warn: (warning) => this.emit('warning', warning),
       error: (error) => this.emit('error', error),

@@ -1,6 +1,8 @@
+import type { AwaitedVoter } from '../core/joining/founding.js';
 import type { Member } from '../core/membership.js';
+import type { ClusterView } from '../runtime/health/cluster-view.js';
 import type { Counters } from '../runtime/health/counters.js';
-import { type ClusterView, stoppedHealth } from '../runtime/health/health.js';
+import { stoppedHealth } from '../runtime/health/health.js';
 import type { NoVoteReason } from '../runtime/health/member-status.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
 import type { Health, HostMetrics, JobFault, LinkMetrics } from '../wire/metrics-reply.js';
@@ -65,6 +67,11 @@ export function hostStateReplyOf({
     members: options.members.members,
     health: monitor.health(),
   };
+}
+
+/** The voters that hold up the first election of the group that has been without a leader for longest. */
+export function awaitedVotersOf({ replicas, monitor }: DriverState): readonly AwaitedVoter[] {
+  return replicas.get(monitor.leaderlessGroups[0] ?? '')?.core.awaitedVoters ?? [];
 }
 
 function linksOf({ options: { ip, members, clock }, counts }: HostState): readonly LinkMetrics[] {

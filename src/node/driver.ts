@@ -138,16 +138,11 @@ export class Driver extends Mailbox {
     return removesItself ? this.#removeSelf(asked) : this.calls.changeMembers(asked);
   }
 
-  #removeSelf(asked: Omit<MembersWrite, 'id'>): Promise<WriteReply> {
+  async #removeSelf(asked: Omit<MembersWrite, 'id'>): Promise<WriteReply> {
     const { core } = this;
-    const isAcceptable = (): boolean =>
-      asked.term === core.peers.self.term && core.mayChangeMembers(asked.change);
-    if (!isAcceptable())
-      // The core gives the reason. But an input queued ahead may clear the obstacle, and the removal must not bypass the jobs then.
-      return this.calls.changeMembers(asked, () => {
-        if (isAcceptable())
-          throw new RaftError('BUSY', 'another membership change was in progress; try again');
-      });
+    // A removal that is likely to be rejected must not interrupt the jobs, so the core first waits until it could commit.
+    if (asked.term !== core.peers.self.term || !core.mayChangeMembers(asked.change))
+      await this.calls.changeMembers({ ...asked, isDryRun: true });
     return new Promise((resolve, reject) => {
       // The caller is answered at the commit. The handover lasts until the transfer has settled, so that `stop()` waits for it.
       const transfer = async (): Promise<void> => {

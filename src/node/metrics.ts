@@ -3,8 +3,9 @@ import type { Member } from '../core/membership.js';
 import type { RaftPeerSet } from '../core/peer-set.js';
 import type { Datums } from '../core/registry/datums.js';
 import { NO_REVISION } from '../core/revision.js';
+import type { ClusterView } from '../runtime/health/cluster-view.js';
 import type { Counters } from '../runtime/health/counters.js';
-import { type ClusterView, stoppedHealth } from '../runtime/health/health.js';
+import { stoppedHealth } from '../runtime/health/health.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
 import type { JobFault, PeerMetrics, RaftMetrics } from '../wire/metrics-reply.js';
 import type { Driver } from './driver.js';
@@ -85,6 +86,7 @@ function viewOf(
     })),
     leadingMs,
     jobFaults,
+    supersededBy: core.supersededBy,
   };
 }
 

@@ -26,6 +26,7 @@ import {
   NACOS_RULES,
   noMembersText,
   type RaftWarning,
+  supersededText,
 } from '../runtime/health/warnings.js';
 import {
   type JobOptions,
@@ -325,8 +326,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   /**
    * Makes the observer `ip` a voter, and resolves once the change is committed.
    *
-   * @throws RaftError `BAD_TARGET` (not an observer), `BUSY` (it is still catching up, or another change is in
-   *   progress), or the same errors as `publish`
+   * @throws RaftError `BAD_TARGET` (not an observer), `BUSY` (it is still catching up, another change is in progress, or
+   *   a quorum of the new voters did not respond within one election timeout), or the same errors as `publish`
    */
   async promote(ip: string): Promise<void> {
     return this.#requireRegistry().promote(ip);
@@ -336,8 +337,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
    * Removes the member `ip`, and resolves once the change is committed. A leader that is removed waits for its jobs and
    * transfers leadership.
    *
-   * @throws RaftError `BAD_TARGET` (not a member, or the last voter), `BUSY` (another change is in progress), or the
-   *   same errors as `publish`
+   * @throws RaftError `BAD_TARGET` (not a member, or the last voter that can lead), `BUSY` (another change is in
+   *   progress, or a quorum of the remaining voters did not respond within one election timeout), or the same errors as `publish`
    */
   async removePeer(ip: string): Promise<void> {
     return this.#requireRegistry().removePeer(ip);
@@ -426,7 +427,9 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       const watch: Watch = {
         received: rpcStats.received.bind(rpcStats),
         metrics: () => redactJobErrors(this.metrics()),
-        isUnknown: (raw, request) => monitor.checkSender(request, raw),
+        isUnknown: (raw, request) => {
+          if (core.supersededBy === undefined) monitor.checkSender(request, raw);
+        },
         asked: (id) => monitor.onPeerRequest(id),
         startupWaitMs: () => monitor.startupWaitMs,
       };
@@ -460,7 +463,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     }
     if (stored === null && store.durable)
       this.#warn('EMPTY_STORE', emptyStoreText(ip, registry !== undefined && !this.#options.readmit));
-    if (stored?.learner !== undefined) this.#warnLearner();
+    if (this.#driver?.core.isLearner && stored?.learner !== undefined) this.#warnLearner();
+    this.#warnIfSuperseded();
     if (rules === 'nacos') this.#warn('NACOS_RULES', NACOS_RULES);
     this.#checkSize();
     const volatile = volatileRegistryWarning(this.#options);
@@ -541,6 +545,12 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       this.#warn('LEARNING', learningText(ip, readmit));
   }
 
+  /** Yielding is the last change to a superseded node's data, so this warns once per start. */
+  #warnIfSuperseded(): void {
+    const leader = this.#driver?.core.supersededBy;
+    if (leader !== undefined) this.#warn('SECOND_CLUSTER', supersededText(this.ip, leader));
+  }
+
   #warn(code: RaftWarning['code'], message: string): void {
     this.emit('warning', { code, message });
   }
@@ -549,6 +559,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     return new HealthMonitor(this.#options, {
       kind: this.#options.rules === 'nacos' ? 'nacos' : 'node',
       members: () => this.#peers.members,
+      hasRegistry: this.#options.registry !== undefined,
+      awaited: () => this.#driver?.core.awaitedVoters ?? [],
       health: () => this.metrics().health,
       warn: (warning) => this.emit('warning', warning),
       error: (error) => this.emit('error', error),
@@ -561,6 +573,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       changed: (changes) => {
         this.#watchers.changed(changes);
         this.#checkSize();
+        this.#warnIfSuperseded();
         // Until it votes, a node that started empty sees lists from before or during its own admission.
         if (this.#driver?.core.votes) this.#compareMembers();
       },

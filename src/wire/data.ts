@@ -7,6 +7,7 @@ import type {
   BeatDataReply,
   DatumsReply,
   ForwardedWrite,
+  Founder,
   KeysReply,
   ListedKey,
   MemberRequest,
@@ -83,6 +84,10 @@ export function readBeatData(fields: Fields): BeatData {
     membersRevision: readRevision(fields.object('membersRevision')),
     ...(fields.has('catchUp') ? { catchUp: readRevision(fields.object('catchUp')) } : {}),
   };
+}
+
+export function readFounder(fields: Fields): Founder {
+  return { ip: fields.ip('ip'), id: fields.integer('id') };
 }
 
 function readBatch(fields: Fields): Batch {

@@ -17,6 +17,7 @@ import {
   MAX_KEY_LENGTH,
   readBeatData,
   readDataReply,
+  readFounder,
   readListedKey,
   readMember,
   readRevision,
@@ -155,6 +156,7 @@ export function decodePeerReply(raw: unknown): PeerReply {
     ...(fields.has('empty') ? { empty: fields.boolean('empty') } : {}),
     ...(fields.has('rejoinId') ? { rejoinId: fields.integer('rejoinId') } : {}),
     ...(fields.has('founder') ? { founder: fields.boolean('founder') } : {}),
+    ...(fields.has('blank') ? { blank: fields.boolean('blank') } : {}),
     ...(fields.has('learner') ? { learner: fields.integer('learner') } : {}),
     ...(fields.has('store') ? { store: fields.integer('store') } : {}),
     ...(fields.has('senderRole') ? { senderRole: readRole(fields) } : {}),
@@ -187,6 +189,7 @@ function readBeat(fields: Fields): RequestOf<'beat'> {
   if (fields.has('leaderTimeoutMs')) beat.leaderTimeoutMs = fields.number('leaderTimeoutMs', 1, MAX_MS);
   if (fields.has('sentAt')) beat.sentAt = fields.number('sentAt');
   if (fields.has('data')) beat.data = readBeatData(fields.object('data'));
+  if (fields.has('founder')) beat.founder = readFounder(fields.object('founder'));
   return beat;
 }
 

@@ -1,4 +1,4 @@
-import { campaignAfter } from '../election-timer.js';
+import { campaignAfter, scheduleCampaign } from '../election-timer.js';
 import type { PeerReply } from '../messages.js';
 import { refusal } from '../outgoing.js';
 import type { StoredState } from '../outputs.js';
@@ -7,18 +7,78 @@ import { save } from '../persistence.js';
 import type { Registry } from '../registry/registry.js';
 import type { Core } from '../state.js';
 import { enterTermWithUsedVote } from '../term.js';
-import { Rejoin, type RejoinRules } from './rejoin.js';
+import { type AwaitedVoter, Founding } from './founding.js';
+import { isFoundingRecord, Rejoin, type RejoinRules } from './rejoin.js';
 
 // The transitions of the joining state machine, which README.md draws. Only this folder assigns the joining state.
 
+/** The states in README.md. A `member` votes if the member list says so. */
+export type JoinPhase = 'empty' | 'founding' | 'learner' | 'member' | 'superseded';
+
+export function joinPhase(core: Core): JoinPhase {
+  if (core.state.rejoin !== null) return 'empty';
+  if (core.state.learner !== undefined) return 'learner';
+  if (core.registry?.founder.supersededBy !== undefined) return 'superseded';
+  return currentFounding(core) === null ? 'member' : 'founding';
+}
+
+/** A higher term or a leader ends the founding, because the first election has begun. */
+function currentFounding({ state, self, peers }: Core): Founding | null {
+  return self.term === state.bootstrapTerm && peers.lastLeader === null ? state.founding : null;
+}
+
 /** Enters the first state, given what the store held. */
-export function beginJoining(
+export function loadJoining(
   core: Core,
-  options: Omit<RejoinRules, 'timing'>,
+  rules: Omit<RejoinRules, 'timing'>,
   stored?: StoredState | null,
 ): void {
-  if (stored === null && !core.peers.isNacos)
-    core.state.rejoin = new Rejoin({ ...options, timing: core.timing });
+  // Version 0.3.0 turned a founder into a learner if another one restarted before the first election. At term 0, such a node
+  // has never followed a leader, so it can start over.
+  const isFalseLearner =
+    stored?.term === 0 && stored.learner !== undefined && core.peers.isVoter(core.self.ip);
+  if ((stored !== null && !isFalseLearner) || core.peers.isNacos) return;
+  core.state.learner = undefined;
+  core.state.rejoin = new Rejoin({ ...rules, timing: core.timing });
+}
+
+/** Starts the timers of the first state. */
+export function startJoining(core: Core): void {
+  const { rejoin, learner, durable, now } = core.state;
+  if (rejoin !== null) rejoin.start(now);
+  else if (learner === undefined && isFoundingRecord(durable)) beginFounding(core, core.peers.otherVoters);
+}
+
+/** When `tickJoining` must next run, or null if the election timers apply. */
+export function joiningDue(core: Core): number | null {
+  return core.state.rejoin?.due ?? currentFounding(core)?.state.askDue ?? null;
+}
+
+/** Queries the peers that this node is waiting for, or moves on if it has waited long enough. */
+export function tickJoining(core: Core): void {
+  const { rejoin, now } = core.state;
+  const founding = currentFounding(core);
+  if (rejoin?.canFinish(now)) finishRejoin(core, rejoin);
+  else if (rejoin !== null) query(core, rejoin.peersToQuery(now), rejoin.id);
+  else if (founding !== null) {
+    query(core, founding.peersToQuery(now), FOUNDING_QUERY_ID);
+    if (founding.isComplete) finishFounding(core);
+  }
+}
+
+/** Records a peer's state, and moves on if enough peers have now replied. */
+export function onPeerReply(core: Core, from: string, reply: PeerReply): void {
+  const { rejoin, now } = core.state;
+  rejoin?.answered(from, reply);
+  const founding = currentFounding(core);
+  founding?.answered(from, reply, now);
+  if (rejoin?.canFinish(now)) finishRejoin(core, rejoin);
+  else if (founding?.isComplete) finishFounding(core);
+}
+
+/** The voters that hold up the first election. Empty unless the cluster may be new. */
+export function awaitedVoters(core: Core): readonly AwaitedVoter[] {
+  return core.state.rejoin?.awaitedVoters ?? currentFounding(core)?.awaitedVoters(core.state.now) ?? [];
 }
 
 /** Rejects a request while this node recovers from an empty store, but remembers the term of its `sender`. */
@@ -30,32 +90,39 @@ export function checkRejoined(core: Core, sender: PeerSnapshot | null): void {
 
 /** Queries the sender of a heartbeat, because all the configured members may have been replaced since. */
 export function queryLeaderForRejoin(core: Core, leader: string): void {
-  if (core.state.rejoin === null || core.registry === null) return;
-  core.peers.output({ type: 'fetchPeer', from: leader, id: core.state.rejoin.id });
+  if (core.state.rejoin !== null && core.registry !== null) query(core, [leader], core.state.rejoin.id);
 }
 
-export function tickRejoin(core: Core, rejoin: Rejoin): void {
-  if (rejoin.canFinish(core.state.now)) recover(core, rejoin);
-  else
-    for (const from of rejoin.peersToQuery(core.state.now))
-      core.peers.output({ type: 'fetchPeer', from, id: rejoin.id });
+function query(core: Core, peers: readonly string[], id: number): void {
+  for (const from of peers) core.peers.output({ type: 'fetchPeer', from, id });
 }
 
-/** Records a peer's state, and completes recovery if enough peers have now replied. */
-export function onRejoinReply(core: Core, rejoin: Rejoin, from: string, reply: PeerReply): void {
-  rejoin.answered(from, reply);
-  if (rejoin.canFinish(core.state.now)) recover(core, rejoin);
-}
+/** Drivers pace the queries that carry an id. Any id will do for a founder, because a saved store stays saved. */
+const FOUNDING_QUERY_ID = 0;
 
-/** Adopts the highest known term. This node may already have voted in it, so its vote is marked as used. */
-function recover(core: Core, rejoin: Rejoin): void {
+/** Leaves `empty` with the highest known term. This node may already have voted in it, so its vote is marked as used. */
+function finishRejoin(core: Core, rejoin: Rejoin): void {
   core.state.rejoin = null;
-  core.state.bootstrapPeerIds = rejoin.emptyPeerIds;
-  if (rejoin.areAllEmpty && !rejoin.mustBecomeLearner) core.state.bootstrapTerm = rejoin.highestTerm;
-  if (rejoin.mustBecomeLearner) core.state.learner = rejoin.id;
   enterTermWithUsedVote(core.self, rejoin.highestTerm);
+  if (rejoin.mustBecomeLearner) core.state.learner = rejoin.id;
+  else {
+    core.state.bootstrapPeerIds = rejoin.emptyPeerIds;
+    if (rejoin.areAllEmpty) core.state.bootstrapTerm = rejoin.highestTerm;
+    if (core.self.term === core.state.bootstrapTerm)
+      beginFounding(core, core.isBootstrap ? rejoin.responders : core.peers.otherVoters);
+  }
   save(core, rejoin.longestPromiseMs);
   campaignAfter(core, core.state.now);
+}
+
+function beginFounding(core: Core, voters: readonly string[]): void {
+  if (voters.length > 0)
+    core.state.founding = new Founding(voters, core.timing, core.isBootstrap, core.state.now);
+}
+
+function finishFounding(core: Core): void {
+  core.state.founding = null;
+  scheduleCampaign(core);
 }
 
 /** Moves between learner and member when the member list binds this node's entry to a store, or suspends it. */

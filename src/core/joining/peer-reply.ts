@@ -9,17 +9,21 @@ import { storeIdentity } from '../voting-rights.js';
  * @param sender the requester's node id
  */
 export function peerReply(core: Core, now: number, id?: number, sender?: string): PeerReply {
-  const { rejoin, bootstrapPeerIds, bootstrapTerm, saving } = core.state;
+  const { rejoin, learner, bootstrapPeerIds, bootstrapTerm, saving } = core.state;
   const isNew = core.self.term === bootstrapTerm;
   // After the first election, only a registry needs to know the founders: they cannot have lost any data.
   const isForFounder = (isNew || core.registry !== null) && id !== undefined && bootstrapPeerIds.includes(id);
+  const isBlank = core.registry?.datums.last.seq === 0 && rejoin === null && learner === undefined;
+  // A founder forgets the others' ids when it restarts. At term 0 it can vouch for any peer, because no data exists yet.
+  const vouches = isForFounder || (isBlank && core.self.term === 0 && id !== undefined);
   return {
     ...snapshot(core, now),
     empty: rejoin !== null || (isForFounder && isNew),
     promisedMs: Math.max(core.timing.leaderTimeoutMs, saving.promisedMs),
     ...(id === undefined ? {} : { id }),
     ...(rejoin === null ? {} : { rejoinId: rejoin.id, term: rejoin.highestTerm }),
-    ...(isForFounder ? { founder: true } : {}),
+    ...(vouches ? { founder: true } : {}),
+    ...(isBlank ? { blank: true } : {}),
     ...(sender === undefined ? {} : { senderRole: roleOf(core, sender) }),
     ...(rejoin === null ? storeIdentity(core) : {}),
   };

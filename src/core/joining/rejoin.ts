@@ -2,6 +2,7 @@ import type { PeerReply } from '../messages.js';
 import type { PeerSnapshot } from '../peer.js';
 import type { RaftPeerSet } from '../peer-set.js';
 import type { Timing } from '../timing.js';
+import type { AwaitedVoter } from './founding.js';
 
 export interface RejoinRules {
   readonly peers: RaftPeerSet;
@@ -76,7 +77,7 @@ export class Rejoin {
     const { state } = this;
     const isListed = this.isListedIn(reply);
     const isCofounder = reply.founder === true && isListed;
-    if (this.#rules.registry !== undefined && reply.empty === false && !isCofounder)
+    if (this.#rules.registry !== undefined && mayHoldData(reply) && !isCofounder)
       state.existingClusterReply = reply;
     if (!this.#rules.peers.otherVoters.includes(from)) return;
     state.seenTerm = Math.max(state.seenTerm, reply.term);
@@ -114,13 +115,25 @@ export class Rejoin {
     return this.#replies().every(({ empty }) => empty !== false);
   }
 
+  /** The voters whose answers count. */
+  get responders(): readonly string[] {
+    return [...this.state.answers.keys()];
+  }
+
+  /** The voters that have not answered. Empty once a peer shows that the cluster is not new, or lists other members. */
+  get awaitedVoters(): readonly AwaitedVoter[] {
+    if (!this.#mayBeNew()) return [];
+    const silent = this.#rules.peers.otherVoters.filter((ip) => !this.state.answers.has(ip));
+    return silent.map((ip) => ({ ip, isRunning: false }));
+  }
+
   get longestPromiseMs(): number {
     return Math.max(0, ...this.#replies().map((reply) => reply.promisedMs ?? 0));
   }
 
   /**
    * Whether this node must become a learner because it may have lost data (section 4, members). That is ruled out only
-   * if its peers were also empty, or founded the cluster with this process.
+   * if no peer holds any data, or its peers founded the cluster with this process.
    */
   get mustBecomeLearner(): boolean {
     const { peers, registry } = this.#rules;
@@ -149,24 +162,45 @@ export class Rejoin {
 
   /** Whether the responders overlap every quorum that this node may have been part of. */
   #areEnough(): boolean {
-    const { peers, rejoin } = this.#rules;
+    const { peers, rejoin, registry } = this.#rules;
     if (this.state.answers.size === peers.otherVoters.length) return true;
     const needed = peers.voters.length - peers.majorityCount() + 1;
-    return rejoin !== 'strict' && this.#replies().filter(({ empty }) => empty === false).length >= needed;
+    // A voter without data proves little on its own: a leader may have committed with this node's old store and a third one.
+    const counts = ({ empty, founder }: PeerReply): boolean =>
+      empty === false && (registry === undefined || founder === true);
+    return rejoin !== 'strict' && this.#replies().filter(counts).length >= needed;
   }
 
   /**
    * Whether `bootstrap` applies. The option may have been left on by mistake, so a single peer can veto it by reporting
-   * a non-empty store or a different member list.
+   * a store that is in use, or a different member list.
    */
   #canBootstrap(): boolean {
     const { peers, rejoin, bootstrap } = this.#rules;
-    const mayBootstrap =
-      bootstrap === true && rejoin !== 'strict' && this.areAllEmpty && this.state.unlistedBy.length === 0;
+    const mayBootstrap = bootstrap === true && rejoin !== 'strict' && this.#mayBeNew();
     return mayBootstrap && this.state.answers.size + 1 >= peers.majorityCount();
+  }
+
+  #mayBeNew(): boolean {
+    return this.state.unlistedBy.length === 0 && this.#replies().every(isUnused);
   }
 
   #replies(): readonly PeerReply[] {
     return [...this.state.answers.values()];
   }
+}
+
+/** Whether `state` is what a founder saves before the first election: term 0, with its vote marked as used. */
+export function isFoundingRecord({ term, voteFor }: Pick<PeerSnapshot, 'term' | 'voteFor'>): boolean {
+  return term === 0 && voteFor !== null;
+}
+
+/** Whether the responder has no record of any election. A founder that restarts must not make its cluster look old. */
+function isUnused(reply: PeerReply): boolean {
+  return reply.empty !== false || isFoundingRecord(reply);
+}
+
+/** Whether the responder may hold registry data or know of some. Older versions omit `blank`, but hold none at term 0. */
+function mayHoldData({ empty, blank, term }: PeerReply): boolean {
+  return empty === false && blank !== true && term > 0;
 }

@@ -11,7 +11,7 @@ import {
   type StoredData,
   type StoredDatum,
 } from './datum.js';
-import { decodeMembers, MEMBERS_KEY, type StoredMember } from './members.js';
+import { decodeMembers, encodeMembers, MEMBERS_KEY, type StoredMember } from './members.js';
 import { Snapshot } from './snapshot.js';
 
 /** A change to one key, caused by a commit or a catch-up. */
@@ -229,6 +229,13 @@ export class Datums {
     assert(batch.revision.seq === this.last.seq + 1, 'batches have no gaps');
     this.#push(batch);
     this.#changed().append = [...(this.state.changes?.append ?? []), batch];
+  }
+
+  /** @internal Appends a batch that replaces the member list, or creates it. */
+  appendMembers(members: readonly StoredMember[], term: number): void {
+    const timestamp = (this.newest(MEMBERS_KEY)?.timestamp ?? this.stampFloor) + 1;
+    const ops = [{ key: MEMBERS_KEY, value: encodeMembers(members), timestamp }];
+    this.append({ revision: { term, seq: this.last.seq + 1 }, ops });
   }
 
   /** Truncates the log from `seq`, inclusive. Committed batches cannot be truncated. */

@@ -2,14 +2,10 @@ import { RaftError } from '../errors.js';
 import type { Readmission } from '../joining/readmission.js';
 import type { StoreBinding } from '../joining/store-binding.js';
 import { findMember } from '../node-id.js';
+import type { RaftPeerSet } from '../peer-set.js';
 import type { Datums } from './datums.js';
-import {
-  changeMembers,
-  encodeMembers,
-  MEMBERS_KEY,
-  type MemberChange,
-  type StoredMember,
-} from './members.js';
+import type { FollowerStatus } from './follower-status.js';
+import { canLead, changeMembers, type MemberChange, type StoredMember } from './members.js';
 import type { Replication } from './replication.js';
 import type { MembersWrite } from './writes.js';
 
@@ -20,22 +16,37 @@ const MAX_LAG = 100;
 interface LeaderView {
   readonly datums: Datums;
   readonly binding: StoreBinding;
+  readonly followers: FollowerStatus;
   readonly readmission: Readmission | null;
   readonly isCurrent: boolean;
 }
 
+/** How a manual change waits until it can commit. */
+export interface ChangeWait {
+  /** Only acknowledgements of heartbeats sent at or after this lease time count. An earlier one may predate a crash. */
+  readonly since: number;
+  /** When the leader gives up, on the core's clock. */
+  readonly until: number;
+}
+
+export interface QueuedChange extends ChangeWait {
+  readonly write: MembersWrite;
+}
+
 /** Decides which membership change, manual or automatic, a leader may append next (section 4, members; readmission). */
 export class MemberChangePlanner {
-  /** A manual change that waits for a readmission step to commit. Its caller could not have foreseen a `BUSY` error. */
-  queued: MembersWrite | null = null;
+  /** A manual change that waits for a quorum of its member list to respond, or for a readmission step to commit. */
+  queued: QueuedChange | null = null;
   /** The position of this leader's latest readmission step. */
   automaticSeq = 0;
   readonly #registry: LeaderView;
   readonly #replication: Replication;
+  readonly #peers: RaftPeerSet;
 
-  constructor(registry: LeaderView, replication: Replication) {
+  constructor(registry: LeaderView, replication: Replication, peers: RaftPeerSet) {
     this.#registry = registry;
     this.#replication = replication;
+    this.#peers = peers;
   }
 
   /** Whether a change can be appended now. */
@@ -44,15 +55,18 @@ export class MemberChangePlanner {
     return isCurrent && !datums.isChangingMembers && datums.members !== null;
   }
 
-  /** Whether a manual change would be queued behind a readmission step. */
-  get wouldQueue(): boolean {
-    return this.queued === null && this.automaticSeq > this.#registry.datums.base.seq;
+  /** Whether a readmission step is uncommitted. A manual change waits for it, because its caller could not have foreseen it. */
+  get isReadmitting(): boolean {
+    return this.automaticSeq > this.#registry.datums.base.seq;
   }
 
-  /** The encoded member list after a manual change. @throws RaftError `BUSY`, `BAD_TARGET` */
-  listAfter(change: MemberChange): string {
-    if (!this.isIdle && !this.wouldQueue)
-      throw new RaftError('BUSY', 'a membership change or leader change is in progress; retry later');
+  /** @throws RaftError `BUSY` unless a manual change may be queued */
+  checkAvailable(): void {
+    if (this.queued !== null || !(this.isIdle || this.isReadmitting)) throw changeInProgress();
+  }
+
+  /** The member list after a manual change. @throws RaftError `BUSY`, `BAD_TARGET` */
+  listAfter(change: MemberChange): readonly StoredMember[] {
     const { action, ip } = change;
     const isPromotion = action === 'promote';
     if (isPromotion && this.#hasOtherStore(ip))
@@ -60,11 +74,57 @@ export class MemberChangePlanner {
         'BAD_TARGET',
         `${ip} has lost its store since it was added; remove it and add it again`,
       );
-    const value = encodeMembers(changeMembers(this.#registry.datums.memberList, change));
+    const members = changeMembers(this.#registry.datums.memberList, change);
     // A new voter that is far behind would delay every commit that needs it for a quorum.
-    if (isPromotion && !this.#hasCaughtUp(ip, 1))
-      throw new RaftError('BUSY', `${ip} is still catching up; retry later`);
-    return value;
+    if (isPromotion && !this.#hasCaughtUp(ip, 1)) throw stillCatchingUp(ip);
+    return members;
+  }
+
+  /**
+   * Why `change` cannot be appended yet, or null. A list takes effect when it is appended, and only a quorum of that list can
+   * commit it or elect the next leader. Without that quorum, the change could never be undone.
+   *
+   * @param isLastChance whether the wait is over. An observer that is still down may then be promoted, if the others suffice
+   * @throws RaftError like `listAfter`
+   */
+  obstacleTo(change: MemberChange, since: number, isLastChance: boolean): RaftError | null {
+    const { followers } = this.#registry;
+    const { action, ip } = change;
+    const members = this.listAfter(change);
+    if (action === 'promote') {
+      const mayBeLearner = !isLastChance && !followers.isResponsive(ip, since);
+      if (mayBeLearner || this.#replication.isLearner(ip) || followers.rejecting.has(ip))
+        return stillCatchingUp(ip);
+    }
+    const voters = members.filter(({ observer }) => !observer);
+    const absent = new Map(
+      voters.map((voter) => [voter, this.#whyAbsent(this.#peers.spelled(voter.ip), since)]),
+    );
+    const present = voters.filter((voter) => absent.get(voter) === null);
+    const hasQuorum = present.length > voters.length / 2;
+    if (hasQuorum && (present.some(canLead) || !voters.some(canLead))) return null;
+    const problem = hasQuorum
+      ? 'no available voter could become the leader'
+      : `only ${present.length} of ${voters.length} voters could vote, which is not a quorum`;
+    const reasons = [...absent.values()].filter((reason) => reason !== null).join('; ');
+    return new RaftError('BUSY', `cannot ${action} ${ip} now: ${problem} (${reasons}); retry later`);
+  }
+
+  #whyAbsent(ip: string, since: number): string | null {
+    const { followers } = this.#registry;
+    if (ip === this.#peers.self.ip) return null;
+    if (followers.rejecting.has(ip)) return `${ip} rejects heartbeats`;
+    if (!followers.isResponsive(ip, since)) return `${ip} is not responding`;
+    return this.#replication.isLearner(ip) ? `${ip} lost its data and has not been readmitted` : null;
+  }
+
+  /** Whether a running follower needs data before it can follow this leader or be given a vote, even with `sendBeatOnly`. */
+  get needsData(): boolean {
+    const { datums, followers, readmission } = this.#registry;
+    const isBehind = (ip: string): boolean =>
+      followers.acknowledged.has(ip) && !this.#hasCaughtUp(ip, datums.membersRevision.seq);
+    const isReadmitting = readmission !== null && readmission.applicants.size > 0;
+    return isReadmitting || this.#peers.others.some((ip) => followers.rejecting.has(ip) || isBehind(ip));
   }
 
   /** Appends the next readmission step, if one is due now that `ip` has acknowledged the heartbeat sent at `sentAt`. */
@@ -72,13 +132,11 @@ export class MemberChangePlanner {
     const entry = this.#nextEntry(ip, sentAt);
     if (entry === undefined) return false;
     const { datums } = this.#registry;
-    const value = encodeMembers(datums.memberList.map((member) => (member.ip === entry.ip ? entry : member)));
-    const timestamp = (datums.newest(MEMBERS_KEY)?.timestamp ?? 0) + 1;
-    this.automaticSeq = datums.last.seq + 1;
-    datums.append({
-      revision: { term, seq: this.automaticSeq },
-      ops: [{ key: MEMBERS_KEY, value, timestamp }],
-    });
+    datums.appendMembers(
+      datums.memberList.map((member) => (member.ip === entry.ip ? entry : member)),
+      term,
+    );
+    this.automaticSeq = datums.last.seq;
     return true;
   }
 
@@ -102,4 +160,12 @@ export class MemberChangePlanner {
   #hasCaughtUp(ip: string, minSeq: number): boolean {
     return this.#replication.match(ip) >= Math.max(minSeq, this.#registry.datums.last.seq - MAX_LAG);
   }
+}
+
+export function changeInProgress(): RaftError {
+  return new RaftError('BUSY', 'a membership change or leader change is in progress; retry later');
+}
+
+function stillCatchingUp(ip: string): RaftError {
+  return new RaftError('BUSY', `${ip} is still catching up; retry later`);
 }

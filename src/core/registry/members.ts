@@ -14,6 +14,10 @@ export interface StoredMember extends Required<Member> {
   readonly learner?: number;
   /** The id of the store that this voter is being readmitted with. Meanwhile no store counts for it. */
   readonly readmit?: number;
+  /** Set on a voter that founded the cluster alone; see `Founder.id`. */
+  readonly founder?: number;
+  /** Set on a founder that lost its store and founded this cluster by mistake: the leader of its real cluster. */
+  readonly supersededBy?: string;
 }
 
 /** A single membership change. */
@@ -25,24 +29,28 @@ export type MemberChange =
 /** Encodes a member list for storage under `MEMBERS_KEY`. */
 export function encodeMembers(members: readonly StoredMember[]): string {
   return JSON.stringify(
-    members.map(({ ip, priority, observer, learner, readmit }) => ({
+    members.map(({ ip, priority, observer, learner, readmit, founder, supersededBy }) => ({
       ip,
       priority,
       voter: !observer,
       learner,
       readmit,
+      founder,
+      supersededBy,
     })),
   );
 }
 
 export function decodeMembers(value: string): readonly StoredMember[] {
   const members = JSON.parse(value) as readonly ({ readonly voter: boolean } & StoredMember)[];
-  return members.map(({ ip, priority, voter, learner, readmit }) => ({
+  return members.map(({ ip, priority, voter, learner, readmit, founder, supersededBy }) => ({
     ip,
     priority,
     observer: !voter,
     ...(learner === undefined ? {} : { learner }),
     ...(readmit === undefined ? {} : { readmit }),
+    ...(founder === undefined ? {} : { founder }),
+    ...(supersededBy === undefined ? {} : { supersededBy }),
   }));
 }
 
@@ -68,10 +76,29 @@ export function changeMembers(
   if (action === 'remove') {
     if (others.every(({ observer }) => observer))
       throw badTarget(`cannot remove ${ip}: it is the last voter`);
+    if (canLead(present) && !others.some(canLead))
+      throw badTarget(`cannot remove ${ip}: it is the last voter with a priority above 0`);
     return others;
   }
   if (!present.observer) throw badTarget(`${ip} is already a voter`);
-  return members.map((member) => (member === present ? { ...present, observer: false } : member));
+  return withFounder(members, UNKNOWN_FOUNDING).map((member) =>
+    member === present ? { ...present, observer: false } : member,
+  );
+}
+
+export function canLead({ observer, priority }: StoredMember): boolean {
+  return !observer && priority > 0;
+}
+
+/** The founder id of a voter that became the only one through `recover`, removals or an older version. */
+export const UNKNOWN_FOUNDING = 0;
+
+/** Marks a sole voter as the founder, unless it already is. */
+export function withFounder(members: readonly StoredMember[], founder: number): readonly StoredMember[] {
+  const [first, second] = members.filter(({ observer }) => !observer);
+  return members.map((member) =>
+    member === first && second === undefined ? { founder, ...member } : member,
+  );
 }
 
 function badTarget(message: string): RaftError {

@@ -11,6 +11,13 @@ export interface StoreIdentity {
   readonly store?: number;
 }
 
+/** The voter that founded a cluster alone. */
+export interface Founder {
+  readonly ip: string;
+  /** A random id that it drew when it founded the cluster from an empty store, or 0 if the cluster began in another way. */
+  readonly id: number;
+}
+
 /** The replication part of a heartbeat (section 4, message). */
 export interface BeatData {
   /** The revision just before the batches. */

@@ -1,5 +1,6 @@
 import { RaftError } from '../errors.js';
 import { Readmission } from '../joining/readmission.js';
+import { drawFounderId, SoleFounder } from '../joining/sole-founder.js';
 import { StoreBinding } from '../joining/store-binding.js';
 import type { RaftRequest } from '../messages.js';
 import type { Output } from '../outputs.js';
@@ -10,10 +11,16 @@ import { accept } from './acceptance.js';
 import { CatchUp } from './catch-up.js';
 import { type Base, type DataChanges, NO_DATA, type StoredData } from './datum.js';
 import { Datums, sizeOfOp } from './datums.js';
+import { FollowerStatus } from './follower-status.js';
 import { Forwards } from './forwards.js';
 import { REGISTRY_LIMITS, type RegistryLimits, validateWrite } from './limits.js';
-import { MemberChangePlanner } from './member-changes.js';
-import { encodeMembers, MEMBERS_KEY, type MemberChange, type StoredMember } from './members.js';
+import {
+  type ChangeWait,
+  changeInProgress,
+  MemberChangePlanner,
+  type QueuedChange,
+} from './member-changes.js';
+import { encodeMembers, MEMBERS_KEY, type MemberChange, type StoredMember, withFounder } from './members.js';
 import type { BeatData, BeatDataReply, DatumsReply, KeysReply, ListedKey } from './messages.js';
 import { PinnedBase } from './pinned-base.js';
 import { type Addressed, Replication } from './replication.js';
@@ -53,6 +60,10 @@ export class Registry {
   readonly state: RegistryProgress;
   /** @internal */
   readonly binding: StoreBinding;
+  /** @internal */
+  readonly founder: SoleFounder;
+  /** @internal */
+  readonly followers: FollowerStatus;
   /** @internal Null if readmission is turned off. */
   readonly readmission: Readmission | null;
   /** @internal */
@@ -111,7 +122,11 @@ export class Registry {
     this.#lastSentAt = lastSentAt;
     this.binding = new StoreBinding(datums, peers.self.ip);
     this.readmission = readmit ? new Readmission(timing.leaderTimeoutMs) : null;
-    this.memberChanges = new MemberChangePlanner(this, this.#replication);
+    this.followers = new FollowerStatus(2 * timing.heartbeatMs);
+    this.memberChanges = new MemberChangePlanner(this, this.#replication, peers);
+    this.founder = new SoleFounder(datums, peers.self.ip);
+    // A store may return committed batches in its log, and no leader will ever tell this node to apply them.
+    if (this.founder.supersededBy !== undefined) datums.fold(datums.last.seq);
   }
 
   /** Returns the changes to save, if any. */
@@ -136,72 +151,127 @@ export class Registry {
   /**
    * Starts leading `term` by appending an empty batch, because older terms' batches can only be committed along with
    * one from the current term (Raft paper, 5.4.2). In a new cluster, the batch holds the configured members.
+   *
+   * @param random draws the founder id of a sole voter
    */
-  lead(term: number, members: readonly StoredMember[]): void {
+  lead(term: number, members: readonly StoredMember[], random?: () => number): void {
     this.state.catchUp = null;
     this.#replication.begin();
+    this.followers.clear();
     this.#forwards.begin(term);
     // An election winner has saved its entire log. The previous `savedSeq` may refer to batches that were since
     // truncated.
     this.state.savedSeq = this.datums.last.seq;
     this.state.ownSince = this.state.savedSeq + 1;
-    const seed = { key: MEMBERS_KEY, value: encodeMembers(members), timestamp: this.datums.stampFloor + 1 };
-    const ops = this.datums.members === null ? [seed] : [];
-    this.datums.append({ revision: { term, seq: this.state.ownSince }, ops });
+    if (this.datums.members !== null)
+      this.datums.append({ revision: { term, seq: this.state.ownSince }, ops: [] });
+    else if (random === undefined || !this.#peers.isAlone) this.datums.appendMembers(members, term);
+    else this.datums.appendMembers(withFounder(members, drawFounderId(term, random)), term);
   }
 
   /**
-   * Appends a membership change as the leader of `term`. It takes effect immediately, or after a pending readmission
-   * step, and its result is emitted on commit.
+   * Queues a membership change as the leader of `term`. It is appended as soon as it can commit, and its result is emitted on
+   * commit.
    *
    * @throws RaftError `BUSY` if another change is pending, this leader has yet to commit a batch, or the node to
    * promote is lagging; `BAD_TARGET`, which is an `answer` output instead with `releaseOnDisconnect`. The members are
    * then unchanged
    */
-  changeMembers(write: MembersWrite, term: number): void {
-    const { id, forward } = write;
-    if (forward !== undefined) this.#forwards.note(id, forward);
-    if (this.memberChanges.wouldQueue) this.memberChanges.queued = write;
+  changeMembers(
+    write: MembersWrite,
+    term: number,
+    wait: ChangeWait = { since: -Infinity, until: Infinity },
+  ): void {
+    const { memberChanges } = this;
+    if (write.forward !== undefined && write.isDryRun !== true) this.#forwards.note(write.id, write.forward);
     // A forwarded request may be delivered twice, and both copies must get the same answer.
-    else this.#appendChange(write, term, forward === undefined ? 'throw' : 'answer');
+    this.#rejectOnError(write, write.forward === undefined ? 'throw' : 'answer', () => {
+      memberChanges.checkAvailable();
+      const change = { ...wait, write };
+      if (memberChanges.isReadmitting || !this.#tryChange(change, term, false)) memberChanges.queued = change;
+    });
   }
 
   /**
-   * Appends a queued manual change or else the next readmission step, after `ip` has acknowledged the heartbeat sent at `sentAt`.
+   * Appends the queued change or else the next readmission step, after `ip` has acknowledged the heartbeat sent at `sentAt`.
    *
    * @returns whether the member list may have changed
    * @internal
    */
   advanceMembers(ip: string, sentAt: number, term: number): boolean {
-    const { isIdle, queued } = this.memberChanges;
-    if (!isIdle) return false;
-    if (queued === null) return this.memberChanges.readmit(ip, sentAt, term);
-    this.memberChanges.queued = null;
-    this.#appendChange(queued, term, 'answer');
+    if (!this.memberChanges.isIdle) return false;
+    return this.#advanceQueued(term, false) || this.memberChanges.readmit(ip, sentAt, term);
+  }
+
+  /**
+   * Appends or rejects a queued change whose wait is over.
+   *
+   * @returns whether the member list may have changed
+   * @internal
+   */
+  expireChange(now: number, term: number): boolean {
+    return now >= (this.memberChanges.queued?.until ?? Infinity) && this.#advanceQueued(term, true);
+  }
+
+  /** Returns whether a change left the queue. */
+  #advanceQueued(term: number, isLastChance: boolean): boolean {
+    const { memberChanges } = this;
+    const { queued } = memberChanges;
+    if (queued === null) return false;
+    memberChanges.queued = null;
+    this.#rejectOnError(queued.write, 'answer', () => {
+      if (!memberChanges.isIdle) throw changeInProgress();
+      if (!this.#tryChange(queued, term, isLastChance)) memberChanges.queued = queued;
+    });
+    return memberChanges.queued === null;
+  }
+
+  /** Appends a change if it can commit, and returns whether it could. @throws RaftError if it is not worth waiting for */
+  #tryChange({ write, since }: QueuedChange, term: number, isLastChance: boolean): boolean {
+    const { id, change, isDryRun } = write;
+    const obstacle = this.memberChanges.obstacleTo(change, since, isLastChance);
+    if (obstacle !== null && isLastChance) throw obstacle;
+    if (obstacle !== null) return false;
+    if (isDryRun === true)
+      this.#afterSave.push({ type: 'answer', id, result: { timestamp: null, revision: this.datums.base } });
+    else {
+      this.#writes.take(
+        [{ id, key: MEMBERS_KEY, value: encodeMembers(this.memberChanges.listAfter(change)) }],
+        term,
+      );
+      this.readmission?.applicants.delete(change.ip);
+    }
     return true;
   }
 
-  #appendChange({ id, change }: MembersWrite, term: number, onError: 'throw' | 'answer'): void {
+  #rejectOnError({ id, forward, isDryRun }: MembersWrite, how: 'throw' | 'answer', act: () => void): void {
     try {
-      this.#writes.take([{ id, key: MEMBERS_KEY, value: this.memberChanges.listAfter(change) }], term);
-      this.readmission?.applicants.delete(change.ip);
+      act();
     } catch (error) {
-      if (!(error instanceof RaftError)) throw error;
+      if (!(error instanceof RaftError) || error.code === 'INTERNAL') throw error;
+      // A failed dry run is the request's outcome, so a duplicate must not be applied later.
+      if (forward !== undefined && isDryRun === true) this.#forwards.note(id, forward);
       // A newer leader could have a different member list, so confirm leadership before rejecting.
       if (error.code === 'BAD_TARGET' && this.#lastSentAt !== undefined) this.#read(id, () => error);
-      else if (onError === 'answer') this.#forwards.answered({ type: 'answer', id, result: error });
+      else if (how === 'answer') this.#forwards.answered({ type: 'answer', id, result: error });
       else throw error;
     }
   }
 
-  /** Whether the leader would accept `change` now. */
+  /** Whether the leader would accept `change`, judging by the latest replies. */
   mayChangeMembers(change: MemberChange): boolean {
     try {
-      this.memberChanges.listAfter(change);
-      return true;
+      this.memberChanges.checkAvailable();
+      return this.memberChanges.obstacleTo(change, -Infinity, false) === null;
     } catch {
       return false;
     }
+  }
+
+  /** @internal Records that this node has yielded to `leader`. As the only voter, it has committed everything in its log. */
+  yieldTo(leader: string, term: number): void {
+    this.founder.yieldTo(leader, term);
+    this.#fold(this.datums.last.seq);
   }
 
   /** Fails pending operations after this node loses leadership. Does nothing on a follower. */
@@ -214,7 +284,7 @@ export class Registry {
     const { queued } = this.memberChanges;
     this.memberChanges.queued = null;
     this.memberChanges.automaticSeq = 0;
-    if (queued !== null) this.#forwards.answered({ type: 'answer', id: queued.id, result: noLeader() });
+    if (queued !== null) this.#forwards.answered({ type: 'answer', id: queued.write.id, result: noLeader() });
     for (const { id } of this.state.reads.splice(0))
       this.#forwards.answered({ type: 'answer', id, result: noLeader() });
   }
@@ -228,11 +298,9 @@ export class Registry {
     return this.#replication.messages(followers, isBeat, now);
   }
 
-  /** Whether there are unsent writes or commits, or a learner needs data to be readmitted. */
+  /** Whether there are unsent writes or commits, or a follower needs data to regain its place in the cluster. */
   get hasNews(): boolean {
-    return (
-      this.datums.last.seq > this.state.announcedCommitSeq || (this.readmission?.applicants.size ?? 0) > 0
-    );
+    return this.datums.last.seq > this.state.announcedCommitSeq || this.memberChanges.needsData;
   }
 
   /** Records a follower's replication progress in the current term. */
@@ -242,8 +310,10 @@ export class Registry {
 
   /** Reports that `ip` rejected `request` or did not reply. */
   failed(ip: string, request: RaftRequest, error: RaftError): void {
-    if (request.type === 'beat') this.#replication.failed(ip);
-    else if (ip === this.state.catchUp?.leader) this.#catchUpFailed(request, error);
+    if (request.type === 'beat') {
+      this.#replication.failed(ip);
+      this.followers.onFailure(ip, error.code);
+    } else if (ip === this.state.catchUp?.leader) this.#catchUpFailed(request, error);
   }
 
   /** The highest sequence number known to be replicated on `ip`. */

@@ -24,6 +24,8 @@ export interface MembersWrite extends Pick<Write, 'id' | 'forward'> {
   readonly change: MemberChange;
   /** Only the leader of this term may apply the change. */
   readonly term: number;
+  /** @internal Waits until the change could commit, and answers without appending it. */
+  readonly isDryRun?: boolean;
 }
 
 /** A forwarded write's identity, and the term it is addressed to. */

@@ -50,17 +50,9 @@ export class PendingCalls {
     return this.#submit<ReadReply>(false, (core, id, now) => core.read(id, key, now));
   }
 
-  /**
-   * Resolves when the change is committed.
-   *
-   * @param check runs right before the core gets the change, and rejects it by throwing
-   * @throws RaftError like `RaftCore.changeMembers`, `BUSY`, `OUTCOME_UNKNOWN`
-   */
-  changeMembers(asked: Omit<MembersWrite, 'id'>, check?: () => void): Promise<WriteReply> {
-    return this.#submit<WriteReply>(true, (core, id, now) => {
-      check?.();
-      core.changeMembers({ ...asked, id }, now);
-    });
+  /** Resolves when the change is committed. @throws RaftError like `RaftCore.changeMembers`, `BUSY`, `OUTCOME_UNKNOWN` */
+  changeMembers(asked: Omit<MembersWrite, 'id'>): Promise<WriteReply> {
+    return this.#submit<WriteReply>(true, (core, id, now) => core.changeMembers({ ...asked, id }, now));
   }
 
   /** Settles a call. */

@@ -1,27 +1,7 @@
-import { compareRevisions } from '../../core/revision.js';
 import type { Health, JobFault } from '../../wire/metrics-reply.js';
-import { describeMissing, describeNoVote, isUnreachable, type MemberStatus } from './member-status.js';
-
-/** The cluster as one node or host sees it. */
-export interface ClusterView {
-  /** A host is `leaderless` if any of its groups is, and otherwise a `leader` if it leads any. */
-  readonly role: 'leader' | 'follower' | 'leaderless';
-  /** The first sentence of the health text, which says who the leader is. */
-  readonly headline: string;
-  readonly isHost: boolean;
-  readonly self: MemberStatus;
-  readonly peers: readonly MemberStatus[];
-  /** How long this process has been sending heartbeats, as a leader. */
-  readonly leadingMs: number;
-  readonly jobFaults: readonly JobFault[];
-}
-
-export interface HealthInput extends ClusterView {
-  readonly leaderTimeoutMs: number;
-  readonly startupWaitMs: number;
-  /** The wall clock time. */
-  readonly now: number;
-}
+import { countVotes, type HealthInput } from './cluster-view.js';
+import { diagnose } from './diagnosis.js';
+import { describeMissing, describeNoVote, idsOf, type MemberStatus } from './member-status.js';
 
 interface Assessment {
   readonly failuresTolerated: number | null;
@@ -114,84 +94,6 @@ function assessWithoutLeader(input: HealthInput): Assessment {
   return { failuresTolerated: 0, missing, nonVoting, sentences: [cause, ...details, ...advice] };
 }
 
-interface Votes {
-  readonly voters: readonly MemberStatus[];
-  readonly available: readonly MemberStatus[];
-  readonly nonVoting: readonly MemberStatus[];
-  readonly quorum: number;
-}
-
-function countVotes({ self, peers }: ClusterView, missing: readonly MemberStatus[]): Votes {
-  const voters = [self, ...peers].filter(({ observer }) => !observer);
-  const responsive = voters.filter((voter) => !missing.includes(voter));
-  return {
-    voters,
-    available: responsive.filter(({ noVote }) => noVote === null),
-    nonVoting: responsive.filter(({ noVote }) => noVote !== null),
-    quorum: Math.floor(voters.length / 2) + 1,
-  };
-}
-
-const RECOVER = 'stop every node, then run `raftbeat recover IP PATH` on the one with the newest data';
-
-/** Finds the reason why there is no leader. Recovery can lose writes, so it is never suggested while a peer has a leader. */
-function diagnose(
-  view: HealthInput,
-  votes: Votes,
-): { readonly cause: string; readonly advice: readonly string[] } {
-  const { self, peers, isHost } = view;
-  const { voters, available, nonVoting, quorum } = votes;
-  if (voters.length === 0)
-    return {
-      cause: `${self.ip} has not joined a cluster yet`,
-      advice: [`Call addPeer('${self.ip}') on a member`],
-    };
-  if (view.startupWaitMs > 0)
-    return { cause: `${self.ip} is in its startup wait for another ${view.startupWaitMs} ms`, advice: [] };
-  const follower = peers.find(({ leader }) => typeof leader === 'string');
-  if (follower !== undefined)
-    return {
-      cause: `${follower.ip} reports ${follower.leader} as the leader, but this node is not following it`,
-      advice: [],
-    };
-  const noQuorum = `No quorum: ${available.length} of ${voters.length} voters can vote, and an election needs ${quorum}`;
-  if (voters.length - nonVoting.filter(({ noVote }) => noVote === 'lostData').length < quorum)
-    return { cause: noQuorum, advice: [`No election can succeed: ${RECOVER}`] };
-  if (available.length < quorum) return { cause: noQuorum, advice: adviseRestart(view, votes) };
-  if (!available.some((voter) => canWin(voter, votes)))
-    return {
-      cause: 'No election can succeed: every available voter has priority 0 or lacks the newest data',
-      advice: ['Start an up-to-date voter with a priority above 0, or raise the priority of one'],
-    };
-  return {
-    cause: 'An election is pending',
-    advice: isHost ? ['If this persists, check that every host has opened the same groups'] : [],
-  };
-}
-
-/** A voter denies its vote to a candidate with older data. */
-function canWin({ priority, revision }: MemberStatus, { available, quorum }: Votes): boolean {
-  const supporters = available.filter(
-    (voter) => !revision || !voter.revision || compareRevisions(revision, voter.revision) >= 0,
-  );
-  return priority > 0 && supporters.length >= quorum;
-}
-
-function adviseRestart({ self, isHost }: ClusterView, { voters }: Votes): readonly string[] {
-  // Requests time out on a slow event loop even though every peer is running.
-  if (self.eventLoopDelay && voters.some(({ problem }) => problem?.code === 'TIMEOUT')) return [];
-  const down = idsOf(voters.filter(isUnreachable));
-  const start = down.length === 0 ? [] : [`Start or reconnect ${down.join(', ')}`];
-  const recover = down.length === 0 ? [] : [`If a quorum is permanently lost, ${RECOVER}`];
-  // Suggesting bootstrap beside a cluster that already exists would invite a second one.
-  const mayBeNew = voters.every((voter) => voter.noVote === 'emptyStore' || isUnreachable(voter));
-  if (!mayBeNew) return [...start, ...recover];
-  const firstStart = isHost
-    ? 'A new group must be opened on every host'
-    : 'A new cluster needs every member running';
-  return [...start, `${firstStart}, unless you set bootstrap: true`, ...recover];
-}
-
 function adviseReadmission(nonVoting: readonly MemberStatus[]): readonly string[] {
   if (!nonVoting.some(({ noVote }) => noVote === 'lostData')) return [];
   return [
@@ -222,8 +124,4 @@ export function describeDelay(
   return [
     `An event loop delay of ${delayMs} ms on ${ip} makes leadership unstable: set leaderTimeoutMs to at least ${suggestedTimeoutMs}`,
   ];
-}
-
-function idsOf(members: readonly MemberStatus[]): readonly string[] {
-  return members.map(({ ip }) => ip);
 }

@@ -106,3 +106,7 @@ function formatTime(ms: number, now: number): string {
   if (now - ms < 12 * 3_600_000) return time;
   return `${at.getFullYear()}-${pad(at.getMonth() + 1)}-${pad(at.getDate())} ${time}`;
 }
+
+export function idsOf(members: readonly { readonly ip: string }[]): readonly string[] {
+  return members.map(({ ip }) => ip);
+}

@@ -1,13 +1,15 @@
 import type { RaftError } from '../../core/errors.js';
+import type { AwaitedVoter } from '../../core/joining/founding.js';
 import type { Member } from '../../core/membership.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { isSameNodeId } from '../../core/node-id.js';
 import type { Health } from '../../wire/metrics-reply.js';
 import { systemClock } from '../clock.js';
 import type { ResolvedRuntimeOptions } from '../options.js';
+import type { ClusterView } from './cluster-view.js';
 import { DuplicateIdDetector } from './duplicate-id.js';
 import { EventLoopMonitor } from './event-loop.js';
-import { type ClusterView, healthOf } from './health.js';
+import { healthOf } from './health.js';
 import { type MemberStatus, withPollResult } from './member-status.js';
 import { NoLeaderWatch } from './no-leader.js';
 import { PeerPoller } from './peer-poller.js';
@@ -21,6 +23,9 @@ export interface Monitored {
   /** Under the Nacos rules there are no leases and no startup wait, and peers cannot be polled. */
   readonly kind: 'node' | 'nacos' | 'host';
   readonly members: () => readonly Required<Member>[];
+  readonly hasRegistry?: boolean;
+  /** The voters that hold up the first election, if the cluster may be new. */
+  readonly awaited: () => readonly AwaitedVoter[];
   readonly health: () => Health;
   readonly warn: (warning: RaftWarning) => void;
   readonly error: (error: RaftError) => void;
@@ -49,6 +54,7 @@ export class HealthMonitor {
         if (this.#usesLeases && this.startupWaitMs === 0)
           for (const { ip } of this.#otherVoters) void this.#poller.poll(ip);
       },
+      isFirstStartBlocked: () => owner.awaited().some(({ isRunning }) => !isRunning),
       warn: () => {
         if (!this.#isRunning) return;
         owner.warn({ code: 'NO_LEADER', message: owner.health().text });
@@ -113,7 +119,7 @@ export class HealthMonitor {
     const isListed = (id: string): boolean => members.some((ip) => isSameNodeId(ip, id));
     // A node that was removed rejects every sender.
     if (sender !== undefined && !isListed(sender) && isListed(this.#options.ip))
-      this.#unknownPeers.onRejected(sender, raw, members);
+      this.#unknownPeers.onRejected(sender, raw, members, this.#owner.hasRegistry);
   }
 
   health(): Health {
@@ -127,6 +133,7 @@ export class HealthMonitor {
       ...view,
       self: { ...view.self, eventLoopDelay: this.#usesLeases ? (this.#eventLoop?.delay ?? null) : null },
       peers: view.peers.map((peer) => this.#refine(peer, view.self)),
+      awaited: view.role === 'leaderless' ? this.#owner.awaited() : [],
       leaderTimeoutMs: timing.leaderTimeoutMs,
       startupWaitMs: this.startupWaitMs,
       now: clock.wallNow(),

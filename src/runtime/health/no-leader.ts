@@ -4,12 +4,17 @@ import type { Clock } from '../clock.js';
 const DIAGNOSE_AFTER = 2;
 const WARN_AFTER = 5;
 
+/** An empty node queries its peers after one timeout. This much later, those that are running have replied. */
+const FIRST_START_GRACE = 0.25;
+
 const BACKOFF_FACTOR = 4;
 const MAX_BACKOFF_MS = 3_600_000;
 
 export interface NoLeaderHooks {
   /** Called once per election timeout while an election is overdue. */
   readonly diagnose?: () => void;
+  /** Whether a new cluster is waiting for a node that does not respond. That is reported without the usual delay. */
+  readonly isFirstStartBlocked?: () => boolean;
   readonly warn: () => void;
 }
 
@@ -24,6 +29,7 @@ export class NoLeaderWatch {
   #backoff = WARN_AFTER;
   #quietUntil = 0;
   #cancel: (() => void) | null = null;
+  #cancelGrace: (() => void) | null = null;
 
   constructor(clock: Clock, timeoutMs: number, hooks: NoLeaderHooks) {
     this.#clock = clock;
@@ -50,6 +56,7 @@ export class NoLeaderWatch {
     this.#lostAt.clear();
     this.#cancel?.();
     this.#cancel = null;
+    this.#cancelGrace?.();
     this.#backoff = WARN_AFTER;
     this.#quietUntil = 0;
   }
@@ -72,7 +79,15 @@ export class NoLeaderWatch {
     this.#tick++;
     this.#schedule();
     if (this.isOverdue) this.#hooks.diagnose?.();
-    if (this.#longestWait < WARN_AFTER || this.#tick < this.#quietUntil) return;
+    if (this.#tick < this.#quietUntil) return;
+    if (this.#longestWait >= WARN_AFTER) this.#warn();
+    else if (this.#hooks.isFirstStartBlocked?.())
+      this.#cancelGrace = this.#clock.setTimer(() => {
+        if (this.#hooks.isFirstStartBlocked?.()) this.#warn();
+      }, FIRST_START_GRACE * this.#timeoutMs);
+  }
+
+  #warn(): void {
     this.#backoff = Math.min(BACKOFF_FACTOR * this.#backoff, MAX_BACKOFF_MS / this.#timeoutMs);
     this.#quietUntil = this.#tick + this.#backoff;
     this.#hooks.warn();

@@ -1,5 +1,6 @@
 import { MAX_IP_LENGTH } from '../../core/membership.js';
 import { Fields } from '../../wire/fields.js';
+import { REJOIN_STEPS } from './warnings.js';
 
 /** Without a secret, a client can send requests under any number of names. */
 const MAX_REPORTED = 20;
@@ -20,14 +21,18 @@ export class UnknownPeerDetector {
    * @param request the raw request, which has passed decoding
    * @param members the local member list
    */
-  onRejected(sender: string, request: unknown, members: readonly string[]): void {
+  onRejected(sender: string, request: unknown, members: readonly string[], hasRegistry = false): void {
     const count = (this.#rejections.get(sender) ?? 0) + 1;
     if (count === 1 && this.#rejections.size >= MAX_REPORTED) return;
     this.#rejections.set(sender, count);
     if (count !== WARN_AT_REJECTION) return;
+    const ifWiped =
+      hasRegistry && members.length === 1
+        ? `. If this node belonged to that cluster and has lost its store, ${REJOIN_STEPS}`
+        : '';
     this.#warn(
       `${sender} is sending requests but is not a member: it ${describeMembers(request)}; this node lists ${members.join(', ')}. ` +
-        'Stop it, or give all members the same list',
+        `Stop it, or give all members the same list${ifWiped}`,
     );
   }
 }

@@ -11,7 +11,7 @@ export interface RaftWarning {
    * - `NACOS_LACKS`: this node cannot fetch some of the leader's data, and will not become the leader without it.
    * - `NACOS_RULES`: the cluster has only the guarantees of Nacos.
    * - `NO_AUTHENTICATION`: the transport listens beyond loopback without a secret or client certificates.
-   * - `NO_LEADER`: there has been no leader for several election timeouts. The message says why and what to do.
+   * - `NO_LEADER`: there has been no leader for several election timeouts, or a new cluster is waiting for a node. The message says why and what to do.
    * - `NO_MEMBERS`: there is a transport but no member list, so this node is a cluster of its own.
    * - `OUTDATED_DEPENDENCY`: the installed version of `ws` lacks memory limits that `WebSocketTransport` relies on.
    * - `RECORD_ROLLED_BACK`: the shared record of a `Replica` was deleted, or went back to an earlier term.
@@ -19,6 +19,7 @@ export interface RaftWarning {
    * - `SCHEDULE_CLOCK_SKEW`: a schedule is waiting because its stored time is ahead of this node's clock.
    * - `SCHEDULE_INTERRUPTED`: a scheduled run was cut short by a shutdown or failover, and will be retried.
    * - `SCHEDULE_SKIPPED`: a schedule missed more runs than `catchUp` allows.
+   * - `SECOND_CLUSTER`: this node founded a cluster alone, lost its store and founded another. It has stopped leading for good.
    * - `SLOW_JOB`: leadership was transferred while a job was still running.
    * - `STRANGER`: a node that is not in the member list is sending requests.
    * - `UNKNOWN_OPTION`: a member field or an environment variable is ignored, probably because it is misspelled.
@@ -43,6 +44,7 @@ export interface RaftWarning {
     | 'SCHEDULE_CLOCK_SKEW'
     | 'SCHEDULE_INTERRUPTED'
     | 'SCHEDULE_SKIPPED'
+    | 'SECOND_CLUSTER'
     | 'SLOW_JOB'
     | 'STRANGER'
     | 'UNKNOWN_OPTION'
@@ -75,4 +77,14 @@ export function learningText(ip: string, readmit: boolean): string {
     ? 'If it is a voting member and a quorum remains, the leader restores its vote once it has caught up'
     : 'Readmission is turned off: call removePeer, addPeer and promote to restore its vote';
   return `${ip} cannot vote, because its store was empty or replaced in a cluster that holds data. ${remedy}`;
+}
+
+/** How a node that lists only itself gets back into a cluster that has grown. */
+export const REJOIN_STEPS: string = "stop it, move its store's files aside, and start it with `members: []`";
+
+export function supersededText(ip: string, leader: string): string {
+  return (
+    `${ip} lost its store and founded a second cluster, because it lists only itself. It has stopped leading and accepting writes, because ` +
+    `${leader} leads the original cluster. To rejoin, ${REJOIN_STEPS}. Writes that it accepted in the meantime exist only in those files`
+  );
 }

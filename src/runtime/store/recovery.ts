@@ -1,7 +1,7 @@
 import { RaftError } from '../../core/errors.js';
 import { findMember } from '../../core/node-id.js';
 import type { StoredState } from '../../core/outputs.js';
-import type { Base, StoredData, StoredDatum } from '../../core/registry/datum.js';
+import { type Base, NO_DATA, type StoredData, type StoredDatum } from '../../core/registry/datum.js';
 import { Datums } from '../../core/registry/datums.js';
 import { decodeMembers, encodeMembers, MEMBERS_KEY } from '../../core/registry/members.js';
 
@@ -24,12 +24,14 @@ export interface Recovery {
  */
 export function recover(
   ip: string,
-  { term, promisedMs }: StoredState,
+  { term, promisedMs, learner }: StoredState,
   now: number,
   data?: StoredData,
 ): Recovery {
   const state = { term: beyond(term, now), voteFor: ip, promisedMs };
-  return data === undefined ? { state } : { state, base: rewritten(ip, state.term, now * 1_000, data) };
+  // Only a node with a registry becomes a learner, so this one has a registry even if it has received no data yet.
+  const held = data ?? (learner === undefined ? undefined : NO_DATA);
+  return held === undefined ? { state } : { state, base: rewritten(ip, state.term, now * 1_000, held) };
 }
 
 /** A number that no counter from 0, or from a time before `now`, can have reached. */

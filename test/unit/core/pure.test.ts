@@ -54,7 +54,7 @@ describe('purity', () => {
       name.endsWith('.ts'),
     )) {
       const text = readFileSync(`${source}core/${file}`, 'utf8').replaceAll(/\/\*[\s\S]*?\*\/|\/\/.*/g, '');
-      expect(text, file).not.toMatch(/\b(Date|Math\.random|await|async|globalThis|import\()/);
+      expect(text, file).not.toMatch(/\b(Date|Math\.random|await\b|async|globalThis|import\()/);
       for (const [, from] of text.matchAll(/from '([^']*)'/g))
         expect(from?.startsWith('.') ? join('core', dirname(file), from) : from, file).toMatch(
           /^(core\/.*\.js|eventemitter3|debug)$/,

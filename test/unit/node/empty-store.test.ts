@@ -24,7 +24,8 @@ describe('a node with an empty store', () => {
       type === 'peer' ? { does: 'carry', replyMs: 3.9 * L } : null,
     );
     await lab.start();
-    await lab.until(() => lab.leaders.length === 1, 8 * L);
+    // The startup wait, one round to found the cluster, and one to confirm that the others have.
+    await lab.until(() => lab.leaders.length === 1, 9.5 * L);
     expect(lab.leaders).toHaveLength(1);
   });
 });

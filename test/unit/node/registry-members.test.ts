@@ -87,9 +87,16 @@ describe('addPeer', () => {
     expect(ipsOf(lab, leader.ip)).toEqual([A, B, C]);
   });
 
-  test('rejects with OUTCOME_UNKNOWN if the leader loses its quorum', async () => {
+  test('rejects with NO_LEADER if the leader has lost its quorum', async () => {
     const { lab, leader } = await cluster();
     lab.network.treat((from, _to, request) => (from === leader.ip && request.type === 'beat' ? LOSE : null));
+    expect(await came(lab, leader.node.addPeer(D))).toBe('NO_LEADER');
+    expect(leader.node.members).toHaveLength(3);
+  });
+
+  test('rejects with OUTCOME_UNKNOWN if the leader loses its quorum after appending the change', async () => {
+    const { lab, leader } = await cluster();
+    lab.network.treat((from) => (from === leader.ip && leader.node.members.length > 3 ? LOSE : null));
     expect(await came(lab, leader.node.addPeer(D))).toBe('OUTCOME_UNKNOWN');
   });
 

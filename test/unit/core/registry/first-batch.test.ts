@@ -31,7 +31,11 @@ test.each([0, 7])(
   'in a new cluster the first batch holds the members, with a timestamp above %i',
   (stampFloor) => {
     const { core, appended, answers } = elected(stampFloor, null);
-    const op = { key: MEMBERS_KEY, value: encodeMembers(MEMBERS), timestamp: stampFloor + 1 };
+    const op = {
+      key: MEMBERS_KEY,
+      value: encodeMembers([{ ...MEMBERS[0]!, founder: 1 }]),
+      timestamp: stampFloor + 1,
+    };
     expect(appended).toEqual([{ revision: rev('1/1'), ops: [op] }]);
     expect(core.datums?.get(MEMBERS_KEY)).toMatchObject(op);
     expect(answers).toEqual([]);

@@ -124,8 +124,8 @@ describe('a peer whose store is empty, in a cluster that holds data', () => {
       core.receivedPeer(ip, { ...peer(ip), id: ID, empty: true, rejoinId }, L);
     expect(core.getPeer(L, 5)).toMatchObject({ id: 5, empty: true, founder: true });
     expect(core.getPeer(L, 9)).toMatchObject({ id: 9, empty: false });
-    expect(core.getPeer(L, 9)).not.toHaveProperty('founder');
     core.receivedBeat(beat(B, 1), L);
+    expect(core.getPeer(L, 9)).not.toHaveProperty('founder');
     expect(core.getPeer(L, 5)).toMatchObject({ empty: false, founder: true });
   });
 });

@@ -186,7 +186,7 @@ describe('a membership change', () => {
     expect(bench.last).toBe('2/1');
   });
 
-  test('ends leadership immediately if the lease loses its quorum', () => {
+  test('is not appended if it would cost the lease its quorum', () => {
     const bench = leader();
     const heard = bench.cluster.now;
     while (bench.cluster.now + H < heard + LEASE) {
@@ -196,7 +196,7 @@ describe('a membership change', () => {
     bench.forget();
     bench.cluster.now = heard + LEASE;
     change(bench, { action: 'remove', ip: B });
-    expect([bench.host.self.state, bench.requests('beat')]).toEqual(['FOLLOWER', []]);
+    expect([bench.host.self.state, bench.host.core.peers.ips]).toEqual(['LEADER', ABC]);
   });
 
   test('is reverted by truncation', () => {
@@ -322,20 +322,22 @@ describe('a leader that removes itself', () => {
     expect([bench.base, bench.host.self.state]).toEqual(['2/2', 'LEADER']);
   });
 
-  test('steps down if there is no eligible successor', () => {
+  test('is rejected if no other voter can ever lead', () => {
     const bench = leader([A, B]);
     const changes: readonly MemberChange[] = [
       { ...ADD_D, priority: 0 },
       { action: 'promote', ip: D },
       { action: 'remove', ip: B },
-      { action: 'remove', ip: A },
     ];
     for (const what of changes) {
       change(bench, what);
       for (const ip of [B, D]) bench.ack(ip, bench.last);
     }
-    expect([bench.base, bench.host.self.state]).toEqual(['2/5', 'FOLLOWER']);
-    expect(bench.requests('transfer')).toEqual([]);
+    expect(refusal(() => change(bench, { action: 'remove', ip: A }))).toMatchObject({
+      code: 'BAD_TARGET',
+      message: 'cannot remove a:1: it is the last voter with a priority above 0',
+    });
+    expect([bench.base, bench.host.self.state]).toEqual(['2/4', 'LEADER']);
   });
 
   test('does not campaign after its removal', () => {

@@ -153,8 +153,16 @@ test('successive recoveries never share timestamps or revisions', () => {
 });
 
 test('without a registry, recovery changes only the term', () => {
-  const state = { term: 7, voteFor: 'b:1', promisedMs: 500, learner: 3 };
+  const state = { term: 7, voteFor: 'b:1', promisedMs: 500 };
   expect(recover(A, state, NOW)).toEqual({ state: { term: NOW, voteFor: A, promisedMs: 500 } });
+});
+
+test('a recovered learner becomes the only member, even if it has received no data', () => {
+  const { state, base } = recover(A, { term: 7, voteFor: 'b:1', promisedMs: 500, learner: 3 }, NOW);
+  expect(state).toEqual({ term: NOW, voteFor: A, promisedMs: 500 });
+  expect(decodeMembers(base?.datums.get(MEMBERS_KEY)?.value ?? '')).toEqual([
+    { ip: A, priority: 1, observer: false },
+  ]);
 });
 
 test('a recovered node without a stored member list becomes the only member', () => {

@@ -1,6 +1,7 @@
 import type { RaftErrorCode } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { type HealthInput, healthOf } from '../../../../src/runtime/health/health.js';
+import type { HealthInput } from '../../../../src/runtime/health/cluster-view.js';
+import { healthOf } from '../../../../src/runtime/health/health.js';
 import type { MemberStatus } from '../../../../src/runtime/health/member-status.js';
 import {
   A,

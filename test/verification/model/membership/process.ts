@@ -72,7 +72,7 @@ export class Process {
         ]),
         [...(registry.readmission?.applicants ?? [])].map(([ip, { store }]) => [ip, store]).sort(),
         registry.memberChanges?.queued,
-        registry.memberChanges?.wouldQueue,
+        registry.memberChanges?.isReadmitting,
       ];
     return JSON.stringify([
       [this.#origin, this.#stored, this.log, registry?.datums.base, self.state, leadership],

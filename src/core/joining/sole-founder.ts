@@ -1,0 +1,76 @@
+import { isSameNodeId } from '../node-id.js';
+import type { Datums } from '../registry/datums.js';
+import { type StoredMember, UNKNOWN_FOUNDING } from '../registry/members.js';
+import type { Founder } from '../registry/messages.js';
+
+/** `recover` sets the term to the Unix time in milliseconds, which is above this. Elections alone never reach it. */
+const RECOVERED_TERM: number = 2 ** 40;
+
+/** The founder id for a cluster that a sole voter begins in `term`. A recovered store gets none, so that it never yields. */
+export function drawFounderId(term: number, random: () => number): number {
+  return term < RECOVERED_TERM ? 1 + Math.floor(random() * 2 ** 48) : UNKNOWN_FOUNDING;
+}
+
+/**
+ * Tells apart two clusters that one node founded alone (section 4, sole founder). A node that lists only itself cannot ask
+ * anyone whether it has lost its store, so it founds a second cluster with a new founder id.
+ */
+export class SoleFounder {
+  readonly #datums: Datums;
+  readonly #self: string;
+  /** The member list that the fields below were read from. They are needed for every heartbeat. */
+  #list: string | undefined;
+  #entry: StoredMember | undefined;
+  #voters = 0;
+
+  constructor(datums: Datums, self: string) {
+    this.#datums = datums;
+    this.#self = self;
+  }
+
+  /** What this node's heartbeats say about the cluster's founder. */
+  get announced(): Founder | undefined {
+    const entry = this.#read();
+    return entry?.founder === undefined ? undefined : { ip: entry.ip, id: entry.founder };
+  }
+
+  /** The leader that this node yielded to, if any. */
+  get supersededBy(): string | undefined {
+    const entry = this.#read();
+    return entry?.supersededBy !== undefined && isSameNodeId(entry.ip, this.#self)
+      ? entry.supersededBy
+      : undefined;
+  }
+
+  /** Whether a heartbeat proves that this node founded the sender's cluster, lost its store, and then founded its own. */
+  mustYieldTo({ ip, id }: Founder): boolean {
+    const entry = this.#read();
+    if (entry === undefined || entry.supersededBy !== undefined || this.#voters > 1) return false;
+    const isOwn = isSameNodeId(entry.ip, this.#self) && isSameNodeId(ip, this.#self);
+    return isOwn && entry.founder !== UNKNOWN_FOUNDING && entry.founder !== id;
+  }
+
+  /** Whether a heartbeat comes from a second cluster. Its log reuses this cluster's revisions, and would corrupt the data. */
+  isSecondCluster({ id }: Founder): boolean {
+    const entry = this.#read();
+    return entry !== undefined && this.#voters > 1 && id !== UNKNOWN_FOUNDING && id !== entry.founder;
+  }
+
+  /** Records in the log that this node has yielded, so that it does not lead again after a restart. */
+  yieldTo(leader: string, term: number): void {
+    const marked = (member: StoredMember): StoredMember =>
+      member.founder === undefined ? member : { ...member, supersededBy: leader };
+    this.#datums.appendMembers(this.#datums.memberList.map(marked), term);
+  }
+
+  /** Returns the founder's entry in the latest member list. */
+  #read(): StoredMember | undefined {
+    const list = this.#datums.members?.value;
+    if (list === this.#list) return this.#entry;
+    const members = this.#datums.memberList;
+    this.#list = list;
+    this.#entry = members.find(({ founder }) => founder !== undefined);
+    this.#voters = members.filter(({ observer }) => !observer).length;
+    return this.#entry;
+  }
+}

@@ -1,0 +1,37 @@
+import type { RaftErrorCode } from '../errors.js';
+/** What the leader last heard from each follower: an acknowledgement, a rejection or nothing. */
+export class FollowerStatus {
+  /** The send time of the latest heartbeat that each follower acknowledged, unless a request has failed since. */
+  readonly acknowledged: Map<string, number> = new Map();
+  /** The followers that are running, but reject heartbeats because they lack a store or the current member list. */
+  readonly rejecting: Set<string> = new Set();
+  readonly #windowMs: number;
+
+  /** @param windowMs how far a follower's latest acknowledgement may be behind that of the others */
+  constructor(windowMs: number) {
+    this.#windowMs = windowMs;
+  }
+
+  onReply(ip: string, sentAt: number): void {
+    this.acknowledged.set(ip, Math.max(sentAt, this.acknowledged.get(ip) ?? sentAt));
+    this.rejecting.delete(ip);
+  }
+
+  onFailure(ip: string, code: RaftErrorCode): void {
+    this.acknowledged.delete(ip);
+    if (code === 'REJOINING' || code === 'UNKNOWN_PEER') this.rejecting.add(ip);
+    else this.rejecting.delete(ip);
+  }
+
+  /** Whether `ip` keeps up with the heartbeats, and has acknowledged one sent at or after `since`. */
+  isResponsive(ip: string, since: number): boolean {
+    const sentAt = this.acknowledged.get(ip);
+    const newest = Math.max(...this.acknowledged.values());
+    return sentAt !== undefined && sentAt >= Math.max(since, newest - this.#windowMs);
+  }
+
+  clear(): void {
+    this.acknowledged.clear();
+    this.rejecting.clear();
+  }
+}

@@ -1,0 +1,122 @@
+import { compareRevisions, NO_REVISION } from '../../core/revision.js';
+import type { ClusterView, HealthInput, Votes } from './cluster-view.js';
+import { idsOf, isUnreachable, type MemberStatus } from './member-status.js';
+import { supersededText } from './warnings.js';
+
+interface Diagnosis {
+  readonly cause: string;
+  readonly advice: readonly string[];
+}
+
+/** Finds the reason why there is no leader. Recovery can lose writes, so it is never suggested while a peer has a leader. */
+export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
+  const { self, peers, isHost, supersededBy } = view;
+  const { voters, available, nonVoting, quorum } = votes;
+  if (supersededBy !== undefined) return { cause: supersededText(self.ip, supersededBy), advice: [] };
+  if (voters.length === 0)
+    return {
+      cause: `${self.ip} has not joined a cluster yet`,
+      advice: [`Call addPeer('${self.ip}') on a member`],
+    };
+  if (view.startupWaitMs > 0)
+    return { cause: `${self.ip} is in its startup wait for another ${view.startupWaitMs} ms`, advice: [] };
+  const follower = peers.find(({ leader }) => typeof leader === 'string');
+  if (follower !== undefined)
+    return {
+      cause: `${follower.ip} reports ${follower.leader} as the leader, but this node is not following it`,
+      advice: [],
+    };
+  const waiting = diagnoseFirstStart(view);
+  if (waiting !== null) return waiting;
+  const noQuorum = `No quorum: ${available.length} of ${voters.length} voters can vote, and an election needs ${quorum}`;
+  if (voters.length - nonVoting.filter(({ noVote }) => noVote === 'lostData').length < quorum)
+    return { cause: noQuorum, advice: [`No election can succeed: ${describeRecovery(view, votes)}`] };
+  if (available.length < quorum) return { cause: noQuorum, advice: adviseRestart(view, votes) };
+  if (!available.some((voter) => canWin(voter, votes)))
+    return {
+      cause: 'No election can succeed: every available voter has priority 0 or lacks the newest data',
+      advice: ['Start an up-to-date voter with a priority above 0, or raise the priority of one'],
+    };
+  return {
+    cause: 'An election is pending',
+    advice: isHost ? ['If this persists, check that every host has opened the same groups'] : [],
+  };
+}
+
+/** A voter denies its vote to a candidate with older data. */
+function canWin({ priority, revision }: MemberStatus, { available, quorum }: Votes): boolean {
+  const supporters = available.filter(
+    (voter) => !revision || !voter.revision || compareRevisions(revision, voter.revision) >= 0,
+  );
+  return priority > 0 && supporters.length >= quorum;
+}
+
+/** A new cluster has nothing to recover, so it only names the nodes that it is waiting for. */
+function diagnoseFirstStart({ self, peers, isHost, awaited = [] }: ClusterView): Diagnosis | null {
+  if (awaited.length === 0) return null;
+  const absent = awaited.filter(({ isRunning }) => !isRunning);
+  if (absent.length === 0)
+    return {
+      cause: `The first election is waiting for the startup wait of ${idsOf(awaited).join(', ')}`,
+      advice: [],
+    };
+  return {
+    cause: `${self.ip} is waiting for ${idsOf(absent).join(', ')}`,
+    advice: [...adviseStart(peers.filter(({ observer }) => !observer)), describeFirstStart(isHost)],
+  };
+}
+
+function describeFirstStart(isHost: boolean): string {
+  const rule = isHost
+    ? 'A new group must be opened on every host'
+    : 'A new cluster needs every member running';
+  return `${rule}, unless you set bootstrap: true`;
+}
+
+function adviseStart(voters: readonly MemberStatus[]): readonly string[] {
+  const down = idsOf(voters.filter(isUnreachable));
+  return down.length === 0 ? [] : [`Start or reconnect ${down.join(', ')}`];
+}
+
+function adviseRestart(view: ClusterView, votes: Votes): readonly string[] {
+  const { voters } = votes;
+  // Requests time out on a slow event loop even though every peer is running.
+  if (view.self.eventLoopDelay && voters.some(({ problem }) => problem?.code === 'TIMEOUT')) return [];
+  const start = adviseStart(voters);
+  // Suggesting bootstrap beside a cluster that already exists would invite a second one.
+  const mayBeNew = voters.every((voter) => voter.noVote === 'emptyStore' || isUnreachable(voter));
+  if (mayBeNew) return [...start, describeFirstStart(view.isHost)];
+  return start.length === 0
+    ? []
+    : [...start, `If a quorum is permanently lost, ${describeRecovery(view, votes)}`];
+}
+
+/** The whole procedure. Without registry data, `recover` cannot change the member list, so every member has to run. */
+function describeRecovery({ self }: ClusterView, { available, nonVoting }: Votes): string {
+  const survivors = [...available, ...nonVoting.filter(({ noVote }) => noVote === 'lostData')];
+  const [best] = survivors.toSorted(compareSurvivors);
+  const isKnown = best !== undefined && survivors.every(({ revision }) => !self.revision || revision);
+  const command = isKnown
+    ? `run \`raftbeat recover ${best.ip} PATH\` on ${best.ip}`
+    : 'run `raftbeat recover IP PATH` on the one with the newest data';
+  const hasData = isKnown ? hasRegistryState(best) : Boolean(self.revision);
+  const restart = hasData
+    ? 'start it, and add the others with `raftbeat members`'
+    : 'and start every member, giving each lost one an empty store';
+  return `stop every node, ${command}, ${restart}`;
+}
+
+/** Whether `recover` can tell from the member's store that it has a registry. */
+function hasRegistryState({ revision, noVote }: MemberStatus): boolean {
+  return (revision?.seq ?? 0) > 0 || noVote === 'lostData';
+}
+
+/** Puts the best node to recover first. Every node must name the same one, so the id breaks ties. */
+function compareSurvivors(a: MemberStatus, b: MemberStatus): number {
+  return (
+    compareRevisions(b.revision ?? NO_REVISION, a.revision ?? NO_REVISION) ||
+    Number(hasRegistryState(b)) - Number(hasRegistryState(a)) ||
+    Number(b.noVote === null) - Number(a.noVote === null) ||
+    (a.ip < b.ip ? -1 : 1)
+  );
+}
