@@ -1,6 +1,7 @@
 // Runs the checks that are too slow for `npm test` or need more than Node: npm run verify -- PART...
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { stripVTControlCharacters } from 'node:util';
 
 interface Part {
   readonly about: string;
@@ -9,6 +10,12 @@ interface Part {
   /** The approximate duration on two idle cores. */
   readonly minutes: number;
   readonly commands: readonly string[];
+}
+
+interface Outcome {
+  readonly isGood: boolean;
+  readonly skipped: readonly string[];
+  readonly violations: readonly string[];
 }
 
 const tests = (...folders: readonly string[]): string =>
@@ -161,6 +168,7 @@ function list(): void {
 /** @returns whether all of these parts passed */
 async function verify(parts: readonly string[]): Promise<boolean> {
   const lines: string[] = [];
+  const violations: string[] = [];
   let isGood = (await run('npm run --silent build')).isGood;
   if (!isGood) return false;
   for (const name of parts) {
@@ -171,6 +179,7 @@ async function verify(parts: readonly string[]): Promise<boolean> {
       console.log(`\n== ${name}: ${command}`);
       const outcome = await run(command);
       for (const line of outcome.skipped) skipped.add(line);
+      violations.push(...outcome.violations);
       if (!outcome.isGood) result = 'FAILED';
     }
     if (result === 'FAILED') isGood = false;
@@ -178,14 +187,12 @@ async function verify(parts: readonly string[]): Promise<boolean> {
     lines.push(`${name.padEnd(12)}${seconds.toString().padStart(6)} s  ${result}`);
     for (const line of skipped) lines.push(`  ${line}`);
   }
-  console.log(`\n${lines.join('\n')}`);
+  console.log(`\n${[...lines, ...violations].join('\n')}`);
   return isGood;
 }
 
-/** Streams a command's output and collects its "skipped:" lines. */
-async function run(
-  command: string,
-): Promise<{ readonly isGood: boolean; readonly skipped: readonly string[] }> {
+/** Streams a command's output, and collects its "skipped:" lines and the "violation:" lines of failed chaos runs. */
+async function run(command: string): Promise<Outcome> {
   const child = spawn(command, { shell: true, stdio: ['ignore', 'pipe', 'pipe'] });
   let output = '';
   for (const [from, to] of [
@@ -197,5 +204,9 @@ async function run(
       to.write(text);
     });
   const [code] = await once(child, 'close');
-  return { isGood: code === 0, skipped: output.match(/^skipped: .+$/gm) ?? [] };
+  return {
+    isGood: code === 0,
+    skipped: output.match(/^skipped: .+$/gm) ?? [],
+    violations: stripVTControlCharacters(output).match(/^violation: .+$/gm) ?? [],
+  };
 }

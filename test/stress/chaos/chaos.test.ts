@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { isPossible, runStorm } from './run-storm.js';
-import { summary } from './summary.js';
+import { assertNoViolations } from './summary.js';
 
 const MS = 60_000;
 
@@ -10,7 +10,7 @@ test.runIf(await isPossible()).each(['http', 'websocket'] as const)(
     const seed = Math.floor(Math.random() * 2 ** 31);
     // Recovery time is not checked, because the machine may be loaded.
     const result = await runStorm({ seed, ms: MS, transport, recoveryBoundMs: Number.POSITIVE_INFINITY });
-    expect(result.violations, `seed ${seed}: ${summary(result)}`).toEqual([]);
+    assertNoViolations(result, seed);
     expect(result.report.rounds.length).toBeGreaterThan(1);
     expect(result.report.taken.length).toBeGreaterThan(0);
     expect(result.undecided).toBe(0);
@@ -22,14 +22,15 @@ test.runIf(await isPossible())(
   'nodes that lose their disks vote again with no operator, and no acknowledged write is lost',
   async () => {
     const faults = ['lost disk', 'lost disk', 'resign', 'cut in two'];
+    const seed = 1;
     const result = await runStorm({
-      seed: 1,
+      seed,
       ms: MS / 3,
       transport: 'http',
       faults,
       recoveryBoundMs: Infinity,
     });
-    expect(result.violations, summary(result)).toEqual([]);
+    assertNoViolations(result, seed);
     expect(result.report.rounds.flatMap((round) => round.faults)).toContain('lost disk');
     expect(result.undecided).toBe(0);
   },

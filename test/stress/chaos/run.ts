@@ -21,8 +21,10 @@ const { values } = parseArgs({
   },
 });
 if (!(await isPossible())) process.exit(2);
-process.exitCode = (await main()) ? 0 : 1;
-if (process.argv.length === 2)
+const hasPassed = await main();
+process.exitCode = hasPassed ? 0 : 1;
+// After a failure, the violations must remain the last lines.
+if (hasPassed && process.argv.length === 2)
   console.log(
     `\nLonger runs:  npm run chaos -- --minutes 10 --seed 2 [--transport websocket]\nSeeded bugs:  npm run chaos -- --defects`,
   );
@@ -37,8 +39,7 @@ async function regression(name: string): Promise<boolean> {
   if (run === undefined)
     throw new Error(`unknown regression ${name}; choose from ${[...REGRESSIONS.keys()].join(', ')}`);
   const result = await run();
-  console.log(summary(result));
-  console.log(`chaos: regression ${name}, ${result.violations.length} violations`);
+  console.log(summary(result, `chaos: regression ${name}, ${result.violations.length} violations`));
   return result.violations.length === 0;
 }
 
@@ -49,11 +50,11 @@ async function storm(): Promise<boolean> {
   if (transport !== 'http' && transport !== 'websocket')
     throw new Error(`--transport must be http or websocket, got ${transport}`);
   const result = await runStorm({ seed, ms: minutes * 60_000, transport });
-  console.log(summary(result));
   const { rounds } = result.report;
   const faults = rounds.flatMap((round) => round.faults).length;
   const counts = `${rounds.length} rounds, ${faults} faults, ${result.violations.length} violations`;
-  console.log(`chaos: seed ${seed}, ${transport satisfies TransportName}, ${minutes} minutes, ${counts}`);
+  const verdict = `chaos: seed ${seed}, ${transport satisfies TransportName}, ${minutes} minutes, ${counts}`;
+  console.log(summary(result, verdict));
   return result.violations.length === 0;
 }
 

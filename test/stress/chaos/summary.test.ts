@@ -1,0 +1,45 @@
+import { expect, test } from 'vitest';
+import type { StormResult } from './run-storm.js';
+import { assertNoViolations, summary } from './summary.js';
+
+const SPLIT_BRAIN = 'S1: a and b both led in term 1';
+const LOWER_TERM = 'S3: a reported term 4 after term 5';
+
+function resultWith(...violations: string[]): StormResult {
+  return {
+    report: { rounds: [], taken: [], refused: 0, undone: ['full disk'], accidents: [] },
+    journals: new Map(),
+    undecided: 0,
+    violations,
+    records: violations.length === 0 ? null : 'storm-1',
+  };
+}
+
+test('the summary of a failed run ends with its violations', () => {
+  expect(summary(resultWith(SPLIT_BRAIN, LOWER_TERM), 'the verdict').split('\n').slice(-4)).toEqual([
+    'the records are in storm-1',
+    'the verdict',
+    `violation: ${SPLIT_BRAIN}`,
+    `violation: ${LOWER_TERM}`,
+  ]);
+});
+
+test('the summary of a run without violations ends with the verdict', () => {
+  expect(summary(resultWith(), 'the verdict')).toMatch(/\nrecovery: .*\nthe verdict$/);
+});
+
+test('a long list of violations is truncated, and the summary says so', () => {
+  const violations = Array.from({ length: 25 }, (_, term) => `S1: a and b both led in term ${term}`);
+  const lines = summary(resultWith(...violations), 'the verdict').split('\n');
+  expect(lines.slice(-21)).toEqual([
+    'the first 20 of 25 violations follow',
+    ...violations.slice(0, 20).map((violation) => `violation: ${violation}`),
+  ]);
+});
+
+test('a chaos test fails with an error that ends with the seed and the violations', () => {
+  expect(() => assertNoViolations(resultWith(), 7)).not.toThrow();
+  expect(() => assertNoViolations(resultWith(SPLIT_BRAIN, LOWER_TERM), 7)).toThrow(
+    new RegExp(`\nchaos: seed 7, 2 violations\nviolation: ${SPLIT_BRAIN}\nviolation: ${LOWER_TERM}$`),
+  );
+});
