@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 /** The packed releases. Add a tarball for each new release. */
-export const RELEASED = ['0.1.0', '0.2.0', '111a770'] as const;
-/** The two builds that were released as 0.2.0; the later one is named after its commit. */
-export const RECENT = ['0.2.0', '111a770'] as const;
+export const RELEASED = ['0.1.0', '0.2.0', '111a770', 'ae39967'] as const;
+/** The releases since 0.2.0. `111a770` is a later build of 0.2.0, and `ae39967` is a build of 0.3.0. */
+export const RECENT = ['0.2.0', '111a770', 'ae39967'] as const;
 /** Inside node_modules, so that unpacked versions can resolve their dependencies. */
 const CACHE = fileURLToPath(new URL('../../../node_modules/.cache/raftbeat/', import.meta.url));
 
-/** A released version, by default the last one. It stays unpacked until this is disposed of. */
+/** A released version, by default `111a770`. It stays unpacked until this is disposed of. */
 export class Previous implements Disposable {
   /** The folder of the package. */
   readonly root: string;
