@@ -1,0 +1,176 @@
+import { join } from 'node:path';
+import type * as main from 'raftbeat';
+import { RaftNode, type RaftNodeOptions, type RaftStore } from 'raftbeat';
+import * as file from 'raftbeat/file';
+import * as host from 'raftbeat/host';
+import { cleanups } from '../../support/cleanups.js';
+import { L, Network, TestTransport, World } from '../../unit/node/virtual.js';
+import { makeDirectory } from '../../unit/stores/places.js';
+import type { Previous } from './previous.js';
+
+/** The classes of one version. */
+export type Version = Pick<typeof main, 'RaftNode'> &
+  Pick<typeof host, 'RaftHost'> &
+  Pick<typeof file, 'FileStore' | 'FileGroupStore'>;
+
+export const CURRENT: Version = { RaftNode, ...host, ...file };
+
+export async function versionOf(previous: Previous): Promise<Version> {
+  return {
+    ...(await previous.import<typeof main>('.')),
+    ...(await previous.import<typeof host>('./host')),
+    ...(await previous.import<typeof file>('./file')),
+  };
+}
+
+/** Time advances in steps of this many ms, and stands still between steps until the disk is idle. */
+const STEP_MS = 5;
+
+/** Nodes or hosts of any version, on virtual time and with real file stores. It is cleaned up after the test. */
+export class VirtualCluster {
+  readonly world = new World();
+  readonly network = new Network(this.world);
+  /** The running nodes. */
+  readonly nodes = new Map<string, RaftNode>();
+  readonly #hosts: host.RaftHost[] = [];
+  readonly #directory: string;
+  readonly #diskCalls = new Set<Promise<unknown>>();
+  readonly #wipes = new Map<string, number>();
+  #seed = 1;
+
+  private constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  static async create(): Promise<VirtualCluster> {
+    const [directory, remove] = await makeDirectory();
+    const cluster = new VirtualCluster(directory);
+    cleanups.push(remove, () => cluster.stopAll());
+    return cluster;
+  }
+
+  get leader(): RaftNode | undefined {
+    return [...this.nodes.values()].find((node) => node.isLeader());
+  }
+
+  /** The health text of every running node, one per line. */
+  get health(): string {
+    return [...this.nodes].map(([ip, node]) => `${ip}: ${node.metrics().health.text}`).join('\n');
+  }
+
+  storeOf(ip: string, { FileStore }: Version = CURRENT): RaftStore {
+    return this.#watched(new FileStore(this.#pathOf(ip)));
+  }
+
+  /** Gives the stopped node `ip` an empty store. */
+  wipe(ip: string): void {
+    this.#wipes.set(ip, (this.#wipes.get(ip) ?? 0) + 1);
+  }
+
+  async start(version: Version, ip: string, options: Partial<RaftNodeOptions>): Promise<RaftNode> {
+    const node = new version.RaftNode({
+      ...this.#optionsOf(ip),
+      store: this.storeOf(ip, version),
+      ...options,
+    });
+    // Tests strand clusters on purpose, and the health text reports the same problems.
+    node.on('warning', () => {});
+    this.nodes.set(ip, node);
+    await this.finish(node.start());
+    return node;
+  }
+
+  async startHost(
+    version: Version,
+    ip: string,
+    members: readonly string[],
+    groups: readonly string[],
+  ): Promise<host.RaftHost> {
+    const store = this.#watched(new version.FileGroupStore(this.#pathOf(ip)));
+    const raft = new version.RaftHost({ ...this.#optionsOf(ip), store, members });
+    raft.on('warning', () => {});
+    for (const name of groups) raft.group(name);
+    this.#hosts.push(raft);
+    await this.finish(raft.start());
+    return raft;
+  }
+
+  async stop(...ips: readonly string[]): Promise<void> {
+    await this.finish(Promise.all(ips.map((ip) => this.nodes.get(ip)?.stop())));
+    for (const ip of ips) this.nodes.delete(ip);
+  }
+
+  async stopAll(): Promise<void> {
+    await this.stop(...this.nodes.keys());
+    await this.finish(Promise.all(this.#hosts.splice(0).map((raft) => raft.stop())));
+  }
+
+  async advance(ms: number): Promise<void> {
+    await this.#run(() => false, ms);
+  }
+
+  /** Advances time until `look` finds something, and throws if that takes more than `ms`. */
+  async until<T>(what: string, look: () => T | undefined | false, ms = 10 * L): Promise<T> {
+    await this.#run(() => Boolean(look()), ms);
+    const found = look();
+    if (!found) throw new Error(`waited ${ms} ms for ${what}\n${this.health}`);
+    return found;
+  }
+
+  elected(): Promise<RaftNode> {
+    return this.until('a leader', () => this.leader);
+  }
+
+  /** Advances time until `call` settles, and returns its result. */
+  async finish<T>(call: Promise<T>): Promise<T> {
+    let isSettled = false;
+    void Promise.allSettled([call]).then(() => {
+      isSettled = true;
+    });
+    await this.until('a call to finish', () => isSettled, 30 * L);
+    return call;
+  }
+
+  async #run(holds: () => boolean, ms: number): Promise<void> {
+    const end = this.world.now + ms;
+    do {
+      await this.world.until(holds, Math.min(STEP_MS, end - this.world.now));
+      while (this.#diskCalls.size > 0) {
+        await Promise.allSettled(this.#diskCalls);
+        await this.world.advance(0);
+      }
+    } while (!holds() && this.world.now < end);
+  }
+
+  #pathOf(ip: string): string {
+    return join(this.#directory, `${encodeURIComponent(ip)}-${this.#wipes.get(ip) ?? 0}`);
+  }
+
+  #optionsOf(ip: string) {
+    const clock = this.world.host();
+    const random = (): number => {
+      this.#seed = (this.#seed * 48_271) % 2_147_483_647;
+      return this.#seed / 2_147_483_647;
+    };
+    return { ip, clock, random, transport: new TestTransport(this.network, clock), leaderTimeoutMs: L };
+  }
+
+  /** Tracks the pending calls of a store, so that the speed of the real disk cannot change the outcome of a test. */
+  #watched<Store extends object>(store: Store): Store {
+    return new Proxy(store, {
+      get: (target, name) => {
+        const member = Reflect.get(target, name);
+        if (typeof member !== 'function') return member;
+        return (...args: unknown[]) => {
+          const result = member.apply(target, args);
+          if (result instanceof Promise) {
+            this.#diskCalls.add(result);
+            const forget = () => this.#diskCalls.delete(result);
+            result.then(forget, forget);
+          }
+          return result;
+        };
+      },
+    });
+  }
+}
