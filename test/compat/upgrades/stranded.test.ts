@@ -1,0 +1,211 @@
+// Release ae39967 could leave a cluster without a leader for good. These tests strand one with it, and then upgrade.
+import { type RaftNode, recoverCluster } from 'raftbeat';
+import { afterAll, assert, describe, expect, test } from 'vitest';
+import { A, B, C, L, LOSE } from '../../unit/node/virtual.js';
+import { Previous } from './previous.js';
+import { CURRENT, VirtualCluster, versionOf } from './virtual-cluster.js';
+
+const previous = new Previous('ae39967');
+afterAll(() => previous[Symbol.dispose]());
+const OLD = await versionOf(previous);
+
+const members = [A, B, C];
+const ADVICE = /`raftbeat recover (\S+) PATH`/g;
+
+interface Stranded {
+  /** The `members` option of each node. */
+  readonly lists: Readonly<Record<string, readonly string[]>>;
+  readonly registry: boolean;
+  /** The acknowledged writes. */
+  readonly written: Readonly<Record<string, string>>;
+  /** A node that is gone for good, along with its store. */
+  readonly lost?: string;
+}
+
+const THREE = { [A]: members, [B]: members, [C]: members };
+
+async function restartAtFirstStart(cluster: VirtualCluster): Promise<Stranded> {
+  const options = { members, registry: true };
+  const early = await cluster.start(OLD, A, options);
+  await cluster.advance(1.25 * L);
+  for (const ip of [B, C]) await cluster.start(OLD, ip, options);
+  await cluster.until('the first node to finish joining', () => !early.metrics().rejoining, L / 2);
+  await cluster.advance(L / 20);
+  expect(cluster.leader?.ip, 'the leader before the restart').toBeUndefined();
+  await cluster.stop(A);
+  await cluster.start(OLD, A, options);
+  return { lists: THREE, registry: true, written: {} };
+}
+
+async function promoteWhileCopying(cluster: VirtualCluster): Promise<Stranded> {
+  // The latency makes the copy of the registry take several heartbeats.
+  cluster.network.treat(() => ({ does: 'carry', replyMs: 30 }));
+  const lists = { [A]: [A], [B]: [] };
+  for (const [ip, list] of Object.entries(lists))
+    await cluster.start(OLD, ip, { members: list, registry: true });
+  const leader = await cluster.elected();
+  const written = Object.fromEntries(
+    Array.from({ length: 80 }, (_, at) => [`template/${at}`, `${at}`.padEnd(40_000, 'x')]),
+  );
+  for (const [key, value] of Object.entries(written)) await cluster.finish(leader.publish(key, value));
+  await cluster.finish(leader.addPeer(B));
+  await expect(promote(cluster, leader, B)).rejects.toMatchObject({ name: 'RaftError' });
+  return { lists, registry: true, written };
+}
+
+async function removeDuringReadmission(cluster: VirtualCluster): Promise<Stranded> {
+  const options = { members, registry: true };
+  for (const ip of members) await cluster.start(OLD, ip, options);
+  const leader = await cluster.elected();
+  await cluster.finish(leader.publish('setting', 'kept'));
+  const [healthy = '', wiped = ''] = members.filter((ip) => ip !== leader.ip);
+  await cluster.stop(wiped);
+  cluster.wipe(wiped);
+  await cluster.start(OLD, wiped, options);
+  await cluster.until('the leader to see the empty store', () =>
+    leader.metrics().peers.some((peer) => peer.isLearner),
+  );
+  await expect(cluster.finish(leader.removePeer(healthy))).rejects.toMatchObject({ name: 'RaftError' });
+  return { lists: THREE, registry: true, written: { setting: 'kept' } };
+}
+
+/**
+ * With a registry, the first heartbeat lets the last node finish joining at once. The cluster is then stranded only if the
+ * leader stops before it reaches that node, so the network drops its heartbeats to the nodes in `unreached`.
+ */
+async function firstLeaderStopsEarly(
+  cluster: VirtualCluster,
+  registry: boolean,
+  unreached: readonly string[],
+): Promise<Stranded> {
+  const heal = cluster.network.treat((_from, to, { type }) =>
+    type === 'beat' && unreached.includes(to) ? LOSE : null,
+  );
+  for (const ip of [A, B]) await cluster.start(OLD, ip, { members, registry });
+  await cluster.advance(1.5 * L);
+  await cluster.start(OLD, C, { members, registry });
+  // A leader whose heartbeats are all lost never gets a lease, so `isLeader()` cannot identify it.
+  const leader = await cluster.until('the first election', () =>
+    [...cluster.nodes.values()].find((node) => node.metrics().state === 'LEADER'),
+  );
+  const reachesQuorum = unreached.length < 2;
+  if (reachesQuorum) await cluster.elected();
+  const written = registry && reachesQuorum ? { setting: 'kept' } : {};
+  for (const [key, value] of Object.entries(written)) await cluster.finish(leader.publish(key, value));
+  await cluster.stop(leader.ip);
+  cluster.wipe(leader.ip);
+  heal();
+  return { lists: THREE, registry, written, lost: leader.ip };
+}
+
+/** Strands a cluster, checks that the old release does not recover by itself, and stops every node. */
+async function strand(how: (cluster: VirtualCluster) => Promise<Stranded>) {
+  const cluster = await VirtualCluster.create();
+  const stranded = await how(cluster);
+  await cluster.advance(10 * L);
+  expect(cluster.leader?.ip, 'the leader before the upgrade').toBeUndefined();
+  await cluster.stopAll();
+  const { lists, registry } = stranded;
+  const start = (ip: string) => cluster.start(CURRENT, ip, { members: lists[ip] ?? [], registry });
+  return { ...stranded, cluster, start, ips: Object.keys(lists) };
+}
+
+/** Follows the documented procedure, which repeats the call while the node is catching up. */
+async function promote(cluster: VirtualCluster, leader: RaftNode, ip: string): Promise<void> {
+  const deadline = cluster.world.now + 20 * L;
+  for (;;) {
+    try {
+      await cluster.finish(leader.promote(ip));
+      return;
+    } catch (error) {
+      if ((error as { code?: string }).code !== 'BUSY' || cluster.world.now > deadline) throw error;
+      await cluster.advance(L / 100);
+    }
+  }
+}
+
+/** Returns the node that the running nodes advise recovering. They must agree, because only one may be recovered. */
+async function advisedNode(cluster: VirtualCluster): Promise<string> {
+  const named = () => [...new Set([...cluster.health.matchAll(ADVICE)].map(([, ip = '']) => ip))];
+  await cluster.until('the advice to recover', () => named().length > 0);
+  // The other nodes may still be in their startup wait.
+  await cluster.advance(2 * L);
+  expect(named(), cluster.health).toEqual([expect.toBeOneOf([...cluster.nodes.keys()])]);
+  const [ip] = named();
+  assert(ip);
+  return ip;
+}
+
+/** Checks that every node is a voter, that no write is lost, and that a cluster of three survives its leader. */
+async function expectWorking(cluster: VirtualCluster, { lists, registry, written }: Stranded): Promise<void> {
+  const ips = Object.keys(lists);
+  const leader = await cluster.until('a leader with every node as a voter', () => {
+    const { leader } = cluster;
+    const voters = leader?.members.filter(({ observer }) => !observer);
+    const isHealthy = [...cluster.nodes.values()].every((node) => node.metrics().health.ok);
+    return isHealthy && voters?.length === ips.length && leader;
+  });
+  const expectWrites = async () => {
+    if (!registry) return;
+    for (const node of cluster.nodes.values())
+      for (const [key, value] of Object.entries({ ...written, upgraded: 'yes' }))
+        expect((await cluster.finish(node.readDatum(key)))?.value, `${key} on ${node.ip}`).toBe(value);
+  };
+  if (registry) await cluster.finish(leader.publish('upgraded', 'yes'));
+  await expectWrites();
+  if (ips.length < 3) return;
+
+  await cluster.stop(leader.ip);
+  await cluster.until('both remaining nodes to follow a new leader', () => {
+    const next = cluster.leader;
+    return next && [...cluster.nodes.values()].every((node) => node.leader?.ip === next.ip);
+  });
+  await expectWrites();
+}
+
+describe('a cluster that was stranded by a restart during its first start', () => {
+  test('elects a leader after the upgrade', async () => {
+    const { cluster, start, ...stranded } = await strand(restartAtFirstStart);
+    for (const ip of members) await start(ip);
+    await expectWorking(cluster, stranded);
+  });
+
+  test.each(members)(
+    'elects a leader after the upgrade if the store of %s was recovered first',
+    async (recovered) => {
+      const { cluster, start, ...stranded } = await strand(restartAtFirstStart);
+      await recoverCluster(cluster.storeOf(recovered), recovered);
+      for (const ip of members) await start(ip);
+      await expectWorking(cluster, stranded);
+    },
+  );
+});
+
+test.each<[string, (cluster: VirtualCluster) => Promise<Stranded>]>([
+  ['promoting a node that was still copying', promoteWhileCopying],
+  ['removing a voter during a readmission', removeDuringReadmission],
+  ['losing the first leader', (cluster) => firstLeaderStopsEarly(cluster, false, [])],
+  ['losing the first leader of a registry', (cluster) => firstLeaderStopsEarly(cluster, true, [C])],
+  [
+    'losing the first leader of a registry before it sent any data',
+    (cluster) => firstLeaderStopsEarly(cluster, true, members),
+  ],
+])('the health text gives advice that recovers a cluster stranded by %s', async (_cause, how) => {
+  const { cluster, start, ips, ...stranded } = await strand(how);
+  for (const ip of ips) if (ip !== stranded.lost) await start(ip);
+  const advised = await advisedNode(cluster);
+
+  await cluster.stopAll();
+  await recoverCluster(cluster.storeOf(advised), advised);
+  const recovered = await start(advised);
+  if (stranded.registry) expect((await cluster.elected()).ip).toBe(advised);
+  // The lost node is replaced by one with an empty store. The others keep theirs.
+  const others = ips.filter((ip) => ip !== advised);
+  for (const ip of others) await start(ip);
+  if (stranded.registry)
+    for (const ip of others) {
+      await cluster.finish(recovered.addPeer(ip));
+      await promote(cluster, recovered, ip);
+    }
+  await expectWorking(cluster, stranded);
+});
