@@ -304,6 +304,8 @@ export class HostDriver implements RunningHost {
   }
 
   changed(replica: GroupReplica): void {
+    // A lone host sends no heartbeats, which would otherwise add the group to the led list.
+    if (this.heartbeats.followers.length === 0) this.heartbeats.addLed(replica);
     this.heartbeats.changed(replica);
     this.#schedule(replica);
     if (replica.heapIndex === 0 && replica.due < this.#timer.at) this.#armTimer();

@@ -1,5 +1,6 @@
 import type { HostMetrics } from 'raftbeat';
 import { expect, test } from 'vitest';
+import { Deployment } from '../node/deployment.js';
 import { A, B, C, H, L, LATENCY } from '../node/virtual.js';
 import { checkHosts, HostLab } from './lab.js';
 
@@ -65,4 +66,12 @@ test('a host answers a metrics request', async () => {
   expect(received.metrics).toEqual({ answered: 1, refused: 0 });
   await hosts.network.receive(A, { type: 'x' });
   expect(hosts.site(A).raft.metrics().received.unknown).toEqual({ answered: 0, refused: 1 });
+});
+
+test('a lone host counts the groups that it leads', async () => {
+  const cluster = new Deployment({ members: [A] }, 'group');
+  await cluster.start([A]);
+  await cluster.leader();
+  expect(cluster.node(A).metrics()).toMatchObject({ leads: 1, health: { failuresTolerated: 0 } });
+  await cluster.stop(A);
 });

@@ -1,15 +1,17 @@
-import { RaftNode, type RaftNodeOptions, type RaftWarning } from 'raftbeat';
+import { type Health, MemoryStore, RaftNode, type RaftNodeOptions, type RaftWarning } from 'raftbeat';
 import { type RaftGroup, RaftHost } from 'raftbeat/host';
+import { MemoryGroupStore } from '../../../src/host/group-store.js';
 import { L, Network, smallNumbers, TestTransport, TIMING, World } from './virtual.js';
 
 type Options = Partial<RaftNodeOptions>;
 
-/** Nodes or hosts on virtual time. Each start is a new process, with an empty store unless one is passed. */
+/** Nodes or hosts on virtual time. Each start is a new process, with an empty store unless one is passed or stores are kept. */
 export class Deployment {
   readonly world = new World();
   readonly network = new Network(this.world);
   readonly warnings: (RaftWarning & { readonly ip: string })[] = [];
   readonly #running = new Map<string, RaftNode | RaftHost>();
+  #stores: Map<string, MemoryStore | MemoryGroupStore> | null = null;
   readonly #options: Options;
   readonly #kind: 'node' | 'group';
 
@@ -18,12 +20,45 @@ export class Deployment {
     this.#kind = kind;
   }
 
+  /** Gives each node a store that survives its restarts. */
+  keepStores(): this {
+    this.#stores = new Map();
+    return this;
+  }
+
+  store(ip: string): MemoryStore {
+    const store =
+      this.#stores?.get(ip) ?? (this.#kind === 'node' ? new MemoryStore() : new MemoryGroupStore());
+    this.#stores?.set(ip, store);
+    return store as MemoryStore;
+  }
+
+  /** Stops a node and erases its store. */
+  async wipe(ip: string): Promise<void> {
+    await this.stop(ip);
+    this.#stores?.delete(ip);
+  }
+
+  /** Stops a node without a handover. */
+  async crash(ip: string): Promise<void> {
+    const heal = this.network.treat((from) =>
+      from === ip ? { does: 'reject', cause: new Error('crashed') } : null,
+    );
+    await this.stop(ip);
+    heal();
+  }
+
+  health(ip: string): Health {
+    return this.node(ip).metrics().health;
+  }
+
   /** Starts the given nodes, stopping their previous processes first. */
   async start(ips: readonly string[], overrides: Options = {}): Promise<void> {
     for (const ip of ips) {
       await this.stop(ip);
       const clock = this.world.host();
       const options = {
+        store: this.store(ip),
         ...this.#options,
         ip,
         clock,
