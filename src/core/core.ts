@@ -8,10 +8,11 @@ import { invalidTime, runInput, runRequest } from './input.js';
 import type { AwaitedVoter } from './joining/founding.js';
 import {
   awaitedVoters,
+  beginRejoin,
   checkRejoined,
+  initialState,
   joiningDue,
   joinPhase,
-  loadJoining,
   onPeerReply,
   queryLeaderForRejoin,
   tickJoining,
@@ -89,13 +90,13 @@ export class RaftCore implements Core {
     this.isBootstrap = options.bootstrap === true && options.rejoin !== 'strict';
     this.beatEveryMs = options.group === undefined ? this.timing.heartbeatMs : Infinity;
     this.timeouts = new ElectionTimeouts(this.peers, this.timing, options.random, options.group);
-    const { stored } = options;
+    const stored = initialState(this.peers, options.stored);
     const durable = stored?.voteFor ? { ...stored, voteFor: this.peers.spelled(stored.voteFor) } : stored;
     this.state = newCoreState(Math.floor(options.random() * 2 ** 31), durable ?? undefined);
     restoreTerm(this.self, this.state.durable);
     this.nacosDatums = newNacosDatums(this, options);
     this.elections = this.nacosDatums?.elections ?? RAFTBEAT_ELECTIONS;
-    loadJoining(this, options, stored);
+    if (stored === null) beginRejoin(this, options);
   }
 
   /** Whether this node is still recovering from an empty store, during which it neither votes nor leads. */

@@ -38,8 +38,8 @@ export interface Watch {
   readonly isUnknown?: (raw: unknown, request: RaftRequest) => void;
   /** The remaining startup wait. */
   readonly startupWaitMs?: () => number;
-  /** Called with the id of each `peer` request. */
-  readonly asked?: (id: number | undefined) => void;
+  /** Called with the id and sender of each `peer` request. */
+  readonly asked?: (id: number | undefined, sender?: string) => void;
 }
 
 /** Handlers for the admin commands that change the membership. */
@@ -169,7 +169,7 @@ export class RaftController {
       case 'transfer':
         return this.#submit((core, now) => core.receivedTransfer(request, now));
       case 'peer':
-        this.#watch?.asked?.(request.id);
+        this.#watch?.asked?.(request.id, request.sender);
         return this.getPeer(request.id, request.sender);
       case 'writes':
         return this.#write(request);

@@ -116,6 +116,11 @@ export class Driver extends Mailbox {
     return select(this.core, this.now());
   }
 
+  /** See `Dispatcher.onQuery`. */
+  onQuery(sender: string, id: number): void {
+    this.#dispatcher.onQuery(sender, id);
+  }
+
   /** Leader only. @throws RaftError like `PendingCalls.write` */
   write(writes: readonly Omit<Write, 'id'>[]): readonly Promise<WriteReply>[] {
     return this.calls.write(writes);

@@ -301,7 +301,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
 
   /**
    * Whether this node's heartbeats omit data, as in Nacos. New writes are still replicated immediately, but a follower
-   * that misses one does not catch up until the next write.
+   * that misses a few does not catch up until the next write.
    */
   get sendBeatOnly(): boolean {
     return this.#sendBeatOnly;
@@ -430,7 +430,10 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
         isUnknown: (raw, request) => {
           if (core.supersededBy === undefined) monitor.checkSender(request, raw);
         },
-        asked: (id) => monitor.onPeerRequest(id),
+        asked: (id, sender) => {
+          monitor.onPeerRequest(id);
+          if (id !== undefined && sender !== undefined) driver.onQuery(sender, id);
+        },
         startupWaitMs: () => monitor.startupWaitMs,
       };
       const submit = driver.submit.bind(driver);

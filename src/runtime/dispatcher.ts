@@ -18,8 +18,10 @@ type OnSettled = (error: RaftError | null) => void;
 export class Dispatcher {
   readonly #mailbox: Mailbox;
   readonly #rpc: RpcClient;
-  /** The peers with an empty-store recovery request in flight. */
+  /** The peers to which a joining node has a query in flight. */
   readonly #pendingStateRequests = new Set<string>();
+  /** The process id in each member's latest query. */
+  readonly #queryIds = new Map<string, number>();
   /** Nacos changes waiting for the previous one to be acknowledged, by peer. */
   readonly #nacosQueues = new Map<string, RaftRequest[]>();
   /** The outcome of the latest leadership transfer request: null if it was accepted. */
@@ -45,7 +47,7 @@ export class Dispatcher {
   }
 
   /**
-   * Fetches a peer's state. A core with an empty store polls, so its requests are limited to one per peer and get a
+   * Fetches a peer's state. A core that is joining polls, so its requests are limited to one per peer and get a
    * longer deadline: processes that start together on a slow machine can take seconds to reply.
    */
   fetchPeer({ from, id }: FetchPeerOutput): void {
@@ -64,6 +66,18 @@ export class Dispatcher {
       onSettled,
       4 * this.#mailbox.core.timing.leaderTimeoutMs,
     );
+  }
+
+  /**
+   * Lets the next query to `sender` go out at once if `id` shows that it has just started. A broker or firewall may have
+   * dropped the one in flight, whose deadline would delay the first election by several timeouts.
+   */
+  onQuery(sender: string, id: number): void {
+    const { peers } = this.#mailbox.core;
+    const ip = peers.spelled(sender);
+    if (!peers.isListed(ip) || this.#queryIds.get(ip) === id) return;
+    this.#queryIds.set(ip, id);
+    this.#pendingStateRequests.delete(ip);
   }
 
   /**

@@ -22,13 +22,16 @@ export interface FoundingState {
  * lost disk without a reply from a, and b cannot win without c.
  */
 export class Founding {
+  /** Identifies this process in its queries. */
+  readonly id: number;
   readonly state: FoundingState;
   readonly #timing: Timing;
   readonly #isBootstrap: boolean;
 
   /** @param isBootstrap whether a quorum may start alone. The wait then covers only voters that respond, and is bounded */
-  constructor(voters: readonly string[], timing: Timing, isBootstrap: boolean, now: number) {
+  constructor(id: number, voters: readonly string[], timing: Timing, isBootstrap: boolean, now: number) {
     const { leaderTimeoutMs, requestTimeoutMs } = timing;
+    this.id = id;
     this.#timing = timing;
     this.#isBootstrap = isBootstrap;
     this.state = {

@@ -3,12 +3,13 @@ import type { PeerReply } from '../messages.js';
 import { refusal } from '../outgoing.js';
 import type { StoredState } from '../outputs.js';
 import type { PeerSnapshot } from '../peer.js';
+import type { RaftPeerSet } from '../peer-set.js';
 import { save } from '../persistence.js';
 import type { Registry } from '../registry/registry.js';
 import type { Core } from '../state.js';
 import { enterTermWithUsedVote } from '../term.js';
 import { type AwaitedVoter, Founding } from './founding.js';
-import { isFoundingRecord, Rejoin, type RejoinRules } from './rejoin.js';
+import { drawProcessId, isFoundingRecord, Rejoin, type RejoinRules } from './rejoin.js';
 
 // The transitions of the joining state machine, which README.md draws. Only this folder assigns the joining state.
 
@@ -27,26 +28,30 @@ function currentFounding({ state, self, peers }: Core): Founding | null {
   return self.term === state.bootstrapTerm && peers.lastLeader === null ? state.founding : null;
 }
 
-/** Enters the first state, given what the store held. */
-export function loadJoining(
-  core: Core,
-  rules: Omit<RejoinRules, 'timing'>,
+/**
+ * The stored state to start from, or null to start as `empty`.
+ *
+ * Version 0.3.0 turned a founder into a learner if another one restarted before the first election. At term 0, such a node has
+ * never followed a leader, so it starts over.
+ */
+export function initialState(
+  peers: RaftPeerSet,
   stored?: StoredState | null,
-): void {
-  // Version 0.3.0 turned a founder into a learner if another one restarted before the first election. At term 0, such a node
-  // has never followed a leader, so it can start over.
-  const isFalseLearner =
-    stored?.term === 0 && stored.learner !== undefined && core.peers.isVoter(core.self.ip);
-  if ((stored !== null && !isFalseLearner) || core.peers.isNacos) return;
-  core.state.learner = undefined;
-  core.state.rejoin = new Rejoin({ ...rules, timing: core.timing });
+): StoredState | null | undefined {
+  return stored?.term === 0 && stored.learner !== undefined && peers.isVoter(peers.self.ip) ? null : stored;
+}
+
+/** Enters `empty`. The Nacos rules have no such state. */
+export function beginRejoin(core: Core, rules: Omit<RejoinRules, 'timing'>): void {
+  if (!core.peers.isNacos) core.state.rejoin = new Rejoin({ ...rules, timing: core.timing });
 }
 
 /** Starts the timers of the first state. */
 export function startJoining(core: Core): void {
   const { rejoin, learner, durable, now } = core.state;
   if (rejoin !== null) rejoin.start(now);
-  else if (learner === undefined && isFoundingRecord(durable)) beginFounding(core, core.peers.otherVoters);
+  else if (learner === undefined && isFoundingRecord(durable))
+    beginFounding(core, drawProcessId(core.timeouts.random), core.peers.otherVoters);
 }
 
 /** When `tickJoining` must next run, or null if the election timers apply. */
@@ -61,7 +66,7 @@ export function tickJoining(core: Core): void {
   if (rejoin?.canFinish(now)) finishRejoin(core, rejoin);
   else if (rejoin !== null) query(core, rejoin.peersToQuery(now), rejoin.id);
   else if (founding !== null) {
-    query(core, founding.peersToQuery(now), FOUNDING_QUERY_ID);
+    query(core, founding.peersToQuery(now), founding.id);
     if (founding.isComplete) finishFounding(core);
   }
 }
@@ -97,9 +102,6 @@ function query(core: Core, peers: readonly string[], id: number): void {
   for (const from of peers) core.peers.output({ type: 'fetchPeer', from, id });
 }
 
-/** Drivers pace the queries that carry an id. Any id will do for a founder, because a saved store stays saved. */
-const FOUNDING_QUERY_ID = 0;
-
 /** Leaves `empty` with the highest known term. This node may already have voted in it, so its vote is marked as used. */
 function finishRejoin(core: Core, rejoin: Rejoin): void {
   core.state.rejoin = null;
@@ -109,15 +111,15 @@ function finishRejoin(core: Core, rejoin: Rejoin): void {
     core.state.bootstrapPeerIds = rejoin.emptyPeerIds;
     if (rejoin.areAllEmpty) core.state.bootstrapTerm = rejoin.highestTerm;
     if (core.self.term === core.state.bootstrapTerm)
-      beginFounding(core, core.isBootstrap ? rejoin.responders : core.peers.otherVoters);
+      beginFounding(core, rejoin.id, core.isBootstrap ? rejoin.responders : core.peers.otherVoters);
   }
   save(core, rejoin.longestPromiseMs);
   campaignAfter(core, core.state.now);
 }
 
-function beginFounding(core: Core, voters: readonly string[]): void {
+function beginFounding(core: Core, id: number, voters: readonly string[]): void {
   if (voters.length > 0)
-    core.state.founding = new Founding(voters, core.timing, core.isBootstrap, core.state.now);
+    core.state.founding = new Founding(id, voters, core.timing, core.isBootstrap, core.state.now);
 }
 
 function finishFounding(core: Core): void {

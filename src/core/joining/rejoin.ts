@@ -49,7 +49,7 @@ export class Rejoin {
   };
 
   constructor(rules: RejoinRules) {
-    this.id = Math.floor(rules.random() * 2 ** 48);
+    this.id = drawProcessId(rules.random);
     this.#rules = rules;
   }
 
@@ -188,6 +188,10 @@ export class Rejoin {
   #replies(): readonly PeerReply[] {
     return [...this.state.answers.values()];
   }
+}
+
+export function drawProcessId(random: () => number): number {
+  return Math.floor(random() * 2 ** 48);
 }
 
 /** Whether `state` is what a founder saves before the first election: term 0, with its vote marked as used. */

@@ -1,0 +1,216 @@
+import { describe, expect, test } from 'vitest';
+import { SimRandom } from '../../../src/testing/sim/random.js';
+import { Deployment } from './deployment.js';
+import { A, B, C, forbidUnhandledRejections, L, LOSE } from './virtual.js';
+
+forbidUnhandledRejections();
+
+const THREE = [A, B, C];
+const FIVE = [...THREE, 'd:1', 'e:1'];
+/** The proportions of the presets. */
+const DEFAULT_TIMING = { heartbeatMs: L / 5, randomMs: L / 5, staggerMs: L / 10, requestTimeoutMs: L / 10 };
+
+describe.each([
+  ['nodes', 'node', {}],
+  ['nodes with a registry', 'node', { registry: true }],
+  ['a group', 'group', {}],
+] as const)('a new cluster of %s', (_name, kind, options) => {
+  function deployment(more = {}, seed = 1) {
+    const random = new SimRandom(seed, 'nodes');
+    const all = { members: THREE, ...DEFAULT_TIMING, random: () => random.next(), ...options, ...more };
+    return new Deployment(all, kind).keepStores();
+  }
+
+  /** Waits for the moment at which a leader appears, before the others know of it. */
+  async function firstLeader(cluster: Deployment, ms = 1.5 * L) {
+    await cluster.until(() => cluster.leaders.length > 0, ms);
+    return cluster.leaders[0] as string;
+  }
+
+  test.each([[THREE], [FIVE]])(
+    'survives the loss of its first leader, however %j start and restart',
+    async (members) => {
+      for (let seed = 1; seed <= 15; seed++) {
+        const random = new SimRandom(seed, 'operator');
+        const cluster = deployment({ members }, seed);
+        const pause = () => cluster.world.advance(random.skewed(0.01, 3) * L);
+        for (const ip of members) {
+          await pause();
+          await cluster.start([ip]);
+        }
+        for (let restarts = random.below(4); restarts > 0; restarts--) {
+          await cluster.world.advance(random.next() * L);
+          await cluster.start([members[random.below(members.length)] as string]);
+        }
+        const first = await firstLeader(cluster);
+        const rest = members.filter((ip) => ip !== first);
+        const lost = [first, ...rest.splice(0, (members.length - 3) / 2)];
+        for (const ip of lost) await cluster.crash(ip);
+        if (random.chance(0.5)) await cluster.start(rest);
+        expect(rest, `seed ${seed}`).toContain(await cluster.leader());
+      }
+    },
+  );
+
+  test('elects within 1.5 timeouts of the last start even if earlier queries were dropped', async () => {
+    const cluster = deployment();
+    cluster.network.treat((_, to) => (cluster.network.serves(to) ? null : LOSE));
+    await cluster.start([A, B]);
+    await cluster.world.advance(1.2 * L);
+    await cluster.start([C]);
+    expect(THREE).toContain(await firstLeader(cluster));
+  });
+
+  test.each([0, 0.03, 0.5, 2])(
+    'elects the highest priority if a node starts %f timeouts late',
+    async (delay) => {
+      for (const late of THREE) {
+        const cluster = deployment({ members: [A, { ip: B, priority: 3 }, { ip: C, priority: 2 }] });
+        await cluster.start(THREE.filter((ip) => ip !== late));
+        await cluster.world.advance(delay * L);
+        await cluster.start([late]);
+        expect(await firstLeader(cluster)).toBe(B);
+      }
+    },
+  );
+
+  test('elects in time when the last node is a witness', async () => {
+    const cluster = deployment({ members: [A, B, { ip: C, priority: 0 }] });
+    await cluster.start([A, B]);
+    await cluster.world.advance(10 * L);
+    await cluster.start([C]);
+    await cluster.crash(await firstLeader(cluster));
+    expect([A, B]).toContain(await cluster.leader());
+  });
+
+  test('keeps waiting for a node that stopped before it saved its store, also after a restart', async () => {
+    const cluster = deployment();
+    await cluster.start([A, B]);
+    await cluster.world.advance(2 * L);
+    await cluster.start([C]);
+    await cluster.world.advance(L / 2);
+    expect(cluster.health(A).text).toContain(`waiting for the startup wait of ${C}`);
+    await cluster.stop(C);
+    await cluster.start([A]);
+    await cluster.world.advance(8 * L);
+    expect(cluster.leaders).toEqual([]);
+    for (const ip of [A, B]) {
+      expect(cluster.health(ip).text).toContain(`${ip} is waiting for ${C}`);
+      expect(cluster.messages(ip, 'NO_LEADER').join()).not.toContain('recover');
+    }
+    await cluster.start([C]);
+    expect(THREE).toContain(await firstLeader(cluster));
+  });
+
+  test.each([
+    ['refuses connections', false],
+    ['drops them', true],
+  ])('names a missing node after about one timeout if its address %s', async (_name, isSilent) => {
+    const cluster = deployment();
+    cluster.network.treat((_, to) => (isSilent && to === C ? LOSE : null));
+    await cluster.start([A, B]);
+    await cluster.world.advance(1.3 * L);
+    expect(cluster.messages(A, 'NO_LEADER')).toEqual([expect.stringContaining(`${A} is waiting for ${C}.`)]);
+    await cluster.world.advance(30 * L);
+    expect(cluster.messages(A, 'NO_LEADER')).toHaveLength(2);
+    expect(cluster.messages(A, 'NO_LEADER').join()).not.toContain('recover');
+  });
+
+  test('does not warn if the nodes start within one timeout', async () => {
+    const cluster = deployment();
+    for (const ip of THREE) {
+      await cluster.start([ip]);
+      await cluster.world.advance(0.45 * L);
+    }
+    await cluster.leader();
+    expect(cluster.warnings.filter(({ code }) => code === 'NO_LEADER')).toEqual([]);
+  });
+
+  describe('with bootstrap', () => {
+    test.each([[THREE], [FIVE]])('starts in time with any quorum of %j', async (members) => {
+      for (const first of members.keys()) {
+        const quorum = [...members, ...members].slice(first, first + (members.length + 1) / 2);
+        const cluster = deployment({ members, bootstrap: true });
+        await cluster.start(quorum);
+        expect(quorum).toContain(await firstLeader(cluster));
+      }
+    });
+
+    test('waits for a node that is already running', async () => {
+      const cluster = deployment({ bootstrap: true });
+      await cluster.start([A, B]);
+      await cluster.world.advance(0.9 * L);
+      await cluster.start([C]);
+      await cluster.crash(await firstLeader(cluster));
+      expect(THREE).toContain(await cluster.leader());
+    });
+
+    test('stops waiting for a node that stops', async () => {
+      const cluster = deployment({ bootstrap: true });
+      await cluster.start([A, B]);
+      await cluster.world.advance(0.9 * L);
+      await cluster.start([C]);
+      await cluster.world.advance(0.3 * L);
+      await cluster.stop(C);
+      expect([A, B]).toContain(await firstLeader(cluster, 0.6 * L));
+    });
+
+    test('stops waiting for a node that responds but cannot finish', async () => {
+      const cluster = deployment({ bootstrap: true });
+      cluster.network.treat((from) => (from === C ? LOSE : null));
+      await cluster.start(THREE);
+      expect([A, B]).toContain(await firstLeader(cluster, 3 * L));
+    });
+
+    test.each([A, B])('starts with a quorum although %s restarts before the election', async (restarted) => {
+      const cluster = deployment({ bootstrap: true });
+      await cluster.start([A]);
+      await cluster.world.advance(0.6 * L);
+      await cluster.start([B]);
+      await cluster.world.advance(0.7 * L);
+      await cluster.start([restarted]);
+      expect([A, B]).toContain(await firstLeader(cluster));
+    });
+  });
+});
+
+describe('with a registry', () => {
+  const deployment = () => new Deployment({ members: THREE, registry: true }).keepStores();
+
+  test('learners that version 0.3.0 created before the first election found the cluster after all', async () => {
+    const cluster = deployment();
+    await cluster.store(A).save({ term: 0, voteFor: A, promisedMs: L });
+    for (const ip of [B, C])
+      await cluster.store(ip).save({ term: 0, voteFor: ip, promisedMs: L, learner: 7 });
+    await cluster.start(THREE);
+    await cluster.crash(await cluster.leader());
+    expect(THREE).toContain(await cluster.leader());
+    expect(cluster.warnings.filter(({ code }) => code === 'LEARNING')).toEqual([]);
+  });
+
+  test('such a learner saves nothing until every peer has answered', async () => {
+    const cluster = deployment();
+    const state = { term: 0, voteFor: B, promisedMs: L, learner: 7 };
+    await cluster.store(B).save(state);
+    await cluster.start([A, B]);
+    await cluster.world.advance(3 * L);
+    expect(await cluster.store(B).open()).toEqual(state);
+  });
+
+  test('empty nodes vote beside a node that has a term but no data', async () => {
+    const cluster = deployment();
+    await cluster.store(A).save({ term: 9, voteFor: A, promisedMs: L });
+    await cluster.start(THREE);
+    const leader = await cluster.leader();
+    expect(cluster.node(leader).fencingToken).toBeGreaterThan(9);
+  });
+
+  test('a wiped node does not vote on the word of a quorum without data', async () => {
+    const cluster = new Deployment({ members: FIVE, registry: true }).keepStores();
+    for (const ip of [B, C, 'd:1']) await cluster.store(ip).save({ term: 1, voteFor: 'e:1', promisedMs: L });
+    cluster.network.treat((_from, _to, { type }) => (type === 'vote' ? LOSE : null));
+    await cluster.start([A, B, C, 'd:1']);
+    await cluster.world.advance(4 * L);
+    expect(cluster.node(A).metrics().rejoining).toBe(true);
+  });
+});
