@@ -13,8 +13,10 @@ const old = await previous.import<typeof import('raftbeat')>('.');
 const oldHosts = await previous.import<typeof import('raftbeat/host')>('./host');
 afterAll(() => previous[Symbol.dispose]());
 
-/** The previous version can start job steps without the lease, which does not affect upgraded nodes. */
-const allowed = ['JOB'] as const;
+/** Released versions can leave a cluster without a leader, for example by promoting a learner. */
+const LIVENESS = ['L1', 'L3', 'HEALTH'] as const;
+/** The previous version can also start job steps without the lease, which does not affect upgraded nodes. */
+const allowed = ['JOB', ...LIVENESS] as const;
 
 /** Simulates every kind of fault and expects no violations. */
 async function unbroken(seeds: number, options: Omit<SimOptions, 'seed'>): Promise<void> {
@@ -38,6 +40,15 @@ describe('a mixed-version cluster keeps every invariant under faults:', () => {
 
   test('previous and current hosts', async () => {
     await unbroken(2, { hosts: inTurn(oldHosts.RaftHost, RaftHost), allowed, groups: 3 });
+  });
+
+  test('nodes and hosts of 0.3.0 and of this version', async () => {
+    using release = new Previous('ae39967');
+    const nodes = inTurn((await release.import<typeof import('raftbeat')>('.')).RaftNode, RaftNode);
+    const hosts = inTurn((await release.import<typeof import('raftbeat/host')>('./host')).RaftHost, RaftHost);
+    await unbroken(10, { nodes, allowed: LIVENESS });
+    await unbroken(6, { nodes, allowed: LIVENESS, registry: true });
+    await unbroken(4, { hosts, allowed: LIVENESS, groups: 2 });
   });
 
   test('current nodes and a future version with unknown fields and request types', async () => {

@@ -124,6 +124,13 @@ async function promote(cluster: VirtualCluster, leader: RaftNode, ip: string): P
   }
 }
 
+async function addAll(cluster: VirtualCluster, leader: RaftNode, ips: readonly string[]): Promise<void> {
+  for (const ip of ips) {
+    await cluster.finish(leader.addPeer(ip));
+    await promote(cluster, leader, ip);
+  }
+}
+
 /** Returns the node that the running nodes advise recovering. They must agree, because only one may be recovered. */
 async function advisedNode(cluster: VirtualCluster): Promise<string> {
   const named = () => [...new Set([...cluster.health.matchAll(ADVICE)].map(([, ip = '']) => ip))];
@@ -170,15 +177,20 @@ describe('a cluster that was stranded by a restart during its first start', () =
     await expectWorking(cluster, stranded);
   });
 
-  test.each(members)(
-    'elects a leader after the upgrade if the store of %s was recovered first',
-    async (recovered) => {
-      const { cluster, start, ...stranded } = await strand(restartAtFirstStart);
-      await recoverCluster(cluster.storeOf(recovered), recovered);
-      for (const ip of members) await start(ip);
-      await expectWorking(cluster, stranded);
-    },
-  );
+  test('elects a leader after the upgrade if the store of its only voter was recovered in vain', async () => {
+    const { cluster, start, ...stranded } = await strand(restartAtFirstStart);
+    await recoverCluster(cluster.storeOf(A), A);
+    for (const ip of members) await start(ip);
+    await expectWorking(cluster, stranded);
+  });
+
+  test('can be recovered from the store of a learner, which becomes the only member', async () => {
+    const { cluster, start, ...stranded } = await strand(restartAtFirstStart);
+    await recoverCluster(cluster.storeOf(B), B);
+    for (const ip of members) await start(ip);
+    await addAll(cluster, await cluster.elected(), [A, C]);
+    await expectWorking(cluster, stranded);
+  });
 });
 
 test.each<[string, (cluster: VirtualCluster) => Promise<Stranded>]>([
@@ -194,18 +206,16 @@ test.each<[string, (cluster: VirtualCluster) => Promise<Stranded>]>([
   const { cluster, start, ips, ...stranded } = await strand(how);
   for (const ip of ips) if (ip !== stranded.lost) await start(ip);
   const advised = await advisedNode(cluster);
+  const addsOthers = cluster.health.includes('add the others with `raftbeat members`');
+  expect(cluster.health.includes('start every member')).toBe(!addsOthers);
 
   await cluster.stopAll();
   await recoverCluster(cluster.storeOf(advised), advised);
   const recovered = await start(advised);
-  if (stranded.registry) expect((await cluster.elected()).ip).toBe(advised);
+  if (addsOthers) expect((await cluster.elected()).ip).toBe(advised);
   // The lost node is replaced by one with an empty store. The others keep theirs.
   const others = ips.filter((ip) => ip !== advised);
   for (const ip of others) await start(ip);
-  if (stranded.registry)
-    for (const ip of others) {
-      await cluster.finish(recovered.addPeer(ip));
-      await promote(cluster, recovered, ip);
-    }
+  if (addsOthers) await addAll(cluster, recovered, others);
   await expectWorking(cluster, stranded);
 });

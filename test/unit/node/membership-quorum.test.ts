@@ -1,0 +1,261 @@
+import { describe, expect, test } from 'vitest';
+import { Deployment } from './deployment.js';
+import { A, B, C, forbidUnhandledRejections, H, L, LOSE } from './virtual.js';
+
+forbidUnhandledRejections();
+
+const D = 'd:1';
+
+/** A cluster that a:1 leads. */
+async function led(others: readonly (string | { ip: string; priority: number })[] = [B, C], options = {}) {
+  const members = [{ ip: A, priority: 9 }, ...others];
+  const cluster = new Deployment({ members, registry: true, ...options }).keepStores();
+  await cluster.start(members.map((member) => (typeof member === 'string' ? member : member.ip)));
+  expect(await cluster.leader()).toBe(A);
+  await cluster.world.advance(L);
+  return cluster;
+}
+
+async function addObserver(cluster: Deployment, ip: string) {
+  await cluster.start([ip], { members: [] });
+  await cluster.settle(cluster.node(A).addPeer(ip));
+  await cluster.world.advance(L);
+}
+
+const votersOf = (cluster: Deployment) =>
+  cluster.node(A).members.flatMap(({ ip, observer }) => (observer ? [] : ip));
+
+describe('a change that cannot commit', () => {
+  test.each([A, B])('called on %s is rejected after one timeout, with the reason', async (caller) => {
+    const cluster = await led();
+    await cluster.crash(C);
+    const began = cluster.world.now;
+    await expect(cluster.settle(cluster.node(caller).removePeer(B))).rejects.toMatchObject({
+      code: 'BUSY',
+      message:
+        'cannot remove b:1 now: only 1 of 2 voters could vote, which is not a quorum (c:1 is not responding); retry later',
+    });
+    expect(cluster.world.now - began).toBeGreaterThanOrEqual(L);
+    expect(cluster.world.now - began).toBeLessThan(L + H / 2);
+    expect([cluster.leaders, votersOf(cluster)]).toEqual([[A], [A, B, C]]);
+  });
+
+  test('succeeds if the missing voter returns in time', async () => {
+    const cluster = await led();
+    await cluster.stop(C);
+    const removal = cluster.node(A).removePeer(B);
+    await cluster.world.advance(0.7 * L);
+    await expect(cluster.settle(cluster.node(A).removePeer(C))).rejects.toMatchObject({ code: 'BUSY' });
+    await cluster.start([C]);
+    await cluster.settle(removal);
+    expect([cluster.leaders, votersOf(cluster)]).toEqual([[A], [A, C]]);
+  });
+
+  test.each([
+    ['is unreachable', { does: 'reject', cause: new Error('down') } as const],
+    ['is silent', LOSE],
+  ])(
+    'does not count a voter that answered first, and %s by the time another returns',
+    async (_name, treatment) => {
+      const cluster = await led([B, C, D, 'e:1']);
+      for (const ip of [D, 'e:1']) await cluster.stop(ip);
+      const removal = cluster.node(A).removePeer(B);
+      removal.catch(() => {});
+      await cluster.world.advance(H / 2);
+      cluster.network.treat((_, to) => (to === C ? treatment : null));
+      await cluster.world.advance(4 * H);
+      await cluster.start([D]);
+      await expect(cluster.settle(removal)).rejects.toMatchObject({ code: 'BUSY' });
+      expect(cluster.leaders).toEqual([A]);
+    },
+  );
+
+  test('does not count a voter that has not been readmitted', async () => {
+    const cluster = await led([B, C], { readmit: false });
+    await cluster.wipe(C);
+    await cluster.start([C]);
+    await expect(cluster.settle(cluster.node(A).removePeer(B))).rejects.toThrow(
+      'c:1 lost its data and has not been readmitted',
+    );
+    expect(cluster.leaders).toEqual([A]);
+  });
+
+  test('does not hold up the readmission that it is waiting for', async () => {
+    const cluster = await led();
+    await cluster.wipe(C);
+    await cluster.start([C]);
+    await cluster.world.advance(0.7 * L);
+    await cluster.settle(cluster.node(A).removePeer(B));
+    expect([cluster.leaders, votersOf(cluster)]).toEqual([[A], [A, C]]);
+  });
+
+  test('is rejected with NO_LEADER if the leader resigns meanwhile', async () => {
+    const cluster = await led();
+    await cluster.crash(C);
+    const removal = cluster.node(A).removePeer(B);
+    void cluster.node(A).resign(B);
+    await expect(cluster.settle(removal)).rejects.toMatchObject({ code: 'NO_LEADER' });
+    expect(cluster.node(await cluster.leader()).members).toHaveLength(3);
+  });
+});
+
+describe('a dead node can be removed', () => {
+  test('within two round trips if the rest are a quorum', async () => {
+    const cluster = await led();
+    await cluster.crash(C);
+    const began = cluster.world.now;
+    await cluster.settle(cluster.node(A).removePeer(C));
+    expect(cluster.world.now - began).toBeLessThan(H / 2);
+  });
+
+  test('by the last remaining voter, while its lease lasts', async () => {
+    const cluster = await led([B]);
+    await cluster.crash(B);
+    await cluster.settle(cluster.node(A).removePeer(B));
+    await cluster.world.advance(3 * L);
+    expect([cluster.leaders, votersOf(cluster)]).toEqual([[A], [A]]);
+  });
+});
+
+describe('a leader that removes itself', () => {
+  test.each([A, B])('keeps its job running if the call on %s is rejected', async (caller) => {
+    const cluster = await led();
+    const { signal } = await cluster.node(A).elect();
+    await cluster.crash(C);
+    await cluster.world.advance(2 * H);
+    await expect(cluster.settle(cluster.node(caller).removePeer(A))).rejects.toMatchObject({ code: 'BUSY' });
+    expect([signal.aborted, cluster.leaders]).toEqual([false, [A]]);
+  });
+
+  test('hands over its aborted job if a voter failed just before the call', async () => {
+    const cluster = await led();
+    const { signal } = await cluster.node(A).elect();
+    await cluster.crash(C);
+    await expect(cluster.settle(cluster.node(A).removePeer(A))).rejects.toMatchObject({ code: 'BUSY' });
+    await cluster.world.advance(H);
+    expect([signal.aborted, cluster.leaders, votersOf(cluster)]).toEqual([true, [B], [A, B, C]]);
+  });
+
+  test('waits for its job if the missing voter returns in time', async () => {
+    const cluster = await led();
+    let finish = () => {};
+    void cluster.node(A).whileLeader(() => new Promise<void>((resolve) => (finish = resolve)));
+    await cluster.stop(C);
+    await cluster.world.advance(2 * H);
+    const removal = cluster.node(A).removePeer(A);
+    await cluster.start([C]);
+    await cluster.world.advance(L / 2);
+    expect(votersOf(cluster)).toEqual([A, B, C]);
+    finish();
+    await cluster.settle(removal);
+    expect(votersOf(cluster)).toEqual([B, C]);
+  });
+
+  test('does not apply a duplicate of a call that it has rejected', async () => {
+    const cluster = await led();
+    await cluster.stop(C);
+    await cluster.world.advance(2 * H);
+    await expect(cluster.settle(cluster.node(B).removePeer(A))).rejects.toMatchObject({ code: 'BUSY' });
+    await cluster.start([C]);
+    await cluster.world.advance(L / 2);
+    const { request } = cluster.network.sent.find(({ request }) => request.type === 'member')!;
+    expect(await cluster.settle(cluster.network.receive(A, request))).toMatchObject({ code: 'BUSY' });
+    expect(votersOf(cluster)).toEqual([A, B, C]);
+  });
+
+  test('is rejected while only witnesses are available', async () => {
+    const cluster = await led([B, { ip: C, priority: 0 }, { ip: D, priority: 0 }]);
+    await cluster.crash(B);
+    await expect(cluster.settle(cluster.node(A).removePeer(A))).rejects.toThrow(
+      'no available voter could become the leader (b:1 is not responding)',
+    );
+  });
+});
+
+describe('promote', () => {
+  test('waits until a new node has replayed the log up to its own entry', async () => {
+    const cluster = await led([], { registry: { maxMessageSize: 100 } });
+    for (let key = 0; key < 60; key++) await cluster.settle(cluster.node(A).publish(`k${key}`, key));
+    await cluster.start([B], { members: [] });
+    await cluster.settle(cluster.node(A).addPeer(B));
+    await cluster.until(() => cluster.node(B).getDatum('k3') !== null);
+    const promotion = cluster.node(A).promote(B);
+    await cluster.until(() => votersOf(cluster).includes(B));
+    expect(cluster.node(B).getDatum('k59')).not.toBeNull();
+    await cluster.settle(promotion);
+    expect(cluster.leaders).toEqual([A]);
+  });
+
+  test('rejects an observer that was wiped a moment ago', async () => {
+    const cluster = await led();
+    await addObserver(cluster, D);
+    await cluster.wipe(D);
+    await cluster.start([D], { members: [] });
+    await expect(cluster.settle(cluster.node(A).promote(D))).rejects.toMatchObject({ code: 'BAD_TARGET' });
+    expect(votersOf(cluster)).toEqual([A, B, C]);
+  });
+
+  test('rejects an observer that still has an empty store', async () => {
+    const cluster = await led();
+    await addObserver(cluster, D);
+    await cluster.wipe(D);
+    cluster.network.treat((from) => (from === D ? LOSE : null));
+    await cluster.start([D], { members: [], leaderTimeoutMs: 10 * L });
+    await expect(cluster.settle(cluster.node(A).promote(D))).rejects.toThrow('d:1 is still catching up');
+  });
+
+  test('rejects an observer that is down if the new quorum needs it', async () => {
+    const cluster = await led([]);
+    await addObserver(cluster, B);
+    await cluster.crash(B);
+    await expect(cluster.settle(cluster.node(A).promote(B))).rejects.toThrow('b:1 is not responding');
+    expect([cluster.leaders, votersOf(cluster)]).toEqual([[A], [A]]);
+  });
+
+  test('accepts an observer that is down if the other voters are a quorum', async () => {
+    const cluster = await led();
+    await addObserver(cluster, D);
+    await cluster.crash(D);
+    await cluster.settle(cluster.node(A).promote(D));
+    expect([cluster.leaders, votersOf(cluster)]).toEqual([[A], [A, B, C, D]]);
+  });
+});
+
+describe('with sendBeatOnly', () => {
+  const sendsData = async (cluster: Deployment) => {
+    const before = cluster.network.sent.length;
+    await cluster.world.advance(L);
+    return cluster.network.sent.slice(before).some(({ request }) => request.type === 'beat' && request.data);
+  };
+
+  test('a wiped voter without a member list is readmitted, and heartbeats then omit data again', async () => {
+    const cluster = await led([B, C], { sendBeatOnly: true });
+    await cluster.wipe(C);
+    await cluster.start([C], { members: [] });
+    await cluster.world.advance(3 * L);
+    expect([cluster.health(A).ok, cluster.health(C).ok]).toEqual([true, true]);
+    expect(await sendsData(cluster)).toBe(false);
+  });
+
+  test('a node that is down does not make heartbeats carry data', async () => {
+    const cluster = await led([B, C], { sendBeatOnly: true });
+    await cluster.wipe(C);
+    await cluster.start([C], { members: [] });
+    await cluster.world.advance(1.2 * H);
+    await cluster.stop(C);
+    await cluster.world.advance(L);
+    expect(await sendsData(cluster)).toBe(false);
+  });
+
+  test('an observer that missed many writes catches up and can be promoted', async () => {
+    const cluster = await led([B, C], { sendBeatOnly: true });
+    await addObserver(cluster, D);
+    await cluster.stop(D);
+    for (let key = 0; key < 120; key++) await cluster.settle(cluster.node(A).publish(`k${key}`, key));
+    await cluster.world.advance(L);
+    await cluster.start([D], { members: [] });
+    await cluster.world.advance(L);
+    await cluster.settle(cluster.node(A).promote(D));
+    expect(votersOf(cluster)).toContain(D);
+  });
+});

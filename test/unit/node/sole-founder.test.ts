@@ -1,0 +1,229 @@
+import { recoverCluster } from 'raftbeat';
+import { describe, expect, test } from 'vitest';
+import { encodeMembers, MEMBERS_KEY } from '../../../src/core/registry/members.js';
+import { SimRandom } from '../../../src/testing/sim/random.js';
+import { Deployment } from './deployment.js';
+import { A, B, C, forbidUnhandledRejections, H, L, LOSE } from './virtual.js';
+
+forbidUnhandledRejections();
+
+function deployment(options = {}) {
+  const random = new SimRandom(1, 'nodes');
+  return new Deployment({
+    members: [],
+    registry: true,
+    random: () => random.next(),
+    ...options,
+  }).keepStores();
+}
+
+const startAlone = (cluster: Deployment) => cluster.start([A], { members: [A] });
+
+/** Grows a cluster from a:1 to three voters, and leaves a:1 stopped. */
+async function grown(cluster = deployment()) {
+  await startAlone(cluster);
+  await cluster.leader();
+  await cluster.settle(cluster.node(A).publish('original', 1));
+  await cluster.start([B, C]);
+  for (const ip of [B, C]) {
+    await cluster.settle(cluster.node(A).addPeer(ip));
+    await cluster.world.advance(2 * L);
+    await cluster.settle(cluster.node(A).promote(ip));
+  }
+  await cluster.stop(A);
+  await cluster.leader();
+  return cluster;
+}
+
+/** Starts a:1 alone where no heartbeat reaches it, and writes to it. Returns a function that ends the partition. */
+async function writeInIsolation(cluster: Deployment) {
+  const heal = cluster.network.treat((_, to) => (to === A ? LOSE : null));
+  await startAlone(cluster);
+  await cluster.until(() => cluster.node(A).isLeader(), H / 10);
+  await cluster.settle(cluster.node(A).publish('second', 2));
+  return heal;
+}
+
+describe('a founder that lost its store and lists only itself', () => {
+  test.each([false, true])(
+    'yields to the next heartbeat and keeps its writes (sendBeatOnly: %s)',
+    async (sendBeatOnly) => {
+      const cluster = await grown(deployment({ sendBeatOnly }));
+      const [leader] = cluster.leaders;
+      await cluster.wipe(A);
+      const heal = await writeInIsolation(cluster);
+      const { signal } = await cluster.node(A).elect();
+      heal();
+      await cluster.world.advance(1.1 * H);
+      expect([cluster.leaders, signal.aborted]).toEqual([[leader], true]);
+
+      await cluster.world.advance(3 * L);
+      await expect(cluster.settle(cluster.node(A).publish('k', 1))).rejects.toMatchObject({
+        code: 'NO_LEADER',
+      });
+      expect(cluster.node(A).keys()).toEqual(['second']);
+      const advice = expect.stringMatching(
+        new RegExp(`${leader} leads the original cluster.*members: \\[\\]`),
+      );
+      expect(cluster.messages(A, 'SECOND_CLUSTER')).toEqual([advice]);
+      expect(cluster.messages(A, 'STRANGER')).toEqual([]);
+      expect(cluster.health(A)).toMatchObject({ ok: false, text: advice });
+      expect(cluster.health(leader!).text).toContain('founded a second cluster');
+    },
+  );
+
+  test('does not lead again after a restart, and still serves its writes', async () => {
+    const cluster = await grown();
+    await cluster.wipe(A);
+    // A store may compact its log at any time, or never.
+    cluster.store(A).fold = () => {};
+    (await writeInIsolation(cluster))();
+    await cluster.world.advance(2 * H);
+    cluster.network.isolate(A);
+    await startAlone(cluster);
+    expect(await cluster.world.until(() => cluster.node(A).isLeader(), 3 * L)).toBe(false);
+    expect(cluster.node(A).getDatum('second')?.value).toBe(2);
+    expect(cluster.messages(A, 'SECOND_CLUSTER')).toHaveLength(2);
+  });
+
+  test('votes again once its advice is followed', async () => {
+    const cluster = await grown();
+    await cluster.wipe(A);
+    await startAlone(cluster);
+    await cluster.world.advance(L);
+    await cluster.wipe(A);
+    await cluster.start([A]);
+    await cluster.world.advance(4 * L);
+    await cluster.crash(await cluster.leader());
+    await cluster.leader();
+    expect(cluster.node(A).keys()).toEqual(['original']);
+  });
+
+  test('yields in a cluster that an older version founded, if it grew afterwards', async () => {
+    const cluster = deployment();
+    const op = {
+      key: MEMBERS_KEY,
+      value: encodeMembers([{ ip: A, priority: 1, observer: false }]),
+      timestamp: 1,
+    };
+    await cluster
+      .store(A)
+      .save(
+        { term: 1, voteFor: A, promisedMs: 0 },
+        { append: [{ revision: { term: 1, seq: 1 }, ops: [op] }] },
+      );
+    await grown(cluster);
+    await cluster.wipe(A);
+    await startAlone(cluster);
+    await cluster.world.advance(2 * H);
+    expect(cluster.node(A).isLeader()).toBe(false);
+  });
+
+  test('cannot recruit a member of the original cluster', async () => {
+    const cluster = await grown();
+    const [leader] = cluster.leaders;
+    const { term } = cluster.node(leader!);
+    await cluster.wipe(A);
+    await writeInIsolation(cluster);
+    for (const ip of [B, C]) await cluster.settle(cluster.node(A).addPeer(ip));
+    await cluster.world.advance(5 * L);
+    for (const ip of [B, C]) {
+      expect(cluster.node(ip).leader).toMatchObject({ ip: leader, term });
+      expect(cluster.node(ip).keys()).toEqual(['original']);
+    }
+  });
+});
+
+describe('a single node keeps leading, keeps its data and warns', () => {
+  async function expectUndisturbed(cluster: Deployment, keys: readonly string[]) {
+    await cluster.world.advance(3 * L);
+    expect(cluster.node(A).isLeader()).toBe(true);
+    expect(cluster.node(A).keys()).toEqual(keys);
+    expect(cluster.messages(A, 'SECOND_CLUSTER')).toEqual([]);
+    expect(cluster.messages(A, 'STRANGER')[0]).toContain('If this node belonged to that cluster');
+  }
+
+  test('if it founded the other cluster together with other nodes', async () => {
+    const cluster = deployment();
+    await cluster.start([A, B, C], { members: [A, B, C] });
+    await cluster.leader();
+    await cluster.wipe(A);
+    await cluster.leader();
+    (await writeInIsolation(cluster))();
+    await expectUndisturbed(cluster, ['second']);
+  });
+
+  test('if another node founded the cluster that lists it', async () => {
+    const cluster = deployment();
+    await cluster.start([B], { members: [B] });
+    (await writeInIsolation(cluster))();
+    await cluster.settle(cluster.node(B).addPeer(A));
+    await expectUndisturbed(cluster, ['second']);
+  });
+
+  test('if it was removed from the cluster that it founded, and is now an observer', async () => {
+    const cluster = await grown();
+    const leader = cluster.node(cluster.leaders[0]!);
+    await cluster.settle(leader.removePeer(A));
+    await cluster.wipe(A);
+    (await writeInIsolation(cluster))();
+    await cluster.settle(leader.addPeer(A));
+    await expectUndisturbed(cluster, ['second']);
+  });
+
+  test('if its store was recovered', async () => {
+    const cluster = await grown();
+    await recoverCluster(cluster.store(A), A);
+    await startAlone(cluster);
+    await expectUndisturbed(cluster, ['original']);
+  });
+
+  test('if its store was recovered after it had yielded', async () => {
+    const cluster = await grown();
+    await cluster.wipe(A);
+    (await writeInIsolation(cluster))();
+    await cluster.world.advance(2 * H);
+    await cluster.stop(A);
+    cluster.warnings.length = 0;
+    await recoverCluster(cluster.store(A), A);
+    await startAlone(cluster);
+    await expectUndisturbed(cluster, ['second']);
+  });
+
+  test('if its store was recovered before it held any data', async () => {
+    const cluster = await grown();
+    await cluster.wipe(A);
+    await cluster.store(A).save({ term: 0, voteFor: A, promisedMs: 0 });
+    await recoverCluster(cluster.store(A), A);
+    await startAlone(cluster);
+    await expectUndisturbed(cluster, []);
+  });
+
+  test("if the other cluster's heartbeat arrives before its own election", async () => {
+    const cluster = deployment();
+    await cluster.start([B], { members: [B] });
+    (await writeInIsolation(cluster))();
+    for (let key = 0; key < 5; key++) await cluster.settle(cluster.node(B).publish(`k${key}`, key));
+    await cluster.settle(cluster.node(B).addPeer(A));
+    const { request } = cluster.network.sent.findLast(
+      ({ to, request }) => to === A && request.type === 'beat',
+    )!;
+    const transport = {
+      start: async (_ip: string, receive: (raw: unknown, from: string) => Promise<unknown>) =>
+        void expect(await receive(request, B)).toMatchObject({ code: 'UNKNOWN_PEER' }),
+      request: () => Promise.reject(new Error('down')),
+      stop: async () => {},
+    };
+    await cluster.start([A], { members: [A], transport });
+    await cluster.until(() => cluster.node(A).isLeader(), H);
+    expect(cluster.node(A).keys()).toEqual(['second']);
+  });
+});
+
+test('a founder that kept its store rejoins although it lists only itself', async () => {
+  const cluster = await grown();
+  await startAlone(cluster);
+  await cluster.world.advance(2 * L);
+  expect(cluster.health(await cluster.leader()).ok).toBe(true);
+  expect(cluster.node(A).members[0]).toEqual({ ip: A, priority: 1, observer: false });
+});
