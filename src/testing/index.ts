@@ -21,8 +21,9 @@ export {
   type FaultTrigger,
   type LinkWeather,
 } from './sim/faults.js';
+export type { SimOptions } from './sim/options.js';
 export { type ShrunkRun, shrink } from './sim/shrink.js';
-export { formatReport, type SimOptions, type SimReport, simulate } from './sim/simulate.js';
+export { formatReport, type SimReport, simulate } from './sim/simulate.js';
 export type { SimGroup, SimGroupHost, SimHostClass, SimNode, SimNodeClass, SimPeer } from './sim/subjects.js';
 export { formatTimeline, type TimelineEntry } from './sim/timeline.js';
 export type { StoreHarness, StorePlace } from './store-bench.js';

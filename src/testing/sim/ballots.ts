@@ -71,7 +71,8 @@ export class Ballots {
     if (winner === name) return;
     if (winner !== undefined) this.#report('S1', name, `won term ${term}, which ${winner} also won`);
     this.#winners.set(term, name);
-    const votes = part.candidateTerm === term ? part.votes.size : 0;
+    // A sole voter sends no vote requests, so its candidacy goes unseen.
+    const votes = part.candidateTerm === term ? part.votes.size : Number(this.#votersOf(part).has(name));
     const majority = this.#majorityOf(part);
     if (votes < majority) this.#report('S1', name, `won term ${term} with ${votes} of ${majority} votes`);
   }

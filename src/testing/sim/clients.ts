@@ -81,18 +81,24 @@ export class Clients {
     for (let client = 0; client < this.#options.clients; client++) this.#later(client);
   }
 
+  close(): void {
+    this.#isOpen = false;
+  }
+
   /** Stops the workload and starts a probe write on each node. Returns the L3 check, to be run later. */
   settle(): () => void {
-    this.#isOpen = false;
+    this.close();
     const waiting = new Set<string>();
-    for (const place of this.#world.members) {
+    for (const place of this.#world.liveMembers) {
       waiting.add(place.ip);
       this.#probe(place, () => void waiting.delete(place.ip));
     }
     return () => {
       if (waiting.size > 0) this.#world.report('L3', [...waiting].join(), 'cannot write after the faults');
+      // With `sendBeatOnly`, a follower may lag until the next write.
+      if (this.#world.options.sendBeatOnly) return;
       const end = nameOf(this.#ledger.end);
-      for (const { ip, process } of this.#world.members) {
+      for (const { ip, process } of this.#world.liveMembers) {
         const held = nameOf(process?.mirror?.held.revision ?? { term: 0, seq: 0 });
         if (held !== end) this.#world.report('L3', ip, `holds ${held} after the faults, not ${end}`);
       }

@@ -13,9 +13,11 @@ export interface DataPlan {
   readonly lagging: number;
   /** The number of nodes that join later. Any value above 0 enables membership changes. */
   readonly joiners: number;
+  /** Whether idle heartbeats omit data. The clients then stop halfway through the faults, so that there are some. */
+  readonly sendBeatOnly: boolean;
 }
 
-export function drawData(seed: number, voters: number, bootstrap: boolean): DataPlan {
+export function drawData(seed: number, voters: number, isNew: boolean): DataPlan {
   const random = new SimRandom(seed, 'data');
   const isSmall = random.chance(0.75);
   const limits = {
@@ -23,7 +25,10 @@ export function drawData(seed: number, voters: number, bootstrap: boolean): Data
     maxMessageSize: Math.round(random.skewed(100, 5_000)),
     maxTailSize: Math.round(random.skewed(500, 20_000)),
   };
-  const isPreloaded = random.chance(0.2) && !bootstrap;
+  const isPreloaded = random.chance(0.2) && !isNew;
+  const preloaded = isPreloaded ? random.pick([3, 120, 1_100]) : 0;
+  // With one key per message, a large snapshot would take longer to copy than the fault-free phase lasts.
+  limits.maxMessageSize = Math.max(limits.maxMessageSize, 2 * preloaded);
   return {
     limits: isSmall ? limits : {},
     foldShare: random.pick([1, 0.2, 0.05, 0]),
@@ -34,9 +39,10 @@ export function drawData(seed: number, voters: number, bootstrap: boolean): Data
       padding: random.pick([0, 20, 400]),
       burst: random.pick([1, 3, 20]),
     },
-    preloaded: isPreloaded ? random.pick([3, 120, 1_100]) : 0,
+    preloaded,
     lagging: random.below(Math.ceil(voters / 2)),
-    joiners: random.chance(0.5) && !bootstrap ? 1 : 0,
+    joiners: random.chance(voters < 3 ? 0.9 : 0.5) ? Math.max(1, 4 - voters) : 0,
+    sendBeatOnly: random.chance(0.15),
   };
 }
 

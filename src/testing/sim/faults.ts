@@ -29,6 +29,8 @@ export interface LinkWeather {
  * - `transfer`: the leader resigns. With `when`, this repeats on every trigger during the fault.
  * - `priority`: a node restarts with a different priority.
  * - `leave`: a `RaftHost` leaves one of its groups.
+ * - `late`: a node that is not running stays down. At time 0, this delays its first start.
+ * - `abandon`: a crash after which the node stays down even when the faults end.
  */
 export type FaultKind =
   | 'weather'
@@ -51,7 +53,9 @@ export type FaultKind =
   | 'forge'
   | 'transfer'
   | 'priority'
-  | 'leave';
+  | 'leave'
+  | 'late'
+  | 'abandon';
 
 /** A node action that can trigger a fault. */
 export type FaultTrigger = 'votes' | 'campaigns' | 'acknowledges' | 'wins' | 'saves' | 'resigns';
@@ -109,6 +113,8 @@ const CAN_WAIT: Readonly<Record<FaultKind, boolean>> = {
   transfer: true,
   priority: false,
   leave: true,
+  late: false,
+  abandon: true,
 };
 
 /** Every {@link FaultKind}. */

@@ -1,4 +1,5 @@
 import type { Health } from '../../wire/metrics-reply.js';
+import { isGone } from './quorums.js';
 import type { Place } from './scene.js';
 import type { World } from './world.js';
 
@@ -6,7 +7,7 @@ type Facts = Pick<Health, 'ok' | 'failuresTolerated' | 'missing' | 'nonVoting'>;
 
 /** HEALTH: once the faults have settled, the health of every member agrees with what is on the disks. */
 export function checkHealth(world: World): void {
-  for (const place of world.members) {
+  for (const place of world.liveMembers) {
     const health = place.process?.runner.metrics?.().health;
     // An older build does not count votes.
     if (health?.nonVoting === undefined) continue;
@@ -19,19 +20,26 @@ export function checkHealth(world: World): void {
 function factsFor(place: Place, world: World): Facts {
   const voterIds = world.ledger?.voters ?? world.firstVoters;
   const voters = world.places.filter(({ ip }) => voterIds.has(ip));
-  const able = voters.filter((voter) => world.quorums.remembers(voter));
+  const running = voters.filter((voter) => !isGone(voter));
+  const able = running.filter((voter) => world.quorums.remembers(voter));
   const isLeader = [...(place.process?.parts.values() ?? [])].some(({ peer }) => peer.state === 'LEADER');
-  const nonVoting = voters.filter((voter) => !able.includes(voter) && (isLeader || voter === place));
+  const missing = isLeader ? world.members.filter(isGone) : [];
+  const nonVoting = running.filter((voter) => !able.includes(voter) && (isLeader || voter === place));
   const spareVotes = able.length - (Math.floor(voters.length / 2) + 1);
   const spareCandidates = able.filter(({ member }) => member.priority > 0).length - 1;
   return {
-    ok: nonVoting.length === 0,
+    ok: nonVoting.length === 0 && missing.length === 0,
     failuresTolerated: isLeader ? Math.min(spareVotes, spareCandidates) : null,
-    missing: [],
+    missing: missing.map(({ ip }) => ip),
     nonVoting: nonVoting.map(({ ip }) => ip),
   };
 }
 
 function describe({ ok, failuresTolerated, missing, nonVoting }: Facts): string {
-  return JSON.stringify({ ok, failuresTolerated, missing, nonVoting: nonVoting.toSorted() });
+  return JSON.stringify({
+    ok,
+    failuresTolerated,
+    missing: missing.toSorted(),
+    nonVoting: nonVoting.toSorted(),
+  });
 }

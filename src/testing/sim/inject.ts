@@ -47,11 +47,33 @@ const BEGINS: Readonly<Record<FaultKind, Begin>> = {
     place.member = { ...place.member, priority };
     return restart(strike);
   },
-  wipe: ({ world, place }) => {
+  wipe: ({ world, place, fault }) => {
     if (!world.quorums.mayLose(place)) return undefined;
     const undo = crash(world, [place], true);
     world.wipe(place);
-    return undo;
+    if (!isSoleFounder(world, place)) return undo;
+    // A sole founder cannot tell that it was wiped. Some operators have updated its `members` option, and some have not.
+    const listsOnlyItself = world.places.every((other) => other === place || other.isJoiner);
+    place.listsNobody = !listsOnlyItself || fault.choice < 0.3;
+    if (place.listsNobody) return undo;
+    return world.stray(place).then(() => (fault.choice < 0.6 ? () => world.repair(place) : undefined));
+  },
+  late: ({ world, place }) => {
+    if (place.process !== null || place.heldBy !== null) return undefined;
+    place.heldBy = 'late';
+    return () => {
+      place.heldBy = null;
+      return world.start(place);
+    };
+  },
+  /** A new cluster needs all its nodes, so none is abandoned before the first election. */
+  abandon: ({ world, place }) => {
+    const hasHadLeader = world.watches.every(({ ballots }) => ballots.elections > 0);
+    if (!hasHadLeader || !world.quorums.mayAbandon(place)) return undefined;
+    world.crash(place, true);
+    world.timeline.add(place.ip, 'stays down');
+    place.heldBy = 'abandon';
+    return undefined;
   },
   diskError: ({ place: { disk }, fault }) => {
     disk.nextFails = fault.choice < 0.5 ? 'keepsFormer' : 'keepsNew';
@@ -86,6 +108,7 @@ const BEGINS: Readonly<Record<FaultKind, Begin>> = {
   },
   /** The clone exits before its startup wait ends, because the protocol does not cover two voters with one id. */
   clone: async ({ world, place, fault, clockError }) => {
+    if (isSoleFounder(world, place)) return undefined;
     if (!world.quorums.mayBeEmpty(place) || world.quorums.hasClone(place)) return undefined;
     const end = await world.clone(place);
     const lifeMs = Math.min(fault.ms, place.leaderTimeoutMs * (1 - clockError) * 0.99);
@@ -105,6 +128,11 @@ const BEGINS: Readonly<Record<FaultKind, Begin>> = {
     return () => world.join(place, group);
   },
 };
+
+/** Whether the node would found a cluster of its own with an empty disk. */
+function isSoleFounder({ firstVoters }: World, { ip, listsNobody }: Place): boolean {
+  return !listsNobody && firstVoters.size === 1 && firstVoters.has(ip);
+}
 
 function worsen(world: World, weather: LinkWeather, isMeant: (from: Place, to: Place) => boolean): Undo {
   const { network, places } = world;

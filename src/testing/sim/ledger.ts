@@ -68,6 +68,11 @@ export class Ledger {
     return this.#state.members?.all ?? null;
   }
 
+  /** Whether every member list that any leader has appended has `ip` as a voter. */
+  hasAlwaysVoted(ip: string): boolean {
+    return this.#lists.every(({ voters }) => voters.has(ip));
+  }
+
   appended(name: string, batch: Batch, behind: Revision): void {
     const id = nameOf(batch.revision);
     const text = JSON.stringify(batch.ops);

@@ -40,6 +40,7 @@ export class Observer extends Scene implements Wiretap {
       const { ip, disk } = place;
       disk.onDurable = (group, former, state, changes = {}) => {
         this.watch(group).saved(ip, former, state);
+        if (this.quorums.remembers(place)) place.isWiped = false;
         const { data } = disk;
         if (state.learner !== undefined || data === null) return;
         // Once a learner is promoted, everything that it holds counts toward the quorum.
@@ -61,6 +62,7 @@ export class Observer extends Scene implements Wiretap {
 
   arrives(at: Process, request: RaftRequest, arrival: Arrival): (() => void) | null {
     this.#trace(at.name, 'gets', '', request);
+    if (request.type === 'member') this.quorums.onChangeRequested();
     if (at.groupHost !== null) {
       const open = [...at.parts.values()].filter(({ isOpen }) => isOpen);
       arrival.told = new Map(open.map(({ group }) => [group, this.watch(group).records.toldBy(at.name)]));
@@ -80,6 +82,7 @@ export class Observer extends Scene implements Wiretap {
 
   answers(from: Process, request: RaftRequest, reply: RaftReply, arrival: Arrival): void {
     this.#trace(from.name, 'answers', request.type, reply);
+    if (from.isStray) return;
     if (request.type === 'beats') {
       for (const { group } of this.#listed(from, request)) this.watch(group).promises.waitsNoMore(arrival);
       if ('refused' in reply) this.#seeAcceptance(from, request, reply as BeatsReply, arrival);
@@ -141,7 +144,9 @@ export class Observer extends Scene implements Wiretap {
   /** Called after each event loop task. */
   worked({ mirror, disk, host, isEnding }: Process): void {
     this.look();
-    if (mirror !== null && !isEnding && !disk.isWriting && !host.isStalled) mirror.compare();
+    // After a stall, the end of a save may still be among the queued callbacks.
+    const isIdle = !disk.isWriting && !host.isStalled && !host.hasUnreadMail;
+    if (isIdle && !isEnding) mirror?.compare();
   }
 
   /** S2: at most one node claims leadership at a time. */

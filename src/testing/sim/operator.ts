@@ -4,92 +4,80 @@ import type { Place, Process } from './scene.js';
 import type { SimNode } from './subjects.js';
 import type { World } from './world.js';
 
-/** The maximum pause between membership changes. */
-const PAUSE_MS = 3_000;
-const CHANGE_TIMEOUT_MS = 5_000;
+/** The pauses between membership calls. Long ones leave room for the faults that cannot overlap a change. */
+const MIN_PAUSE_MS = 2;
+const MAX_PAUSE_MS = 12_000;
+
+const ACTIONS = ['addPeer', 'promote', 'removePeer'] as const;
 
 interface Change {
-  readonly action: 'addPeer' | 'promote' | 'removePeer';
+  readonly action: (typeof ACTIONS)[number];
   readonly ip: string;
 }
 
-/**
- * Makes random membership changes: adds and promotes joiners, removes any node including the leader, and
- * replaces wiped nodes. It always leaves a quorum of voters with intact disks.
- */
+/** Makes any membership call at any moment, on any node, without waiting for earlier calls or asking whether it is safe. */
 export class Operator {
   readonly #world: World;
   readonly #ledger: Ledger;
   readonly #random: SimRandom;
-  readonly #fewest: number;
-  #isOpen = false;
+  /** How likely a sensible call is to be a removal. A low share lets a cluster grow. */
+  readonly #removalShare: number;
+  /** Counts the fault phases, so that a pause from an earlier one makes no call. Null between them. */
+  #phase: number | null = null;
+  #phases = 0;
 
   constructor(world: World, ledger: Ledger, seed: number) {
     this.#world = world;
     this.#ledger = ledger;
     this.#random = new SimRandom(seed, 'operator');
-    this.#fewest = this.#random.pick([2, 3, 3]);
+    this.#removalShare = this.#random.pick([0.05, 0.2, 0.5]);
   }
 
   open(): void {
-    this.#isOpen = true;
-    this.#later();
+    this.#phase = ++this.#phases;
+    this.#later(this.#phase);
   }
 
   close(): void {
-    this.#isOpen = false;
+    this.#phase = null;
   }
 
-  #later(): void {
-    this.#world.scheduler.after(this.#random.skewed(PAUSE_MS / 50, PAUSE_MS), () => {
-      if (!this.#isOpen) return undefined;
-      const wanted = this.#wanted();
-      const any = wanted[this.#random.below(wanted.length)];
-      const { process } = this.#world.places[this.#random.below(this.#world.places.length)] as Place;
+  #later(phase: number): void {
+    this.#world.scheduler.after(this.#random.skewed(MIN_PAUSE_MS, MAX_PAUSE_MS), () => {
+      if (phase !== this.#phase) return undefined;
+      this.#later(phase);
+      const { process } = this.#anyOf(this.#world.places);
       const caller = this.#random.chance(0.7) ? (this.#world.leaderOf()?.process ?? process) : process;
-      if (any !== undefined && caller?.node) return this.#change(caller, caller.node, any);
-      this.#later();
-      return undefined;
+      return caller?.node ? this.#call(caller, caller.node, this.#drawChange()) : undefined;
     });
   }
 
-  /** Disk wipes are suspended during a change, because either member list may end up in effect. */
-  #change(caller: Process, node: SimNode, { action, ip }: Change): Promise<void> | undefined {
-    const world = this.#world;
-    world.quorums.isChangingMembers = true;
-    let isOver = false;
-    const end = (how: string): void => {
-      if (isOver) return;
-      isOver = true;
-      world.quorums.isChangingMembers = false;
-      world.timeline.add(caller.name, `${action} of ${ip} ${how}`);
-      this.#later();
-    };
-    world.scheduler.after(CHANGE_TIMEOUT_MS, () => end('times out'));
-    world.timeline.add(caller.name, `${action} of ${ip} begins`);
+  #call(caller: Process, node: SimNode, { action, ip }: Change): Promise<void> | undefined {
+    const { timeline, quorums } = this.#world;
+    const note = (what: string): void => timeline.add(caller.name, `${action} of ${ip} ${what}`);
     return caller.host.post(() => {
+      note('begins');
+      quorums.onChangeRequested();
       void node[action](ip).then(
-        () => end('is done'),
-        (error: { readonly code?: string }) => end(`fails: ${error.code}`),
+        () => note('is done'),
+        (error: { readonly code?: string }) => note(`fails: ${error.code}`),
       );
     });
   }
 
-  /** Returns the safe changes, usually restricted to wiped nodes if there are any. */
-  #wanted(): readonly Change[] {
+  /** Mostly draws calls that fit the committed member list, because the others are rejected at once. */
+  #drawChange(): Change {
+    const { places } = this.#world;
     const { members, voters } = this.#ledger;
-    if (members === null) return [];
-    const lost = this.#world.places.filter((place) => !this.#world.quorums.remembers(place));
-    const urgent = lost.length > 0 && this.#random.chance(0.7);
-    return (urgent ? lost : this.#world.places).flatMap((place) => {
-      const { ip } = place;
-      const without = new Set([...voters].filter((voter) => voter !== ip));
-      if (!members.has(ip)) return { action: 'addPeer', ip };
-      const isLost = !this.#world.quorums.remembers(place);
-      if (!voters.has(ip) && !isLost)
-        return this.#world.quorums.isSound(new Set([...voters, ip])) ? { action: 'promote', ip } : [];
-      const isEnough = without.size >= Math.min(this.#fewest, voters.size - (isLost ? 1 : 0));
-      return isEnough && this.#world.quorums.isSound(without) ? { action: 'removePeer', ip } : [];
-    });
+    if (this.#random.chance(0.1)) return { action: this.#random.pick(ACTIONS), ip: this.#anyOf(places).ip };
+    const outsiders = places.filter(({ ip }) => !voters.has(ip));
+    if (outsiders.length === 0 || this.#random.chance(this.#removalShare))
+      return { action: 'removePeer', ip: this.#anyOf(places).ip };
+    const { ip } = this.#anyOf(outsiders);
+    return { action: members?.has(ip) ? 'promote' : 'addPeer', ip };
+  }
+
+  #anyOf(places: readonly Place[]): Place {
+    return places[this.#random.below(places.length)] as Place;
   }
 }

@@ -26,15 +26,23 @@ export class Processes {
   }
 
   /** Creates a process without starting it. */
-  begin(place: Place, name: string, disk: SimDisk): Process {
+  begin(place: Place, name: string, disk: SimDisk, isStray: boolean = false): Process {
     const { options, ledger, places, scheduler } = this.#world;
-    const { nodes, groups, clockDrift, bootstrap, registry, releaseOnDisconnect } = options;
+    const {
+      nodes,
+      groups,
+      clockDrift,
+      bootstrap,
+      registry,
+      releaseOnDisconnect,
+      sendBeatOnly = false,
+    } = options;
     const { ip, leaderTimeoutMs, random } = place;
     const host = new SimHost(scheduler, random, place.rates, () => this.#world.worked(process));
     const members = places.filter(({ isJoiner }) => !isJoiner).map(({ member }) => member);
     const shared = {
       ip,
-      members: place.isJoiner ? [] : members,
+      members: place.listsNobody ? [] : members,
       leaderTimeoutMs,
       clockDrift,
       bootstrap,
@@ -42,7 +50,10 @@ export class Processes {
       random: () => random.next(),
       transport: this.#transport(() => process),
     };
-    const mirror = ledger && new Mirror(name, this.#world.report, ledger, () => process.node as SimNode);
+    const mirror =
+      ledger === null || isStray
+        ? null
+        : new Mirror(name, this.#world.report, ledger, () => process.node as SimNode);
     const node =
       groups === null
         ? new nodes({
@@ -50,13 +61,14 @@ export class Processes {
             store: disk.open(host, mirror),
             registry: registry ?? false,
             releaseOnDisconnect,
+            sendBeatOnly,
           })
         : null;
     const groupHost =
       groups && new groups.hosts({ ...shared, ...groups.options, store: disk.openGroups(host) });
     const runner = (node ?? groupHost) as SimRunner;
     const process: Process = {
-      ...{ ip, name, host, disk, runner, node, groupHost, mirror },
+      ...{ ip, name, host, disk, runner, node, groupHost, mirror, isStray },
       parts: new Map(),
       isEnding: false,
     };
@@ -68,6 +80,7 @@ export class Processes {
         if (!process.isEnding) mirror.heard(key, datum);
       });
     }
+    if (isStray) return process;
     for (const { group } of this.#world.watches) if (!place.left.has(group)) this.open(place, process, group);
     return process;
   }

@@ -1,10 +1,16 @@
 import type { Ledger } from './ledger.js';
 import type { Place, Scene } from './scene.js';
 
-/** Keeps faults within the protocol's assumptions: a quorum must keep its disks and stay in each group. */
+/** How many election timeouts a leader may take to append or reject a membership change, including a handover. */
+const CHANGE_TAKES_L = 5;
+
+/**
+ * Keeps faults within the protocol's assumptions: a quorum must keep its disks, stay in each group, and return after the faults.
+ * This is decided before each fault, so nothing excuses a missing leader afterwards.
+ */
 export class Quorums {
-  /** Whether the operator has a membership change pending. */
-  isChangingMembers = false;
+  /** Until this time, a leader may append a member list that is not known yet. */
+  #changingUntil = -Infinity;
   readonly #scene: Scene;
   readonly #ledger: Ledger | null;
 
@@ -21,18 +27,31 @@ export class Quorums {
     });
   }
 
-  /** Whether a quorum of `voters` have their voting history. */
-  isSound(voters: ReadonlySet<string>): boolean {
-    return this.#isMajority(voters, (place) => this.remembers(place));
+  onChangeRequested(): void {
+    const longestMs = Math.max(...this.#scene.places.map(({ leaderTimeoutMs }) => leaderTimeoutMs));
+    this.#changingUntil = this.#scene.scheduler.now + CHANGE_TAKES_L * longestMs;
   }
 
-  /** Whether an election is possible under every member list that may be in effect. */
-  get canElect(): boolean {
-    return this.#ledger === null || this.#lists().every((voters) => this.isSound(voters));
+  get #isChangingMembers(): boolean {
+    return this.#scene.scheduler.now < this.#changingUntil;
   }
 
   mayLose(place: Place): boolean {
-    return !this.isChangingMembers && this.mayBeEmpty(place);
+    return !this.#isChangingMembers && !isGone(place) && this.mayBeEmpty(place);
+  }
+
+  /**
+   * Whether a quorum that was never wiped, or has recovered, remains without this node. It does not matter whether those nodes
+   * consider themselves empty or learners, except with `bootstrap`, where a node that starts late is not a founder.
+   */
+  mayAbandon(place: Place): boolean {
+    const { options, places } = this.#scene;
+    const stays = (one: Place): boolean =>
+      one !== place && !isGone(one) && !one.isWiped && (!options.bootstrap || this.remembers(one));
+    const canElect = (voters: ReadonlySet<string>): boolean =>
+      this.#isMajority(voters, stays) &&
+      places.some((one) => voters.has(one.ip) && stays(one) && one.member.priority > 0);
+    return !this.#isChangingMembers && place.heldBy === null && this.#lists().every(canElect);
   }
 
   /**
@@ -40,8 +59,20 @@ export class Quorums {
    * with a clone counts as wiped, because the clone replies from an empty disk.
    */
   mayBeEmpty(place: Place): boolean {
-    const isKept = (one: Place): boolean => one !== place && !this.hasClone(one) && this.remembers(one);
+    const isKept = (one: Place): boolean =>
+      one !== place &&
+      !isGone(one) &&
+      !this.hasClone(one) &&
+      this.remembers(one) &&
+      !this.#wouldBootstrap(one);
     return this.#lists().every((voters) => this.#isMajority(voters, isKept));
+  }
+
+  /** With `bootstrap` left on, a node that has seen no election counts as empty. */
+  #wouldBootstrap({ disk }: Place): boolean {
+    return (
+      this.#scene.options.bootstrap && this.#scene.groups.some((group) => disk.stateOf(group)?.term === 0)
+    );
   }
 
   /** Whether a quorum would remain in the group. */
@@ -68,4 +99,9 @@ export class Quorums {
     ]);
     return [this.#ledger?.voters ?? this.#scene.firstVoters, ...waiting.filter((voters) => voters !== null)];
   }
+}
+
+/** Whether the machine will not run a member of this cluster when the faults end. */
+export function isGone({ heldBy }: Place): boolean {
+  return heldBy !== null && heldBy !== 'late';
 }

@@ -50,7 +50,8 @@ export class Records {
     if (before === null) return;
     if (after.term < before.term)
       this.#report('S3', ip, `${how} term ${after.term} after term ${before.term}`);
-    const isChange = before.voteFor !== null && after.voteFor !== before.voteFor;
+    // No election is held in term 0.
+    const isChange = before.term > 0 && before.voteFor !== null && after.voteFor !== before.voteFor;
     if (after.term === before.term && isChange)
       this.#report('S4', ip, `${how} ${show(after)} after ${show(before)}`);
   }

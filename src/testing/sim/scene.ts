@@ -28,6 +28,8 @@ export interface Process {
   readonly parts: Map<string, Part>;
   /** The data that it should hold; null without a registry. */
   readonly mirror: Mirror | null;
+  /** Whether it is a sole founder's second cluster, which is exempt from the checks on the first one. */
+  readonly isStray: boolean;
   /** A stopping or failed process is exempt from the data checks. */
   isEnding: boolean;
 }
@@ -108,6 +110,12 @@ export interface Place extends Omit<PlaceOptions, 'stored'> {
   member: Required<Member>;
   rates: ClockRates;
   process: Process | null;
+  /** Whether its `members` option is empty, because it is a joiner or has been reconfigured after a wipe. */
+  listsNobody: boolean;
+  /** Whether its disk was wiped, and it has not saved a voter's state since. */
+  isWiped: boolean;
+  /** Why nothing may start it: a `late` or `abandon` fault, or a stray process that uses its address. */
+  heldBy: 'late' | 'abandon' | Process | null;
   /** The groups that it has temporarily left. */
   readonly left: Set<string>;
 }
@@ -123,6 +131,7 @@ export interface WorldOptions {
   readonly registry: Partial<RegistryLimits> | null;
   readonly releaseOnDisconnect: boolean;
   readonly broadcasts: boolean;
+  readonly sendBeatOnly?: boolean;
   /** The probability that a commit advances the durable snapshot. */
   readonly foldShare: number;
   readonly bootstrap: boolean;
@@ -165,7 +174,17 @@ export class Scene {
       const { ip } = place.member;
       const random = new SimRandom(seed, `host of ${ip}`);
       const disk = new SimDisk(this.scheduler, random, stored, this.groups, foldShare);
-      return { ...place, ip, disk, random, process: null, left: new Set() };
+      return {
+        ...place,
+        ip,
+        disk,
+        random,
+        process: null,
+        listsNobody: place.isJoiner,
+        isWiped: false,
+        heldBy: null,
+        left: new Set(),
+      };
     });
   }
 

@@ -1,5 +1,6 @@
 import type { Fault } from './faults.js';
-import { type SimOptions, type SimReport, simulate } from './simulate.js';
+import type { SimOptions } from './options.js';
+import { type SimReport, simulate } from './simulate.js';
 
 /** A reduced fault schedule that still violates the same invariant. */
 export interface ShrunkRun {

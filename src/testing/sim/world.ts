@@ -27,6 +27,11 @@ export class World extends Observer {
     return this.watches[Math.floor(choice * this.watches.length)] as Watch;
   }
 
+  /** The members that must work once the faults have ended. */
+  get liveMembers(): readonly Place[] {
+    return this.members.filter(({ heldBy }) => heldBy === null);
+  }
+
   /** The machines in the committed member list. */
   get members(): readonly Place[] {
     const ips = this.ledger?.members ?? null;
@@ -52,7 +57,7 @@ export class World extends Observer {
   }
 
   async start(place: Place): Promise<void> {
-    if (place.process !== null) return;
+    if (place.process !== null || place.heldBy !== null) return;
     place.process = this.#processes.begin(place, place.ip, place.disk);
     this.timeline.add(place.ip, 'starts');
     await this.#launch(place.process);
@@ -86,6 +91,7 @@ export class World extends Observer {
   wipe(place: Place): void {
     this.timeline.add(place.ip, 'loses its disk');
     place.disk.wipe();
+    place.isWiped = true;
     for (const watch of this.watches) watch.records.forget(place.ip);
   }
 
@@ -102,6 +108,26 @@ export class World extends Observer {
       this.#end(process);
       this.clones = this.clones.filter((clone) => clone !== process);
     };
+  }
+
+  /** Starts a wiped node that lists only itself, and so founds a second cluster. */
+  async stray(place: Place): Promise<void> {
+    const disk = new SimDisk(this.scheduler, place.random, null);
+    place.heldBy = this.#processes.begin(place, place.ip, disk, true);
+    this.timeline.add(place.ip, 'starts, and still lists only itself');
+    await this.#launch(place.heldBy);
+  }
+
+  /** Repairs a machine that was abandoned, or follows the advice that a stray founder gives. */
+  async repair(place: Place): Promise<void> {
+    const { heldBy } = place;
+    if (heldBy === null || heldBy === 'late') return;
+    if (heldBy !== 'abandon') {
+      this.#end(heldBy);
+      place.listsNobody = true;
+    }
+    place.heldBy = null;
+    await this.start(place);
   }
 
   async leave(place: Place, group: string): Promise<void> {

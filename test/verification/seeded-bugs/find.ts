@@ -11,8 +11,11 @@ export type Finder = () => string | null | Promise<string | null>;
 /** Several seeds are tried, because code changes shift which seed exposes a bug. */
 const SEEDS = 100;
 
-/** Runs the simulator from seed `first`. Odd seeds use five nodes. */
-export function simulator(first: number, given: Pick<SimOptions, 'registry' | 'groups'> = {}): Finder {
+/** Runs the simulator from seed `first`. By default, odd seeds use five nodes and even ones three. */
+export function simulator(
+  first: number,
+  given: Pick<SimOptions, 'registry' | 'groups' | 'peers' | 'faults'> = {},
+): Finder {
   return async () => {
     for (let seed = first; seed < first + SEEDS; seed++) {
       const { violations } = await simulate({ seed, peers: seed % 2 === 0 ? 3 : 5, ...given });

@@ -1,11 +1,15 @@
 import { RaftCore } from '../../../src/core/core.js';
+import { Founding } from '../../../src/core/joining/founding.js';
 import { Rejoin } from '../../../src/core/joining/rejoin.js';
+import { SoleFounder } from '../../../src/core/joining/sole-founder.js';
 import { Lease } from '../../../src/core/lease.js';
 import { RaftPeerSet } from '../../../src/core/peer-set.js';
 import { ElectionTimeouts } from '../../../src/core/ranking.js';
 import { CatchUp } from '../../../src/core/registry/catch-up.js';
 import { Datums } from '../../../src/core/registry/datums.js';
+import { FollowerStatus } from '../../../src/core/registry/follower-status.js';
 import { Forwards } from '../../../src/core/registry/forwards.js';
+import { MemberChangePlanner } from '../../../src/core/registry/member-changes.js';
 import { MEMBERS_KEY } from '../../../src/core/registry/members.js';
 import { Registry } from '../../../src/core/registry/registry.js';
 import { Replication } from '../../../src/core/registry/replication.js';
@@ -418,6 +422,57 @@ export const DEFECTS: readonly Defect[] = [
       const { value, revision } = this.get(MEMBERS_KEY) ?? {};
       return revision === undefined ? null : { value: String(value), revision };
     }),
+  ),
+  // ---- Liveness
+  defect(
+    'the first election waits until every voter has saved a store',
+    simulator(1, { faults: ['late', 'abandon'] }),
+    wrong(Founding, 'isComplete', () => true),
+  ),
+  defect(
+    'the first election of a group waits until every host has saved its state',
+    simulator(1, { groups: 1, faults: ['late', 'abandon'] }),
+    wrong(Founding, 'isComplete', () => true),
+  ),
+  defect(
+    'a founder that restarts does not turn the others into learners',
+    simulator(1, { registry: true, peers: 3, faults: ['late', 'restart'] }),
+    wrong(Rejoin, 'answered', function (right, from, reply) {
+      right(from, reply);
+      if (reply.id === this.id && reply.blank === true && reply.empty === false)
+        this.state.existingClusterReply = reply;
+    }),
+  ),
+  defect(
+    'a membership change waits for a quorum of the new list to respond',
+    simulator(1, { registry: true, peers: 3, faults: ['abandon'] }),
+    wrong(FollowerStatus, 'isResponsive', () => true),
+  ),
+  defect(
+    'a voter that awaits readmission does not count toward that quorum',
+    simulator(1, { registry: true, peers: 3, faults: ['wipe'] }),
+    wrong(MemberChangePlanner, 'obstacleTo', (right, change, since, isLastChance) =>
+      change.action === 'remove' ? null : right(change, since, isLastChance),
+    ),
+  ),
+  defect(
+    'a learner is never promoted',
+    simulator(1, { registry: true, peers: 1, faults: ['weather'] }),
+    wrong(MemberChangePlanner, 'obstacleTo', function (right, change, since, isLastChance) {
+      if (change.action !== 'promote') return right(change, since, isLastChance);
+      this.listAfter(change);
+      return null;
+    }),
+  ),
+  defect(
+    'a wiped sole founder yields to its original cluster',
+    simulator(1, { registry: true, peers: 1, faults: ['wipe'] }),
+    wrong(SoleFounder, 'mustYieldTo', () => false),
+  ),
+  defect(
+    'a follower that rejects heartbeats receives data even with sendBeatOnly',
+    simulator(1, { registry: true, peers: 1, faults: ['wipe'] }),
+    wrong(MemberChangePlanner, 'needsData', () => false),
   ),
   // ---- Hosts of many groups
   defect(

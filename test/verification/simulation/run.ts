@@ -66,7 +66,8 @@ async function runShare(share: Share): Promise<Result> {
     const options = {
       seed,
       hours,
-      peers: peers[seed % peers.length] ?? 3,
+      // The mode repeats every few seeds, so the size changes more slowly.
+      peers: peers[Math.floor(seed / REGISTRY_EVERY) % peers.length] ?? 3,
       registry: registryEvery > 0 && seed % registryEvery === 0,
       groups: groupsOf(seed, share),
       releaseOnDisconnect: release,
@@ -161,7 +162,7 @@ async function main(): Promise<void> {
     throw new TypeError('--groups cannot be given together with --registry or --elections');
   const count = number('seeds', values.seeds, values.seed === undefined ? 1_000 : 1);
   const first = number('seed', values.seed, 1);
-  const peers = values.peers === undefined ? [3, 5, 7] : [number('peers', values.peers, 3)];
+  const peers = (values.peers ?? '1,2,3,5,7').split(',').map((size) => number('peers', size, 3));
   const hours = number('hours', values.hours, 0.01);
   const workers = Math.min(MAX_WORKERS, count, number('workers', values.workers, MAX_WORKERS));
   const isPlain = values.elections === true || values.groups !== undefined;

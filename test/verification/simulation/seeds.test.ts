@@ -13,6 +13,8 @@ async function unbroken(options: SimOptions): Promise<SimReport> {
 
 describe('elections have no violations under any fault', () => {
   test.each([
+    [1, 3_001, 10],
+    [2, 4_001, 30],
     [3, 1, 120],
     [5, 1_001, 60],
     [7, 2_001, 20],
@@ -25,6 +27,8 @@ describe('elections have no violations under any fault', () => {
 
 describe('the registry has no violations under any fault', () => {
   test.each([
+    [1, 3_001, 15],
+    [2, 4_001, 10],
     [3, 1, 30],
     [5, 1_001, 15],
     [7, 2_001, 5],
@@ -40,6 +44,8 @@ describe('the registry has no violations under any fault', () => {
 
 describe('groups have no violations under any fault', () => {
   test.each([
+    [1, 3_001, 5],
+    [2, 4_001, 10],
     [3, 1, 40],
     [5, 1_001, 20],
     [7, 2_001, 6],
