@@ -70,7 +70,7 @@ export class Registry {
   readonly memberChanges: MemberChangePlanner;
   /**
    * Omits replication data from idle heartbeats, as in Nacos. Writes and commits are still replicated, but a follower
-   * that misses one catches up only on the next write.
+   * that misses a few catches up only on the next write.
    */
   sendBeatOnly = false;
   readonly #limits: Required<RegistryLimits>;
