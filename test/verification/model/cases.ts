@@ -85,7 +85,13 @@ function membershipCase(name: string, given: Partial<MembershipBounds>): Case {
 
 /** Lost stores and differing member lists. Every case includes leader changes and message loss. */
 const MEMBERSHIP_CASES: readonly Case[] = [
-  membershipCase('membership-growing', { registry: false, growing: true, wipes: ['b'], delays: 2, terms: 3 }),
+  membershipCase('membership-growing', {
+    registry: false,
+    start: 'growing',
+    wipes: ['b'],
+    delays: 2,
+    terms: 3,
+  }),
   membershipCase('membership-all-restarted', { registry: false, wipes: ['a', 'b', 'c'], terms: 3 }),
   membershipCase('membership-write', { writes: 1 }),
   membershipCase('membership-three-terms', { terms: 3 }),
@@ -95,7 +101,7 @@ const MEMBERSHIP_CASES: readonly Case[] = [
   membershipCase('membership-delayed', { delays: 1 }),
   membershipCase('membership-survivor', { survivor: true, batches: 5 }),
   membershipCase('membership-torn-save', { tornSaves: 1 }),
-  membershipCase('membership-removal', { removals: 1 }),
+  membershipCase('membership-removal', { calls: ['remove c'] }),
 ];
 
 export const CASES: readonly Case[] = [...ELECTION_CASES, ...REGISTRY_CASES, ...MEMBERSHIP_CASES];

@@ -15,6 +15,8 @@ export interface Space {
   moves(words: Int32Array, visit: Visit): void;
   /** Symmetry reduction: renames the nodes in `next` to a canonical order, and returns the permutation. */
   canonical(): number;
+  /** Checks `next` once, when it is first reached. Returns a violation or null. */
+  check?(): string | null;
   /** Returns the moves in a readable form. */
   readable(moves: readonly number[]): readonly string[];
 }
@@ -111,14 +113,16 @@ export class Search {
 
   #visit(move: number, violation: string | null): void {
     if (this.#violation !== null || this.#hasArrived) return;
-    if (violation !== null) {
-      this.#violation = violation;
+    const space = this.#space;
+    if (violation === null) {
+      space.canonical();
+      if (!this.#seen.add(space.next)) return;
+    }
+    this.#violation = violation ?? space.check?.() ?? null;
+    if (this.#violation !== null) {
       this.#lastMove = move;
       return;
     }
-    const space = this.#space;
-    space.canonical();
-    if (!this.#seen.add(space.next)) return;
     if (this.#waypoints[0]?.(space.next) === true) this.#arrive();
     this.#next.pushAll(space.next);
     this.#parents.push(this.#parent);
@@ -136,7 +140,7 @@ export class Search {
 
   /** Returns the moves that lead to the violation. */
   #path(): readonly number[] {
-    if (this.#violation === null) return [];
+    if (this.#lastMove === NO_MOVE) return [];
     const path = [this.#lastMove];
     for (let at = this.#parent; this.#moves.at(at) !== NO_MOVE; at = this.#parents.at(at))
       path.push(this.#moves.at(at));

@@ -3,11 +3,20 @@ import type * as raftbeat from 'raftbeat';
 /** The classes of one version of the library. */
 export type Version = Pick<typeof raftbeat, 'RaftCore' | 'RaftPeerSet' | 'Registry'>;
 
-/** What may happen to the nodes a, b and c, of which a starts as the leader of term 1. Numbers are upper limits per run. */
+/** A call to `addPeer`, `promote` or `removePeer`. */
+export type Call = `${'add' | 'promote' | 'remove'} ${'a' | 'b' | 'c'}`;
+
+/** What may happen to the nodes a, b and c. Numbers are upper limits per run. */
 export interface MembershipBounds {
   readonly registry: boolean;
-  /** Whether a lists only itself, while b and c start empty and list all three. */
-  readonly growing: boolean;
+  /**
+   * - `running`: all three are voters, and a leads term 1.
+   * - `empty`: all three are voters with empty stores.
+   * - `growing`: a lists only itself and leads, while b and c are empty and list all three.
+   * - `single`: a lists only itself and leads, while b and c are empty, list no members and wait to be added.
+   */
+  readonly start: 'running' | 'empty' | 'growing' | 'single';
+  readonly bootstrap: boolean;
   readonly terms: number;
   /** The length of any log. Two processes with one node id could otherwise be readmitted in turn forever. */
   readonly batches: number;
@@ -20,8 +29,12 @@ export interface MembershipBounds {
   readonly delays: number;
   /** Crashes in the middle of a save, after the state is written and before the data is. */
   readonly tornSaves: number;
-  /** Manual removals of c. */
-  readonly removals: number;
+  /** Restarts that keep the store. */
+  readonly restarts: number;
+  /** The membership calls that any leader may receive, at any moment and any number of times. */
+  readonly calls: readonly Call[];
+  /** Whether a heartbeat carries at most one batch, so that a follower replays the log step by step. */
+  readonly singleBatches: boolean;
   /** The nodes that run another version. */
   readonly versions: Readonly<Record<string, Version>>;
   readonly states: number;
@@ -29,7 +42,8 @@ export interface MembershipBounds {
 
 export const SMALL_MEMBERSHIP: MembershipBounds = {
   registry: true,
-  growing: false,
+  start: 'running',
+  bootstrap: false,
   terms: 2,
   batches: 8,
   wipes: ['c'],
@@ -37,7 +51,9 @@ export const SMALL_MEMBERSHIP: MembershipBounds = {
   writes: 0,
   delays: 0,
   tornSaves: 0,
-  removals: 0,
+  restarts: 0,
+  calls: [],
+  singleBatches: false,
   versions: {},
   states: 100_000_000,
 };

@@ -9,7 +9,7 @@ import { exploreMembership, type MembershipOutcome } from './space.js';
 
 type Bounds = Partial<MembershipBounds>;
 
-const GROWING: Bounds = { registry: false, growing: true, wipes: [], delays: 1 };
+const GROWING: Bounds = { registry: false, start: 'growing', wipes: [], delays: 1 };
 const ALL_RESTARTED: Bounds = { registry: false, wipes: ['a', 'b', 'c'] };
 const SURVIVOR: Bounds = { survivor: true, batches: 4 };
 
@@ -22,7 +22,7 @@ describe('every reachable state is safe', () => {
     ['with a second wipe during readmission', { wipes: ['c', 'c'] }, 2],
     ['with a delayed message', { delays: 1, batches: 4 }, 1],
     ['when the old process survives', SURVIVOR, 1],
-    ['with a manual removal', { removals: 1 }, 1],
+    ['with a manual removal', { calls: ['remove c'] }, 1],
   ])('%s', (_name, bounds, readmitted) => {
     expect(explore(bounds)).toMatchObject({ violation: null, trace: [], isExhausted: true, readmitted });
   });

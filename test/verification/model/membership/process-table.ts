@@ -1,5 +1,13 @@
+import { ORIGINAL_STORE } from '../../../../src/core/joining/store-binding.js';
+import type { Batch } from '../../../../src/core/registry/datum.js';
+import {
+  decodeMembers,
+  MEMBERS_KEY,
+  type MemberChange,
+  type StoredMember,
+} from '../../../../src/core/registry/members.js';
 import type { MembershipBounds } from './bounds.js';
-import { type Input, type Message, type Origin, Process } from './process.js';
+import { type Input, type Message, NOW, type Origin, Process } from './process.js';
 
 /** Numbers values by key, so that a cluster state fits into a few integers. */
 export class Interner<Value> {
@@ -10,6 +18,10 @@ export class Interner<Value> {
     const id = this.#ids.get(key) ?? this.values.push(value) - 1;
     this.#ids.set(key, id);
     return id;
+  }
+
+  find(key: string): number | undefined {
+    return this.#ids.get(key);
   }
 
   at(id: number): Value {
@@ -26,10 +38,23 @@ export interface ProcessState {
   readonly heardTerm: number;
   readonly isLeader: boolean;
   readonly votes: boolean;
+  readonly isEmpty: boolean;
+  /** The store id that `addPeer` would obtain from this process. */
+  readonly storeId: number | undefined;
+  /** The member lists in its log, oldest first. The configured list is at position 0. */
+  readonly memberLists: readonly MemberList[];
+  readonly queuedChange: MemberChange | null;
+  /** Equal for states that behave alike once any lease has expired. */
+  readonly afterLease: number;
   /** One character per batch: its term. With one leader per term, that identifies the batch. */
   readonly log: string;
   readonly committed: string;
   readonly transitions: Map<number, Transition>;
+}
+
+export interface MemberList {
+  readonly seq: number;
+  readonly members: readonly StoredMember[];
 }
 
 export interface Transition {
@@ -44,6 +69,7 @@ export class ProcessTable {
   readonly inputs = new Interner<Input>();
   computed = 0;
   readonly #bounds: MembershipBounds;
+  readonly #fingerprints = new Interner<null>();
 
   constructor(bounds: MembershipBounds) {
     this.#bounds = bounds;
@@ -57,12 +83,18 @@ export class ProcessTable {
     return this.inputs.at(id) as Message;
   }
 
+  rebuild(state: number): Process {
+    const { origin, history } = this.states.at(state);
+    const process = new Process(origin, this.#bounds);
+    for (const input of history) process.apply(input);
+    return process;
+  }
+
   transition(state: number, inputId: number): Transition {
     const { origin, history, transitions } = this.states.at(state);
     const known = transitions.get(inputId);
     if (known !== undefined) return known;
-    const process = new Process(origin, this.#bounds);
-    for (const earlier of history) process.apply(earlier);
+    const process = this.rebuild(state);
     const input = this.inputs.at(inputId);
     const messages = process
       .apply(input)
@@ -76,6 +108,11 @@ export class ProcessTable {
 
   #intern(process: Process, origin: Origin, history: readonly Input[]): number {
     const { core, heardTerm } = process;
+    const afterLease = this.#fingerprints.id(null, process.fingerprint);
+    const key = `${afterLease} ${process.leadership}`;
+    const known = this.states.find(key);
+    if (known !== undefined) return known;
+    const { learner, rejoinId, store } = core.getPeer(NOW);
     const log = process.log.map(({ revision }) => revision.term).join('');
     const state: ProcessState = {
       origin,
@@ -84,12 +121,27 @@ export class ProcessTable {
       heardTerm,
       isLeader: core.self.state === 'LEADER',
       votes: core.votes && !core.rejoining,
+      isEmpty: core.rejoining,
+      storeId: learner ?? rejoinId ?? (store === ORIGINAL_STORE ? undefined : store),
+      memberLists: memberLists(origin, process.log),
+      queuedChange: core.registry?.memberChanges?.queued?.change ?? null,
+      afterLease,
       log,
       committed: log.slice(0, core.datums?.base.seq),
       transitions: new Map(),
     };
-    return this.states.id(state, process.fingerprint);
+    return this.states.id(state, key);
   }
+}
+
+function memberLists(origin: Origin, log: readonly Batch[]): readonly MemberList[] {
+  const configured = origin.members.map((ip) => ({ ip, priority: 1, observer: false }));
+  const stored = log.flatMap(({ revision: { seq }, ops }) =>
+    ops
+      .filter(({ key }) => key === MEMBERS_KEY)
+      .map(({ value }) => ({ seq, members: decodeMembers(value ?? '[]') })),
+  );
+  return [{ seq: 0, members: configured }, ...stored];
 }
 
 function omitTimers(key: string, value: unknown): unknown {

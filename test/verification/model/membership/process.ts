@@ -4,11 +4,19 @@ import type { Beat, BeatReply, PeerReply, Vote, VoteReply } from '../../../../sr
 import type { SaveOutput, StoredState } from '../../../../src/core/outputs.js';
 import { RaftPeerSet } from '../../../../src/core/peer-set.js';
 import { type Batch, NO_DATA } from '../../../../src/core/registry/datum.js';
+import type { MemberChange } from '../../../../src/core/registry/members.js';
 import { Registry } from '../../../../src/core/registry/registry.js';
 import type { MembershipBounds } from './bounds.js';
 
-const NOW = 1_000_000;
-const TIMING = { leaderTimeoutMs: 1_000, heartbeatMs: 1, requestTimeoutMs: 1, staggerMs: 0, randomMs: 0 };
+export const NODES: readonly string[] = ['a', 'b', 'c'];
+export const NOW = 1_000_000;
+export const TIMING = {
+  leaderTimeoutMs: 1_000,
+  heartbeatMs: 1,
+  requestTimeoutMs: 1,
+  staggerMs: 0,
+  randomMs: 0,
+};
 
 export type Message = { readonly from: string; readonly to: string } & (
   | { readonly type: 'heartbeat'; readonly body: Beat }
@@ -21,7 +29,8 @@ export type Message = { readonly from: string; readonly to: string } & (
 
 export type Input =
   | Message
-  | { readonly type: 'campaign' | 'write' | 'remove c' | 'send' | 'send without batches' }
+  | { readonly type: 'campaign' | 'write' | 'restart' | 'stop waiting' | 'send' | 'send without batches' }
+  | { readonly type: 'call'; readonly change: MemberChange }
   | { readonly type: 'torn save'; readonly message: Message };
 
 /** How a process starts. A `store` above 0 is an empty store with that id. */
@@ -29,6 +38,12 @@ export interface Origin {
   readonly ip: string;
   readonly members: readonly string[];
   readonly store: number;
+}
+
+/** Whether a core threw `error` to reject a request, and not because it is broken. */
+export function isRejection(error: unknown): error is RaftError {
+  const { code } = error as Partial<RaftError>;
+  return code !== undefined && code !== 'INTERNAL';
 }
 
 /**
@@ -57,25 +72,31 @@ export class Process {
     return this.core.self.state === 'LEADER' && this.core.state.lease.majoritySentAt >= NOW;
   }
 
-  /** Everything that affects later behavior. Processes with the same fingerprint are interchangeable. */
+  /** What only a leader remembers. Processes with the same fingerprint and leadership are interchangeable. */
+  get leadership(): string {
+    const { self, registry } = this.core;
+    if (self.state !== 'LEADER' || registry === null) return '';
+    return JSON.stringify([
+      [...registry.state.progress].map(([ip, each]) => [
+        ip,
+        each.match,
+        each.from,
+        each.isLearner,
+        each.store,
+      ]),
+      [...(registry.readmission?.applicants ?? [])].map(([ip, { store }]) => [ip, store]).sort(),
+      registry.memberChanges?.queued,
+      registry.memberChanges?.isReadmitting,
+    ]);
+  }
+
+  /** Everything that affects behavior once any lease has expired. */
   get fingerprint(): string {
     const { self, state, registry, peers } = this.core;
     const rejoin = state.rejoin?.state;
-    const leadership = self.state === 'LEADER' &&
-      registry !== null && [
-        [...registry.state.progress].map(([ip, each]) => [
-          ip,
-          each.match,
-          each.from,
-          each.isLearner,
-          each.store,
-        ]),
-        [...(registry.readmission?.applicants ?? [])].map(([ip, { store }]) => [ip, store]).sort(),
-        registry.memberChanges?.queued,
-        registry.memberChanges?.isReadmitting,
-      ];
     return JSON.stringify([
-      [this.#origin, this.#stored, this.log, registry?.datums.base, self.state, leadership],
+      [this.#origin, this.#stored, this.log, registry?.datums.base, self.state],
+      NODES.filter((ip) => peers.contains(ip)),
       [peers.leader?.ip, peers.lastLeader?.term === self.term, [...(peers.state.votes ?? [])].sort()],
       [this.#bootstrapState, registry === null && this.heardTerm],
       [rejoin?.seenTerm, rejoin?.unlistedBy],
@@ -102,24 +123,31 @@ export class Process {
     try {
       messages = this.#dispatch(input);
     } catch (error) {
-      const { code } = error as Partial<RaftError>;
-      if (code === undefined || code === 'INTERNAL') throw error;
+      if (!isRejection(error)) throw error;
     }
     this.#drain();
     if (this.core.self.state === 'LEADER') this.#hear(this.core.self.term);
     return messages;
   }
 
+  /** Hands over the core, to run on a real clock from `NOW`. */
+  release(): RaftCore {
+    this.#expireTimers();
+    return this.core;
+  }
+
   #start(): RaftCore {
     const { ip, members, store } = this.#origin;
     const version = this.#bounds.versions[ip] ?? { RaftCore, RaftPeerSet, Registry };
     const stored = { ...NO_DATA, tail: this.log };
+    const limits = this.#bounds.singleBatches ? { maxMessageSize: 1 } : {};
     const core = new version.RaftCore({
       peers: new version.RaftPeerSet({ local: ip, members }),
       random: () => store / 2 ** 48,
       timing: TIMING,
       stored: this.#stored,
-      registry: this.#bounds.registry ? (host) => new version.Registry(host, { stored }) : undefined,
+      bootstrap: this.#bounds.bootstrap,
+      registry: this.#bounds.registry ? (host) => new version.Registry(host, { stored, limits }) : undefined,
     });
     core.tick(NOW);
     return core;
@@ -148,8 +176,14 @@ export class Process {
       case 'write':
         core.write([{ id: 0, key: 'x', value: '1' }], NOW);
         return [];
-      case 'remove c':
-        core.changeMembers({ id: 0, term: core.self.term, change: { action: 'remove', ip: 'c' } }, NOW);
+      case 'call':
+        core.changeMembers({ id: 0, term: core.self.term, change: input.change }, NOW);
+        return [];
+      case 'restart':
+        this.core = this.#start();
+        return [];
+      case 'stop waiting':
+        this.#stopWaiting();
         return [];
       case 'torn save':
         this.#receive(input.message);
@@ -190,13 +224,22 @@ export class Process {
   #requests(withBatches: boolean): readonly Message[] {
     const { state, self, peers, registry } = this.core;
     const id = state.rejoin?.id;
-    if (id !== undefined)
-      return peers.others.map((to) => ({ from: self.ip, to, type: 'term request', body: id }));
+    // A node without a member list queries whichever leader sends it a heartbeat.
+    const queried = peers.ips.length === 0 ? NODES : peers.others;
+    if (id !== undefined) return queried.map((to) => ({ from: self.ip, to, type: 'term request', body: id }));
     if (self.state !== 'LEADER') return self.state === 'CANDIDATE' ? this.#voteRequests : [];
     for (const progress of registry?.state.progress.values() ?? [])
       progress.busyUntil = withBatches ? 0 : Infinity;
     this.core.tick(NOW);
     return this.#drain();
+  }
+
+  /** Ends the limited wait for peers that `bootstrap` allows. If that timer were always due, no node would hear from both peers. */
+  #stopWaiting(): void {
+    const { rejoin } = this.core.state;
+    if (rejoin === null) return;
+    rejoin.state.askDue = NOW;
+    this.core.tick(NOW);
   }
 
   /** Every pre-vote is granted, because pre-votes only ever prevent an election. */

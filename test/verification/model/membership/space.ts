@@ -1,9 +1,11 @@
+import type { MemberChange } from '../../../../src/core/registry/members.js';
 import { type Outcome, Search, type Space, type Visit } from '../search.js';
-import type { MembershipBounds } from './bounds.js';
-import type { Input } from './process.js';
+import type { Call, MembershipBounds } from './bounds.js';
+import { Liveness } from './liveness.js';
+import { losesQuorum } from './lost-quorum.js';
+import { type Input, NODES, type Origin } from './process.js';
 import { Interner, type ProcessState, ProcessTable, type Transition } from './process-table.js';
 
-const NODES = ['a', 'b', 'c'];
 const NONE = -1;
 
 // The words of a state. The first four are processes: a, b, c and the survivor of a wipe.
@@ -17,8 +19,15 @@ const WON = 6;
 const COMMITTED = 7;
 const COMMIT_TERM = 8;
 /** How much of each budget is spent. */
-const SPENT = { wipes: 9, writes: 10, delays: 11, tornSaves: 12, removals: 13 } as const;
-const SIZE = 14;
+const SPENT = { wipes: 9, writes: 10, delays: 11, tornSaves: 12, restarts: 13 } as const;
+/** The nodes that founded the cluster and still have their stores, as bits. Set by the first election of an empty cluster. */
+const FOUNDERS = 14;
+/** 1 once a wipe has destroyed a quorum. */
+const QUORUM_LOST = 15;
+const SIZE = 16;
+
+/** Added to the store id of an empty node when it restarts, because each start draws a new id. */
+const NEXT_START = 100;
 
 type Budget = Exclude<keyof typeof SPENT, 'wipes'>;
 type Fate = 'answered' | 'reply lost' | 'reply delayed' | 'request delayed' | 'torn save';
@@ -32,6 +41,10 @@ interface Move {
 export interface MembershipOutcome extends Outcome {
   /** How many of the replacement stores gained a vote in some state. Guards against a vacuous result. */
   readonly readmitted: number;
+  /** The most voters that any node had in a committed member list. Also guards against a vacuous result. */
+  readonly mostVoters: number;
+  /** How many states were exempt from the liveness check, because wipes had destroyed a quorum. */
+  readonly excused: number;
 }
 
 export function exploreMembership(
@@ -40,15 +53,25 @@ export function exploreMembership(
 ): MembershipOutcome {
   const space = new MembershipSpace(bounds);
   const outcome = new Search(space, { depth: Infinity, states: bounds.states, waypoints: [] }).run(progress);
-  return { ...outcome, readmitted: space.readmitted };
+  return { ...outcome, readmitted: space.readmitted, mostVoters: space.mostVoters, excused: space.excused };
 }
 
-/** The states of a cluster whose nodes lose their stores. A request and its reply are one move, unless one is lost or delayed. */
+function firstOrigin(ip: string, { start }: MembershipBounds): Origin {
+  const at = NODES.indexOf(ip);
+  if (start === 'running') return { ip, members: NODES, store: 0 };
+  if (start === 'empty') return { ip, members: NODES, store: at + 1 };
+  if (at === 0) return { ip, members: [ip], store: 0 };
+  return { ip, members: start === 'growing' ? NODES : [], store: at };
+}
+
+/** The states of a cluster whose nodes join, leave and lose their stores. A request and its reply are one move, unless one is lost or delayed. */
 class MembershipSpace implements Space {
   readonly size = SIZE;
   readonly next = new Int32Array(SIZE);
+  excused = 0;
   readonly #bounds: MembershipBounds;
   readonly #table: ProcessTable;
+  readonly #liveness: Liveness;
   readonly #logs = new Interner<string>();
   readonly #replacements: readonly number[];
   readonly #moves: readonly Move[];
@@ -58,8 +81,9 @@ class MembershipSpace implements Space {
   constructor(bounds: MembershipBounds) {
     this.#bounds = bounds;
     this.#table = new ProcessTable(bounds);
+    this.#liveness = new Liveness(this.#table);
     this.#replacements = bounds.wipes.map((ip, at) =>
-      this.#table.start({ ip, members: NODES, store: 10 + at }),
+      this.#table.start({ ...firstOrigin(ip, bounds), store: 10 + at }),
     );
     const names = bounds.survivor ? [...NODES, `the old ${bounds.wipes[0]}`] : NODES;
     this.#moves = [
@@ -77,19 +101,22 @@ class MembershipSpace implements Space {
     return new Set(voting.map(({ origin }) => origin.store)).size;
   }
 
+  get mostVoters(): number {
+    return this.#table.states.values.reduce((most, { memberLists, committed }) => {
+      const list = memberLists.findLast(({ seq }) => seq > 0 && seq <= committed.length);
+      return Math.max(most, list?.members.filter(({ observer }) => !observer).length ?? 0);
+    }, 0);
+  }
+
   initial(): Int32Array {
-    const { growing } = this.#bounds;
+    const { start } = this.#bounds;
     const { next } = this;
     next.fill(NONE, SURVIVOR, WON);
     next[COMMITTED] = this.#logs.id('');
-    for (const [at, ip] of NODES.entries())
-      next[at] = this.#table.start({
-        ip,
-        members: growing && at === 0 ? [ip] : NODES,
-        store: growing ? at : 0,
-      });
+    for (const [at, ip] of NODES.entries()) next[at] = this.#table.start(firstOrigin(ip, this.#bounds));
+    if (start === 'empty') return next.slice();
     // A single node campaigns as soon as it starts.
-    if (!growing) this.#step(0, this.#input({ type: 'campaign' }));
+    if (start === 'running') this.#step(0, this.#input({ type: 'campaign' }));
     for (const to of [1, 1, 2, 1]) this.#exchange(0, to, this.#input({ type: 'send' }), 'answered');
     if (!this.#process(0).isLeader) throw new Error('a did not win the first election');
     return next.slice();
@@ -102,6 +129,24 @@ class MembershipSpace implements Space {
       this.#isOutOfBounds = false;
       if (move.apply() && !this.#isOutOfBounds) visit(at, this.#violation);
     }
+  }
+
+  /** Requires a leader once faults end. The delayed message is lost, and the survivor of a wipe is stopped. */
+  check(): string | null {
+    if (this.#word(QUORUM_LOST) === 1) {
+      this.excused++;
+      return null;
+    }
+    const all = NODES.map((_, at) => at);
+    const stuck = this.#liveness.stranded(all.map((at) => this.#word(at)));
+    if (stuck !== null) return `L1: no leader is elected with all nodes running: ${stuck}`;
+    for (const down of all) {
+      const others = all.filter((at) => at !== down);
+      if (others.some((at) => (this.#word(FOUNDERS) & (1 << at)) === 0)) continue;
+      const stuck = this.#liveness.stranded(others.map((at) => this.#word(at)));
+      if (stuck !== null) return `L1: the other founders elect no leader with ${NODES[down]} down: ${stuck}`;
+    }
+    return null;
   }
 
   /** The nodes have different roles, so there is no symmetry to exploit. */
@@ -126,9 +171,33 @@ class MembershipSpace implements Space {
     return [
       move({ type: 'campaign' }, ({ term }) => term < this.#bounds.terms),
       move({ type: 'write' }, ({ isLeader }) => isLeader && this.#spend('writes')),
-      move({ type: 'remove c' }, ({ isLeader }) => isLeader && this.#spend('removals')),
+      move({ type: 'stop waiting' }, () => this.#bounds.bootstrap),
+      ...this.#bounds.calls.map((call) => ({
+        text: `${names[at]}: ${call}`,
+        apply: () => this.#call(at, call),
+      })),
+      { text: `${names[at]}: restart`, apply: () => this.#restart(at) },
       { text: `${names[at]} receives the delayed message`, apply: () => this.#release(at) },
     ];
+  }
+
+  #call(at: number, call: Call): boolean {
+    if (this.next[at] === NONE || !this.#process(at).isLeader) return false;
+    const [action, ip] = call.split(' ') as [MemberChange['action'], string];
+    const learner = action === 'add' ? this.#process(NODES.indexOf(ip)).storeId : undefined;
+    const change = learner === undefined ? { action, ip } : { action, ip, learner };
+    this.#step(at, this.#input({ type: 'call', change }));
+    return true;
+  }
+
+  #restart(at: number): boolean {
+    if (this.next[at] === NONE || !this.#spend('restarts')) return false;
+    const { isEmpty, origin } = this.#process(at);
+    if (isEmpty) this.next[at] = this.#table.start({ ...origin, store: origin.store + NEXT_START });
+    else this.#step(at, this.#input({ type: 'restart' }));
+    // A reply travels on the connection of its request, which the restart closes.
+    if (this.next[DELAYED_FOR] === at) this.next.set([NONE, NONE], DELAYED);
+    return true;
   }
 
   #networkMoves(from: number, names: readonly string[]): readonly Move[] {
@@ -197,8 +266,17 @@ class MembershipSpace implements Space {
       this.next[SURVIVOR] = this.#word(at);
       if (this.next[DELAYED_FOR] === at) this.next[DELAYED_FOR] = SURVIVOR;
     }
+    const before = this.#processes;
     this.next[at] = this.#replacements[count] as number;
     this.next[SPENT.wipes] = count + 1;
+    this.next[FOUNDERS] = this.#word(FOUNDERS) & ~(1 << at);
+    const committed = this.#logs.at(this.#word(COMMITTED));
+    // Without a registry there is no data to lose, so running nodes recover from any number of wipes.
+    if (
+      registry &&
+      losesQuorum({ before, after: this.#processes, wiped: wipes.slice(0, count + 1), committed })
+    )
+      this.next[QUORUM_LOST] = 1;
     return true;
   }
 
@@ -215,13 +293,22 @@ class MembershipSpace implements Space {
   }
 
   #recordWin({ term, log, origin }: ProcessState): string | null {
-    if (this.#bounds.growing && origin.ip !== 'a') return 'S2: a new node leads beside the running cluster';
+    if (this.#bounds.start === 'growing' && origin.ip !== 'a')
+      return 'S2: a new node leads beside the running cluster';
     if ((this.#word(WON) & (1 << term)) !== 0) return 'S1: a term is won twice';
     // A delayed vote can complete an outdated election, whose winner never gains a lease.
     if (term < this.#lastWonTerm && this.next[SPENT.delays] === 0) return 'the fencing token decreases';
+    if (this.#bounds.start === 'empty' && this.#word(WON) === 0) this.#recordFounders();
     this.next[WON] = this.#word(WON) | (1 << term);
     const isComplete = term < this.#word(COMMIT_TERM) || log.startsWith(this.#logs.at(this.#word(COMMITTED)));
     return isComplete ? null : 'a new leader lacks a committed batch';
+  }
+
+  /** Every node is a founder, except that `bootstrap` may leave a node behind that has yet to save its store. */
+  #recordFounders(): void {
+    for (const at of NODES.keys())
+      if (!(this.#bounds.bootstrap && this.#process(at).isEmpty))
+        this.next[FOUNDERS] = this.#word(FOUNDERS) | (1 << at);
   }
 
   #recordCommit({ committed, term }: ProcessState): string | null {
@@ -229,10 +316,7 @@ class MembershipSpace implements Space {
     if (known.startsWith(committed)) return null;
     if (!committed.startsWith(known)) return 'two different batches are committed at one position';
     this.next.set([this.#logs.id(committed), term], COMMITTED);
-    const processes = [...this.next.subarray(0, DELAYED)]
-      .filter((id) => id !== NONE)
-      .map((id) => this.#table.states.at(id));
-    const isLost = processes.some(
+    const isLost = this.#processes.some(
       (other) => other.isLeader && other.term > term && !other.log.startsWith(committed),
     );
     return isLost ? 'a deposed leader commits a batch that its successor lacks' : null;
@@ -246,6 +330,12 @@ class MembershipSpace implements Space {
 
   get #lastWonTerm(): number {
     return 31 - Math.clz32(this.#word(WON));
+  }
+
+  get #processes(): readonly ProcessState[] {
+    return [...this.next.subarray(0, DELAYED)]
+      .filter((id) => id !== NONE)
+      .map((id) => this.#table.states.at(id));
   }
 
   #input(input: Input): number {

@@ -1,0 +1,86 @@
+import type { RaftCore } from '../../../../src/core/core.js';
+import type { RaftRequest } from '../../../../src/core/messages.js';
+import type { Output } from '../../../../src/core/outputs.js';
+import { isRejection, NOW, TIMING } from './process.js';
+
+/** How long a cluster may take to elect a leader, in election timeouts. */
+const ELECTION_LIMIT = 20;
+const STEP_MS = TIMING.leaderTimeoutMs / 4;
+
+/**
+ * Runs cores without faults: the clock advances, timers fire, and every message arrives at once. Nodes that are not among the
+ * cores are down. Unlike the search, it has real pre-votes, promises and leases, and no bounds on terms or logs, because a check
+ * of liveness must neither allow more than reality does nor less.
+ */
+export class Continuation {
+  readonly #cores: ReadonlyMap<string, RaftCore>;
+  /** Every lease has expired by now. A leader that a brief pause would depose for good must not count. */
+  #now = NOW + TIMING.leaderTimeoutMs;
+
+  constructor(cores: readonly RaftCore[]) {
+    this.#cores = new Map(cores.map((core) => [core.self.ip, core]));
+  }
+
+  /** Whether a node gains a lease in time and, with a registry, commits a batch of its own term. */
+  electsLeader(): boolean {
+    const cores = [...this.#cores.values()];
+    const end = this.#now + ELECTION_LIMIT * TIMING.leaderTimeoutMs;
+    for (; this.#now < end; this.#now += STEP_MS) {
+      for (const core of cores) {
+        if (core.nextDeadline() > this.#now) continue;
+        core.tick(this.#now);
+        this.#settle();
+        if (cores.some((each) => this.#leads(each))) return true;
+      }
+    }
+    return false;
+  }
+
+  #leads(core: RaftCore): boolean {
+    return core.isLeader(this.#now) && (core.datums === null || core.datums.base.term === core.self.term);
+  }
+
+  /** Executes outputs until no core has any left. */
+  #settle(): void {
+    for (let isBusy = true; isBusy; ) {
+      isBusy = false;
+      for (const core of this.#cores.values()) {
+        const outputs = core.takeOutputs();
+        isBusy ||= outputs.length > 0;
+        for (const output of outputs) this.#execute(core, output);
+      }
+    }
+  }
+
+  #execute(core: RaftCore, output: Output): void {
+    if (output.type === 'save') core.saved(output.state, this.#now, output.data);
+    else if (output.type === 'send') for (const to of output.to) this.#request(core, to, output.request);
+    else if (output.type === 'fetchPeer')
+      this.#request(core, output.from, {
+        type: 'peer',
+        ...(output.id === undefined ? {} : { id: output.id }),
+      });
+  }
+
+  #request(sender: RaftCore, to: string, request: RaftRequest): void {
+    const receiver = this.#cores.get(to);
+    if (receiver === undefined) return;
+    try {
+      this.#exchange(sender, receiver, request);
+    } catch (error) {
+      if (!isRejection(error)) throw error;
+      sender.requestFailed(to, request, error, this.#now);
+    }
+  }
+
+  #exchange(sender: RaftCore, receiver: RaftCore, request: RaftRequest): void {
+    const now = this.#now;
+    const { ip } = receiver.self;
+    if (request.type === 'beat') sender.receivedBeatReply(ip, receiver.receivedBeat(request, now), now);
+    else if (request.type === 'vote') sender.receivedVoteReply(ip, receiver.receivedVote(request, now), now);
+    else if (request.type === 'transfer') receiver.receivedTransfer(request, now);
+    else if (request.type === 'peer')
+      sender.receivedPeer(ip, receiver.getPeer(now, request.id, sender.self.ip), now);
+    else throw new Error(`the membership model does not support ${request.type} requests`);
+  }
+}

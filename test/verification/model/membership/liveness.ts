@@ -1,0 +1,29 @@
+import type { RaftCore } from '../../../../src/core/core.js';
+import { Continuation } from './continuation.js';
+import type { ProcessTable } from './process-table.js';
+
+/** Decides whether a set of running processes elects a leader, and remembers the sets that do. */
+export class Liveness {
+  readonly #table: ProcessTable;
+  readonly #live = new Set<string>();
+
+  constructor(table: ProcessTable) {
+    this.#table = table;
+  }
+
+  /** Returns null if the processes in these states elect a leader, and otherwise describes where they got stuck. */
+  stranded(states: readonly number[]): string | null {
+    const key = states.map((state) => this.#table.states.at(state).afterLease).join();
+    if (this.#live.has(key)) return null;
+    const cores = states.map((state) => this.#table.rebuild(state).release());
+    if (!new Continuation(cores).electsLeader()) return cores.map(describe).join('; ');
+    this.#live.add(key);
+    return null;
+  }
+}
+
+function describe({ self, peers, rejoining, isLearner }: RaftCore): string {
+  if (rejoining) return `${self.ip} is empty`;
+  const role = isLearner ? 'learner' : self.state.toLowerCase();
+  return `${self.ip} is a ${role} in term ${self.term} with voters [${peers.voters.map(({ ip }) => ip)}]`;
+}

@@ -1,0 +1,52 @@
+import type { MemberChange, StoredMember } from '../../../../src/core/registry/members.js';
+import type { ProcessState } from './process-table.js';
+
+type Members = readonly StoredMember[];
+
+/** A wipe that the model injects. */
+export interface Wipe {
+  /** The processes just before the wipe and just after it. */
+  readonly before: readonly ProcessState[];
+  readonly after: readonly ProcessState[];
+  /** Every node that has been wiped, including this one. */
+  readonly wiped: readonly string[];
+  /** The longest committed log. */
+  readonly committed: string;
+}
+
+/**
+ * Whether a wipe leaves a member list that may take effect without a quorum of intact stores. This is the only excuse for a
+ * cluster without a leader. It is decided at the moment of the wipe: a change that is requested later, and that leaves too few
+ * intact voters, is the fault of the leader that accepts it.
+ */
+export function losesQuorum({ before, after, wiped, committed }: Wipe): boolean {
+  const isIntact = (voter: StoredMember): boolean =>
+    !wiped.includes(voter.ip) || after.some((process) => isReadmitted(process, voter));
+  return before
+    .flatMap((process) => possibleLists(process, committed))
+    .map((members) => members.filter(({ observer }) => !observer))
+    .some((voters) => voters.length > 0 && 2 * voters.filter(isIntact).length <= voters.length);
+}
+
+/** The latest committed list, and the later ones that `process` has appended or been asked to append. */
+function possibleLists(process: ProcessState, committed: string): readonly Members[] {
+  if (!process.log.startsWith(committed)) return [];
+  const { memberLists, queuedChange } = process;
+  const lists = memberLists.slice(memberLists.findLastIndex(({ seq }) => seq <= committed.length));
+  const members = lists.map((list) => list.members);
+  return queuedChange === null ? members : [...members, changed(members.at(-1) ?? [], queuedChange)];
+}
+
+function changed(members: Members, { action, ip }: MemberChange): Members {
+  if (action === 'remove') return members.filter((member) => member.ip !== ip);
+  return members.map((member) =>
+    action === 'promote' && member.ip === ip ? { ...member, observer: false } : member,
+  );
+}
+
+/** Whether the entry `voter` is bound to the store of `process`, and that store holds the binding. */
+function isReadmitted({ origin, memberLists }: ProcessState, voter: StoredMember): boolean {
+  const isBound = ({ ip, learner, readmit }: StoredMember): boolean =>
+    ip === origin.ip && learner === origin.store && readmit === undefined;
+  return isBound(voter) && memberLists.some(({ members }) => members.some(isBound));
+}
