@@ -95,6 +95,8 @@ export const FIELDS: {
     ] as const),
     // Timers may fire at any time.
     ...(['electionDue', 'heartbeatDue', 'campaignBackoffUntil', 'ineligibleUntil'] as const),
+    // Only delays the first campaign, which may begin at any time here.
+    'founding',
     // Only relevant to inputs during a save, which this model defers.
     'openSaves',
     // Only used for bootstrap, the registry, machine suspension or releaseOnDisconnect.

@@ -1,4 +1,5 @@
 import type * as raftbeat from 'raftbeat';
+import { NODES } from './setting.js';
 
 /** The classes of one version of the library. */
 export type Version = Pick<typeof raftbeat, 'RaftCore' | 'RaftPeerSet' | 'Registry'>;
@@ -18,6 +19,8 @@ export interface MembershipBounds {
   readonly start: 'running' | 'empty' | 'growing' | 'single';
   readonly bootstrap: boolean;
   readonly terms: number;
+  /** The nodes that may campaign during the search. The liveness check is bound neither by this nor by `terms` or `batches`. */
+  readonly candidates: readonly string[];
   /** The length of any log. Two processes with one node id could otherwise be readmitted in turn forever. */
   readonly batches: number;
   /** The nodes that lose their stores, in this order, each at any moment. */
@@ -29,8 +32,8 @@ export interface MembershipBounds {
   readonly delays: number;
   /** Crashes in the middle of a save, after the state is written and before the data is. */
   readonly tornSaves: number;
-  /** Restarts that keep the store. */
-  readonly restarts: number;
+  /** The nodes that restart and keep their stores, in this order, each at any moment. */
+  readonly restarts: readonly string[];
   /** The membership calls that any leader may receive, at any moment and any number of times. */
   readonly calls: readonly Call[];
   /** Whether a heartbeat carries at most one batch, so that a follower replays the log step by step. */
@@ -45,13 +48,14 @@ export const SMALL_MEMBERSHIP: MembershipBounds = {
   start: 'running',
   bootstrap: false,
   terms: 2,
+  candidates: NODES,
   batches: 8,
   wipes: ['c'],
   survivor: false,
   writes: 0,
   delays: 0,
   tornSaves: 0,
-  restarts: 0,
+  restarts: [],
   calls: [],
   singleBatches: false,
   versions: {},

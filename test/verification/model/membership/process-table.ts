@@ -7,7 +7,9 @@ import {
   type StoredMember,
 } from '../../../../src/core/registry/members.js';
 import type { MembershipBounds } from './bounds.js';
-import { type Input, type Message, NOW, type Origin, Process } from './process.js';
+import { leaderState, queuedChange } from './fingerprint.js';
+import { type Input, type Message, type Origin, Process } from './process.js';
+import { NOW } from './setting.js';
 
 /** Numbers values by key, so that a cluster state fits into a few integers. */
 export class Interner<Value> {
@@ -83,6 +85,13 @@ export class ProcessTable {
     return this.inputs.at(id) as Message;
   }
 
+  /** The same heartbeat or acknowledgement, but sent before `NOW`. Other messages do not show their age. */
+  aged(id: number): number {
+    const message = this.message(id);
+    if (message.type !== 'heartbeat' && message.type !== 'ack') return id;
+    return this.#messageId({ ...message, body: { ...message.body, sentAt: NOW - 1 } } as Message);
+  }
+
   rebuild(state: number): Process {
     const { origin, history } = this.states.at(state);
     const process = new Process(origin, this.#bounds);
@@ -96,9 +105,7 @@ export class ProcessTable {
     if (known !== undefined) return known;
     const process = this.rebuild(state);
     const input = this.inputs.at(inputId);
-    const messages = process
-      .apply(input)
-      .map((each) => this.inputs.id(each, JSON.stringify(each, omitTimers)));
+    const messages = process.apply(input).map((each) => this.#messageId(each));
     const next = this.#intern(process, origin, [...history, input]);
     const transition = { next, messages, renewsLease: process.hasRenewedLease };
     transitions.set(inputId, transition);
@@ -106,10 +113,14 @@ export class ProcessTable {
     return transition;
   }
 
+  #messageId(message: Message): number {
+    return this.inputs.id(message, JSON.stringify(message, omitTimers));
+  }
+
   #intern(process: Process, origin: Origin, history: readonly Input[]): number {
     const { core, heardTerm } = process;
     const afterLease = this.#fingerprints.id(null, process.fingerprint);
-    const key = `${afterLease} ${process.leadership}`;
+    const key = `${afterLease} ${JSON.stringify(leaderState(core))}`;
     const known = this.states.find(key);
     if (known !== undefined) return known;
     const { learner, rejoinId, store } = core.getPeer(NOW);
@@ -124,7 +135,7 @@ export class ProcessTable {
       isEmpty: core.rejoining,
       storeId: learner ?? rejoinId ?? (store === ORIGINAL_STORE ? undefined : store),
       memberLists: memberLists(origin, process.log),
-      queuedChange: core.registry?.memberChanges?.queued?.change ?? null,
+      queuedChange: queuedChange(core),
       afterLease,
       log,
       committed: log.slice(0, core.datums?.base.seq),

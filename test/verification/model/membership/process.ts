@@ -7,16 +7,9 @@ import { type Batch, NO_DATA } from '../../../../src/core/registry/datum.js';
 import type { MemberChange } from '../../../../src/core/registry/members.js';
 import { Registry } from '../../../../src/core/registry/registry.js';
 import type { MembershipBounds } from './bounds.js';
-
-export const NODES: readonly string[] = ['a', 'b', 'c'];
-export const NOW = 1_000_000;
-export const TIMING = {
-  leaderTimeoutMs: 1_000,
-  heartbeatMs: 1,
-  requestTimeoutMs: 1,
-  staggerMs: 0,
-  randomMs: 0,
-};
+import { awaitedFounders, lastingState } from './fingerprint.js';
+import { NODES, NOW, TIMING } from './setting.js';
+import { expireTimers, stopWaiting } from './timers.js';
 
 export type Message = { readonly from: string; readonly to: string } & (
   | { readonly type: 'heartbeat'; readonly body: Beat }
@@ -72,53 +65,15 @@ export class Process {
     return this.core.self.state === 'LEADER' && this.core.state.lease.majoritySentAt >= NOW;
   }
 
-  /** What only a leader remembers. Processes with the same fingerprint and leadership are interchangeable. */
-  get leadership(): string {
-    const { self, registry } = this.core;
-    if (self.state !== 'LEADER' || registry === null) return '';
-    return JSON.stringify([
-      [...registry.state.progress].map(([ip, each]) => [
-        ip,
-        each.match,
-        each.from,
-        each.isLearner,
-        each.store,
-      ]),
-      [...(registry.readmission?.applicants ?? [])].map(([ip, { store }]) => [ip, store]).sort(),
-      registry.memberChanges?.queued,
-      registry.memberChanges?.isReadmitting,
-    ]);
-  }
-
-  /** Everything that affects behavior once any lease has expired. */
+  /** Everything that affects later behavior, except for `leaderState`. */
   get fingerprint(): string {
-    const { self, state, registry, peers } = this.core;
-    const rejoin = state.rejoin?.state;
-    return JSON.stringify([
-      [this.#origin, this.#stored, this.log, registry?.datums.base, self.state],
-      NODES.filter((ip) => peers.contains(ip)),
-      [peers.leader?.ip, peers.lastLeader?.term === self.term, [...(peers.state.votes ?? [])].sort()],
-      [this.#bootstrapState, registry === null && this.heardTerm],
-      [rejoin?.seenTerm, rejoin?.unlistedBy],
-      [...(rejoin?.answers ?? [])]
-        .map(([ip, { term, empty, rejoinId }]) => [ip, term, empty, rejoinId])
-        .sort(),
-    ]);
-  }
-
-  /** Released versions use other names for these fields. */
-  get #bootstrapState(): unknown {
-    const { state } = this.core;
-    const { founders = state.bootstrapPeerIds, foundingTerm = state.bootstrapTerm } = state as {
-      founders?: readonly number[];
-      foundingTerm?: number;
-    };
-    return [founders.toSorted(), foundingTerm];
+    const heardTerm = this.core.registry === null && this.heardTerm;
+    return JSON.stringify([this.#origin, this.#stored, this.log, heardTerm, lastingState(this.core)]);
   }
 
   /** Applies an input, and returns the reply to a request or the requests of a `send`. */
   apply(input: Input): readonly Message[] {
-    this.#expireTimers();
+    expireTimers(this.core);
     let messages: readonly Message[] = [];
     try {
       messages = this.#dispatch(input);
@@ -132,7 +87,7 @@ export class Process {
 
   /** Hands over the core, to run on a real clock from `NOW`. */
   release(): RaftCore {
-    this.#expireTimers();
+    expireTimers(this.core);
     return this.core;
   }
 
@@ -151,17 +106,6 @@ export class Process {
     });
     core.tick(NOW);
     return core;
-  }
-
-  #expireTimers(): void {
-    const { state, registry, self } = this.core;
-    state.promise.until = state.electionDue = state.heartbeatDue = state.campaignBackoffUntil = NOW;
-    Object.assign(state, { noCampaignBefore: NOW }); // The backoff's name in released versions.
-    if (state.rejoin !== null) state.rejoin.state.startedAt = 0;
-    if (self.state !== 'LEADER') return;
-    state.lease.state.sentAt.fill(NOW - 1);
-    Object.assign(state.lease.state, { isGained: true, end: NOW + 1, majoritySentAt: NOW - 1 });
-    for (const applicant of registry?.readmission?.applicants.values() ?? []) applicant.since = 0;
   }
 
   #dispatch(input: Input): readonly Message[] {
@@ -183,7 +127,7 @@ export class Process {
         this.core = this.#start();
         return [];
       case 'stop waiting':
-        this.#stopWaiting();
+        stopWaiting(core);
         return [];
       case 'torn save':
         this.#receive(input.message);
@@ -223,23 +167,16 @@ export class Process {
 
   #requests(withBatches: boolean): readonly Message[] {
     const { state, self, peers, registry } = this.core;
-    const id = state.rejoin?.id;
     // A node without a member list queries whichever leader sends it a heartbeat.
-    const queried = peers.ips.length === 0 ? NODES : peers.others;
-    if (id !== undefined) return queried.map((to) => ({ from: self.ip, to, type: 'term request', body: id }));
+    const listed = peers.ips.length === 0 ? NODES : peers.others;
+    const queried = state.rejoin === null ? awaitedFounders(this.core) : listed;
+    if (queried.length > 0)
+      return queried.map((to) => ({ from: self.ip, to, type: 'term request', body: state.rejoin?.id ?? 0 }));
     if (self.state !== 'LEADER') return self.state === 'CANDIDATE' ? this.#voteRequests : [];
     for (const progress of registry?.state.progress.values() ?? [])
       progress.busyUntil = withBatches ? 0 : Infinity;
     this.core.tick(NOW);
     return this.#drain();
-  }
-
-  /** Ends the limited wait for peers that `bootstrap` allows. If that timer were always due, no node would hear from both peers. */
-  #stopWaiting(): void {
-    const { rejoin } = this.core.state;
-    if (rejoin === null) return;
-    rejoin.state.askDue = NOW;
-    this.core.tick(NOW);
   }
 
   /** Every pre-vote is granted, because pre-votes only ever prevent an election. */
@@ -248,7 +185,7 @@ export class Process {
     if (core.self.state === 'LEADER') {
       core.state.lease.state.end = 0;
       core.tick(NOW);
-      this.#expireTimers();
+      expireTimers(this.core);
     }
     core.tick(NOW);
     for (const ip of core.peers.otherVoters) {

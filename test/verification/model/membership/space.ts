@@ -3,8 +3,9 @@ import { type Outcome, Search, type Space, type Visit } from '../search.js';
 import type { Call, MembershipBounds } from './bounds.js';
 import { Liveness } from './liveness.js';
 import { losesQuorum } from './lost-quorum.js';
-import { type Input, NODES, type Origin } from './process.js';
+import type { Input, Origin } from './process.js';
 import { Interner, type ProcessState, ProcessTable, type Transition } from './process-table.js';
+import { NODES } from './setting.js';
 
 const NONE = -1;
 
@@ -29,7 +30,7 @@ const SIZE = 16;
 /** Added to the store id of an empty node when it restarts, because each start draws a new id. */
 const NEXT_START = 100;
 
-type Budget = Exclude<keyof typeof SPENT, 'wipes'>;
+type Budget = Exclude<keyof typeof SPENT, 'wipes' | 'restarts'>;
 type Fate = 'answered' | 'reply lost' | 'reply delayed' | 'request delayed' | 'torn save';
 
 interface Move {
@@ -88,6 +89,7 @@ class MembershipSpace implements Space {
     const names = bounds.survivor ? [...NODES, `the old ${bounds.wipes[0]}`] : NODES;
     this.#moves = [
       { text: 'the next store is wiped', apply: () => this.#wipe() },
+      ...NODES.map((ip, at) => ({ text: `${ip}: restart`, apply: () => this.#restart(at) })),
       ...names.flatMap((_, at) => [...this.#localMoves(at, names), ...this.#networkMoves(at, names)]),
     ];
   }
@@ -169,14 +171,16 @@ class MembershipSpace implements Space {
       return { text: `${names[at]}: ${input.type}`, apply };
     };
     return [
-      move({ type: 'campaign' }, ({ term }) => term < this.#bounds.terms),
+      move(
+        { type: 'campaign' },
+        ({ term, origin }) => term < this.#bounds.terms && this.#bounds.candidates.includes(origin.ip),
+      ),
       move({ type: 'write' }, ({ isLeader }) => isLeader && this.#spend('writes')),
-      move({ type: 'stop waiting' }, () => this.#bounds.bootstrap),
+      move({ type: 'stop waiting' }, ({ queuedChange }) => this.#bounds.bootstrap || queuedChange !== null),
       ...this.#bounds.calls.map((call) => ({
         text: `${names[at]}: ${call}`,
         apply: () => this.#call(at, call),
       })),
-      { text: `${names[at]}: restart`, apply: () => this.#restart(at) },
       { text: `${names[at]} receives the delayed message`, apply: () => this.#release(at) },
     ];
   }
@@ -186,12 +190,18 @@ class MembershipSpace implements Space {
     const [action, ip] = call.split(' ') as [MemberChange['action'], string];
     const learner = action === 'add' ? this.#process(NODES.indexOf(ip)).storeId : undefined;
     const change = learner === undefined ? { action, ip } : { action, ip, learner };
+    const wasQueued = this.#process(at).queuedChange !== null;
     this.#step(at, this.#input({ type: 'call', change }));
+    // The delayed message predates this call, so it must not pass for a response to it.
+    if (!wasQueued && this.#process(at).queuedChange !== null && this.next[DELAYED] !== NONE)
+      this.next[DELAYED] = this.#table.aged(this.#word(DELAYED));
     return true;
   }
 
   #restart(at: number): boolean {
-    if (this.next[at] === NONE || !this.#spend('restarts')) return false;
+    const count = this.#word(SPENT.restarts);
+    if (this.#bounds.restarts[count] !== NODES[at]) return false;
+    this.next[SPENT.restarts] = count + 1;
     const { isEmpty, origin } = this.#process(at);
     if (isEmpty) this.next[at] = this.#table.start({ ...origin, store: origin.store + NEXT_START });
     else this.#step(at, this.#input({ type: 'restart' }));
@@ -272,10 +282,7 @@ class MembershipSpace implements Space {
     this.next[FOUNDERS] = this.#word(FOUNDERS) & ~(1 << at);
     const committed = this.#logs.at(this.#word(COMMITTED));
     // Without a registry there is no data to lose, so running nodes recover from any number of wipes.
-    if (
-      registry &&
-      losesQuorum({ before, after: this.#processes, wiped: wipes.slice(0, count + 1), committed })
-    )
+    if (registry && losesQuorum({ before, after: this.#processes, wiped: this.#wiped, committed }))
       this.next[QUORUM_LOST] = 1;
     return true;
   }
@@ -304,11 +311,13 @@ class MembershipSpace implements Space {
     return isComplete ? null : 'a new leader lacks a committed batch';
   }
 
-  /** Every node is a founder, except that `bootstrap` may leave a node behind that has yet to save its store. */
+  /** Every node is a founder, even if it is still empty, unless it was wiped or `bootstrap` left it behind. */
   #recordFounders(): void {
-    for (const at of NODES.keys())
-      if (!(this.#bounds.bootstrap && this.#process(at).isEmpty))
+    for (const [at, ip] of NODES.entries()) {
+      const mayBeLeftOut = this.#bounds.bootstrap || this.#wiped.includes(ip);
+      if (!(mayBeLeftOut && this.#process(at).isEmpty))
         this.next[FOUNDERS] = this.#word(FOUNDERS) | (1 << at);
+    }
   }
 
   #recordCommit({ committed, term }: ProcessState): string | null {
@@ -330,6 +339,10 @@ class MembershipSpace implements Space {
 
   get #lastWonTerm(): number {
     return 31 - Math.clz32(this.#word(WON));
+  }
+
+  get #wiped(): readonly string[] {
+    return this.#bounds.wipes.slice(0, this.#word(SPENT.wipes));
   }
 
   get #processes(): readonly ProcessState[] {

@@ -1,0 +1,58 @@
+import type { RaftCore } from '../../../../src/core/core.js';
+import { isFoundingRecord } from '../../../../src/core/joining/rejoin.js';
+import type { MemberChange } from '../../../../src/core/registry/members.js';
+import { NODES, NOW } from './setting.js';
+
+// The volatile state of a core that affects its later behavior. Released versions lack some of these fields, or name them differently.
+
+/** The state that still matters once any lease has expired. */
+export function lastingState(core: RaftCore): unknown {
+  const { self, registry, peers } = core;
+  return [
+    [registry?.datums.base, self.state, NODES.filter((ip) => peers.contains(ip))],
+    [peers.leader?.ip, peers.lastLeader?.term === self.term, [...(peers.state.votes ?? [])].sort()],
+    [bootstrapState(core), awaitedFounders(core), rejoinState(core)],
+  ];
+}
+
+/** The state that a leader forgets when it steps down. */
+export function leaderState(core: RaftCore): unknown {
+  const { self, registry } = core;
+  if (self.state !== 'LEADER' || registry === null) return null;
+  const change = queuedChange(core);
+  return [
+    [...registry.state.progress].map(([ip, each]) => [ip, each.match, each.from, each.isLearner, each.store]),
+    [...(registry.readmission?.applicants ?? [])].map(([ip, { store }]) => [ip, store]).sort(),
+    registry.memberChanges?.isReadmitting,
+    change && [change, NODES.filter((ip) => registry.followers.acknowledged.get(ip) === NOW)],
+  ];
+}
+
+/** The membership change that this leader has accepted but not yet appended. */
+export function queuedChange({ registry }: RaftCore): MemberChange | null {
+  return registry?.memberChanges?.queued?.write?.change ?? null;
+}
+
+/** The voters that a founder waits for before its first campaign. */
+export function awaitedFounders(core: RaftCore): readonly string[] {
+  return core.rejoining ? [] : (core.awaitedVoters ?? []).map(({ ip }) => ip).sort();
+}
+
+function bootstrapState({ state, self, registry }: RaftCore): unknown {
+  const { founders = state.bootstrapPeerIds, foundingTerm = state.bootstrapTerm } = state as {
+    founders?: readonly number[];
+    foundingTerm?: number;
+  };
+  // After the first election, only a registry uses the ids of the founders.
+  return [registry === null && self.term > foundingTerm ? [] : founders.toSorted(), foundingTerm];
+}
+
+function rejoinState({ state }: RaftCore): unknown {
+  if (state.rejoin === null) return null;
+  const { seenTerm, unlistedBy, answers } = state.rejoin.state;
+  const replies = [...answers].map(([ip, reply]) => [
+    ip,
+    [reply.term, reply.empty, reply.rejoinId, reply.founder, isFoundingRecord(reply)],
+  ]);
+  return [seenTerm, unlistedBy, replies.sort()];
+}

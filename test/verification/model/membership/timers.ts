@@ -1,0 +1,35 @@
+import type { RaftCore } from '../../../../src/core/core.js';
+import { queuedChange } from './fingerprint.js';
+import { NOW } from './setting.js';
+
+// The clock of the search stands still, so time passes by moving deadlines instead.
+
+/** Makes every periodic timer due, ends every promise, and leaves a leader with a lease from heartbeats sent before `NOW`. */
+export function expireTimers(core: RaftCore): void {
+  const { state, registry, self } = core;
+  state.promise.until = state.electionDue = state.heartbeatDue = state.campaignBackoffUntil = NOW;
+  Object.assign(state, { noCampaignBefore: NOW }); // The backoff's name in released versions.
+  if (state.rejoin !== null) state.rejoin.state.startedAt = 0;
+  if (self.state !== 'LEADER') return;
+  state.lease.state.sentAt.fill(NOW - 1);
+  Object.assign(state.lease.state, { isGained: true, end: NOW + 1, majoritySentAt: NOW - 1 });
+  for (const applicant of registry?.readmission?.applicants.values() ?? []) applicant.since = 0;
+  // Only the acknowledgements that follow a membership call are recent enough for it.
+  const acknowledged = queuedChange(core) === null ? registry?.followers?.acknowledged : undefined;
+  for (const ip of acknowledged?.keys() ?? []) acknowledged?.set(ip, NOW - 1);
+}
+
+/**
+ * Ends a limited wait for peers: that of `bootstrap`, or that of a queued membership change. It is a move of its own, because no
+ * node would ever hear from all its peers if these timers were always due.
+ */
+export function stopWaiting(core: RaftCore): void {
+  const { state, registry } = core;
+  const changes = registry?.memberChanges;
+  if (changes?.queued) changes.queued = { ...changes.queued, until: NOW };
+  else if (core.isBootstrap && state.rejoin !== null) state.rejoin.state.askDue = NOW;
+  else if (core.isBootstrap && state.founding !== null && core.awaitedVoters.length > 0)
+    state.founding.state.askDue = state.founding.state.endsAt = NOW;
+  else return;
+  core.tick(NOW);
+}
