@@ -15,7 +15,7 @@ const SURVIVOR: Bounds = { survivor: true, batches: 4 };
 
 const explore = (bounds: Bounds): MembershipOutcome => exploreMembership({ ...SMALL_MEMBERSHIP, ...bounds });
 
-describe('every reachable state is safe', () => {
+describe('every reachable state is safe and can elect a leader', () => {
   test.each<[string, Bounds, number]>([
     ['when new nodes start before the running one lists them', GROWING, 0],
     ['when every in-memory node restarts', ALL_RESTARTED, 3],
@@ -24,7 +24,13 @@ describe('every reachable state is safe', () => {
     ['when the old process survives', SURVIVOR, 1],
     ['with a manual removal', { calls: ['remove c'] }, 1],
   ])('%s', (_name, bounds, readmitted) => {
-    expect(explore(bounds)).toMatchObject({ violation: null, trace: [], isExhausted: true, readmitted });
+    expect(explore(bounds)).toMatchObject({
+      violation: null,
+      trace: [],
+      isExhausted: true,
+      readmitted,
+      excused: 0,
+    });
   });
 });
 

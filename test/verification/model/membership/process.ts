@@ -170,8 +170,9 @@ export class Process {
     // A node without a member list queries whichever leader sends it a heartbeat.
     const listed = peers.ips.length === 0 ? NODES : peers.others;
     const queried = state.rejoin === null ? awaitedFounders(this.core) : listed;
+    const id = state.rejoin?.id ?? state.founding?.id ?? 0;
     if (queried.length > 0)
-      return queried.map((to) => ({ from: self.ip, to, type: 'term request', body: state.rejoin?.id ?? 0 }));
+      return queried.map((to) => ({ from: self.ip, to, type: 'term request', body: id }));
     if (self.state !== 'LEADER') return self.state === 'CANDIDATE' ? this.#voteRequests : [];
     for (const progress of registry?.state.progress.values() ?? [])
       progress.busyUntil = withBatches ? 0 : Infinity;

@@ -1,0 +1,119 @@
+import { describe, expect, test } from 'vitest';
+import { Founding } from '../../../../src/core/joining/founding.js';
+import { Rejoin } from '../../../../src/core/joining/rejoin.js';
+import { FollowerStatus } from '../../../../src/core/registry/follower-status.js';
+import { MemberChangePlanner } from '../../../../src/core/registry/member-changes.js';
+import type { MemberChange } from '../../../../src/core/registry/members.js';
+import { Registry } from '../../../../src/core/registry/registry.js';
+import { type Plant, planted, wrong } from '../../seeded-bugs/wrong.js';
+import { type MembershipBounds, SMALL_MEMBERSHIP } from './bounds.js';
+import { exploreMembership, type MembershipOutcome } from './space.js';
+
+type Bounds = Partial<MembershipBounds>;
+
+const FIRST_START: Bounds = { start: 'empty', wipes: [], terms: 1, candidates: ['a'] };
+/** The search starts no election, so every leader comes from the liveness check. */
+const EARLY_RESTARTS: Bounds = { ...FIRST_START, terms: 0, restarts: ['a', 'b'] };
+const SINGLE: Bounds = { start: 'single', wipes: [], terms: 1, singleBatches: true };
+const PROMOTION: Bounds = { ...SINGLE, calls: ['add b', 'promote b'] };
+const REMOVAL: Bounds = { wipes: ['c'], calls: ['remove b'], terms: 1 };
+
+const LIVE = { violation: null, trace: [], isExhausted: true };
+
+const explore = (bounds: Bounds): MembershipOutcome => exploreMembership({ ...SMALL_MEMBERSHIP, ...bounds });
+
+describe('a leader can be elected from every reachable state', () => {
+  test.each<[string, Bounds]>([
+    ['when two nodes restart before the first election', EARLY_RESTARTS],
+    [
+      'when a node restarts before the first election with bootstrap',
+      { ...EARLY_RESTARTS, restarts: ['a'], bootstrap: true },
+    ],
+    ['of a first start with a restart', { ...FIRST_START, restarts: ['b'] }],
+    ['of a first start with bootstrap', { ...FIRST_START, bootstrap: true }],
+    [
+      'of a first start with a restart and no registry',
+      { ...FIRST_START, registry: false, restarts: ['b'], candidates: ['a', 'b', 'c'] },
+    ],
+    [
+      'of a first start with a restart, bootstrap and no registry',
+      { ...FIRST_START, registry: false, restarts: ['b'], bootstrap: true },
+    ],
+  ])('%s', (_name, bounds) => {
+    expect(explore(bounds)).toMatchObject({ ...LIVE, excused: 0 });
+  });
+
+  test('while one voter grows to three', () => {
+    const outcome = explore({ ...SINGLE, calls: ['add b', 'promote b', 'add c', 'promote c'] });
+    expect(outcome).toMatchObject({ ...LIVE, excused: 0, mostVoters: 3 });
+  });
+
+  test('while either of two voters is removed and the new one restarts', () => {
+    const calls = ['add b', 'promote b', 'remove a', 'remove b'] as const;
+    const outcome = explore({ ...SINGLE, calls, restarts: ['b'], batches: 4 });
+    expect(outcome).toMatchObject({ ...LIVE, excused: 0, mostVoters: 2 });
+  });
+
+  test('while a healthy voter is removed and a wiped one awaits readmission', () => {
+    expect(explore(REMOVAL)).toMatchObject({ ...LIVE, readmitted: 1 });
+  });
+
+  test('unless wipes destroy a quorum', () => {
+    const { excused, states, ...outcome } = explore({ wipes: ['c', 'b'], terms: 1 });
+    expect(outcome).toMatchObject({ ...LIVE, readmitted: 2 });
+    expect(excused).toBeGreaterThan(0);
+    expect(excused).toBeLessThan(states);
+  });
+});
+
+/** Appends a change of this kind without asking whether it can commit. */
+function unchecked(action: MemberChange['action']): Plant {
+  return wrong(MemberChangePlanner, 'obstacleTo', function (right, change, ...rest) {
+    if (change.action !== action) return right(change, ...rest);
+    this.listAfter(change);
+    return null;
+  });
+}
+
+describe('the checker finds a stranded state', () => {
+  test('and reports the shortest trace, if a restarted founder makes the others learners', async () => {
+    const bug = wrong(Rejoin, 'answered', function (right, from, reply) {
+      right(from, reply);
+      if (reply.empty === false && reply.term === 0) this.state.existingClusterReply = reply;
+    });
+    const { violation, trace } = await planted([bug], () => explore(EARLY_RESTARTS));
+    expect(violation).toMatch(/all nodes running: .*b is a learner in term 0.*c is a learner in term 0/);
+    expect(trace).toEqual(['1. a: send to b, answered', '2. a: send to c, answered', '3. a: restart']);
+  });
+
+  const isHasty = wrong(Founding, 'isComplete', () => true);
+  const ignoresAge = wrong(FollowerStatus, 'isResponsive', (right, ip) => right(ip, -Infinity));
+
+  test.each<[string, Plant, Bounds, RegExp]>([
+    [
+      'if the first election does not wait for every founder',
+      isHasty,
+      FIRST_START,
+      /with a down: .*c is empty/,
+    ],
+    [
+      'if the first election does not wait for every founder, without a registry',
+      isHasty,
+      { ...FIRST_START, registry: false },
+      /with a down: .*c is empty/,
+    ],
+    ['if a learner is promoted', unchecked('promote'), PROMOTION, /voters \[a,b\]; b is a learner/],
+    ['if a removal leaves no quorum', unchecked('remove'), REMOVAL, /voters \[a,c\].*c is a learner/],
+    [
+      'if a removal relies on acknowledgements from before the call',
+      ignoresAge,
+      REMOVAL,
+      /voters \[a,c\].*c is a learner/,
+    ],
+    ['if a leader never commits', wrong(Registry, 'commit', () => false), EARLY_RESTARTS, /a is a leader/],
+  ])('%s', async (_name, bug, bounds, expected) => {
+    const { violation } = await planted([bug], () => explore(bounds));
+    expect(violation).toMatch(/^L1: /);
+    expect(violation).toMatch(expected);
+  });
+});
