@@ -104,4 +104,46 @@ const MEMBERSHIP_CASES: readonly Case[] = [
   membershipCase('membership-removal', { calls: ['remove c'] }),
 ];
 
-export const CASES: readonly Case[] = [...ELECTION_CASES, ...REGISTRY_CASES, ...MEMBERSHIP_CASES];
+const FIRST_START: Partial<MembershipBounds> = { start: 'empty', wipes: [], terms: 1, restarts: ['a'] };
+const SINGLE: Partial<MembershipBounds> = { start: 'single', wipes: [], singleBatches: true };
+
+/** First starts and membership calls. Like all membership cases, they check liveness as well as safety. */
+const JOINING_CASES: readonly Case[] = [
+  membershipCase('joining-first-start', FIRST_START),
+  membershipCase('joining-first-start-wipe', { ...FIRST_START, restarts: [], wipes: ['a'], batches: 1 }),
+  membershipCase('joining-first-start-no-registry', {
+    ...FIRST_START,
+    registry: false,
+    restarts: ['a', 'b'],
+  }),
+  membershipCase('joining-bootstrap', {
+    ...FIRST_START,
+    bootstrap: true,
+    restarts: ['b'],
+    candidates: ['a'],
+  }),
+  membershipCase('joining-bootstrap-no-registry', { ...FIRST_START, bootstrap: true, registry: false }),
+  membershipCase('joining-grow', { ...SINGLE, calls: ['add b', 'promote b', 'add c', 'promote c'] }),
+  membershipCase('joining-two-restarts', {
+    ...SINGLE,
+    calls: ['add b', 'promote b', 'remove a', 'remove b'],
+    restarts: ['a', 'b'],
+    batches: 5,
+  }),
+  membershipCase('joining-two-wipe', {
+    ...SINGLE,
+    calls: ['add b', 'promote b', 'remove a', 'remove b'],
+    wipes: ['b'],
+    batches: 5,
+  }),
+  membershipCase('joining-shrink', { wipes: [], calls: ['remove a', 'remove b', 'remove c'], batches: 4 }),
+  membershipCase('joining-remove-follower', { calls: ['remove b'] }),
+  membershipCase('joining-remove-leader', { calls: ['remove a'] }),
+];
+
+export const CASES: readonly Case[] = [
+  ...ELECTION_CASES,
+  ...REGISTRY_CASES,
+  ...MEMBERSHIP_CASES,
+  ...JOINING_CASES,
+];
