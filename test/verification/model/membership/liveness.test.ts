@@ -58,6 +58,10 @@ describe('a leader can be elected from every reachable state', () => {
     expect(explore(REMOVAL)).toMatchObject({ ...LIVE, readmitted: 1 });
   });
 
+  test('while a healthy voter is removed and a reply from the wiped store is still in flight', () => {
+    expect(explore({ ...REMOVAL, delays: 1, batches: 4 })).toMatchObject({ ...LIVE, readmitted: 1 });
+  });
+
   test('unless wipes destroy a quorum', () => {
     const { excused, states, ...outcome } = explore({ wipes: ['c', 'b'], terms: 1 });
     expect(outcome).toMatchObject({ ...LIVE, readmitted: 2 });
