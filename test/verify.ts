@@ -121,7 +121,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
   model: {
     about: 'bounded model checking of small clusters',
-    minutes: 1,
+    minutes: 2,
     commands: [tests('verification/model')],
   },
   defects: {

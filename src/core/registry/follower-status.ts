@@ -1,7 +1,7 @@
 import type { RaftErrorCode } from '../errors.js';
 /** What the leader last heard from each follower: an acknowledgement, a rejection or nothing. */
 export class FollowerStatus {
-  /** The send time of the latest heartbeat that each follower acknowledged, unless a request has failed since. */
+  /** The send time of the heartbeat that each follower last acknowledged, unless a request has failed since. */
   readonly acknowledged: Map<string, number> = new Map();
   /** The followers that are running, but reject heartbeats because they lack a store or the current member list. */
   readonly rejecting: Set<string> = new Set();
@@ -12,8 +12,12 @@ export class FollowerStatus {
     this.#windowMs = windowMs;
   }
 
+  /**
+   * Keeps the last reply to arrive, even if it is older, because that reply also decides whether the follower is a learner. A delayed
+   * reply from a wiped store must not pass for a fresh one.
+   */
   onReply(ip: string, sentAt: number): void {
-    this.acknowledged.set(ip, Math.max(sentAt, this.acknowledged.get(ip) ?? sentAt));
+    this.acknowledged.set(ip, sentAt);
     this.rejecting.delete(ip);
   }
 
