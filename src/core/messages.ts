@@ -157,7 +157,7 @@ export type RaftRequest =
   | ({ readonly type: 'transfer' } & Transfer)
   | { readonly type: 'peer'; readonly id?: number; readonly sender?: string }
   | ({ readonly type: 'writes' } & WritesRequest)
-  | { readonly type: 'read'; readonly key: string }
+  | { readonly type: 'read'; readonly key: string; readonly founder?: Founder }
   | ({ readonly type: 'member' } & MemberRequest)
   | ({ readonly type: 'hold' } & HoldRequest)
   | ({ readonly type: 'beats' } & Beats)

@@ -10,7 +10,13 @@ import type {
 } from '../core/messages.js';
 import type { NacosDoneReply } from '../core/nacos/messages.js';
 import { type PeerSnapshot, RaftPeer } from '../core/peer.js';
-import type { ReadReply, WriteReply, WritesReply, WritesRequest } from '../core/registry/messages.js';
+import type {
+  Founder,
+  ReadReply,
+  WriteReply,
+  WritesReply,
+  WritesRequest,
+} from '../core/registry/messages.js';
 import type { MembersWrite, Write } from '../core/registry/writes.js';
 import type { Submit } from '../runtime/mailbox.js';
 import type { Receive } from '../runtime/transport.js';
@@ -28,6 +34,8 @@ export interface LateCalls {
   readonly changeMembers: (asked: Omit<MembersWrite, 'id'>) => Promise<WriteReply>;
   readonly hold: (request: HoldRequest, gone: AbortSignal | undefined) => Promise<HoldReply>;
   readonly resign: (to?: string) => Promise<string>;
+  /** Throws if a forwarded call that names this founder was meant for another cluster. */
+  readonly checkFounder?: (founder: Founder) => void;
 }
 
 /** The metrics and health hooks of a `RaftController`. */
@@ -172,11 +180,9 @@ export class RaftController {
         this.#watch?.asked?.(request.id, request.sender);
         return this.getPeer(request.id, request.sender);
       case 'writes':
-        return this.#write(request);
       case 'read':
-        return this.#late.read(request.key);
       case 'member':
-        return this.#late.changeMembers({ ...request, forward: request });
+        return this.#answerForwarded(request);
       case 'hold':
         return this.#late.hold(request, gone);
       case 'beats':
@@ -211,6 +217,15 @@ export class RaftController {
       case 'nacosRemove':
         return this.#nacosRegistry.remove(request).then(done);
     }
+  }
+
+  #answerForwarded(
+    request: Extract<RaftRequest, { type: 'writes' | 'read' | 'member' }>,
+  ): Promise<RaftReply> {
+    if (request.founder !== undefined) this.#late.checkFounder?.(request.founder);
+    if (request.type === 'writes') return this.#write(request);
+    if (request.type === 'read') return this.#late.read(request.key);
+    return this.#late.changeMembers({ ...request, forward: request });
   }
 
   async #write({ process, term, writes }: WritesRequest): Promise<WritesReply> {

@@ -4,7 +4,7 @@ import type { RaftEvents } from '../core/events.js';
 import type { HoldRequest, RaftRequest } from '../core/messages.js';
 import type { NacosDatumOutput, Output, SaveOutput } from '../core/outputs.js';
 import type { DatumChange } from '../core/registry/datums.js';
-import type { ReadReply, WriteReply } from '../core/registry/messages.js';
+import type { Founder, ReadReply, WriteReply } from '../core/registry/messages.js';
 import type { MembersWrite, Write } from '../core/registry/writes.js';
 import { leaseMs } from '../core/timing.js';
 import { detached } from '../runtime/async-context.js';
@@ -114,6 +114,18 @@ export class Driver extends Mailbox {
   /** Reads from the core synchronously, bypassing the queue. `select` must not modify the core. */
   inspect<T>(select: (core: RaftCore, now: number) => T): T {
     return select(this.core, this.now());
+  }
+
+  /** The field that ties a forwarded call to this node's cluster. */
+  get founderField(): { readonly founder?: Founder } {
+    const founder = this.core.registry?.founder.announced;
+    return founder === undefined ? {} : { founder };
+  }
+
+  /** @throws RaftError `NOT_LEADER` if the sender of a forwarded call takes this node for the leader that it was before a wipe */
+  checkFounder(founder: Founder): void {
+    if (this.core.registry?.founder.isOriginalCluster(founder))
+      throw new RaftError('NOT_LEADER', `${this.options.ip} lost its store and founded a second cluster`);
   }
 
   /** See `Dispatcher.onQuery`. */

@@ -86,8 +86,11 @@ export function readBeatData(fields: Fields): BeatData {
   };
 }
 
-export function readFounder(fields: Fields): Founder {
-  return { ip: fields.ip('ip'), id: fields.integer('id') };
+/** Reads the optional `founder` field of a request. */
+export function readFounder(request: Fields): { readonly founder?: Founder } {
+  if (!request.has('founder')) return {};
+  const fields = request.object('founder');
+  return { founder: { ip: fields.ip('ip'), id: fields.integer('id') } };
 }
 
 function readBatch(fields: Fields): Batch {
@@ -129,6 +132,7 @@ export function readWrites(fields: Fields): WritesRequest {
     process: fields.integer('process'),
     term: fields.integer('term'),
     writes: fields.list('writes', MAX_WRITES, readWrite),
+    ...readFounder(fields),
   };
 }
 
@@ -160,6 +164,7 @@ export function readMember(fields: Fields): MemberRequest {
     number: fields.integer('number'),
     term: fields.integer('term'),
     change: readChange(fields.object('change')),
+    ...readFounder(fields),
   };
 }
 

@@ -61,7 +61,7 @@ export function decodeRequest(raw: unknown): RaftRequest {
     case 'writes':
       return { type, ...readWrites(fields) };
     case 'read':
-      return { type, key: fields.text('key', MAX_KEY_LENGTH) };
+      return { type, key: fields.text('key', MAX_KEY_LENGTH), ...readFounder(fields) };
     case 'member':
       return { type, ...readMember(fields) };
     case 'hold':
@@ -189,8 +189,7 @@ function readBeat(fields: Fields): RequestOf<'beat'> {
   if (fields.has('leaderTimeoutMs')) beat.leaderTimeoutMs = fields.number('leaderTimeoutMs', 1, MAX_MS);
   if (fields.has('sentAt')) beat.sentAt = fields.number('sentAt');
   if (fields.has('data')) beat.data = readBeatData(fields.object('data'));
-  if (fields.has('founder')) beat.founder = readFounder(fields.object('founder'));
-  return beat;
+  return fields.has('founder') ? { ...beat, ...readFounder(fields) } : beat;
 }
 
 function readRole(fields: Fields): NonNullable<PeerReply['senderRole']> {

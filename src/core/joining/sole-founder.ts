@@ -28,7 +28,7 @@ export class SoleFounder {
     this.#self = self;
   }
 
-  /** What this node's heartbeats say about the cluster's founder. */
+  /** What this node's heartbeats and forwarded calls say about the cluster's founder. */
   get announced(): Founder | undefined {
     const entry = this.#read();
     return entry?.founder === undefined ? undefined : { ip: entry.ip, id: entry.founder };
@@ -54,6 +54,12 @@ export class SoleFounder {
   isSecondCluster({ id }: Founder): boolean {
     const entry = this.#read();
     return entry !== undefined && this.#voters > 1 && id !== UNKNOWN_FOUNDING && id !== entry.founder;
+  }
+
+  /** Whether a forwarded call was meant for a cluster that this node's predecessor founded. Their terms can be equal. */
+  isOriginalCluster({ id }: Founder): boolean {
+    const own = this.#read()?.founder ?? UNKNOWN_FOUNDING;
+    return own !== UNKNOWN_FOUNDING && own !== id;
   }
 
   /** Records in the log that this node has yielded, so that it does not lead again after a restart. */

@@ -45,6 +45,8 @@ export interface BeatDataReply {
 
 /** An ordered list of writes forwarded to the leader. */
 export interface WritesRequest {
+  /** The founder of the sender's cluster, if it has one. A second cluster at the leader's address rejects the request. */
+  readonly founder?: Founder;
   /** A random id of the sending process, used for deduplication. */
   readonly process: number;
   /** Only the leader of this term may apply the writes. */
@@ -65,7 +67,7 @@ export interface ForwardedWrite {
 
 /** A membership change forwarded to the leader. */
 export interface MemberRequest
-  extends Pick<WritesRequest, 'process' | 'term'>,
+  extends Pick<WritesRequest, 'process' | 'term' | 'founder'>,
     Pick<ForwardedWrite, 'number'> {
   readonly change: MemberChange;
 }

@@ -69,7 +69,9 @@ export class RegistryClient {
     const { datum } =
       leader === null
         ? await this.#driver.read(key)
-        : decodeReadReply(await this.#driver.ask(leader.ip, { type: 'read', key }));
+        : decodeReadReply(
+            await this.#driver.ask(leader.ip, { type: 'read', key, ...this.#driver.founderField }),
+          );
     return datum === null ? null : toDatum(datum);
   }
 

@@ -137,14 +137,16 @@ export class Forwarder {
    */
   async #sendOnce<T>(
     to: string,
-    request: RaftRequest,
+    request: Extract<RaftRequest, { readonly type: 'writes' | 'member' }>,
     decode: (raw: unknown) => T,
     longerMs = 0,
   ): Promise<T> {
-    const reply = await this.#driver.ask(to, request, longerMs).catch((cause: RaftError) => {
-      // `TOO_LARGE` is the only transport error that proves that the request was not sent.
-      throw cause.code === 'TOO_LARGE' ? cause : unknownOutcome(to, cause);
-    });
+    const reply = await this.#driver
+      .ask(to, { ...request, ...this.#driver.founderField }, longerMs)
+      .catch((cause: RaftError) => {
+        // `TOO_LARGE` is the only transport error that proves that the request was not sent.
+        throw cause.code === 'TOO_LARGE' ? cause : unknownOutcome(to, cause);
+      });
     try {
       return decode(reply);
     } catch (cause) {

@@ -19,8 +19,8 @@ function deployment(options = {}) {
 
 const startAlone = (cluster: Deployment) => cluster.start([A], { members: [A] });
 
-/** Grows a cluster from a:1 to three voters, and leaves a:1 stopped. */
-async function grown(cluster = deployment()) {
+/** Grows a cluster from a:1 to three voters, and by default stops a:1. */
+async function grown(cluster = deployment(), stopsFounder = true) {
   await startAlone(cluster);
   await cluster.leader();
   await cluster.settle(cluster.node(A).publish('original', 1));
@@ -30,7 +30,7 @@ async function grown(cluster = deployment()) {
     await cluster.world.advance(2 * L);
     await cluster.settle(cluster.node(A).promote(ip));
   }
-  await cluster.stop(A);
+  if (stopsFounder) await cluster.stop(A);
   await cluster.leader();
   return cluster;
 }
@@ -117,6 +117,23 @@ describe('a founder that lost its store and lists only itself', () => {
     await startAlone(cluster);
     await cluster.world.advance(2 * H);
     expect(cluster.node(A).isLeader()).toBe(false);
+  });
+
+  test('serves no call that a member of the original cluster forwards to it as the former leader', async () => {
+    const cluster = await grown(deployment(), false);
+    await cluster.crash(A);
+    await cluster.wipe(A);
+    await startAlone(cluster);
+    await cluster.until(() => cluster.node(A).isLeader(), H / 10);
+    const follower = cluster.node(B);
+    expect(follower.leader).toMatchObject({ ip: A, term: cluster.node(A).term });
+    for (const call of [
+      () => follower.publish('k', 1),
+      () => follower.readDatum('original'),
+      () => follower.removePeer(C),
+    ])
+      await expect(cluster.settle<unknown>(call())).rejects.toMatchObject({ code: 'NOT_LEADER' });
+    expect(cluster.node(A).keys()).toEqual([]);
   });
 
   test('cannot recruit a member of the original cluster', async () => {
