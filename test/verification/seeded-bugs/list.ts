@@ -450,7 +450,7 @@ export const DEFECTS: readonly Defect[] = [
   ),
   defect(
     'a voter that awaits readmission does not count toward that quorum',
-    simulator(1, { registry: true, peers: 3, faults: ['wipe'] }),
+    simulator(46, { registry: true, peers: 3, faults: ['wipe'] }),
     wrong(MemberChangePlanner, 'obstacleTo', (right, change, since, isLastChance) =>
       change.action === 'remove' ? null : right(change, since, isLastChance),
     ),
@@ -466,12 +466,12 @@ export const DEFECTS: readonly Defect[] = [
   ),
   defect(
     'a wiped sole founder yields to its original cluster',
-    simulator(1, { registry: true, peers: 1, faults: ['wipe'] }),
+    simulator(37, { registry: true, peers: 1, faults: ['wipe'] }),
     wrong(SoleFounder, 'mustYieldTo', () => false),
   ),
   defect(
     'a follower that rejects heartbeats receives data even with sendBeatOnly',
-    simulator(1, { registry: true, peers: 1, faults: ['wipe'] }),
+    simulator(37, { registry: true, peers: 1, faults: ['wipe'] }),
     wrong(MemberChangePlanner, 'needsData', () => false),
   ),
   // ---- Hosts of many groups
