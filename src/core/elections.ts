@@ -1,7 +1,7 @@
 import { scheduleCampaign, scheduleRetry } from './election-timer.js';
 import { becomeFollower, nextDue, tickFollower } from './follower.js';
 import { startJoining } from './joining/joining.js';
-import { tickLeader } from './leader.js';
+import { changeDue, tickLeader } from './leader.js';
 import type { Vote, VoteReply } from './messages.js';
 import { beginStartupWait } from './promise.js';
 import type { Core, Elections } from './state.js';
@@ -25,11 +25,7 @@ export const RAFTBEAT_ELECTIONS: Elections = {
 
   nextDeadline(core: Core): number {
     if (core.self.state !== 'LEADER') return nextDue(core);
-    return Math.min(
-      core.state.heartbeatDue,
-      core.state.lease.stepDownDue,
-      core.registry?.memberChanges.queued?.until ?? Infinity,
-    );
+    return Math.min(core.state.heartbeatDue, core.state.lease.stepDownDue, changeDue(core));
   },
 
   scheduleRetry,

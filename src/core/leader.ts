@@ -82,7 +82,13 @@ function advanceMembers(core: Core, from: string, { learner, sentAt = -Infinity 
 /** Sends a heartbeat if one is due, and settles a membership change that has waited long enough. */
 export function tickLeader(core: Core): void {
   if (core.state.now >= core.state.heartbeatDue) beat(core);
-  if (core.registry?.expireChange(core.state.now, core.self.term) === true) activateMembers(core);
+  if (core.state.now >= changeDue(core) && core.registry?.changeQueue.retry(core.self.term, true))
+    activateMembers(core);
+}
+
+/** When the wait of a queued membership change ends. */
+export function changeDue(core: Core): number {
+  return core.registry?.changeQueue.queued?.until ?? Infinity;
 }
 
 /** Appends a membership change, or queues it and sends the heartbeat that shows whether it can commit. */
@@ -90,7 +96,7 @@ export function requestChange(core: Core, registry: Registry, write: MembersWrit
   const { lease, now } = core.state;
   const wait = { since: lease.timeOf(now), until: now + core.timing.leaderTimeoutMs };
   registry.changeMembers(write, write.term, wait);
-  if (registry.memberChanges.queued?.write === write) beat(core);
+  if (registry.changeQueue.queued?.write === write) beat(core);
   else activateMembers(core);
   startReadRound(core);
 }

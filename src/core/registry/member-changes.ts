@@ -7,7 +7,6 @@ import type { Datums } from './datums.js';
 import type { FollowerStatus } from './follower-status.js';
 import { canLead, changeMembers, type MemberChange, type StoredMember } from './members.js';
 import type { Replication } from './replication.js';
-import type { MembersWrite } from './writes.js';
 
 /** How many batches a node may lack and still be given a vote. */
 const MAX_LAG = 100;
@@ -21,22 +20,8 @@ interface LeaderView {
   readonly isCurrent: boolean;
 }
 
-/** How a manual change waits until it can commit. */
-export interface ChangeWait {
-  /** Only acknowledgements of heartbeats sent at or after this lease time count. An earlier one may predate a crash. */
-  readonly since: number;
-  /** When the leader gives up, on the core's clock. */
-  readonly until: number;
-}
-
-export interface QueuedChange extends ChangeWait {
-  readonly write: MembersWrite;
-}
-
 /** Decides which membership change, manual or automatic, a leader may append next (section 4, members; readmission). */
 export class MemberChangePlanner {
-  /** A manual change that waits for a quorum of its member list to respond, or for a readmission step to commit. */
-  queued: QueuedChange | null = null;
   /** The position of this leader's latest readmission step. */
   automaticSeq = 0;
   readonly #registry: LeaderView;
@@ -58,11 +43,6 @@ export class MemberChangePlanner {
   /** Whether a readmission step is uncommitted. A manual change waits for it, because its caller could not have foreseen it. */
   get isReadmitting(): boolean {
     return this.automaticSeq > this.#registry.datums.base.seq;
-  }
-
-  /** @throws RaftError `BUSY` unless a manual change may be queued */
-  checkAvailable(): void {
-    if (this.queued !== null || !(this.isIdle || this.isReadmitting)) throw changeInProgress();
   }
 
   /** The member list after a manual change. @throws RaftError `BUSY`, `BAD_TARGET` */
@@ -160,10 +140,6 @@ export class MemberChangePlanner {
   #hasCaughtUp(ip: string, minSeq: number): boolean {
     return this.#replication.match(ip) >= Math.max(minSeq, this.#registry.datums.last.seq - MAX_LAG);
   }
-}
-
-export function changeInProgress(): RaftError {
-  return new RaftError('BUSY', 'a membership change or leader change is in progress; retry later');
 }
 
 function stillCatchingUp(ip: string): RaftError {

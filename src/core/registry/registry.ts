@@ -1,4 +1,4 @@
-import { RaftError } from '../errors.js';
+import type { RaftError } from '../errors.js';
 import { Readmission } from '../joining/readmission.js';
 import { drawFounderId, SoleFounder } from '../joining/sole-founder.js';
 import { StoreBinding } from '../joining/store-binding.js';
@@ -9,17 +9,13 @@ import type { Revision } from '../revision.js';
 import type { Timing } from '../timing.js';
 import { accept } from './acceptance.js';
 import { CatchUp } from './catch-up.js';
+import { ChangeQueue, type ChangeWait } from './change-queue.js';
 import { type Base, type DataChanges, NO_DATA, type StoredData } from './datum.js';
 import { Datums, sizeOfOp } from './datums.js';
 import { FollowerStatus } from './follower-status.js';
 import { Forwards } from './forwards.js';
 import { REGISTRY_LIMITS, type RegistryLimits, validateWrite } from './limits.js';
-import {
-  type ChangeWait,
-  changeInProgress,
-  MemberChangePlanner,
-  type QueuedChange,
-} from './member-changes.js';
+import { MemberChangePlanner } from './member-changes.js';
 import { encodeMembers, MEMBERS_KEY, type MemberChange, type StoredMember, withFounder } from './members.js';
 import type { BeatData, BeatDataReply, DatumsReply, KeysReply, ListedKey } from './messages.js';
 import { PinnedBase } from './pinned-base.js';
@@ -68,6 +64,8 @@ export class Registry {
   readonly readmission: Readmission | null;
   /** @internal */
   readonly memberChanges: MemberChangePlanner;
+  /** @internal */
+  readonly changeQueue: ChangeQueue;
   /**
    * Omits replication data from idle heartbeats, as in Nacos. Writes and commits are still replicated, but a follower
    * that misses a few catches up only on the next write.
@@ -124,6 +122,12 @@ export class Registry {
     this.readmission = readmit ? new Readmission(timing.leaderTimeoutMs) : null;
     this.followers = new FollowerStatus(2 * timing.heartbeatMs);
     this.memberChanges = new MemberChangePlanner(this, this.#replication, peers);
+    this.changeQueue = new ChangeQueue(this.memberChanges, {
+      append: (write, members, term) => this.#appendChange(write, members, term),
+      confirm: ({ id }) =>
+        this.#afterSave.push({ type: 'answer', id, result: { timestamp: null, revision: datums.base } }),
+      reject: (write, error, mayThrow) => this.#rejectChange(write, error, mayThrow),
+    });
     this.founder = new SoleFounder(datums, peers.self.ip);
     // A store may return committed batches in its log, and no leader will ever tell this node to apply them.
     if (this.founder.supersededBy !== undefined) datums.fold(datums.last.seq);
@@ -182,14 +186,8 @@ export class Registry {
     term: number,
     wait: ChangeWait = { since: -Infinity, until: Infinity },
   ): void {
-    const { memberChanges } = this;
     if (write.forward !== undefined && write.isDryRun !== true) this.#forwards.note(write.id, write.forward);
-    // A forwarded request may be delivered twice, and both copies must get the same answer.
-    this.#rejectOnError(write, write.forward === undefined ? 'throw' : 'answer', () => {
-      memberChanges.checkAvailable();
-      const change = { ...wait, write };
-      if (memberChanges.isReadmitting || !this.#tryChange(change, term, false)) memberChanges.queued = change;
-    });
+    this.changeQueue.submit({ ...wait, write }, term);
   }
 
   /**
@@ -200,72 +198,27 @@ export class Registry {
    */
   advanceMembers(ip: string, sentAt: number, term: number): boolean {
     if (!this.memberChanges.isIdle) return false;
-    return this.#advanceQueued(term, false) || this.memberChanges.readmit(ip, sentAt, term);
+    return this.changeQueue.retry(term, false) || this.memberChanges.readmit(ip, sentAt, term);
   }
 
-  /**
-   * Appends or rejects a queued change whose wait is over.
-   *
-   * @returns whether the member list may have changed
-   * @internal
-   */
-  expireChange(now: number, term: number): boolean {
-    return now >= (this.memberChanges.queued?.until ?? Infinity) && this.#advanceQueued(term, true);
+  #appendChange({ id, change }: MembersWrite, members: readonly StoredMember[], term: number): void {
+    this.#writes.take([{ id, key: MEMBERS_KEY, value: encodeMembers(members) }], term);
+    this.readmission?.applicants.delete(change.ip);
   }
 
-  /** Returns whether a change left the queue. */
-  #advanceQueued(term: number, isLastChance: boolean): boolean {
-    const { memberChanges } = this;
-    const { queued } = memberChanges;
-    if (queued === null) return false;
-    memberChanges.queued = null;
-    this.#rejectOnError(queued.write, 'answer', () => {
-      if (!memberChanges.isIdle) throw changeInProgress();
-      if (!this.#tryChange(queued, term, isLastChance)) memberChanges.queued = queued;
-    });
-    return memberChanges.queued === null;
-  }
-
-  /** Appends a change if it can commit, and returns whether it could. @throws RaftError if it is not worth waiting for */
-  #tryChange({ write, since }: QueuedChange, term: number, isLastChance: boolean): boolean {
-    const { id, change, isDryRun } = write;
-    const obstacle = this.memberChanges.obstacleTo(change, since, isLastChance);
-    if (obstacle !== null && isLastChance) throw obstacle;
-    if (obstacle !== null) return false;
-    if (isDryRun === true)
-      this.#afterSave.push({ type: 'answer', id, result: { timestamp: null, revision: this.datums.base } });
-    else {
-      this.#writes.take(
-        [{ id, key: MEMBERS_KEY, value: encodeMembers(this.memberChanges.listAfter(change)) }],
-        term,
-      );
-      this.readmission?.applicants.delete(change.ip);
-    }
-    return true;
-  }
-
-  #rejectOnError({ id, forward, isDryRun }: MembersWrite, how: 'throw' | 'answer', act: () => void): void {
-    try {
-      act();
-    } catch (error) {
-      if (!(error instanceof RaftError) || error.code === 'INTERNAL') throw error;
-      // A failed dry run is the request's outcome, so a duplicate must not be applied later.
-      if (forward !== undefined && isDryRun === true) this.#forwards.note(id, forward);
-      // A newer leader could have a different member list, so confirm leadership before rejecting.
-      if (error.code === 'BAD_TARGET' && this.#lastSentAt !== undefined) this.#read(id, () => error);
-      else if (how === 'answer') this.#forwards.answered({ type: 'answer', id, result: error });
-      else throw error;
-    }
+  #rejectChange({ id, forward, isDryRun }: MembersWrite, error: RaftError, mayThrow: boolean): void {
+    // A failed dry run is the request's outcome, so a duplicate must not be applied later.
+    if (forward !== undefined && isDryRun === true) this.#forwards.note(id, forward);
+    // A newer leader could have a different member list, so confirm leadership before rejecting.
+    if (error.code === 'BAD_TARGET' && this.#lastSentAt !== undefined) this.#read(id, () => error);
+    // A forwarded request may be delivered twice, and both copies must get the same answer.
+    else if (mayThrow && forward === undefined) throw error;
+    else this.#forwards.answered({ type: 'answer', id, result: error });
   }
 
   /** Whether the leader would accept `change`, judging by the latest replies. */
   mayChangeMembers(change: MemberChange): boolean {
-    try {
-      this.memberChanges.checkAvailable();
-      return this.memberChanges.obstacleTo(change, -Infinity, false) === null;
-    } catch {
-      return false;
-    }
+    return this.changeQueue.wouldAccept(change);
   }
 
   /** @internal Records that this node has yielded to `leader`. As the only voter, it has committed everything in its log. */
@@ -281,8 +234,7 @@ export class Registry {
     this.#pinned.drop();
     this.#writes.lost();
     this.readmission?.applicants.clear();
-    const { queued } = this.memberChanges;
-    this.memberChanges.queued = null;
+    const queued = this.changeQueue.take();
     this.memberChanges.automaticSeq = 0;
     if (queued !== null) this.#forwards.answered({ type: 'answer', id: queued.write.id, result: noLeader() });
     for (const { id } of this.state.reads.splice(0))

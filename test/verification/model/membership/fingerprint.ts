@@ -30,7 +30,7 @@ export function leaderState(core: RaftCore): unknown {
 
 /** The membership change that this leader has accepted but not yet appended. */
 export function queuedChange({ registry }: RaftCore): MemberChange | null {
-  return registry?.memberChanges?.queued?.write?.change ?? null;
+  return registry?.changeQueue?.queued?.write?.change ?? null;
 }
 
 /** The voters that a founder waits for before its first campaign. */

@@ -25,7 +25,7 @@ export function expireTimers(core: RaftCore): void {
  */
 export function stopWaiting(core: RaftCore): void {
   const { state, registry } = core;
-  const changes = registry?.memberChanges;
+  const changes = registry?.changeQueue;
   if (changes?.queued) changes.queued = { ...changes.queued, until: NOW };
   else if (core.isBootstrap && state.rejoin !== null) state.rejoin.state.askDue = NOW;
   else if (core.isBootstrap && state.founding !== null && core.awaitedVoters.length > 0)

@@ -1,0 +1,103 @@
+import { RaftError } from '../errors.js';
+import type { MemberChangePlanner } from './member-changes.js';
+import type { MemberChange, StoredMember } from './members.js';
+import type { MembersWrite } from './writes.js';
+/** How a manual change waits until it can commit. */
+export interface ChangeWait {
+  /** Only acknowledgements of heartbeats sent at or after this lease time count. An earlier one may predate a crash. */
+  readonly since: number;
+  /** When the leader gives up, on the core's clock. */
+  readonly until: number;
+}
+
+export interface QueuedChange extends ChangeWait {
+  readonly write: MembersWrite;
+}
+
+/** What the queue does with a change, through the registry. */
+export interface ChangeOutlets {
+  /** Appends the member list, and answers once it is committed. */
+  append(write: MembersWrite, members: readonly StoredMember[], term: number): void;
+  /** Answers a dry run that could have committed. */
+  confirm(write: MembersWrite): void;
+  /** Answers with `error`, or throws it if `mayThrow`. */
+  reject(write: MembersWrite, error: RaftError, mayThrow: boolean): void;
+}
+
+/** Holds one manual membership change until it can commit, or its wait is over (section 4, members). */
+export class ChangeQueue {
+  queued: QueuedChange | null = null;
+  readonly #planner: MemberChangePlanner;
+  readonly #outlets: ChangeOutlets;
+
+  constructor(planner: MemberChangePlanner, outlets: ChangeOutlets) {
+    this.#planner = planner;
+    this.#outlets = outlets;
+  }
+
+  /** Appends a change, queues it or rejects it. */
+  submit(change: QueuedChange, term: number): void {
+    this.#rejectOnError(change.write, true, () => {
+      if (!this.#isAvailable) throw changeInProgress();
+      if (this.#planner.isReadmitting || !this.#tryAppend(change, term, false)) this.queued = change;
+    });
+  }
+
+  /** Whether `change` would be accepted, judging by the latest replies. */
+  wouldAccept(change: MemberChange): boolean {
+    try {
+      return this.#isAvailable && this.#planner.obstacleTo(change, -Infinity, false) === null;
+    } catch {
+      return false;
+    }
+  }
+
+  /**
+   * Tries the queued change again, and returns whether it left the queue.
+   *
+   * @param isLastChance whether its wait is over, so that it is rejected unless it can be appended
+   */
+  retry(term: number, isLastChance: boolean): boolean {
+    const change = this.take();
+    if (change === null) return false;
+    this.#rejectOnError(change.write, false, () => {
+      if (!this.#planner.isIdle) throw changeInProgress();
+      if (!this.#tryAppend(change, term, isLastChance)) this.queued = change;
+    });
+    return this.queued === null;
+  }
+
+  /** Empties the queue, and returns the change that was in it. */
+  take(): QueuedChange | null {
+    const { queued } = this;
+    this.queued = null;
+    return queued;
+  }
+
+  get #isAvailable(): boolean {
+    return this.queued === null && (this.#planner.isIdle || this.#planner.isReadmitting);
+  }
+
+  /** Appends a change if it can commit, and returns whether it could. @throws RaftError if it is not worth waiting for */
+  #tryAppend({ write, since }: QueuedChange, term: number, isLastChance: boolean): boolean {
+    const obstacle = this.#planner.obstacleTo(write.change, since, isLastChance);
+    if (obstacle !== null && isLastChance) throw obstacle;
+    if (obstacle !== null) return false;
+    if (write.isDryRun === true) this.#outlets.confirm(write);
+    else this.#outlets.append(write, this.#planner.listAfter(write.change), term);
+    return true;
+  }
+
+  #rejectOnError(write: MembersWrite, mayThrow: boolean, act: () => void): void {
+    try {
+      act();
+    } catch (error) {
+      if (!(error instanceof RaftError) || error.code === 'INTERNAL') throw error;
+      this.#outlets.reject(write, error, mayThrow);
+    }
+  }
+}
+
+function changeInProgress(): RaftError {
+  return new RaftError('BUSY', 'a membership change or leader change is in progress; retry later');
+}
