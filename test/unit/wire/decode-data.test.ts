@@ -48,6 +48,12 @@ const NACOS_DATUM = { key: 'k', timestamp: 1, value: { a: [1, null] } };
 const SHAPES: readonly (readonly [string, Decode, object, string])[] = [
   ['writes', decodeRequest, WRITES, 'request'],
   ['a read', decodeRequest, { type: 'read', key: 'k' }, 'request'],
+  [
+    'a read that names the founder',
+    decodeRequest,
+    { type: 'read', key: 'k', founder: { ip: 'a:1', id: 7 } },
+    'request',
+  ],
   ['an addition of a member', decodeRequest, ADD, 'request'],
   [
     'a promotion of a member',
@@ -77,7 +83,12 @@ const SHAPES: readonly (readonly [string, Decode, object, string])[] = [
   ['a vote', decodeVote, { peer: PEER, membersRevision: REVISION }, 'vote'],
   ['a heartbeat', decodeBeat, { peer: PEER, datums: [], data: DATA }, 'beat'],
   ['a heartbeat reply', decodeBeatReply, { ...PEER, requestTerm: 1, data: REPLY_DATA, learner: 7 }, 'reply'],
-  ['a peer reply', decodePeerReply, { ...PEER, rejoinId: 1, founder: true, learner: 2 }, 'reply'],
+  [
+    'a peer reply',
+    decodePeerReply,
+    { ...PEER, rejoinId: 1, founder: true, blank: true, learner: 2 },
+    'reply',
+  ],
   ['a reply to a write', decodeWriteReply, { timestamp: 1, revision: REVISION }, 'reply'],
   [
     'a reply to writes',
@@ -122,6 +133,8 @@ const OPTIONAL = new Set([
   'reply.learner',
   'reply.rejoinId',
   'reply.founder',
+  'reply.blank',
+  'request.founder',
   'reply.timestamp',
   'reply.outcomes[0].timestamp',
   'reply.datum',

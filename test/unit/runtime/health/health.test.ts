@@ -114,6 +114,55 @@ describe('without a leader', () => {
     expect(health).toMatchObject({ ok: false, failuresTolerated: 0, text: expect.stringMatching(cause) });
     expect(health.text.includes('raftbeat recover')).toBe(suggestsRecovery);
   });
+
+  const ADD = 'start it, and add the others with `raftbeat members`';
+  const START = 'and start every member, giving each lost one an empty store';
+  const noData = { revision: { term: 0, seq: 0 } };
+  const run = (ip: string) => `run \`raftbeat recover ${ip} PATH\` on ${ip}`;
+
+  test.each<[string, MemberStatus, MemberStatus, string]>([
+    ['the newest data', up('b', at(1)), up('c', at(2)), `${run('c')}, ${ADD}`],
+    [
+      'the newest data, even on a learner',
+      up('b', at(1)),
+      { ...wiped('c'), ...at(2) },
+      `${run('c')}, ${ADD}`,
+    ],
+    ['an intact store among equals', { ...wiped('b'), ...at(2) }, up('c', at(2)), `${run('c')}, ${ADD}`],
+    ['the lowest id among equals', up('c', at(2)), up('b', at(2)), `${run('b')}, ${ADD}`],
+    ['a learner if none has data', up('b', noData), { ...wiped('c'), ...noData }, `${run('c')}, ${ADD}`],
+    ['any store if none has data', up('b', noData), up('c', noData), `${run('b')}, ${START}`],
+    ['a store without a registry', up('b', { noVote: 'emptyStore' }), up('c'), `${run('c')}, ${START}`],
+  ])('every survivor advises recovering the node with %s', (_name, one, other, advice) => {
+    for (const [self, peer] of [
+      [one, other],
+      [other, one],
+    ] as const) {
+      const { text } = assess({ role: 'leaderless', self, peers: [peer, down('a'), down('d'), down('e')] });
+      expect(text).toContain(`stop every node, ${advice}`);
+    }
+  });
+
+  test("names no node to recover while a survivor's revision is unknown", () => {
+    const peers = [up('b'), down('c'), down('d'), down('e')];
+    expect(assess({ role: 'leaderless', self: up('a', at(1)), peers }).text).toContain(
+      `run \`raftbeat recover IP PATH\` on the one with the newest data, ${ADD}`,
+    );
+  });
+
+  test.each([
+    [false, 'A new cluster needs every member running'],
+    [true, 'A new group must be opened on every host'],
+  ])('names only the absent voters that a first election waits for (host: %s)', (isHost, rule) => {
+    const awaited = [
+      { ip: 'b', isRunning: true },
+      { ip: 'c', isRunning: false },
+    ];
+    const peers = [up('b'), down('c'), { ...down('d'), observer: true }];
+    const { text } = assess({ role: 'leaderless', isHost, awaited, peers });
+    expect(text).toContain('a is waiting for c. ');
+    expect(text).toContain(`Start or reconnect c. ${rule}, unless you set bootstrap: true`);
+  });
 });
 
 test.each([
