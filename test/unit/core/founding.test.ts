@@ -1,0 +1,132 @@
+import { type PeerReply, RaftCore, type RaftCoreOptions, RaftPeerSet, Registry } from 'raftbeat';
+import { describe, expect, test } from 'vitest';
+import { joinPhase } from '../../../src/core/joining/joining.js';
+import { A, B, C, D, E, L, peer, TIMING } from './cluster.js';
+import { beat, candidate } from './support.js';
+
+const TRIP = TIMING.requestTimeoutMs;
+const ID = 2 ** 46;
+const FOUNDER = { term: 0, voteFor: A, promisedMs: L };
+const registry: RaftCoreOptions['registry'] = (host) => new Registry(host);
+
+/** Starts a:1 at time 0. */
+function start(options: Partial<RaftCoreOptions>, members = [A, B, C]) {
+  const peers = new RaftPeerSet({ local: A, members });
+  const core = new RaftCore({ peers, random: () => 0.25, timing: TIMING, ...options });
+  core.tick(0);
+  const reply = (from: string, now: number, fields: Partial<PeerReply> = {}) =>
+    core.receivedPeer(from, { ...peer(from), id: ID, empty: false, ...fields }, now);
+  /** Ticks at `now`, and returns the peers that the node queries. */
+  const queries = (now: number) => {
+    core.takeOutputs();
+    core.tick(now);
+    return core.takeOutputs().flatMap((output) => (output.type === 'fetchPeer' ? output.from : []));
+  };
+  return { core, reply, queries };
+}
+
+const EMPTY = { empty: true, rejoinId: 5 };
+
+describe('a founder', () => {
+  test('queries each voter twice per round trip until its store is saved', () => {
+    const { core, reply, queries } = start({ stored: FOUNDER });
+    expect([queries(TRIP / 2 - 1), queries(TRIP / 2)]).toEqual([[], [B, C]]);
+    reply(B, TRIP / 2);
+    reply(C, TRIP / 2, EMPTY);
+    // A delayed reply from before the save changes nothing.
+    reply(B, TRIP / 2, EMPTY);
+    expect([queries(100 * L), joinPhase(core)]).toEqual([[C], 'founding']);
+    reply(C, 100 * L);
+    expect(joinPhase(core)).toBe('member');
+  });
+
+  test('votes while it waits, and stops waiting in the new term', () => {
+    const { core, queries } = start({ stored: FOUNDER });
+    expect(core.receivedVote({ peer: candidate(B, 1) }, L).granted).toBe(true);
+    expect([joinPhase(core), queries(L + TRIP)]).toEqual(['member', []]);
+  });
+
+  test('waits in the term that the empty nodes remember, until a leader of that term appears', () => {
+    const { core, reply } = start({ stored: null });
+    for (const ip of [B, C]) reply(ip, L, { ...EMPTY, term: 4 });
+    expect([joinPhase(core), core.self.term]).toEqual(['founding', 4]);
+    core.receivedBeat(beat(B, 4), L);
+    expect(joinPhase(core)).toBe('member');
+  });
+
+  test('with bootstrap waits for a responding voter for at most a timeout and three round trips', () => {
+    const { core, reply, queries } = start({ stored: FOUNDER, bootstrap: true });
+    for (let now = TRIP / 2; now < L + 3 * TRIP; now += TRIP / 2) {
+      expect(queries(now), `at ${now}`).toEqual(now <= 1.5 * TRIP ? [B, C] : [B]);
+      reply(B, now, EMPTY);
+    }
+    expect([queries(L + 3 * TRIP), joinPhase(core)]).toEqual([[], 'member']);
+  });
+
+  test("with rejoin 'strict' waits for every voter despite bootstrap", () => {
+    const { queries } = start({ stored: FOUNDER, bootstrap: true, rejoin: 'strict' });
+    expect(queries(100 * L)).toEqual([B, C]);
+  });
+});
+
+describe('no founding wait applies', () => {
+  test('after a restart in a later term', () => {
+    expect(joinPhase(start({ stored: { ...FOUNDER, term: 1 } }).core)).toBe('member');
+  });
+
+  test('to a node that recovers in an existing cluster', () => {
+    const { core, reply } = start({ stored: null });
+    reply(B, L, EMPTY);
+    reply(C, L, { term: 4 });
+    expect(joinPhase(core)).toBe('member');
+  });
+
+  test('to a joining node', () => {
+    const peers = new RaftPeerSet({ local: A, members: [{ ip: A, observer: true }, B] });
+    const { core, queries } = start({ peers, stored: { ...FOUNDER, learner: 7 }, registry });
+    expect([joinPhase(core), queries(L)]).toEqual(['learner', []]);
+  });
+});
+
+describe('an empty node', () => {
+  test('names the voters that have not answered only while the cluster may be new', () => {
+    const { core, reply } = start({ stored: null }, [A, B, C, D, E]);
+    reply(B, L, EMPTY);
+    reply(C, L, { voteFor: C });
+    expect(core.awaitedVoters.map(({ ip }) => ip)).toEqual([D, E]);
+    reply(D, L, { term: 1, voteFor: D });
+    expect(core.awaitedVoters).toEqual([]);
+  });
+
+  test.each<[string, Partial<PeerReply>, string]>([
+    ['may hold data', { term: 1 }, 'learner'],
+    ['holds no data', { term: 1, blank: true }, 'empty'],
+    ['runs an older version at term 0', {}, 'empty'],
+    ['is empty and remembers a term', { ...EMPTY, term: 1 }, 'empty'],
+    ['founded the cluster with it', { term: 1, founder: true }, 'empty'],
+    ['founded another cluster with it', { term: 1, founder: true, senderRole: 'unlisted' }, 'learner'],
+  ])('with a registry, after one reply from a peer that %s (%j), is %s', (_name, fields, phase) => {
+    const { core, reply } = start({ stored: null, registry });
+    reply(B, L, fields);
+    expect(joinPhase(core)).toBe(phase);
+  });
+
+  test('with a registry, needs no reply from every peer if enough founders vouch for it', () => {
+    const { core, reply } = start({ stored: null, registry }, [A, B, C, D, E]);
+    for (const ip of [B, C, D]) reply(ip, L, { term: 1, founder: true });
+    expect(joinPhase(core)).toBe('member');
+  });
+});
+
+test.each<[string, Partial<RaftCoreOptions>, Partial<PeerReply>]>([
+  ['a restarted founder', { stored: FOUNDER, registry }, { blank: true, founder: true }],
+  ['a voter in a later term', { stored: { ...FOUNDER, term: 1 }, registry }, { blank: true }],
+  ['a learner', { stored: { ...FOUNDER, term: 1, learner: 7 }, registry }, {}],
+  ['an empty node', { stored: null, registry }, {}],
+  ['a founder without a registry', { stored: FOUNDER }, {}],
+])('what %s without data tells an empty peer', (_name, options, expected) => {
+  const { core } = start(options);
+  const { blank, founder } = core.getPeer(0, 9, B);
+  expect({ blank, founder }).toEqual(expected);
+  expect(core.getPeer(0).founder).toBeUndefined();
+});

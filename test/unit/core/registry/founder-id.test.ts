@@ -1,0 +1,70 @@
+import { expect, test } from 'vitest';
+import { SoleFounder } from '../../../../src/core/joining/sole-founder.js';
+import type { StoredMember } from '../../../../src/core/registry/members.js';
+import { A, B, C } from '../cluster.js';
+import { beat, refusal } from '../support.js';
+import { Bench, disk, holding, rev } from './support.js';
+
+const voter = (ip: string, founder?: number): StoredMember => ({
+  ip,
+  priority: 1,
+  observer: false,
+  ...(founder === undefined ? {} : { founder }),
+});
+const observer = (ip: string) => ({ ...voter(ip), observer: true });
+
+/** The view of a:1 with the given member list. */
+function listing(members: readonly StoredMember[]) {
+  const datums = holding('');
+  datums.appendMembers(members, 1);
+  return { datums, founder: new SoleFounder(datums, A) };
+}
+
+test.each<[string, StoredMember[], number, yields: boolean, rejectsHeartbeat: boolean, rejectsCall: boolean]>(
+  [
+    ['alone, and another id', [voter(A, 7)], 8, true, false, true],
+    ['alone, and no id', [voter(A, 7)], 0, true, false, true],
+    ['alone with an observer, and another id', [observer(B), voter(A, 7)], 8, true, false, true],
+    ['alone, and the same id', [voter(A, 7)], 7, false, false, false],
+    ['alone without an id', [voter(A, 0)], 8, false, false, false],
+    ['alone and unmarked', [voter(A)], 8, false, false, false],
+    ['grown, and another id', [voter(A, 7), voter(B)], 8, false, true, true],
+    ['grown, and the same id', [voter(A, 7), voter(B)], 7, false, false, false],
+    ['grown, and no id', [voter(A, 7), voter(B)], 0, false, false, true],
+    ['observing another founder', [voter(B, 7), observer(A)], 8, false, false, true],
+  ],
+)('a message that names a:1 as the founder: %s', (_name, members, id, ...expected) => {
+  const { founder } = listing(members);
+  const named = { ip: A, id };
+  expect([
+    founder.mustYieldTo(named),
+    founder.isSecondCluster(named),
+    founder.isOriginalCluster(named),
+  ]).toEqual(expected);
+});
+
+test("yielding marks only the founder's entry", () => {
+  const { datums, founder } = listing([observer(B), voter(A, 7)]);
+  founder.yieldTo(C, 1);
+  expect(datums.memberList).toStrictEqual([observer(B), { ...voter(A, 7), supersededBy: C }]);
+  expect([founder.supersededBy, new SoleFounder(datums, B).supersededBy]).toEqual([C, undefined]);
+});
+
+test('a learner that replays a list in which it is the only voter keeps following its leader', () => {
+  const log = listing([voter(A, 7)]).datums.after(0, Infinity);
+  const bench = new Bench({ stored: { ...disk(1, log), learner: 5 } as ReturnType<typeof disk> });
+  const data = { prev: rev('1/1'), batches: [], committed: rev('1/1'), membersRevision: rev('1/9') };
+  // The leader's founder id was lost in a change that an older version made.
+  const heartbeat = beat(B, 1, { data, founder: { ip: A, id: 0 } });
+  expect(bench.host.core.receivedBeat(heartbeat, bench.cluster.now).data?.ok).toBe(true);
+});
+
+test('a member says why it rejects the leader of a second cluster', () => {
+  const bench = new Bench({ stored: disk(1, listing([voter(B, 7), voter(A)]).datums.after(0, Infinity)) });
+  const heartbeat = beat(B, 9, { founder: { ip: B, id: 8 } });
+  expect(refusal(() => bench.host.core.receivedBeat(heartbeat, bench.cluster.now))).toMatchObject({
+    code: 'UNKNOWN_PEER',
+    message: expect.stringContaining('second cluster'),
+  });
+  expect(bench.host.self.term).toBe(1);
+});
