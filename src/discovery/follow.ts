@@ -1,4 +1,4 @@
-import { checkOption } from '../core/errors.js';
+import { checkOption, RaftError } from '../core/errors.js';
 import type { MembersRequest } from '../core/messages.js';
 import { findMember } from '../core/node-id.js';
 import type { RaftNode } from '../node/node.js';
@@ -78,6 +78,18 @@ function pendingChanges(
   ];
 }
 
+/** Promotes an observer. One that has lost its store since it was added must be added again first. */
+async function promote(raft: RaftNode, ip: string): Promise<void> {
+  try {
+    await raft.promote(ip);
+  } catch (error) {
+    const member = findMember(raft.members, ip);
+    if (!(error instanceof RaftError && error.code === 'BAD_TARGET') || !member?.observer) throw error;
+    await raft.removePeer(ip);
+    await raft.addPeer(ip, { priority: member.priority });
+  }
+}
+
 /**
  * Tries the changes in order until one succeeds, and returns whether one did.
  *
@@ -92,7 +104,7 @@ async function applyFirst(
   for (const call of warnAt.keys()) if (!calls.has(call)) warnAt.delete(call);
   for (const [call, { action, ip }] of calls) {
     try {
-      await raft[action](ip);
+      await (action === 'promote' ? promote(raft, ip) : raft[action](ip));
       debug('%s', call);
       return true;
     } catch (error) {

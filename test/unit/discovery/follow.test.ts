@@ -42,6 +42,19 @@ test('adds discovered peers and promotes them unless they are observers', async 
   expect(nodes.get('a')?.members.map(({ ip }) => ip)).not.toContain('nobody');
 });
 
+test('promotes an observer that has lost its store since it was added', async () => {
+  const { nodes, place, start, voters } = await cluster(['a']);
+  await start('b', []);
+  place.peers = ['a', { ip: 'b', address: 'b', observer: true }];
+  await vi.waitUntil(() => nodes.get('b')?.members.length === 2, PATIENCE_MS);
+  await nodes.get('b')?.stop();
+  await start('b', []);
+  await vi.waitUntil(() => nodes.get('b')?.members.length === 2, PATIENCE_MS);
+  place.peers = ['a', 'b'];
+  await vi.waitUntil(() => voters('b') === 'a,b', PATIENCE_MS);
+  expect(voters('a')).toBe('a,b');
+});
+
 test('removes a missing member after removeAfterMs, but never the leader', async () => {
   const { nodes, place, voters } = await cluster(['a', 'b', 'c', 'd'], 300);
   const leader = await vi.waitUntil(() => [...nodes.values()].find((node) => node.isLeader()), PATIENCE_MS);
