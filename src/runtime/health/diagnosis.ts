@@ -16,7 +16,10 @@ export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
   if (voters.length === 0)
     return {
       cause: `${self.ip} has not joined a cluster yet`,
-      advice: [`Call addPeer('${self.ip}') on a member`],
+      advice: [
+        `Call addPeer('${self.ip}') on a member, unless it is already listed`,
+        'If the cluster has no leader, see the health of a member',
+      ],
     };
   if (view.startupWaitMs > 0)
     return { cause: `${self.ip} is in its startup wait for another ${view.startupWaitMs} ms`, advice: [] };
@@ -24,7 +27,7 @@ export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
   if (follower !== undefined)
     return {
       cause: `${follower.ip} reports ${follower.leader} as the leader, but this node is not following it`,
-      advice: [],
+      advice: self.observer ? [`If this persists, see the health of ${follower.leader}`] : [],
     };
   const waiting = diagnoseFirstStart(view);
   if (waiting !== null) return waiting;
@@ -35,7 +38,7 @@ export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
   if (!available.some((voter) => canWin(voter, votes)))
     return {
       cause: 'No election can succeed: every available voter has priority 0 or lacks the newest data',
-      advice: ['Start an up-to-date voter with a priority above 0, or raise the priority of one'],
+      advice: adviseCandidate(view, votes),
     };
   return {
     cause: 'An election is pending',
@@ -49,6 +52,14 @@ function canWin({ priority, revision }: MemberStatus, { available, quorum }: Vot
     (voter) => !revision || !voter.revision || compareRevisions(revision, voter.revision) >= 0,
   );
   return priority > 0 && supporters.length >= quorum;
+}
+
+/** A registry stores the priorities with its data, so the `members` option can no longer change them. */
+function adviseCandidate(view: ClusterView, votes: Votes): readonly string[] {
+  const start = 'Start an up-to-date voter with a priority above 0';
+  return votes.voters.some(hasRegistryState)
+    ? [start, `If all of them have lost their stores, ${describeRecovery(view, votes)}`]
+    : [`${start}, or raise the priority of one`];
 }
 
 /** A new cluster has nothing to recover, so it only names the nodes that it is waiting for. */

@@ -28,16 +28,24 @@ export function withPollResult(
 ): MemberStatus {
   const sinceMs = Math.max(peer.problem?.sinceMs ?? 0, problem?.sinceMs ?? 0);
   if (status === null) return { ...peer, problem: { ...problem, sinceMs } };
-  const mismatch = findMismatch(status, peer, self);
+  // A member that restarted with an empty store and `members: []` gets its list only from a leader.
+  const hasLostList =
+    status.members?.every(({ observer }) => observer) === true && (self.revision?.seq ?? 0) > 0;
+  const mismatch = hasLostList ? null : findMismatch(status, peer, self);
   return {
     ...peer,
     silentMs: 0,
     problem: mismatch && { ...mismatch, sinceMs },
-    noVote: status.rejoining ? 'emptyStore' : status.votes === false ? 'lostData' : null,
+    noVote: hasLostList ? 'lostData' : noVoteReason(status),
     revision: status.revision,
     leader: status.leader,
     eventLoopDelay: status.health?.eventLoopDelay ?? null,
   };
+}
+
+function noVoteReason({ rejoining, votes }: VotingStatus): NoVoteReason | null {
+  if (rejoining) return 'emptyStore';
+  return votes === false ? 'lostData' : null;
 }
 
 /** Finds a difference in configuration that makes a responsive peer useless in an election. */

@@ -102,8 +102,8 @@ describe('without a leader', () => {
     [/same secret/, false, { peers: [down('b', 'UNAUTHORIZED')] }],
     [/priority 0/, false, { self: witness('a'), peers: [witness('b'), down('c')] }],
     [
-      /lacks the newest data/,
-      false,
+      /lacks the newest data.*Start an up-to-date voter/,
+      true,
       { self: up('a', at(1)), peers: [{ ...witness('b'), ...at(2) }, down('c')] },
     ],
     [/b reports c as the leader/, false, { self: wiped('a'), peers: [up('b', { leader: 'c' }), down('c')] }],
