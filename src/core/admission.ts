@@ -37,13 +37,20 @@ export function checkSender(core: Core, ip: string, membersRevision?: Revision):
   return isUnlisted && isAdmitted;
 }
 
-/**
- * Whether the sender's member list may be a later one of this cluster. A sole voter has made every change itself, so a newer list
- * belongs to another cluster, whose leader would overwrite this node's log.
- */
+/** A sole voter has made every membership change itself, so a newer list belongs to another cluster. */
+function isSoleVoter(core: Core): boolean {
+  return core.peers.isAlone && core.state.learner === undefined;
+}
+
+/** Whether the sender's member list may be a later one of this cluster. */
 function mayHaveNewerList(core: Core, membersRevision?: Revision): boolean {
-  const isSoleVoter = core.peers.isAlone && core.state.learner === undefined;
-  return !isSoleVoter && isNewerMemberList(core, membersRevision);
+  return !isSoleVoter(core) && isNewerMemberList(core, membersRevision);
+}
+
+/** Whether `ip` is an observer of this sole voter. If it leads, it leads another cluster, and would overwrite this node's log. */
+function isOwnObserver(core: Core, ip: string): boolean {
+  if (!core.registry?.datums.members || !isSoleVoter(core)) return false;
+  return pendingMemberEntries(core, ip).every(({ observer }) => observer);
 }
 
 /**
@@ -52,6 +59,7 @@ function mayHaveNewerList(core: Core, membersRevision?: Revision): boolean {
  */
 export function checkBeatSender(core: Core, ip: string, membersRevision?: Revision): void {
   const isAdmitted = checkSender(core, ip, membersRevision);
+  if (isOwnObserver(core, ip)) throw unknownPeer(core, ip);
   const mayBeForeign =
     isAdmitted && core.peers.leader !== null && pendingMemberEntries(core, ip).length === 0;
   if (mayBeForeign && promisedForMs(core, ip, false) > 0) throw unknownPeer(core, ip);
@@ -63,7 +71,7 @@ export function checkCandidate(core: Core, { peer, preVote, membersRevision }: V
   const isAdmitted = checkSender(core, ip, membersRevision);
   // The term of a pre-vote may never start.
   checkRejoined(core, preVote === true ? null : peer);
-  if (!isAdmitted && !core.peers.isVoter(ip) && !isNewerMemberList(core, membersRevision))
+  if (!isAdmitted && !core.peers.isVoter(ip) && !mayHaveNewerList(core, membersRevision))
     throw refusal(core, 'NOT_A_VOTER', `${ip} is not a voter`);
 }
 

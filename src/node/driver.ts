@@ -116,9 +116,9 @@ export class Driver extends Mailbox {
     return select(this.core, this.now());
   }
 
-  /** The field that ties a forwarded call to this node's cluster. */
-  get founderField(): { readonly founder?: Founder } {
-    const founder = this.core.registry?.founder.announced;
+  /** The field that ties a call that is forwarded to `leader` to this node's cluster. */
+  founderField(leader: string): { readonly founder?: Founder } {
+    const founder = this.core.registry?.founder.expectedOf(leader);
     return founder === undefined ? {} : { founder };
   }
 

@@ -2,9 +2,10 @@ import { stepDown } from '../leader.js';
 import type { Beat } from '../messages.js';
 import { refusal } from '../outgoing.js';
 import type { Core } from '../state.js';
+
 /**
- * Rejects a heartbeat from another cluster with the same founder. If this node is the one that founded a second cluster, it
- * also steps down for good, and keeps its data.
+ * Rejects a heartbeat from a cluster with another founder id. If this node is the one that founded a second cluster, it
+ * steps down for good instead, and keeps its data.
  */
 export function checkFounder(core: Core, { peer, founder }: Beat): void {
   const { registry } = core;
@@ -12,6 +13,8 @@ export function checkFounder(core: Core, { peer, founder }: Beat): void {
   if (core.state.learner === undefined && registry.founder.mustYieldTo(founder)) {
     registry.yieldTo(peer.ip, core.self.term);
     stepDown(core);
-  } else if (registry.founder.isSecondCluster(founder))
-    throw refusal(core, 'UNKNOWN_PEER', `can not find peer: ${peer.ip}; it belongs to a second cluster`);
+  } else if (registry.founder.supersededBy === undefined && registry.founder.isSecondCluster(founder)) {
+    const reason = `it belongs to a second cluster. If the first is gone, start ${core.self.ip} with an empty store`;
+    throw refusal(core, 'UNKNOWN_PEER', `can not find peer: ${peer.ip}; ${reason}`);
+  }
 }

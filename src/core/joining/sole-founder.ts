@@ -1,6 +1,6 @@
 import { isSameNodeId } from '../node-id.js';
 import type { Datums } from '../registry/datums.js';
-import { type StoredMember, UNKNOWN_FOUNDING } from '../registry/members.js';
+import { decodeMembers, type StoredMember, UNKNOWN_FOUNDING } from '../registry/members.js';
 import type { Founder } from '../registry/messages.js';
 
 /** `recover` sets the term to the Unix time in milliseconds, which is above this. Elections alone never reach it. */
@@ -28,10 +28,16 @@ export class SoleFounder {
     this.#self = self;
   }
 
-  /** What this node's heartbeats and forwarded calls say about the cluster's founder. */
+  /** What this node's heartbeats say about the cluster's founder. */
   get announced(): Founder | undefined {
     const entry = this.#read();
     return entry?.founder === undefined ? undefined : { ip: entry.ip, id: entry.founder };
+  }
+
+  /** What a call that is forwarded to `leader` says about the founder. Undefined until this node has a member list. */
+  expectedOf(leader: string): Founder | undefined {
+    if (this.#datums.members === null) return undefined;
+    return this.announced ?? { ip: leader, id: UNKNOWN_FOUNDING };
   }
 
   /** The leader that this node yielded to, if any. */
@@ -50,10 +56,16 @@ export class SoleFounder {
     return isOwn && entry.founder !== UNKNOWN_FOUNDING && entry.founder !== id;
   }
 
-  /** Whether a heartbeat comes from a second cluster. Its log reuses this cluster's revisions, and would corrupt the data. */
+  /**
+   * Whether a heartbeat comes from a second cluster. Its log reuses this cluster's revisions, and would corrupt the data.
+   *
+   * An id enters only a cluster's first member list, so a later list can lack it but never gain it. The founder's removal may
+   * still be undone while it is uncommitted, so every list that could apply counts.
+   */
   isSecondCluster({ id }: Founder): boolean {
-    const entry = this.#read();
-    return entry !== undefined && this.#voters > 1 && id !== UNKNOWN_FOUNDING && id !== entry.founder;
+    if (id === UNKNOWN_FOUNDING || id === this.#read()?.founder) return false;
+    const lists = this.#datums.memberLists;
+    return lists.length > 0 && !lists.flatMap(decodeMembers).some(({ founder }) => founder === id);
   }
 
   /** Whether a forwarded call was meant for a cluster that this node's predecessor founded. Their terms can be equal. */

@@ -70,7 +70,7 @@ export class RegistryClient {
       leader === null
         ? await this.#driver.read(key)
         : decodeReadReply(
-            await this.#driver.ask(leader.ip, { type: 'read', key, ...this.#driver.founderField }),
+            await this.#driver.ask(leader.ip, { type: 'read', key, ...this.#driver.founderField(leader.ip) }),
           );
     return datum === null ? null : toDatum(datum);
   }

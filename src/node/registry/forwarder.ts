@@ -142,7 +142,7 @@ export class Forwarder {
     longerMs = 0,
   ): Promise<T> {
     const reply = await this.#driver
-      .ask(to, { ...request, ...this.#driver.founderField }, longerMs)
+      .ask(to, { ...request, ...this.#driver.founderField(to) }, longerMs)
       .catch((cause: RaftError) => {
         // `TOO_LARGE` is the only transport error that proves that the request was not sent.
         throw cause.code === 'TOO_LARGE' ? cause : unknownOutcome(to, cause);

@@ -2,7 +2,7 @@ import type { RaftError } from '../../core/errors.js';
 import type { AwaitedVoter } from '../../core/joining/founding.js';
 import type { Member } from '../../core/membership.js';
 import type { RaftRequest } from '../../core/messages.js';
-import { isSameNodeId } from '../../core/node-id.js';
+import { findMember, isSameNodeId } from '../../core/node-id.js';
 import type { Health } from '../../wire/metrics-reply.js';
 import { systemClock } from '../clock.js';
 import type { ResolvedRuntimeOptions } from '../options.js';
@@ -10,7 +10,7 @@ import type { ClusterView } from './cluster-view.js';
 import { DuplicateIdDetector } from './duplicate-id.js';
 import { EventLoopMonitor } from './event-loop.js';
 import { healthOf } from './health.js';
-import { type MemberStatus, withPollResult } from './member-status.js';
+import { idsOf, type MemberStatus, withPollResult } from './member-status.js';
 import { NoLeaderWatch } from './no-leader.js';
 import { PeerPoller } from './peer-poller.js';
 import { UnknownPeerDetector } from './unknown-peer.js';
@@ -115,11 +115,14 @@ export class HealthMonitor {
   /** Warns if requests keep coming from a sender that is not a member; `raw` is the same request before decoding. */
   checkSender(request: RaftRequest, raw: unknown): void {
     const sender = senderOf(request);
-    const members = this.#owner.members().map(({ ip }) => ip);
-    const isListed = (id: string): boolean => members.some((ip) => isSameNodeId(ip, id));
+    const members = this.#owner.members();
+    const { hasRegistry } = this.#owner;
     // A node that was removed rejects every sender.
-    if (sender !== undefined && !isListed(sender) && isListed(this.#options.ip))
-      this.#unknownPeers.onRejected(sender, raw, members, this.#owner.hasRegistry);
+    if (sender === undefined || findMember(members, this.#options.ip) === undefined) return;
+    const entry = findMember(members, sender);
+    if (entry === undefined) this.#unknownPeers.onRejected(sender, raw, idsOf(members), hasRegistry);
+    else if (hasRegistry && entry.observer && request.type === 'beat')
+      this.#unknownPeers.onForeignLeader(sender);
   }
 
   health(): Health {

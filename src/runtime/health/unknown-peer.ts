@@ -8,6 +8,8 @@ const MAX_REPORTED = 20;
 /** A member that was just added is briefly unknown to some nodes, so the first rejections are not reported. */
 const WARN_AT_REJECTION = 3;
 
+const IF_WIPED = `If this node belonged to that cluster and has lost its store, ${REJOIN_STEPS}`;
+
 /** Warns once about each sender that is not a member, with both member lists. */
 export class UnknownPeerDetector {
   readonly #warn: (message: string) => void;
@@ -22,18 +24,27 @@ export class UnknownPeerDetector {
    * @param members the local member list
    */
   onRejected(sender: string, request: unknown, members: readonly string[], hasRegistry = false): void {
-    const count = (this.#rejections.get(sender) ?? 0) + 1;
-    if (count === 1 && this.#rejections.size >= MAX_REPORTED) return;
-    this.#rejections.set(sender, count);
-    if (count !== WARN_AT_REJECTION) return;
-    const ifWiped =
-      hasRegistry && members.length === 1
-        ? `. If this node belonged to that cluster and has lost its store, ${REJOIN_STEPS}`
-        : '';
+    if (!this.#isDue(sender)) return;
+    const ifWiped = hasRegistry && members.length === 1 ? `. ${IF_WIPED}` : '';
     this.#warn(
       `${sender} is sending requests but is not a member: it ${describeMembers(request)}; this node lists ${members.join(', ')}. ` +
         `Stop it, or give all members the same list${ifWiped}`,
     );
+  }
+
+  /** Reports a rejected heartbeat from one of this node's observers. */
+  onForeignLeader(sender: string): void {
+    if (this.#isDue(sender))
+      this.#warn(
+        `${sender} is an observer here, but leads another cluster that lists this node. ${IF_WIPED}`,
+      );
+  }
+
+  #isDue(sender: string): boolean {
+    const count = (this.#rejections.get(sender) ?? 0) + 1;
+    if (count === 1 && this.#rejections.size >= MAX_REPORTED) return false;
+    this.#rejections.set(sender, count);
+    return count === WARN_AT_REJECTION;
   }
 }
 

@@ -151,6 +151,92 @@ describe('a founder that lost its store and lists only itself', () => {
   });
 });
 
+describe.each([
+  [
+    'was founded by several nodes',
+    async () => {
+      const cluster = deployment();
+      await cluster.start([A, B, C], { members: [A, B, C] });
+      await cluster.settle(cluster.node(await cluster.leader()).publish('original', 1));
+      return cluster;
+    },
+  ],
+  [
+    'removed its founder and added it again',
+    async () => {
+      const cluster = await grown(deployment(), false);
+      await cluster.settle(cluster.node(A).removePeer(A));
+      await cluster.world.advance(L);
+      await cluster.settle(cluster.node(B).addPeer(A));
+      await cluster.world.advance(L);
+      await cluster.settle(cluster.node(B).promote(A));
+      return cluster;
+    },
+  ],
+])('a cluster that %s, beside a wiped member that lists only itself', (_name, found) => {
+  async function ledByA() {
+    const cluster = await found();
+    const leader = await cluster.leader();
+    await cluster.world.advance(L);
+    if (leader !== A) await cluster.settle(cluster.node(leader).resign(A));
+    await cluster.world.advance(L);
+    await cluster.crash(A);
+    await cluster.wipe(A);
+    await startAlone(cluster);
+    await cluster.until(() => cluster.node(A).isLeader(), H / 10);
+    return cluster;
+  }
+
+  test('stays apart when that node adds the others, and neither side loses a write', async () => {
+    const cluster = await ledByA();
+    await cluster.settle(cluster.node(A).publish('second', 2));
+    for (const ip of [B, C]) await cluster.settle(cluster.node(A).addPeer(ip));
+    await cluster.world.advance(6 * L);
+    expect(cluster.leaders.toSorted()).toEqual([A, expect.any(String)]);
+    expect([A, B, C].map((ip) => cluster.node(ip).keys())).toEqual([['second'], ['original'], ['original']]);
+    expect(cluster.messages(A, 'STRANGER').at(-1)).toMatch(/leads another cluster.*members: \[\]/);
+    await expect(cluster.settle(cluster.node(A).promote(B))).rejects.toMatchObject({ code: 'BUSY' });
+  });
+
+  test('has no forwarded call served by that node', async () => {
+    const cluster = await ledByA();
+    await expect(cluster.settle(cluster.node(B).readDatum('original'))).rejects.toMatchObject({
+      code: 'NOT_LEADER',
+    });
+  });
+});
+
+test('a cluster that grew from one node serves forwarded calls', async () => {
+  const cluster = await grown(deployment(), false);
+  await cluster.settle(cluster.node(B).publish('k', 1));
+  expect(await cluster.settle(cluster.node(C).readDatum('k'))).toMatchObject({ value: 1 });
+});
+
+test('an observer keeps its data apart from a sole voter that lost its store, until it starts over', async () => {
+  const cluster = deployment();
+  await startAlone(cluster);
+  await cluster.leader();
+  await cluster.start([B]);
+  await cluster.settle(cluster.node(A).addPeer(B));
+  await cluster.settle(cluster.node(A).publish('original', 1));
+  await cluster.world.advance(2 * L);
+  await cluster.wipe(A);
+  await startAlone(cluster);
+  await cluster.leader();
+  for (const value of [1, 2, 3]) await cluster.settle(cluster.node(A).publish('second', value));
+  await cluster.settle(cluster.node(A).addPeer(B));
+  await cluster.world.advance(4 * L);
+  await expect(cluster.settle(cluster.node(A).promote(B))).rejects.toMatchObject({ code: 'BUSY' });
+  expect(cluster.node(B).keys()).toEqual(['original']);
+  expect(cluster.health(A).text).toContain(`start ${B} with an empty store`);
+  expect(cluster.health(B).text).toContain(`see the health of ${A}`);
+
+  await cluster.wipe(B);
+  await cluster.start([B]);
+  await cluster.world.advance(4 * L);
+  expect(cluster.node(B).keys()).toEqual(['second']);
+});
+
 describe('a single node keeps leading, keeps its data and warns', () => {
   async function expectUndisturbed(cluster: Deployment, keys: readonly string[]) {
     await cluster.world.advance(3 * L);

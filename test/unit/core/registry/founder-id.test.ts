@@ -22,16 +22,17 @@ function listing(members: readonly StoredMember[]) {
 
 test.each<[string, StoredMember[], number, yields: boolean, rejectsHeartbeat: boolean, rejectsCall: boolean]>(
   [
-    ['alone, and another id', [voter(A, 7)], 8, true, false, true],
+    ['alone, and another id', [voter(A, 7)], 8, true, true, true],
     ['alone, and no id', [voter(A, 7)], 0, true, false, true],
-    ['alone with an observer, and another id', [observer(B), voter(A, 7)], 8, true, false, true],
+    ['alone with an observer, and another id', [observer(B), voter(A, 7)], 8, true, true, true],
     ['alone, and the same id', [voter(A, 7)], 7, false, false, false],
-    ['alone without an id', [voter(A, 0)], 8, false, false, false],
-    ['alone and unmarked', [voter(A)], 8, false, false, false],
+    ['alone without an id', [voter(A, 0)], 8, false, true, false],
+    ['alone and unmarked', [voter(A)], 8, false, true, false],
     ['grown, and another id', [voter(A, 7), voter(B)], 8, false, true, true],
     ['grown, and the same id', [voter(A, 7), voter(B)], 7, false, false, false],
     ['grown, and no id', [voter(A, 7), voter(B)], 0, false, false, true],
-    ['observing another founder', [voter(B, 7), observer(A)], 8, false, false, true],
+    ['observing another founder', [voter(B, 7), observer(A)], 8, false, true, true],
+    ['grown and unmarked', [voter(A), voter(B)], 8, false, true, false],
   ],
 )('a message that names a:1 as the founder: %s', (_name, members, id, ...expected) => {
   const { founder } = listing(members);
@@ -41,6 +42,15 @@ test.each<[string, StoredMember[], number, yields: boolean, rejectsHeartbeat: bo
     founder.isSecondCluster(named),
     founder.isOriginalCluster(named),
   ]).toEqual(expected);
+});
+
+test('a heartbeat may name a founder whose removal is uncommitted, or any founder before the first list', () => {
+  const { datums, founder } = listing([voter(B, 7), voter(A), voter(C)]);
+  datums.fold(datums.last.seq);
+  datums.appendMembers([voter(A), voter(C)], 1);
+  expect(founder.isSecondCluster({ ip: B, id: 7 })).toBe(false);
+  const empty = new SoleFounder(holding(''), A);
+  expect([empty.isSecondCluster({ ip: B, id: 7 }), empty.expectedOf(B)]).toEqual([false, undefined]);
 });
 
 test("yielding marks only the founder's entry", () => {
