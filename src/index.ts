@@ -75,6 +75,7 @@ export type {
 export { type PeerSnapshot, type PeerState, RaftPeer } from './core/peer.js';
 export { RaftPeerSet, type RaftPeerSetOptions } from './core/peer-set.js';
 export type { Dues } from './core/peer-table.js';
+export type { ChangeWait } from './core/registry/change-queue.js';
 export type { Base, Batch, DataChanges, Op, StoredData, StoredDatum } from './core/registry/datum.js';
 export type { DatumChange, Datums } from './core/registry/datums.js';
 export type { RegistryLimits } from './core/registry/limits.js';

@@ -1,5 +1,6 @@
 import type { PeerReply } from '../messages.js';
 import type { Timing } from '../timing.js';
+
 /** A voter that a new cluster is waiting for. */
 export interface AwaitedVoter {
   readonly ip: string;

@@ -2,6 +2,7 @@ import type { PeerReply } from '../messages.js';
 import { snapshot } from '../outgoing.js';
 import type { Core } from '../state.js';
 import { storeIdentity } from '../voting-rights.js';
+
 /**
  * What this node tells a peer that asks for its state.
  *

@@ -2,6 +2,7 @@ import { RaftError } from '../errors.js';
 import type { MemberChangePlanner } from './member-changes.js';
 import type { MemberChange, StoredMember } from './members.js';
 import type { MembersWrite } from './writes.js';
+
 /** How a manual change waits until it can commit. */
 export interface ChangeWait {
   /** Only acknowledgements of heartbeats sent at or after this lease time count. An earlier one may predate a crash. */

@@ -1,4 +1,5 @@
 import type { RaftErrorCode } from '../errors.js';
+
 /** What the leader last heard from each follower: an acknowledgement, a rejection or nothing. */
 export class FollowerStatus {
   /** The send time of the heartbeat that each follower last acknowledged, unless a request has failed since. */
