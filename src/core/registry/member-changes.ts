@@ -52,7 +52,7 @@ export class MemberChangePlanner {
     if (isPromotion && this.#hasOtherStore(ip))
       throw new RaftError(
         'BAD_TARGET',
-        `${ip} has lost its store since it was added; remove it and add it again`,
+        `${ip} started with an empty store after it was listed; remove it and add it again`,
       );
     const members = changeMembers(this.#registry.datums.memberList, change);
     // A new voter that is far behind would delay every commit that needs it for a quorum.
