@@ -1,6 +1,7 @@
 import { parseArgs } from 'node:util';
 import { RaftError, textOf } from '../core/errors.js';
 import { nodeIdKey } from '../core/node-id.js';
+import { compareRevisions, NO_REVISION } from '../core/revision.js';
 import { parseEndpoint } from '../transports/http/wire.js';
 import { decodeVotingStatus, type ReportedHealth, type VotingStatus } from '../wire/voting-status.js';
 import { type Address, readAddress } from './address.js';
@@ -59,10 +60,7 @@ export interface Agreement {
   readonly leader: { readonly ip: string; readonly term: number } | null;
   /** Empty if the nodes agree. */
   readonly problems: readonly string[];
-  /**
-   * Cluster health according to the leader, or else the first node that responded. Null if not
-   * reported.
-   */
+  /** Cluster health according to the leader, or else the first node with the newest data. Null if not reported. */
   readonly health: ReportedHealth | null;
 }
 
@@ -80,7 +78,11 @@ export function agreementOf(findings: readonly Finding[]): Agreement {
     ...(named.size > 1 ? [`nodes disagree on the leader: ${[...named.values()].join(', ')}`] : []),
     ...views.filter((view) => view.leader === null).map(noLeaderProblem),
   ];
-  const health = (views.find(({ isLeader }) => isLeader) ?? views[0])?.health ?? null;
+  // A node with older data may have an outdated member list, and advise recovering the wrong node.
+  const [newest] = views.toSorted((a, b) =>
+    compareRevisions(b.revision ?? NO_REVISION, a.revision ?? NO_REVISION),
+  );
+  const health = (views.find(({ isLeader }) => isLeader) ?? newest)?.health ?? null;
   return { leader, problems, health };
 }
 

@@ -1,6 +1,7 @@
-import { compareRevisions, NO_REVISION } from '../../core/revision.js';
+import { compareRevisions } from '../../core/revision.js';
 import type { ClusterView, HealthInput, Votes } from './cluster-view.js';
 import { idsOf, isUnreachable, type MemberStatus } from './member-status.js';
+import { describeRecovery, hasRegistryState } from './recovery-advice.js';
 import { supersededText } from './warnings.js';
 
 interface Diagnosis {
@@ -100,34 +101,4 @@ function adviseRestart(view: ClusterView, votes: Votes): readonly string[] {
   return start.length === 0
     ? []
     : [...start, `If a quorum is permanently lost, ${describeRecovery(view, votes)}`];
-}
-
-/** The whole procedure. Without registry data, `recover` cannot change the member list, so every member has to run. */
-function describeRecovery({ self }: ClusterView, { available, nonVoting }: Votes): string {
-  const survivors = [...available, ...nonVoting.filter(({ noVote }) => noVote === 'lostData')];
-  const [best] = survivors.toSorted(compareSurvivors);
-  const isKnown = best !== undefined && survivors.every(({ revision }) => !self.revision || revision);
-  const command = isKnown
-    ? `run \`raftbeat recover ${best.ip} PATH\` on ${best.ip}`
-    : 'run `raftbeat recover IP PATH` on the one with the newest data';
-  const hasData = isKnown ? hasRegistryState(best) : Boolean(self.revision);
-  const restart = hasData
-    ? 'start it, and add the others with `raftbeat members`'
-    : 'and start every member, giving each lost one an empty store';
-  return `stop every node, ${command}, ${restart}`;
-}
-
-/** Whether `recover` can tell from the member's store that it has a registry. */
-function hasRegistryState({ revision, noVote }: MemberStatus): boolean {
-  return (revision?.seq ?? 0) > 0 || noVote === 'lostData';
-}
-
-/** Puts the best node to recover first. Every node must name the same one, so the id breaks ties. */
-function compareSurvivors(a: MemberStatus, b: MemberStatus): number {
-  return (
-    compareRevisions(b.revision ?? NO_REVISION, a.revision ?? NO_REVISION) ||
-    Number(hasRegistryState(b)) - Number(hasRegistryState(a)) ||
-    Number(b.noVote === null) - Number(a.noVote === null) ||
-    (a.ip < b.ip ? -1 : 1)
-  );
 }

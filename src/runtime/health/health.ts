@@ -52,7 +52,7 @@ export function healthOf(input: HealthInput): Health {
 }
 
 function assessAsLeader(input: HealthInput): Assessment {
-  const { peers, leaderTimeoutMs, leadingMs, now } = input;
+  const { peers, leaderTimeoutMs, leadingMs } = input;
   // One lost heartbeat does not make a peer missing.
   const missing = peers.filter(
     ({ silentMs, problem }) => Math.max(silentMs ?? leadingMs, problem?.sinceMs ?? 0) > leaderTimeoutMs,
@@ -63,7 +63,7 @@ function assessAsLeader(input: HealthInput): Assessment {
   const failuresTolerated = Math.max(0, Math.min(available.length - quorum, candidates.length - 1));
   const failures = failuresTolerated === 1 ? '1 more failure' : `${failuresTolerated || 'no'} more failures`;
   const sentences = [
-    ...missing.map((peer) => describeMissing({ ...peer, silentMs: peer.silentMs ?? leadingMs }, now)),
+    ...missing.map((peer) => describeMissing({ ...peer, silentMs: peer.silentMs ?? leadingMs }, input)),
     ...describeNonVoting(nonVoting),
     ...adviseReadmission(nonVoting),
     voters.length === 1
@@ -86,10 +86,7 @@ function assessWithoutLeader(input: HealthInput): Assessment {
   );
   const votes = countVotes(input, missing);
   const { nonVoting } = votes;
-  const details = [
-    ...missing.map((peer) => describeMissing(peer, input.now)),
-    ...describeNonVoting(nonVoting),
-  ];
+  const details = [...missing.map((peer) => describeMissing(peer, input)), ...describeNonVoting(nonVoting)];
   const { cause, advice } = diagnose(input, votes);
   return { failuresTolerated: 0, missing, nonVoting, sentences: [cause, ...details, ...advice] };
 }

@@ -4,6 +4,7 @@ import type { Revision } from '../../core/revision.js';
 import type { EventLoopDelay, PeerProblem } from '../../wire/metrics-reply.js';
 import type { VotingStatus } from '../../wire/voting-status.js';
 import type { PollResult } from './peer-poller.js';
+import { REJOIN_STEPS } from './warnings.js';
 
 /** Why a member that responds cannot vote. */
 export type NoVoteReason = 'emptyStore' | 'lostData' | 'groupNotOpen';
@@ -29,18 +30,27 @@ export function withPollResult(
   const sinceMs = Math.max(peer.problem?.sinceMs ?? 0, problem?.sinceMs ?? 0);
   if (status === null) return { ...peer, problem: { ...problem, sinceMs } };
   // A member that restarted with an empty store and `members: []` gets its list only from a leader.
-  const hasLostList =
-    status.members?.every(({ observer }) => observer) === true && (self.revision?.seq ?? 0) > 0;
+  const hasLostList = status.members?.every(({ observer }) => observer) === true && hasData(self);
   const mismatch = hasLostList ? null : findMismatch(status, peer, self);
   return {
     ...peer,
     silentMs: 0,
     problem: mismatch && { ...mismatch, sinceMs },
     noVote: hasLostList ? 'lostData' : noVoteReason(status),
-    revision: status.revision,
+    revision: mismatch !== null && isSoleVoter(status) ? null : status.revision,
     leader: status.leader,
     eventLoopDelay: status.health?.eventLoopDelay ?? null,
   };
+}
+
+/** Such a peer may have founded a second cluster, whose revisions cannot be compared with this one's. */
+function isSoleVoter({ members }: VotingStatus): boolean {
+  return members?.filter(({ observer }) => !observer).length === 1;
+}
+
+/** Whether the member's registry holds any data, which includes the member list. */
+export function hasData({ revision }: MemberStatus): boolean {
+  return (revision?.seq ?? 0) > 0;
 }
 
 function noVoteReason({ rejoining, votes }: VotingStatus): NoVoteReason | null {
@@ -81,12 +91,17 @@ export function describeNoVote(ip: string, reason: NoVoteReason): string {
   return `${ip} ${NO_VOTE[reason]}`;
 }
 
-/**
- * Explains why a member is missing, and what to do about it.
- *
- * @param now the wall clock time
- */
-export function describeMissing({ ip, problem, silentMs }: MemberStatus, now: number): string {
+/** The node that reports a missing member. */
+interface Reporter {
+  readonly self: MemberStatus;
+  readonly role: string;
+  /** The wall clock time. */
+  readonly now: number;
+}
+
+/** Explains why a member is missing, and what to do about it. */
+export function describeMissing({ ip, problem, silentMs }: MemberStatus, reporter: Reporter): string {
+  const { self, now } = reporter;
   const silence = `${ip} has not responded since ${formatTime(now - (problem?.sinceMs ?? silentMs ?? 0), now)}`;
   if (problem === null) return silence;
   switch (problem.code) {
@@ -96,14 +111,23 @@ export function describeMissing({ ip, problem, silentMs }: MemberStatus, now: nu
     case 'UNAUTHORIZED':
       return `Authentication with ${ip} failed: give all members the same secret and synchronize their clocks (${problem.message})`;
     case 'UNKNOWN_PEER':
-      return `${ip} does not list this node as a member: give all members the same list (${problem.message})`;
+      return describeUnlisted(ip, problem.message, reporter);
     case 'NOT_A_VOTER':
-      return `${ip} has different voters: give all members the same list (${problem.message})`;
+      return `${ip} has different voters${hasData(self) ? '' : ': give all members the same list'} (${problem.message})`;
     case 'REJOINING':
       return describeNoVote(ip, 'emptyStore');
     default:
       return `${ip} rejects requests from this node (${problem.message})`;
   }
+}
+
+/** Once the registry holds data, the `members` option no longer changes the list. */
+function describeUnlisted(ip: string, detail: string, { self, role }: Reporter): string {
+  const cause = `${ip} does not list this node as a member`;
+  if (!hasData(self)) return `${cause}: give all members the same list (${detail})`;
+  const ifRemoved =
+    role === 'leader' ? '' : 'If this node was removed, add it again with `raftbeat members`. ';
+  return `${cause} (${detail}). ${ifRemoved}If ${ip} is new or has lost its store, ${REJOIN_STEPS}`;
 }
 
 /** The local time of day, with the date if it is more than 12 hours ago. */

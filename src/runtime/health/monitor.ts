@@ -52,7 +52,7 @@ export class HealthMonitor {
     this.#noLeader = new NoLeaderWatch(options.clock, options.timing.leaderTimeoutMs, {
       diagnose: () => {
         if (this.#usesLeases && this.startupWaitMs === 0)
-          for (const { ip } of this.#otherVoters) void this.#poller.poll(ip);
+          for (const { ip } of this.#polledMembers) void this.#poller.poll(ip);
       },
       isFirstStartBlocked: () => owner.awaited().some(({ isRunning }) => !isRunning),
       warn: () => {
@@ -149,10 +149,17 @@ export class HealthMonitor {
     return status.problem?.code === 'REJOINING' ? { ...status, noVote: 'emptyStore' } : status;
   }
 
+  get #otherMembers(): readonly Member[] {
+    return this.#owner.members().filter(({ ip }) => !isSameNodeId(ip, this.#options.ip));
+  }
+
   get #otherVoters(): readonly Member[] {
-    return this.#owner
-      .members()
-      .filter(({ ip, observer }) => !observer && !isSameNodeId(ip, this.#options.ip));
+    return this.#otherMembers.filter(({ observer }) => !observer);
+  }
+
+  /** With a registry, an observer may hold the newest data. */
+  get #polledMembers(): readonly Member[] {
+    return this.#owner.hasRegistry ? this.#otherMembers : this.#otherVoters;
   }
 
   get #usesLeases(): boolean {

@@ -38,6 +38,14 @@ describe('Nodes do not agree', () => {
     });
   });
 
+  test('when none has a leader, and the health shown is that of the node with the newest data', () => {
+    const holding = (ip: string, seq: number) => {
+      const { url, view } = answer(ip, null);
+      return { url, view: { ...view, revision: { term: 1, seq }, health: { text: ip } } } as Finding;
+    };
+    expect(agreementOf([holding('a', 2), holding('b', 11), holding('c', 11)]).health).toEqual({ text: 'b' });
+  });
+
   test('when one has no leader', () => {
     const { leader, problems } = agreementOf([answer('a', 'a'), answer('b', null, 2)]);
     expect([leader, problems]).toEqual([{ ip: 'a', term: 3 }, ['b has no leader']]);

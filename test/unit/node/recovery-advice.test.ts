@@ -5,6 +5,8 @@ import { A, B, C, forbidUnhandledRejections, L } from './virtual.js';
 
 forbidUnhandledRejections();
 
+const D = 'd:1';
+
 async function withData(members: readonly (string | { ip: string; priority: number })[]) {
   const cluster = new Deployment({ members, registry: true }).keepStores();
   await cluster.start([A, B, C]);
@@ -18,9 +20,9 @@ async function followAdvice(cluster: Deployment, adviser: string) {
   const { text } = cluster.health(adviser);
   const ip = text.match(/raftbeat recover (\S+) PATH/)?.[1];
   expect(ip, text).toBeDefined();
-  for (const node of [A, B, C]) await cluster.stop(node);
+  for (const node of [A, B, C, D]) await cluster.stop(node);
   await recoverCluster(cluster.store(ip!), ip!);
-  await cluster.start([ip!]);
+  await cluster.start([ip!], { members: [] });
   return cluster.node(await cluster.leader()).keys();
 }
 
@@ -42,4 +44,65 @@ test('health advises recovery when a quorum restarts with empty stores and no me
   expect(cluster.health(B).text).toContain('If the cluster has no leader, see the health of a member');
   expect(cluster.health(A).text).not.toContain('the same list');
   expect(await followAdvice(cluster, A)).toEqual(['k']);
+});
+
+/** Publishes a key through `ip` once that node follows a leader, and waits until every running member has it. */
+async function publishVia(cluster: Deployment, ip: string) {
+  await cluster.world.advance(3 * L);
+  await cluster.settle(cluster.node(ip).publish('later', 2));
+  await cluster.world.advance(L);
+}
+
+test('a removed node names the member that has newer data', async () => {
+  const cluster = await withData([A, B, C]);
+  await cluster.settle(cluster.node(B).removePeer(A));
+  await publishVia(cluster, B);
+  await cluster.crash(C);
+  await cluster.world.advance(6 * L);
+  const { text } = cluster.health(A);
+  expect(text).toContain(`raftbeat recover ${B}`);
+  expect(text).not.toContain('the same list');
+  expect((await followAdvice(cluster, B)).toSorted()).toEqual(['k', 'later']);
+});
+
+test.each([A, D])('%s names an observer that has the newest data', async (adviser) => {
+  const cluster = await withData([A, B, C]);
+  await cluster.start([D], { members: [] });
+  await cluster.settle(cluster.node(B).addPeer(D));
+  await cluster.world.advance(L);
+  await cluster.stop(A);
+  await publishVia(cluster, B);
+  for (const ip of [B, C]) await cluster.crash(ip);
+  await cluster.start([A]);
+  await cluster.world.advance(6 * L);
+  expect((await followAdvice(cluster, adviser)).toSorted()).toEqual(['k', 'later']);
+});
+
+test('the advice allows for survivors that a stale member list does not name', async () => {
+  const cluster = await withData([A, B, C]);
+  for (const ip of [B, C]) await cluster.crash(ip);
+  await cluster.world.advance(6 * L);
+  expect(cluster.health(A).text).toContain(
+    `\`raftbeat state\` that no survivor has a higher revision than ${A}`,
+  );
+});
+
+test('the last survivor says what to do about a wiped founder that leads alone', async () => {
+  const cluster = new Deployment({ members: [], registry: true }).keepStores();
+  await cluster.start([A], { members: [A] });
+  await cluster.settle(cluster.node(await cluster.leader()).publish('k', 1));
+  await cluster.start([B]);
+  await cluster.settle(cluster.node(A).addPeer(B));
+  await cluster.world.advance(2 * L);
+  await cluster.settle(cluster.node(A).promote(B));
+  await cluster.wipe(A);
+  await cluster.start([A], { members: [A] });
+  await cluster.world.advance(6 * L);
+  expect(cluster.health(B).text).toMatch(/If a:1 is new or has lost its store, .*`members: \[\]`/);
+  expect(cluster.health(B).text).not.toContain('the same list');
+
+  await cluster.wipe(A);
+  await cluster.start([A]);
+  await cluster.world.advance(3 * L);
+  expect(await followAdvice(cluster, B)).toEqual(['k']);
 });
