@@ -79,10 +79,10 @@ export function agreementOf(findings: readonly Finding[]): Agreement {
     ...views.filter((view) => view.leader === null).map(noLeaderProblem),
   ];
   // A node with older data may have an outdated member list, and advise recovering the wrong node.
-  const [newest] = views.toSorted((a, b) =>
+  const newestFirst = views.toSorted((a, b) =>
     compareRevisions(b.revision ?? NO_REVISION, a.revision ?? NO_REVISION),
   );
-  const health = (views.find(({ isLeader }) => isLeader) ?? newest)?.health ?? null;
+  const health = (newestFirst.find(({ isLeader }) => isLeader) ?? newestFirst[0])?.health ?? null;
   return { leader, problems, health };
 }
 

@@ -14,7 +14,7 @@ export function checkFounder(core: Core, { peer, founder }: Beat): void {
     registry.yieldTo(peer.ip, core.self.term);
     stepDown(core);
   } else if (registry.founder.supersededBy === undefined && registry.founder.isSecondCluster(founder)) {
-    const reason = `it belongs to a second cluster. If the first is gone, start ${core.self.ip} with an empty store`;
+    const reason = `${core.self.ip} holds the data of another cluster. Decide which data to keep, and start the other cluster's nodes with empty stores`;
     throw refusal(core, 'UNKNOWN_PEER', `can not find peer: ${peer.ip}; ${reason}`);
   }
 }

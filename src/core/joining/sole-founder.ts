@@ -21,7 +21,6 @@ export class SoleFounder {
   /** The member list that the fields below were read from. They are needed for every heartbeat. */
   #list: string | undefined;
   #entry: StoredMember | undefined;
-  #voters = 0;
 
   constructor(datums: Datums, self: string) {
     this.#datums = datums;
@@ -48,10 +47,14 @@ export class SoleFounder {
       : undefined;
   }
 
-  /** Whether a heartbeat proves that this node founded the sender's cluster, lost its store, and then founded its own. */
+  /**
+   * Whether a heartbeat proves that this node founded the sender's cluster, lost its store, and then founded its own. A store that
+   * was readmitted has founded nothing, so it cannot tell which cluster came first.
+   */
   mustYieldTo({ ip, id }: Founder): boolean {
     const entry = this.#read();
-    if (entry === undefined || entry.supersededBy !== undefined || this.#voters > 1) return false;
+    if (entry === undefined || entry.supersededBy !== undefined) return false;
+    if (entry.learner !== undefined || entry.readmit !== undefined) return false;
     const isOwn = isSameNodeId(entry.ip, this.#self) && isSameNodeId(ip, this.#self);
     return isOwn && entry.founder !== UNKNOWN_FOUNDING && entry.founder !== id;
   }
@@ -85,10 +88,8 @@ export class SoleFounder {
   #read(): StoredMember | undefined {
     const list = this.#datums.members?.value;
     if (list === this.#list) return this.#entry;
-    const members = this.#datums.memberList;
     this.#list = list;
-    this.#entry = members.find(({ founder }) => founder !== undefined);
-    this.#voters = members.filter(({ observer }) => !observer).length;
+    this.#entry = this.#datums.memberList.find(({ founder }) => founder !== undefined);
     return this.#entry;
   }
 }

@@ -221,7 +221,7 @@ export class Registry {
     return this.changeQueue.wouldAccept(change);
   }
 
-  /** @internal Records that this node has yielded to `leader`. As the only voter, it has committed everything in its log. */
+  /** @internal Records that this node has yielded to `leader`. It applies its whole log, because no leader will tell it to. */
   yieldTo(leader: string, term: number): void {
     this.founder.yieldTo(leader, term);
     this.#fold(this.datums.last.seq);

@@ -29,9 +29,11 @@ export function withPollResult(
 ): MemberStatus {
   const sinceMs = Math.max(peer.problem?.sinceMs ?? 0, problem?.sinceMs ?? 0);
   if (status === null) return { ...peer, problem: { ...problem, sinceMs } };
-  // A member that restarted with an empty store and `members: []` gets its list only from a leader.
-  const hasLostList = status.members?.every(({ observer }) => observer) === true && hasData(self);
-  const mismatch = hasLostList ? null : findMismatch(status, peer, self);
+  // A member that restarted with an empty store gets the current list only from a leader, whatever its option says.
+  const difference = findMismatch(status, peer, self);
+  const isWiped = hasData(self) && status.revision?.seq === 0 && noVoteReason(status) !== null;
+  const hasLostList = isWiped && difference?.code === 'UNKNOWN_PEER';
+  const mismatch = hasLostList ? null : difference;
   return {
     ...peer,
     silentMs: 0,
@@ -60,7 +62,7 @@ function noVoteReason({ rejoining, votes }: VotingStatus): NoVoteReason | null {
 
 /** Finds a difference in configuration that makes a responsive peer useless in an election. */
 function findMismatch(
-  { memberIds, members }: VotingStatus,
+  { memberIds, members, votes }: VotingStatus,
   peer: MemberStatus,
   self: MemberStatus,
 ): Omit<PeerProblem, 'sinceMs'> | null {
@@ -71,6 +73,8 @@ function findMismatch(
     ({ ip, observer }) => observer && voters.some((voter) => isSameNodeId(voter.ip, ip)),
   );
   if (demoted !== undefined) return { code: 'NOT_A_VOTER', message: `it lists ${demoted.ip} as an observer` };
+  // A founder that has yielded rejects even the nodes that it lists.
+  if (votes === false && peer.problem?.code === 'UNKNOWN_PEER') return peer.problem;
   // A reply to a poll does not disprove these rejections.
   return peer.problem?.code === 'UNSUPPORTED' || peer.problem?.code === 'DUPLICATE_PEER'
     ? peer.problem

@@ -85,6 +85,6 @@ export const REJOIN_STEPS: string = "stop it, move its store's files aside, and 
 export function supersededText(ip: string, leader: string): string {
   return (
     `${ip} lost its store and founded a second cluster, because it lists only itself. It has stopped leading and accepting writes, because ` +
-    `${leader} leads the original cluster. To rejoin, ${REJOIN_STEPS}. Writes that it accepted in the meantime exist only in those files`
+    `${leader} leads the original cluster. To rejoin, ${REJOIN_STEPS}, and do the same on every node that it has added and that follows no other leader. Writes that it accepted in the meantime exist only in those files`
   );
 }

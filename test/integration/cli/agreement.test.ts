@@ -38,9 +38,12 @@ describe('Nodes do not agree', () => {
     });
   });
 
-  test('when none has a leader, and the health shown is that of the node with the newest data', () => {
+  test.each([
+    ['none leads', false],
+    ['several lead', true],
+  ])('when %s, and the health shown is that of the node with the newest data', (_name, leads) => {
     const holding = (ip: string, seq: number) => {
-      const { url, view } = answer(ip, null);
+      const { url, view } = answer(ip, leads ? ip : null);
       return { url, view: { ...view, revision: { term: 1, seq }, health: { text: ip } } } as Finding;
     };
     expect(agreementOf([holding('a', 2), holding('b', 11), holding('c', 11)]).health).toEqual({ text: 'b' });

@@ -106,3 +106,16 @@ test('the last survivor says what to do about a wiped founder that leads alone',
   await cluster.world.advance(3 * L);
   expect(await followAdvice(cluster, B)).toEqual(['k']);
 });
+
+test('health advises recovery when a quorum restarts with empty stores and an outdated member list', async () => {
+  const cluster = await withData([A, B, C]);
+  await cluster.start([D], { members: [] });
+  await cluster.settle(cluster.node(A).addPeer(D));
+  await cluster.world.advance(2 * L);
+  await cluster.settle(cluster.node(A).promote(D));
+  for (const ip of [A, B]) await cluster.wipe(ip);
+  await cluster.world.advance(2 * L);
+  await cluster.start([A, B]);
+  await cluster.world.advance(6 * L);
+  expect(await followAdvice(cluster, D)).toEqual(['k']);
+});

@@ -136,6 +136,28 @@ describe('a founder that lost its store and lists only itself', () => {
     expect(cluster.node(A).keys()).toEqual([]);
   });
 
+  test('yields although it has promoted an empty node meanwhile, which then advises no recovery', async () => {
+    const D = 'd:1';
+    const cluster = await grown();
+    const [leader] = cluster.leaders;
+    await cluster.wipe(A);
+    const heal = cluster.network.treat((from, to) => (to === A && from !== D ? LOSE : null));
+    await startAlone(cluster);
+    await cluster.start([D]);
+    await cluster.until(() => cluster.node(A).isLeader(), H);
+    await cluster.settle(cluster.node(A).addPeer(D));
+    await cluster.world.advance(2 * L);
+    await cluster.settle(cluster.node(A).promote(D));
+    await cluster.settle(cluster.node(A).publish('second', 2));
+    heal();
+    await cluster.world.advance(6 * L);
+    expect(cluster.leaders).toEqual([leader]);
+    expect(cluster.node(A).keys()).toEqual(['second']);
+    expect(cluster.health(A).text).toContain('every node that it has added');
+    expect(cluster.health(D).text).toContain('founded a second cluster');
+    expect(cluster.health(D).text).not.toContain('raftbeat recover');
+  });
+
   test('cannot recruit a member of the original cluster', async () => {
     const cluster = await grown();
     const [leader] = cluster.leaders;
@@ -228,7 +250,7 @@ test('an observer keeps its data apart from a sole voter that lost its store, un
   await cluster.world.advance(4 * L);
   await expect(cluster.settle(cluster.node(A).promote(B))).rejects.toMatchObject({ code: 'BUSY' });
   expect(cluster.node(B).keys()).toEqual(['original']);
-  expect(cluster.health(A).text).toContain(`start ${B} with an empty store`);
+  expect(cluster.health(A).text).toContain(`${B} holds the data of another cluster`);
   expect(cluster.health(B).text).toContain(`see the health of ${A}`);
 
   await cluster.wipe(B);

@@ -28,9 +28,11 @@ test.each<[string, StoredMember[], number, yields: boolean, rejectsHeartbeat: bo
     ['alone, and the same id', [voter(A, 7)], 7, false, false, false],
     ['alone without an id', [voter(A, 0)], 8, false, true, false],
     ['alone and unmarked', [voter(A)], 8, false, true, false],
-    ['grown, and another id', [voter(A, 7), voter(B)], 8, false, true, true],
+    ['grown, and another id', [voter(A, 7), voter(B)], 8, true, true, true],
+    ['readmitted, and another id', [{ ...voter(A, 7), learner: 5 }, voter(B)], 8, false, true, true],
+    ['being readmitted, and another id', [{ ...voter(A, 7), readmit: 5 }, voter(B)], 8, false, true, true],
     ['grown, and the same id', [voter(A, 7), voter(B)], 7, false, false, false],
-    ['grown, and no id', [voter(A, 7), voter(B)], 0, false, false, true],
+    ['grown, and no id', [voter(A, 7), voter(B)], 0, true, false, true],
     ['observing another founder', [voter(B, 7), observer(A)], 8, false, true, true],
     ['grown and unmarked', [voter(A), voter(B)], 8, false, true, false],
   ],
@@ -74,7 +76,7 @@ test('a member says why it rejects the leader of a second cluster', () => {
   const heartbeat = beat(B, 9, { founder: { ip: B, id: 8 } });
   expect(refusal(() => bench.host.core.receivedBeat(heartbeat, bench.cluster.now))).toMatchObject({
     code: 'UNKNOWN_PEER',
-    message: expect.stringContaining('second cluster'),
+    message: expect.stringContaining('another cluster'),
   });
   expect(bench.host.self.term).toBe(1);
 });
