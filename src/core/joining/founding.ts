@@ -63,7 +63,7 @@ export class Founding {
   }
 
   /** A reply is sent only after all pending saves, so one without a recovery id proves that the store is saved. */
-  answered(from: string, { rejoinId }: PeerReply, now: number): void {
+  onPeerReply(from: string, { rejoinId }: PeerReply, now: number): void {
     if (rejoinId === undefined) this.state.awaited.delete(from);
     else if (this.state.awaited.has(from)) this.state.awaited.set(from, now);
   }

@@ -76,7 +76,7 @@ export function onPeerReply(core: Core, from: string, reply: PeerReply): void {
   const { rejoin, now } = core.state;
   rejoin?.answered(from, reply);
   const founding = currentFounding(core);
-  founding?.answered(from, reply, now);
+  founding?.onPeerReply(from, reply, now);
   if (rejoin?.canFinish(now)) finishRejoin(core, rejoin);
   else if (founding?.isComplete) finishFounding(core);
 }

@@ -15,8 +15,8 @@ export interface QueuedChange extends ChangeWait {
   readonly write: MembersWrite;
 }
 
-/** What the queue does with a change, through the registry. */
-export interface ChangeOutlets {
+/** The registry's handlers for each outcome of a change. */
+export interface ChangeHandlers {
   /** Appends the member list, and answers once it is committed. */
   append(write: MembersWrite, members: readonly StoredMember[], term: number): void;
   /** Answers a dry run that could have committed. */
@@ -29,11 +29,11 @@ export interface ChangeOutlets {
 export class ChangeQueue {
   queued: QueuedChange | null = null;
   readonly #planner: MemberChangePlanner;
-  readonly #outlets: ChangeOutlets;
+  readonly #handlers: ChangeHandlers;
 
-  constructor(planner: MemberChangePlanner, outlets: ChangeOutlets) {
+  constructor(planner: MemberChangePlanner, handlers: ChangeHandlers) {
     this.#planner = planner;
-    this.#outlets = outlets;
+    this.#handlers = handlers;
   }
 
   /** Appends a change, queues it or rejects it. */
@@ -84,8 +84,8 @@ export class ChangeQueue {
     const obstacle = this.#planner.obstacleTo(write.change, since, isLastChance);
     if (obstacle !== null && isLastChance) throw obstacle;
     if (obstacle !== null) return false;
-    if (write.isDryRun === true) this.#outlets.confirm(write);
-    else this.#outlets.append(write, this.#planner.listAfter(write.change), term);
+    if (write.isDryRun === true) this.#handlers.confirm(write);
+    else this.#handlers.append(write, this.#planner.listAfter(write.change), term);
     return true;
   }
 
@@ -94,7 +94,7 @@ export class ChangeQueue {
       act();
     } catch (error) {
       if (!(error instanceof RaftError) || error.code === 'INTERNAL') throw error;
-      this.#outlets.reject(write, error, mayThrow);
+      this.#handlers.reject(write, error, mayThrow);
     }
   }
 }

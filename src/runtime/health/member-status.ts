@@ -29,8 +29,8 @@ export function withPollResult(
 ): MemberStatus {
   const sinceMs = Math.max(peer.problem?.sinceMs ?? 0, problem?.sinceMs ?? 0);
   if (status === null) return { ...peer, problem: { ...problem, sinceMs } };
-  // A member that restarted with an empty store gets the current list only from a leader, whatever its option says.
   const difference = findMismatch(status, peer, self);
+  // A member that restarted with an empty store gets the current list only from a leader, whatever its option says.
   const isWiped = hasData(self) && status.revision?.seq === 0 && noVoteReason(status) !== null;
   const hasLostList = isWiped && difference?.code === 'UNKNOWN_PEER';
   const mismatch = hasLostList ? null : difference;
@@ -96,16 +96,16 @@ export function describeNoVote(ip: string, reason: NoVoteReason): string {
 }
 
 /** The node that reports a missing member. */
-interface Reporter {
+interface Viewpoint {
   readonly self: MemberStatus;
-  readonly role: string;
+  readonly role: 'leader' | 'follower' | 'leaderless';
   /** The wall clock time. */
   readonly now: number;
 }
 
 /** Explains why a member is missing, and what to do about it. */
-export function describeMissing({ ip, problem, silentMs }: MemberStatus, reporter: Reporter): string {
-  const { self, now } = reporter;
+export function describeMissing({ ip, problem, silentMs }: MemberStatus, viewpoint: Viewpoint): string {
+  const { self, now } = viewpoint;
   const silence = `${ip} has not responded since ${formatTime(now - (problem?.sinceMs ?? silentMs ?? 0), now)}`;
   if (problem === null) return silence;
   switch (problem.code) {
@@ -115,7 +115,7 @@ export function describeMissing({ ip, problem, silentMs }: MemberStatus, reporte
     case 'UNAUTHORIZED':
       return `Authentication with ${ip} failed: give all members the same secret and synchronize their clocks (${problem.message})`;
     case 'UNKNOWN_PEER':
-      return describeUnlisted(ip, problem.message, reporter);
+      return describeUnlisted(ip, problem.message, viewpoint);
     case 'NOT_A_VOTER':
       return `${ip} has different voters${hasData(self) ? '' : ': give all members the same list'} (${problem.message})`;
     case 'REJOINING':
@@ -126,7 +126,7 @@ export function describeMissing({ ip, problem, silentMs }: MemberStatus, reporte
 }
 
 /** Once the registry holds data, the `members` option no longer changes the list. */
-function describeUnlisted(ip: string, detail: string, { self, role }: Reporter): string {
+function describeUnlisted(ip: string, detail: string, { self, role }: Viewpoint): string {
   const cause = `${ip} does not list this node as a member`;
   if (!hasData(self)) return `${cause}: give all members the same list (${detail})`;
   const ifRemoved =

@@ -54,8 +54,8 @@ const BEGINS: Readonly<Record<FaultKind, Begin>> = {
     if (!isSoleFounder(world, place)) return undo;
     // A sole founder cannot tell that it was wiped. Some operators have updated its `members` option, and some have not.
     const listsOnlyItself = world.places.every((other) => other === place || other.isJoiner);
-    place.listsNobody = !listsOnlyItself || fault.choice < 0.3;
-    if (place.listsNobody) return undo;
+    place.hasEmptyList = !listsOnlyItself || fault.choice < 0.3;
+    if (place.hasEmptyList) return undo;
     return world.stray(place).then(() => (fault.choice < 0.6 ? () => world.repair(place) : undefined));
   },
   late: ({ world, place }) => {
@@ -130,8 +130,8 @@ const BEGINS: Readonly<Record<FaultKind, Begin>> = {
 };
 
 /** Whether the node would found a cluster of its own with an empty disk. */
-function isSoleFounder({ firstVoters }: World, { ip, listsNobody }: Place): boolean {
-  return !listsNobody && firstVoters.size === 1 && firstVoters.has(ip);
+function isSoleFounder({ firstVoters }: World, { ip, hasEmptyList }: Place): boolean {
+  return !hasEmptyList && firstVoters.size === 1 && firstVoters.has(ip);
 }
 
 function worsen(world: World, weather: LinkWeather, isMeant: (from: Place, to: Place) => boolean): Undo {

@@ -42,7 +42,7 @@ export class Processes {
     const members = places.filter(({ isJoiner }) => !isJoiner).map(({ member }) => member);
     const shared = {
       ip,
-      members: place.listsNobody ? [] : members,
+      members: place.hasEmptyList ? [] : members,
       leaderTimeoutMs,
       clockDrift,
       bootstrap,

@@ -111,7 +111,7 @@ export interface Place extends Omit<PlaceOptions, 'stored'> {
   rates: ClockRates;
   process: Process | null;
   /** Whether its `members` option is empty, because it is a joiner or has been reconfigured after a wipe. */
-  listsNobody: boolean;
+  hasEmptyList: boolean;
   /** Whether its disk was wiped, and it has not saved a voter's state since. */
   isWiped: boolean;
   /** Why nothing may start it: a `late` or `abandon` fault, or a stray process that uses its address. */
@@ -180,7 +180,7 @@ export class Scene {
         disk,
         random,
         process: null,
-        listsNobody: place.isJoiner,
+        hasEmptyList: place.isJoiner,
         isWiped: false,
         heldBy: null,
         left: new Set(),

@@ -124,7 +124,7 @@ export class World extends Observer {
     if (heldBy === null || heldBy === 'late') return;
     if (heldBy !== 'abandon') {
       this.#end(heldBy);
-      place.listsNobody = true;
+      place.hasEmptyList = true;
     }
     place.heldBy = null;
     await this.start(place);
