@@ -5,7 +5,7 @@ import type { Core } from '../state.js';
 
 /**
  * Rejects a heartbeat from a cluster with another founder id. If this node is the one that founded a second cluster, it
- * steps down for good instead, and keeps its data.
+ * steps down permanently instead, and keeps its data.
  */
 export function checkFounder(core: Core, { peer, founder }: Beat): void {
   const { registry } = core;

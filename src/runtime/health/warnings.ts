@@ -19,7 +19,7 @@ export interface RaftWarning {
    * - `SCHEDULE_CLOCK_SKEW`: a schedule is waiting because its stored time is ahead of this node's clock.
    * - `SCHEDULE_INTERRUPTED`: a scheduled run was cut short by a shutdown or failover, and will be retried.
    * - `SCHEDULE_SKIPPED`: a schedule missed more runs than `catchUp` allows.
-   * - `SECOND_CLUSTER`: this node founded a cluster alone, lost its store and founded another. It has stopped leading for good.
+   * - `SECOND_CLUSTER`: this node founded a cluster alone, lost its store and founded another. It has stopped leading permanently.
    * - `SLOW_JOB`: leadership was transferred while a job was still running.
    * - `STRANGER`: a node that is not in the member list is sending requests.
    * - `UNKNOWN_OPTION`: a member field or an environment variable is ignored, probably because it is misspelled.

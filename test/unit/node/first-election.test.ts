@@ -83,7 +83,7 @@ describe.each([
     expect([A, B]).toContain(await cluster.leader());
   });
 
-  test('keeps waiting for a node that stopped before it saved its store, also after a restart', async () => {
+  test('keeps waiting for a node that stopped before it saved its store, even after a restart', async () => {
     const cluster = deployment();
     await cluster.start([A, B]);
     await cluster.world.advance(2 * L);
