@@ -63,7 +63,7 @@ export interface VoteReply extends PeerSnapshot, StoreIdentity {
   readonly granted: boolean;
   /** The request's pre-vote round. */
   readonly round?: number;
-  /** Milliseconds left on the promise or lease that blocked the vote. */
+  /** Milliseconds left on the promise, lease or founding wait that blocked the vote. */
   readonly promiseMs?: number;
 }
 

@@ -1,5 +1,6 @@
 import { adoptTerm } from './admission.js';
 import { postponeElection } from './election-timer.js';
+import { foundingDelayMs } from './joining/joining.js';
 import type { Draft, Vote, VoteReply } from './messages.js';
 import { lastRevision, snapshot } from './outgoing.js';
 import type { PeerSnapshot } from './peer.js';
@@ -31,10 +32,10 @@ export function answerVote(core: Core, vote: Vote): VoteReply {
 /** Reports whether the vote would be granted, without saving anything, resetting a timer or adopting the term. */
 export function answerPreVote(core: Core, vote: Vote): VoteReply {
   const { peer, round = 0, revision = NO_REVISION } = vote;
-  const promisedMs = promisedForMs(core, peer.ip, false);
+  const waitMs = Math.max(promisedForMs(core, peer.ip, false), foundingDelayMs(core, peer.term));
   const isFresh = compareRevisions(revision, lastRevision(core)) >= 0;
-  const granted = promisedMs === 0 && peer.term > core.self.term && isFresh && mayVote(core, vote);
-  return voteReply(core, granted, promisedMs, round);
+  const granted = waitMs === 0 && peer.term > core.self.term && isFresh && mayVote(core, vote);
+  return voteReply(core, granted, waitMs, round);
 }
 
 export function grant(core: Core, peer: PeerSnapshot): void {

@@ -8,11 +8,20 @@ export interface AwaitedVoter {
   readonly isRunning: boolean;
 }
 
+export interface FoundingRules {
+  readonly voters: readonly string[];
+  /** The voters that are known to be down, or not started yet. */
+  readonly silent: readonly string[];
+  /** How many voters the first election may leave behind: none, unless `bootstrap` is set. */
+  readonly spare: number;
+  readonly timing: Timing;
+}
+
 export interface FoundingState {
   /** The voters that are not yet known to have saved a store, and when each last replied. */
   readonly awaited: Map<string, number>;
   askDue: number;
-  /** When this node stops waiting: never, unless `bootstrap` is set. */
+  /** When this node stops waiting for spare voters, even if they respond. */
   endsAt: number;
 }
 
@@ -27,20 +36,24 @@ export class Founding {
   readonly id: number;
   readonly state: FoundingState;
   readonly #timing: Timing;
-  readonly #isBootstrap: boolean;
+  readonly #spare: number;
+  readonly #startedAt: number;
 
-  /** @param isBootstrap whether a quorum may start alone. The wait then covers only voters that respond, and is bounded */
-  constructor(id: number, voters: readonly string[], timing: Timing, isBootstrap: boolean, now: number) {
-    const { leaderTimeoutMs, requestTimeoutMs } = timing;
+  constructor(id: number, { voters, silent, spare, timing }: FoundingRules, now: number) {
     this.id = id;
     this.#timing = timing;
-    this.#isBootstrap = isBootstrap;
+    this.#spare = spare;
+    this.#startedAt = now;
     this.state = {
-      awaited: new Map(voters.map((ip) => [ip, now])),
+      awaited: new Map(voters.map((ip) => [ip, silent.includes(ip) ? -Infinity : now])),
       askDue: now + this.#intervalMs,
-      // A voter that is running now needs at most its startup wait, the bootstrap grace period and two round trips.
-      endsAt: isBootstrap ? now + leaderTimeoutMs + 3 * requestTimeoutMs : Infinity,
+      endsAt: now + this.#patienceMs,
     };
+  }
+
+  /** A voter that is running now needs at most its startup wait, the bootstrap grace period and two round trips. */
+  get #patienceMs(): number {
+    return this.#timing.leaderTimeoutMs + 3 * this.#timing.requestTimeoutMs;
   }
 
   /** Shorter than the default delay between ranks, so that the founders still campaign in rank order. */
@@ -57,15 +70,34 @@ export class Founding {
     const { state } = this;
     if (now < state.askDue) return [];
     state.askDue = now + this.#intervalMs;
-    for (const { ip, isRunning } of this.awaitedVoters(now))
-      if (this.#isBootstrap && (!isRunning || now >= state.endsAt)) state.awaited.delete(ip);
-    return [...state.awaited.keys()];
+    this.#giveUpOnSpareVoters(now);
+    // A host delays a group while one of its queries is unanswered, so the others get the first chance to form a quorum.
+    const isEarly = this.#spare > 0 && now - this.#startedAt <= this.#timing.requestTimeoutMs;
+    return [...state.awaited].flatMap(([ip, repliedAt]) => (isEarly && repliedAt === -Infinity ? [] : ip));
+  }
+
+  /**
+   * How long a candidate for the first election should wait before it asks again; 0 unless a running voter has yet to save. The
+   * candidate may have `bootstrap` set, and know nothing of that voter.
+   */
+  delayMs(now: number): number {
+    return this.awaitedVoters(now).some(({ isRunning }) => isRunning) ? this.#intervalMs : 0;
   }
 
   /** A reply is sent only after all pending saves, so one without a recovery id proves that the store is saved. */
   onPeerReply(from: string, { rejoinId }: PeerReply, now: number): void {
     if (rejoinId === undefined) this.state.awaited.delete(from);
     else if (this.state.awaited.has(from)) this.state.awaited.set(from, now);
+    this.#giveUpOnSpareVoters(now);
+  }
+
+  /** Until a quorum has saved, no election could succeed, so a voter that starts meanwhile is still in time. */
+  #giveUpOnSpareVoters(now: number): void {
+    const { state } = this;
+    if (state.awaited.size > this.#spare) state.endsAt = now + this.#patienceMs;
+    else
+      for (const { ip, isRunning } of this.awaitedVoters(now))
+        if (!isRunning || now >= state.endsAt) state.awaited.delete(ip);
   }
 
   awaitedVoters(now: number): readonly AwaitedVoter[] {

@@ -51,7 +51,7 @@ export function startJoining(core: Core): void {
   const { rejoin, learner, durable, now } = core.state;
   if (rejoin !== null) rejoin.start(now);
   else if (learner === undefined && isFoundingRecord(durable))
-    beginFounding(core, drawProcessId(core.timeouts.random), core.peers.otherVoters);
+    beginFounding(core, drawProcessId(core.timeouts.random), []);
 }
 
 /** When `tickJoining` must next run, or null if the election timers apply. */
@@ -86,6 +86,11 @@ export function awaitedVoters(core: Core): readonly AwaitedVoter[] {
   return core.state.rejoin?.awaitedVoters ?? currentFounding(core)?.awaitedVoters(core.state.now) ?? [];
 }
 
+/** How long this node's founding wait blocks a pre-vote for `term`. It blocks only the first election. */
+export function foundingDelayMs(core: Core, term: number): number {
+  return term === core.self.term + 1 ? (currentFounding(core)?.delayMs(core.state.now) ?? 0) : 0;
+}
+
 /** Rejects a request while this node recovers from an empty store, but remembers the term of its `sender`. */
 export function checkRejoined(core: Core, sender: PeerSnapshot | null): void {
   if (core.state.rejoin === null) return;
@@ -110,16 +115,20 @@ function finishRejoin(core: Core, rejoin: Rejoin): void {
   else {
     core.state.bootstrapPeerIds = rejoin.emptyPeerIds;
     if (rejoin.areAllEmpty) core.state.bootstrapTerm = rejoin.highestTerm;
-    if (core.self.term === core.state.bootstrapTerm)
-      beginFounding(core, rejoin.id, core.isBootstrap ? rejoin.responders : core.peers.otherVoters);
+    if (core.self.term === core.state.bootstrapTerm) beginFounding(core, rejoin.id, rejoin.silentVoters);
   }
   save(core, rejoin.longestPromiseMs);
   campaignAfter(core, core.state.now);
 }
 
-function beginFounding(core: Core, id: number, voters: readonly string[]): void {
-  if (voters.length > 0)
-    core.state.founding = new Founding(id, voters, core.timing, core.isBootstrap, core.state.now);
+function beginFounding(
+  { peers, timing, state, isBootstrap }: Core,
+  id: number,
+  silent: readonly string[],
+): void {
+  const voters = peers.otherVoters;
+  const spare = isBootstrap ? peers.voters.length - peers.majorityCount() : 0;
+  if (voters.length > 0) state.founding = new Founding(id, { voters, silent, spare, timing }, state.now);
 }
 
 function finishFounding(core: Core): void {

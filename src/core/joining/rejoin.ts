@@ -115,16 +115,14 @@ export class Rejoin {
     return this.#replies().every(({ empty }) => empty !== false);
   }
 
-  /** The voters whose answers count. */
-  get responders(): readonly string[] {
-    return [...this.state.answers.keys()];
+  /** The voters without an answer that counts. */
+  get silentVoters(): readonly string[] {
+    return this.#rules.peers.otherVoters.filter((ip) => !this.state.answers.has(ip));
   }
 
   /** The voters that have not answered. Empty once a peer shows that the cluster is not new, or lists other members. */
   get awaitedVoters(): readonly AwaitedVoter[] {
-    if (!this.#mayBeNew()) return [];
-    const silent = this.#rules.peers.otherVoters.filter((ip) => !this.state.answers.has(ip));
-    return silent.map((ip) => ({ ip, isRunning: false }));
+    return this.#mayBeNew() ? this.silentVoters.map((ip) => ({ ip, isRunning: false })) : [];
   }
 
   get longestPromiseMs(): number {

@@ -82,7 +82,7 @@ function describeFirstStart(isHost: boolean): string {
   const rule = isHost
     ? 'A new group must be opened on every host'
     : 'A new cluster needs every member running';
-  return `${rule}, unless you set bootstrap: true`;
+  return `${rule}, unless a quorum of them has bootstrap: true`;
 }
 
 function adviseStart(voters: readonly MemberStatus[]): readonly string[] {

@@ -55,12 +55,34 @@ describe('a founder', () => {
   });
 
   test('with bootstrap waits for a responding voter for at most a timeout and three round trips', () => {
-    const { core, reply, queries } = start({ stored: FOUNDER, bootstrap: true });
+    const { core, reply, queries } = start({ stored: FOUNDER, bootstrap: true }, [A, B, C, D, E]);
+    for (const ip of [D, E]) reply(ip, 0);
     for (let now = TRIP / 2; now < L + 3 * TRIP; now += TRIP / 2) {
       expect(queries(now), `at ${now}`).toEqual(now <= 1.5 * TRIP ? [B, C] : [B]);
       reply(B, now, EMPTY);
     }
     expect([queries(L + 3 * TRIP), joinPhase(core)]).toEqual([[], 'member']);
+  });
+
+  test('with bootstrap keeps querying every voter until a quorum has saved', () => {
+    const { core, reply, queries } = start({ stored: FOUNDER, bootstrap: true });
+    expect(queries(100 * L)).toEqual([B, C]);
+    reply(C, 100 * L, EMPTY);
+    reply(B, 100 * L);
+    expect(queries(100 * L + TRIP / 2)).toEqual([C]);
+    expect([queries(100 * L + 2 * TRIP), joinPhase(core)]).toEqual([[], 'member']);
+  });
+
+  test('delays the first election, but no later one, while a running voter has yet to save', () => {
+    const { core, reply } = start({ stored: FOUNDER });
+    const preVote = (term: number, now: number) =>
+      core.receivedVote({ peer: candidate(B, term), preVote: true }, now);
+    reply(B, 2 * L);
+    reply(C, 2 * L, EMPTY);
+    expect(preVote(1, 2 * L)).toMatchObject({ granted: false, promiseMs: TRIP / 2 });
+    expect(preVote(2, 2 * L).granted).toBe(true);
+    // That voter has stopped responding.
+    expect(preVote(1, 2 * L + 2 * TRIP).granted).toBe(true);
   });
 
   test("with rejoin 'strict' waits for every voter despite bootstrap", () => {

@@ -136,6 +136,13 @@ describe.each([
       }
     });
 
+    test('starts in time if the missing node drops connections', async () => {
+      const cluster = deployment({ bootstrap: true });
+      cluster.network.treat((_, to) => (to === C ? LOSE : null));
+      await cluster.start([A, B]);
+      expect([A, B]).toContain(await firstLeader(cluster, (kind === 'group' ? 2.5 : 1.5) * L));
+    });
+
     test('waits for a node that is already running', async () => {
       const cluster = deployment({ bootstrap: true });
       await cluster.start([A, B]);
@@ -143,6 +150,59 @@ describe.each([
       await cluster.start([C]);
       await cluster.crash(await firstLeader(cluster));
       expect(THREE).toContain(await cluster.leader());
+    });
+
+    test.each([0.5, 1.2, 4])(
+      'on one node only, survives the first leader if the last node starts %f timeouts late',
+      async (delay) => {
+        for (const first of THREE) {
+          const cluster = deployment();
+          const [second, last] = THREE.filter((ip) => ip !== first) as [string, string];
+          await cluster.start([first], { bootstrap: true });
+          await cluster.start([second]);
+          await cluster.world.advance(delay * L);
+          await cluster.start([last]);
+          await cluster.crash(await firstLeader(cluster));
+          expect(THREE).toContain(await cluster.leader());
+        }
+      },
+    );
+
+    test('on one node only, names the missing node without suggesting recovery', async () => {
+      const cluster = deployment();
+      await cluster.start([A], { bootstrap: true });
+      await cluster.start([B]);
+      await cluster.world.advance(30 * L);
+      for (const ip of [A, B]) {
+        expect(cluster.health(ip).text).toMatch(`${ip} is waiting for ${C}.`);
+        expect(cluster.messages(ip, 'NO_LEADER').join()).not.toContain('recover');
+      }
+    });
+
+    test('waits for a node that starts while the quorum is still restarting', async () => {
+      const cluster = deployment({ bootstrap: true });
+      await cluster.start([A, B]);
+      await cluster.world.advance(1.05 * L);
+      await cluster.start([B]);
+      await cluster.world.advance(0.8 * L);
+      await cluster.start([C]);
+      await cluster.crash(await firstLeader(cluster));
+      expect(THREE).toContain(await cluster.leader());
+    });
+
+    test('on any minority, survives the loss of the first leader and another node', async () => {
+      for (let seed = 1; seed <= 40; seed++) {
+        const random = new SimRandom(seed, 'operator');
+        const cluster = deployment({ members: FIVE }, seed);
+        const flagged = FIVE.filter(() => random.chance(0.5)).slice(0, 2);
+        for (const ip of [...FIVE, FIVE[random.below(5)] as string]) {
+          await cluster.world.advance(random.skewed(0.01, 3) * L);
+          await cluster.start([ip], { bootstrap: flagged.includes(ip) });
+        }
+        const first = await firstLeader(cluster);
+        for (const ip of [first, FIVE.find((each) => each !== first) as string]) await cluster.crash(ip);
+        expect(await cluster.leader(), `seed ${seed}`).not.toBe(first);
+      }
     });
 
     test('stops waiting for a node that stops', async () => {

@@ -161,7 +161,7 @@ describe('without a leader', () => {
     const peers = [up('b'), down('c'), { ...down('d'), observer: true }];
     const { text } = assess({ role: 'leaderless', isHost, awaited, peers });
     expect(text).toContain('a is waiting for c. ');
-    expect(text).toContain(`Start or reconnect c. ${rule}, unless you set bootstrap: true`);
+    expect(text).toContain(`Start or reconnect c. ${rule}, unless a quorum of them has bootstrap: true`);
   });
 });
 

@@ -11,7 +11,7 @@ export function lastingState(core: RaftCore): unknown {
   return [
     [registry?.datums.base, self.state, NODES.filter((ip) => peers.contains(ip))],
     [peers.leader?.ip, peers.lastLeader?.term === self.term, [...(peers.state.votes ?? [])].sort()],
-    [bootstrapState(core), awaitedFounders(core), rejoinState(core)],
+    [bootstrapState(core), core.rejoining ? [] : (core.awaitedVoters ?? []), rejoinState(core)],
   ];
 }
 
