@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
 import { RaftError, textOf } from '../core/errors.js';
-import { nodeIdKey } from '../core/node-id.js';
+import { isSameNodeId, nodeIdKey } from '../core/node-id.js';
 import { compareRevisions, NO_REVISION } from '../core/revision.js';
 import { parseEndpoint } from '../transports/http/wire.js';
 import { decodeVotingStatus, type ReportedHealth, type VotingStatus } from '../wire/voting-status.js';
@@ -73,21 +73,24 @@ export function agreementOf(findings: readonly Finding[]): Agreement {
   );
   const [only] = ledViews;
   const leader = named.size === 1 && only !== undefined ? { ip: String(only.leader), term: only.term } : null;
-  const problems = [
-    ...findings.flatMap((it) => (it.view === null ? `${it.url}: ${it.problem}` : [])),
-    ...(named.size > 1 ? [`nodes disagree on the leader: ${[...named.values()].join(', ')}`] : []),
-    ...views.filter((view) => view.leader === null).map(noLeaderProblem),
-  ];
   // A node with older data may have an outdated member list, and advise recovering the wrong node.
   const newestFirst = views.toSorted((a, b) =>
     compareRevisions(b.revision ?? NO_REVISION, a.revision ?? NO_REVISION),
   );
-  const health = (newestFirst.find(({ isLeader }) => isLeader) ?? newestFirst[0])?.health ?? null;
-  return { leader, problems, health };
+  const leading = newestFirst.find(({ isLeader }) => isLeader);
+  const problems = [
+    ...findings.flatMap((it) => (it.view === null ? `${it.url}: ${it.problem}` : [])),
+    ...(named.size > 1 ? [`nodes disagree on the leader: ${[...named.values()].join(', ')}`] : []),
+    ...views.filter((view) => view.leader === null).map((view) => noLeaderProblem(view, leading)),
+  ];
+  return { leader, problems, health: (leading ?? newestFirst[0])?.health ?? null };
 }
 
-function noLeaderProblem({ ip, rejoining }: View): string {
-  return `${ip} has no leader${rejoining ? ': its store is empty and it is waiting for its peers' : ''}`;
+/** The leader's health says nothing about a node that it does not list, so that node's own is added. */
+function noLeaderProblem({ ip, rejoining, health }: View, leading: View | undefined): string {
+  if (rejoining) return `${ip} has no leader: its store is empty and it is waiting for its peers`;
+  const isUnlisted = leading?.members.every((member) => !isSameNodeId(member, ip));
+  return isUnlisted && health ? `${ip}: ${health.text}` : `${ip} has no leader`;
 }
 
 /** Like `agreementOf`, but ignores observers and requires every voter to be able to vote. */

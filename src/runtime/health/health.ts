@@ -1,7 +1,7 @@
 import type { Health, JobFault } from '../../wire/metrics-reply.js';
 import { countVotes, type HealthInput } from './cluster-view.js';
 import { diagnose } from './diagnosis.js';
-import { describeMissing, describeNoVote, idsOf, type MemberStatus } from './member-status.js';
+import { describeMissing, describeNoVote, idsOf, isUnreachable, type MemberStatus } from './member-status.js';
 
 interface Assessment {
   readonly failuresTolerated: number | null;
@@ -52,11 +52,8 @@ export function healthOf(input: HealthInput): Health {
 }
 
 function assessAsLeader(input: HealthInput): Assessment {
-  const { peers, leaderTimeoutMs, leadingMs } = input;
-  // One lost heartbeat does not make a peer missing.
-  const missing = peers.filter(
-    ({ silentMs, problem }) => Math.max(silentMs ?? leadingMs, problem?.sinceMs ?? 0) > leaderTimeoutMs,
-  );
+  const { peers, leadingMs } = input;
+  const missing = peers.filter((peer) => isMissingForLeader(peer, input));
   const { voters, available, nonVoting, quorum } = countVotes(input, missing);
   // A quorum is not enough: one of the survivors must also be allowed to lead.
   const candidates = available.filter(({ priority }) => priority > 0);
@@ -71,6 +68,13 @@ function assessAsLeader(input: HealthInput): Assessment {
       : `${available.length} of ${voters.length} voters can vote, so the cluster tolerates ${failures}`,
   ];
   return { failuresTolerated, missing, nonVoting, sentences };
+}
+
+/** One lost heartbeat does not make a peer missing, unless it has never answered this leader, which then knows nothing of it. */
+function isMissingForLeader(peer: MemberStatus, { leaderTimeoutMs, leadingMs }: HealthInput): boolean {
+  const { silentMs, problem } = peer;
+  if (isUnreachable(peer) && (silentMs === null || silentMs > leadingMs)) return true;
+  return Math.max(silentMs ?? leadingMs, problem?.sinceMs ?? 0) > leaderTimeoutMs;
 }
 
 /** Followers do not talk to each other, so a follower can judge only itself. */

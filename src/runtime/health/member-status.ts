@@ -1,6 +1,6 @@
 import type { Member } from '../../core/membership.js';
 import { isSameNodeId } from '../../core/node-id.js';
-import type { Revision } from '../../core/revision.js';
+import { compareRevisions, type Revision } from '../../core/revision.js';
 import type { EventLoopDelay, PeerProblem } from '../../wire/metrics-reply.js';
 import type { VotingStatus } from '../../wire/voting-status.js';
 import type { PollResult } from './peer-poller.js';
@@ -104,7 +104,8 @@ interface Viewpoint {
 }
 
 /** Explains why a member is missing, and what to do about it. */
-export function describeMissing({ ip, problem, silentMs }: MemberStatus, viewpoint: Viewpoint): string {
+export function describeMissing(peer: MemberStatus, viewpoint: Viewpoint): string {
+  const { ip, problem, silentMs } = peer;
   const { self, now } = viewpoint;
   const silence = `${ip} has not responded since ${formatTime(now - (problem?.sinceMs ?? silentMs ?? 0), now)}`;
   if (problem === null) return silence;
@@ -115,7 +116,7 @@ export function describeMissing({ ip, problem, silentMs }: MemberStatus, viewpoi
     case 'UNAUTHORIZED':
       return `Authentication with ${ip} failed: give all members the same secret and synchronize their clocks (${problem.message})`;
     case 'UNKNOWN_PEER':
-      return describeUnlisted(ip, problem.message, viewpoint);
+      return describeUnlisted(peer, problem.message, viewpoint);
     case 'NOT_A_VOTER':
       return `${ip} has different voters${hasData(self) ? '' : ': give all members the same list'} (${problem.message})`;
     case 'REJOINING':
@@ -126,9 +127,11 @@ export function describeMissing({ ip, problem, silentMs }: MemberStatus, viewpoi
 }
 
 /** Once the registry holds data, the `members` option no longer changes the list. */
-function describeUnlisted(ip: string, detail: string, { self, role }: Viewpoint): string {
+function describeUnlisted({ ip, revision }: MemberStatus, detail: string, { self, role }: Viewpoint): string {
   const cause = `${ip} does not list this node as a member`;
   if (!hasData(self)) return `${cause}: give all members the same list (${detail})`;
+  if (revision && self.revision && compareRevisions(revision, self.revision) > 0)
+    return `${cause} (${detail}). It has newer data, so this node was probably removed: stop it, or add it again with \`raftbeat members\``;
   const ifRemoved =
     role === 'leader' ? '' : 'If this node was removed, add it again with `raftbeat members`. ';
   return `${cause} (${detail}). ${ifRemoved}If ${ip} is new or has lost its store, ${REJOIN_STEPS}`;

@@ -54,6 +54,12 @@ describe('Nodes do not agree', () => {
     expect([leader, problems]).toEqual([{ ip: 'a', term: 3 }, ['b has no leader']]);
   });
 
+  test('when the leader does not list one, whose own health then explains why', () => {
+    const { url, view } = answer('b', null);
+    const outsider = { url, view: { ...view, health: { text: 'a has lost its store' } } } as Finding;
+    expect(agreementOf([answer('a', 'a'), outsider]).problems).toEqual(['b: a has lost its store']);
+  });
+
   test.each([
     ['report different leaders', answer('b', 'b')],
     ['report different terms', answer('b', 'a', 4)],

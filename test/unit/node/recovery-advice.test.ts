@@ -119,3 +119,24 @@ test('health advises recovery when a quorum restarts with empty stores and an ou
   await cluster.world.advance(6 * L);
   expect(await followAdvice(cluster, D)).toEqual(['k']);
 });
+
+test('a node that was removed while it was down is not told to wipe the members', async () => {
+  const cluster = await withData([A, B, C]);
+  await cluster.stop(C);
+  await cluster.settle(cluster.node(await cluster.leader()).removePeer(C));
+  await cluster.start([C]);
+  await cluster.world.advance(5 * L);
+  expect(cluster.health(C).text).toContain('this node was probably removed');
+  expect(cluster.health(C).text).not.toMatch(/aside|recover/);
+});
+
+test('a new leader does not count a voter that it has never reached', async () => {
+  const cluster = await withData([A, B, C]);
+  const leader = await cluster.leader();
+  const [down, next] = [A, B, C].filter((ip) => ip !== leader) as [string, string];
+  await cluster.stop(down);
+  await cluster.settle(cluster.node(leader).resign(next));
+  await cluster.until(() => cluster.node(next).isLeader());
+  await cluster.world.advance(L / 20);
+  expect(cluster.health(next)).toMatchObject({ ok: false, missing: [down], failuresTolerated: 0 });
+});
