@@ -119,6 +119,7 @@ export type { Clock } from './runtime/clock.js';
 export type { LogFields, Logger } from './runtime/health/logger.js';
 export type { RaftWarning } from './runtime/health/warnings.js';
 export type { JobOptions, LeaderContext, WaitOptions } from './runtime/jobs/job-runner.js';
+export { outsideJob } from './runtime/jobs/running-jobs.js';
 export type { Submit } from './runtime/mailbox.js';
 export type { PresetName, RuntimeOptions } from './runtime/options.js';
 export { MemoryStore } from './runtime/store/memory-store.js';

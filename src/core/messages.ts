@@ -75,6 +75,8 @@ export interface BeatReply extends PeerSnapshot, StoreIdentity {
   readonly sentAt?: number;
   /** Replication progress, if the heartbeat carried `data`. */
   readonly data?: BeatDataReply;
+  /** Set if a job with `retry` has failed on the follower, and has not run well there since. The core ignores it. */
+  readonly jobFailed?: boolean;
 }
 
 /** A long poll from a follower to its leader, which lets both detect a disconnect (D17). */

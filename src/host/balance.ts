@@ -60,5 +60,7 @@ export function planTransfers({ ip, able, steady, counts, led }: Leaderships): r
 
 function canReceive(host: RemoteFollower | undefined, replica: GroupReplica): boolean {
   if (host === undefined || replica.isSaving) return false;
+  // Moving a job that fails everywhere would begin another round of handovers.
+  if (replica.hasFailedJob && host.hasFailedJob(replica.name)) return false;
   return !host.unconfirmed.has(replica) && !host.hasJobFault(replica.name);
 }

@@ -1,5 +1,6 @@
 import { MAX_FAULTY_GROUPS } from '../wire/groups.js';
 import type { JobFault } from '../wire/metrics-reply.js';
+import type { BeatsReply } from '../wire/replies.js';
 import type { RaftGroup } from './group.js';
 
 /** The groups of a host that have a job fault, tracked so that no heartbeat has to scan thousands of healthy groups. */
@@ -14,27 +15,32 @@ export class FaultyGroups {
     this.#groups.delete(group);
   }
 
+  get isEmpty(): boolean {
+    return this.#groups.size === 0;
+  }
+
   /** The faults of up to `MAX_FAULTY_GROUPS` groups. */
   faults(): readonly JobFault[] {
-    return this.#current().flatMap((group) =>
+    return this.#select((group) => group.jobFaults().length > 0).flatMap((group) =>
       group.jobFaults().map((fault) => ({ ...fault, group: group.name })),
     );
   }
 
-  /** The groups that peers should not transfer to this host. */
-  names(): readonly string[] {
-    return this.#current()
-      .filter((group) => group.shouldAvoidLeadership)
-      .map(({ name }) => name);
+  /** The groups that peers should not transfer to this host, for a heartbeat reply. */
+  hints(): Pick<BeatsReply, 'faulty' | 'failed'> {
+    const faulty = this.#select((group) => group.shouldAvoidLeadership).map(({ name }) => name);
+    const failed = this.#select((group) => group.hasFailedJob).map(({ name }) => name);
+    return { ...(faulty.length > 0 && { faulty }), ...(failed.length > 0 && { failed }) };
   }
 
-  #current(): readonly RaftGroup[] {
-    const faulty: RaftGroup[] = [];
+  /** Returns the first `MAX_FAULTY_GROUPS` groups that match, and forgets those that have recovered. */
+  #select(matches: (group: RaftGroup) => boolean): readonly RaftGroup[] {
+    const selected: RaftGroup[] = [];
     for (const group of this.#groups) {
-      if (faulty.length === MAX_FAULTY_GROUPS) break;
-      if (group.jobFaults().length > 0) faulty.push(group);
-      else this.#groups.delete(group);
+      if (selected.length === MAX_FAULTY_GROUPS) break;
+      if (matches(group)) selected.push(group);
+      else if (!group.hasFailedJob && group.jobFaults().length === 0) this.#groups.delete(group);
     }
-    return faulty;
+    return selected;
   }
 }

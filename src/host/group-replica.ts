@@ -61,6 +61,7 @@ export interface RunningHost {
 /** The group that a replica belongs to. */
 export interface ReplicaOwner {
   readonly name: string;
+  readonly hasFailedJob: boolean;
   rebalanceTo(to: string): void;
   onLeaderLost(): void;
   dispatch(name: keyof RaftEvents, event: unknown): void;
@@ -116,6 +117,10 @@ export class GroupReplica extends Mailbox implements HeapItem {
 
   isDown(ip: string): boolean {
     return this.#host.heartbeats.isDown(ip);
+  }
+
+  get hasFailedJob(): boolean {
+    return this.#group.hasFailedJob;
   }
 
   /** Transfers leadership to `to` once the group's jobs have ended. */

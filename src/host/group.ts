@@ -30,6 +30,7 @@ export interface GroupHost {
   readonly pendingStart: (group: RaftGroup) => Waiters<void> | null;
   readonly onJobFault: (group: RaftGroup) => void;
   readonly peerHasJobFault: (group: RaftGroup, ip: string) => boolean;
+  readonly peerHasFailedJob: (group: RaftGroup, ip: string) => boolean;
   readonly leave: (group: RaftGroup) => Promise<void>;
   /** Called with each event, before the listeners of the group. */
   readonly onEvent: (group: RaftGroup, name: keyof RaftEvents, event: unknown) => void;
@@ -156,6 +157,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
    * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last step.
    */
   leave(): Promise<void> {
+    this.#runner.cancelPending();
     return this.#runner.exemptCaller(detached(() => this.#host.leave(this)));
   }
 
@@ -193,6 +195,11 @@ export class RaftGroup extends Emitter<RaftEvents> {
   /** @internal See `JobRunner.shouldAvoidLeadership`. */
   get shouldAvoidLeadership(): boolean {
     return this.#jobs?.shouldAvoidLeadership === true;
+  }
+
+  /** @internal See `JobRunner.hasFailedJob`. */
+  get hasFailedJob(): boolean {
+    return this.#jobs?.hasFailedJob === true;
   }
 
   /** @internal Whether the calling code is one of this group's jobs or listeners. */
@@ -261,6 +268,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
       mailbox: () => this.#replica,
       pendingStart: () => this.#host.pendingStart(this),
       peerHasFault: (ip) => this.#host.peerHasJobFault(this, ip),
+      peerHasFailedJob: (ip) => this.#host.peerHasFailedJob(this, ip),
       onFault: () => this.#host.onJobFault(this),
       emitError: (error) => this.emit('error', error),
       warn: (code, message) => this.#host.warn(code, `${this.name}: ${message}`),

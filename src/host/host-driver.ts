@@ -226,8 +226,7 @@ export class HostDriver implements RunningHost {
 
   async #answerHeartbeats(request: Beats): Promise<BeatsReply> {
     const reply = await this.heartbeats.receive(request);
-    const faulty = this.faultyGroups.names();
-    return faulty.length === 0 ? reply : { ...reply, faulty };
+    return this.faultyGroups.isEmpty ? reply : { ...reply, ...this.faultyGroups.hints() };
   }
 
   async #answerAll(

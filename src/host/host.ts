@@ -19,6 +19,7 @@ import { Waiters } from '../runtime/waiters.js';
 import { GROUP_NAME, isGroupName } from '../wire/limits.js';
 import type { HostMetrics } from '../wire/metrics-reply.js';
 import { type GroupHost, RaftGroup } from './group.js';
+import type { RemoteFollower } from './heartbeats/remote-follower.js';
 import { HostDriver } from './host-driver.js';
 import { type RaftHostOptions, type ResolvedHostOptions, resolveHostOptions } from './host-options.js';
 import { awaitedVotersOf, type HostState, hostHealthOf, hostMetricsOf } from './metrics.js';
@@ -91,11 +92,13 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       isStopping: () => this.#isStopping,
       failure: () => this.#failure,
       schedules: new ScheduleHost(this.#options, (warning) => this.emit('warning', warning)),
-      pendingStart: (group) => this.#lifecycle.pendingStart ?? this.#rejoinIfLookedUp(group),
+      pendingStart: (group) => {
+        const rejoined = this.#rejoinIfLookedUp(group);
+        return this.#lifecycle.pendingStart ?? rejoined;
+      },
       onJobFault: (group) => this.#driver?.faultyGroups.add(group),
-      peerHasJobFault: ({ name }, peer) =>
-        this.#driver?.heartbeats.followers.some((host) => host.ip === peer && host.hasJobFault(name)) ===
-        true,
+      peerHasJobFault: ({ name }, peer) => this.#follower(peer)?.hasJobFault(name) === true,
+      peerHasFailedJob: ({ name }, peer) => this.#follower(peer)?.hasFailedJob(name) === true,
       leave: (group) => this.#leave(group),
       onEvent: (group, name, event) => this.#onGroupEvent(group, name, event),
       warn: (code, message) => this.emit('warning', { code, message }),
@@ -191,6 +194,10 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     if (name === 'error' || name === 'warning')
       this.#reporter.report(name, args[0], this.listenerCount(name) > 0);
     return detached(() => super.emit(name, ...args));
+  }
+
+  #follower(ip: string): RemoteFollower | undefined {
+    return this.#driver?.heartbeats.followers.find((host) => host.ip === ip);
   }
 
   #open(driver: HostDriver, group: RaftGroup): void {

@@ -46,6 +46,8 @@ export interface Watch {
   readonly isUnknown?: (raw: unknown, request: RaftRequest) => void;
   /** The remaining startup wait. */
   readonly startupWaitMs?: () => number;
+  /** Whether a job with `retry` has failed on this node, and has not run well since. */
+  readonly hasFailedJob?: () => boolean;
   /** Called with the id and sender of each `peer` request. */
   readonly asked?: (id: number | undefined, sender?: string) => void;
 }
@@ -157,6 +159,10 @@ export class RaftController {
     };
   }
 
+  #withJobState(reply: BeatReply): BeatReply {
+    return this.#watch?.hasFailedJob?.() === true ? { ...reply, jobFailed: true } : reply;
+  }
+
   get #nacosRegistry(): NacosRegistry {
     return requireFeature(this.#nacos, 'this node does not accept Nacos writes');
   }
@@ -173,7 +179,7 @@ export class RaftController {
       case 'vote':
         return this.#submit((core, now) => core.receivedVote(request, now));
       case 'beat':
-        return this.#submit((core, now) => core.receivedBeat(request, now));
+        return this.#submit((core, now) => this.#withJobState(core.receivedBeat(request, now)));
       case 'transfer':
         return this.#submit((core, now) => core.receivedTransfer(request, now));
       case 'peer':

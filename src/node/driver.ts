@@ -128,6 +128,11 @@ export class Driver extends Mailbox {
       throw new RaftError('NOT_LEADER', `${this.options.ip} lost its store and founded a second cluster`);
   }
 
+  /** Nacos servers cannot report it, so under their rules a turn is all that a peer gets. */
+  peerHasFailedJob(ip: string): boolean {
+    return this.core.peers.isNacos || this.#dispatcher.peersWithFailedJob.has(ip);
+  }
+
   /** See `Dispatcher.onQuery`. */
   onQuery(sender: string, id: number): void {
     this.#dispatcher.onQuery(sender, id);

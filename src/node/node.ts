@@ -367,6 +367,11 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     return this.#jobs.whileLeader(job, options);
   }
 
+  /** @internal See `JobRunner.hasFailedJob`. */
+  get hasFailedJob(): boolean {
+    return this.#jobs.hasFailedJob;
+  }
+
   /** Returns a JSON-serializable snapshot of this node's state, health and counters. It performs no I/O. */
   metrics(): RaftMetrics {
     const metrics = metricsOf({
@@ -435,6 +440,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
           if (id !== undefined && sender !== undefined) driver.onQuery(sender, id);
         },
         startupWaitMs: () => monitor.startupWaitMs,
+        hasFailedJob: () => rules !== 'nacos' && this.hasFailedJob,
       };
       const submit = driver.submit.bind(driver);
       const controller = new RaftController(submit, driver, driver.nacos, watch, client);
@@ -594,6 +600,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       leaseLeftMs: () => this.leaseLeftMs,
       mailbox: () => this.#driver,
       pendingStart: () => this.#lifecycle.pendingStart,
+      peerHasFailedJob: (ip) => this.#driver?.peerHasFailedJob(ip) === true,
       emitError: (error) => this.emit('error', error),
       warn: (code, message) => this.#warn(code, message),
     };

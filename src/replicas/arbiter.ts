@@ -81,7 +81,15 @@ export class Arbiter {
     }
     if (!(await this.#enqueue(request.type === 'beat' ? 'renew' : 'release', term, signal)))
       throw new RaftError('UNREACHABLE', this.problem ?? 'the shared record was not updated');
-    return request.type === 'beat' ? { ...reply, term, requestTerm: term, sentAt: request.sentAt } : reply;
+    if (request.type !== 'beat') return reply;
+    // The arbiter stands for all other replicas, so their job counts as failed until one of them asks for a turn.
+    return {
+      ...reply,
+      term,
+      requestTerm: term,
+      sentAt: request.sentAt,
+      jobFailed: !this.lease.isTurnRequested,
+    };
   }
 
   async stop(): Promise<void> {
@@ -138,7 +146,9 @@ export class Arbiter {
     }
     // A read-only standby answers reads, so a failed write counts until some replica has written.
     if (this.#failure?.isWrite === false || this.lease.entry !== this.#forwarded) this.#failure = null;
-    if (this.#isStopped || !this.lease.isExpired) return;
+    if (this.#isStopped) return;
+    // A failed request is repeated after the next read.
+    if (!this.lease.isExpired) return this.lease.requestTurn().catch(() => {});
     this.#forwardChange();
     // The time of day keeps fencing tokens increasing if the record is lost.
     const peer = this.#sendHeartbeat(Math.floor(this.#options.clock.wallNow()));

@@ -12,6 +12,8 @@ export interface LeaseOptions {
   readonly timing: Timing;
   readonly clock: Clock;
   readonly warn: (warning: RaftWarning) => void;
+  /** Whether a job with `retry` has failed on this replica, and has not run well since. */
+  readonly hasFailedJob: () => boolean;
 }
 
 /**
@@ -32,6 +34,8 @@ export class RecordLease {
   #value: string | null = null;
   #observedAt = -Infinity;
   #sequence = 0;
+  /** The latest term in which another replica asked this one for a turn. */
+  #requestedTerm: number | null = null;
   #currentCall: AbortController | null = null;
   #isClosed = false;
 
@@ -52,6 +56,18 @@ export class RecordLease {
   /** The unexpired entry of another replica, or null. */
   get otherHolder(): LeaseEntry | null {
     return this.entry?.state === 'held' && this.ownTerm === null && !this.isExpired ? this.entry : null;
+  }
+
+  /** Whether a replica on which no job has failed has asked for this replica's lease. */
+  get isTurnRequested(): boolean {
+    return this.#requestedTerm !== null && this.#requestedTerm === this.ownTerm;
+  }
+
+  /** Accepts the offer of a holder whose job keeps failing. The entry stays the holder's, which only has to repeat one swap. */
+  async requestTurn(): Promise<void> {
+    const holder = this.otherHolder;
+    if (holder?.turn === 'offered' && !this.#options.hasFailedJob())
+      await this.#store(this.#value, { ...holder, turn: 'requested' });
   }
 
   /** Reads the record, and creates it if it is missing. */
@@ -98,12 +114,15 @@ export class RecordLease {
     return value !== null;
   }
 
-  async #swap(
-    expected: string | null,
-    fields: Pick<LeaseEntry, 'state' | 'term' | 'timeoutMs'>,
-  ): Promise<boolean> {
-    const { label } = this.#options;
-    const next = encodeEntry({ ...fields, label, writer: this.#id, sequence: ++this.#sequence });
+  #swap(expected: string | null, fields: Pick<LeaseEntry, 'state' | 'term' | 'timeoutMs'>): Promise<boolean> {
+    const { label, hasFailedJob } = this.#options;
+    const offer = fields.state === 'held' && hasFailedJob() && !this.isTurnRequested;
+    const own = { label, writer: this.#id, sequence: ++this.#sequence };
+    return this.#store(expected, { ...fields, ...own, ...(offer && { turn: 'offered' }) });
+  }
+
+  async #store(expected: string | null, entry: LeaseEntry): Promise<boolean> {
+    const next = encodeEntry(entry);
     const isStored = await this.#call((record, options) => record.swap(expected, next, options));
     // A driver's result object is truthy even when no row matched, which would make every replica the leader.
     if (typeof isStored !== 'boolean')
@@ -118,12 +137,19 @@ export class RecordLease {
     if (value !== this.#value) {
       const entry = decodeEntry(value);
       this.#warnIfRolledBack(entry);
-      this.expiresAt = this.#isHandover(entry, now) ? now : now + entry.timeoutMs;
+      this.expiresAt = now + (this.#isHandover(entry, now) ? this.#deferralMs : entry.timeoutMs);
       this.highestTerm = Math.max(this.highestTerm, entry.term);
       this.entry = entry;
       this.#value = value;
+      if (entry.turn === 'requested') this.#requestedTerm = entry.term;
     }
     this.#observedAt = now;
+  }
+
+  /** A replica with a failed job lets the others, which read the record once per heartbeat, take a released lease first. */
+  get #deferralMs(): number {
+    const { hasFailedJob, timing } = this.#options;
+    return hasFailedJob() ? 2 * timing.heartbeatMs : 0;
   }
 
   /**

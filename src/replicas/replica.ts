@@ -82,6 +82,7 @@ export class Replica extends Emitter<ReplicaEvents> {
       timing,
       warn,
       node: () => this.#node,
+      hasFailedJob: () => this.#node.hasFailedJob,
       onChange: () => this.#announceOtherHolder(),
     });
     this.#node = new RaftNode({ ...nodeOptions, members: [NODE_ID, ARBITER_ID], store: NO_STORE, transport });

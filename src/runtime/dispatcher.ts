@@ -1,5 +1,5 @@
 import type { RaftError } from '../core/errors.js';
-import type { RaftRequest } from '../core/messages.js';
+import type { BeatReply, RaftRequest } from '../core/messages.js';
 import type { FetchPeerOutput, SendOutput } from '../core/outputs.js';
 import { decodeDatumsReply, decodeKeysReply } from '../wire/data.js';
 import { decodeBeatReply, decodePeerReply, decodeVoteReply } from '../wire/decode.js';
@@ -24,6 +24,8 @@ export class Dispatcher {
   readonly #queryIds = new Map<string, number>();
   /** Nacos changes waiting for the previous one to be acknowledged, by peer. */
   readonly #nacosQueues = new Map<string, RaftRequest[]>();
+  /** The peers whose latest heartbeat reply reported a failed job. */
+  readonly peersWithFailedJob: Set<string> = new Set();
   /** The outcome of the latest leadership transfer request: null if it was accepted. */
   transfer: Promise<RaftError | null> = Promise.resolve(null);
 
@@ -104,6 +106,11 @@ export class Dispatcher {
     });
   }
 
+  #noteJobState(ip: string, { jobFailed }: BeatReply): void {
+    if (jobFailed === true) this.peersWithFailedJob.add(ip);
+    else this.peersWithFailedJob.delete(ip);
+  }
+
   /** Uses a broadcast for a heartbeat that carries no data and goes to every peer. */
   #dispatch(
     to: readonly string[],
@@ -125,6 +132,7 @@ export class Dispatcher {
         onFailure(cause, from);
         return;
       }
+      if (request.type === 'beat') this.#noteJobState(from, reply as BeatReply);
       this.#mailbox.deliver(
         input,
         () => onSettled(null),

@@ -145,6 +145,7 @@ export function decodeBeatReply(raw: unknown): BeatReply {
   if (fields.has('data')) reply.data = readDataReply(fields.object('data'));
   if (fields.has('learner')) reply.learner = fields.integer('learner');
   if (fields.has('store')) reply.store = fields.integer('store');
+  if (fields.has('jobFailed')) reply.jobFailed = fields.boolean('jobFailed');
   return reply;
 }
 

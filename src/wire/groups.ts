@@ -34,6 +34,7 @@ export function decodeBeatsReply(raw: unknown): BeatsReply {
     version: fields.integer('version'),
     refused: fields.list('refused', MAX_GROUPS, readRefusedBeat),
     ...(fields.has('faulty') && { faulty: fields.texts('faulty', MAX_FAULTY_GROUPS, MAX_GROUP_LENGTH) }),
+    ...(fields.has('failed') && { failed: fields.texts('failed', MAX_FAULTY_GROUPS, MAX_GROUP_LENGTH) }),
   };
 }
 

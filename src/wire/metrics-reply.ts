@@ -207,12 +207,18 @@ export interface ScheduleRunStatus {
   readonly retryAtMs: number | null;
 }
 
-/** A `whileLeader` job that a node would not be running as the leader. */
+/** A `whileLeader` job that a node would not be running as the leader, or a schedule with a late or lost run. */
 export interface JobFault {
-  /** `failed`: it threw without `retry`. `retrying`: it threw and will be retried. `hung`: it did not end on its signal. */
+  /**
+   * - `failed`: a job threw without `retry`, or a schedule has lost a run.
+   * - `retrying`: a job threw and will be retried, or a scheduled run is late.
+   * - `hung`: it did not end on its signal.
+   */
   readonly state: 'failed' | 'retrying' | 'hung';
   /** The cause and what to do about it. */
   readonly message: string;
   /** On a host, the job's group. */
   readonly group?: string;
+  /** The name of the schedule, if the fault concerns one. */
+  readonly schedule?: string;
 }

@@ -35,6 +35,8 @@ export interface BeatsReply {
   readonly refused: readonly RefusedBeat[];
   /** The groups whose job has failed or hangs on the receiver, if any. A hint for balancing. */
   readonly faulty?: readonly string[];
+  /** The groups in which a job with `retry` has failed on the receiver, and has not run well there since. */
+  readonly failed?: readonly string[];
 }
 
 /** The replies to a batch of group requests, in request order. */

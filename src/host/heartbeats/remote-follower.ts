@@ -34,6 +34,7 @@ export class RemoteFollower {
   isRetried = false;
   #process = -1;
   #faultyGroups: readonly string[] = [];
+  #failedGroups: readonly string[] = [];
   /** The groups that changed in the list since its version, and the version that changed each, oldest first. */
   readonly #changed = new Map<string, number>();
 
@@ -86,10 +87,15 @@ export class RemoteFollower {
   }
 
   /** Handles a reply. Returns whether it counts: it matches the list version sent and is not older than the previous reply. */
-  onReply({ process, sentAt, version, faulty = [] }: BeatsReply, sentVersion: number, now: number): boolean {
+  onReply(
+    { process, sentAt, version, faulty = [], failed = [] }: BeatsReply,
+    sentVersion: number,
+    now: number,
+  ): boolean {
     if (process === this.#process && sentAt < this.sentAt) return false;
     this.#process = process;
     this.#faultyGroups = faulty;
+    this.#failedGroups = failed;
     this.failures = 0;
     this.version = version;
     for (const [group, changedBy] of this.#changed) {
@@ -115,6 +121,11 @@ export class RemoteFollower {
   /** Whether it has reported that a job of `group` has failed or hangs there. */
   hasJobFault(group: string): boolean {
     return this.#faultyGroups.length === MAX_FAULTY_GROUPS || this.#faultyGroups.includes(group);
+  }
+
+  /** Whether it has reported that a job of `group` with `retry` has failed there, and has not run well since. */
+  hasFailedJob(group: string): boolean {
+    return this.#failedGroups.length === MAX_FAULTY_GROUPS || this.#failedGroups.includes(group);
   }
 
   onFailure(): void {

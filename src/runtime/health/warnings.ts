@@ -4,7 +4,8 @@ export interface RaftWarning {
    * - `DISCOVERY_STALLED`: discovery cannot find the expected peers, or `follow` cannot apply a membership change.
    * - `EMPTY_STORE`: a durable store was empty at startup.
    * - `EVENT_LOOP_DELAY`: event loop delay threatens or has ended a lease. The message suggests a longer election timeout.
-   * - `JOB_NOT_RUNNING`: this node is the leader, but a `whileLeader` job has failed or still hangs from an earlier term.
+   * - `JOB_NOT_AWAITED`: a handover skipped the job from whose async context it was requested, and that job kept running.
+   * - `JOB_NOT_RUNNING`: this node is the leader, but a `whileLeader` job has failed, or a job ignores its aborted signal.
    * - `LARGE_REGISTRY`: the registry is approaching its size limit or the available memory.
    * - `LEARNING`: this node joined a cluster that holds data with an empty store, so it cannot vote until it is readmitted.
    * - `MEMBERS_IGNORED`: the `members` option differs from the registry's stored member list, which takes precedence.
@@ -29,6 +30,7 @@ export interface RaftWarning {
     | 'DISCOVERY_STALLED'
     | 'EMPTY_STORE'
     | 'EVENT_LOOP_DELAY'
+    | 'JOB_NOT_AWAITED'
     | 'JOB_NOT_RUNNING'
     | 'LARGE_REGISTRY'
     | 'LEARNING'

@@ -30,11 +30,11 @@ export class FailedJobs {
     return this.all.some(({ mayBeReplaced }) => !mayBeReplaced);
   }
 
-  /** Clears the fault of a job that is registered again. An inline function is a new object each time, so its source identifies it. */
+  /** Clears the fault of a job that is registered again. */
   onRegistered(work: JobFunction): void {
     const same =
       this.all.find((failed) => failed.work === work) ??
-      this.all.find((failed) => String(failed.work) === String(work));
+      this.all.find((failed) => isSameCode(failed.work, work));
     if (same === undefined) this.onOtherWork();
     else this.#jobs = this.#jobs.filter((failed) => failed !== same);
   }
@@ -47,4 +47,10 @@ export class FailedJobs {
   clear(): void {
     this.#jobs = [];
   }
+}
+
+/** An inline function or a bound method is a new object each time. All bound functions have the same source, but keep their name. */
+function isSameCode(a: JobFunction, b: JobFunction): boolean {
+  const source = String(a);
+  return source === String(b) && (a.name === b.name || !source.includes('[native code]'));
 }

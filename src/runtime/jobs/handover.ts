@@ -45,15 +45,21 @@ export class Handover {
 
   async #drain(running: RunningJobs, owner: Pick<JobOwner, 'warn'>): Promise<void> {
     const { ip, clock, handoverMs } = this.#options;
-    if (handoverMs === 0 || running.isDrained) return;
-    // A simulation may abandon its nodes at any point, which is not worth a warning.
-    const cancelExitWarning = clock === systemClock ? warnOnExit(ip) : null;
-    const isDrained = await running.drain(handoverMs);
-    cancelExitWarning?.();
-    if (isDrained) return;
-    owner.warn(
-      'SLOW_JOB',
-      `a whileLeader job is still running ${handoverMs} ms into a handover and may overlap with the next leader's job. A job must end when its signal is aborted, not on leaderLost, which is emitted only after this wait. If it needs more time, raise handoverMs`,
-    );
+    if (handoverMs === 0) return;
+    if (!running.isDrained) {
+      // A simulation may abandon its nodes at any point, which is not worth a warning.
+      const cancelExitWarning = clock === systemClock ? warnOnExit(ip) : null;
+      const isDrained = await running.drain(handoverMs);
+      cancelExitWarning?.();
+      if (!isDrained) owner.warn('SLOW_JOB', slowJobText(handoverMs));
+    }
+    running.skipExempt(() => owner.warn('JOB_NOT_AWAITED', NOT_AWAITED));
   }
 }
+
+function slowJobText(handoverMs: number): string {
+  return `a job is still running ${handoverMs} ms into a handover and may overlap with the next leader's job. A job must end when its signal is aborted, not on leaderLost, which is emitted only after this wait. If it needs more time, raise handoverMs`;
+}
+
+const NOT_AWAITED =
+  "a handover did not wait for a job, because it was requested from that job's async context. The job is still running and may overlap with the next leader's job. If the job made the call, make it the last step. Otherwise, as in an unhandledRejection handler, wrap the call: outsideJob(() => raft.stop())";

@@ -1,4 +1,5 @@
 import type { Mailbox } from '../mailbox.js';
+import { Turns } from './turns.js';
 import type { JobOwner, JobRunnerOptions } from './types.js';
 
 /** A failover that interrupted the other jobs for some time is not repeated for this many times as long. */
@@ -15,9 +16,10 @@ const MAX_RECENT_LEADERS = 32;
 
 /**
  * Decides when, and to whom, a leader with a failed job hands over. A node cannot tell whether a failure is local, so every node
- * gets a turn, but seldom enough that a job that fails everywhere leaves the registry and the other jobs available.
+ * gets a turn. Once a job with `retry` has failed everywhere, leadership stays put, so that the other jobs can finish their work.
  */
 export class JobFailover {
+  readonly turns: Turns;
   readonly #owner: JobOwner;
   readonly #options: JobRunnerOptions;
   /** The nodes that have led or were asked to, most recent last. */
@@ -32,6 +34,7 @@ export class JobFailover {
   constructor(owner: JobOwner, options: JobRunnerOptions) {
     this.#owner = owner;
     this.#options = options;
+    this.turns = new Turns(options.ip, options.timing);
   }
 
   onLeader(ip: string): void {
@@ -39,20 +42,16 @@ export class JobFailover {
     const now = clock.now();
     this.#leaderSince = now;
     this.#noteTurn(ip);
+    this.turns.onLeader(ip, now);
     if (this.#startedAt === null) return;
     const cooldownMs = COOLDOWN_FACTOR * (now - this.#startedAt);
     this.#cooldownUntil = now + Math.min(cooldownMs, MAX_COOLDOWN * timing.leaderTimeoutMs);
     this.#startedAt = null;
   }
 
-  /** Whether to hand over now for a job that has just failed. If so, the caller must. */
+  /** Whether to hand over now for a job with `retry` that has just failed. If so, the caller must. */
   tryBegin(mailbox: Mailbox): boolean {
-    const now = this.#options.clock.now();
-    const { isNacos, otherVoters } = mailbox.core.peers;
-    const hasSuccessor = isNacos ? otherVoters.length > 0 : this.#successor(mailbox) !== undefined;
-    if (!hasSuccessor || now < this.#cooldownUntil) return false;
-    this.#startedAt = now;
-    return true;
+    return successorsOf(mailbox).some((ip) => this.#deservesTurn(ip)) && this.#begin();
   }
 
   /** Like `tryBegin`, when leadership has returned to a node whose job is not retried. */
@@ -61,7 +60,7 @@ export class JobFailover {
     const now = clock.now();
     // The delay lets the application register the job again, and every live peer acknowledge a heartbeat.
     const dueAt = Math.max(this.#leaderSince + timing.leaderTimeoutMs, this.#nextRepeatAt);
-    if (now < dueAt || !this.tryBegin(mailbox)) return false;
+    if (now < dueAt || successorsOf(mailbox).length === 0 || !this.#begin()) return false;
     this.#nextRepeatAt = now + FIRST_REPEAT * 2 ** this.#repeats++ * timing.leaderTimeoutMs;
     return true;
   }
@@ -80,12 +79,25 @@ export class JobFailover {
     return mailbox.transferLeadership(successor);
   }
 
+  #begin(): boolean {
+    const now = this.#options.clock.now();
+    if (now < this.#cooldownUntil) return false;
+    this.#startedAt = now;
+    return true;
+  }
+
+  /** A peer that reports no failure after its turn has restarted since, or has run the job well. */
+  #deservesTurn(ip: string): boolean {
+    return !this.turns.has(ip) || !this.#owner.peerHasFailedJob(ip);
+  }
+
   /** The live peer whose turn was longest ago. The default successor could bounce between two broken nodes and skip a healthy third. */
   #successor({ core }: Mailbox): string | undefined {
     const rank = (ip: string): number =>
       this.#recentLeaders.indexOf(ip) +
       (this.#owner.peerHasFault?.(ip) === true ? MAX_RECENT_LEADERS + 1 : 0);
-    return core.liveSuccessors().toSorted((a, b) => rank(a) - rank(b))[0];
+    const live = core.liveSuccessors().toSorted((a, b) => rank(a) - rank(b));
+    return live.find((ip) => this.#deservesTurn(ip)) ?? live[0];
   }
 
   #noteTurn(ip: string): void {
@@ -93,4 +105,8 @@ export class JobFailover {
       -MAX_RECENT_LEADERS,
     );
   }
+}
+
+function successorsOf({ core }: Mailbox): readonly string[] {
+  return core.peers.isNacos ? core.peers.otherVoters : core.liveSuccessors();
 }

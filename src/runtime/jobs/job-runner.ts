@@ -28,7 +28,7 @@
  * 3. A failing job does not take the cluster down. The job backs off, not the node (`Job`, `JobFailover`).
  */
 
-import { RaftError } from '../../core/errors.js';
+import type { RaftError } from '../../core/errors.js';
 import type { PeerSnapshot } from '../../core/peer.js';
 import type { JobFault } from '../../wire/metrics-reply.js';
 import { detached } from '../async-context.js';
@@ -37,25 +37,37 @@ import type { Mailbox } from '../mailbox.js';
 import { Waiters } from '../waiters.js';
 import { FailedJobs } from './failed-jobs.js';
 import { Handover } from './handover.js';
+import { IdleWarnings } from './idle-warnings.js';
 import { Job } from './job.js';
 import { JobFailover } from './job-failover.js';
 import { Leadership } from './lease-signal.js';
 import { RunningJobs } from './running-jobs.js';
-import type { JobFunction, JobOptions, JobOwner, JobRunnerOptions, LeaderContext } from './types.js';
+import type {
+  JobFunction,
+  JobOptions,
+  JobOwner,
+  JobRunnerOptions,
+  LeaderContext,
+  Task,
+  TaskHooks,
+} from './types.js';
 
 export type { JobOptions, JobOwner, JobRunnerOptions, LeaderContext, WaitOptions } from './types.js';
 
 type State =
   | { readonly name: 'following' }
-  | { readonly name: 'leading'; readonly leadership: Leadership; readonly reported: WeakSet<JobFault> }
+  | { readonly name: 'leading'; readonly leadership: Leadership; readonly warnings: IdleWarnings }
   | { readonly name: 'draining'; readonly handover: Handover }
   | { readonly name: 'transferring'; readonly handover: Handover; readonly term: number }
   | { readonly name: 'stopping'; readonly handover: Handover | null; readonly finished: Promise<void> }
   | { readonly name: 'failed'; readonly error: RaftError };
 
-/** A pending `whileLeader` call. */
+/** Health is sent over the network, and an outage can affect thousands of schedules. */
+const MAX_LISTED_FAULTS = 100;
+
+/** A pending `whileLeader` or `schedule` call. */
 interface Call {
-  readonly job: Job;
+  readonly task: Task;
   /** Settles the call without waiting for the job any longer. */
   readonly abandon: () => void;
   /** The error that stopped the node during this call. */
@@ -70,10 +82,14 @@ export class JobRunner {
   readonly #failover: JobFailover;
   readonly #failed = new FailedJobs();
   readonly #calls = new Set<Call>();
+  /** The tasks that are `whileLeader` jobs. There can be thousands of others. */
+  readonly #jobs = new Set<Job>();
   readonly #leaderWaiters = new Waiters<PeerSnapshot>();
   readonly #leadershipWaiters = new Waiters<void>();
   #state: State = { name: 'following' };
   #cancelTimer: () => void = () => {};
+  /** How often `cancelPending` was called. */
+  #cancellations = 0;
 
   constructor(owner: JobOwner, options: JobRunnerOptions) {
     this.#owner = owner;
@@ -87,20 +103,24 @@ export class JobRunner {
     return 'handover' in this.#state;
   }
 
-  /** The jobs that this node should run as the leader, but cannot. */
+  /** The jobs and schedules that are not working normally, those that block this node first. */
   faults(): readonly JobFault[] {
-    const faults = this.#failed.all.map(({ fault }) => fault);
-    for (const { job } of this.#calls) {
-      const fault = job.fault(this.#state.name === 'leading');
-      if (fault !== null) faults.push(fault);
-    }
-    return faults;
+    const faults = this.#allFaults();
+    return [...faults.filter(blocksWork), ...faults.filter((fault) => !blocksWork(fault))].slice(
+      0,
+      MAX_LISTED_FAULTS,
+    );
   }
 
   /** Whether a fault makes this node a poor choice as the leader. */
   get shouldAvoidLeadership(): boolean {
-    const isLeader = this.#state.name === 'leading';
-    return this.#failed.needsFailover || [...this.#calls].some(({ job }) => job.fault(isLeader) !== null);
+    return this.#failed.needsFailover || this.#taskFaults().some(blocksWork);
+  }
+
+  /** Whether a job with `retry` has failed here in the current round of turns, and has not run well since. */
+  get hasFailedJob(): boolean {
+    for (const job of this.#jobs) if (job.hasFailed) return this.#failover.turns.has(this.#options.ip);
+    return false;
   }
 
   /** Whether the calling code belongs to one of the running jobs. */
@@ -149,6 +169,7 @@ export class JobRunner {
   onStopped(error: RaftError | null = null): void {
     const calls = [...this.#calls];
     this.#calls.clear();
+    this.#jobs.clear();
     this.#failed.clear();
     this.#enter(error === null ? { name: 'following' } : { name: 'failed', error });
     const reason = error ?? notRunning('node');
@@ -156,7 +177,7 @@ export class JobRunner {
     this.#leaderWaiters.rejectAll(reason);
     for (const call of calls) {
       call.stoppedBy = error;
-      call.job.close();
+      call.task.close();
     }
     if (error === null) return;
     // Many programs exit as soon as `whileLeader` rejects, so a job gets time to finish its step.
@@ -170,7 +191,8 @@ export class JobRunner {
     if (this.#state.name === 'transferring' && term > this.#state.term) this.#enter({ name: 'following' });
     if (!this.#owner.isLeader()) return;
     const leadership = new Leadership(term, () => this.#owner.isLeader());
-    this.#enter({ name: 'leading', leadership, reported: new WeakSet() });
+    const warnings = new IdleWarnings(this.#owner, this.#options, this.#failed);
+    this.#enter({ name: 'leading', leadership, warnings });
     this.#leadershipWaiters.resolveAll();
     this.#supervise();
   }
@@ -199,7 +221,7 @@ export class JobRunner {
     // Abort listeners may call back into the runner, so the new state is set first.
     if (previous.name === 'leading') previous.leadership.end();
     if (previous.name === 'leading' || state.name === 'leading')
-      for (const { job } of this.#calls) job.update();
+      for (const { task } of this.#calls) task.update();
   }
 
   get #handover(): Handover | null {
@@ -219,16 +241,14 @@ export class JobRunner {
 
   /** Resolves with the next leader. @throws RaftError `ABORTED`, `NOT_RUNNING`, or the failure that stopped the owner */
   async nextLeader(signal?: AbortSignal): Promise<PeerSnapshot> {
-    const start = this.#owner.pendingStart();
-    if (start !== null) await start.next(signal);
+    if (this.#owner.pendingStart() !== null) await this.#nextStart(signal);
     this.#throwIfFailed();
     return this.#leaderWaiters.next(signal);
   }
 
   /** Resolves as soon as the owner is the leader. @throws RaftError like `nextLeader` */
   async elect(signal?: AbortSignal): Promise<LeaderContext> {
-    const start = this.#owner.pendingStart();
-    if (start !== null) await start.next(signal);
+    if (this.#owner.pendingStart() !== null) await this.#nextStart(signal);
     this.#failed.onOtherWork();
     // A loop, because the process may be paused past the end of the lease before the wait returns.
     for (;;) {
@@ -240,31 +260,80 @@ export class JobRunner {
   }
 
   /** See `RaftNode.whileLeader`. */
-  async whileLeader(work: JobFunction, options: JobOptions = {}): Promise<void> {
-    const start = this.#owner.pendingStart();
+  whileLeader(work: JobFunction, options: JobOptions = {}): Promise<void> {
+    return this.#call(options.signal, (hooks) => {
+      this.#failed.onRegistered(work);
+      return new Job(work, options, {
+        ...hooks,
+        onFault: () => this.#onFault(),
+        onRetry: (afterMs, isFirst) => this.#failover.turns.onFailure(afterMs, isFirst),
+        onFailure: (cause) => this.#onFailure(work, options, cause),
+        emitError: (error) => this.#owner.emitError(error),
+      });
+    });
+  }
+
+  /** Runs a task of another kind, and settles like `whileLeader`. The task must close itself when `signal` is aborted. */
+  runTask(signal: AbortSignal | undefined, create: (hooks: TaskHooks) => Task): Promise<void> {
+    return this.#call(signal, (hooks) => {
+      this.#failed.onOtherWork();
+      return create(hooks);
+    });
+  }
+
+  /** Ends the calls that are waiting for the owner to start. */
+  cancelPending(): void {
+    this.#cancellations++;
+  }
+
+  async #call(signal: AbortSignal | undefined, create: (hooks: TaskHooks) => Task): Promise<void> {
     try {
-      if (start !== null) await start.next(options.signal);
+      if (this.#owner.pendingStart() !== null) await this.#nextStart(signal);
     } catch {
       return; // Aborted, or the start was called off.
     }
     this.#throwIfFailed();
-    this.#failed.onRegistered(work);
-    const job = new Job(work, options, {
+    const task = create({
       options: this.#options,
       running: this.#running,
       leadership: () => this.#leadership(),
-      onFault: () => this.#onFault(),
-      onFailure: (cause) => this.#onFailure(work, options, cause),
-      emitError: (error) => this.#owner.emitError(error),
+      isHandingOver: () => this.isHandingOver,
+      onFault: () => this.#owner.onFault?.(),
     });
     let settle = (): void => {};
-    const call: Call = { job, abandon: () => settle(), stoppedBy: null };
+    const call: Call = { task, abandon: () => settle(), stoppedBy: null };
     this.#calls.add(call);
+    if (task instanceof Job) this.#jobs.add(task);
     await new Promise<void>((resolve, reject) => {
       settle = resolve;
-      job.run().then(resolve, reject);
-    }).finally(() => this.#calls.delete(call));
-    if (call.stoppedBy !== null && options.signal?.aborted !== true) throw call.stoppedBy;
+      task.run().then(resolve, reject);
+    }).finally(() => {
+      this.#calls.delete(call);
+      this.#jobs.delete(task as Job);
+    });
+    if (call.stoppedBy !== null && signal?.aborted !== true) throw call.stoppedBy;
+  }
+
+  /** A group can have to wait twice: for its host to start, and then to be rejoined. */
+  async #nextStart(signal: AbortSignal | undefined): Promise<void> {
+    const cancellations = this.#cancellations;
+    for (let start = this.#owner.pendingStart(); start !== null; start = this.#owner.pendingStart()) {
+      await start.next(signal);
+      if (cancellations !== this.#cancellations) throw notRunning('group');
+    }
+  }
+
+  #allFaults(): readonly JobFault[] {
+    return [...this.#failed.all.map(({ fault }) => fault), ...this.#taskFaults()];
+  }
+
+  #taskFaults(): readonly JobFault[] {
+    const faults: JobFault[] = [];
+    for (const { task } of this.#calls) {
+      const fault = task.fault(this.#state.name === 'leading');
+      if (fault !== null) faults.push(fault);
+    }
+    return faults;
   }
 
   #leadership(): Leadership | null {
@@ -281,10 +350,8 @@ export class JobRunner {
   #supervise(): void {
     const mailbox = this.#owner.mailbox();
     if (mailbox === null || !this.#owner.isLeader() || this.#state.name !== 'leading') return;
-    const { leadership, reported } = this.#state;
-    const faults = this.faults();
-    const hasJustFailed =
-      faults.length > 0 && [...this.#calls].some(({ job }) => job.hasFailedIn(leadership));
+    const { leadership, warnings } = this.#state;
+    const hasJustFailed = [...this.#jobs].some((job) => job.hasFailedIn(leadership));
     const handsOver = hasJustFailed
       ? this.#failover.tryBegin(mailbox)
       : this.#failed.needsFailover && this.#failover.tryRepeat(mailbox);
@@ -298,11 +365,7 @@ export class JobRunner {
     const waitMs = Math.min(this.#owner.leaseLeftMs(), intervalMs);
     this.#cancelTimer();
     this.#cancelTimer = detached(() => clock.setTimer(() => this.#supervise(), waitMs));
-    for (const fault of faults) {
-      if (reported.has(fault)) continue;
-      reported.add(fault);
-      this.#reportIdle(fault);
-    }
+    warnings.report(this.#allFaults().filter(blocksWork));
   }
 
   #onFault(): void {
@@ -325,15 +388,11 @@ export class JobRunner {
   async #failOver(mailbox: Mailbox): Promise<void> {
     await detached(() => this.#handOver(mailbox, () => this.#failover.transfer(mailbox))).catch(() => {});
   }
+}
 
-  #reportIdle(fault: JobFault): void {
-    const message = `this node is the leader, but a job is not running: ${fault.message}`;
-    const failed = this.#failed.all.find((job) => job.fault === fault);
-    this.#owner.onFault?.();
-    this.#owner.warn('JOB_NOT_RUNNING', message);
-    if (failed?.mayBeReplaced === false)
-      this.#owner.emitError(new RaftError('JOB_FAILED', message, { cause: failed.cause }));
-  }
+/** Whether a fault keeps this node from working. A schedule's other faults concern one run, and it reports them itself. */
+function blocksWork({ schedule, state }: JobFault): boolean {
+  return schedule === undefined || state === 'hung';
 }
 
 function canTransfer({ core }: Mailbox): boolean {

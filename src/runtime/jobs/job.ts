@@ -1,9 +1,9 @@
 import { RaftError, textOf } from '../../core/errors.js';
 import type { JobFault } from '../../wire/metrics-reply.js';
 import { detached } from '../async-context.js';
-import { type Leadership, LeaseAbortController } from './lease-signal.js';
-import type { RunningJobs } from './running-jobs.js';
-import type { JobFunction, JobOptions, JobRunnerOptions } from './types.js';
+import { LeaseAbortController } from './lease-signal.js';
+import { isGoodRun } from './turns.js';
+import type { JobFunction, JobOptions, LeaderContext, Task, TaskHooks } from './types.js';
 
 /** The range of the retry backoff, in election timeouts. */
 const MIN_BACKOFF = 2;
@@ -14,7 +14,7 @@ const FAULT_LIFETIME = 10;
 
 /** One execution of the job, with a signal of its own. */
 interface Attempt {
-  readonly leadership: Leadership;
+  readonly leadership: LeaderContext;
   readonly controller: LeaseAbortController;
 }
 
@@ -22,24 +22,21 @@ interface Attempt {
 type JobState =
   | { readonly name: 'waiting' }
   | { readonly name: 'running' | 'returned'; readonly attempt: Attempt }
-  | { readonly name: 'aborted' | 'hung'; readonly fault: JobFault }
-  | { readonly name: 'backoff'; readonly failedIn: Leadership };
+  | { readonly name: 'aborted' }
+  | { readonly name: 'hung'; readonly fault: JobFault }
+  | { readonly name: 'backoff'; readonly failedIn: LeaderContext };
 
 /** What a job needs from its runner. */
-export interface JobHooks {
-  readonly options: JobRunnerOptions;
-  readonly running: RunningJobs;
-  /** The current leadership, if the lease is valid right now. */
-  leadership(): Leadership | null;
-  /** The job has entered `backoff` or `hung`. */
-  onFault(): void;
+export interface JobHooks extends TaskHooks {
+  /** The job has thrown and will be retried. See `Turns.onFailure`. */
+  onRetry(afterMs: number, isFirst: boolean): void;
   /** The job has thrown and will not be retried. `run` rejects once the returned promise resolves. */
   onFailure(cause: unknown): Promise<void>;
   emitError(error: RaftError): void;
 }
 
 /** One `whileLeader` call. */
-export class Job {
+export class Job implements Task {
   readonly #work: JobFunction;
   readonly #retry: boolean;
   readonly #callerSignal: AbortSignal | undefined;
@@ -47,6 +44,8 @@ export class Job {
   #state: JobState = { name: 'waiting' };
   #isClosed = false;
   #backoffMs = 0;
+  /** How long the last failed attempt ran. Null until one fails, and once the job has run well again. */
+  #failedAfterMs: number | null = null;
   #retryFault: { readonly fault: JobFault; readonly expiresAt: number } | null = null;
   #cancelTimer: () => void = () => {};
   #wake: () => void = () => {};
@@ -92,21 +91,26 @@ export class Job {
     this.#cancelTimer();
   }
 
-  /** Why this job cannot run. A job that is still finishing its last step is a fault only if it blocks a new leadership. */
+  /** Why this job cannot run. A job that is still finishing its last step is not a fault. */
   fault(isLeader: boolean): JobFault | null {
     const state = this.#state;
     if (this.#isClosed) return null;
-    if (state.name === 'hung' || (state.name === 'aborted' && isLeader)) return state.fault;
+    if (state.name === 'hung') return state.fault;
     if (this.#retryFault === null || (state.name === 'waiting' && isLeader)) return null;
     return this.#hooks.options.clock.now() < this.#retryFault.expiresAt ? this.#retryFault.fault : null;
   }
 
+  /** Whether the job has failed here, and has not run well since. Unlike a fault, this does not expire. */
+  get hasFailed(): boolean {
+    return !this.#isClosed && this.#failedAfterMs !== null;
+  }
+
   /** Whether the job is backing off from a failure during `leadership`, so that no other node has had a turn since. */
-  hasFailedIn(leadership: Leadership): boolean {
+  hasFailedIn(leadership: LeaderContext): boolean {
     return !this.#isClosed && this.#state.name === 'backoff' && this.#state.failedIn === leadership;
   }
 
-  async #attempt(leadership: Leadership): Promise<void> {
+  async #attempt(leadership: LeaderContext): Promise<void> {
     const { clock, timing } = this.#hooks.options;
     const controller = new LeaseAbortController(() => this.#abortIfOver(attempt));
     const attempt: Attempt = { leadership, controller };
@@ -121,14 +125,19 @@ export class Job {
     } catch (cause) {
       failure = { cause };
     }
-    if (clock.now() - startedAt > MAX_BACKOFF * timing.leaderTimeoutMs) this.#backoffMs = 0;
+    const ranMs = clock.now() - startedAt;
+    if (ranMs > MAX_BACKOFF * timing.leaderTimeoutMs) this.#backoffMs = 0;
+    if (isGoodRun(ranMs, this.#failedAfterMs ?? 0, timing)) this.#failedAfterMs = null;
     if (signal.aborted) {
       this.#enter({ name: 'waiting' });
       if (failure !== null) this.#reportLateFailure(failure.cause, signal);
     } else if (failure === null) {
       this.#backoffMs = 0;
+      this.#failedAfterMs = null;
       this.#enter({ name: 'returned', attempt });
     } else if (this.#retry) {
+      this.#hooks.onRetry(ranMs, this.#failedAfterMs === null);
+      this.#failedAfterMs = ranMs;
       this.#backOff(leadership, failure.cause);
       abortFailed(attempt, failure.cause);
     } else {
@@ -148,18 +157,18 @@ export class Job {
     attempt.controller.abort(source.reason);
   }
 
-  #awaitEnd({ fencingToken }: Leadership): void {
+  #awaitEnd({ fencingToken }: LeaderContext): void {
     const { handoverMs, timing } = this.#hooks.options;
     const message = `the whileLeader job from term ${fencingToken} has not ended although its signal was aborted, so it cannot start again; make it return when the signal is aborted, or restart the process`;
     const fault: JobFault = { state: 'hung', message };
-    this.#enter({ name: 'aborted', fault });
+    this.#enter({ name: 'aborted' });
     this.#after(Math.max(handoverMs, timing.leaderTimeoutMs), () => {
       this.#enter({ name: 'hung', fault });
       this.#hooks.onFault();
     });
   }
 
-  #backOff(failedIn: Leadership, cause: unknown): void {
+  #backOff(failedIn: LeaderContext, cause: unknown): void {
     const { clock, timing } = this.#hooks.options;
     const doubledMs = Math.max(2 * this.#backoffMs, MIN_BACKOFF * timing.leaderTimeoutMs);
     this.#backoffMs = Math.min(doubledMs, MAX_BACKOFF * timing.leaderTimeoutMs);

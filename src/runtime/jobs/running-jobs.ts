@@ -5,6 +5,8 @@ import type { Clock } from '../clock.js';
 interface Invocation {
   /** The number of its pending `stop()`, `resign()` and similar calls. While there is one, waiting for the job would deadlock. */
   handoverCalls: number;
+  /** Set if a handover went ahead without this job. It is called if the job outlives its handover calls. */
+  onOverlap?: (() => void) | undefined;
 }
 
 /** The job that the current code belongs to, and its enclosing jobs. Without it, in browsers, `handoverMs` ends the deadlock. */
@@ -12,6 +14,17 @@ const callers = createContextStorage<readonly Invocation[]>();
 
 /** The running invocations of all nodes and groups in this process. */
 const runningInProcess = new Set<Invocation>();
+
+/**
+ * Calls `call` as if from outside any job, so that a `stop()`, `resign()`, `leave()` or `removePeer()` in it waits for every job:
+ * `await outsideJob(() => raft.stop())`.
+ *
+ * Use it in code that can inherit a job's async context without being part of the job, such as an `unhandledRejection` handler or a
+ * server that the job opened. If the job itself awaits such a call, the handover takes the full `handoverMs`.
+ */
+export function outsideJob<T>(call: () => T): T {
+  return callers?.getStore() === undefined ? call() : callers.run([], call);
+}
 
 /** Tracks the job functions that are executing on one node or group, so that a handover can wait for them. */
 export class RunningJobs {
@@ -42,12 +55,18 @@ export class RunningJobs {
     try {
       await (callers === null ? work() : callers.run([...callersAmong(runningInProcess), invocation], work));
     } finally {
-      this.#running.delete(invocation);
       runningInProcess.delete(invocation);
       // Before Node 24, an enabled storage slows down every promise in the process.
       if (runningInProcess.size === 0) callers?.disable();
-      this.#notifyIfDrained();
+      this.#end(invocation);
     }
+  }
+
+  /** Makes a drain wait until the returned function is called. It is for the library's own work, and tracks no async context. */
+  hold(): () => void {
+    const invocation: Invocation = { handoverCalls: 0 };
+    this.#running.add(invocation);
+    return () => this.#end(invocation);
   }
 
   /** Until `call` settles, no drain waits for the calling job or its enclosing jobs, even a drain that began earlier. */
@@ -58,7 +77,15 @@ export class RunningJobs {
     this.#notifyIfDrained();
     return call.finally(() => {
       for (const invocation of exempt) invocation.handoverCalls--;
+      // A job whose last step was this call ends within the current turn.
+      this.#clock.afterMail(() => this.#reportOverlap(exempt));
     });
+  }
+
+  /** Records that a handover has skipped the exempt jobs. Calls `onOverlap` for each one that keeps running after its call. */
+  skipExempt(onOverlap: () => void): void {
+    for (const invocation of this.#running)
+      if (invocation.handoverCalls > 0) invocation.onOverlap = onOverlap;
   }
 
   /** Waits up to `timeoutMs` for the jobs to end, and returns whether they did. */
@@ -75,8 +102,21 @@ export class RunningJobs {
     });
   }
 
+  #reportOverlap(invocations: readonly Invocation[]): void {
+    for (const invocation of invocations) {
+      if (!this.#running.has(invocation) || invocation.handoverCalls > 0) continue;
+      invocation.onOverlap?.();
+      invocation.onOverlap = undefined;
+    }
+  }
+
+  #end(invocation: Invocation): void {
+    this.#running.delete(invocation);
+    this.#notifyIfDrained();
+  }
+
   #notifyIfDrained(): void {
-    if (this.isDrained) for (const finish of this.#onDrained) finish();
+    if (this.#onDrained.size > 0 && this.isDrained) for (const finish of this.#onDrained) finish();
   }
 }
 

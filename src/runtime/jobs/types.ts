@@ -1,7 +1,9 @@
 import type { RaftError } from '../../core/errors.js';
+import type { JobFault } from '../../wire/metrics-reply.js';
 import type { Mailbox } from '../mailbox.js';
 import type { ResolvedRuntimeOptions } from '../options.js';
 import type { Waiters } from '../waiters.js';
+import type { RunningJobs } from './running-jobs.js';
 
 /** The argument of a `whileLeader` job, and the result of `elect`. */
 export interface LeaderContext {
@@ -23,7 +25,7 @@ export interface WaitOptions {
 /** Options of `whileLeader`. */
 export interface JobOptions extends WaitOptions {
   /**
-   * Whether to run the job again after it throws. Either way, leadership is handed over so that another node can try. With `false`,
+   * Whether to run the job again after it throws. Either way, leadership is handed over so that every node gets a turn. With `false`,
    * `whileLeader` rejects. With `true`, an `error` event (`JOB_FAILED`) reports the failure, and this node does not run the job for 2
    * election timeouts, doubling with each failure up to 20. The node can still lead and run its other jobs during that backoff.
    *
@@ -47,8 +49,33 @@ export interface JobOwner {
   pendingStart(): Waiters<void> | null;
   /** Whether the peer `ip` is known to have a job fault. */
   peerHasFault?(ip: string): boolean;
+  /** Whether the peer `ip` reports that the last attempt of a job with `retry` failed there. */
+  peerHasFailedJob(ip: string): boolean;
   /** Called when `JobRunner.faults` may have a new entry. */
   onFault?(): void;
   emitError(error: RaftError): void;
-  warn(code: 'SLOW_JOB' | 'JOB_NOT_RUNNING', message: string): void;
+  warn(code: 'SLOW_JOB' | 'JOB_NOT_AWAITED' | 'JOB_NOT_RUNNING', message: string): void;
+}
+
+/** Work that a `JobRunner` starts and stops with leadership: a `whileLeader` job or a schedule. */
+export interface Task {
+  /** Resolves once the task is closed and the application's function has ended. */
+  run(): Promise<void>;
+  /** Called when leadership begins or ends. */
+  update(): void;
+  close(): void;
+  /** What keeps the task from doing its work, or null. A `hung` fault is the same object for as long as it lasts. */
+  fault(isLeader: boolean): JobFault | null;
+}
+
+/** What a task needs from its runner. */
+export interface TaskHooks {
+  readonly options: JobRunnerOptions;
+  readonly running: RunningJobs;
+  /** The current leadership, if the lease is valid right now. */
+  leadership(): LeaderContext | null;
+  /** Whether leadership is ending in a planned handover. */
+  isHandingOver(): boolean;
+  /** Must be called when `Task.fault` may have a new result. */
+  onFault(): void;
 }

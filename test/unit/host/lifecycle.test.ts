@@ -317,3 +317,29 @@ test('events are emitted on both the group and its host', async () => {
     expect(own.length).toBeGreaterThan(0);
   }
 });
+
+describe('a group that is left and reopened while start() is pending', () => {
+  test.each([false, true])(
+    'runs only the job that was registered afterwards (restart: %s)',
+    async (isRestart) => {
+      const hosts = new HostLab([A], { groups: 0 });
+      const { raft } = hosts.sites[0]!;
+      if (isRestart) await raft.start();
+      const runs: string[] = [];
+      const group = raft.group('tenant');
+      if (isRestart) void raft.stop();
+      void raft.start();
+      const before = group.whileLeader(() => runs.push('before'));
+      const waiting = group.elect().catch(({ code }) => code);
+      void group.leave();
+      void raft.group('tenant').whileLeader(() => runs.push('after'));
+      await hosts.advance(3 * L);
+      expect([runs, await outcome(before), await outcome(waiting)]).toEqual([
+        ['after'],
+        'resolved',
+        'resolved',
+      ]);
+      expect(await waiting).toBe('NOT_RUNNING');
+    },
+  );
+});

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { type LeaderContext, RaftError } from 'raftbeat';
+import { type LeaderContext, outsideJob, RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { gate, L, outcome, settle } from '../../node/virtual.js';
 import {
@@ -86,6 +86,29 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([other.hasEnded, warnings]).toEqual([true, []]);
     });
 
+    test('warns if it inherits the context of a job that then keeps running', async () => {
+      const { world, leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
+      const job = slowJob(2 * L, () => void settle().then(() => handOver(leader)));
+      await untilFailover();
+      await world.advance(L / 10);
+      expect([job.hasEnded, warnings]).toEqual([false, ['JOB_NOT_AWAITED']]);
+    });
+
+    test('waits for the job whose context it inherits if it is wrapped in outsideJob', async () => {
+      const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
+      const job = slowJob(2 * L, () => void settle().then(() => outsideJob(() => handOver(leader))));
+      await untilFailover();
+      expect([job.hasEnded, warnings]).toEqual([true, []]);
+    });
+
+    test('does not warn as the last step of a job', async () => {
+      const { world, leader, untilFailover, warnings } = await startCluster(create(3));
+      void leader.raft.whileLeader(() => handOver(leader));
+      await untilFailover(0.6 * L);
+      await world.advance(L);
+      expect(warnings).toEqual([]);
+    });
+
     test('inside a nested job does not wait for the enclosing job', async () => {
       const { leader, untilFailover } = await startCluster(create(3));
       void leader.raft.whileLeader(({ signal }) =>
@@ -149,8 +172,13 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(faultsOf(leader)).toEqual(['hung']);
       void others[0].raft.resign();
       await until(() => leader.raft.isLeader());
-      await world.advance(2 * L);
+      // Whatever held up the job, such as a database outage, may have ended only just now.
+      await world.advance(HANDOVER_MS - 1);
+      expect(warnings).toEqual(['SLOW_JOB']);
+      await world.advance(L);
       expect([runs, warnings, faultsOf(leader)]).toEqual([1, ['SLOW_JOB', 'JOB_NOT_RUNNING'], ['hung']]);
+      await world.advance(60_000 + L);
+      expect(warnings).toEqual(['SLOW_JOB', 'JOB_NOT_RUNNING', 'JOB_NOT_RUNNING']);
       expect(leader.service.metrics().health.ok).toBe(true);
       hang.open();
       await settle();
@@ -168,6 +196,18 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([warnings, faultsOf(leader)]).toEqual([['JOB_NOT_RUNNING'], ['failed']]);
       await untilFailover(3 * L);
       void leader.raft.whileLeader(fail).catch(ignore);
+      expect(faultsOf(leader)).toEqual([]);
+    });
+
+    test('tells bound methods apart, and recognizes one that is bound again', async () => {
+      const { world, leader } = await startCluster(create(1));
+      const service = { isDown: true, send: () => service.isDown && fail(), warm: ignore };
+      void leader.raft.whileLeader(service.send.bind(service)).catch(ignore);
+      await world.advance(L / 2);
+      service.isDown = false;
+      void leader.raft.whileLeader(service.warm.bind(service));
+      expect(faultsOf(leader)).toEqual(['failed']);
+      void leader.raft.whileLeader(service.send.bind(service));
       expect(faultsOf(leader)).toEqual([]);
     });
 
@@ -236,6 +276,65 @@ export function jobSuite(name: string, create: CreateCluster): void {
         if (!signal.aborted) running++;
       }
       expect(running).toBeGreaterThanOrEqual(90);
+    });
+  });
+
+  describe(`${name}: a job that fails everywhere`, () => {
+    /** Lets every node have its turn. The job fails after `failsAfterMs`, except on the members in `healthy`. */
+    async function failEverywhere(failsAfterMs = 0) {
+      const cluster = await startCluster(create(3));
+      const { world, members, sleep } = cluster;
+      const healthy = new Set<JobMember>();
+      const seen = { leaderships: 0, worker: null as JobMember | null, breakDown: ignore };
+      const register = (member: JobMember): void => {
+        void member.raft.whileLeader(() => seen.leaderships++);
+        const job = async (context: LeaderContext): Promise<void> => {
+          if (!healthy.has(member)) return sleep(failsAfterMs).then(fail);
+          seen.worker = member;
+          await new Promise<void>((resolve, reject) => {
+            seen.breakDown = () => reject(failure);
+            void untilAborted(context).then(resolve);
+          });
+        };
+        void member.raft.whileLeader(job, { retry: true });
+      };
+      members.forEach(register);
+      await world.advance(10 * L + 4 * failsAfterMs);
+      const leader = members.find(({ raft }) => raft.isLeader()) as JobMember;
+      const others = members.filter((member) => member !== leader);
+      return { ...cluster, leader, others, healthy, seen, register };
+    }
+
+    test.each([0, 25])(
+      'stops moving leadership once every node has failed after %i timeouts',
+      async (timeouts) => {
+        const { world, leader, seen } = await failEverywhere(timeouts * L);
+        await world.advance(220 * L);
+        expect([seen.leaderships, leader.raft.isLeader()]).toEqual([4, true]);
+      },
+    );
+
+    test.each([0, 1])('moves to a node that has restarted (follower %i)', async (index) => {
+      const { world, others, healthy, seen, register, until } = await failEverywhere();
+      const repaired = others[index] as JobMember;
+      healthy.add(repaired);
+      void repaired.service.stop();
+      void repaired.service.start();
+      register(repaired);
+      await until(() => seen.worker === repaired, 70 * L);
+      await world.advance(5 * L);
+      expect(repaired.raft.isLeader()).toBe(true);
+    });
+
+    test.each([0, 1])('gives every node another turn after it has run well (follower %i)', async (index) => {
+      const { world, leader, others, healthy, seen, until } = await failEverywhere();
+      healthy.add(leader);
+      await until(() => seen.worker === leader, 21 * L);
+      await world.advance(21 * L);
+      healthy.delete(leader);
+      healthy.add(others[index] as JobMember);
+      seen.breakDown();
+      await until(() => seen.worker === others[index], 70 * L);
     });
   });
 }

@@ -1,0 +1,43 @@
+import { RaftError } from '../../core/errors.js';
+import type { JobFault } from '../../wire/metrics-reply.js';
+import type { FailedJobs } from './failed-jobs.js';
+import type { JobOwner, JobRunnerOptions } from './types.js';
+
+/** How often the warning about a hung job is repeated. Nothing else would remind an operator of it. */
+const REPEAT_MS = 60_000;
+
+/** Warns about the jobs that are not running during one leadership. */
+export class IdleWarnings {
+  readonly #owner: JobOwner;
+  readonly #options: JobRunnerOptions;
+  readonly #failed: FailedJobs;
+  /** Whatever delays a job's last step, such as a database outage, often ends with the election. So the job gets `handoverMs`. */
+  readonly #graceUntil: number;
+  readonly #quietUntil = new WeakMap<JobFault, number>();
+
+  constructor(owner: JobOwner, options: JobRunnerOptions, failed: FailedJobs) {
+    this.#owner = owner;
+    this.#options = options;
+    this.#failed = failed;
+    this.#graceUntil = options.clock.now() + options.handoverMs;
+  }
+
+  report(faults: readonly JobFault[]): void {
+    const now = this.#options.clock.now();
+    for (const fault of faults) {
+      const isHung = fault.state === 'hung';
+      if (now < (this.#quietUntil.get(fault) ?? (isHung ? this.#graceUntil : now))) continue;
+      this.#quietUntil.set(fault, isHung ? now + REPEAT_MS : Infinity);
+      this.#warn(fault);
+    }
+  }
+
+  #warn(fault: JobFault): void {
+    const message = `this node is the leader, but a job is not running: ${fault.message}`;
+    const failed = this.#failed.all.find((job) => job.fault === fault);
+    this.#owner.onFault?.();
+    this.#owner.warn('JOB_NOT_RUNNING', message);
+    if (failed?.mayBeReplaced === false)
+      this.#owner.emitError(new RaftError('JOB_FAILED', message, { cause: failed.cause }));
+  }
+}
