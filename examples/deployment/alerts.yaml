@@ -36,6 +36,17 @@ groups:
         annotations:
           summary: '{{ $labels.ip }} reported {{ $labels.code }}'
 
+      - alert: JobHung
+        expr: raftbeat_job_faults{job="billing", state="hung"} > 0
+        for: 1m
+        annotations:
+          summary: 'A job or scheduled run on {{ $labels.ip }} ignores its aborted signal and blocks later runs'
+
+      - alert: JobFailed
+        expr: max(raftbeat_job_faults{job="billing", state="failed"}) > 0
+        annotations:
+          summary: 'A job has failed or a scheduled run was lost: see health.jobFaults'
+
       # 26 hours suits daily schedules. For other periods, copy the rule and filter on the `schedule` label.
       - alert: ScheduleNotSucceeding
         # abs() also catches a time that a wrong clock stored in the future.

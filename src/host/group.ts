@@ -27,6 +27,7 @@ export interface GroupHost {
   /** The failure that stopped the host, until the next start. */
   readonly failure: () => RaftError | null;
   readonly schedules: ScheduleHost;
+  readonly scheduleLog: Scheduling['log'];
   readonly pendingStart: (group: RaftGroup) => Waiters<void> | null;
   readonly onJobFault: (group: RaftGroup) => void;
   readonly peerHasJobFault: (group: RaftGroup, ip: string) => boolean;
@@ -61,7 +62,12 @@ export class RaftGroup extends Emitter<RaftEvents> {
 
   /** @internal */
   get scheduling(): Scheduling {
-    return { host: this.#host.schedules, namePrefix: `${this.name}/` };
+    return {
+      host: this.#host.schedules,
+      runTask: (signal, create) => this.#runner.runTask(signal, create),
+      log: this.#host.scheduleLog,
+      namePrefix: `${this.name}/`,
+    };
   }
 
   /**

@@ -92,6 +92,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       isStopping: () => this.#isStopping,
       failure: () => this.#failure,
       schedules: new ScheduleHost(this.#options, (warning) => this.emit('warning', warning)),
+      scheduleLog: this.#reporter.scheduleLog,
       pendingStart: (group) => {
         const rejoined = this.#rejoinIfLookedUp(group);
         return this.#lifecycle.pendingStart ?? rejoined;

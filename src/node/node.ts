@@ -109,6 +109,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     this.#reporter = new Reporter(this.#options);
     this.scheduling = {
       host: new ScheduleHost(this.#options, (warning) => this.emit('warning', warning)),
+      runTask: (signal, create) => this.#jobs.runTask(signal, create),
+      log: this.#reporter.scheduleLog,
       hasRegistry: this.#options.registry !== undefined,
     };
     this.#sendBeatOnly = this.#options.sendBeatOnly;

@@ -7,7 +7,9 @@ export interface Watched {
 }
 
 /** Per-metric labels. Exporters also add `ip`, the local node's id. */
-type Label = 'peer' | 'type' | 'outcome' | 'code' | 'schedule';
+type Label = 'peer' | 'type' | 'outcome' | 'code' | 'schedule' | 'state';
+
+const JOB_STATES = ['failed', 'retrying', 'hung'] as const;
 
 interface Sample {
   readonly labels: Readonly<Partial<Record<Label, string>>>;
@@ -151,6 +153,17 @@ export const INSTRUMENTS: readonly Instrument[] = [
   counter('errors', '{error}', 'Error events, by code', ({ errors }) => byName('code', errors, ERRORS), [
     'code',
   ]),
+  gauge(
+    'job_faults',
+    '{fault}',
+    'Jobs and schedules that are listed in health.jobFaults, by state',
+    ({ health }) =>
+      JOB_STATES.map((state) => ({
+        labels: { state },
+        value: health.jobFaults.filter((fault) => fault.state === state).length,
+      })),
+    ['state'],
+  ),
   gauge(
     'schedule.last_success_timestamp',
     's',

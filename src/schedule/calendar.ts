@@ -1,6 +1,13 @@
 import { Cron } from 'croner';
 import { checkOption, RaftError, shortText } from '../core/errors.js';
 import { reasonOf } from '../runtime/reason.js';
+import { hasFixedLateTime, midnightGapTick } from './midnight-gap.js';
+
+/** Thousands of schedules can share a definition, and each tick costs a parse. These are the latest results, for all of them. */
+const knownTicks = new Map<string, number>();
+const MAX_KNOWN_TICKS = 10_000;
+
+const validZones = new Set<unknown>();
 
 /** The ticks of a cron expression in a time zone, in ms since the epoch. */
 export class Calendar {
@@ -8,41 +15,83 @@ export class Calendar {
   readonly timeZone: string;
   /** Identifies this definition in the stored state. */
   readonly id: string;
+  readonly #mayHitMidnightGap: boolean;
   #cached = { after: 0, next: 0 };
 
   /** @throws RaftError `BAD_OPTION`, or `UNSUPPORTED` if croner is too old */
   constructor(cron: string, timeZone: string) {
-    checkCronerVersion();
+    if (validZones.size === 0) checkCronerVersion();
     // croner reads any string with a colon as a single date.
     const isExpression = typeof cron === 'string' && !cron.includes(':');
     checkOption('cron', isExpression, 'a cron expression with five or six fields', cron);
-    checkOption('timeZone', isTimeZone(timeZone), "an IANA time zone such as 'Europe/Berlin'", timeZone);
+    checkOption(
+      'timeZone',
+      validZones.has(timeZone) || isTimeZone(timeZone),
+      "an IANA time zone such as 'Europe/Berlin'",
+      timeZone,
+    );
+    validZones.add(timeZone);
     this.cron = cron.trim().replaceAll(/\s+/g, ' ');
     this.timeZone = timeZone;
     this.id = `${this.cron} ${timeZone}`;
-    checkOption('cron', this.next(0) < Infinity, 'an expression that matches an existing date', cron);
+    this.#mayHitMidnightGap = timeZone !== 'UTC' && hasFixedLateTime(this.cron);
+    checkOption('cron', this.#cronerTick(0) < Infinity, 'an expression that matches an existing date', cron);
+  }
+
+  /** Returns the calendar of a stored definition, or null if there is none that this version can read. */
+  static fromId(id: string | undefined): Calendar | null {
+    const [, cron = '', timeZone = ''] = /^(.+) (\S+)$/.exec(id ?? '') ?? [];
+    try {
+      return id === undefined ? null : new Calendar(cron, timeZone);
+    } catch {
+      return null;
+    }
   }
 
   /** Returns the first tick later than `after`, or infinity if there is none. */
   next(after: number): number {
     if (after < this.#cached.after || after >= this.#cached.next)
-      this.#cached = { after, next: this.#parse().nextRun(new Date(after))?.getTime() ?? Infinity };
+      this.#cached = { after, next: Math.min(this.#cronerTick(after), this.#gapTick(after)) };
     return this.#cached.next;
+  }
+
+  /** Returns up to `count` ticks later than `after`. */
+  upcoming(after: number, count: number): readonly number[] {
+    const tick = count === 0 ? Infinity : this.next(after);
+    return tick === Infinity ? [] : [tick, ...this.upcoming(tick, count - 1)];
   }
 
   /** Yields the ticks later than `after`, up to and including `until`, newest first. */
   *backwards(after: number, until: number): Generator<number> {
     const cron = this.#parse();
-    let [tick] = cron.previousRuns(1, new Date(until + 1));
-    for (; tick !== undefined && tick.getTime() > after; [tick] = cron.previousRuns(1, tick))
-      yield tick.getTime();
+    for (let before = until + 1; before > after; ) {
+      const tick = Math.max(after, cron.previousRuns(1, new Date(before))[0]?.getTime() ?? after);
+      const gapTick = this.#gapTick(tick);
+      if (gapTick < before) yield gapTick;
+      if (tick > after) yield tick;
+      before = tick;
+    }
+  }
+
+  #cronerTick(after: number, timeZone: string = this.timeZone): number {
+    // Ticks fall on whole seconds.
+    const key = `${this.cron} ${timeZone} ${Math.floor(after / 1_000)}`;
+    const tick = knownTicks.get(key) ?? this.#parse(timeZone).nextRun(new Date(after))?.getTime() ?? Infinity;
+    if (knownTicks.size >= MAX_KNOWN_TICKS) knownTicks.clear();
+    knownTicks.set(key, tick);
+    return tick;
+  }
+
+  #gapTick(after: number): number {
+    if (!this.#mayHitMidnightGap) return Infinity;
+    return midnightGapTick(this.timeZone, after, (localMs) => this.#cronerTick(localMs, 'UTC'));
   }
 
   /** The result is not retained, because each one holds a table of 10,000 years. */
-  #parse(): Cron {
+  #parse(timeZone: string = this.timeZone): Cron {
     try {
       return new Cron(this.cron, {
-        ...zoneOption(this.timeZone),
+        ...zoneOption(timeZone),
         mode: '5-or-6-parts',
         // Accepts steps such as 0/5.
         sloppyRanges: true,

@@ -13,11 +13,15 @@ export interface ScheduleOptions {
   /** The IANA time zone of `cron`. @default 'UTC' */
   readonly timeZone?: string | undefined;
   /**
-   * Where to keep the state. Required unless the node has a registry. Schedules may share a record with each other, but not with a
-   * replica's lease. @default the registry
+   * Where to keep the state. Required unless the node has a registry. Up to 500 schedules of one service may share a record, but not
+   * with a replica's lease or another service. @default the registry
    */
   readonly record?: SharedRecord | undefined;
-  /** How many attempts a run gets, across all nodes. 1 means at most once. @default 3 */
+  /**
+   * How many times a run may start, across all nodes. 1 means at most once.
+   *
+   * @default 3, not counting attempts that a graceful handover cut short, until the next run is due
+   */
   readonly maxAttempts?: number | undefined;
   /**
    * Which missed runs to make up: the latest, none, or up to this many of the newest, oldest first. A run that is late only because of
@@ -32,7 +36,7 @@ export interface ScheduleOptions {
 
 /** The argument of a scheduled job. */
 export interface ScheduleContext {
-  /** When the run was due. It is the same for every attempt, so use it as the idempotency key. */
+  /** When the run was due, or was requested with `runNow`. It is the same for every attempt, so use it as the idempotency key. */
   readonly scheduledAt: Date;
   /** Counts from 1, across all nodes. */
   readonly attempt: number;
@@ -45,6 +49,8 @@ export interface ScheduleContext {
 export interface ResolvedSchedule extends Pick<ScheduleOptions, 'name' | 'record' | 'signal'> {
   readonly calendar: Calendar;
   readonly maxAttempts: number;
+  /** Whether attempts that a graceful handover cut short are exempt from `maxAttempts`. */
+  readonly excusesHandovers: boolean;
   readonly maxCatchUp: number;
   readonly timeoutMs: number;
 }
@@ -96,7 +102,9 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
   checkOption(
     'record',
     record === undefined || isRecord,
-    "a SharedRecord such as inPostgres(pool, 'schedules')",
+    'a SharedRecord, such as the result of inPostgres(pool, name)',
   );
-  return { name, calendar: new Calendar(cron, timeZone), record, maxAttempts, maxCatchUp, timeoutMs, signal };
+  const calendar = new Calendar(cron, timeZone);
+  const excusesHandovers = options.maxAttempts === undefined;
+  return { name, calendar, record, maxAttempts, excusesHandovers, maxCatchUp, timeoutMs, signal };
 }

@@ -2,18 +2,30 @@ import { RaftError } from '../core/errors.js';
 import { abortable } from '../replicas/abortable.js';
 import type { RecordCallOptions, SharedRecord } from '../replicas/record.js';
 import type { Clock } from '../runtime/clock.js';
-import type { Calendar } from './calendar.js';
-import { checkVersion, FORMAT_VERSION, type State, stableUntil } from './state.js';
+import type { RaftWarning } from '../runtime/health/warnings.js';
+import { checkVersion, FORMAT_VERSION, type State } from './state.js';
 import type { StateStore } from './store.js';
 
 const CALL_TIMEOUT_MS = 10_000;
-/** How often the record is read while no run is due, to notice changes made by other versions of the application. */
-const IDLE_REFRESH_MS = 60_000;
+
+/** Each write replaces the whole record, which is about 250 kB at this many schedules. */
+const MAX_SCHEDULES = 500;
+
+/** A record is polled at the base interval up to this many characters, and proportionally less often above. */
+const POLL_SIZE = 100_000;
+const MIN_POLL_MS = 1_000;
+const MAX_POLL_MS = 60_000;
+
+/** An open `StateStore`. */
+interface User {
+  readonly name: string;
+  listener?: (value: unknown) => void;
+}
 
 interface Write {
   readonly name: string;
   readonly expected: unknown;
-  readonly state: State;
+  readonly state: State | undefined;
 }
 
 interface Batch {
@@ -30,31 +42,35 @@ export class RecordStore {
   readonly #record: SharedRecord;
   readonly #clock: Clock;
   readonly #pollMs: number;
-  readonly #calendars = new Map<string, Calendar>();
+  readonly #warn: (warning: RaftWarning) => void;
+  readonly #users = new Set<User>();
   #text: string | null = null;
   #states: ReadonlyMap<string, unknown> = new Map();
   #tail: Promise<unknown> = Promise.resolve();
   #queuedRead: Promise<void> | null = null;
   #queuedWrites: Batch | null = null;
-  /** The wall-clock interval in which `peek` needs no further read. */
-  #fresh = { from: 0, until: 0 };
+  /** The number of schedules above which the next warning is due. */
+  #limit = MAX_SCHEDULES;
   #cancelPoll: () => void = () => {};
   #cancelCall: () => void = () => {};
 
-  constructor(record: SharedRecord, clock: Clock, pollMs: number) {
+  constructor(record: SharedRecord, clock: Clock, pollMs: number, warn: (warning: RaftWarning) => void) {
     this.#record = record;
     this.#clock = clock;
-    this.#pollMs = pollMs;
+    this.#pollMs = Math.max(pollMs, MIN_POLL_MS);
+    this.#warn = warn;
   }
 
-  open(name: string, calendar: Calendar): StateStore {
-    this.#calendars.set(name, calendar);
-    this.#fresh.until = 0;
-    this.#poll();
+  open(name: string): StateStore {
+    const user: User = { name };
+    this.#users.add(user);
+    if (this.#users.size === 1) this.#poll();
     let expected: unknown;
     return {
-      location: "the schedule's entry in its record",
-      peek: () => this.#states.get(name),
+      watch: (listener) => {
+        user.listener = listener;
+        if (this.#states.has(name)) listener(this.#states.get(name));
+      },
       read: async () => {
         await this.#read();
         expected = this.#states.get(name);
@@ -65,31 +81,24 @@ export class RecordStore {
         expected = state;
       },
       close: () => {
-        this.#calendars.delete(name);
-        if (this.#calendars.size > 0) return;
+        if (!this.#users.delete(user) || this.#users.size > 0) return;
         this.#cancelPoll();
         this.#cancelCall();
       },
     };
   }
 
-  /** Keeps the status current on followers. A failed read only leaves it stale: the leader reports outages. */
+  /** Brings an operator's requests to the leader, and the status to followers. After a failure they stay stale: the leader reports outages. */
   #poll(): void {
-    this.#cancelPoll();
-    this.#cancelPoll = this.#clock.setTimer(() => this.#poll(), this.#pollMs);
-    const now = this.#clock.wallNow();
-    if (now < this.#fresh.from || now >= this.#fresh.until) this.#read().catch(() => {});
+    const intervalMs = this.#pollMs * Math.max(1, (this.#text?.length ?? 0) / POLL_SIZE);
+    this.#cancelPoll = this.#clock.setTimer(() => this.#poll(), Math.min(intervalMs, MAX_POLL_MS));
+    this.#read().catch(() => {});
   }
 
   #read(): Promise<void> {
-    this.#queuedRead ??= this.#enqueue(async () => {
+    this.#queuedRead ??= this.#enqueue(() => {
       this.#queuedRead = null;
-      await this.#load();
-      const from = this.#clock.wallNow();
-      let until = from + IDLE_REFRESH_MS;
-      for (const [name, calendar] of this.#calendars)
-        until = Math.min(until, stableUntil(calendar, this.#states.get(name)));
-      this.#fresh = { from, until };
+      return this.#load();
     });
     return this.#queuedRead;
   }
@@ -105,17 +114,17 @@ export class RecordStore {
   async #flush(writes: readonly Write[]): Promise<ReadonlySet<Write>> {
     this.#queuedWrites = null;
     for (;;) {
-      const valid = writes.filter(
-        ({ name, expected }) => JSON.stringify(this.#states.get(name)) === JSON.stringify(expected),
-      );
+      const valid = this.#validWrites(writes);
       if (valid.length === 0) return new Set();
       const states = new Map(this.#states);
-      for (const { name, state } of valid) states.set(name, state);
+      for (const { name, state } of valid) {
+        if (state === undefined) states.delete(name);
+        else states.set(name, state);
+      }
       const before = this.#text;
       const text = JSON.stringify({ version: FORMAT_VERSION, schedules: Object.fromEntries(states) });
       if (await this.#call((options) => this.#record.swap(before, text, options))) {
-        this.#text = text;
-        this.#states = states;
+        this.#update(text, states);
         return new Set(valid);
       }
       // The leader of another group may have changed only its own schedules, which is not a conflict for these.
@@ -124,15 +133,39 @@ export class RecordStore {
     }
   }
 
-  async #load(): Promise<void> {
-    const text = await this.#call((options) => this.#record.read(options));
-    if (text === this.#text) return;
-    this.#states = text === null ? new Map() : decodeDocument(text);
-    this.#text = text;
+  /** A leader and an operator in this process can write the same state in one batch. Only the first swap succeeds. */
+  #validWrites(writes: readonly Write[]): readonly Write[] {
+    const valid = new Map<string, Write>();
+    for (const write of writes)
+      if (!valid.has(write.name) && isSameValue(this.#states.get(write.name), write.expected))
+        valid.set(write.name, write);
+    return [...valid.values()];
   }
 
+  async #load(): Promise<void> {
+    const text = await this.#call((options) => this.#record.read(options));
+    if (text !== this.#text) this.#update(text, text === null ? new Map() : decodeDocument(text));
+  }
+
+  #update(text: string | null, states: ReadonlyMap<string, unknown>): void {
+    const before = this.#states;
+    this.#text = text;
+    this.#states = states;
+    for (const { name, listener } of this.#users)
+      if (!isSameValue(before.get(name), states.get(name))) listener?.(states.get(name));
+    if (states.size <= this.#limit) return;
+    this.#limit = 2 * states.size;
+    this.#warn({
+      code: 'LARGE_RECORD',
+      message: `a record holds the state of ${states.size} schedules, and every run rewrites all of it (${text?.length} characters). Keep at most ${MAX_SCHEDULES} in one record: spread them over several, and remove unused ones with deleteState()`,
+    });
+  }
+
+  /** The task waits for the end of the turn, so that the schedules that are due together share one call. */
   #enqueue<T>(task: () => Promise<T>): Promise<T> {
-    const result = this.#tail.then(task);
+    const result = this.#tail
+      .then(() => new Promise<void>((resume) => this.#clock.afterMail(resume)))
+      .then(task);
     this.#tail = result.catch(() => {});
     return result;
   }
@@ -141,7 +174,7 @@ export class RecordStore {
   async #call<T>(call: (options: RecordCallOptions) => Promise<T>): Promise<T> {
     const closed = (): RaftError =>
       new RaftError('NOT_RUNNING', 'all schedules that use this record have stopped');
-    if (this.#calendars.size === 0) throw closed();
+    if (this.#users.size === 0) throw closed();
     const controller = new AbortController();
     const { signal } = controller;
     this.#cancelCall = () => controller.abort(closed());
@@ -155,6 +188,10 @@ export class RecordStore {
       this.#cancelCall = () => {};
     }
   }
+}
+
+function isSameValue(a: unknown, b: unknown): boolean {
+  return a === b || JSON.stringify(a) === JSON.stringify(b);
 }
 
 function decodeDocument(text: string): ReadonlyMap<string, unknown> {

@@ -1,298 +1,277 @@
-// Runs one schedule on the leader. Each arrow is a compare-and-swap:
+// Runs one schedule. On the leader, each arrow is a compare-and-swap:
 //
-//   tick is due ──> running ──> succeeded
-//                    ^   └────> failed | timedOut | interrupted ──> (no attempts left: wait for the next tick)
-//                    └──── after backoff ────┘
+//   tick is due, or runNow() ──> running ──> succeeded
+//                                 ^   └────> failed | timedOut | interrupted ──> (no attempts left: wait for the next tick)
+//                                 └──── after backoff ────┘
 //
 // An attempt that was recorded but never started, because leadership ended in between, becomes `pending` and does not count.
+//
+// A due run completes, or an event and health say that it did not:
+// - The leader reports failed and skipped runs, and stores the loss for every node's health (`Planner`, `Attempt`).
+// - Any node reports a run that does not start (`OverdueWatch`), and its own attempt that hangs (`Attempt.fault`).
 import { RaftError, type RaftErrorCode } from '../core/errors.js';
-import { abortable } from '../replicas/abortable.js';
-import type { Clock } from '../runtime/clock.js';
-import type { RaftWarning } from '../runtime/health/warnings.js';
-import type { LeaderContext } from '../runtime/jobs/job-runner.js';
-import { LeaseAbortController } from '../runtime/jobs/lease-signal.js';
-import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';
-import { reasonOf } from '../runtime/reason.js';
-import { Backlog } from './backlog.js';
-import type { ResolvedSchedule, ScheduleContext } from './options.js';
-import { decodeState, type Run, resumeAfter, type State, withDefinition, withOutcome } from './state.js';
-import type { StateStore } from './store.js';
-import { sleep, type WallTimer } from './timers.js';
+import type { LeaderContext, Task, TaskHooks } from '../runtime/jobs/types.js';
+import type { JobFault } from '../wire/metrics-reply.js';
+import { Attempt } from './attempt.js';
+import { OverdueWatch } from './overdue.js';
+import { Planner, type Write } from './planner.js';
+import type { Registration } from './registration.js';
+import { decodeState, INITIAL, isSameWrite, isState, type Run, type State, withOutcome } from './state.js';
+import { Sleeper } from './timers.js';
 
 /** Conflicts are normal around a failover, when the former leader records its result. This many in a row are not. */
 const MAX_QUIET_CONFLICTS = 3;
-/** How often a schedule whose stored time is in the future repeats its warning and checks whether it was reset. */
-const SKEW_CHECK_MS = 60_000;
 
-const retryDelayMs = (attempt: number): number => Math.min(1_000 * 2 ** (attempt - 1), 60_000);
+const PREDECESSOR_POLL_MS = 100;
+
 const storeDelayMs = (failures: number): number => Math.min(50 * 2 ** (failures - 1), 5_000);
-const iso = (ms: number): string => new Date(ms).toISOString();
 
-export interface RunnerOptions extends ResolvedSchedule {
-  readonly job: (context: ScheduleContext) => unknown;
-  readonly host: ScheduleHost;
-  readonly store: StateStore;
-  readonly timer: WallTimer;
-  readonly onError: (error: RaftError) => void;
-}
-
-/** An action that must wait until a write is known to have taken effect. */
-type Effect = (leader: LeaderContext) => unknown;
-
-export class Runner {
-  readonly #options: RunnerOptions;
-  readonly #clock: Clock;
-  readonly #backlog: Backlog;
-  /** On the monotonic clock. */
-  readonly #registeredAt: number;
-  /** The longest delay that is attributed to a failover: a handover, then a few election rounds. */
-  readonly #failoverMs: number;
-  /** The wall-clock interval in which this node may have been waiting for its current leadership. */
-  #failover: { readonly from: number; readonly until: number } | null = null;
-  /** Null if it has to be read again. */
+/** One `schedule` call. It is a single loop, which keeps the async context of that call. */
+export class Runner implements Task {
+  readonly #schedule: Registration;
+  readonly #hooks: TaskHooks;
+  readonly #sleeper: Sleeper;
+  readonly #overdue: OverdueWatch;
+  /** Null unless this node is the leader. */
+  #planner: Planner | null = null;
+  #attempt: Attempt | null = null;
+  /** The version that the next write is based on; null if it has to be read again. */
   #state: State | null = null;
+  /** The version that the store announced last. */
+  #announced: State | null = null;
+  #isWriting = false;
   /** The last write whose outcome is unknown. */
-  #inDoubt: { readonly writeId: string; readonly effect: Effect } | null = null;
-  /** How the last attempt in this process ended. */
-  #outcome: Run | null = null;
-  #isOutcomeSaved = true;
-  /** Resolves when the last attempt has settled, which can be long after its timeout. */
-  #settled: Promise<void> = Promise.resolve();
+  #inDoubt: Write | null = null;
+  /** How many steps in a row have failed, and since when. */
+  #failures: { count: number; readonly since: number } | null = null;
+  /** Set when a former leader has stopped trying to record its attempt. It tries again as the leader. */
+  #hasGivenUp = false;
+  #releaseHandover: (() => void) | null = null;
 
-  constructor(options: RunnerOptions) {
-    const { clock, handoverMs, timing } = options.host.options;
-    this.#options = options;
-    this.#clock = clock;
-    this.#backlog = new Backlog(options.calendar, Math.max(1, options.maxCatchUp), clock);
-    this.#registeredAt = clock.now();
-    this.#failoverMs = handoverMs + 4 * timing.leaderTimeoutMs;
+  constructor(schedule: Registration, hooks: TaskHooks) {
+    this.#schedule = schedule;
+    this.#hooks = hooks;
+    this.#sleeper = new Sleeper(schedule.clock, schedule.shared.timer);
+    this.#overdue = new OverdueWatch(schedule);
   }
 
-  /** The `whileLeader` job. It never rejects, because that would cost the node its leadership. */
-  async lead(leader: LeaderContext): Promise<void> {
-    this.#state = null;
-    this.#failover = null;
-    let failures = 0;
-    while (!leader.signal.aborted) {
-      try {
-        await this.#step(leader);
-        failures = 0;
-      } catch (cause) {
-        failures++;
-        const isQuiet = hasCode(cause, 'CONFLICT') && failures < MAX_QUIET_CONFLICTS;
-        if (!isQuiet && !leader.signal.aborted)
-          this.#reportStore('is paused until its state can be read and written', cause);
-        await sleep(this.#clock, storeDelayMs(failures), leader.signal);
-      }
+  /** It never rejects, because that would end the `schedule` call. */
+  async run(): Promise<void> {
+    const { name, signal, shared, store } = this.#schedule;
+    // Listen on a derived signal: Node warns about more than ten listeners, and many schedules may share one signal.
+    const cancelled = signal && AbortSignal.any([signal]);
+    const close = (): void => this.close();
+    if (signal?.aborted === true) return;
+    cancelled?.addEventListener('abort', close);
+    store.watch((value) => this.#onChange(value));
+    // An aborted schedule of the same name may still be running its job.
+    while (!this.#isClosed && shared.runners.has(name)) {
+      this.#sleeper.reset();
+      await this.#sleep({ forMs: PREDECESSOR_POLL_MS });
     }
-    await this.#drain(leader);
-    await this.#settled;
-  }
-
-  /** Records the last outcome after leadership has ended, so that the next leader does not repeat a finished run. */
-  async #drain(leader: LeaderContext): Promise<void> {
-    const deadline = this.#clock.now() + this.#options.host.options.handoverMs;
-    let failures = 0;
-    while (!this.#isOutcomeSaved || this.#inDoubt !== null) {
-      try {
-        await this.#step(leader);
-      } catch (cause) {
-        const delayMs = storeDelayMs(++failures);
-        if (hasCode(cause, 'NOT_RUNNING') || this.#clock.now() + delayMs >= deadline)
-          return this.#reportStore('could not record its last attempt, which may be repeated', cause);
-        await sleep(this.#clock, delayMs);
-      }
+    if (!this.#isClosed) {
+      shared.runners.set(name, this);
+      while (!this.#isClosed || this.#hasUnsaved || this.#attempt?.isSettled === false) await this.#tryStep();
+      shared.runners.delete(name);
     }
+    cancelled?.removeEventListener('abort', close);
   }
 
-  /** Makes one transition, or waits until one is due. */
-  async #step(leader: LeaderContext): Promise<unknown> {
-    const { store, calendar } = this.#options;
-    this.#state ??= decodeState(await store.read());
-    const state = this.#state;
-    const inDoubt = this.#inDoubt;
-    if (inDoubt?.writeId === state.writeId) {
-      this.#inDoubt = null;
-      return inDoubt.effect(leader);
-    }
-    const finished = this.#outcome && withOutcome(state, this.#outcome);
-    if (finished !== null) return this.#write(finished, leader);
-    this.#isOutcomeSaved = true;
-    await this.#settled;
-    if (leader.signal.aborted) {
-      this.#inDoubt = null;
-      return;
-    }
-    const now = this.#clock.wallNow();
-    const after = resumeAfter(state, calendar.id);
-    if (after === null)
-      return this.#write(withDefinition(state, calendar.id, this.#waitingSince(now), now), leader);
-    const { run } = state;
-    if (run?.result === 'running') return this.#markInterrupted(state, run, leader);
-    if (run !== null && run.retryAtMs !== null) return this.#retry(state, run, run.retryAtMs - now, leader);
-    return this.#nextTick(state, after, now, leader);
+  update(): void {
+    this.#attempt?.checkLeadership();
+    this.#sleeper.wake();
   }
 
-  #markInterrupted(state: State, run: Run, leader: LeaderContext): Promise<void> {
-    const ended = this.#ended(run, 'interrupted');
-    return this.#write({ ...state, run: ended }, leader, () =>
-      this.#reportAttempt(ended, 'has no recorded result'),
-    );
+  close(): void {
+    this.#schedule.isOver = true;
+    this.update();
+    this.#attempt?.interrupt(this.#schedule.signal?.reason, true);
   }
 
-  async #retry(state: State, run: Run, waitMs: number, leader: LeaderContext): Promise<void> {
-    // A deploy may have lowered the limit since the retry was planned.
-    if (run.attempt >= this.#options.maxAttempts) {
-      const last = { ...run, retryAtMs: null };
-      return this.#write({ ...state, run: last }, leader, () => this.#reportAttempt(last, 'did not succeed'));
-    }
-    // The cap keeps another node's fast clock from stretching the backoff.
-    if (waitMs > 0) await sleep(this.#clock, Math.min(waitMs, retryDelayMs(run.attempt)), leader.signal);
-    return this.#claim(state, run.scheduledAtMs, run.attempt + 1, leader);
+  fault(): JobFault | null {
+    const { name, shared, reports, history } = this.#schedule;
+    if (this.#isClosed) return null;
+    return shared.runners.get(name)?.hungFault ?? reports.fault(history.state);
   }
 
-  async #nextTick(state: State, after: number, now: number, leader: LeaderContext): Promise<void> {
-    const { calendar, timer, maxCatchUp } = this.#options;
-    this.#failover ??= { from: this.#waitingSince(now), until: now };
-    const first = calendar.next(after);
-    if (after - now > this.#failoverMs) return this.#waitOutSkew(after, now, leader);
-    if (first > now) return timer.until(first, leader.signal);
-    const isDueToFailover = first > this.#failover.from && first <= this.#failover.until;
-    const tick = isDueToFailover ? first : await this.#backlog.oldest(first, now);
-    if (maxCatchUp === 0 && !isDueToFailover && now - tick > this.#failoverMs)
-      return this.#write({ ...state, cursorMs: tick }, leader, () => this.#reportSkipped(first, tick));
-    return this.#claim({ ...state, cursorMs: tick }, tick, 1, leader, () =>
-      this.#reportSkipped(first, tick - 1),
-    );
+  get hungFault(): JobFault | null {
+    return this.#attempt?.fault ?? null;
   }
 
-  /** Only an operator can tell which clock was wrong. If it is this node's, moving the cursor back would repeat finished runs. */
-  #waitOutSkew(storedMs: number, now: number, leader: LeaderContext): Promise<void> {
-    this.#warn(
-      'SCHEDULE_CLOCK_SKEW',
-      `will not run until after its stored time ${iso(storedMs)}, but this node's clock reads ${iso(now)}; correct the clock or, if it is right, delete ${this.#options.store.location}`,
-    );
-    this.#state = null;
-    return this.#options.timer.until(Math.min(storedMs, now + SKEW_CHECK_MS), leader.signal);
+  get #isClosed(): boolean {
+    return this.#schedule.isOver;
   }
 
-  /** Returns the earliest time from which this node can have been waiting for a failover. */
-  #waitingSince(now: number): number {
-    return Math.round(now - Math.min(this.#failoverMs, this.#clock.now() - this.#registeredAt));
+  get #leader(): LeaderContext | null {
+    return this.#isClosed ? null : this.#hooks.leadership();
   }
 
-  /** Records an attempt, then runs it. */
-  async #claim(
-    state: State,
-    scheduledAtMs: number,
-    attempt: number,
-    leader: LeaderContext,
-    onClaimed?: () => void,
-  ): Promise<void> {
-    if (leader.signal.aborted) return;
-    const run: Run = {
-      attemptId: crypto.randomUUID(),
-      scheduledAtMs,
-      attempt,
-      result: 'running',
-      startedAtMs: this.#clock.wallNow(),
-      finishedAtMs: null,
-      retryAtMs: null,
-    };
-    await this.#write({ ...state, run }, leader, async (current) => {
-      onClaimed?.();
-      this.#outcome = current.signal.aborted
-        ? { ...run, result: 'pending', attempt: attempt - 1, retryAtMs: run.startedAtMs }
-        : await this.#execute(run, current);
-      this.#isOutcomeSaved = false;
-    });
+  /** Whether there is something to record even after leadership has ended, so that the next leader does not repeat a finished run. */
+  get #hasUnsaved(): boolean {
+    return !this.#hasGivenUp && (this.#inDoubt !== null || (this.#attempt?.unsaved ?? null) !== null);
   }
 
-  /** Resolves with the outcome when the job settles or times out. */
-  async #execute(run: Run, leader: LeaderContext): Promise<Run> {
-    const { job, timeoutMs } = this.#options;
-    const timeout = new AbortController();
-    // AbortSignal.any() would retain every attempt for as long as the leadership lasts.
-    const sources = [timeout.signal, leader.signal];
-    const follow = (): void => {
-      const source = sources.find(({ aborted }) => aborted);
-      if (source !== undefined) controller.abort(source.reason);
-    };
-    const controller = new LeaseAbortController(follow);
-    const { signal } = controller;
-    for (const source of sources) source.addEventListener('abort', follow);
-    const onTimeout = (): void => timeout.abort(new RaftError('TIMEOUT', `timed out after ${timeoutMs} ms`));
-    const cancelTimeout = timeoutMs === Infinity ? () => {} : this.#clock.setTimer(onTimeout, timeoutMs);
-    // The timer of a hung job must not keep the process alive after a shutdown.
-    signal.addEventListener('abort', cancelTimeout);
-    const { fencingToken } = leader;
-    const running = (async () => {
-      await job({ scheduledAt: new Date(run.scheduledAtMs), attempt: run.attempt, signal, fencingToken });
-    })();
-    this.#settled = running.catch(() => {});
+  async #tryStep(): Promise<void> {
+    await this.#schedule.shared.pacer.turn();
+    this.#sleeper.reset();
     try {
-      await abortable(timeout.signal, () => running);
-      return { ...run, result: 'succeeded', finishedAtMs: this.#clock.wallNow() };
+      const untilMs = await this.#step();
+      this.#failures = null;
+      this.#holdHandover();
+      if (untilMs !== null) await this.#sleep({ untilMs });
     } catch (cause) {
-      const failure = leader.signal.aborted ? 'interrupted' : 'failed';
-      const ended = this.#ended(run, timeout.signal.aborted ? 'timedOut' : failure);
-      this.#reportAttempt(ended, `failed: ${reasonOf(cause)}`, cause);
-      return ended;
-    } finally {
-      cancelTimeout();
-      leader.signal.removeEventListener('abort', follow);
+      await this.#backOff(cause);
     }
   }
 
-  #ended(run: Run, result: Run['result']): Run {
-    const finishedAtMs = this.#clock.wallNow();
-    const retryAtMs =
-      run.attempt < this.#options.maxAttempts ? finishedAtMs + retryDelayMs(run.attempt) : null;
-    return { ...run, result, finishedAtMs, retryAtMs };
+  /** Makes one transition and returns null, or returns the wall-clock time until which there is nothing to do. */
+  async #step(): Promise<number | null> {
+    const planner = this.#currentPlanner();
+    if (planner === null && !this.#hasUnsaved) return this.#watch(false);
+    const state = this.#state ?? (await this.#read());
+    if (await this.#recordAttempt(state)) return null;
+    if (planner === null) {
+      this.#inDoubt = null;
+      return null;
+    }
+    if (this.#attempt !== null) return this.#watch(true);
+    this.#overdue.reset();
+    if (this.#failures === null) this.#schedule.reports.onTime();
+    // The history may have seen another version meanwhile, but the plan must be consistent with the one that it replaces.
+    this.#observe(state);
+    const next = await planner.next(state);
+    if ('untilMs' in next) return this.#failures === null ? next.untilMs : null;
+    if (this.#leader === planner.leader) await this.#write(next);
+    return null;
   }
 
-  async #write(next: State, leader: LeaderContext, effect: Effect = () => {}): Promise<void> {
-    const state = { ...next, writeId: crypto.randomUUID() };
+  #currentPlanner(): Planner | null {
+    const leader = this.#leader;
+    if (leader === (this.#planner?.leader ?? null)) return this.#planner;
+    this.#planner = leader && new Planner(this.#schedule, leader);
     this.#state = null;
+    this.#failures = null;
+    if (leader !== null) this.#hasGivenUp = false;
+    return this.#planner;
+  }
+
+  /** Completes a write that was in doubt, or stores the news of the attempt. Returns whether it did either. */
+  async #recordAttempt(state: State): Promise<boolean> {
+    const attempt = this.#attempt;
+    if (this.#inDoubt?.state.writeId === state.writeId) {
+      await this.#onWritten(this.#inDoubt);
+      return true;
+    }
+    const next = attempt?.unsaved ? withOutcome(state, attempt.unsaved) : null;
+    if (next !== null) await this.#write({ state: next });
+    else if (attempt?.isSettled === true) this.#attempt = null;
+    else if (attempt !== null) attempt.unsaved = null;
+    return next !== null;
+  }
+
+  async #watch(isBlocked: boolean): Promise<number | null> {
+    const { clock } = this.#schedule;
+    if (this.#isClosed) return this.#attempt?.isSettled === false ? Infinity : null;
+    // A timer would keep the process alive if the node never starts.
+    if (!this.#hooks.isRunning()) return Infinity;
+    const untilMs = await this.#overdue.check(isBlocked, () => this.#read());
+    const msUntilHung = this.#attempt?.msUntilHung ?? 0;
+    return msUntilHung > 0 ? Math.min(untilMs, clock.wallNow() + msUntilHung) : untilMs;
+  }
+
+  async #read(): Promise<State> {
+    this.#state = this.#announced = null;
+    const state = decodeState(await this.#schedule.store.read());
+    this.#observe(state);
+    this.#planner?.onRead(state);
+    // A version that was announced during the read may be the newer one.
+    if (isSameWrite(this.#announced ?? state, state)) this.#state = state;
+    return state;
+  }
+
+  #observe(state: State): void {
+    this.#schedule.history.observe(state, this.#planner?.hasSeenAll === true);
+  }
+
+  async #write(next: Write): Promise<void> {
+    const write = { ...next, state: { ...next.state, writeId: crypto.randomUUID() } };
+    // Set beforehand, so that `#onChange` recognizes this write, and clears it if another one follows.
+    this.#state = write.state;
+    this.#isWriting = true;
+    this.#holdHandover();
     try {
-      await this.#options.store.write(state);
+      await this.#schedule.store.write(write.state);
+      await this.#onWritten(write);
     } catch (cause) {
-      if (!hasCode(cause, 'CONFLICT')) this.#inDoubt = { writeId: state.writeId, effect };
+      this.#state = null;
+      if (!hasCode(cause, 'CONFLICT')) this.#inDoubt = write;
       throw cause;
+    } finally {
+      this.#isWriting = false;
     }
-    this.#state = state;
+  }
+
+  async #onWritten({ report, claim }: Write): Promise<void> {
+    report?.();
+    if (claim !== undefined) await this.#start(claim);
     this.#inDoubt = null;
-    await effect(leader);
   }
 
-  #reportAttempt({ attempt, scheduledAtMs, result, retryAtMs }: Run, what: string, cause?: unknown): void {
-    const { maxAttempts, onError } = this.#options;
-    const action = retryAtMs === null ? 'gave up on' : 'will retry';
-    const text = `${action} the run for ${iso(scheduledAtMs)}; attempt ${attempt} of ${maxAttempts} ${what}`;
-    if (result === 'interrupted' && retryAtMs !== null) this.#warn('SCHEDULE_INTERRUPTED', text);
-    else onError(new RaftError('JOB_FAILED', this.#message(text), { cause }));
+  async #start(claim: Run): Promise<void> {
+    const schedule = this.#schedule;
+    // Thousands of claims can be committed at once.
+    await schedule.shared.pacer.turn();
+    const leader = this.#leader;
+    const onChange = (): void => {
+      this.#hasGivenUp = false;
+      this.#holdHandover();
+      this.#sleeper.wake();
+    };
+    this.#attempt = new Attempt(claim, { schedule, hooks: this.#hooks, onChange });
+    if (leader !== null && leader.fencingToken === claim.term) this.#attempt.start(leader);
+    else this.#attempt.cancel();
   }
 
-  #reportSkipped(first: number, until: number): void {
-    if (until < first) return;
-    const [last] = this.#options.calendar.backwards(first, until);
-    const runs =
-      last === undefined ? `run for ${iso(first)}` : `runs from ${iso(first)} through ${iso(last)}`;
-    this.#warn('SCHEDULE_SKIPPED', `skipped the missed ${runs}; raise catchUp to run more of them`);
+  /** Wakes the loop for a version that this runner has neither read nor written, such as an operator's. */
+  #onChange(value: unknown): void {
+    const state = value === undefined ? INITIAL : value;
+    if (isState(state)) {
+      this.#announced = state;
+      this.#observe(state);
+      if (this.#state !== null && isSameWrite(this.#state, state)) return;
+    }
+    this.#state = null;
+    this.#sleeper.wake();
   }
 
-  #warn(code: RaftWarning['code'], text: string): void {
-    this.#options.host.warn({ code, message: this.#message(text) });
+  async #backOff(cause: unknown): Promise<void> {
+    const { clock, reports } = this.#schedule;
+    this.#failures ??= { count: 0, since: clock.now() };
+    const { since } = this.#failures;
+    const count = ++this.#failures.count;
+    const forMs = storeDelayMs(count);
+    if (this.#planner === null) {
+      this.#hasGivenUp =
+        hasCode(cause, 'NOT_RUNNING') || clock.now() + forMs >= since + this.#hooks.options.handoverMs;
+      if (this.#hasGivenUp) reports.outcomeNotRecorded(cause);
+    } else if (this.#leader !== null && !(hasCode(cause, 'CONFLICT') && count < MAX_QUIET_CONFLICTS))
+      reports.stateUnavailable(cause);
+    this.#holdHandover();
+    if (!this.#hasGivenUp) await this.#sleep({ forMs });
   }
 
-  #reportStore(text: string, cause: unknown): void {
-    this.#options.onError(
-      new RaftError('SCHEDULE_STATE_FAILED', this.#message(`${text}: ${reasonOf(cause)}`), { cause }),
-    );
+  /** Makes a handover wait while there is something to record. It waits for the job function in any case. */
+  #holdHandover(): void {
+    if (this.#isWriting || this.#hasUnsaved) this.#releaseHandover ??= this.#hooks.running.hold();
+    else {
+      this.#releaseHandover?.();
+      this.#releaseHandover = null;
+    }
   }
 
-  #message(text: string): string {
-    return `schedule ${JSON.stringify(this.#options.name)} ${text}`;
+  #sleep(time: { readonly untilMs: number } | { readonly forMs: number }): Promise<void> {
+    if (this.fault() !== null) this.#hooks.onFault();
+    return 'forMs' in time ? this.#sleeper.for(time.forMs) : this.#sleeper.until(time.untilMs);
   }
 }
 

@@ -1,7 +1,6 @@
 // The stored state of one schedule, and its pure transitions. Times are in ms since the epoch.
 import { RaftError } from '../core/errors.js';
-import type { ScheduleRunStatus, ScheduleStatus } from '../wire/metrics-reply.js';
-import type { Calendar } from './calendar.js';
+import type { ScheduleRunStatus } from '../wire/metrics-reply.js';
 
 export const FORMAT_VERSION = 1;
 
@@ -10,7 +9,7 @@ const DEPLOY_WINDOW_MS = 3_600_000;
 
 export interface State {
   readonly version: typeof FORMAT_VERSION;
-  /** Unique per write, so that a writer can recognize its own write after losing the reply. */
+  /** Unique per write of a leader, so that it can recognize its own write after losing the reply. An operator's writes keep it. */
   readonly writeId: string;
   /** Every tick up to this time has been claimed or skipped, under any definition. Never decreases. */
   readonly cursorMs: number;
@@ -18,6 +17,21 @@ export interface State {
   readonly definitions: readonly Definition[];
   readonly run: Run | null;
   readonly lastSuccessAtMs: number | null;
+  // Version 0.3.0 ignores the remaining fields, and preserves them.
+  readonly pausedAtMs?: number | undefined;
+  readonly resumedAtMs?: number | undefined;
+  /** The `scheduledAt` of a manual run that has yet to start. */
+  readonly requestedRunAtMs?: number | undefined;
+  readonly loss?: Loss | undefined;
+}
+
+/** The latest runs that will not complete. It is kept in the state, so that every node's health shows it, even after a deploy. */
+export interface Loss {
+  readonly cause: 'failed' | 'skipped';
+  readonly firstMs: number;
+  readonly lastMs: number;
+  /** A success clears it if that run is manual, or was due at or after this time. */
+  readonly clearedFromMs: number;
 }
 
 interface Definition {
@@ -28,9 +42,13 @@ interface Definition {
 
 export interface Run extends ScheduleRunStatus {
   readonly attemptId: string;
+  /** The term of the leader that started the attempt; null once that leader has begun to hand over. */
+  readonly term?: number | null | undefined;
+  /** How many of the attempts were cut short by a graceful handover. */
+  readonly handovers?: number | undefined;
 }
 
-const INITIAL: State = {
+export const INITIAL: State = {
   version: FORMAT_VERSION,
   writeId: '',
   cursorMs: 0,
@@ -44,7 +62,7 @@ export function decodeState(value: unknown): State {
   if (value === undefined) return INITIAL;
   if (isState(value)) return value;
   checkVersion(value);
-  throw new RaftError('STORE_CORRUPT', 'the stored state is invalid; rename the schedule to reset it');
+  throw new RaftError('STORE_CORRUPT', 'the stored state is invalid; reset it with deleteState()');
 }
 
 /** @throws RaftError `STORE_TOO_NEW` */
@@ -57,13 +75,15 @@ export function checkVersion(value: unknown): void {
     );
 }
 
-function isState(value: unknown): value is State {
-  const { version, cursorMs, definitions, run, lastSuccessAtMs } = Object(value);
+export function isState(value: unknown): value is State {
+  const { version, cursorMs, definitions, run, lastSuccessAtMs, loss, requestedRunAtMs } = Object(value);
   const isTime = (ms: unknown): boolean => typeof ms === 'number' && !Number.isNaN(new Date(ms).getTime());
   return (
     version === FORMAT_VERSION &&
     isTime(cursorMs) &&
     (lastSuccessAtMs === null || isTime(lastSuccessAtMs)) &&
+    (requestedRunAtMs === undefined || isTime(requestedRunAtMs)) &&
+    (loss === undefined || (isTime(loss?.firstMs) && isTime(loss.lastMs))) &&
     Array.isArray(definitions) &&
     definitions.every((definition) => isTime(definition?.firstSeenAtMs)) &&
     (run === null ||
@@ -88,36 +108,34 @@ export function withDefinition(state: State, id: string, seenAtMs: number, now: 
   return { ...state, definitions: [{ id, firstSeenAtMs, replacedAtMs: null }, ...others] };
 }
 
-/** Applies the outcome of an attempt. Returns null if it is already recorded or has been superseded. */
+/** Whether two versions of the state are the same write. */
+export function isSameWrite(a: State, b: State): boolean {
+  return (
+    a.writeId === b.writeId && a.pausedAtMs === b.pausedAtMs && a.requestedRunAtMs === b.requestedRunAtMs
+  );
+}
+
+/** Records the latest attempt, along with the loss that it causes or clears. */
+export function withRun(state: State, run: Run): State {
+  const { result, scheduledAtMs, isManual = false } = run;
+  if (result === 'succeeded') {
+    const isCleared = isManual || scheduledAtMs >= (state.loss?.clearedFromMs ?? 0);
+    return { ...state, run, lastSuccessAtMs: run.finishedAtMs, loss: isCleared ? undefined : state.loss };
+  }
+  if (result === 'running' || run.retryAtMs !== null) return { ...state, run };
+  const times = { firstMs: scheduledAtMs, lastMs: scheduledAtMs, clearedFromMs: scheduledAtMs };
+  return { ...state, run, loss: { cause: 'failed', ...times } };
+}
+
+/** Applies the outcome of an attempt, or its handover. Returns null if that is already recorded or has been superseded. */
 export function withOutcome(state: State, outcome: Run): State | null {
   const { run } = state;
-  if (run?.scheduledAtMs !== outcome.scheduledAtMs || run.result === 'succeeded') return null;
+  if (run?.scheduledAtMs !== outcome.scheduledAtMs || run.isManual !== outcome.isManual) return null;
+  if (run.result === 'succeeded') return null;
   // A success counts even after a successor has begun a retry: it prevents further retries.
-  if (outcome.result === 'succeeded')
-    return { ...state, run: outcome, lastSuccessAtMs: outcome.finishedAtMs };
+  if (outcome.result === 'succeeded') return withRun(state, outcome);
+  if (run.attemptId !== outcome.attemptId || (outcome.result === 'running' && run.term === null)) return null;
   // A successor cannot know that an attempt never started, and records it as interrupted.
   const isOpen = run.result === 'running' || (run.result === 'interrupted' && outcome.result === 'pending');
-  return isOpen && run.attemptId === outcome.attemptId ? { ...state, run: outcome } : null;
-}
-
-/** Never throws: unreadable state is reported by the leader, and must not break `metrics()`. */
-export function statusOf(name: string, calendar: Calendar, value: unknown, now: number): ScheduleStatus {
-  const state = isState(value) ? value : INITIAL;
-  const next = calendar.next(resumeAfter(state, calendar.id) ?? Math.max(state.cursorMs, now));
-  const withoutId = ({ attemptId: _, ...run }: Run): ScheduleRunStatus => run;
-  return {
-    name,
-    cron: calendar.cron,
-    timeZone: calendar.timeZone,
-    lastRun: state.run && withoutId(state.run),
-    lastSuccessAtMs: state.lastSuccessAtMs,
-    nextRunAtMs: next === Infinity ? null : next,
-  };
-}
-
-/** Returns the time before which the leader is not expected to change the stored `value`. */
-export function stableUntil(calendar: Calendar, value: unknown): number {
-  if (!isState(value) || value.run?.result === 'running') return 0;
-  const after = resumeAfter(value, calendar.id);
-  return after === null ? 0 : (value.run?.retryAtMs ?? calendar.next(after));
+  return isOpen ? withRun(state, outcome) : null;
 }

@@ -1,36 +1,41 @@
 import type { RaftNode } from '../node/node.js';
+import type { DatumListener } from '../node/registry/watchers.js';
 import type { State } from './state.js';
 
-/** Where one schedule keeps its state. A value is undefined before the first write. */
+/** One user's access to the state of one schedule. A value is undefined while no state exists. */
 export interface StateStore {
-  /** Tells an operator where to find the state. */
-  readonly location: string;
-  /** Returns the last value known in this process, without I/O. */
-  peek(): unknown;
+  /** Calls `listener` with the value that this process knows, if any, and with later ones. It may skip or repeat a value. */
+  watch(listener: (value: unknown) => void): void;
   read(): Promise<unknown>;
   /**
-   * Compare-and-swap against the value that this store last read or wrote.
+   * Compare-and-swap against the value that this store last read or wrote. Writing undefined deletes the state.
    *
    * @throws RaftError `CONFLICT` if nothing was written. After any other error the outcome is unknown
    */
-  write(state: State): Promise<void>;
-  close?(): void;
+  write(state: State | undefined): Promise<void>;
+  close(): void;
 }
 
 /** Keeps a schedule's state under its own registry key. */
 export function inRegistry(node: RaftNode, name: string): StateStore {
   const key = `raftbeat/schedules/${name}`;
   let ifTimestamp = 0;
+  let onValue: ((value: unknown) => void) | undefined;
+  const onDatum: DatumListener = (datum) => onValue?.(datum?.value);
   return {
-    location: `the registry key ${JSON.stringify(key)}`,
-    peek: () => node.getDatum(key)?.value,
+    watch(listener) {
+      onValue = listener;
+      node.listen(key, onDatum);
+    },
     async read() {
       const datum = await node.readDatum(key);
       ifTimestamp = datum?.timestamp ?? 0;
       return datum?.value;
     },
     async write(state) {
-      ifTimestamp = (await node.publish(key, state, { ifTimestamp })).timestamp;
+      if (state === undefined) await node.remove(key, { ifTimestamp });
+      ifTimestamp = state === undefined ? 0 : (await node.publish(key, state, { ifTimestamp })).timestamp;
     },
+    close: () => void node.unlisten(key, onDatum),
   };
 }

@@ -1,21 +1,49 @@
 import type { Clock } from '../runtime/clock.js';
 
-/** Resolves after `ms` on the monotonic clock, or as soon as `signal` aborts. */
-export function sleep(clock: Clock, ms: number, signal?: AbortSignal): Promise<void> {
-  return wait((wake) => clock.setTimer(wake, ms), signal);
-}
+/** Lets one loop sleep until a time or an event. An event that arrives while the loop is busy ends its next sleep. */
+export class Sleeper {
+  readonly #clock: Clock;
+  readonly #timer: WallTimer;
+  #isWoken = false;
+  #endSleep: (() => void) | null = null;
 
-function wait(start: (wake: () => void) => () => void, signal?: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal?.aborted) return resolve();
-    const wake = (): void => {
-      cancel();
-      signal?.removeEventListener('abort', wake);
-      resolve();
-    };
-    const cancel = start(wake);
-    signal?.addEventListener('abort', wake);
-  });
+  constructor(clock: Clock, timer: WallTimer) {
+    this.#clock = clock;
+    this.#timer = timer;
+  }
+
+  wake(): void {
+    this.#isWoken = true;
+    this.#endSleep?.();
+  }
+
+  /** Forgets earlier events, because the loop is about to look at their effects. */
+  reset(): void {
+    this.#isWoken = false;
+  }
+
+  /** Sleeps for `ms` on the monotonic clock. */
+  for(ms: number): Promise<void> {
+    return this.#sleep((end) => this.#clock.setTimer(end, ms));
+  }
+
+  /** Sleeps until `atMs` on the wall clock, or until that clock steps back. */
+  until(atMs: number): Promise<void> {
+    return this.#sleep((end) => (atMs === Infinity ? () => {} : this.#timer.set(end, atMs)));
+  }
+
+  #sleep(setTimer: (end: () => void) => () => void): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#isWoken) return resolve();
+      const end = (): void => {
+        cancel();
+        this.#endSleep = null;
+        resolve();
+      };
+      const cancel = setTimer(end);
+      this.#endSleep = end;
+    });
+  }
 }
 
 /**
@@ -34,19 +62,17 @@ export class WallTimer {
     this.#pollMs = pollMs;
   }
 
-  /** Resolves at `atMs`, when `signal` aborts, or when the wall clock steps back. */
-  until(atMs: number, signal: AbortSignal): Promise<void> {
-    return wait((wake) => {
-      this.#waiters.set(wake, atMs);
-      if (this.#waiters.size === 1 || atMs < this.#earliest) {
-        this.#earliest = atMs;
-        this.#arm();
-      }
-      return () => {
-        this.#waiters.delete(wake);
-        if (this.#waiters.size === 0) this.#cancel();
-      };
-    }, signal);
+  /** Calls `wake` at `atMs`, or when the wall clock steps back. `wake` must call the returned function, which cancels the wait. */
+  set(wake: () => void, atMs: number): () => void {
+    this.#waiters.set(wake, atMs);
+    if (this.#waiters.size === 1 || atMs < this.#earliest) {
+      this.#earliest = atMs;
+      this.#arm();
+    }
+    return () => {
+      this.#waiters.delete(wake);
+      if (this.#waiters.size === 0) this.#cancel();
+    };
   }
 
   #arm(): void {

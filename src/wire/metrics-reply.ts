@@ -190,8 +190,12 @@ export interface ScheduleStatus {
   readonly lastRun: ScheduleRunStatus | null;
   /** When the last successful attempt finished. */
   readonly lastSuccessAtMs: number | null;
-  /** When the next run is due. It is in the past while the schedule is behind. */
+  /** When the next run is due. It is in the past while the schedule is behind, and null during a pause. */
   readonly nextRunAtMs: number | null;
+  /** When the schedule was paused; absent unless it is. */
+  readonly pausedAtMs?: number;
+  /** The `scheduledAt` of a manual run that has not started yet. */
+  readonly requestedRunAtMs?: number;
 }
 
 /** The latest attempt of a scheduled run. Times are in ms since the epoch. */
@@ -205,6 +209,8 @@ export interface ScheduleRunStatus {
   readonly finishedAtMs: number | null;
   /** When the next attempt is due; null if none is planned. */
   readonly retryAtMs: number | null;
+  /** Set if `runNow` requested the run. */
+  readonly isManual?: boolean;
 }
 
 /** A `whileLeader` job that a node would not be running as the leader, or a schedule with a late or lost run. */

@@ -4,9 +4,11 @@ import type { Clock } from '../clock.js';
 export interface LogFields {
   /** The id of the node, host or replica that logs. */
   readonly node: string;
-  readonly event: 'makeLeader' | 'leaderLost' | 'warning' | 'error';
+  readonly event: 'makeLeader' | 'leaderLost' | 'schedule' | 'warning' | 'error';
   /** The group that the entry is about; only on a host. */
   readonly group?: string;
+  /** The schedule that was registered. */
+  readonly schedule?: string;
   /** The leader that was elected or lost. */
   readonly leader?: string;
   /** The term of that leader. */

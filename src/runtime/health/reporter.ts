@@ -14,6 +14,8 @@ export interface ReporterOptions {
   readonly logger?: Logger | undefined;
 }
 
+export type ScheduleLog = (schedule: string, message: string) => void;
+
 /**
  * Logs leader changes, warnings and errors. A warning or an error that reaches neither a logger nor a listener goes to stderr.
  * The owner calls `report` from its `emit`, so emitting the event is all it takes to report a problem.
@@ -27,6 +29,14 @@ export class Reporter {
     this.#ip = ip;
     this.#log = logger === undefined ? null : new LogWriter(logger, clock);
     this.#stderr = new StderrFallback(ip);
+  }
+
+  /** Undefined without a logger, so that no message has to be composed. */
+  get scheduleLog(): ScheduleLog | undefined {
+    const log = this.#log;
+    if (log === null) return undefined;
+    return (schedule, message) =>
+      log.write('info', { node: this.#ip, event: 'schedule', schedule }, `raftbeat: ${message}`);
   }
 
   /** @param group the name of the group that emitted the event, on a host */

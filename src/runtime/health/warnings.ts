@@ -6,6 +6,7 @@ export interface RaftWarning {
    * - `EVENT_LOOP_DELAY`: event loop delay threatens or has ended a lease. The message suggests a longer election timeout.
    * - `JOB_NOT_AWAITED`: a handover skipped the job from whose async context it was requested, and that job kept running.
    * - `JOB_NOT_RUNNING`: this node is the leader, but a `whileLeader` job has failed, or a job ignores its aborted signal.
+   * - `LARGE_RECORD`: too many schedules share one record, all of which every run rewrites.
    * - `LARGE_REGISTRY`: the registry is approaching its size limit or the available memory.
    * - `LEARNING`: this node joined a cluster that holds data with an empty store, so it cannot vote until it is readmitted.
    * - `MEMBERS_IGNORED`: the `members` option differs from the registry's stored member list, which takes precedence.
@@ -17,9 +18,12 @@ export interface RaftWarning {
    * - `OUTDATED_DEPENDENCY`: the installed version of `ws` lacks memory limits that `WebSocketTransport` relies on.
    * - `RECORD_ROLLED_BACK`: the shared record of a `Replica` was deleted, or went back to an earlier term.
    * - `RECORD_UNAVAILABLE`: a `Replica` cannot read or write its shared record. The message includes the database's error.
+   * - `SCHEDULE_AMBIGUOUS`: a cron expression or time zone is valid, but probably does not mean what was intended.
    * - `SCHEDULE_CLOCK_SKEW`: a schedule is waiting because its stored time is ahead of this node's clock.
+   * - `SCHEDULE_CONFLICT`: another service has a schedule of the same name in the same record, and took a run.
    * - `SCHEDULE_INTERRUPTED`: a scheduled run was cut short by a shutdown or failover, and will be retried.
-   * - `SCHEDULE_SKIPPED`: a schedule missed more runs than `catchUp` allows.
+   * - `SCHEDULE_OVERDUE`: a due run has not started although there is a leader.
+   * - `SCHEDULE_SKIPPED`: missed runs will not be made up, usually because of `catchUp`.
    * - `SECOND_CLUSTER`: this node founded a cluster alone, lost its store and founded another. It has stopped leading permanently.
    * - `SLOW_JOB`: leadership was transferred while a job was still running.
    * - `STRANGER`: a node that is not in the member list is sending requests.
@@ -32,6 +36,7 @@ export interface RaftWarning {
     | 'EVENT_LOOP_DELAY'
     | 'JOB_NOT_AWAITED'
     | 'JOB_NOT_RUNNING'
+    | 'LARGE_RECORD'
     | 'LARGE_REGISTRY'
     | 'LEARNING'
     | 'MEMBERS_IGNORED'
@@ -43,8 +48,11 @@ export interface RaftWarning {
     | 'OUTDATED_DEPENDENCY'
     | 'RECORD_ROLLED_BACK'
     | 'RECORD_UNAVAILABLE'
+    | 'SCHEDULE_AMBIGUOUS'
     | 'SCHEDULE_CLOCK_SKEW'
+    | 'SCHEDULE_CONFLICT'
     | 'SCHEDULE_INTERRUPTED'
+    | 'SCHEDULE_OVERDUE'
     | 'SCHEDULE_SKIPPED'
     | 'SECOND_CLUSTER'
     | 'SLOW_JOB'

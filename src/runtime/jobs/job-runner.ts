@@ -138,6 +138,7 @@ export class JobRunner {
   onLeader(leader: PeerSnapshot): void {
     this.#failover.onLeader(leader.ip);
     if (leader.ip === this.#options.ip) this.#onElected(leader.term);
+    else for (const { task } of this.#calls) task.update();
     this.#leaderWaiters.resolveAll(leader);
   }
 
@@ -297,6 +298,7 @@ export class JobRunner {
       options: this.#options,
       running: this.#running,
       leadership: () => this.#leadership(),
+      isRunning: () => this.#owner.mailbox() !== null,
       isHandingOver: () => this.isHandingOver,
       onFault: () => this.#owner.onFault?.(),
     });

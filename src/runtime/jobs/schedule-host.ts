@@ -1,6 +1,8 @@
 import type { ScheduleStatus } from '../../wire/metrics-reply.js';
+import type { ScheduleLog } from '../health/reporter.js';
 import type { RaftWarning } from '../health/warnings.js';
 import type { ResolvedRuntimeOptions } from '../options.js';
+import type { Task, TaskHooks } from './types.js';
 
 /** What `raftbeat/schedule` needs from a node, host or replica beyond its public API. */
 export class ScheduleHost {
@@ -23,6 +25,10 @@ export class ScheduleHost {
 /** How schedules attach to one node, group or replica. */
 export interface Scheduling {
   readonly host: ScheduleHost;
+  /** See `JobRunner.runTask`. */
+  readonly runTask: (signal: AbortSignal | undefined, create: (hooks: TaskHooks) => Task) => Promise<void>;
+  /** Writes a line about a schedule to the logger; undefined if there is none. */
+  readonly log: ScheduleLog | undefined;
   /** Keeps apart the schedules of groups that share a host. */
   readonly namePrefix?: string;
   readonly hasRegistry?: boolean;

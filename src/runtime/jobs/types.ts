@@ -61,7 +61,7 @@ export interface JobOwner {
 export interface Task {
   /** Resolves once the task is closed and the application's function has ended. */
   run(): Promise<void>;
-  /** Called when leadership begins or ends. */
+  /** Called when leadership begins or ends, and when a peer is elected. */
   update(): void;
   close(): void;
   /** What keeps the task from doing its work, or null. A `hung` fault is the same object for as long as it lasts. */
@@ -74,6 +74,8 @@ export interface TaskHooks {
   readonly running: RunningJobs;
   /** The current leadership, if the lease is valid right now. */
   leadership(): LeaderContext | null;
+  /** Whether the node or group has started. */
+  isRunning(): boolean;
   /** Whether leadership is ending in a planned handover. */
   isHandingOver(): boolean;
   /** Must be called when `Task.fault` may have a new result. */

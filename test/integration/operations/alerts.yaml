@@ -48,3 +48,23 @@ tests:
         exp_alerts:
           - exp_labels: { schedule: report }
             exp_annotations: { summary: Schedule report has not succeeded for 26 hours }
+
+  - name: A scheduled run hangs, and is given up
+    interval: 1m
+    input_series:
+      - series: 'raftbeat_job_faults{job="billing", ip="a", state="hung"}'
+        values: 0x2 1x5
+      - series: 'raftbeat_job_faults{job="billing", ip="a", state="failed"}'
+        values: 0x6 1x2
+    alert_rule_test:
+      - { eval_time: 2m, alertname: JobHung, exp_alerts: [] }
+      - { eval_time: 5m, alertname: JobFailed, exp_alerts: [] }
+      - eval_time: 5m
+        alertname: JobHung
+        exp_alerts:
+          - exp_labels: { job: billing, ip: a, state: hung }
+            exp_annotations: { summary: A job or scheduled run on a ignores its aborted signal and blocks later runs }
+      - eval_time: 8m
+        alertname: JobFailed
+        exp_alerts:
+          - exp_annotations: { summary: 'A job has failed or a scheduled run was lost: see health.jobFaults' }

@@ -73,7 +73,7 @@ test('distinguishes nodes by raftbeat.ip', async () => {
 
 test('names, units and kinds follow OpenTelemetry conventions', async () => {
   const all = await collected(LEADER, HOST);
-  expect(all).toHaveLength(31);
+  expect(all).toHaveLength(32);
   const names = all.map(({ descriptor }) => descriptor.name);
   for (const { descriptor } of all) {
     expect(descriptor.name).toMatch(/^raftbeat(\.[a-z]+(_[a-z]+)*){1,2}$/);

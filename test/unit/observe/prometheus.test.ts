@@ -71,6 +71,9 @@ test("exports a leader's metrics with durations in seconds and escaped labels", 
     'raftbeat_errors_total{ip="a:1",code="LISTENER_FAILED"} 4',
     'raftbeat_errors_total{ip="a:1",code="STORE_FAILED"} 0',
     'raftbeat_errors_total{ip="a:1",code="UNREACHABLE"} 0',
+    'raftbeat_job_faults{ip="a:1",state="failed"} 0',
+    'raftbeat_job_faults{ip="a:1",state="retrying"} 0',
+    'raftbeat_job_faults{ip="a:1",state="hung"} 0',
   ]);
 });
 
@@ -129,7 +132,7 @@ test('names and units follow Prometheus conventions', async () => {
   const registry = new Registry();
   exportToPrometheus([telling(LEADER), telling(HOST)], registry);
   const metrics = await registry.getMetricsAsJSON();
-  expect(metrics).toHaveLength(31);
+  expect(metrics).toHaveLength(32);
   for (const { name, type, help } of metrics) {
     expect(name).toMatch(/^raftbeat_[a-z]+(_[a-z]+)*$/);
     expect(name.endsWith('_total')).toBe(String(type) === 'counter');

@@ -97,7 +97,7 @@ test('shares timers and calls among the schedules of a record', async () => {
   expect(emitWarning).not.toHaveBeenCalled();
   const read = vi.spyOn(record, 'read');
   await lab.runTo(19);
-  expect(read).not.toHaveBeenCalled();
+  expect(read).toHaveBeenCalledTimes(7);
 });
 
 test('lets groups with different leaders share a record and a schedule name', async () => {

@@ -1,0 +1,130 @@
+import { RaftError } from '../core/errors.js';
+import { LeaseAbortController } from '../runtime/jobs/lease-signal.js';
+import type { LeaderContext, TaskHooks } from '../runtime/jobs/types.js';
+import { reasonOf } from '../runtime/reason.js';
+import type { JobFault } from '../wire/metrics-reply.js';
+import type { Registration } from './registration.js';
+import { attemptLimit, failedRun } from './retries.js';
+import type { Run } from './state.js';
+
+export interface AttemptOptions {
+  readonly schedule: Registration;
+  readonly hooks: TaskHooks;
+  /** Called when the attempt has something to record, is aborted, or has settled. */
+  readonly onChange: () => void;
+}
+
+/** One call of the job function, from its claim until it has settled and its result is recorded. */
+export class Attempt {
+  /** What the stored state should say about this attempt, until it does. */
+  unsaved: Run | null = null;
+  /** Whether the function has ended, which can be long after its timeout. */
+  isSettled = false;
+  #run: Run;
+  readonly #options: AttemptOptions;
+  readonly #controller = new LeaseAbortController(() => this.checkLeadership());
+  #leader: LeaderContext | null = null;
+  #hang: { readonly from: number; readonly fault: JobFault } | null = null;
+  #cancelTimeout: () => void = () => {};
+
+  constructor(run: Run, options: AttemptOptions) {
+    this.#run = run;
+    this.#options = options;
+  }
+
+  /** Set once the function has ignored its aborted signal for longer than a handover would wait. */
+  get fault(): JobFault | null {
+    return !this.isSettled && this.msUntilHung <= 0 ? (this.#hang?.fault ?? null) : null;
+  }
+
+  /** Infinity until the signal is aborted. */
+  get msUntilHung(): number {
+    return (this.#hang?.from ?? Infinity) - this.#options.hooks.options.clock.now();
+  }
+
+  start(leader: LeaderContext): void {
+    const { schedule, hooks } = this.#options;
+    this.#leader = leader;
+    const { job, timeoutMs } = schedule;
+    const { scheduledAtMs, attempt } = this.#run;
+    if (timeoutMs < Infinity)
+      this.#cancelTimeout = hooks.options.clock.setTimer(() => this.#timeOut(), timeoutMs);
+    const { signal } = this.#controller;
+    // The result is set inside the tracked call, so that a handover cannot slip in before the runner has it to record.
+    void hooks.running.run(async () => {
+      try {
+        await job({
+          scheduledAt: new Date(scheduledAtMs),
+          attempt,
+          signal,
+          fencingToken: leader.fencingToken,
+        });
+        this.#settle(null);
+      } catch (cause) {
+        this.#settle({ cause });
+      }
+    });
+  }
+
+  /** Gives the attempt back without calling the function, so that it does not count. */
+  cancel(): void {
+    const run = this.#run;
+    this.isSettled = true;
+    this.#record({ ...run, result: 'pending', attempt: run.attempt - 1, retryAtMs: run.startedAtMs });
+  }
+
+  /** Aborts the signal if leadership has ended. */
+  checkLeadership(): void {
+    const signal = this.#leader?.signal;
+    if (signal?.aborted === true) this.interrupt(signal.reason, this.#options.hooks.isHandingOver());
+  }
+
+  /** A handover is recorded at once, because the process may exit before the function has ended. */
+  interrupt(reason: unknown, isHandover: boolean): void {
+    if (this.isSettled || this.#hang !== null) return;
+    if (isHandover) this.#record({ ...this.#run, term: null, handovers: (this.#run.handovers ?? 0) + 1 });
+    this.#abort(reason);
+  }
+
+  #timeOut(): void {
+    this.checkLeadership();
+    if (this.#hang !== null) return;
+    const cause = new RaftError('TIMEOUT', `timed out after ${this.#options.schedule.timeoutMs} ms`);
+    this.#abort(cause);
+    this.#fail('timedOut', cause);
+  }
+
+  #abort(reason: unknown): void {
+    const { schedule, hooks, onChange } = this.#options;
+    const { clock, handoverMs, timing } = hooks.options;
+    const from = clock.now() + Math.max(handoverMs, timing.leaderTimeoutMs);
+    this.#hang = { from, fault: schedule.reports.hungFault(this.#run) };
+    // The timer of a hung job must not keep the process alive after a shutdown.
+    this.#cancelTimeout();
+    this.#controller.abort(reason);
+    onChange();
+  }
+
+  #settle(failure: { readonly cause: unknown } | null): void {
+    const { hooks, onChange } = this.#options;
+    this.checkLeadership();
+    this.#cancelTimeout();
+    this.isSettled = true;
+    if (this.#run.result === 'timedOut') onChange();
+    else if (failure !== null) this.#fail(this.#hang === null ? 'failed' : 'interrupted', failure.cause);
+    else this.#record({ ...this.#run, result: 'succeeded', finishedAtMs: hooks.options.clock.wallNow() });
+  }
+
+  #fail(result: Run['result'], cause: unknown): void {
+    const { schedule, hooks } = this.#options;
+    const now = hooks.options.clock.wallNow();
+    const limit = attemptLimit(schedule, this.#run, now >= schedule.history.nextDueMs);
+    this.#record(failedRun(this.#run, result, limit, now));
+    schedule.reports.attemptEnded(this.#run, limit, `failed: ${reasonOf(cause)}`, cause);
+  }
+
+  #record(run: Run): void {
+    this.#run = this.unsaved = run;
+    this.#options.onChange();
+  }
+}

@@ -1,0 +1,114 @@
+import { checkOption, RaftError } from '../core/errors.js';
+import { checkUnknownOptions } from '../runtime/unknown-options.js';
+import { findRegistration, type Registration, type ScheduleTarget } from './registration.js';
+import { iso } from './reports.js';
+import { decodeState, type State } from './state.js';
+
+/** A leader that is catching up writes continuously, so a change can need many tries. */
+const MAX_CONFLICTS = 50;
+
+/** Options of {@link ScheduleControl.runNow}. */
+export interface RunNowOptions {
+  /** The `scheduledAt` that the job receives. Pass that of a lost run to redo it. It must not be in the future. @default now */
+  readonly scheduledAt?: Date | undefined;
+}
+
+/**
+ * An operator's controls for one schedule. They change its stored state, so they work on any instance and survive restarts.
+ *
+ * Each method resolves once the change is stored, and rejects with the error of the registry or record if it cannot be. With
+ * `OUTCOME_UNKNOWN` or a record's own error, the change may still take effect.
+ */
+export interface ScheduleControl {
+  /**
+   * Asks the leader for an extra run, even during a pause. It starts once any current run has finished, and leaves the regular times as
+   * they are.
+   *
+   * @returns the run's `scheduledAt`, without waiting for the run
+   * @throws RaftError `BUSY` if an earlier request has not started yet
+   */
+  runNow(options?: RunNowOptions): Promise<Date>;
+  /** Stops new runs until `resume`. A run that has begun still finishes, with its retries. Idempotent. */
+  pause(): Promise<void>;
+  /** Ends a pause. `catchUp` decides which of the missed runs are made up. Idempotent. */
+  resume(): Promise<void>;
+  /**
+   * Deletes the stored state, including a pause and any planned retry. No run is repeated. A leader that still has the schedule
+   * stores a fresh state, so to remove it for good, abort the schedule on every instance first.
+   */
+  deleteState(): Promise<void>;
+}
+
+/**
+ * Returns the controls of the schedule `name`, which must be registered on `raft`. They keep working after that schedule is aborted.
+ *
+ * @throws RaftError `BAD_OPTION` if there is no such schedule
+ */
+export function controlSchedule(raft: ScheduleTarget, name: string): ScheduleControl {
+  checkOption('raft', raft?.scheduling !== undefined, 'a RaftNode, RaftGroup or Replica');
+  const found = typeof name === 'string' ? findRegistration(raft, name) : undefined;
+  checkOption(
+    'name',
+    found !== undefined,
+    'the name of a schedule that is registered on this instance',
+    name,
+  );
+  const current = (): Registration => findRegistration(raft, name) ?? (found as Registration);
+  const now = (): number => Math.floor(current().clock.wallNow());
+  const change = (edit: (state: State) => State): Promise<void> =>
+    update(current(), (value) => edit(decodeState(value)));
+  return {
+    runNow: (options = {}) => runNow(current(), options),
+    pause: () =>
+      change((state) => (state.pausedAtMs === undefined ? { ...state, pausedAtMs: now() } : state)),
+    resume: () =>
+      change((state) =>
+        state.pausedAtMs === undefined ? state : { ...state, pausedAtMs: undefined, resumedAtMs: now() },
+      ),
+    deleteState: () => update(current(), () => undefined),
+  };
+}
+
+async function runNow(schedule: Registration, options: RunNowOptions): Promise<Date> {
+  checkOption(
+    'options',
+    typeof options === 'object' && options !== null && !(options instanceof Date),
+    'an object such as { scheduledAt }',
+    options,
+  );
+  const { scheduledAt, ...unknown } = options;
+  checkUnknownOptions('runNow', unknown, { scheduledAt });
+  const now = Math.floor(schedule.clock.wallNow());
+  const isPast = scheduledAt === undefined || scheduledAt?.getTime?.() <= now;
+  checkOption('scheduledAt', isPast, 'a Date that is not in the future', scheduledAt);
+  // Regular runs fall on whole seconds. A job that deduplicates by `scheduledAt` must not mistake this run for one of them.
+  const requestedRunAtMs = scheduledAt?.getTime() ?? (now % 1_000 === 0 ? now + 1 : now);
+  await update(schedule, (value) => {
+    const state = decodeState(value);
+    if (state.requestedRunAtMs === undefined) return { ...state, requestedRunAtMs };
+    const waiting = `a manual run for ${iso(state.requestedRunAtMs)} that has not started yet`;
+    throw new RaftError('BUSY', `schedule ${JSON.stringify(schedule.name)} already has ${waiting}`);
+  });
+  return new Date(requestedRunAtMs);
+}
+
+/** Replaces the stored value with the result of `edit`, by compare-and-swap. */
+async function update(
+  { openStore }: Registration,
+  edit: (value: unknown) => State | undefined,
+): Promise<void> {
+  const store = openStore();
+  try {
+    for (let conflicts = 0; ; conflicts++) {
+      const value = await store.read();
+      try {
+        const next = edit(value);
+        return next === value ? undefined : await store.write(next);
+      } catch (error) {
+        if ((error as RaftError).code !== 'CONFLICT' || conflicts === MAX_CONFLICTS) throw error;
+      }
+    }
+  } finally {
+    store.close();
+  }
+}

@@ -1,0 +1,65 @@
+import type { Clock } from '../runtime/clock.js';
+import type { Calendar } from './calendar.js';
+import { INITIAL, resumeAfter, type State } from './state.js';
+
+/**
+ * What this process has seen of a schedule's state. It decides where to count from when the stored state cannot: for a new or
+ * changed schedule, and after the state was deleted or restored from a backup.
+ */
+export class History {
+  /** The state that was seen last. */
+  state: State = INITIAL;
+  /** Set while the stored state has lost runs that were recorded. No tick up to this time may run. */
+  resetAtMs: number | null = null;
+  /** The highest cursor seen; null until a leader has written the state. */
+  #cursorMs: number | null = null;
+  readonly #calendar: Calendar;
+  readonly #clock: Clock;
+  readonly #maxSkewMs: number;
+  /** On the monotonic clock, in case the wall clock is corrected after the start. */
+  readonly #registeredAt: number;
+
+  /** @param maxSkewMs a stored time that is further ahead than this is wrong, and deleting the state forgets it */
+  constructor(calendar: Calendar, clock: Clock, maxSkewMs: number) {
+    this.#calendar = calendar;
+    this.#clock = clock;
+    this.#maxSkewMs = maxSkewMs;
+    this.#registeredAt = clock.now();
+  }
+
+  /** When `schedule` was called, on today's wall clock. */
+  get registeredAtMs(): number {
+    return Math.round(this.#clock.wallNow() - (this.#clock.now() - this.#registeredAt));
+  }
+
+  /** The time up to which ticks are known to have been claimed or skipped. */
+  get recordedUntilMs(): number {
+    return Math.max(this.#cursorMs ?? 0, this.state.cursorMs);
+  }
+
+  /** When the next regular run is due by this node's definition; Infinity during a pause. */
+  get nextDueMs(): number {
+    if (this.state.pausedAtMs !== undefined) return Infinity;
+    const after =
+      resumeAfter(this.state, this.#calendar.id) ?? Math.max(this.state.cursorMs, this.registeredAtMs);
+    return this.#calendar.next(Math.max(after, this.resetAtMs ?? 0));
+  }
+
+  /** @param hasSeenAll whether no run can have been recorded unseen, because this node has led since it last read the state */
+  observe(state: State, hasSeenAll: boolean): void {
+    this.state = state;
+    const [current] = state.definitions;
+    const seenMs = this.#cursorMs;
+    const neededMs = Math.min(seenMs ?? 0, this.resetAtMs ?? Infinity);
+    if (current !== undefined && Math.max(state.cursorMs, current.firstSeenAtMs) >= neededMs) {
+      this.#cursorMs = state.cursorMs;
+      this.resetAtMs = null;
+    } else if (seenMs !== null) this.resetAtMs ??= this.#resetTime(seenMs, hasSeenAll);
+  }
+
+  #resetTime(seenMs: number, hasSeenAll: boolean): number {
+    const now = Math.floor(this.#clock.wallNow());
+    if (seenMs - now > this.#maxSkewMs) return now;
+    return hasSeenAll ? seenMs : Math.max(seenMs, now);
+  }
+}

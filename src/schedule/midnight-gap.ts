@@ -1,0 +1,37 @@
+// croner loses a fixed time that falls into a daylight saving gap if that gap ends at midnight, as it does in America/Nuuk.
+
+const DAY_MS = 86_400_000;
+
+const formats = new Map<string, Intl.DateTimeFormat>();
+
+/** Whether `cron` has a fixed time in the last hour of a day. Skipped times of other expressions are not made up. */
+export function hasFixedLateTime(cron: string): boolean {
+  const time = cron.split(' ').slice(0, -3);
+  return time.at(-1)?.includes('23') === true && !time.some((field) => /[*/?]/.test(field));
+}
+
+/**
+ * Returns the end of the gap if the first match after `after` falls into one that ends at midnight, and otherwise Infinity.
+ *
+ * @param nextLocal returns the next match after a local time. Both are written as if they were UTC
+ */
+export function midnightGapTick(
+  timeZone: string,
+  after: number,
+  nextLocal: (localMs: number) => number,
+): number {
+  const local = nextLocal(after + offsetMs(timeZone, after));
+  if (local === Infinity) return Infinity;
+  const midnight = (Math.floor(local / DAY_MS) + 1) * DAY_MS;
+  const end = midnight - offsetMs(timeZone, midnight + DAY_MS);
+  const isInGap = local >= end + offsetMs(timeZone, end - 1) && end + offsetMs(timeZone, end) === midnight;
+  return isInGap ? end : Infinity;
+}
+
+function offsetMs(timeZone: string, atMs: number): number {
+  const format =
+    formats.get(timeZone) ?? new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' });
+  formats.set(timeZone, format);
+  const [, sign, hours = 0, minutes = 0] = /GMT([+-])(\d+):(\d+)/.exec(format.format(atMs)) ?? [];
+  return (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
+}

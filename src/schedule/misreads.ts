@@ -1,0 +1,46 @@
+import type { Calendar } from './calendar.js';
+
+/** The three-letter zones that mean what they say. The others are abbreviations, which the runtime maps to a zone of its choice. */
+const PLAIN_ZONES: ReadonlySet<string> = new Set([
+  'UTC',
+  'UCT',
+  'GMT',
+  'CET',
+  'EET',
+  'MET',
+  'WET',
+  'PRC',
+  'ROC',
+  'ROK',
+]);
+
+/** Describes the parts of a definition that are valid, but probably do not mean what their author intended. */
+export function findMisreads({ cron, timeZone }: Calendar): readonly string[] {
+  return [findStraySpace(cron) ?? findTrailingYear(cron), findAbbreviation(timeZone)].filter(
+    (text) => text !== null,
+  );
+}
+
+/** A space before a step adds a field, which turns the first one into seconds. */
+function findStraySpace(cron: string): string | null {
+  const joined = cron.replaceAll(' /', '/');
+  if (joined === cron || joined.split(' ').length < 5) return null;
+  return `has a space before "/" in ${JSON.stringify(cron)}, so its first field is read as seconds; you probably meant ${JSON.stringify(joined)}`;
+}
+
+/** AWS requires `?` in one of its two day fields. With leading seconds, those are the hour and the month. */
+function findTrailingYear(cron: string): string | null {
+  const fields = cron.split(' ');
+  if (fields.length !== 6 || (fields[2] !== '?' && fields[4] !== '?')) return null;
+  const suggestion = JSON.stringify(fields.slice(0, 5).join(' '));
+  const weekdays = /\d/.test(fields[4] ?? '') ? ', with weekdays counted from Sunday = 0 instead of 1' : '';
+  return `has ${JSON.stringify(cron)}, which looks like an AWS expression that ends with the year, but six fields begin with seconds here; you probably meant ${suggestion}${weekdays}`;
+}
+
+function findAbbreviation(timeZone: string): string | null {
+  if (!/^[a-z]{3}$/i.test(timeZone) || PLAIN_ZONES.has(timeZone.toUpperCase())) return null;
+  const resolved = new Intl.DateTimeFormat('en-US', { timeZone }).resolvedOptions().timeZone;
+  const meaning =
+    resolved === timeZone.toUpperCase() ? 'a fixed offset without daylight saving time' : resolved;
+  return `has the time zone ${JSON.stringify(timeZone)}, an abbreviation that is read as ${meaning}; use a name such as 'Europe/London'`;
+}

@@ -1,0 +1,124 @@
+import { reasonOf } from '../runtime/reason.js';
+import type { Registration } from './registration.js';
+import { iso, runsOf } from './reports.js';
+import type { State } from './state.js';
+
+/** A run that some leader should start, and from when. */
+interface Due {
+  readonly scheduledAtMs: number;
+  readonly fromMs: number;
+}
+
+/** A due run that one leader has not started since `since`, on the monotonic clock. */
+interface Suspicion {
+  readonly scheduledAtMs: number;
+  readonly attempt: number | undefined;
+  readonly term: number;
+  readonly since: number;
+  isReported: boolean;
+}
+
+/**
+ * Reports a due run that does not start, on a node that cannot start it: a follower, or a leader whose previous run has not ended.
+ * Only a follower can notice that the leader lacks the schedule. Without a leader it stays silent, because `NO_LEADER` says it all.
+ */
+export class OverdueWatch {
+  readonly #schedule: Registration;
+  #suspicion: Suspicion | null = null;
+  /** The first tick that this node expects, until a leader has adopted its definition. */
+  #firstExpectedMs: number | null = null;
+
+  constructor(schedule: Registration) {
+    this.#schedule = schedule;
+  }
+
+  /** Called when this node is free to start the next run itself. */
+  reset(): void {
+    this.#suspicion = null;
+    this.#firstExpectedMs = null;
+  }
+
+  /**
+   * @param isBlocked whether this node is the leader, and still running an attempt
+   * @param refresh reads the state, because the copy in this process may be stale
+   * @returns the wall-clock time at which to check again, unless the state changes
+   */
+  async check(isBlocked: boolean, refresh: () => Promise<unknown>): Promise<number> {
+    const { clock, failoverMs, reports } = this.#schedule;
+    this.#checkFirstRuns();
+    const untilMs = this.#updateSuspicion(isBlocked);
+    const suspicion = this.#suspicion;
+    if (suspicion?.isReported !== true) reports.onTime();
+    if (suspicion === null || suspicion.isReported || clock.now() - suspicion.since < failoverMs)
+      return untilMs;
+    const reason = await refresh().then(
+      () =>
+        isBlocked
+          ? 'the previous run has not ended'
+          : 'the leader lacks this schedule, has another definition of it, or is blocked',
+      (cause) => `this node cannot read its state, so the leader may have started it: ${reasonOf(cause)}`,
+    );
+    const nextMs = this.#updateSuspicion(isBlocked);
+    if (this.#suspicion !== suspicion) return nextMs;
+    suspicion.isReported = true;
+    reports.delayed(
+      'SCHEDULE_OVERDUE',
+      `is overdue with the run for ${iso(suspicion.scheduledAtMs)}; ${reason}`,
+    );
+    return nextMs;
+  }
+
+  /** Returns when to look again. */
+  #updateSuspicion(isBlocked: boolean): number {
+    const { clock, failoverMs, history, leaderTerm } = this.#schedule;
+    const now = clock.wallNow();
+    const term = leaderTerm();
+    const due = this.#due(history.state, term, isBlocked);
+    const known = this.#suspicion;
+    this.#suspicion = null;
+    // The margin spares followers a wakeup for a run that starts on time.
+    if (due !== null && now < due.fromMs + failoverMs / 4) return due.fromMs + failoverMs / 4;
+    if (due === null || term === null) return now + failoverMs;
+    const { scheduledAtMs } = due;
+    const attempt = history.state.run?.attempt;
+    const isSame = known?.scheduledAtMs === scheduledAtMs && known.attempt === attempt && known.term === term;
+    this.#suspicion = isSame
+      ? known
+      : { scheduledAtMs, attempt, term, since: clock.now(), isReported: false };
+    const leftMs = this.#suspicion.since + failoverMs - clock.now();
+    return now + (leftMs > 0 ? leftMs : failoverMs);
+  }
+
+  /** Null while the current leader is running an attempt. It reports its own delays. */
+  #due({ run, requestedRunAtMs }: State, term: number | null, isBlocked: boolean): Due | null {
+    if (run?.result === 'running' && !isBlocked) {
+      const isAbandoned = run.term !== undefined && run.term !== term;
+      return isAbandoned ? { scheduledAtMs: run.scheduledAtMs, fromMs: 0 } : null;
+    }
+    if (run !== null && run.retryAtMs !== null)
+      return { scheduledAtMs: run.scheduledAtMs, fromMs: run.retryAtMs };
+    if (requestedRunAtMs !== undefined) return { scheduledAtMs: requestedRunAtMs, fromMs: 0 };
+    const tick = this.#schedule.history.nextDueMs;
+    return { scheduledAtMs: tick, fromMs: tick };
+  }
+
+  /** A leader counts a new definition from its own registration, which may be later than this node's. */
+  #checkFirstRuns(): void {
+    const { calendar, history, reports } = this.#schedule;
+    const [current] = history.state.definitions;
+    if (current?.id !== calendar.id) {
+      this.#firstExpectedMs = history.nextDueMs;
+      return;
+    }
+    const firstMs = this.#firstExpectedMs ?? Infinity;
+    this.#firstExpectedMs = null;
+    if (firstMs > current.firstSeenAtMs) return;
+    const [lastMs = firstMs] = calendar.backwards(firstMs, current.firstSeenAtMs);
+    const { lastSuccessAtMs } = history.state;
+    reports.lostLocally(
+      'SCHEDULE_SKIPPED',
+      `skipped the missed ${runsOf({ firstMs, lastMs })}; the leader got this schedule only afterwards`,
+      (state) => state.lastSuccessAtMs !== lastSuccessAtMs,
+    );
+  }
+}

@@ -1,0 +1,42 @@
+import type { Clock } from '../runtime/clock.js';
+
+/** How long schedules may use the event loop before heartbeats and requests get their turn. */
+const SLICE_MS = 5;
+
+/** Spreads the steps of a node's schedules over turns of the event loop. Thousands can be due at once, which would cost the lease. */
+export class Pacer {
+  readonly #clock: Clock;
+  readonly #waiting: (() => void)[] = [];
+  #isReleasing = false;
+  #sliceEnd = -Infinity;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Resolves when the caller may take one step. Callers go in order. */
+  turn(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#waiting.push(resolve);
+      if (!this.#isReleasing) void this.#release();
+    });
+  }
+
+  async #release(): Promise<void> {
+    this.#isReleasing = true;
+    while (this.#waiting.length > 0) {
+      for (const resume of this.#waiting.splice(0)) {
+        // Waiting lets the previous caller run, so that its time is counted.
+        await null;
+        if (this.#clock.now() >= this.#sliceEnd) await this.#nextSlice();
+        resume();
+      }
+    }
+    this.#isReleasing = false;
+  }
+
+  async #nextSlice(): Promise<void> {
+    await new Promise<void>((resume) => this.#clock.afterMail(resume));
+    this.#sliceEnd = this.#clock.now() + SLICE_MS;
+  }
+}

@@ -1,0 +1,214 @@
+import type { Clock } from '../runtime/clock.js';
+import type { LeaderContext } from '../runtime/jobs/types.js';
+import { Backlog } from './backlog.js';
+import { Calendar } from './calendar.js';
+import type { Registration } from './registration.js';
+import { iso } from './reports.js';
+import { attemptLimit, failedRun, retryDelayMs } from './retries.js';
+import { type Loss, type Run, resumeAfter, type State, withDefinition, withRun } from './state.js';
+
+/** How often a schedule whose stored time is in the future repeats its warning. */
+const SKEW_CHECK_MS = 60_000;
+
+/** A compare-and-swap, and what must wait until it is known to have taken effect. */
+export interface Write {
+  readonly state: State;
+  readonly report?: () => void;
+  /** The attempt that it claims. */
+  readonly claim?: Run;
+}
+
+/** Nothing is due before this wall-clock time, unless the state changes. */
+export interface Wait {
+  readonly untilMs: number;
+}
+
+/** Chooses the next transition of one schedule during one leadership, while none of its attempts is running here. */
+export class Planner {
+  readonly leader: LeaderContext;
+  readonly #schedule: Registration;
+  readonly #clock: Clock;
+  readonly #backlog: Backlog;
+  /** Begins the id of every attempt that this leadership claims. */
+  readonly #id: string = crypto.randomUUID();
+  #claims = 0;
+  /** The state when this leadership first read it. */
+  #inherited: { readonly cursorMs: number; readonly atMs: number } | null = null;
+  /** The wall-clock interval in which this node may have been waiting for this leadership. */
+  #failover: { readonly from: number; readonly until: number } | null = null;
+  /** The latest time at which the backoff after an attempt ends, on the monotonic clock. */
+  #backoff: { readonly attemptId: string; readonly until: number } | null = null;
+  #reportedAttemptId: string | null = null;
+
+  constructor(schedule: Registration, leader: LeaderContext) {
+    this.#schedule = schedule;
+    this.leader = leader;
+    this.#clock = schedule.clock;
+    this.#backlog = new Backlog(schedule.calendar, Math.max(1, schedule.maxCatchUp), schedule.clock);
+  }
+
+  /** Whether every run since this leadership's first read was its own. */
+  get hasSeenAll(): boolean {
+    return this.#inherited !== null && !this.leader.signal.aborted;
+  }
+
+  /** Must be called with each state that is read. No former leader starts a new run during this lease, but another service would. */
+  onRead({ cursorMs, run }: State): void {
+    this.#inherited ??= { cursorMs, atMs: this.#clock.wallNow() };
+    if (run === null || cursorMs <= this.#inherited.cursorMs || run.startedAtMs < this.#inherited.atMs)
+      return;
+    const wasExecuted = run.result === 'succeeded' || run.result === 'failed' || run.result === 'timedOut';
+    if (!wasExecuted || this.#isOwn(run) || run.attemptId === this.#reportedAttemptId || !this.hasSeenAll)
+      return;
+    this.#reportedAttemptId = run.attemptId;
+    this.#schedule.reports.lostLocally(
+      'SCHEDULE_CONFLICT',
+      `lost the run for ${iso(run.scheduledAtMs)} to a process outside this cluster, which has a schedule of the same name in the same record; give each service its own record`,
+      (state) => state.run?.result === 'succeeded' && this.#isOwn(state.run),
+    );
+  }
+
+  async next(state: State): Promise<Write | Wait> {
+    const { calendar, history } = this.#schedule;
+    const now = this.#clock.wallNow();
+    if (history.resetAtMs !== null) return this.#restore(state, history.resetAtMs, now);
+    const after = resumeAfter(state, calendar.id);
+    if (after === null) return this.#redefine(state, now);
+    const { run, requestedRunAtMs } = state;
+    if (run !== null && (run.result === 'running' || run.retryAtMs !== null))
+      return this.#resume(state, run, now);
+    if (requestedRunAtMs !== undefined)
+      return this.#claim(
+        { ...state, requestedRunAtMs: undefined },
+        { scheduledAtMs: requestedRunAtMs, attempt: 0, isManual: true },
+      );
+    return state.pausedAtMs === undefined ? this.#nextTick(state, after, now) : { untilMs: Infinity };
+  }
+
+  /** Adopts this node's definition. The previous one may have had runs due before that begins. */
+  #redefine(state: State, now: number): Write {
+    const { calendar, history } = this.#schedule;
+    const write = { state: withDefinition(state, calendar.id, history.registeredAtMs, now) };
+    const previous = Calendar.fromId(state.definitions[0]?.id);
+    if (previous === null || state.pausedAtMs !== undefined) return write;
+    const first = previous.next(resumeAfter(state, previous.id) ?? now);
+    return this.#skip(
+      write,
+      first,
+      resumeAfter(write.state, calendar.id) ?? now,
+      'the schedule has changed since',
+      previous,
+    );
+  }
+
+  /** Puts back the cursor that a deletion or a restore has lost, so that no leader repeats a run. */
+  #restore(state: State, cursorMs: number, now: number): Write {
+    const { calendar, history } = this.#schedule;
+    const defined = withDefinition(state, calendar.id, history.registeredAtMs, now);
+    const first = calendar.next(Math.max(history.recordedUntilMs, history.registeredAtMs));
+    // A restored run has long since ended.
+    const restored = { ...defined, cursorMs, run: null };
+    return this.#skip(
+      { state: restored },
+      first,
+      cursorMs,
+      'its state was deleted, so an earlier leader may or may not have run them',
+    );
+  }
+
+  /** Continues a run that was interrupted or has failed. */
+  #resume(state: State, run: Run, now: number): Write | Wait {
+    const { reports, history } = this.#schedule;
+    const limit = attemptLimit(this.#schedule, run, now >= history.nextDueMs);
+    const end = (ended: Run, what: string): Write => ({
+      state: withRun(state, ended),
+      report: () => reports.attemptEnded(ended, limit, what),
+    });
+    if (run.retryAtMs === null)
+      return end(failedRun(run, 'interrupted', limit, now), 'has no recorded result');
+    // The limit may have fallen since the retry was planned.
+    if (run.attempt >= limit) return end({ ...run, retryAtMs: null }, 'did not succeed');
+    // The cap keeps another node's fast clock from stretching the backoff.
+    if (this.#backoff?.attemptId !== run.attemptId)
+      this.#backoff = { attemptId: run.attemptId, until: this.#clock.now() + retryDelayMs(run) };
+    const waitMs = Math.min(run.retryAtMs - now, this.#backoff.until - this.#clock.now());
+    return waitMs > 0 ? { untilMs: now + waitMs } : this.#claim(state, run);
+  }
+
+  async #nextTick(state: State, after: number, now: number): Promise<Write | Wait> {
+    const { calendar, history, failoverMs } = this.#schedule;
+    this.#failover ??= { from: Math.max(now - failoverMs, history.registeredAtMs), until: now };
+    const first = calendar.next(after);
+    if (after - now > failoverMs) return this.#waitOutSkew(after, now);
+    if (first > now) return { untilMs: first };
+    const { from, until } = this.#failover;
+    const isDueToFailover = first > Math.max(from, state.resumedAtMs ?? 0) && first <= until;
+    const tick = isDueToFailover ? first : await this.#backlog.oldest(first, now);
+    const advanced = { ...state, cursorMs: tick };
+    const advice = 'raise catchUp to run more of them';
+    if (!isDueToFailover && this.#isTooLate(state, tick, now))
+      return this.#skip({ state: advanced }, first, tick, advice);
+    return this.#skip(this.#claim(advanced, { scheduledAtMs: tick, attempt: 0 }), first, tick - 1, advice);
+  }
+
+  /** Whether `catchUp: 'none'` rules out `tick`. Time spent behind a manual run does not count. */
+  #isTooLate({ run, resumedAtMs = 0 }: State, tick: number, now: number): boolean {
+    const { maxCatchUp, failoverMs } = this.#schedule;
+    const couldStartAt = Math.max(tick, run?.isManual === true ? (run.finishedAtMs ?? 0) : 0);
+    return maxCatchUp === 0 && (tick <= resumedAtMs || now - couldStartAt > failoverMs);
+  }
+
+  /** Adds to `write` that the ticks from `first` up to `until`, if any, will not run. */
+  #skip(
+    write: Write,
+    first: number,
+    until: number,
+    reason: string,
+    calendar: Calendar = this.#schedule.calendar,
+  ): Write {
+    if (until < first) return write;
+    const { reports } = this.#schedule;
+    const [last = first] = calendar.backwards(first, until);
+    const loss: Loss = {
+      cause: 'skipped',
+      firstMs: first,
+      lastMs: last,
+      clearedFromMs: this.#clock.wallNow() + 1,
+    };
+    const wasPaused = last <= (write.state.resumedAtMs ?? 0);
+    return {
+      ...write,
+      state: wasPaused ? write.state : { ...write.state, loss },
+      report: () => reports.skipped(loss, reason),
+    };
+  }
+
+  /** Only an operator can tell which clock was wrong. If it is this node's, moving the cursor back would repeat finished runs. */
+  #waitOutSkew(storedMs: number, now: number): Wait {
+    const { reports, failoverMs } = this.#schedule;
+    reports.delayed(
+      'SCHEDULE_CLOCK_SKEW',
+      `will not run until after its stored time ${iso(storedMs)}, but this node's clock reads ${iso(now)}; correct the clock or, if it is right, reset the schedule with deleteState()`,
+    );
+    return { untilMs: Math.min(storedMs - failoverMs, now + SKEW_CHECK_MS) };
+  }
+
+  /** Claims the attempt after `previous`. */
+  #claim(state: State, previous: Pick<Run, 'scheduledAtMs' | 'attempt' | 'handovers' | 'isManual'>): Write {
+    const claim: Run = {
+      ...previous,
+      attemptId: `${this.#id}:${++this.#claims}`,
+      attempt: previous.attempt + 1,
+      term: this.leader.fencingToken,
+      result: 'running',
+      startedAtMs: this.#clock.wallNow(),
+      finishedAtMs: null,
+      retryAtMs: null,
+    };
+    return { state: { ...state, run: claim }, claim };
+  }
+
+  #isOwn({ attemptId }: Run): boolean {
+    return String(attemptId).startsWith(this.#id);
+  }
+}

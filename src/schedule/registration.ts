@@ -1,0 +1,122 @@
+import { checkOption, RaftError } from '../core/errors.js';
+import type { RaftGroup } from '../host/group.js';
+import type { RaftNode } from '../node/node.js';
+import type { SharedRecord } from '../replicas/record.js';
+import type { Replica } from '../replicas/replica.js';
+import type { Clock } from '../runtime/clock.js';
+import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';
+import type { JobFault } from '../wire/metrics-reply.js';
+import { History } from './history.js';
+import type { ResolvedSchedule, ScheduleContext } from './options.js';
+import { Pacer } from './pacer.js';
+import { RecordStore } from './record-store.js';
+import { Reports } from './reports.js';
+import { inRegistry, type StateStore } from './store.js';
+import { WallTimer } from './timers.js';
+
+/** Anything that can run a schedule. */
+export type ScheduleTarget = RaftNode | RaftGroup | Replica;
+
+/** What the schedules of one node or host share. */
+export interface Shared {
+  readonly timer: WallTimer;
+  readonly pacer: Pacer;
+  readonly records: WeakMap<SharedRecord, RecordStore>;
+  /** The latest registration of each name, until its `schedule` call has settled. */
+  readonly registrations: Map<string, Registration>;
+  /** The one runner that may call the job of each name. It can belong to an earlier registration. */
+  readonly runners: Map<string, { readonly hungFault: JobFault | null }>;
+}
+
+/** One `schedule` call, with everything that its runner and its controls work with. */
+export interface Registration extends ResolvedSchedule {
+  readonly job: (context: ScheduleContext) => unknown;
+  readonly clock: Clock;
+  readonly shared: Shared;
+  /** The longest delay that is attributed to a failover: a handover, then a few election rounds. */
+  readonly failoverMs: number;
+  /** The term of the current leader, or null if there is none. */
+  readonly leaderTerm: () => number | null;
+  /** The runner's store. */
+  readonly store: StateStore;
+  readonly openStore: () => StateStore;
+  readonly history: History;
+  readonly reports: Reports;
+  /** Whether the call has been aborted or its node has stopped. Its job may still be running. */
+  isOver: boolean;
+}
+
+const sharedByHost = new WeakMap<ScheduleHost, Shared>();
+
+/** @throws RaftError `BAD_OPTION` for a duplicate name, or if there is nowhere to keep the state */
+export function register(
+  raft: ScheduleTarget,
+  options: ResolvedSchedule,
+  job: Registration['job'],
+): Registration {
+  const { host, namePrefix = '' } = raft.scheduling;
+  const { clock, handoverMs, timing } = host.options;
+  const name = namePrefix + options.name;
+  const previous = findRegistration(raft, options.name);
+  if (previous !== undefined && !previous.isOver && previous.signal?.aborted !== true)
+    throw new RaftError('BAD_OPTION', `name: a schedule named ${JSON.stringify(name)} is already registered`);
+  const shared = sharedOf(host);
+  const openStore = storeOpener(raft, name, options.record);
+  const failoverMs = handoverMs + 4 * timing.leaderTimeoutMs;
+  const events: { emit(name: 'error', error: RaftError): unknown } = raft;
+  const registration: Registration = {
+    ...options,
+    name,
+    job,
+    clock,
+    shared,
+    failoverMs,
+    leaderTerm: () => raft.leader?.term ?? null,
+    store: openStore(),
+    openStore,
+    history: new History(options.calendar, clock, failoverMs),
+    reports: new Reports(name, { warn: host.warn, onError: (error) => events.emit('error', error) }),
+    isOver: false,
+  };
+  shared.registrations.set(name, registration);
+  return registration;
+}
+
+export function findRegistration({ scheduling }: ScheduleTarget, name: string): Registration | undefined {
+  return sharedByHost.get(scheduling.host)?.registrations.get((scheduling.namePrefix ?? '') + name);
+}
+
+function storeOpener(raft: ScheduleTarget, name: string, record: SharedRecord | undefined): () => StateStore {
+  const { host, hasRegistry, leaseRecord } = raft.scheduling;
+  if (record === undefined) {
+    if (hasRegistry) return () => inRegistry(raft as RaftNode, name);
+    const alternative = hasRegistry === false ? ', or set `registry: true` on every node' : '';
+    throw new RaftError(
+      'BAD_OPTION',
+      `record: schedule ${JSON.stringify(name)} has nowhere to keep its state; pass a record that only this service uses, such as inPostgres(pool, \`\${serviceName}-schedules\`)${alternative}`,
+    );
+  }
+  checkOption(
+    'record',
+    record !== leaseRecord,
+    "a different record from the one that holds the replica's lease",
+  );
+  const { records } = sharedOf(host);
+  const { clock, timing } = host.options;
+  const store = records.get(record) ?? new RecordStore(record, clock, timing.leaderTimeoutMs, host.warn);
+  records.set(record, store);
+  return () => store.open(name);
+}
+
+function sharedOf(host: ScheduleHost): Shared {
+  const { clock, timing } = host.options;
+  const shared = sharedByHost.get(host) ?? {
+    timer: new WallTimer(clock, timing.leaderTimeoutMs),
+    pacer: new Pacer(clock),
+    records: new WeakMap(),
+    registrations: new Map(),
+    runners: new Map(),
+  };
+  sharedByHost.set(host, shared);
+  return shared;
+}

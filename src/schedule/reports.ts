@@ -1,0 +1,107 @@
+import { RaftError } from '../core/errors.js';
+import type { RaftWarning } from '../runtime/health/warnings.js';
+import { reasonOf } from '../runtime/reason.js';
+import type { JobFault } from '../wire/metrics-reply.js';
+import type { Loss, Run, State } from './state.js';
+
+export const iso = (ms: number): string => new Date(ms).toISOString();
+
+export interface ReportSinks {
+  readonly warn: (warning: RaftWarning) => void;
+  readonly onError: (error: RaftError) => void;
+}
+
+/** Tells the application about one schedule's late and lost runs, by events and in health. */
+export class Reports {
+  readonly #name: string;
+  readonly #sinks: ReportSinks;
+  /** Why the next run is late, while it is. */
+  #delay: string | null = null;
+  /** A loss that only this node knows of. */
+  #localLoss: { readonly text: string; readonly isCleared: (state: State) => boolean } | null = null;
+
+  constructor(name: string, sinks: ReportSinks) {
+    this.#name = name;
+    this.#sinks = sinks;
+  }
+
+  /** The schedule's entry in `health.jobFaults`, given the last state seen. */
+  fault(state: State): JobFault | null {
+    if (this.#delay !== null) return this.#fault('retrying', this.#delay);
+    if (this.#localLoss?.isCleared(state) === true) this.#localLoss = null;
+    if (this.#localLoss !== null) return this.#fault('failed', this.#localLoss.text);
+    if (state.loss === undefined) return null;
+    const verb = state.loss.cause === 'failed' ? 'gave up on' : 'skipped';
+    return this.#fault('failed', `${verb} the ${runsOf(state.loss)}; use runNow() to make up for a run`);
+  }
+
+  hungFault({ scheduledAtMs }: Run): JobFault {
+    return this.#fault(
+      'hung',
+      `is blocked, because the run for ${iso(scheduledAtMs)} has not ended although its signal was aborted; make the job return when the signal is aborted, or restart the process`,
+    );
+  }
+
+  attemptEnded(
+    { attempt, scheduledAtMs, result, retryAtMs }: Run,
+    limit: number,
+    what: string,
+    cause?: unknown,
+  ): void {
+    const action = retryAtMs === null ? 'gave up on' : 'will retry';
+    const condition = result === 'timedOut' && retryAtMs !== null ? ' once the job has returned' : '';
+    const text = `${action} the run for ${iso(scheduledAtMs)}${condition}; attempt ${attempt} of ${Math.max(attempt, limit)} ${what}`;
+    if (result === 'interrupted' && retryAtMs !== null) this.warn('SCHEDULE_INTERRUPTED', text);
+    else this.#sinks.onError(new RaftError('JOB_FAILED', this.#message(text), { cause }));
+  }
+
+  skipped(loss: Loss, reason: string): void {
+    this.warn('SCHEDULE_SKIPPED', `skipped the missed ${runsOf(loss)}; ${reason}`);
+  }
+
+  /** Reports a loss that is not in the stored state. It stays in health until `isCleared` holds. */
+  lostLocally(code: RaftWarning['code'], text: string, isCleared: (state: State) => boolean): void {
+    this.#localLoss = { text, isCleared };
+    this.warn(code, text);
+  }
+
+  /** Warns, and lists the delay in health until `onTime` is called. */
+  delayed(code: RaftWarning['code'], text: string): void {
+    this.#delay = text;
+    this.warn(code, text);
+  }
+
+  /** Like `delayed`, for a leader that cannot use the state. */
+  stateUnavailable(cause: unknown): void {
+    this.#delay = `is paused until its state can be read and written: ${reasonOf(cause)}`;
+    this.#stateError(this.#delay, cause);
+  }
+
+  onTime(): void {
+    this.#delay = null;
+  }
+
+  outcomeNotRecorded(cause: unknown): void {
+    this.#stateError(`could not record its last attempt, which may be repeated: ${reasonOf(cause)}`, cause);
+  }
+
+  warn(code: RaftWarning['code'], text: string): void {
+    this.#sinks.warn({ code, message: this.#message(text) });
+  }
+
+  #stateError(text: string, cause: unknown): void {
+    this.#sinks.onError(new RaftError('SCHEDULE_STATE_FAILED', this.#message(text), { cause }));
+  }
+
+  #fault(state: JobFault['state'], text: string): JobFault {
+    return { state, message: this.#message(text), schedule: this.#name };
+  }
+
+  #message(text: string): string {
+    return `schedule ${JSON.stringify(this.#name)} ${text}`;
+  }
+}
+
+export function runsOf({ firstMs, lastMs }: Pick<Loss, 'firstMs' | 'lastMs'>): string {
+  return firstMs === lastMs ? `run for ${iso(firstMs)}` : `runs from ${iso(firstMs)} through ${iso(lastMs)}`;
+}

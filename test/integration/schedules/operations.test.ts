@@ -1,0 +1,14 @@
+import { describe, test } from 'vitest';
+import { forbidUnhandledRejections } from '../../unit/node/virtual.js';
+import { Operations } from '../../unit/schedule/operations.js';
+import { KINDS } from '../../unit/schedule/service.js';
+
+forbidUnhandledRejections();
+
+const SEEDS = Array.from({ length: Number(process.env['SCHEDULE_SEEDS'] ?? 30) }, (_, at) => 1 + at);
+
+describe.each(KINDS)('on %s', (kind) => {
+  test.each(SEEDS)('a due run completes or is reported under the operations of seed %d', (seed) =>
+    new Operations(kind, seed).check(),
+  );
+});

@@ -1,0 +1,221 @@
+import type { RaftNode } from 'raftbeat';
+import { controlSchedule } from 'raftbeat/schedule';
+import { describe, expect, test } from 'vitest';
+import { forbidUnhandledRejections, gate } from '../node/virtual.js';
+import { fail, START } from './fixture.js';
+import { type Job, KINDS, Service } from './service.js';
+
+forbidUnhandledRejections();
+
+describe.each(KINDS)('on %s', (kind) => {
+  /** A service with a schedule for every ten seconds, and the controls on one of its followers. */
+  async function running(options = {}, job?: Job) {
+    const service = new Service(kind).add(options, job);
+    await service.runTo(5);
+    return { service, control: service.followers[0].control };
+  }
+
+  describe('runNow', () => {
+    test('runs on the leader with its token, and leaves the regular times alone', async () => {
+      const { service, control } = await running();
+      await service.runTo(12.5);
+      const scheduledAt = await service.finish(control.runNow());
+      await service.runTo(16);
+      const { leader } = service;
+      expect(service.starts[1]).toMatchObject({
+        scheduledAt,
+        attempt: 1,
+        fencingToken: leader.raft.fencingToken,
+      });
+      expect(leader.status).toMatchObject({
+        lastRun: { isManual: true, result: 'succeeded' },
+        nextRunAtMs: START + 20_000,
+      });
+      await service.runTo(21);
+      expect([service.ticks, service.codes]).toEqual([[10, 12.5, 20], []]);
+    });
+
+    test('never takes the scheduledAt of a regular run', async () => {
+      const { service, control } = await running();
+      await service.runTo(10);
+      await service.finish(control.runNow());
+      await service.runTo(13);
+      expect(service.ticks.toSorted()).toEqual([10, 10.001]);
+    });
+
+    test('redoes a lost run with fresh attempts, which clears the fault', async () => {
+      const { service, control } = await running(
+        { cron: '30 * * * * *' },
+        () => service.starts.length <= 4 && fail(),
+      );
+      await service.runTo(20);
+      expect(service.leader.faults).toMatchObject([{ state: 'failed' }]);
+      await service.finish(control.runNow({ scheduledAt: new Date(START + 10_000) }));
+      await service.runTo(25);
+      expect(service.ticks).toEqual(Array(5).fill(10));
+      expect(service.starts.map(({ attempt }) => attempt)).toEqual([1, 2, 3, 1, 2]);
+      expect(service.instances.flatMap(({ faults }) => faults)).toEqual([]);
+    });
+
+    test('waits for the current run, accepts one request at a time, and survives a failover', async () => {
+      const { service, control } = await running({ maxAttempts: 1 }, (_, instance) => instance.work(4_000));
+      await service.runTo(10.5);
+      await service.finish(control.runNow());
+      await expect(service.finish(control.runNow())).rejects.toMatchObject({ code: 'BUSY' });
+      await service.runTo(13);
+      expect([service.ticks, service.leader.status.requestedRunAtMs]).toEqual([[10], START + 10_500]);
+      service.kill(service.leader);
+      await service.runTo(19);
+      expect([service.ticks, service.leader.status.requestedRunAtMs]).toEqual([[10, 10.5], undefined]);
+    });
+
+    test("delays a regular run without skipping it, even with catchUp: 'none'", async () => {
+      const job: Job = (_, instance) => service.starts.length === 1 && instance.work(31_000);
+      const { service, control } = await running({ cron: '30 * * * * *', catchUp: 'none' }, job);
+      await service.runTo(5.5);
+      await service.finish(control.runNow());
+      await service.runTo(40);
+      expect(service.ticks).toEqual([5.5, 10]);
+    });
+  });
+
+  describe('pause', () => {
+    test('shows on every instance, survives a full restart, and allows a manual run', async () => {
+      const { service, control } = await running();
+      await service.finish(control.pause());
+      await service.finish(control.pause());
+      for (const instance of service.instances) await service.stop(instance);
+      for (const ip of ['a:1', 'b:1', 'c:1']) void service.launch(ip).add();
+      await service.runTo(30.5);
+      for (const { status } of service.instances)
+        expect(status).toMatchObject({ pausedAtMs: expect.closeTo(START + 5_000, -2), nextRunAtMs: null });
+      await service.finish(service.leader.control.runNow());
+      await service.runTo(50);
+      expect([service.ticks, service.codes]).toEqual([[30.5], []]);
+    });
+
+    test('holds for a run that is due right afterwards, and lets a run that has begun finish', async () => {
+      const { service, control } = await running({}, ({ attempt }) => attempt === 1 && fail());
+      await service.runTo(10.5);
+      await service.finish(control.pause());
+      await service.runTo(15);
+      await service.finish(control.resume());
+      await service.runTo(19.98);
+      await service.finish(control.pause());
+      await service.runTo(25);
+      expect(service.ticks).toEqual([10, 10]);
+    });
+
+    test.each([
+      ['none', [40]],
+      ['latest', [30, 40]],
+      [9, [10, 20, 30, 40]],
+    ])('applies catchUp: %s on resume', async (catchUp, ticks) => {
+      const { service, control } = await running({ catchUp });
+      await service.finish(control.pause());
+      await service.runTo(30.5);
+      await service.finish(Promise.all([control.resume(), control.resume()]));
+      await service.runTo(39);
+      expect(service.instances.flatMap(({ faults }) => faults)).toEqual([]);
+      await service.runTo(41);
+      expect([service.ticks, service.codes]).toEqual([ticks, catchUp === 9 ? [] : ['SCHEDULE_SKIPPED']]);
+    });
+  });
+
+  describe('deleteState', () => {
+    test('ends a pause and repeats nothing', async () => {
+      const { service, control } = await running({ catchUp: 9 });
+      await service.runTo(11);
+      await service.finish(control.pause());
+      await service.finish(control.deleteState());
+      await service.runTo(15);
+      expect(service.leader.status).toMatchObject({ lastRun: null, nextRunAtMs: START + 20_000 });
+      await service.runTo(21);
+      expect([service.ticks, service.codes]).toEqual([[10, 20], []]);
+    });
+
+    test('removes the state of an aborted schedule for good', async () => {
+      const aborter = new AbortController();
+      const { service, control } = await running({ signal: aborter.signal });
+      await service.runTo(11);
+      aborter.abort();
+      await service.runTo(12);
+      await service.finish(control.deleteState());
+      await service.finish(control.deleteState());
+      await service.runTo(21);
+      const stored =
+        kind === 'nodes'
+          ? (service.leader.raft as RaftNode).keys()
+          : Object.keys(JSON.parse(service.record.value!).schedules);
+      expect(stored).toEqual([]);
+    });
+  });
+
+  describe('a schedule that is aborted and registered again at once', () => {
+    test('uses its new definition, and waits for the job of the old one', async () => {
+      const aborter = new AbortController();
+      const step = gate();
+      const { service } = await running({ signal: aborter.signal }, () => step.shut);
+      const { control } = service.leader;
+      await service.runTo(10.5);
+      aborter.abort();
+      service.add({ cron: '*/4 * * * * *' });
+      await service.runTo(13);
+      expect(service.ticks).toEqual([10]);
+      expect(service.leader.faults).toMatchObject([{ state: 'hung' }]);
+      step.open();
+      await service.runTo(17);
+      expect([service.ticks, service.leader.status.cron]).toEqual([[10, 12, 16], '*/4 * * * * *']);
+      await service.finish(control.pause());
+      await service.runTo(21);
+      expect(service.ticks).toHaveLength(3);
+    });
+
+    test('retries the run that the abort interrupted', async () => {
+      const aborter = new AbortController();
+      const { service } = await running({ signal: aborter.signal }, ({ signal }, instance) =>
+        instance.work(5_000, signal),
+      );
+      await service.runTo(10.5);
+      aborter.abort();
+      await service.add().runTo(13);
+      expect([service.ticks, service.codes]).toEqual([[10, 10], ['SCHEDULE_INTERRUPTED']]);
+    });
+  });
+});
+
+test('deleteState resets a state that cannot be read', async () => {
+  const service = new Service('replicas').add();
+  service.record.value = '{"version":1,"schedules":{"report":{"version":1,"cursorMs":"soon"}}}';
+  await service.runTo(5);
+  const { control } = service.leader;
+  await expect(service.finish(control.pause())).rejects.toMatchObject({ code: 'STORE_CORRUPT' });
+  await service.finish(control.deleteState());
+  await service.runTo(11);
+  expect(service.ticks).toEqual([10]);
+});
+
+test('a control rejects with the error of the record', async () => {
+  const service = new Service('replicas').add();
+  service.isRecordDown = true;
+  await expect(service.finish(service.instances[0]!.control.pause())).rejects.toThrow('ECONNREFUSED');
+});
+
+test.each<readonly [string, (raft: never) => unknown]>([
+  ['name', (raft: never) => controlSchedule(raft, 'other')],
+  ['raft', () => controlSchedule({} as never, 'report')],
+  ['options', (raft: never) => controlSchedule(raft, 'report').runNow(new Date(START) as never)],
+  ...[new Date(START + 1), new Date(Number.NaN), START, null].map(
+    (scheduledAt) =>
+      [
+        'scheduledAt',
+        (raft: never) => controlSchedule(raft, 'report').runNow({ scheduledAt } as never),
+      ] as const,
+  ),
+])('rejects an invalid %s', async (name, call) => {
+  const { raft } = new Service('nodes').add().instances[0]!;
+  await expect((async () => call(raft as never))()).rejects.toMatchObject({
+    code: 'BAD_OPTION',
+    message: expect.stringContaining(name),
+  });
+});

@@ -1,0 +1,99 @@
+import { RaftNode } from 'raftbeat';
+import { RaftHost } from 'raftbeat/host';
+import { Replica } from 'raftbeat/replicas';
+import { schedule } from 'raftbeat/schedule';
+import { MemoryRecord } from 'raftbeat/testing';
+import { describe, expect, test, vi } from 'vitest';
+import { Calendar } from '../../../src/schedule/calendar.js';
+import { World } from '../node/virtual.js';
+import { DAY, ScheduleLab } from './fixture.js';
+
+describe('a definition that is probably a mistake', () => {
+  const warningsFor = (options: object): string[] => {
+    const lab = new ScheduleLab();
+    void lab.add({ cron: '0 9 * * *', ...options });
+    return lab.warned('SCHEDULE_AMBIGUOUS');
+  };
+
+  test.each([
+    [
+      { cron: '0 12 * * ? *' },
+      /AWS.*meant "0 12 \* \* \?"\. .* 2023-11-14T23:12:00.000Z, \S+T00:12:00.000Z, \S+T01:12:00.000Z$/,
+    ],
+    [{ cron: '0 0 ? * 1 *' }, /AWS.*Sunday = 0/],
+    [
+      { cron: '* /5 * * * *' },
+      /space.*meant "\*\/5 \* \* \* \*".*T22:15:00.000Z, \S+T22:15:01.000Z, \S+T22:15:02.000Z$/,
+    ],
+    [{ timeZone: 'BST' }, /"BST".*Asia\/Dhaka.*2023-11-15T03:00:00.000Z/],
+    [{ timeZone: 'ist' }, /Asia\/(Calcutta|Kolkata)/],
+  ])('%j gets a warning with the next three runs', (options, expected) => {
+    expect(warningsFor(options)).toEqual([expect.stringMatching(expected)]);
+  });
+
+  test.each([
+    { cron: '0 0 9 ? * MON' },
+    { cron: '0 0 9 * * ?' },
+    { cron: '0 9 ? * MON' },
+    { cron: '0 /5 * * *' },
+    { cron: '* */5 * * * *' },
+    { timeZone: 'utc' },
+    { timeZone: 'CET' },
+    { timeZone: 'Europe/London' },
+  ])('%j gets none', (options) => {
+    expect(warningsFor(options)).toEqual([]);
+  });
+});
+
+test.each([
+  ['report', (options: object) => new RaftNode({ ip: 'a', ...options })],
+  ['jobs/report', (options: object) => new RaftHost({ ip: 'a', ...options }).group('jobs')],
+  ['report', (options: object) => new Replica({ label: 'a', record: new MemoryRecord(), ...options })],
+])('logs the next run of %s when it is registered', (name, create) => {
+  const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() };
+  const options = {
+    name: 'report',
+    cron: '0 3 * * *',
+    timeZone: 'Europe/Berlin',
+    record: new MemoryRecord(),
+  };
+  void schedule(create({ logger, clock: new World().host() }), options, () => {});
+  expect(logger.info.mock.calls).toEqual([
+    [
+      { node: 'a', event: 'schedule', schedule: name },
+      `raftbeat: schedule "${name}" ("0 3 * * *" in Europe/Berlin) next runs at 2023-11-15T02:00:00.000Z`,
+    ],
+  ]);
+});
+
+describe('in a daylight saving gap that ends at midnight', () => {
+  test.each([
+    ['30 23 * * *', ['03-29T01:30', '03-30T01:00', '03-31T00:30']],
+    ['0 23 * * *', ['03-29T01:00', '03-30T01:00', '03-31T00:00']],
+    ['15,45 23 29 3 *', ['03-30T01:00']],
+    ['0 0,23 29,30 3 *', ['03-29T02:00', '03-30T01:00', '03-31T00:00']],
+    ['30 22-23 29 3 *', ['03-30T00:30', '03-30T01:00']],
+    ['*/30 23 29 3 *', []],
+  ])('%j runs a fixed time once, when the gap ends', (cron, times) => {
+    const calendar = new Calendar(cron, 'America/Nuuk');
+    const [from, until] = [Date.parse('2025-03-29T00:00Z'), Date.parse('2025-03-31T00:40Z')];
+    const expected = times.map((time) => Date.parse(`2025-${time}Z`));
+    expect(calendar.upcoming(from, 5).filter((tick) => tick <= until)).toEqual(expected);
+    expect([...calendar.backwards(from, until)]).toEqual(expected.toReversed());
+  });
+
+  test.each(['America/Nuuk', 'America/Santiago', 'Atlantic/Azores', 'Africa/Cairo', 'Australia/Lord_Howe'])(
+    'a daily time runs once on every day of a year in %s',
+    (timeZone) => {
+      const from = Date.parse('2025-01-01T06:00Z');
+      const calendar = new Calendar('30 23 * * *', timeZone);
+      expect(calendar.upcoming(from, 370).filter((tick) => tick <= from + 365 * DAY)).toHaveLength(365);
+    },
+  );
+
+  test('a yearly time is found from the previous summer', () => {
+    expect(new Calendar('30 23 29 3 *', 'America/Nuuk').next(Date.parse('2024-07-01'))).toBe(
+      Date.parse('2025-03-30T01:00Z'),
+    );
+  });
+});

@@ -1,0 +1,267 @@
+import { describe, expect, test } from 'vitest';
+import { forbidUnhandledRejections, gate } from '../node/virtual.js';
+import { fail, hang, iso, START } from './fixture.js';
+import { FAILOVER_MS, type Job, KINDS, Service } from './service.js';
+
+forbidUnhandledRejections();
+
+/** Due at 40, 100 and 160 s. */
+const EVERY_MINUTE = { cron: '* * * * *' };
+const fault = (state: string, text: string) => [
+  { state, schedule: expect.stringContaining('report'), message: expect.stringContaining(text) },
+];
+
+describe.each(KINDS)('on %s', (kind) => {
+  async function elected(): Promise<Service> {
+    const service = new Service(kind);
+    await service.runTo(5);
+    return service;
+  }
+
+  describe('a new schedule', () => {
+    test('is reported by the followers while the leader lacks it, and catches up after a handover', async () => {
+      const service = await elected();
+      const { leader, followers } = service;
+      service.add({ catchUp: 2 }, undefined, followers);
+      await service.runTo(10 + FAILOVER_MS / 1_000);
+      expect(service.codes).toEqual([]);
+      await service.runTo(35);
+      expect(service.codes).toEqual(['SCHEDULE_OVERDUE', 'SCHEDULE_OVERDUE']);
+      expect(followers[0].faults).toMatchObject(
+        fault('retrying', `${iso(10)}; the leader lacks this schedule`),
+      );
+      expect(followers[0].status.nextRunAtMs).toBe(START + 10_000);
+      await service.stop(leader);
+      await service.runTo(39);
+      expect(service.ticks).toEqual([20, 30]);
+      for (const { faults } of followers)
+        expect(faults).toMatchObject(fault('failed', `skipped the run for ${iso(10)}`));
+      await service.runTo(42);
+      expect(followers.flatMap(({ faults }) => faults)).toEqual([]);
+    });
+
+    test('is reported as skipped if the leader gets it only after its first time', async () => {
+      const service = await elected();
+      const { leader, followers } = service;
+      service.add(EVERY_MINUTE, undefined, [followers[0]]);
+      await service.runTo(41);
+      service.add(EVERY_MINUTE, undefined, [leader]);
+      await service.runTo(60);
+      expect(service.messages('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining(`run for ${iso(40)};`)]);
+      expect(followers[0].faults).toMatchObject(fault('failed', iso(40)));
+      await service.runTo(102);
+      expect([service.ticks, followers[0].faults]).toEqual([[100], []]);
+    });
+
+    test('is silent without a leader, and keeps no timer unless its node runs', async () => {
+      const service = await elected();
+      const { leader, followers } = service.add();
+      await service.finish(followers[1].process.stop());
+      void followers[1].add({ record: undefined }).catch(() => {});
+      await service.runTo(6);
+      expect(followers[1].clock.timers).toBe(0);
+      service.kill(leader);
+      await service.runTo(30);
+      expect(service.codes).toEqual([]);
+    });
+  });
+
+  test('a changed definition reports the runs that the previous one was still due', async () => {
+    const service = await elected();
+    service.add();
+    await service.runTo(11);
+    for (const instance of service.instances) service.kill(instance);
+    await service.runTo(31);
+    for (const ip of ['a:1', 'b:1', 'c:1']) void service.launch(ip).add(EVERY_MINUTE);
+    await service.runTo(39);
+    expect(service.messages('SCHEDULE_SKIPPED')).toEqual([
+      expect.stringContaining(`${iso(20)} through ${iso(30)}`),
+    ]);
+  });
+
+  describe('a run that fails', () => {
+    test('stays in the health of every node, through a failover, until a later run succeeds', async () => {
+      const service = await elected();
+      service.add(EVERY_MINUTE, ({ scheduledAt }) => scheduledAt.getTime() === START + 40_000 && fail());
+      await service.runTo(42);
+      expect(service.leader.faults).toEqual([]);
+      await service.runTo(50);
+      await service.stop(service.leader);
+      await service.runTo(99);
+      for (const { faults } of service.instances)
+        expect(faults).toMatchObject(fault('failed', `gave up on the run for ${iso(40)}`));
+      expect(service.codes).toEqual(Array(3).fill('JOB_FAILED'));
+      await service.runTo(102);
+      expect(service.instances.flatMap(({ faults }) => faults)).toEqual([]);
+    });
+  });
+
+  describe('an attempt that does not end', () => {
+    test('after its timeout is listed as hung and warned about every minute', async () => {
+      const service = await elected();
+      const stuck = gate();
+      service.add({ ...EVERY_MINUTE, timeoutMs: 500 }, () => service.starts.length === 1 && stuck.shut);
+      await service.runTo(41);
+      expect(service.messages('JOB_FAILED')).toEqual([expect.stringContaining('once the job has returned')]);
+      expect(service.leader.faults).toEqual([]);
+      await service.runTo(42);
+      expect(service.leader.faults).toMatchObject(fault('hung', iso(40)));
+      await service.runTo(110);
+      expect(service.messages('JOB_NOT_RUNNING')).toHaveLength(2);
+      stuck.open();
+      await service.runTo(112);
+      expect([service.ticks, service.instances.flatMap(({ faults }) => faults)]).toEqual([[40, 40, 100], []]);
+    });
+
+    test('without a timeout is reported by the leader once the next run is overdue', async () => {
+      const service = await elected();
+      service.add({}, hang);
+      await service.runTo(24);
+      expect(service.codes).toEqual([]);
+      await service.runTo(60);
+      expect(service.messages('SCHEDULE_OVERDUE')).toEqual([
+        expect.stringContaining(`${iso(20)}; the previous run has not ended`),
+      ]);
+      expect(service.leader.faults).toMatchObject(fault('retrying', iso(20)));
+    });
+
+    test('is reported by a follower if it has passed to a leader that lacks the schedule', async () => {
+      const service = await elected();
+      const { leader } = service;
+      void leader.add(EVERY_MINUTE, hang);
+      await service.runTo(41);
+      service.kill(leader);
+      await service.runTo(45);
+      void service.followers[0].add(EVERY_MINUTE);
+      await service.runTo(60);
+      expect(service.messages('SCHEDULE_OVERDUE')).toEqual([expect.stringContaining(iso(40))]);
+    });
+  });
+
+  describe('during a rolling deploy', () => {
+    /** Replaces the leader `count` times, four seconds apart, during a run of ten seconds. */
+    async function deploy(count: number, options = {}, obeysSignal = true) {
+      const service = await elected();
+      const job: Job = ({ signal }, instance) => instance.work(10_000, obeysSignal ? signal : undefined);
+      service.add({ ...EVERY_MINUTE, ...options }, job);
+      await service.runTo(41);
+      for (let step = 0; step < count; step++) {
+        const { leader } = service;
+        await service.stop(leader);
+        void service.launch(leader.ip).add({ ...EVERY_MINUTE, ...options }, job);
+        await service.runTo(45 + 4 * step);
+      }
+      await service.world.advance(12_000);
+      const attempts = service.starts
+        .filter((_, at) => service.ticks[at] === 40)
+        .map(({ attempt }) => attempt);
+      return { service, attempts };
+    }
+
+    test.each([true, false])(
+      'handovers use up no attempts (the job obeys its signal: %s)',
+      async (obeysSignal) => {
+        const { service, attempts } = await deploy(5, {}, obeysSignal);
+        expect(attempts).toEqual([1, 2, 3, 4, 5, 6]);
+        expect(service.leader.status.lastRun).toEqual({
+          scheduledAtMs: START + 40_000,
+          attempt: 6,
+          result: 'succeeded',
+          startedAtMs: expect.any(Number),
+          finishedAtMs: expect.any(Number),
+          retryAtMs: null,
+        });
+      },
+    );
+
+    test('an explicit maxAttempts limits the starts', async () => {
+      const { service, attempts } = await deploy(5, { maxAttempts: 3 });
+      expect(attempts).toEqual([1, 2, 3]);
+      expect(service.messages('JOB_FAILED')).toEqual([expect.stringContaining('gave up')]);
+    });
+
+    test('handovers count once the next run is due', async () => {
+      const { service, attempts } = await deploy(17);
+      expect(attempts).toHaveLength(16);
+      expect(service.messages('JOB_FAILED')).toEqual([
+        expect.stringContaining(`gave up on the run for ${iso(40)}`),
+      ]);
+      expect(service.ticks).toContain(100);
+    });
+
+    test('crashes still count', async () => {
+      const service = await elected();
+      service.add(EVERY_MINUTE, hang);
+      for (const seconds of [41, 49, 57]) {
+        await service.runTo(seconds);
+        const { leader } = service;
+        service.kill(leader);
+        void service.launch(leader.ip).add(EVERY_MINUTE, hang);
+      }
+      await service.runTo(70);
+      expect([service.ticks, service.messages('JOB_FAILED').length]).toEqual([[40, 40, 40], 1]);
+    });
+  });
+
+  describe('deleting the state', () => {
+    test('under a leader neither repeats nor loses a run', async () => {
+      const service = await elected();
+      service.add({ catchUp: 99 });
+      for (const seconds of [10.1, 29.9]) {
+        await service.runTo(seconds);
+        await service.eraseState();
+      }
+      await service.runTo(41);
+      expect([service.ticks, service.codes]).toEqual([[10, 20, 30, 40], []]);
+    });
+
+    test('repeats nothing if the leader then dies before the followers have seen its last run', async () => {
+      const service = await elected();
+      service.add({ catchUp: 99 });
+      await service.runTo(20.02);
+      const { leader } = service;
+      await service.eraseState();
+      service.kill(leader);
+      await service.runTo(31);
+      expect(service.ticks).toEqual([10, 20, 30]);
+    });
+  });
+});
+
+describe.each(['groups', 'replicas'] as const)('on %s with a record', (kind) => {
+  test('a new schedule counts from its registration if the database is down', async () => {
+    const service = new Service(kind);
+    service.isRecordDown = true;
+    await service.add({ catchUp: 9 }).runTo(35);
+    expect(service.leader.faults).toMatchObject(fault('retrying', 'ECONNREFUSED'));
+    service.isRecordDown = false;
+    await service.runTo(42);
+    expect([service.ticks, service.instances.flatMap(({ faults }) => faults)]).toEqual([
+      [10, 20, 30, 40],
+      [],
+    ]);
+  });
+
+  test('restoring the record from a backup repeats nothing', async () => {
+    const service = new Service(kind).add({ catchUp: 9 });
+    await service.runTo(10.003);
+    const backup = service.record.value;
+    await service.runTo(31);
+    service.record.value = backup;
+    await service.runTo(41);
+    expect([service.ticks, service.codes]).toEqual([[10, 20, 30, 40], []]);
+  });
+
+  test.each([0, 3_000])(
+    'two services that share it report each run that they lose (a run takes %i ms)',
+    async (ms) => {
+      const billing = new Service(kind);
+      const shipping = new Service(kind, { seed: 2, world: billing.world, record: billing.record });
+      for (const service of [billing, shipping]) service.add({}, (_, instance) => instance.work(ms));
+      await billing.runTo(39);
+      const reporter = [billing, shipping].find(({ codes }) => codes.includes('SCHEDULE_CONFLICT'));
+      expect(reporter?.messages('SCHEDULE_CONFLICT').at(-1)).toContain('give each service its own record');
+      expect([billing, shipping].flatMap(({ leader }) => leader.faults)).not.toEqual([]);
+    },
+  );
+});
