@@ -63,9 +63,17 @@ export class Calendar {
 
   /** Yields the ticks later than `after`, up to and including `until`, newest first. */
   *backwards(after: number, until: number): Generator<number> {
-    const cron = this.#parse();
+    let cron: Cron | undefined;
+    const previous = (before: number): number => {
+      cron ??= this.#parse();
+      return cron.previousRuns(1, new Date(before))[0]?.getTime() ?? -Infinity;
+    };
     for (let before = until + 1; before > after; ) {
-      const tick = Math.max(after, cron.previousRuns(1, new Date(before))[0]?.getTime() ?? after);
+      const key = `${this.id} before ${Math.ceil(before / 1_000)}`;
+      const tick = Math.max(
+        after,
+        remembered(key, () => previous(before)),
+      );
       const gapTick = this.#gapTick(tick);
       if (gapTick < before) yield gapTick;
       if (tick > after) yield tick;
@@ -74,12 +82,8 @@ export class Calendar {
   }
 
   #cronerTick(after: number, timeZone: string = this.timeZone): number {
-    // Ticks fall on whole seconds.
-    const key = `${this.cron} ${timeZone} ${Math.floor(after / 1_000)}`;
-    const tick = knownTicks.get(key) ?? this.#parse(timeZone).nextRun(new Date(after))?.getTime() ?? Infinity;
-    if (knownTicks.size >= MAX_KNOWN_TICKS) knownTicks.clear();
-    knownTicks.set(key, tick);
-    return tick;
+    const key = `${this.cron} ${timeZone} after ${Math.floor(after / 1_000)}`;
+    return remembered(key, () => this.#parse(timeZone).nextRun(new Date(after))?.getTime() ?? Infinity);
   }
 
   #gapTick(after: number): number {
@@ -104,6 +108,14 @@ export class Calendar {
       });
     }
   }
+}
+
+/** Ticks fall on whole seconds, so a key needs no finer time. */
+function remembered(key: string, compute: () => number): number {
+  const tick = knownTicks.get(key) ?? compute();
+  if (knownTicks.size >= MAX_KNOWN_TICKS) knownTicks.clear();
+  knownTicks.set(key, tick);
+  return tick;
 }
 
 /** The peer range accepts any version, or npm would refuse to install raftbeat in applications that use an older croner themselves. */

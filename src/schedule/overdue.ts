@@ -86,7 +86,7 @@ export class OverdueWatch {
       ? known
       : { scheduledAtMs, attempt, term, since: clock.now(), isReported: false };
     const leftMs = this.#suspicion.since + failoverMs - clock.now();
-    return now + (leftMs > 0 ? leftMs : failoverMs);
+    return now + (leftMs > 0 ? Math.ceil(leftMs) : failoverMs);
   }
 
   /** Null while the current leader is running an attempt. It reports its own delays. */

@@ -16,10 +16,13 @@ export class Pacer {
 
   /** Resolves when the caller may take one step. Callers go in order. */
   turn(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#waiting.push(resolve);
-      if (!this.#isReleasing) void this.#release();
-    });
+    return new Promise((resolve) => this.enqueue(resolve));
+  }
+
+  /** Like `turn`, with a callback. It is never called synchronously. */
+  enqueue(resume: () => void): void {
+    this.#waiting.push(resume);
+    if (!this.#isReleasing) void this.#release();
   }
 
   async #release(): Promise<void> {
@@ -38,5 +41,30 @@ export class Pacer {
   async #nextSlice(): Promise<void> {
     await new Promise<void>((resume) => this.#clock.afterMail(resume));
     this.#sliceEnd = this.#clock.now() + SLICE_MS;
+  }
+}
+
+/** Bounds the number of calls in flight. The others wait in order. */
+export class CallLimit {
+  #free: number;
+  readonly #waiting = new Set<() => void>();
+
+  constructor(limit: number) {
+    this.#free = limit;
+  }
+
+  async run<T>(call: () => Promise<T>): Promise<T> {
+    if (this.#free > 0) this.#free--;
+    else await new Promise<void>((resume) => this.#waiting.add(resume));
+    try {
+      return await call();
+    } finally {
+      const [next] = this.#waiting;
+      if (next === undefined) this.#free++;
+      else {
+        this.#waiting.delete(next);
+        next();
+      }
+    }
   }
 }

@@ -132,7 +132,7 @@ export class Planner {
     if (this.#backoff?.attemptId !== run.attemptId)
       this.#backoff = { attemptId: run.attemptId, until: this.#clock.now() + retryDelayMs(run) };
     const waitMs = Math.min(run.retryAtMs - now, this.#backoff.until - this.#clock.now());
-    return waitMs > 0 ? { untilMs: now + waitMs } : this.#claim(state, run);
+    return waitMs > 0 ? { untilMs: now + Math.ceil(waitMs) } : this.#claim(state, run);
   }
 
   async #nextTick(state: State, after: number, now: number): Promise<Write | Wait> {

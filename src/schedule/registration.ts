@@ -8,7 +8,7 @@ import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';
 import type { JobFault } from '../wire/metrics-reply.js';
 import { History } from './history.js';
 import type { ResolvedSchedule, ScheduleContext } from './options.js';
-import { Pacer } from './pacer.js';
+import { CallLimit, Pacer } from './pacer.js';
 import { RecordStore } from './record-store.js';
 import { Reports } from './reports.js';
 import { inRegistry, type StateStore } from './store.js';
@@ -21,6 +21,7 @@ export type ScheduleTarget = RaftNode | RaftGroup | Replica;
 export interface Shared {
   readonly timer: WallTimer;
   readonly pacer: Pacer;
+  readonly registryWrites: CallLimit;
   readonly records: WeakMap<SharedRecord, RecordStore>;
   /** The latest registration of each name, until its `schedule` call has settled. */
   readonly registrations: Map<string, Registration>;
@@ -45,6 +46,9 @@ export interface Registration extends ResolvedSchedule {
   /** Whether the call has been aborted or its node has stopped. Its job may still be running. */
   isOver: boolean;
 }
+
+/** Every node applies a commit in one turn of its event loop, so this bounds that turn. */
+const MAX_REGISTRY_WRITES = 200;
 
 const sharedByHost = new WeakMap<ScheduleHost, Shared>();
 
@@ -89,7 +93,7 @@ export function findRegistration({ scheduling }: ScheduleTarget, name: string): 
 function storeOpener(raft: ScheduleTarget, name: string, record: SharedRecord | undefined): () => StateStore {
   const { host, hasRegistry, leaseRecord } = raft.scheduling;
   if (record === undefined) {
-    if (hasRegistry) return () => inRegistry(raft as RaftNode, name);
+    if (hasRegistry) return () => inRegistry(raft as RaftNode, name, sharedOf(host).registryWrites);
     const alternative = hasRegistry === false ? ', or set `registry: true` on every node' : '';
     throw new RaftError(
       'BAD_OPTION',
@@ -113,6 +117,7 @@ function sharedOf(host: ScheduleHost): Shared {
   const shared = sharedByHost.get(host) ?? {
     timer: new WallTimer(clock, timing.leaderTimeoutMs),
     pacer: new Pacer(clock),
+    registryWrites: new CallLimit(MAX_REGISTRY_WRITES),
     records: new WeakMap(),
     registrations: new Map(),
     runners: new Map(),

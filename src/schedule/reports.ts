@@ -27,8 +27,8 @@ export class Reports {
 
   /** The schedule's entry in `health.jobFaults`, given the last state seen. */
   fault(state: State): JobFault | null {
-    if (this.#delay !== null) return this.#fault('retrying', this.#delay);
     if (this.#localLoss?.isCleared(state) === true) this.#localLoss = null;
+    if (this.#delay !== null) return this.#fault('retrying', this.#delay);
     if (this.#localLoss !== null) return this.#fault('failed', this.#localLoss.text);
     if (state.loss === undefined) return null;
     const verb = state.loss.cause === 'failed' ? 'gave up on' : 'skipped';
@@ -42,15 +42,16 @@ export class Reports {
     );
   }
 
-  attemptEnded(
-    { attempt, scheduledAtMs, result, retryAtMs }: Run,
-    limit: number,
-    what: string,
-    cause?: unknown,
-  ): void {
+  attemptEnded(run: Run, limit: number, what: string, cause?: unknown): void {
+    const { attempt, scheduledAtMs, result, retryAtMs, startedAtMs } = run;
     const action = retryAtMs === null ? 'gave up on' : 'will retry';
     const condition = result === 'timedOut' && retryAtMs !== null ? ' once the job has returned' : '';
-    const text = `${action} the run for ${iso(scheduledAtMs)}${condition}; attempt ${attempt} of ${Math.max(attempt, limit)} ${what}`;
+    const summary = `${action} the run for ${iso(scheduledAtMs)}${condition}`;
+    const text = `${summary}; attempt ${attempt} of ${Math.max(attempt, limit)} ${what}`;
+    // Health must not depend on the loss being stored, because the same outage may have caused it.
+    const isCleared = (state: State): boolean =>
+      state.loss !== undefined || (state.lastSuccessAtMs ?? 0) > startedAtMs;
+    if (retryAtMs === null) this.#localLoss ??= { text: summary, isCleared };
     if (result === 'interrupted' && retryAtMs !== null) this.warn('SCHEDULE_INTERRUPTED', text);
     else this.#sinks.onError(new RaftError('JOB_FAILED', this.#message(text), { cause }));
   }

@@ -51,7 +51,7 @@ export class Runner implements Task {
   constructor(schedule: Registration, hooks: TaskHooks) {
     this.#schedule = schedule;
     this.#hooks = hooks;
-    this.#sleeper = new Sleeper(schedule.clock, schedule.shared.timer);
+    this.#sleeper = new Sleeper(schedule.clock, schedule.shared.timer, schedule.shared.pacer);
     this.#overdue = new OverdueWatch(schedule);
   }
 
@@ -71,6 +71,7 @@ export class Runner implements Task {
     }
     if (!this.#isClosed) {
       shared.runners.set(name, this);
+      await shared.pacer.turn();
       while (!this.#isClosed || this.#hasUnsaved || this.#attempt?.isSettled === false) await this.#tryStep();
       shared.runners.delete(name);
     }
@@ -84,14 +85,20 @@ export class Runner implements Task {
 
   close(): void {
     this.#schedule.isOver = true;
-    this.update();
+    this.#sleeper.wakeNow();
+    this.#attempt?.checkLeadership();
     this.#attempt?.interrupt(this.#schedule.signal?.reason, true);
   }
 
+  /** The job that blocks this schedule may belong to an earlier registration. */
   fault(): JobFault | null {
-    const { name, shared, reports, history } = this.#schedule;
-    if (this.#isClosed) return null;
-    return shared.runners.get(name)?.hungFault ?? reports.fault(history.state);
+    const { name, shared } = this.#schedule;
+    return this.#isClosed ? null : (shared.runners.get(name)?.hungFault ?? null);
+  }
+
+  runFault(): JobFault | null {
+    const { reports, history } = this.#schedule;
+    return this.#isClosed || this.fault() !== null ? null : reports.fault(history.state);
   }
 
   get hungFault(): JobFault | null {
@@ -112,13 +119,12 @@ export class Runner implements Task {
   }
 
   async #tryStep(): Promise<void> {
-    await this.#schedule.shared.pacer.turn();
     this.#sleeper.reset();
     try {
       const untilMs = await this.#step();
       this.#failures = null;
       this.#holdHandover();
-      if (untilMs !== null) await this.#sleep({ untilMs });
+      await (untilMs === null ? this.#schedule.shared.pacer.turn() : this.#sleep({ untilMs }));
     } catch (cause) {
       await this.#backOff(cause);
     }
@@ -176,7 +182,7 @@ export class Runner implements Task {
     if (!this.#hooks.isRunning()) return Infinity;
     const untilMs = await this.#overdue.check(isBlocked, () => this.#read());
     const msUntilHung = this.#attempt?.msUntilHung ?? 0;
-    return msUntilHung > 0 ? Math.min(untilMs, clock.wallNow() + msUntilHung) : untilMs;
+    return msUntilHung > 0 ? Math.min(untilMs, clock.wallNow() + Math.ceil(msUntilHung)) : untilMs;
   }
 
   async #read(): Promise<State> {
@@ -186,6 +192,8 @@ export class Runner implements Task {
     this.#planner?.onRead(state);
     // A version that was announced during the read may be the newer one.
     if (isSameWrite(this.#announced ?? state, state)) this.#state = state;
+    // Thousands of reads can be answered at once.
+    await this.#schedule.shared.pacer.turn();
     return state;
   }
 
@@ -270,7 +278,7 @@ export class Runner implements Task {
   }
 
   #sleep(time: { readonly untilMs: number } | { readonly forMs: number }): Promise<void> {
-    if (this.fault() !== null) this.#hooks.onFault();
+    if ((this.fault() ?? this.runFault()) !== null) this.#hooks.onFault();
     return 'forMs' in time ? this.#sleeper.for(time.forMs) : this.#sleeper.until(time.untilMs);
   }
 }

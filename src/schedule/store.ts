@@ -1,5 +1,6 @@
 import type { RaftNode } from '../node/node.js';
 import type { DatumListener } from '../node/registry/watchers.js';
+import type { CallLimit } from './pacer.js';
 import type { State } from './state.js';
 
 /** One user's access to the state of one schedule. A value is undefined while no state exists. */
@@ -17,7 +18,7 @@ export interface StateStore {
 }
 
 /** Keeps a schedule's state under its own registry key. */
-export function inRegistry(node: RaftNode, name: string): StateStore {
+export function inRegistry(node: RaftNode, name: string, writes: CallLimit): StateStore {
   const key = `raftbeat/schedules/${name}`;
   let ifTimestamp = 0;
   let onValue: ((value: unknown) => void) | undefined;
@@ -34,7 +35,10 @@ export function inRegistry(node: RaftNode, name: string): StateStore {
     },
     async write(state) {
       if (state === undefined) await node.remove(key, { ifTimestamp });
-      ifTimestamp = state === undefined ? 0 : (await node.publish(key, state, { ifTimestamp })).timestamp;
+      ifTimestamp =
+        state === undefined
+          ? 0
+          : (await writes.run(() => node.publish(key, state, { ifTimestamp }))).timestamp;
     },
     close: () => void node.unlisten(key, onDatum),
   };

@@ -1,20 +1,36 @@
 import type { Clock } from '../runtime/clock.js';
+import type { Pacer } from './pacer.js';
 
-/** Lets one loop sleep until a time or an event. An event that arrives while the loop is busy ends its next sleep. */
+/**
+ * Lets one loop sleep until a time or an event. An event that arrives while the loop is busy ends its next sleep. One event can wake
+ * thousands of loops, so each resumes in its turn.
+ */
 export class Sleeper {
   readonly #clock: Clock;
   readonly #timer: WallTimer;
+  readonly #pacer: Pacer;
   #isWoken = false;
-  #endSleep: (() => void) | null = null;
+  /** Ends the current sleep; null unless the loop sleeps and has not been woken. */
+  #resume: (() => void) | null = null;
 
-  constructor(clock: Clock, timer: WallTimer) {
+  constructor(clock: Clock, timer: WallTimer, pacer: Pacer) {
     this.#clock = clock;
     this.#timer = timer;
+    this.#pacer = pacer;
   }
 
-  wake(): void {
+  readonly wake = (): void => {
     this.#isWoken = true;
-    this.#endSleep?.();
+    if (this.#resume !== null) this.#pacer.enqueue(this.#resume);
+    this.#resume = null;
+  };
+
+  /** Like `wake`, without waiting for a turn. */
+  wakeNow(): void {
+    const resume = this.#resume;
+    this.#resume = null;
+    this.#isWoken = true;
+    resume?.();
   }
 
   /** Forgets earlier events, because the loop is about to look at their effects. */
@@ -24,24 +40,21 @@ export class Sleeper {
 
   /** Sleeps for `ms` on the monotonic clock. */
   for(ms: number): Promise<void> {
-    return this.#sleep((end) => this.#clock.setTimer(end, ms));
+    return this.#sleep(this.#clock.setTimer(this.wake, ms));
   }
 
   /** Sleeps until `atMs` on the wall clock, or until that clock steps back. */
   until(atMs: number): Promise<void> {
-    return this.#sleep((end) => (atMs === Infinity ? () => {} : this.#timer.set(end, atMs)));
+    return this.#sleep(atMs === Infinity ? undefined : this.#timer.set(this.wake, atMs));
   }
 
-  #sleep(setTimer: (end: () => void) => () => void): Promise<void> {
+  #sleep(cancelTimer?: () => void): Promise<void> {
     return new Promise((resolve) => {
-      if (this.#isWoken) return resolve();
-      const end = (): void => {
-        cancel();
-        this.#endSleep = null;
+      this.#resume = () => {
+        cancelTimer?.();
         resolve();
       };
-      const cancel = setTimer(end);
-      this.#endSleep = end;
+      if (this.#isWoken) this.wake();
     });
   }
 }
@@ -62,7 +75,7 @@ export class WallTimer {
     this.#pollMs = pollMs;
   }
 
-  /** Calls `wake` at `atMs`, or when the wall clock steps back. `wake` must call the returned function, which cancels the wait. */
+  /** Calls `wake` at `atMs`, or when the wall clock steps back. Returns a function that cancels the wait. */
   set(wake: () => void, atMs: number): () => void {
     this.#waiters.set(wake, atMs);
     if (this.#waiters.size === 1 || atMs < this.#earliest) {
@@ -88,8 +101,10 @@ export class WallTimer {
     if (now >= this.#earliest || hasSteppedBack) {
       this.#earliest = Infinity;
       for (const [wake, atMs] of this.#waiters) {
-        if (atMs <= now || hasSteppedBack) wake();
-        else this.#earliest = Math.min(this.#earliest, atMs);
+        if (atMs <= now || hasSteppedBack) {
+          this.#waiters.delete(wake);
+          wake();
+        } else this.#earliest = Math.min(this.#earliest, atMs);
       }
     }
     if (this.#waiters.size > 0) this.#arm();

@@ -55,6 +55,8 @@ const PARTS: Readonly<Record<string, Part>> = {
     needs: [['pg_lsclusters', 'postgresql']],
     short: ['--warm-up', '5', '--seconds', '5', '--ticks', '3'],
   },
+  burst: { programs: ['burst', 'burst/member'], needs: [], short: ['--schedules', '1000'] },
+  overhead: { programs: ['overhead', 'overhead/service'], needs: [], short: ['--rounds', '3'] },
   replicas: { programs: ['replicas'], needs: [POSTGRES], short: ['--seconds', '2'] },
   failover: {
     programs: ['failover', ...MEMBERS],

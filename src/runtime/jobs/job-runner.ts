@@ -105,16 +105,17 @@ export class JobRunner {
 
   /** The jobs and schedules that are not working normally, those that block this node first. */
   faults(): readonly JobFault[] {
-    const faults = this.#allFaults();
-    return [...faults.filter(blocksWork), ...faults.filter((fault) => !blocksWork(fault))].slice(
-      0,
-      MAX_LISTED_FAULTS,
-    );
+    const faults = this.#blockingFaults();
+    for (const { task } of this.#calls) {
+      const fault = faults.length < MAX_LISTED_FAULTS ? task.runFault?.() : null;
+      if (fault) faults.push(fault);
+    }
+    return faults.slice(0, MAX_LISTED_FAULTS);
   }
 
   /** Whether a fault makes this node a poor choice as the leader. */
   get shouldAvoidLeadership(): boolean {
-    return this.#failed.needsFailover || this.#taskFaults().some(blocksWork);
+    return this.#failed.needsFailover || this.#taskFaults().length > 0;
   }
 
   /** Whether a job with `retry` has failed here in the current round of turns, and has not run well since. */
@@ -325,7 +326,7 @@ export class JobRunner {
     }
   }
 
-  #allFaults(): readonly JobFault[] {
+  #blockingFaults(): JobFault[] {
     return [...this.#failed.all.map(({ fault }) => fault), ...this.#taskFaults()];
   }
 
@@ -367,7 +368,7 @@ export class JobRunner {
     const waitMs = Math.min(this.#owner.leaseLeftMs(), intervalMs);
     this.#cancelTimer();
     this.#cancelTimer = detached(() => clock.setTimer(() => this.#supervise(), waitMs));
-    warnings.report(this.#allFaults().filter(blocksWork));
+    warnings.report(this.#blockingFaults());
   }
 
   #onFault(): void {
@@ -390,11 +391,6 @@ export class JobRunner {
   async #failOver(mailbox: Mailbox): Promise<void> {
     await detached(() => this.#handOver(mailbox, () => this.#failover.transfer(mailbox))).catch(() => {});
   }
-}
-
-/** Whether a fault keeps this node from working. A schedule's other faults concern one run, and it reports them itself. */
-function blocksWork({ schedule, state }: JobFault): boolean {
-  return schedule === undefined || state === 'hung';
 }
 
 function canTransfer({ core }: Mailbox): boolean {

@@ -66,6 +66,8 @@ export interface Task {
   close(): void;
   /** What keeps the task from doing its work, or null. A `hung` fault is the same object for as long as it lasts. */
   fault(isLeader: boolean): JobFault | null;
+  /** A late or lost run. It only shows in health: the task reports it, and it is no reason to move leadership. */
+  runFault?(): JobFault | null;
 }
 
 /** What a task needs from its runner. */
@@ -78,6 +80,6 @@ export interface TaskHooks {
   isRunning(): boolean;
   /** Whether leadership is ending in a planned handover. */
   isHandingOver(): boolean;
-  /** Must be called when `Task.fault` may have a new result. */
+  /** Must be called when the task may have a new fault. */
   onFault(): void;
 }

@@ -35,7 +35,8 @@ export class Operations {
   readonly #options: object;
   /** When each instance registered the schedule, and when it stopped. */
   readonly #lives = new Map<Instance, { from: number; until: number }>();
-  readonly #completed = new Set<number>();
+  /** When each run completed. */
+  readonly #completed = new Map<number, number>();
   /** The times at which some instance listed a fault. */
   readonly #faultyAt: number[] = [];
   /** Runs that an operator has asked for, and runs that were under way when one deleted the state. */
@@ -103,9 +104,12 @@ export class Operations {
     const losses = this.#service.problems.filter(({ message }) => /gave up on|skipped the/.test(message));
     for (const { at, message, instance } of losses) {
       const hasStopped = (this.#lives.get(instance)?.until ?? 0) < START + at + 2 * L;
-      expect(hasStopped || this.#faultyAt.some((time) => time >= at && time <= at + 2 * L), message).toBe(
-        true,
+      // A success clears the fault, even a former leader's that is recorded late.
+      const isCleared = [...this.#completed].some(
+        ([tick, time]) => tick >= rangeIn(message)[0] && time <= at + 2 * L,
       );
+      const isListed = this.#faultyAt.some((time) => time >= at && time <= at + 2 * L);
+      expect(hasStopped || isCleared || isListed, message).toBe(true);
     }
   }
 
@@ -154,7 +158,7 @@ export class Operations {
       random.chance(0.7) ? signal : undefined,
     );
     if (this.#isFaulty && random.chance(0.2)) await fail();
-    this.#completed.add(scheduledAt.getTime());
+    this.#completed.set(scheduledAt.getTime(), this.#service.world.now);
   };
 
   async #operate(): Promise<void> {

@@ -1,0 +1,59 @@
+// Thousands of schedules in the registry that are due at once: on time, and then as a catch-up after every node was stopped.
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { freeAddresses } from '../unit/transports/ports.js';
+import { directoryOfRun, limitRun } from './bounds.js';
+import type { Result, Setup } from './burst/member.js';
+import { Machine } from './report.js';
+
+const { values } = parseArgs({
+  options: {
+    schedules: { type: 'string', default: '10000' },
+    json: { type: 'string', default: join(tmpdir(), 'raftbeat-bench-burst.json') },
+  },
+});
+limitRun(240_000);
+
+const machine = new Machine();
+const directory = directoryOfRun();
+const members = await freeAddresses(3);
+const children: ChildProcess[] = [];
+try {
+  // The members shift their wall clocks, so that 03:00 in Berlin comes soon after the election, or was three days ago.
+  const firing = await run('2027-01-04T01:59:40Z');
+  const catchingUp = await run('2027-01-07T12:00:00Z');
+  console.table({ firing, 'catching up': catchingUp });
+  machine.report(values.json, { firing, catchingUp });
+} finally {
+  for (const child of children) child.kill('SIGKILL');
+}
+
+async function run(startsAt: string) {
+  const setup: Setup = { schedules: Number(values.schedules), offsetMs: Date.parse(startsAt) - Date.now() };
+  const cluster = members.map((address) =>
+    fork(new URL('burst/member.mjs', import.meta.url), [JSON.stringify(setup)], {
+      env: {
+        RAFTBEAT_ADDRESS: address,
+        RAFTBEAT_MEMBERS: members.join(),
+        RAFTBEAT_DATA_DIR: join(directory, encodeURIComponent(address)),
+      },
+    }),
+  );
+  children.push(...cluster);
+  const results: Result[] = await Promise.all(
+    cluster.map(async (child) => (await once(child, 'message'))[0]),
+  );
+  await Promise.all(cluster.map((child) => child.kill('SIGKILL') && once(child, 'exit')));
+  const highest = (pick: (result: Result) => number): number =>
+    Number(Math.max(...results.map(pick)).toFixed(2));
+  return {
+    runs: results.reduce((sum, { runs }) => sum + runs, 0),
+    'longest turn, ms (target 50)': highest(({ longestTurnMs }) => longestTurnMs),
+    'last start, s late (target 5)': highest(({ lastStartMs }) => lastStartMs / 1_000),
+    'schedule(), ms (target 0.5)': highest(({ registrationMs }) => registrationMs),
+    'with a new expression': highest(({ validationMs }) => validationMs),
+  };
+}
