@@ -35,8 +35,8 @@ const MUTANTS: readonly Mutant[] = [
     4,
     "a replica waits for the holder's timeout, not its own",
     'record-lease',
-    'now + entry.timeoutMs',
-    'now + this.#options.timing.leaderTimeoutMs',
+    'this.#deferralMs : entry.timeoutMs',
+    'this.#deferralMs : this.#options.timing.leaderTimeoutMs',
   ],
   [
     4,
