@@ -65,6 +65,8 @@ export class JobSimulation {
   #restarting: SimNode | null = null;
   #isChaotic = true;
   #ledAt = 0;
+  /** The current leadership, and when it was first sampled. */
+  #leadership = { token: null as number | null, since: 0 };
 
   constructor(cluster: PeerCluster, seed: number) {
     this.#cluster = cluster;
@@ -220,10 +222,21 @@ export class JobSimulation {
       return;
     }
     this.#ledAt = now;
-    const idle = idleJobs(leader).length;
+    const token = leader.raft.fencingToken;
+    if (token !== this.#leadership.token) this.#leadership = { token, since: now };
+    const idle = idleJobs(leader);
+    // A job that is finishing its last step gets handoverMs: after its abort for health, and after the election for the warning.
+    const blockedSince = (since: number) =>
+      idle.filter(
+        ({ lastRun }) =>
+          lastRun?.outcome !== 'pending' || now >= Math.max(lastRun.abortedAt, since) + HANDOVER_MS,
+      );
+    const blocked = blockedSince(-Infinity).length;
     const faults = leader.service.metrics().health.jobFaults.length;
-    if (faults !== idle) this.#violate(`idle: ${idle} jobs are not running, and health lists ${faults}`);
-    else if (idle > 0 && leader.warnedIn !== leader.raft.fencingToken) this.#violate('idle: no warning');
+    if (faults !== blocked)
+      this.#violate(`idle: ${blocked} jobs are not running, and health lists ${faults}`);
+    else if (blockedSince(this.#leadership.since + L).length > 0 && leader.warnedIn !== token)
+      this.#violate('idle: no warning');
   }
 
   async #checkAvailability(): Promise<void> {
