@@ -61,6 +61,7 @@ export interface RunningHost {
 /** The group that a replica belongs to. */
 export interface ReplicaOwner {
   readonly name: string;
+  readonly bootstrap: boolean;
   readonly hasFailedJob: boolean;
   rebalanceTo(to: string): void;
   onLeaderLost(): void;
@@ -100,6 +101,10 @@ export class GroupReplica extends Mailbox implements HeapItem {
     this.name = group.name;
     this.#host = host;
     this.#group = group;
+  }
+
+  get bootstrap(): boolean {
+    return this.#group.bootstrap;
   }
 
   /** Whether this host holds the group's lease right now. */

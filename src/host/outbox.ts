@@ -9,6 +9,8 @@ import type { GroupReplica, RunningHost } from './group-replica.js';
 interface QueuedRequest {
   readonly replica: GroupReplica;
   readonly request: GroupRequest;
+  /** Whether it counts in the group's `pendingRequests`, which delay its next election step. */
+  readonly isAwaited: boolean;
   /** Called with null after a successful reply, and otherwise with the error. */
   readonly onSettled?: ((error: RaftError | null) => void) | undefined;
 }
@@ -41,13 +43,15 @@ const TOO_MANY = new RaftError('BUSY', 'too many group requests are in flight');
  */
 export class Outbox {
   #hasFailed = false;
+  /** Whether the host has ever replied. */
+  #hasReplied = false;
   readonly #to: string;
   readonly #host: RunningHost;
   #waiting: QueuedRequest[] = [];
   /** When the oldest queued request was held back, or null if none was. */
   #heldSince: number | null = null;
   /** Requests from groups recovering from an empty store. They are not urgent and use only spare capacity. */
-  readonly #rejoinRequests = new Map<GroupReplica, GroupRequest>();
+  readonly #rejoinRequests = new Map<GroupReplica, QueuedRequest>();
   #isFlushing = false;
   /** Messages in flight and reachability since the last heartbeat. Older messages must not block new ones. */
   #recent = { messages: 0, isUnreachable: false };
@@ -84,15 +88,19 @@ export class Outbox {
     // Drop it silently: the candidate times out anyway, and reporting failures would cost thousands of inputs after a crash.
     if (request.type === 'vote' && (this.#recent.isUnreachable || this.#host.heartbeats.isDown(this.#to)))
       return;
-    if (request.type === 'peer' && request.id !== undefined) {
+    const isQuery = request.type === 'peer' && request.id !== undefined;
+    // With `bootstrap`, a group does not need a host that is missing, and may not learn for a whole timeout that it is.
+    const isAwaited = !(isQuery && replica.bootstrap && !this.#hasReplied);
+    const entry = { replica, request, isAwaited, onSettled };
+    if (isQuery) {
       // A recovering group retries until it gets a reply.
       if (this.#rejoinRequests.has(replica)) return;
-      this.#rejoinRequests.set(replica, request);
+      this.#rejoinRequests.set(replica, entry);
     } else {
       if (this.#recent.messages >= MAX_MESSAGES) this.#heldSince ??= this.#host.options.clock.now();
-      this.#waiting.push({ replica, request, onSettled });
+      this.#waiting.push(entry);
     }
-    replica.pendingRequests++;
+    if (isAwaited) replica.pendingRequests++;
     this.#flushLater();
   }
 
@@ -129,12 +137,12 @@ export class Outbox {
     const leftMs = Math.floor(leaseMs(this.#host.options.timing) - (now - (this.#heldSince ?? now)));
     this.#heldSince = null;
     const capacity = Math.floor(this.capacityAt(now));
-    const rejoining = [...this.#rejoinRequests].slice(0, Math.max(0, capacity - opening.length));
-    for (const [replica] of rejoining) this.#rejoinRequests.delete(replica);
+    const rejoining = [...this.#rejoinRequests.values()].slice(0, Math.max(0, capacity - opening.length));
+    for (const { replica } of rejoining) this.#rejoinRequests.delete(replica);
     const sent = [
       ...entries.filter((entry) => !isOpening(entry)),
       ...opening.slice(0, capacity),
-      ...rejoining.map(([replica, request]) => ({ replica, request })),
+      ...rejoining,
     ];
     this.#inFlight += sent.length;
     for (let at = 0; at < sent.length; at += MAX_BATCH_SIZE)
@@ -171,6 +179,7 @@ export class Outbox {
         return;
       }
       onSettled();
+      this.#hasReplied = true;
       this.#window = Math.min(MAX_WINDOW, this.#window + entries.length);
       for (const [at, entry] of entries.entries()) this.#deliver(entry, replies[at]);
       this.#host.onReplies();
@@ -179,21 +188,22 @@ export class Outbox {
     else this.#host.requests.begin([this.#to], { type: 'groups', requests }, onReply, onFailure, leftMs);
   }
 
-  #deliver({ replica, request, onSettled }: QueuedRequest, reply: unknown): void {
+  #deliver(entry: QueuedRequest, reply: unknown): void {
+    const { replica, request, isAwaited, onSettled } = entry;
     let input: Input<void>;
     try {
       input = inputOf(this.#to, request, reply);
     } catch (error) {
-      this.#reject({ replica, request, onSettled }, error as RaftError);
+      this.#reject(entry, error as RaftError);
       return;
     }
-    replica.pendingRequests--;
+    if (isAwaited) replica.pendingRequests--;
     replica.deliver(input);
     onSettled?.(null);
   }
 
-  #reject({ replica, request, onSettled }: QueuedRequest, error: RaftError): void {
-    replica.pendingRequests--;
+  #reject({ replica, request, isAwaited, onSettled }: QueuedRequest, error: RaftError): void {
+    if (isAwaited) replica.pendingRequests--;
     replica.deliver((core, now) => core.requestFailed(this.#to, request, error, now));
     onSettled?.(error);
   }

@@ -37,13 +37,11 @@ export class Founding {
   readonly state: FoundingState;
   readonly #timing: Timing;
   readonly #spare: number;
-  readonly #startedAt: number;
 
   constructor(id: number, { voters, silent, spare, timing }: FoundingRules, now: number) {
     this.id = id;
     this.#timing = timing;
     this.#spare = spare;
-    this.#startedAt = now;
     this.state = {
       awaited: new Map(voters.map((ip) => [ip, silent.includes(ip) ? -Infinity : now])),
       askDue: now + this.#intervalMs,
@@ -71,9 +69,7 @@ export class Founding {
     if (now < state.askDue) return [];
     state.askDue = now + this.#intervalMs;
     this.#giveUpOnSpareVoters(now);
-    // A host delays a group while one of its queries is unanswered, so the others get the first chance to form a quorum.
-    const isEarly = this.#spare > 0 && now - this.#startedAt <= this.#timing.requestTimeoutMs;
-    return [...state.awaited].flatMap(([ip, repliedAt]) => (isEarly && repliedAt === -Infinity ? [] : ip));
+    return [...state.awaited.keys()];
   }
 
   /**

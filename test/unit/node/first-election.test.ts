@@ -140,7 +140,7 @@ describe.each([
       const cluster = deployment({ bootstrap: true });
       cluster.network.treat((_, to) => (to === C ? LOSE : null));
       await cluster.start([A, B]);
-      expect([A, B]).toContain(await firstLeader(cluster, (kind === 'group' ? 2.5 : 1.5) * L));
+      expect([A, B]).toContain(await firstLeader(cluster));
     });
 
     test('waits for a node that is already running', async () => {
