@@ -119,6 +119,12 @@ export class RaftCore implements Core {
     return this.registry?.founder.supersededBy;
   }
 
+  /** @internal The sole voter that this observer follows without taking its data, because that node lost its store. */
+  get followsWithoutData(): string | undefined {
+    const ip = this.registry?.founder.secondFounder;
+    return ip === this.peers.leader?.ip ? ip : undefined;
+  }
+
   /** Whether this node is a voter in its latest member list. */
   get votes(): boolean {
     return votes(this);

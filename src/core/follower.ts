@@ -61,6 +61,7 @@ export function resetTimers(core: Core, beat: Beat): void {
 export function syncData(core: Core, beat: Beat): BeatDataReply | undefined {
   core.nacosDatums?.reconcile(beat);
   if (core.registry === null || beat.data === undefined) return undefined;
+  if (core.registry.founder.secondFounder === beat.peer.ip) return undefined;
   const progress = core.registry.accept(beat.data, beat.peer.ip, beat.peer.term);
   applyMembers(core);
   return progress;

@@ -87,6 +87,7 @@ function viewOf(
     leadingMs,
     jobFaults,
     supersededBy: core.supersededBy,
+    followsWithoutData: core.followsWithoutData,
   };
 }
 

@@ -26,6 +26,7 @@ import {
   NACOS_RULES,
   noMembersText,
   type RaftWarning,
+  staleObserverText,
   supersededText,
 } from '../runtime/health/warnings.js';
 import {
@@ -97,6 +98,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   /** The registry size at the last `LARGE_REGISTRY` warning. */
   #warnedSize = 0;
   #hasComparedMembers = false;
+  #isDataStale = false;
   #sendBeatOnly: boolean;
   readonly #view: LeaderView;
   readonly #lifecycle: Lifecycle;
@@ -432,7 +434,10 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       const monitor = this.#newMonitor();
       const { rpcStats } = this.#counters;
       const watch: Watch = {
-        received: rpcStats.received.bind(rpcStats),
+        received: (type, isRefused) => {
+          rpcStats.received(type, isRefused);
+          this.#warnIfDataIsStale(core.followsWithoutData);
+        },
         metrics: () => redactJobErrors(this.metrics()),
         isUnknown: (raw, request) => {
           if (core.supersededBy === undefined) monitor.checkSender(request, raw);
@@ -560,6 +565,12 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   #warnIfSuperseded(): void {
     const leader = this.#driver?.core.supersededBy;
     if (leader !== undefined) this.#warn('SECOND_CLUSTER', supersededText(this.ip, leader));
+  }
+
+  #warnIfDataIsStale(voter: string | undefined): void {
+    if (voter !== undefined && !this.#isDataStale)
+      this.#warn('SECOND_CLUSTER', staleObserverText(this.ip, voter));
+    this.#isDataStale = voter !== undefined;
   }
 
   #warn(code: RaftWarning['code'], message: string): void {

@@ -1,20 +1,32 @@
 import { stepDown } from '../leader.js';
 import type { Beat } from '../messages.js';
 import { refusal } from '../outgoing.js';
+import { promisedForMs } from '../promise.js';
 import type { Core } from '../state.js';
 
 /**
- * Rejects a heartbeat from a cluster with another founder id. If this node is the one that founded a second cluster, it
- * steps down permanently instead, and keeps its data.
+ * Rejects a heartbeat from a cluster with another founder id, with two exceptions. If this node is the one that founded a second
+ * cluster, it steps down permanently, and keeps its data. If the sender was its only voter, no other node can lead it, so it
+ * follows the sender without taking its data.
  */
 export function checkFounder(core: Core, { peer, founder }: Beat): void {
   const { registry } = core;
-  if (registry === null || founder === undefined) return;
-  if (core.state.learner === undefined && registry.founder.mustYieldTo(founder)) {
+  if (registry === null || registry.founder.supersededBy !== undefined) return;
+  if (founder !== undefined && core.state.learner === undefined && registry.founder.mustYieldTo(founder)) {
     registry.yieldTo(peer.ip, core.self.term);
     stepDown(core);
-  } else if (registry.founder.supersededBy === undefined && registry.founder.isSecondCluster(founder)) {
+    return;
+  }
+  const isSecondCluster = founder !== undefined && registry.founder.isSecondCluster(founder);
+  if (isSecondCluster && !mayFollowWithoutData(core, peer.ip)) {
     const reason = `${core.self.ip} holds the data of another cluster. Decide which data to keep, and start the other cluster's nodes with empty stores`;
     throw refusal(core, 'UNKNOWN_PEER', `can not find peer: ${peer.ip}; ${reason}`);
   }
+  if (isSecondCluster) registry.founder.secondFounder = peer.ip;
+  else if (registry.founder.secondFounder === peer.ip) registry.founder.secondFounder = undefined;
+}
+
+function mayFollowWithoutData(core: Core, ip: string): boolean {
+  const { voters } = core.peers;
+  return voters.length === 1 && voters[0]?.ip === ip && promisedForMs(core, ip, false) === 0;
 }

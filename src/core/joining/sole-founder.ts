@@ -16,6 +16,8 @@ export function drawFounderId(term: number, random: () => number): number {
  * anyone whether it has lost its store, so it founds a second cluster with a new founder id.
  */
 export class SoleFounder {
+  /** This observer's only voter, if its latest heartbeat came from a second cluster. Its data must not be mixed in. */
+  secondFounder: string | undefined;
   readonly #datums: Datums;
   readonly #self: string;
   /** The member list that the fields below were read from. They are needed for every heartbeat. */
@@ -33,9 +35,9 @@ export class SoleFounder {
     return entry?.founder === undefined ? undefined : { ip: entry.ip, id: entry.founder };
   }
 
-  /** What a call that is forwarded to `leader` says about the founder. Undefined until this node has a member list. */
+  /** What a call that is forwarded to `leader` says about the founder. Undefined if any cluster may serve it. */
   expectedOf(leader: string): Founder | undefined {
-    if (this.#datums.members === null) return undefined;
+    if (this.#datums.members === null || leader === this.secondFounder) return undefined;
     return this.announced ?? { ip: leader, id: UNKNOWN_FOUNDING };
   }
 

@@ -18,6 +18,8 @@ export interface ClusterView {
   readonly awaited?: readonly AwaitedVoter[];
   /** The leader that this node yielded to, if it founded a second cluster after losing its store. */
   readonly supersededBy?: string | undefined;
+  /** The sole voter that this observer follows without taking its data. */
+  readonly followsWithoutData?: string | undefined;
 }
 
 export interface HealthInput extends ClusterView {

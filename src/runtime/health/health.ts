@@ -2,6 +2,7 @@ import type { Health, JobFault } from '../../wire/metrics-reply.js';
 import { countVotes, type HealthInput } from './cluster-view.js';
 import { diagnose } from './diagnosis.js';
 import { describeMissing, describeNoVote, idsOf, isUnreachable, type MemberStatus } from './member-status.js';
+import { staleObserverText } from './warnings.js';
 
 interface Assessment {
   readonly failuresTolerated: number | null;
@@ -33,16 +34,21 @@ export function redactJobErrors<Reply extends { readonly health: Health }>(reply
 
 /** Counts the votes that are available, and explains the ones that are not. */
 export function healthOf(input: HealthInput): Health {
-  const { role, headline, self, peers, jobFaults } = input;
+  const { role, headline, self, peers, jobFaults, followsWithoutData } = input;
   const assess = { leader: assessAsLeader, follower: assessAsFollower, leaderless: assessWithoutLeader }[
     role
   ];
   const { failuresTolerated, missing, nonVoting, sentences } = assess(input);
+  const stale = followsWithoutData === undefined ? [] : [staleObserverText(self.ip, followsWithoutData)];
   return {
-    ok: role !== 'leaderless' && missing.length === 0 && nonVoting.length === 0,
-    text: [headline, ...describeDelay([self, ...peers]), ...sentences, ...describeJobFaults(jobFaults)].join(
-      '. ',
-    ),
+    ok: role !== 'leaderless' && missing.length === 0 && nonVoting.length === 0 && stale.length === 0,
+    text: [
+      headline,
+      ...describeDelay([self, ...peers]),
+      ...sentences,
+      ...stale,
+      ...describeJobFaults(jobFaults),
+    ].join('. '),
     failuresTolerated,
     missing: idsOf(missing),
     nonVoting: idsOf(nonVoting),

@@ -25,6 +25,7 @@ export interface RaftWarning {
    * - `SCHEDULE_OVERDUE`: a due run has not started although there is a leader.
    * - `SCHEDULE_SKIPPED`: missed runs will not be made up, usually because of `catchUp`.
    * - `SECOND_CLUSTER`: this node founded a cluster alone, lost its store and founded another. It has stopped leading permanently.
+   *   Or this node is an observer of such a node, and its data is no longer updated.
    * - `SLOW_JOB`: leadership was transferred while a job was still running.
    * - `STRANGER`: a node that is not in the member list is sending requests.
    * - `UNKNOWN_OPTION`: a member field or an environment variable is ignored, probably because it is misspelled.
@@ -96,5 +97,12 @@ export function supersededText(ip: string, leader: string): string {
   return (
     `${ip} lost its store and founded a second cluster, because it lists only itself. It has stopped leading and accepting writes, because ` +
     `${leader} leads the original cluster. To rejoin, ${REJOIN_STEPS}, and do the same on every node that it has added and that follows no other leader. Writes that it accepted in the meantime exist only in those files`
+  );
+}
+
+export function staleObserverText(ip: string, voter: string): string {
+  return (
+    `${voter} lost its store and founded a second cluster. ${ip} follows it, but holds the original data, which is no longer updated. ` +
+    `Restart ${ip} with an empty store. To keep the original data instead, stop ${voter} and run \`raftbeat recover\` on ${ip}`
   );
 }

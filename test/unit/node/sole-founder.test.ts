@@ -234,29 +234,78 @@ test('a cluster that grew from one node serves forwarded calls', async () => {
   expect(await cluster.settle(cluster.node(C).readDatum('k'))).toMatchObject({ value: 1 });
 });
 
-test('an observer keeps its data apart from a sole voter that lost its store, until it starts over', async () => {
-  const cluster = deployment();
-  await startAlone(cluster);
-  await cluster.leader();
-  await cluster.start([B]);
-  await cluster.settle(cluster.node(A).addPeer(B));
-  await cluster.settle(cluster.node(A).publish('original', 1));
-  await cluster.world.advance(2 * L);
-  await cluster.wipe(A);
-  await startAlone(cluster);
-  await cluster.leader();
-  for (const value of [1, 2, 3]) await cluster.settle(cluster.node(A).publish('second', value));
-  await cluster.settle(cluster.node(A).addPeer(B));
-  await cluster.world.advance(4 * L);
-  await expect(cluster.settle(cluster.node(A).promote(B))).rejects.toMatchObject({ code: 'BUSY' });
-  expect(cluster.node(B).keys()).toEqual(['original']);
-  expect(cluster.health(A).text).toContain(`${B} holds the data of another cluster`);
-  expect(cluster.health(B).text).toContain(`see the health of ${A}`);
+describe('an observer of a sole voter that lost its store', () => {
+  async function observed(options = {}) {
+    const cluster = deployment(options);
+    await startAlone(cluster);
+    await cluster.leader();
+    await cluster.start([B]);
+    await cluster.settle(cluster.node(A).addPeer(B));
+    await cluster.settle(cluster.node(A).publish('original', 1));
+    await cluster.world.advance(2 * L);
+    return cluster;
+  }
 
-  await cluster.wipe(B);
-  await cluster.start([B]);
-  await cluster.world.advance(4 * L);
-  expect(cluster.node(B).keys()).toEqual(['second']);
+  async function foundAgain(cluster: Deployment) {
+    await startAlone(cluster);
+    await cluster.leader();
+    for (const value of [1, 2, 3]) await cluster.settle(cluster.node(A).publish('second', value));
+    await cluster.settle(cluster.node(A).addPeer(B));
+    await cluster.world.advance(4 * L);
+  }
+
+  test.each([false, true])('still follows it and forwards calls (sendBeatOnly: %s)', async (sendBeatOnly) => {
+    const cluster = await observed({ sendBeatOnly });
+    await cluster.wipe(A);
+    await foundAgain(cluster);
+    const observer = cluster.node(B);
+    expect(observer.leader?.ip).toBe(A);
+    await cluster.settle(observer.publish('third', 3));
+    expect(await cluster.settle(observer.readDatum('third'))).toMatchObject({ value: 3 });
+  });
+
+  test('keeps its data apart, says so, and is not promoted until it starts over', async () => {
+    const cluster = await observed();
+    await cluster.wipe(A);
+    await foundAgain(cluster);
+    await expect(cluster.settle(cluster.node(A).promote(B))).rejects.toMatchObject({ code: 'BUSY' });
+    expect(cluster.node(B).keys()).toEqual(['original']);
+    const advice = expect.stringMatching(/a:1 lost its store.*no longer updated.*empty store/);
+    expect(cluster.messages(B, 'SECOND_CLUSTER')).toEqual([advice]);
+    expect(cluster.health(B)).toMatchObject({ ok: false, text: advice });
+
+    await cluster.wipe(B);
+    await cluster.start([B]);
+    await cluster.world.advance(4 * L);
+    expect(cluster.node(B).keys()).toEqual(['second']);
+    expect(cluster.health(B).ok).toBe(true);
+  });
+
+  test('receives data again once the voter has its original store back', async () => {
+    const cluster = await observed();
+    const original = cluster.store(A);
+    await cluster.wipe(A);
+    await foundAgain(cluster);
+    await cluster.start([A], { members: [A], store: original });
+    await cluster.world.advance(4 * L);
+    await cluster.settle(cluster.node(B).publish('third', 3));
+    await cluster.world.advance(L);
+    expect(cluster.node(B).keys()).toEqual(['original', 'third']);
+    expect(cluster.health(B).ok).toBe(true);
+  });
+
+  test('rejects a second cluster that another node leads', async () => {
+    const cluster = await observed();
+    await cluster.stop(A);
+    await cluster.start([C], { members: [C] });
+    await cluster.until(() => cluster.node(C).isLeader(), H);
+    for (const value of [1, 2, 3]) await cluster.settle(cluster.node(C).publish('second', value));
+    await cluster.settle(cluster.node(C).addPeer(B));
+    await cluster.world.advance(4 * L);
+    expect([cluster.node(B).leader, cluster.node(B).keys()]).toEqual([null, ['original']]);
+    expect(cluster.health(C).text).toContain(`${B} holds the data of another cluster`);
+    expect(cluster.health(B).text).not.toContain('no longer updated');
+  });
 });
 
 describe('a single node keeps leading, keeps its data and warns', () => {
