@@ -6,11 +6,11 @@ import { Stryker } from '@stryker-mutator/core';
 
 type MutantResult = Awaited<ReturnType<Stryker['runMutationTest']>>[number];
 
-/** The minimum mutation score for each half of the source, in percent. */
-const THRESHOLDS = { core: 95, node: 93 } as const;
-type Half = keyof typeof THRESHOLDS;
-const HALVES = Object.keys(THRESHOLDS) as readonly Half[];
-const FOLDERS = { core: ['core'], node: ['wire', 'runtime', 'node'] };
+/** The minimum mutation score for each part of the source, in percent. */
+const THRESHOLDS = { core: 95, node: 93, schedule: 85 } as const;
+type Part = keyof typeof THRESHOLDS;
+const PARTS = Object.keys(THRESHOLDS) as readonly Part[];
+const FOLDERS = { core: ['core'], node: ['wire', 'runtime', 'node'], schedule: ['schedule'] };
 
 const { values } = parseArgs({ options: { mutate: { type: 'string' } } });
 const wanted =
@@ -19,20 +19,20 @@ const wanted =
     .flat()
     .map((folder) => `src/${folder}/**/*.ts`);
 
-for (const half of HALVES) {
-  const mutants = await runHalf(half);
+for (const part of PARTS) {
+  const mutants = await runPart(part);
   // Mutants that fail type checking do not count.
   report(
-    half,
+    part,
     mutants.filter(({ status }) => status !== 'Ignored' && status !== 'CompileError'),
   );
 }
 
-/** Runs Stryker on the selected files of `half`. */
-async function runHalf(half: Half): Promise<readonly MutantResult[]> {
-  const mutate = wanted.filter((path) => FOLDERS[half].some((folder) => path.startsWith(`src/${folder}/`)));
+/** Runs Stryker on the selected files of `part`. */
+async function runPart(part: Part): Promise<readonly MutantResult[]> {
+  const mutate = wanted.filter((path) => FOLDERS[part].some((folder) => path.startsWith(`src/${folder}/`)));
   if (mutate.length === 0) return [];
-  process.env['MUTATION_HALF'] = half;
+  process.env['MUTATION_PART'] = part;
   const work = mkdtempSync(join(tmpdir(), 'raftbeat-mutation-'));
   try {
     const stryker = new Stryker({
@@ -57,13 +57,13 @@ async function runHalf(half: Half): Promise<readonly MutantResult[]> {
 }
 
 /** Prints the surviving mutants, the score per file, and the total. */
-function report(half: Half, all: readonly MutantResult[]): void {
+function report(part: Part, all: readonly MutantResult[]): void {
   if (all.length === 0) return;
   for (const mutant of all) if (!isKilled(mutant)) console.log(`survived: ${textOf(mutant)}`);
   for (const file of new Set(all.map(fileOf)))
     console.log(`${file}: ${shareOf(all.filter((mutant) => fileOf(mutant) === file))}`);
-  console.log(`mutation of ${half}: ${shareOf(all)}; ${THRESHOLDS[half]} % required`);
-  if (percentOf(all) < THRESHOLDS[half]) process.exitCode = 1;
+  console.log(`mutation of ${part}: ${shareOf(all)}; ${THRESHOLDS[part]} % required`);
+  if (percentOf(all) < THRESHOLDS[part]) process.exitCode = 1;
 }
 
 function isKilled({ status }: MutantResult): boolean {

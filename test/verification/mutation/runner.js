@@ -15,6 +15,7 @@ const TESTS = {
   // Joining takes several nodes and restarts, so its rules are tested on whole nodes.
   core: /^unit\/(core\/(?!pure).*|scenarios\/.*|node\/(first-election|membership-quorum|new-nodes|readmission|sole-founder))\.test\.ts$/,
   node: /^(unit\/(node|runtime|wire)\/(?!exit-signals-).*|stress\/fuzz\/(controller|decode))\.test\.ts$/,
+  schedule: /^unit\/schedule\/(?!cost).*\.test\.ts$/,
 };
 
 /** Tests run in tiers by duration, fastest first, because most mutants die early. */
@@ -23,7 +24,7 @@ const ROUNDS_MS = [1, 10, Number.POSITIVE_INFINITY];
 /** Runs Vitest tests in this process, reusing loaded modules between mutants. */
 class Runner {
   #paths = readdirSync('test', { recursive: true })
-    .filter((path) => TESTS[process.env.MUTATION_HALF].test(path))
+    .filter((path) => TESTS[process.env.MUTATION_PART].test(path))
     .map((path) => resolve('test', path));
   /** The loaded test bundle and mutant switch for each mutated file. */
   #mutated = new Map();

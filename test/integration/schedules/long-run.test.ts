@@ -1,0 +1,54 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { cleanups } from '../../support/cleanups.js';
+import { compiled } from '../../support/compiled.js';
+import { Run } from '../../support/runs.js';
+import { freeAddresses } from '../../unit/transports/ports.js';
+import { hasPostgres, startPostgres } from '../brokers/postgres.js';
+import { Fleet } from './fleet.js';
+
+const program = await compiled(new URL('long-run.ts', import.meta.url));
+
+const INSTANCES = [0, 1, 2];
+/** More than the default number of attempts. */
+const HANDOVERS = 4;
+
+test('three nodes complete a long run through a rolling deploy', () => checkDeploy(''));
+
+test.runIf(await hasPostgres())('three replicas complete a long run through a rolling deploy', async () => {
+  const postgres = await startPostgres();
+  cleanups.push(() => postgres.end());
+  await checkDeploy(postgres.url);
+});
+
+/** The deploy takes the worst order: it always restarts the instance that is running the job. */
+async function checkDeploy(databaseUrl: string): Promise<void> {
+  const due = new Date(Date.now() + 10_000);
+  const daily = `${due.getUTCSeconds()} ${due.getUTCMinutes()} ${due.getUTCHours()} * * *`;
+  const fleet: Fleet = new Fleet(
+    await freeAddresses(3),
+    (_, env) => new Run([program, fleet.directory, daily], { ...env, DATABASE_URL: databaseUrl }),
+  );
+  const whoSays = async (line: string): Promise<number> => {
+    const says = (instance: number) => fleet.process(instance).output.includes(line);
+    await fleet.until(() => INSTANCES.some(says));
+    return INSTANCES.findIndex(says);
+  };
+
+  await Promise.all(INSTANCES.map((instance) => fleet.start(instance).says(/ready/)));
+  for (let attempt = 1; attempt <= HANDOVERS; attempt++) {
+    const instance = await whoSays(`started attempt ${attempt}`);
+    fleet.process(instance).signal('SIGTERM');
+    expect(await fleet.process(instance).ends(), fleet.output).toBe(0);
+    await fleet.start(instance).says(/ready/);
+  }
+  const last = HANDOVERS + 1;
+  await whoSays(`started attempt ${last}`);
+  writeFileSync(join(fleet.directory, 'finish'), '');
+
+  for (const instance of INSTANCES)
+    await fleet.process(instance).says(new RegExp(`recorded attempt ${last} with 0 faults`));
+  expect(fleet.output.match(/started attempt/g)).toHaveLength(last);
+  expect(fleet.output.match(/finished attempt \d+/g)).toEqual([`finished attempt ${last}`]);
+}
