@@ -1,7 +1,7 @@
 import { MemoryStore, type RaftNodeOptions } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
 import { Deployment } from './deployment.js';
-import { A, B, C, forbidUnhandledRejections, H, HOLD, L } from './virtual.js';
+import { A, B, C, forbidUnhandledRejections, H, HOLD, L, TestTransport } from './virtual.js';
 
 forbidUnhandledRejections();
 
@@ -176,4 +176,18 @@ test('health reports a wiped voter even if heartbeats carry no data', async () =
   await cluster.start([C]);
   await cluster.world.advance(3 * L);
   expect(cluster.node(A).metrics().health).toMatchObject({ ok: false, failuresTolerated: 0, nonVoting: [C] });
+});
+
+test('a vote names the store that cast it', async () => {
+  const cluster = await running();
+  const request = {
+    type: 'vote',
+    preVote: true,
+    peer: { ...cluster.node(A).leader, ip: C, state: 'CANDIDATE' },
+  };
+  const clock = cluster.world.host();
+  const transport = new TestTransport(cluster.network, clock);
+  await transport.start(D, () => Promise.reject(new Error('unused')));
+  const reply = await cluster.settle(transport.request(B, request as never, new AbortController() as never));
+  expect(reply).toMatchObject({ granted: false, store: 0 });
 });

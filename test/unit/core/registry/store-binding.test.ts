@@ -1,0 +1,42 @@
+import { describe, expect, test } from 'vitest';
+import { ORIGINAL_STORE, StoreBinding } from '../../../../src/core/joining/store-binding.js';
+import { NO_DATA } from '../../../../src/core/registry/datum.js';
+import { Datums } from '../../../../src/core/registry/datums.js';
+
+const [A, B] = ['a:1', 'b:1'];
+const voter = (ip: string, binding = {}) => ({ ip, priority: 1, observer: false, ...binding });
+
+function bindingOfA(...members: ReturnType<typeof voter>[]) {
+  const datums = new Datums(NO_DATA, 1_000);
+  if (members.length > 0) datums.appendMembers(members, 1);
+  return { datums, binding: new StoreBinding(datums, A) };
+}
+
+describe('R4: a reply counts', () => {
+  test.each([
+    ['from any store of an entry that was never bound', {}, { store: 7 }, true],
+    ['from no learner', {}, { learner: 7 }, false],
+    ['from the bound store', { learner: 7 }, { store: 7 }, true],
+    ['from no other store', { learner: 7 }, { store: ORIGINAL_STORE }, false],
+    ['from an older version, which names no store', { learner: 7 }, {}, true],
+    ['not from the old store during a readmission', { learner: 7, readmit: 8 }, { store: 7 }, false],
+    ['not from an older version during a readmission', { readmit: 8 }, {}, false],
+  ])('%s', (_name, entry, reply, counts) => {
+    expect(bindingOfA(voter(A), voter(B, entry)).binding.counts(B, reply)).toBe(counts);
+  });
+});
+
+test.each([
+  ['is being readmitted', { readmit: 8 }],
+  ['is bound to another store', { learner: 8 }],
+])('R5: a voter becomes a learner when its entry %s', (_name, entry) => {
+  const { datums, binding } = bindingOfA(voter(A), voter(B));
+  datums.appendMembers([voter(A, entry), voter(B)], 1);
+  expect(binding.onMembersChanged(undefined)).toBe(ORIGINAL_STORE);
+});
+
+test('a node names its store unless the member list omits it', () => {
+  expect(bindingOfA().binding.identity(undefined)).toEqual({ store: ORIGINAL_STORE });
+  expect(bindingOfA(voter(A, { learner: 7 })).binding.identity(undefined)).toEqual({ store: 7 });
+  expect(bindingOfA(voter(B)).binding.identity(undefined)).toEqual({});
+});
