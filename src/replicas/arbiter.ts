@@ -117,14 +117,17 @@ export class Arbiter {
   /** Makes all calls to the record, one at a time. */
   async #run(): Promise<void> {
     const { clock, timing } = this.#options;
-    let calledAt = clock.now();
+    // A released lease is taken at once.
+    let calledAt = this.lease.isExpired ? -Infinity : clock.now();
     // Let `start()` resolve before the first event.
     await this.#sleep(0);
     while (!this.#isStopped) {
       this.#forwardChange();
-      const { expiresAt, ownTerm } = this.lease;
+      const { entry, expiresAt, ownTerm } = this.lease;
+      // A candidate renews as soon as it knows that it has won.
+      const intervalMs = timing.heartbeatMs / (entry?.candidate === true && expiresAt > calledAt ? 5 : 1);
       // A holder does not poll, because its renewals already reveal any change.
-      const pollMs = ownTerm !== null && expiresAt > calledAt ? Infinity : timing.heartbeatMs;
+      const pollMs = ownTerm !== null && expiresAt > calledAt ? Infinity : intervalMs;
       const pollAt = Math.min(calledAt + pollMs, expiresAt > calledAt ? expiresAt : Infinity);
       const write = this.#waiting;
       this.#waiting = null;
@@ -144,8 +147,10 @@ export class Arbiter {
     } catch (error) {
       return this.#onFailure(error, false);
     }
-    // A read-only standby answers reads, so a failed write counts until some replica has written.
-    if (this.#failure?.isWrite === false || this.lease.entry !== this.#forwarded) this.#failure = null;
+    // A read-only standby answers reads, so a failed write counts until some replica has written in time.
+    const { entry } = this.lease;
+    if (this.#failure?.isWrite === false || (entry !== this.#forwarded && entry?.candidate !== true))
+      this.#failure = null;
     if (this.#isStopped) return;
     // A failed request is repeated after the next read.
     if (!this.lease.isExpired) return this.lease.requestTurn().catch(() => {});

@@ -17,6 +17,8 @@ export interface LeaseEntry {
   readonly term: number;
   /** How long the entry must stay unchanged before another replica may replace it. */
   readonly timeoutMs: number;
+  /** Set on the write that acquires the lease. Its writer leads only once it has renewed. */
+  readonly candidate?: true;
   /** `offered`: the holder's job keeps failing. `requested`: a replica on which it has not failed asks for a turn. */
   readonly turn?: 'offered' | 'requested';
 }

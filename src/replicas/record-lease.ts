@@ -16,6 +16,8 @@ export interface LeaseOptions {
   readonly hasFailedJob: () => boolean;
 }
 
+type Change = Pick<LeaseEntry, 'state' | 'term' | 'candidate'>;
+
 /**
  * One replica's view of the record from a start to the next stop, and the rules for changing it (protocol, section 6). Calls must not
  * overlap. A call that rejects leaves the view as it was; if its swap took effect, the next mismatch reveals that.
@@ -32,7 +34,8 @@ export class RecordLease {
   readonly #options: LeaseOptions;
   readonly #dedicated: DedicatedRecord | undefined;
   #value: string | null = null;
-  #observedAt = -Infinity;
+  /** The term of the last entry seen whose holder is known to have led. */
+  #ledTerm: number | null = null;
   #sequence = 0;
   /** The latest term in which another replica asked this one for a turn. */
   #requestedTerm: number | null = null;
@@ -41,7 +44,7 @@ export class RecordLease {
 
   constructor(options: LeaseOptions) {
     this.#options = options;
-    this.#dedicated = options.record.dedicated?.();
+    this.#dedicated = options.record.dedicated?.(options.warn);
   }
 
   get isExpired(): boolean {
@@ -53,9 +56,10 @@ export class RecordLease {
     return this.entry?.state === 'held' && this.entry.writer === this.#id ? this.entry.term : null;
   }
 
-  /** The unexpired entry of another replica, or null. */
+  /** The unexpired entry of another replica, or null. A candidate may never learn that its write succeeded, so it does not count. */
   get otherHolder(): LeaseEntry | null {
-    return this.entry?.state === 'held' && this.ownTerm === null && !this.isExpired ? this.entry : null;
+    const isLeading = this.entry?.state === 'held' && this.entry.candidate !== true;
+    return isLeading && this.ownTerm === null && !this.isExpired ? this.entry : null;
   }
 
   /** Whether a replica on which no job has failed has asked for this replica's lease. */
@@ -80,16 +84,20 @@ export class RecordLease {
   }
 
   acquire(term: number): Promise<boolean> {
-    return this.#writeIf(() => this.isExpired && term > this.highestTerm, 'held', term);
+    return this.#writeIf(() => this.isExpired && term > this.highestTerm, {
+      state: 'held',
+      term,
+      candidate: true,
+    });
   }
 
   renew(term: number): Promise<boolean> {
-    return this.#writeIf(() => this.ownTerm === term, 'held', term);
+    return this.#writeIf(() => this.ownTerm === term, { state: 'held', term });
   }
 
   /** Keeps the term in the record, which a deletion would lose. */
   release(term: number): Promise<boolean> {
-    return this.#writeIf(() => this.ownTerm === term, 'released', term);
+    return this.#writeIf(() => this.ownTerm === term, { state: 'released', term });
   }
 
   close(): void {
@@ -99,10 +107,10 @@ export class RecordLease {
   }
 
   /** Tries twice, because a mismatch may come from this replica's own earlier swap, whose reply was lost. */
-  async #writeIf(isAllowed: () => boolean, state: LeaseEntry['state'], term: number): Promise<boolean> {
+  async #writeIf(isAllowed: () => boolean, change: Change): Promise<boolean> {
     const timeoutMs = this.#options.timing.leaderTimeoutMs;
     for (let attempt = 0; attempt < 2 && isAllowed(); attempt++) {
-      if (await this.#swap(this.#value, { state, term, timeoutMs })) return true;
+      if (await this.#swap(this.#value, { ...change, timeoutMs })) return true;
       await this.refresh();
     }
     return false;
@@ -114,7 +122,7 @@ export class RecordLease {
     return value !== null;
   }
 
-  #swap(expected: string | null, fields: Pick<LeaseEntry, 'state' | 'term' | 'timeoutMs'>): Promise<boolean> {
+  #swap(expected: string | null, fields: Change & Pick<LeaseEntry, 'timeoutMs'>): Promise<boolean> {
     const { label, hasFailedJob } = this.#options;
     const offer = fields.state === 'held' && hasFailedJob() && !this.isTurnRequested;
     const own = { label, writer: this.#id, sequence: ++this.#sequence };
@@ -133,17 +141,15 @@ export class RecordLease {
 
   /** The wait starts when a value arrives. A slow read can return a renewal that was written after the read began. */
   #observe(value: string): void {
-    const now = this.#options.clock.now();
-    if (value !== this.#value) {
-      const entry = decodeEntry(value);
-      this.#warnIfRolledBack(entry);
-      this.expiresAt = now + (this.#isHandover(entry, now) ? this.#deferralMs : entry.timeoutMs);
-      this.highestTerm = Math.max(this.highestTerm, entry.term);
-      this.entry = entry;
-      this.#value = value;
-      if (entry.turn === 'requested') this.#requestedTerm = entry.term;
-    }
-    this.#observedAt = now;
+    if (value === this.#value) return;
+    const entry = decodeEntry(value);
+    this.#warnIfRolledBack(entry);
+    this.expiresAt =
+      this.#options.clock.now() + (this.#isHandover(entry) ? this.#deferralMs : entry.timeoutMs);
+    this.highestTerm = Math.max(this.highestTerm, entry.term);
+    this.entry = entry;
+    this.#value = value;
+    if (entry.turn === 'requested') this.#requestedTerm = entry.term;
   }
 
   /** A replica with a failed job lets the others, which read the record once per heartbeat, take a released lease first. */
@@ -152,22 +158,23 @@ export class RecordLease {
     return hasFailedJob() ? 2 * timing.heartbeatMs : 0;
   }
 
-  /**
-   * Whether `entry` releases the leadership last seen, or a newer one that began and ended between two polls. Any other release may
-   * have been restored from a backup while a later leader is still active. The writer itself waits, so that another replica wins.
-   */
-  #isHandover(entry: LeaseEntry, now: number): boolean {
-    if (entry.state !== 'released' || entry.writer === this.#id) return false;
-    if (entry.term === this.highestTerm) return entry.writer === this.entry?.writer;
-    return entry.term > this.highestTerm && now - this.#observedAt < entry.timeoutMs;
+  /** The writer itself waits, so that another replica wins. A release below a known term comes from a backup, and a later leader may be active. */
+  #isHandover({ state, writer, term }: LeaseEntry): boolean {
+    return state === 'released' && writer !== this.#id && term >= this.highestTerm;
   }
 
-  #warnIfRolledBack({ state, term }: LeaseEntry): void {
-    if (this.entry === null || (state !== 'vacant' && term >= this.entry.term)) return;
+  /** Losing the write of a candidate does no harm, because no job has run in its term. */
+  #warnIfRolledBack({ state, term, candidate }: LeaseEntry): void {
+    const ledTerm = this.#ledTerm;
+    const isLost = state === 'vacant' ? this.entry !== null : term < (ledTerm ?? 0);
+    if (state !== 'vacant' && candidate !== true) this.#ledTerm = term;
+    else if (isLost) this.#ledTerm = null;
+    if (!isLost) return;
     const change = state === 'vacant' ? 'was deleted' : `went back to term ${term}`;
+    const when = ledTerm === null ? '' : ` after term ${ledTerm}`;
     this.#options.warn({
       code: 'RECORD_ROLLED_BACK',
-      message: `the shared record ${change} after term ${this.entry.term}; check for a database restore or failover, which can cause split brain and reuse fencing tokens`,
+      message: `the shared record ${change}${when}; check for a database restore or failover, which can cause split brain and reuse fencing tokens`,
     });
   }
 
@@ -182,7 +189,8 @@ export class RecordLease {
     // After the event loop was blocked, the response may already be waiting in the socket.
     const cancelTimer = clock.setTimer(() => clock.afterMail(timeOut), limitMs);
     try {
-      return await abortable(call.signal, () => run(this.#dedicated ?? record, { signal: call.signal }));
+      const options = { signal: call.signal, timeoutMs: limitMs };
+      return await abortable(call.signal, () => run(this.#dedicated ?? record, options));
     } finally {
       cancelTimer();
       this.#currentCall = null;

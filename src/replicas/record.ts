@@ -1,7 +1,11 @@
+import type { RaftWarning } from '../runtime/health/warnings.js';
+
 /** Options of one call to a {@link SharedRecord}. */
 export interface RecordCallOptions {
   /** Aborted when the caller stops waiting. The call should then reject and free its resources. */
   readonly signal: AbortSignal;
+  /** The longest that the caller waits, in ms. A record can pass it on, so that its server gives up too. */
+  readonly timeoutMs?: number;
 }
 
 /**
@@ -19,8 +23,10 @@ export interface SharedRecord {
   /**
    * Returns the same record on a connection that the application's queries cannot delay. A `Replica` calls it at each `start()`, makes
    * one call at a time, and closes it at `stop()`. Omit it if the record does not share a connection pool.
+   *
+   * @param warn makes the replica emit a warning
    */
-  dedicated?(): DedicatedRecord;
+  dedicated?(warn?: (warning: RaftWarning) => void): DedicatedRecord;
 }
 
 /** A {@link SharedRecord} that owns its connection. */

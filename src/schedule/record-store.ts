@@ -182,7 +182,7 @@ export class RecordStore {
       controller.abort(new RaftError('TIMEOUT', `the record did not respond within ${CALL_TIMEOUT_MS} ms`));
     }, CALL_TIMEOUT_MS);
     try {
-      return await abortable(signal, () => call({ signal }));
+      return await abortable(signal, () => call({ signal, timeoutMs: CALL_TIMEOUT_MS }));
     } finally {
       cancelTimeout();
       this.#cancelCall = () => {};

@@ -1,6 +1,7 @@
 import { checkOption, RaftError } from '../core/errors.js';
 import type { RaftGroup } from '../host/group.js';
 import type { RaftNode } from '../node/node.js';
+import { CallLimit } from '../replicas/call-limit.js';
 import type { SharedRecord } from '../replicas/record.js';
 import type { Replica } from '../replicas/replica.js';
 import type { Clock } from '../runtime/clock.js';
@@ -8,7 +9,7 @@ import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';
 import type { JobFault } from '../wire/metrics-reply.js';
 import { History } from './history.js';
 import type { ResolvedSchedule, ScheduleContext } from './options.js';
-import { CallLimit, Pacer } from './pacer.js';
+import { Pacer } from './pacer.js';
 import { RecordStore } from './record-store.js';
 import { Reports } from './reports.js';
 import { inRegistry, type StateStore } from './store.js';

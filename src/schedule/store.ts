@@ -1,6 +1,6 @@
 import type { RaftNode } from '../node/node.js';
 import type { DatumListener } from '../node/registry/watchers.js';
-import type { CallLimit } from './pacer.js';
+import type { CallLimit } from '../replicas/call-limit.js';
 import type { State } from './state.js';
 
 /** One user's access to the state of one schedule. A value is undefined while no state exists. */

@@ -16,6 +16,8 @@ export interface RaftWarning {
    * - `NO_LEADER`: there has been no leader for several election timeouts, or a new cluster is waiting for a node. The message says why and what to do.
    * - `NO_MEMBERS`: there is a transport but no member list, so this node is a cluster of its own.
    * - `OUTDATED_DEPENDENCY`: the installed version of `ws` lacks memory limits that `WebSocketTransport` relies on.
+   * - `RECONNECT_FAILED`: a `Replica` cannot open a new database connection, and keeps using its old one.
+   * - `RECORD_MISPLACED`: the lease of a `Replica` stays in a schema other than the one that the pool's `verify` hook selects.
    * - `RECORD_ROLLED_BACK`: the shared record of a `Replica` was deleted, or went back to an earlier term.
    * - `RECORD_UNAVAILABLE`: a `Replica` cannot read or write its shared record. The message includes the database's error.
    * - `SCHEDULE_AMBIGUOUS`: a cron expression or time zone is valid, but probably does not mean what was intended.
@@ -47,6 +49,8 @@ export interface RaftWarning {
     | 'NO_LEADER'
     | 'NO_MEMBERS'
     | 'OUTDATED_DEPENDENCY'
+    | 'RECONNECT_FAILED'
+    | 'RECORD_MISPLACED'
     | 'RECORD_ROLLED_BACK'
     | 'RECORD_UNAVAILABLE'
     | 'SCHEDULE_AMBIGUOUS'

@@ -22,21 +22,29 @@ export interface Postgres {
   crash(): Promise<void>;
   /** Starts the server after a crash, and waits for recovery. */
   recover(): Promise<void>;
+  /** Starts a streaming standby from a base backup. */
+  standby(): Promise<Postgres>;
+  /** Turns a standby into a primary. */
+  promote(): Promise<void>;
   end(): Promise<void>;
 }
 
 /** Starts a temporary server on loopback, without fsync unless `settings` enable it. Only the role `postgres` needs no password. */
-export async function startPostgres(...settings: readonly string[]): Promise<Postgres> {
+export function startPostgres(...settings: readonly string[]): Promise<Postgres> {
+  return launch(['initdb', '-U', 'postgres', '-A', 'trust', '--no-sync'], settings);
+}
+
+/** @param create the command that fills the data directory */
+async function launch([program, ...args]: readonly string[], settings: readonly string[]): Promise<Postgres> {
   const [version] = readdirSync(VERSIONS);
   const bin = `${VERSIONS}/${version}/bin`;
   const directory = mkdtempSync(join(tmpdir(), 'raftbeat-postgres-'));
   const user = otherThanRoot();
   if (user.uid !== undefined) chownSync(directory, user.uid, -1);
-  const init = ['-D', directory, '-U', 'postgres', '-A', 'trust', '--no-sync'];
-  await run(`${bin}/initdb`, init, user);
+  await run(`${bin}/${program}`, ['-D', directory, ...args], user);
   writeFileSync(
     join(directory, 'pg_hba.conf'),
-    'host all postgres all trust\nhost all all all scram-sha-256\n',
+    'host all,replication postgres all trust\nhost all all all scram-sha-256\n',
   );
   const server = await Server.start({
     name: `${bin}/postgres`,
@@ -52,9 +60,9 @@ export async function startPostgres(...settings: readonly string[]): Promise<Pos
     ],
     ...user,
   });
+  const address = ['-h', '127.0.0.1', '-p', String(server.port)];
   // The port opens before the server accepts queries.
   const ready = async (): Promise<void> => {
-    const address = ['-h', '127.0.0.1', '-p', String(server.port)];
     while (!(await run(`${bin}/pg_isready`, address).catch(() => false))) await delay(20);
   };
   await ready();
@@ -65,6 +73,10 @@ export async function startPostgres(...settings: readonly string[]): Promise<Pos
       await run(`${bin}/pg_ctl`, ['stop', '-D', directory, '-m', 'immediate'], user);
     },
     recover: () => server.restart().then(ready),
+    standby: () => launch(['pg_basebackup', ...address, '-U', 'postgres', '-c', 'fast', '-N', '-R'], []),
+    promote: async () => {
+      await run(`${bin}/pg_ctl`, ['promote', '-D', directory], user);
+    },
     end: async () => {
       await server.end();
       rmSync(directory, { recursive: true, force: true, maxRetries: 50, retryDelay: 20 });

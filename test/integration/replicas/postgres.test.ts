@@ -1,20 +1,14 @@
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import pg from 'pg';
-import { type DedicatedRecord, inPostgres, Replica } from 'raftbeat/replicas';
+import type pg from 'pg';
+import { inPostgres } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { recordContract } from 'raftbeat/testing';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { isInstalled } from '../../support/debian.js';
-import { hasPostgres, otherThanRoot, type Postgres, startPostgres } from '../brokers/postgres.js';
-import { Server } from '../brokers/server.js';
+import { hasPgBouncer, startPgBouncer } from '../brokers/pgbouncer.js';
+import { hasPostgres, type Postgres, startPostgres } from '../brokers/postgres.js';
+import { backends, call, dedicated, newReplica, poolOn } from './support.js';
 
-const PGBOUNCER = '/usr/sbin/pgbouncer';
 const hasServer = await hasPostgres();
-const hasPgBouncer = await isInstalled(PGBOUNCER, 'pgbouncer');
-const call = () => ({ signal: new AbortController().signal });
+const hasPooler = await hasPgBouncer();
 
 describe.skipIf(!hasServer)('inPostgres', () => {
   let postgres: Postgres;
@@ -23,38 +17,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
   });
   afterAll(() => postgres.end());
 
-  function newPool(config: pg.PoolConfig = {}): pg.Pool {
-    const pool = new pg.Pool({
-      host: '127.0.0.1',
-      port: postgres.port,
-      user: 'postgres',
-      database: 'postgres',
-      ...config,
-    });
-    cleanups.push(() => pool.end());
-    return pool.on('error', () => {});
-  }
-
-  function dedicated(pool: pg.Pool, name: string): DedicatedRecord {
-    const record = inPostgres(pool, name).dedicated?.() as DedicatedRecord;
-    cleanups.push(() => record.close());
-    return record;
-  }
-
-  function newReplica(pool: pg.Pool, name: string, leaderTimeoutMs = 1_000): Replica {
-    const replica = new Replica({
-      record: inPostgres(pool, name),
-      label: crypto.randomUUID(),
-      leaderTimeoutMs,
-    });
-    cleanups.push(() => replica.stop());
-    return replica;
-  }
-
-  async function backends(pool: pg.Pool, application: string): Promise<{ pid: number; wait: string }[]> {
-    const text = 'SELECT pid, wait_event_type AS wait FROM pg_stat_activity WHERE application_name = $1';
-    return (await pool.query(text, [application])).rows;
-  }
+  const newPool = (config: pg.PoolConfig = {}): pg.Pool => poolOn(postgres.port, config);
 
   const serializable = { options: '-c default_transaction_isolation=serializable' };
   describe.each([
@@ -67,7 +30,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
 
   test('batches the queries of schedules that each call inPostgres with the same name', async () => {
     const pool = newPool();
-    const query = vi.spyOn(pool, 'query');
+    const query = vi.spyOn(pool, 'connect');
     const replica = newReplica(pool, 'batching');
     const runOnce = (name: string): Promise<void> => {
       const done = new AbortController();
@@ -105,30 +68,10 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     expect(pool.listenerCount('error')).toBe(1);
   });
 
-  test.skipIf(!hasPgBouncer)(
+  test.skipIf(!hasPooler)(
     'works through PgBouncer in transaction mode, and leaves no session state',
     async () => {
-      const directory = mkdtempSync(join(tmpdir(), 'raftbeat-pgbouncer-'));
-      chmodSync(directory, 0o755);
-      const file = join(directory, 'pgbouncer.ini');
-      const args = (port: string): string[] => {
-        const lines = [
-          '[databases]',
-          `postgres = host=127.0.0.1 port=${postgres.port} user=postgres`,
-          '[pgbouncer]',
-          'listen_addr = 127.0.0.1',
-          `listen_port = ${port}`,
-          'unix_socket_dir =',
-          'auth_type = any',
-          'pool_mode = transaction',
-          'default_pool_size = 2',
-        ];
-        writeFileSync(file, lines.join('\n'));
-        return [file];
-      };
-      const bouncer = await Server.start({ name: PGBOUNCER, args, ...otherThanRoot() });
-      cleanups.push(() => bouncer.end().then(() => rmSync(directory, { recursive: true })));
-      const pool = newPool({ port: bouncer.port });
+      const pool = newPool({ port: await startPgBouncer(postgres) });
       await pool.query('DROP TABLE IF EXISTS raftbeat_records');
       for (const { run } of recordContract({ open: (name) => dedicated(pool, name) })) await run();
       const tokens: number[] = [];
@@ -138,7 +81,8 @@ describe.skipIf(!hasServer)('inPostgres', () => {
       };
       await Promise.all(Array.from({ length: 5 }, leadOnce));
       expect(tokens).toEqual([...new Set(tokens)].sort());
-      expect((await pool.query('SHOW synchronous_commit')).rows).toEqual([{ synchronous_commit: 'off' }]);
+      const settings = `SELECT current_setting('synchronous_commit') AS commit, current_setting('lock_timeout') AS lock`;
+      expect((await pool.query(settings)).rows).toEqual([{ commit: 'off', lock: '0' }]);
     },
   );
 
@@ -172,7 +116,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     const replica = replicaWith('right');
     const error = await replica.start().catch((cause) => cause);
     expect(error.code).toBe('STORE_FAILED');
-    await admin.query(error.message.slice(error.message.indexOf('CREATE TABLE')).replace('<role>', 'app'));
+    await admin.query(error.message.slice(error.message.indexOf('CREATE')).replaceAll('<role>', 'app'));
     await replica.start();
     expect(await inPostgres(admin, 'role').read(call())).toContain(replica.label);
   });
@@ -187,6 +131,28 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     expect((await pool.query(`TABLE ${schema}.raftbeat_records`)).rows).toEqual([{ name, value: 'a' }]);
   });
 
+  test.each(['on', 'off'])(
+    'stores any text unchanged with standard_conforming_strings %s',
+    async (setting) => {
+      const pool = newPool({ options: `-c standard_conforming_strings=${setting}` });
+      const text = `${setting} \\'; DROP TABLE raftbeat_records; -- $1 $& \\x41 \n 名 😀 \\`;
+      const record = inPostgres(pool, text);
+      expect(await record.swap(null, text, call())).toBe(true);
+      expect(await record.swap(text, `${text}'`, call())).toBe(true);
+      const { rows } = await pool.query('SELECT value FROM raftbeat_records WHERE name = $1', [text]);
+      expect(rows).toEqual([{ value: `${text}'` }]);
+      await expect(record.swap(`${text}'`, 'a\0b', call())).rejects.toThrow('NUL');
+    },
+  );
+
+  test('a replica that starts after a clean stop leads within a tenth of its timeout', async () => {
+    const pool = newPool();
+    const first = newReplica(pool, 'deploy');
+    await first.elect();
+    await first.stop();
+    await newReplica(pool, 'deploy', 60_000).elect({ signal: AbortSignal.timeout(6_000) });
+  });
+
   test('a replica opens one connection outside the pool, and closes it at stop', async () => {
     const [admin, pool] = [newPool(), newPool({ application_name: 'lease', max: 1 })];
     const replica = newReplica(pool, 'connections');
@@ -195,25 +161,5 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     expect(pool.totalCount).toBe(0);
     await replica.stop();
     await expect.poll(() => backends(admin, 'lease')).toEqual([]);
-  });
-
-  test('replaces the connection after a timeout, without leaking backends that wait for a lock', async () => {
-    const [admin, locker] = [newPool(), newPool({ max: 1, idleTimeoutMillis: 0 })];
-    const record = dedicated(newPool({ application_name: 'blocked' }), 'locked');
-    await record.swap(null, 'a', call());
-    await locker.query('BEGIN; LOCK TABLE raftbeat_records');
-    let previous: number | undefined;
-    for (let round = 0; round < 3; round++) {
-      const timeout = new AbortController();
-      const read = record.read(timeout);
-      await expect
-        .poll(() => backends(admin, 'blocked'))
-        .toEqual([{ pid: expect.toSatisfy((pid) => pid !== previous), wait: 'Lock' }]);
-      previous = (await backends(admin, 'blocked'))[0]?.pid;
-      timeout.abort();
-      await expect(read).rejects.toBe(timeout.signal.reason);
-    }
-    await locker.query('COMMIT');
-    expect(await record.read(call())).toBe('a');
   });
 });

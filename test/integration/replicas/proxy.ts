@@ -7,6 +7,9 @@ export type Fault = 'hang' | 'late' | 'reset';
 /** A TCP proxy in front of PostgreSQL that injects network faults. */
 export class FaultyProxy implements Disposable {
   url = '';
+  port = 0;
+  /** The port that new connections go to. */
+  target = 0;
   isPartitioned = false;
   roundTripMs = 0;
   lateMs = 0;
@@ -14,21 +17,29 @@ export class FaultyProxy implements Disposable {
   nextUpdate: Fault | null = null;
   readonly #server = createServer({ noDelay: true });
   readonly #sockets: Socket[] = [];
+  readonly #silent = new Set<Socket>();
 
   static async start(port: number): Promise<FaultyProxy> {
     const proxy = new FaultyProxy();
+    proxy.target = port;
     proxy.#server.on('connection', (client) =>
-      proxy.#relay(client, connect({ port, host: '127.0.0.1', noDelay: true })),
+      proxy.#relay(client, connect({ port: proxy.target, host: '127.0.0.1', noDelay: true })),
     );
     await once(proxy.#server.listen(0, '127.0.0.1'), 'listening');
-    proxy.url = `postgres://postgres@127.0.0.1:${(proxy.#server.address() as AddressInfo).port}/postgres`;
+    proxy.port = (proxy.#server.address() as AddressInfo).port;
+    proxy.url = `postgres://postgres@127.0.0.1:${proxy.port}/postgres`;
     return proxy;
+  }
+
+  /** Makes the open connections drop everything for good, as a failover does when it closes none. */
+  silence(): void {
+    for (const socket of this.#sockets) this.#silent.add(socket);
   }
 
   #relay(client: Socket, server: Socket): void {
     let fault: Fault | null = null;
     const later = (send: () => void): void => {
-      if (this.isPartitioned || fault === 'hang') return;
+      if (this.isPartitioned || fault === 'hang' || this.#silent.has(client)) return;
       setTimeout(send, fault === 'late' ? this.lateMs : this.roundTripMs / 2);
     };
     for (const socket of [client, server]) this.#sockets.push(socket.on('error', () => {}));

@@ -7,7 +7,6 @@ const format1 = (state: string): string =>
 
 test.each([
   ['held', 'http://10.0.3.7:3000'],
-  ['released', undefined],
   ['vacant', undefined],
 ])('honors the timeout and term of a %s lease in format 1', async (state, leader) => {
   const world = new World();
@@ -17,5 +16,13 @@ test.each([
   expect(replica.leader?.ip).toBe(leader);
   expect(world.record.value).toBe(format1(state));
   await world.run(200);
+  expect(replica.fencingToken).toBeGreaterThan(4_000_000_000_000);
+});
+
+test('continues after the term of a released lease in format 1', async () => {
+  const world = new World();
+  world.record.value = format1('released');
+  const { replica } = world.start();
+  await world.run(100);
   expect(replica.fencingToken).toBeGreaterThan(4_000_000_000_000);
 });

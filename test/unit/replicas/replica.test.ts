@@ -135,6 +135,44 @@ describe('observability', () => {
     },
   );
 
+  test.each([
+    ['says nothing if only the writes of candidates are lost', 1, []],
+    ['names the last term that led', 0, [expect.stringContaining('after term LED;')]],
+  ])('after a restore, %s', async (_name, backupIndex, expected) => {
+    const world = new World();
+    const [first, second] = await world.pair();
+    const backups = [world.record.value];
+    const witness = world.start();
+    witness.link = (call) => (call === 'swap' ? { fails: 'before' } : {});
+    void first.replica.stop();
+    await world.run(TIMEOUT);
+    const led = String(second.replica.fencingToken);
+    second.link = (call) => (call === 'swap' ? { fails: 'after' } : {});
+    second.pausedUntil = world.now + 2 * TIMEOUT;
+    await world.run(TIMEOUT);
+    backups.push(world.record.value);
+    await world.run(3 * TIMEOUT);
+    expect(witness.replica.term).toBeGreaterThan(Number(led));
+
+    world.record.value = backups[backupIndex] as string;
+    second.pausedUntil = Infinity;
+    await world.run(TIMEOUT);
+    const warnings = witness.warnings.filter(({ code }) => code === 'RECORD_ROLLED_BACK');
+    expect(warnings.map(({ message }) => message.replace(led, 'LED'))).toEqual(expected);
+  });
+
+  test('a follower learns of a new leader soon after it has read the write of the candidate', async () => {
+    const world = new World();
+    const candidate = world.start();
+    candidate.link = () => ({ requestMs: 20 });
+    while (!world.record.value?.includes('candidate')) await world.run(1);
+    const { replica } = world.start();
+    await world.run(10);
+    expect(replica.leader).toBeNull();
+    await world.run(0.05 * TIMEOUT);
+    expect(replica.leader?.ip).toBe(candidate.replica.label);
+  });
+
   test('works with the Prometheus, OpenTelemetry and diagnostics exporters', async () => {
     const world = new World();
     const { replica } = world.start({ label: 'web' });

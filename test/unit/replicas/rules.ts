@@ -71,7 +71,7 @@ const RULES = {
     await world.run(TIMEOUT);
     assert.equal(world.tokens.length, 2);
   },
-  async 'a restored release does not end the wait'(world) {
+  async 'a restored release does not end the wait of a replica that has seen a later term'(world) {
     const [first, second] = await world.pair();
     void first.replica.stop();
     await world.run(5);
@@ -82,7 +82,6 @@ const RULES = {
     await world.run(TIMEOUT / 2);
     second.pausedUntil = Infinity;
     world.record.value = backup;
-    world.start();
     await world.run(2 * TIMEOUT);
     assert.equal(world.tokens.length, 3);
     assert.deepEqual(
@@ -90,25 +89,33 @@ const RULES = {
       ['RECORD_ROLLED_BACK'],
     );
   },
-  async 'a restored release of an unseen leadership does not end the wait after a long pause'(world) {
-    const [first, sleeper] = await world.pair();
-    sleeper.pausedUntil = world.now + 2 * TIMEOUT + 1;
-    const second = world.start();
-    await world.run(TIMEOUT / 2);
+  async 'a replica that starts after a clean stop leads within a tenth of a timeout'(world) {
+    const first = world.start();
+    await world.run(1.5 * TIMEOUT);
     void first.replica.stop();
-    await world.run(TIMEOUT / 2);
-    const third = world.start();
-    await world.run(TIMEOUT / 2);
-    void second.replica.stop();
-    await world.run(5);
-    const backup = world.record.value;
-    assert.match(backup ?? '', /released/);
-    await world.run(TIMEOUT / 2 - 5);
-    assert.ok(world.leader === third);
-    third.pausedUntil = Infinity;
-    world.record.value = backup;
+    await world.run(10);
+    const second = world.start();
+    await world.run(0.1 * TIMEOUT);
+    assert.ok(world.leader === second);
+  },
+  async 'a replica that resigns leaves the lease to another'(world) {
+    const [leader, follower] = await world.pair();
+    follower.pausedUntil = world.now + 0.8 * TIMEOUT;
+    void leader.replica.resign();
+    await world.run(0.9 * TIMEOUT);
+    assert.ok(world.leader === follower);
+  },
+  async 'no replica reports a leader while writes commit too late'(world) {
+    const pair = await world.pair();
+    for (const process of pair) process.link = (call) => (call === 'swap' ? { replyMs: Infinity } : {});
+    pair[0].pausedUntil = world.now + 2 * TIMEOUT;
     await world.run(2 * TIMEOUT);
-    assert.ok(world.leader === sleeper);
+    for (let step = 0; step < 100; step++) {
+      await world.run(TIMEOUT / 20);
+      for (const { replica } of pair)
+        assert.deepEqual([replica.leader, replica.metrics().health.ok], [null, false]);
+    }
+    assert.equal(pair[1].warnings.filter(({ code }) => code === 'RECORD_UNAVAILABLE').length, 1);
   },
   async 'tokens increase after the record and all replicas are lost'(world) {
     for (const process of await world.pair()) process.pausedUntil = Infinity;

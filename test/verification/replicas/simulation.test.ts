@@ -28,8 +28,8 @@ const MUTANTS: readonly Mutant[] = [
     3,
     "a leader does not renew another replica's entry",
     'record-lease',
-    "this.ownTerm === term, 'held'",
-    "true, 'held'",
+    "this.ownTerm === term, { state: 'held'",
+    "true, { state: 'held'",
   ],
   [
     4,
@@ -70,8 +70,8 @@ const MUTANTS: readonly Mutant[] = [
     6,
     'the leader renews until its job has ended, then releases',
     'record-lease',
-    "'released', term",
-    "'held', term",
+    "state: 'released', term",
+    "state: 'held', term",
   ],
   [
     7,
@@ -82,17 +82,18 @@ const MUTANTS: readonly Mutant[] = [
   ],
   [
     8,
-    'a restored release does not end the wait',
+    'a restored release does not end the wait of a replica that has seen a later term',
     'record-lease',
-    'this.#isHandover(entry, now)',
-    "entry.state === 'released'",
+    'term >= this.highestTerm',
+    'true',
   ],
+  [8, 'a replica that resigns leaves the lease to another', 'record-lease', 'writer !== this.#id', 'true'],
   [
     8,
-    'a restored release of an unseen leadership does not end the wait after a long pause',
+    'a replica that starts after a clean stop leads within a tenth of a timeout',
     'record-lease',
-    'now - this.#observedAt < entry.timeoutMs',
-    'true',
+    'this.#isHandover(entry)',
+    'false',
   ],
   [
     9,
@@ -129,6 +130,7 @@ const MUTANTS: readonly Mutant[] = [
     'this.#dedicated ?? record',
     'record',
   ],
+  [13, 'no replica reports a leader while writes commit too late', 'record-lease', ', candidate: true', ''],
 ];
 
 test.each(MUTANTS)('removing rule %i fails "%s"', async (rule, caughtBy, file, find, replace) => {

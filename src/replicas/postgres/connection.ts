@@ -1,0 +1,141 @@
+import { abortable } from '../abortable.js';
+import { CallLimit } from '../call-limit.js';
+import { type Client, type Pool, type Rows, rowsOf, untilIdle } from './driver.js';
+import { isStatementError } from './errors.js';
+
+const LOGIN_TIMEOUT_MS = 30_000;
+
+/** How long the server gets to confirm an orderly close. */
+const GOODBYE_MS = 1_000;
+
+/** A login of `pg-native` cannot be canceled, and occupies one of the four threads that the process needs for files and DNS. */
+const nativeLogins = new CallLimit(1);
+
+/** How long opening a connection may take, including the pool's hooks. */
+export function loginTimeoutMs({ options }: Pool): number {
+  return Math.max(LOGIN_TIMEOUT_MS, Number(options.connectionTimeoutMillis) || 0);
+}
+
+/** One connection outside the pool, with the pool's settings and hooks. */
+export class Connection {
+  readonly #pool: Pool;
+  readonly #client: Client;
+  readonly #query: Client['query'];
+  readonly #closed = new AbortController();
+  #login: Promise<unknown> = Promise.resolve();
+  #isAnnounced = false;
+
+  /** Logs in, and runs the hooks that the pool runs before `verify`. Aborting `signal` closes the connection, even later. */
+  static async open(pool: Pool, signal: AbortSignal): Promise<Connection> {
+    signal.throwIfAborted();
+    const connection = new Connection(pool);
+    signal.addEventListener('abort', () => connection.destroy(signal.reason));
+    await connection.#setUp(() => connection.#connect());
+    return connection;
+  }
+
+  private constructor(pool: Pool) {
+    this.#pool = pool;
+    this.#client = new pool.Client(settingsOf(pool));
+    this.#client.on('error', (error) => this.destroy(error));
+    this.#query = this.#client.query.bind(this.#client);
+    this.#client.query = (...args) => this.#queryForHook(args);
+  }
+
+  get isClosed(): boolean {
+    return this.#closed.signal.aborted;
+  }
+
+  /** Runs the pool's `verify` hook, if it has one. */
+  verify(): Promise<void> {
+    const { options } = this.#pool;
+    return this.#setUp(async () => {
+      if (options.verify === undefined) return;
+      await new Promise<void>((resolve, reject) => {
+        const result = options.verify?.(this.#client, (error) => (error ? reject(error) : resolve()));
+        Promise.resolve(result).catch(reject);
+      });
+      await untilIdle(this.#client);
+    });
+  }
+
+  /** Calls must not overlap. */
+  readonly query = async (text: string, signal: AbortSignal): Promise<Rows> => {
+    const run = async (): Promise<unknown> => this.#query(text);
+    return rowsOf(await abortable(signal, () => abortable(this.#closed.signal, run)));
+  };
+
+  /** Says goodbye, which keeps the server's log clean. It does not keep the process alive if the server is unreachable. */
+  close(): void {
+    if (!this.#end(new Error('the connection was closed'))) return;
+    const stream = this.#client.connection?.stream;
+    stream?.unref?.();
+    setTimeout(() => stream?.destroy(), GOODBYE_MS).unref();
+  }
+
+  destroy(reason: unknown): void {
+    if (this.#end(reason)) this.#client.connection?.stream.destroy();
+  }
+
+  /** Returns whether the connection was still open. */
+  #end(reason: unknown): boolean {
+    if (this.isClosed) return false;
+    this.#closed.abort(reason);
+    const client = this.#client;
+    const end = (): Promise<void> => client.end();
+    const ended = client.connection === undefined ? this.#login.then(end, end) : end();
+    // Applications that track clients in a `connect` listener forget them here.
+    ended.then(() => this.#isAnnounced && this.#pool.emit('remove', client)).catch(() => {});
+    return true;
+  }
+
+  async #connect(): Promise<void> {
+    const [pool, client] = [this.#pool, this.#client];
+    const logIn = async (): Promise<unknown> => this.isClosed || client.connect();
+    this.#login = client.connection === undefined ? nativeLogins.run(logIn) : logIn();
+    await this.#login;
+    this.#closed.signal.throwIfAborted();
+    await pool.options.onConnect?.(client);
+    this.#closed.signal.throwIfAborted();
+    this.#isAnnounced = true;
+    pool.emit('connect', client);
+    await untilIdle(client);
+  }
+
+  async #setUp(step: () => Promise<void>): Promise<void> {
+    try {
+      await abortable(this.#closed.signal, step);
+    } catch (error) {
+      this.destroy(error);
+      throw error;
+    }
+  }
+
+  /**
+   * Runs a query of the application's hooks, which never settles if the connection fails. A hook often handles no errors, and closing
+   * a connection that the application does not even use must not crash its process.
+   */
+  #queryForHook(args: readonly unknown[]): unknown {
+    const isMuted = (error: unknown): boolean => {
+      if (error && !isStatementError(error)) this.destroy(error);
+      return Boolean(error) && this.isClosed;
+    };
+    const guard = (arg: unknown): unknown =>
+      typeof arg === 'function'
+        ? (error: unknown, result: unknown) => isMuted(error) || arg(error, result)
+        : arg;
+    const result = this.#query(...args.map(guard));
+    if (!(result instanceof Promise)) return result;
+    return result.catch((error) => (isMuted(error) ? new Promise(() => {}) : Promise.reject(error)));
+  }
+}
+
+/** Read at each login, because applications rotate credentials in place. The password is not enumerable, so a spread would lose it. */
+function settingsOf({ options }: Pool): object {
+  const connectionTimeoutMillis = options.connectionTimeoutMillis || LOGIN_TIMEOUT_MS;
+  const copy: object = Object.create(
+    Object.getPrototypeOf(options),
+    Object.getOwnPropertyDescriptors(options),
+  );
+  return Object.assign(copy, { connectionTimeoutMillis });
+}

@@ -1,0 +1,62 @@
+// The parts of the `pg` package that raftbeat uses. `@types/pg` does not declare all of them, so each release of `pg` needs a test run.
+import { type EventEmitter, once } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
+
+/** A `Pool` from the `pg` package, version 8.0.3 or later. Only its shape is declared, so that raftbeat does not depend on `pg`. */
+export interface PostgresPool {
+  /** Runs one statement with parameters. */
+  query(text: string, values: string[]): Promise<{ readonly rows: readonly unknown[] }>;
+  /** The connection settings. */
+  readonly options: object;
+}
+
+export interface Pool extends PostgresPool {
+  readonly Client: new (options: object) => Client;
+  readonly options: {
+    readonly connectionTimeoutMillis?: number;
+    readonly maxLifetimeSeconds?: number;
+    readonly onConnect?: (client: Client) => unknown;
+    readonly verify?: (client: Client, done: (error?: unknown) => void) => unknown;
+  };
+  query(text: string, values?: string[]): Promise<Result>;
+  /** Missing in a wrapper that exposes only `query`. */
+  connect?(): Promise<PooledClient>;
+  listenerCount(event: 'error'): number;
+  on(event: 'error', listener: () => void): unknown;
+  emit(event: 'connect' | 'remove', client: Client): unknown;
+}
+
+export interface Client extends EventEmitter {
+  /** Missing in the native bindings, like `readyForQuery`. */
+  readonly connection?: { readonly stream: { destroy(): void; unref?(): void } };
+  readonly readyForQuery?: boolean;
+  connect(): Promise<unknown>;
+  query(...args: unknown[]): unknown;
+  end(): Promise<void>;
+}
+
+export interface PooledClient extends Client {
+  release(destroy?: boolean): void;
+}
+
+interface Result {
+  readonly rows: readonly unknown[];
+}
+
+export type Rows = readonly Readonly<Record<string, string | null>>[];
+
+/** Runs SQL, and returns the rows of its last statement. Rejects as soon as `signal` is aborted. */
+export type Query = (text: string, signal: AbortSignal) => Promise<Rows>;
+
+export function rowsOf(results: unknown): Rows {
+  return ([results].flat().at(-1) as Result).rows as Rows;
+}
+
+/** Waits for the queries of the pool's `connect` listeners, which `pg` does not wait for. Rejects if the connection fails. */
+export async function untilIdle(client: Client): Promise<void> {
+  while (client.readyForQuery === false) {
+    await once(client, 'drain');
+    // A listener may follow one query with another.
+    await setImmediate();
+  }
+}

@@ -1,0 +1,64 @@
+import type { RaftWarning } from '../../runtime/health/warnings.js';
+import type { DedicatedRecord } from '../record.js';
+import { Connection } from './connection.js';
+import type { Pool } from './driver.js';
+import { LeaseConnection } from './lease-connection.js';
+import { bounded } from './sql.js';
+import { Table } from './table.js';
+
+/** Bounds the wait for a lock while a connection is being opened. Each further attempt would otherwise leave a backend behind. */
+const LOOKUP_TIMEOUT_MS = 250;
+
+/**
+ * A row that holds a lease, and the connections to it. Version 0.3.0 skipped the pool's `verify` hook. If the hook leads away from a lease
+ * that such a replica may still use, it is skipped here too: moving the lease would elect a second leader.
+ */
+export class LeaseRow {
+  readonly #pool: Pool;
+  readonly #name: string;
+  readonly #table: Table;
+  /** The schema of a lease that only an unverified connection finds. */
+  #unverifiedSchema: string | null = null;
+
+  constructor(pool: Pool, name: string, schema: string | undefined) {
+    this.#pool = pool;
+    this.#name = name;
+    this.#table = new Table(schema);
+  }
+
+  open(warn: (warning: RaftWarning) => void): DedicatedRecord {
+    let hasWarned = false;
+    const connect = async (signal: AbortSignal): Promise<Connection> => {
+      const connection = await this.#connect(signal);
+      if (this.#unverifiedSchema !== null && !hasWarned) {
+        hasWarned = true;
+        warn({ code: 'RECORD_MISPLACED', message: misplacedText(this.#name, this.#unverifiedSchema) });
+      }
+      return connection;
+    };
+    const connection = new LeaseConnection(this.#pool, connect, warn);
+    return { ...this.#table.row(this.#name, connection.query), close: () => connection.close() };
+  }
+
+  async #connect(signal: AbortSignal): Promise<Connection> {
+    const connection = await Connection.open(this.#pool, signal);
+    if (this.#unverifiedSchema !== null) return connection;
+    const find = (): Promise<string | null> =>
+      Table.findRow(this.#name, (text) => connection.query(bounded(text, LOOKUP_TIMEOUT_MS), signal));
+    const mayMove = this.#pool.options.verify !== undefined && !this.#table.isPinned;
+    const unverified = mayMove ? await find() : null;
+    await connection.verify();
+    if (unverified === null || unverified === (await find())) return connection;
+    connection.close();
+    this.#unverifiedSchema = unverified;
+    this.#table.pin(unverified);
+    return Connection.open(this.#pool, signal);
+  }
+}
+
+function misplacedText(name: string, schema: string): string {
+  return (
+    `the lease ${JSON.stringify(name)} stays in the schema ${JSON.stringify(schema)}, where it already exists, although the pool's \`verify\` hook selects another schema or role. ` +
+    'Environments that differ only in that hook share this lease. Pass the `schema` option to inPostgres; to change the schema, stop every replica first'
+  );
+}

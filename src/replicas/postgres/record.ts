@@ -1,0 +1,86 @@
+import { checkOption, RaftError } from '../../core/errors.js';
+import { checkUnknownOptions } from '../../runtime/unknown-options.js';
+import type { SharedRecord } from '../record.js';
+import type { Pool, PostgresPool } from './driver.js';
+import { LeaseRow } from './lease-row.js';
+import { PoolBorrower } from './pool-borrower.js';
+import { Table } from './table.js';
+
+/** Options of {@link inPostgres}. */
+export interface PostgresOptions {
+  /**
+   * The schema of the table, spelled as in `pg_namespace`, without quotes. Changing it moves the record, so stop every replica first.
+   *
+   * @default the schema in which the search path first finds the table
+   */
+  readonly schema?: string | undefined;
+}
+
+/** Keeps the name within the size limit of an index entry. */
+const MAX_NAME_LENGTH = 500;
+/** PostgreSQL truncates a longer identifier. */
+const MAX_SCHEMA_BYTES = 63;
+
+const NOT_A_POOL =
+  'pool must be a Pool from the pg package: pass new pg.Pool(settings). With TypeORM pass dataSource.driver.master, ' +
+  'and with Drizzle db.$client. With Knex or Prisma, create a pg.Pool with the same connection settings';
+
+/** The records that one pool reaches with one `schema` option. */
+interface Scope {
+  readonly table: Table;
+  readonly borrower: PoolBorrower;
+  /** One object per row. Schedules rely on its identity to batch their writes, and to stay out of a replica's lease. */
+  readonly records: Map<string, SharedRecord>;
+}
+
+const scopesByPool = new WeakMap<Pool, Map<string | undefined, Scope>>();
+
+/**
+ * Returns a record stored in one row of the table `raftbeat_records`, which is created on first use. Calls go through `pool`, except
+ * that a `Replica` has a dedicated connection with the pool's settings and hooks. A call through a pool that has no `error` listener adds
+ * one, so that a database restart does not crash the process.
+ *
+ * @param pool a `Pool` from the `pg` package, connected to the primary server
+ * @param name the row's key, 1 to 500 characters. Each election needs its own name, and so do the schedules of each service
+ * @throws RaftError `BAD_OPTION`
+ */
+export function inPostgres(pool: PostgresPool, name: string, options: PostgresOptions = {}): SharedRecord {
+  // The value is not shown, because a connection string or a client contains the password.
+  if (!isPool(pool)) throw new RaftError('BAD_OPTION', NOT_A_POOL);
+  const isName = isText(name) && name.length <= MAX_NAME_LENGTH;
+  checkOption('name', isName, `a string of 1 to ${MAX_NAME_LENGTH} characters without NUL`, name);
+  const { schema, ...unknown } = options ?? {};
+  checkUnknownOptions('inPostgres', unknown);
+  const isSchema = schema === undefined || (isText(schema) && Buffer.byteLength(schema) <= MAX_SCHEMA_BYTES);
+  checkOption('schema', isSchema, `a string of 1 to ${MAX_SCHEMA_BYTES} bytes without NUL`, schema);
+
+  const { table, borrower, records } = scopeOf(pool, schema);
+  const known = records.get(name);
+  if (known !== undefined) return known;
+  const lease = new LeaseRow(pool, name, schema);
+  const record: SharedRecord = {
+    ...table.row(name, borrower.query),
+    dedicated: (warn = () => {}) => lease.open(warn),
+  };
+  records.set(name, record);
+  return record;
+}
+
+function scopeOf(pool: Pool, schema: string | undefined): Scope {
+  const scopes = scopesByPool.get(pool) ?? new Map<string | undefined, Scope>();
+  const scope = scopes.get(schema) ?? {
+    table: new Table(schema),
+    borrower: new PoolBorrower(pool),
+    records: new Map(),
+  };
+  scopesByPool.set(pool, scopes.set(schema, scope));
+  return scope;
+}
+
+function isPool(pool: PostgresPool | undefined): pool is Pool {
+  return typeof pool?.query === 'function' && typeof (pool as Partial<Pool>).Client === 'function';
+}
+
+function isText(value: unknown): value is string {
+  return typeof value === 'string' && value !== '' && !value.includes('\0');
+}

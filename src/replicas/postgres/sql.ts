@@ -1,0 +1,32 @@
+const DEFAULT_TIMEOUT_MS = 10_000;
+
+/** An update can wait twice: for its place in the queue, and then for the transaction that holds the row. */
+const LOCK_SHARE = 0.4;
+
+/**
+ * Makes the server give up on `statement` no later than the caller does. A backend that waits for a lock does not notice that its client
+ * is gone, so each timeout would otherwise leave one behind.
+ *
+ * The result is one message and one implicit transaction. It leaves no session state, as PgBouncer's transaction mode requires, and a
+ * paused client cannot keep it open. Such a message cannot have parameters, but a statement with parameters waits for a table lock before
+ * it can set any timeout.
+ */
+export function bounded(statement: string, timeoutMs: number = DEFAULT_TIMEOUT_MS): string {
+  return [
+    `SET LOCAL lock_timeout = ${Math.ceil(LOCK_SHARE * timeoutMs)}`,
+    `SET LOCAL statement_timeout = ${Math.ceil(timeoutMs)}`,
+    // With `off`, a server crash could undo an acknowledged swap.
+    'SET LOCAL synchronous_commit = on',
+    statement,
+  ].join('; ');
+}
+
+/** An escape string reads the same under any `standard_conforming_strings`. */
+export function literal(text: string): string {
+  if (text.includes('\0')) throw new Error('PostgreSQL cannot store text that contains NUL');
+  return `E'${text.replace(/['\\]/g, '$&$&')}'`;
+}
+
+export function identifier(name: string): string {
+  return `"${name.replaceAll('"', '""')}"`;
+}

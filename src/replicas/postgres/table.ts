@@ -1,0 +1,138 @@
+import { RaftError } from '../../core/errors.js';
+import type { RecordCallOptions, SharedRecord } from '../record.js';
+import type { Query, Rows } from './driver.js';
+import {
+  isMisconfigured,
+  isNotPermitted,
+  SERIALIZATION_FAILURE,
+  sqlState,
+  UNDEFINED_TABLE,
+} from './errors.js';
+import { bounded, identifier, literal } from './sql.js';
+
+const NAME = 'raftbeat_records';
+
+/** `IF NOT EXISTS` does not prevent these when another session creates the table at the same moment. */
+const CREATED_CONCURRENTLY = ['23505', '42P07', '42710'];
+
+const create = (table: string): string =>
+  `CREATE TABLE IF NOT EXISTS ${table} (name text PRIMARY KEY, value text NOT NULL)`;
+
+/** The schema in which the search path finds the table, and the one in which to create it otherwise. */
+const locate = (preferred: string): string => `SELECT
+  (SELECT nspname::text FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace WHERE pg_class.oid = to_regclass('${NAME}')) AS found,
+  coalesce((SELECT nspname FROM pg_namespace WHERE nspname = ${literal(preferred)}), current_schema())::text AS fallback`;
+
+type Run = (text: string) => Promise<Rows>;
+
+/**
+ * The table of records. Its schema is pinned once it is known: a search path can change, or leak from another client of PgBouncer, and a
+ * second table would hold a second election.
+ */
+export class Table {
+  #schema: string | null;
+  readonly #isFixed: boolean;
+
+  /** @param schema a schema that never changes. By default, the search path decides */
+  constructor(schema?: string) {
+    this.#schema = schema ?? null;
+    this.#isFixed = schema !== undefined;
+  }
+
+  get isPinned(): boolean {
+    return this.#schema !== null;
+  }
+
+  pin(schema: string): void {
+    this.#schema = schema;
+  }
+
+  /** The schema in which the search path of a connection finds the row `name`, or null. It creates and pins nothing. */
+  static async findRow(name: string, run: Run): Promise<string | null> {
+    try {
+      const [{ found = null } = {}] = await run(locate(''));
+      const isUsable = `has_table_privilege('${NAME}', 'UPDATE')`;
+      const select = `SELECT 1 FROM ${NAME} WHERE name = ${literal(name)} AND ${isUsable}`;
+      return found !== null && (await run(select)).length > 0 ? found : null;
+    } catch (error) {
+      if (isNotPermitted(error)) return null;
+      throw error;
+    }
+  }
+
+  /** The row `name` as a record. */
+  row(name: string, query: Query): Pick<SharedRecord, 'read' | 'swap'> {
+    const key = literal(name);
+    const run = (
+      statement: (table: string) => string,
+      { signal, timeoutMs }: RecordCallOptions,
+    ): Promise<Rows> =>
+      this.#run(statement, (text) => query(bounded(text, timeoutMs), signal)).catch((cause) =>
+        this.#explain(cause),
+      );
+    return {
+      async read(options) {
+        const [row] = await run((table) => `SELECT value FROM ${table} WHERE name = ${key}`, options);
+        return row?.['value'] ?? null;
+      },
+      async swap(expected, next, options) {
+        const swap = (table: string): string =>
+          expected === null
+            ? `INSERT INTO ${table} (name, value) VALUES (${key}, ${literal(next)}) ON CONFLICT (name) DO NOTHING RETURNING 1`
+            : `UPDATE ${table} SET value = ${literal(next)} WHERE name = ${key} AND value = ${literal(expected)} RETURNING 1`;
+        try {
+          return (await run(swap, options)).length === 1;
+        } catch (error) {
+          // Above the READ COMMITTED isolation level, losing a race is reported as an error.
+          if (sqlState(error) === SERIALIZATION_FAILURE) return false;
+          throw error;
+        }
+      },
+    };
+  }
+
+  async #run(statement: (table: string) => string, run: Run): Promise<Rows> {
+    if (this.isPinned) {
+      try {
+        return await run(statement(qualified(this.#schema)));
+      } catch (error) {
+        if (sqlState(error) !== UNDEFINED_TABLE) throw error;
+      }
+    }
+    await this.#findOrCreate(run);
+    return run(statement(qualified(this.#schema)));
+  }
+
+  /** A table that has disappeared may have been moved. If not, it is created where it was, whatever the search path is by now. */
+  async #findOrCreate(run: Run): Promise<void> {
+    const [{ found = null, fallback = null } = {}] = this.#isFixed
+      ? [{ fallback: this.#schema }]
+      : await run(locate(this.#schema ?? ''));
+    if (found === null)
+      await run(create(qualified(fallback))).catch((error: unknown) => {
+        if (!CREATED_CONCURRENTLY.includes(sqlState(error))) throw error;
+      });
+    this.#schema = found ?? fallback;
+  }
+
+  /** Rethrows `cause`, as a RaftError if it needs an operator. */
+  #explain(cause: unknown): never {
+    if (!isNotPermitted(cause) && !isMisconfigured(cause)) throw cause;
+    const table = qualified(this.#schema);
+    const advice = isNotPermitted(cause) ? `. Run this as an administrator: ${setUp(this.#schema)}` : '';
+    const message = `cannot use the PostgreSQL table ${table}: ${(cause as Error).message}${advice}`;
+    throw new RaftError('STORE_FAILED', message, { cause });
+  }
+}
+
+function qualified(schema: string | null): string {
+  return schema === null ? NAME : `${identifier(schema)}.${NAME}`;
+}
+
+function setUp(schema: string | null): string {
+  const table = qualified(schema);
+  const forTable = `${create(table)}; GRANT SELECT, INSERT, UPDATE ON ${table} TO <role>;`;
+  if (schema === null) return forTable;
+  const quoted = identifier(schema);
+  return `CREATE SCHEMA IF NOT EXISTS ${quoted}; GRANT USAGE ON SCHEMA ${quoted} TO <role>; ${forTable}`;
+}

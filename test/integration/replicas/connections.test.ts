@@ -1,0 +1,189 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import pg from 'pg';
+import { inPostgres } from 'raftbeat/replicas';
+import { describe, expect, test } from 'vitest';
+import { hasPgBouncer, startPgBouncer } from '../brokers/pgbouncer.js';
+import { hasPostgres } from '../brokers/postgres.js';
+import { backends, call, dedicated, messages, newReplica, poolOn, proxyTo, sharedServer } from './support.js';
+
+const hasPooler = await hasPgBouncer();
+const within = (timeoutMs: number) => ({ signal: AbortSignal.timeout(timeoutMs), timeoutMs });
+
+/** Like an instrumentation library, which tags each statement. */
+class CommentingClient extends pg.Client {
+  override query(...[text, ...rest]: unknown[]): never {
+    return Reflect.apply(super.query, this, [`/* service=billing */ ${text}`, ...rest]) as never;
+  }
+}
+
+// Vitest fails the run on an unhandled rejection, which is what would crash a service.
+describe.skipIf(!(await hasPostgres()))('connections', () => {
+  const server = sharedServer();
+  const newPool = (config?: pg.PoolConfig) => poolOn(server.port, config);
+  const KINDS = [
+    ['a lease', dedicated],
+    ['a pooled record', inPostgres],
+  ] as const;
+
+  describe.each(KINDS)('of %s', (_name, open) => {
+    describe.each(['SELECT FROM raftbeat_records FOR UPDATE', 'LOCK raftbeat_records'])(
+      'behind %s',
+      (lock) => {
+        test.each(hasPooler ? ['PostgreSQL', 'PgBouncer'] : ['PostgreSQL'])(
+          'leave no backend waiting on %s',
+          async (kind) => {
+            const port =
+              kind === 'PgBouncer' ? await startPgBouncer(server, 'default_pool_size = 20') : server.port;
+            const onConnect = (client: pg.ClientBase) => client.query('SET ROLE owner');
+            const record = open(
+              poolOn(port, { application_name: 'blocked', Client: CommentingClient, onConnect }),
+              'row',
+            );
+            await record.swap(null, 'a', call());
+            const [admin, locker] = [newPool(), newPool({ max: 1 })];
+            await locker.query(`BEGIN; ${lock}`);
+            for (let round = 0; round < 4; round++)
+              await expect(record.swap('a', 'b', { ...call(), timeoutMs: 500 })).rejects.toThrow(
+                'lock timeout',
+              );
+            expect(await backends(admin, 'blocked')).toMatchObject([{ state: 'idle' }]);
+            await locker.query('COMMIT');
+            expect(await record.read(call())).toBe('a');
+          },
+        );
+      },
+    );
+
+    test.skipIf(!hasPooler).each<[string, (client: pg.ClientBase) => unknown]>([
+      ['an unawaited query', (client) => void client.query('SELECT 1')],
+      ['an async function', async (client) => void (await client.query('SELECT 1'))],
+      ['a callback that throws', (client) => client.query('SELECT 1', (error) => expect(error).toBeNull())],
+    ])('survive a timeout while the connect listener is %s', async (_kind, listener) => {
+      const port = await startPgBouncer(server);
+      const control = poolOn(port, { database: 'pgbouncer' });
+      await poolOn(port).query('SELECT 1');
+      const record = open(poolOn(port).on('connect', listener), 'row');
+      await control.query('PAUSE');
+      for (let round = 0; round < 4; round++)
+        await expect(record.read(within(200))).rejects.toMatchObject({ name: 'TimeoutError' });
+      await control.query('RESUME');
+      expect(await record.read(call())).toBeNull();
+    });
+
+    test('work again after the open ones go silent', async () => {
+      const proxy = await proxyTo(server.port);
+      const pool = poolOn(proxy.port, { idleTimeoutMillis: 0 });
+      await Promise.all([1, 2, 3].map(() => pool.query('SELECT pg_sleep(0.1)')));
+      const record = open(pool, 'row');
+      await record.swap(null, 'a', call());
+      proxy.silence();
+      for (let left = open === dedicated ? 1 : 3; left > 0; left--)
+        await expect(record.read(within(100))).rejects.toThrow();
+      expect(await record.read(call())).toBe('a');
+      expect(pool.totalCount).toBe(pool.idleCount);
+    });
+
+    test('work again after logins that never end, and leave at most one in the pool', async () => {
+      const proxy = await proxyTo(server.port);
+      const pool = poolOn(proxy.port);
+      const record = open(pool, 'row');
+      proxy.isPartitioned = true;
+      for (let round = 0; round < 4; round++) await expect(record.read(within(100))).rejects.toThrow();
+      proxy.silence();
+      proxy.isPartitioned = false;
+      expect(await record.read(call())).toBeNull();
+      expect(pool.totalCount).toBeLessThanOrEqual(1);
+    });
+  });
+
+  test('a connect listener still gets the errors of its own statements', async () => {
+    const codes: string[] = [];
+    const pool = newPool().on('connect', (client) =>
+      client.query('SELECT 1 / 0').catch(({ code }) => codes.push(code)),
+    );
+    await dedicated(pool, 'row').read(call());
+    expect(codes).toEqual(['22012']);
+  });
+
+  test('a login that takes longer than a call still elects', async () => {
+    const password = () => delay(1_200, 'right');
+    const replica = newReplica(newPool({ user: 'app', password }), 'lease', 2_000);
+    await expect(replica.elect()).resolves.toHaveProperty('fencingToken');
+  });
+
+  test("a leader follows the pool's lifetime without losing its lease, with at most two connections", async () => {
+    const [admin, pool] = [newPool(), newPool({ application_name: 'lease', maxLifetimeSeconds: 0.2 })];
+    const clients = new Set<unknown>();
+    pool.on('connect', (client) => clients.add(client)).on('remove', (client) => clients.delete(client));
+    const replica = newReplica(pool, 'lease', 3_000);
+    const { signal } = await replica.elect();
+    const pids = new Set<number>();
+    while (pids.size < 20) {
+      const open = await backends(admin, 'lease');
+      expect(open.length).toBeLessThanOrEqual(2);
+      for (const { pid } of open) pids.add(pid);
+    }
+    expect([signal.aborted, replica.warnings]).toEqual([false, []]);
+    await replica.stop();
+    await expect.poll(() => clients.size).toBe(0);
+  });
+
+  test('a leader that cannot reconnect keeps its lease and warns, until the password is rotated in place', async () => {
+    const [admin, pool] = [newPool(), newPool({ user: 'app', password: 'right', maxLifetimeSeconds: 0.2 })];
+    const replica = newReplica(pool, 'lease', 3_000);
+    const { signal } = await replica.elect();
+    await admin.query(`ALTER ROLE app PASSWORD 'new'`);
+    await expect
+      .poll(() => messages(replica, 'RECONNECT_FAILED'))
+      .toEqual([expect.stringContaining('password')]);
+    pool.options.password = 'new';
+    await new Promise((resolve) => pool.once('connect', resolve));
+    expect([signal.aborted, replica.warnings.length]).toEqual([false, 1]);
+  });
+
+  describe.skipIf(!hasPooler)('start()', () => {
+    const startThrough = async (config: pg.PoolConfig, ...settings: string[]) => {
+      const port = await startPgBouncer(server, 'auth_type = scram-sha-256', ...settings);
+      return newReplica(poolOn(port, { password: 'right', ...config }), 'lease', 60_000);
+    };
+
+    test.each<[string, pg.PoolConfig, string]>([
+      ['a wrong password', { password: 'wrong' }, 'scram-sha-256'],
+      ['a wrong password', { password: 'wrong' }, 'md5'],
+      ['a wrong password', { password: 'wrong' }, 'plain'],
+      ['a missing password', { password: undefined }, 'scram-sha-256'],
+      ['a missing password', { password: undefined }, 'md5'],
+      ['a missing password', { password: undefined }, 'plain'],
+      ['an unknown role', { user: 'nobody' }, 'scram-sha-256'],
+      ['an unknown role', { user: 'nobody' }, 'trust'],
+      ['a database that PgBouncer does not know', { database: 'unknown' }, 'scram-sha-256'],
+      ['a database that PostgreSQL does not know', { database: 'dropped' }, 'scram-sha-256'],
+    ])('rejects %s behind PgBouncer (%j, %s)', async (_name, config, method) => {
+      const replica = await startThrough(config, `auth_type = ${method}`);
+      await expect(replica.start()).rejects.toMatchObject({ code: 'STORE_FAILED' });
+    });
+
+    test.each([undefined, ''])('rejects the password %j on a direct connection', async (password) => {
+      const replica = newReplica(newPool({ user: 'app', password }), 'lease', 60_000);
+      await expect(replica.start()).rejects.toMatchObject({ code: 'STORE_FAILED' });
+    });
+
+    test('only warns if the password function throws', async () => {
+      const replica = await startThrough({
+        password: () => Promise.reject(new Error('vault: authentication failed')),
+      });
+      await replica.start();
+      expect(messages(replica, 'RECORD_UNAVAILABLE')).toEqual([expect.stringContaining('vault')]);
+    });
+
+    test('only warns if PgBouncer has no room', async () => {
+      const port = await startPgBouncer(server, 'max_client_conn = 1');
+      await poolOn(port).query('SELECT 1');
+      const replica = newReplica(poolOn(port), 'lease', 60_000);
+      await replica.start();
+      expect(messages(replica, 'RECORD_UNAVAILABLE')).toEqual([
+        expect.stringContaining('no more connections'),
+      ]);
+    });
+  });
+});

@@ -1,0 +1,82 @@
+import { describe, expect, test } from 'vitest';
+import { cleanups } from '../../support/cleanups.js';
+import { hasPostgres, type Postgres, startPostgres } from '../brokers/postgres.js';
+import { backends, messages, newReplica, poolOn, proxyTo, type WatchedReplica } from './support.js';
+
+const TIMEOUT = 2_000;
+
+async function started(server: Promise<Postgres>): Promise<Postgres> {
+  const postgres = await server;
+  cleanups.push(() => postgres.end());
+  return postgres;
+}
+
+const leadersOf = (replicas: readonly WatchedReplica[]) => replicas.filter((replica) => replica.isLeader());
+
+describe.skipIf(!(await hasPostgres()))('with a standby', () => {
+  test('the leader follows the address although the old primary stays writable', async () => {
+    const primary = await started(startPostgres());
+    const address = await proxyTo(primary.port);
+    const first = newReplica(poolOn(address.port, { maxLifetimeSeconds: 1 }), 'lease', TIMEOUT);
+    await first.elect();
+    const standby = await started(primary.standby());
+    await standby.promote();
+    const second = newReplica(poolOn(standby.port), 'lease', TIMEOUT);
+    await second.elect();
+    expect(first.isLeader()).toBe(true);
+
+    address.target = standby.port;
+    await expect.poll(() => first.leader?.ip, { timeout: 5 * TIMEOUT }).toBe(second.label);
+    expect(leadersOf([first, second])).toEqual([second]);
+  });
+
+  test('replicas on a read-only standby say so, and elect a leader after its promotion', async () => {
+    const primary = await started(startPostgres());
+    const standby = await started(primary.standby());
+    await poolOn(primary.port).query(`ALTER SYSTEM SET synchronous_standby_names = '*'`);
+    await poolOn(primary.port).query('SELECT pg_reload_conf()');
+    const address = await proxyTo(primary.port);
+    const replicas = [1, 2, 3].map(() => newReplica(poolOn(address.port), 'lease', TIMEOUT));
+    const { fencingToken } = await Promise.race(replicas.map((replica) => replica.elect()));
+
+    address.target = standby.port;
+    await primary.crash();
+    for (const replica of replicas)
+      await expect
+        .poll(() => replica.metrics().health)
+        .toMatchObject({ ok: false, text: expect.stringMatching(/no leader.*read-only/) });
+
+    await standby.promote();
+    await expect.poll(() => replicas.every((replica) => replica.metrics().health.ok)).toBe(true);
+    expect(leadersOf(replicas).map((replica) => replica.term > fencingToken)).toEqual([true]);
+    expect(replicas.flatMap((replica) => messages(replica, 'RECORD_ROLLED_BACK'))).toEqual([]);
+  });
+
+  test('while a synchronous standby stalls, health is not ok, and its promotion rolls back no term', async () => {
+    const primary = await started(startPostgres());
+    const standby = await started(primary.standby());
+    const admin = poolOn(primary.port);
+    await admin.query(`ALTER SYSTEM SET synchronous_standby_names = '*'`);
+    await admin.query('SELECT pg_reload_conf()');
+    const address = await proxyTo(primary.port);
+    const replicas = [1, 2, 3].map((at) =>
+      newReplica(poolOn(address.port, { application_name: `replica ${at}` }), 'lease', TIMEOUT),
+    );
+    await Promise.race(replicas.map((replica) => replica.elect()));
+
+    await standby.crash();
+    await expect.poll(() => replicas.map(({ leader }) => leader)).toEqual([null, null, null]);
+    for (const end = Date.now() + 4 * TIMEOUT; Date.now() < end; ) {
+      for (const at of [1, 2, 3])
+        expect((await backends(admin, `replica ${at}`)).length).toBeLessThanOrEqual(2);
+      expect(replicas.map((replica) => replica.metrics().health.ok)).toEqual([false, false, false]);
+    }
+
+    await primary.crash();
+    await standby.recover();
+    await standby.promote();
+    address.target = standby.port;
+    await expect.poll(() => leadersOf(replicas)).toHaveLength(1);
+    expect(replicas.flatMap((replica) => messages(replica, 'RECORD_ROLLED_BACK'))).toEqual([]);
+  });
+});

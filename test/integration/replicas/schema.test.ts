@@ -1,0 +1,129 @@
+import type pg from 'pg';
+import { inPostgres } from 'raftbeat/replicas';
+import { describe, expect, test } from 'vitest';
+import { hasPgBouncer, startPgBouncer } from '../brokers/pgbouncer.js';
+import { hasPostgres } from '../brokers/postgres.js';
+import { call, dedicated, messages, newReplica, poolOn, schemas, sharedServer } from './support.js';
+
+const hasPooler = await hasPgBouncer();
+
+describe.skipIf(!(await hasPostgres()))('the schema of the table', () => {
+  const server = sharedServer();
+  const newPool = (config?: pg.PoolConfig) => poolOn(server.port, config);
+
+  describe.each([
+    ['a lease', dedicated],
+    ['a pooled record', inPostgres],
+  ])('for %s', (_name, open) => {
+    test.skipIf(!hasPooler).each([
+      ['while the table exists', '', 'a'],
+      ['when the table is dropped', 'DROP TABLE public.raftbeat_records', null],
+    ])('ignores a search path that leaks through PgBouncer %s', async (_when, change, value) => {
+      const pool = poolOn(await startPgBouncer(server, 'default_pool_size = 1'));
+      const record = open(pool, 'row');
+      await record.swap(null, 'a', call());
+      await pool.query(`CREATE SCHEMA tenant; SET search_path = tenant; ${change}`);
+      expect(await record.read(call())).toBe(value);
+      expect(await schemas(pool)).toEqual(['public']);
+    });
+
+    test.each([
+      'CREATE SCHEMA moved; ALTER TABLE raftbeat_records SET SCHEMA moved',
+      'ALTER SCHEMA public RENAME TO moved',
+    ])('follows the table after %s', async (move) => {
+      const admin = newPool();
+      const record = open(newPool({ user: 'app', password: 'right' }), 'row');
+      await record.swap(null, 'a', call());
+      await admin.query(
+        `${move}; GRANT ALL ON SCHEMA moved TO PUBLIC; ALTER ROLE app SET search_path = moved`,
+      );
+      expect(await record.swap('a', 'b', call())).toBe(true);
+      expect(await schemas(admin)).toEqual(['moved']);
+    });
+
+    test('uses an existing table that comes later in the search path', async () => {
+      await open(newPool(), 'row').swap(null, 'a', call());
+      const pool = newPool({ options: '-c search_path=first,public' });
+      await pool.query('CREATE SCHEMA first');
+      expect(await open(pool, 'row').read(call())).toBe('a');
+    });
+
+    test('waits for every query of a connect listener', async () => {
+      await newPool().query('CREATE SCHEMA tenant');
+      const pool = newPool().on('connect', async (client) => {
+        await client.query('SELECT 1');
+        await client.query('SET search_path = tenant');
+      });
+      await open(pool, 'row').read(call());
+      expect(await schemas(newPool())).toEqual(['tenant']);
+    });
+
+    test.each(['Billing', 'a.b', `it's "quoted"; --`])(
+      'takes the option %s as an identifier',
+      async (schema) => {
+        const pool = newPool();
+        const record = open(pool, 'row', { schema });
+        const error = await record.read(call()).catch((cause) => cause);
+        expect(error.code).toBe('STORE_FAILED');
+        await pool.query(error.message.slice(error.message.indexOf('CREATE')).replaceAll('<role>', 'app'));
+        await record.swap(null, 'a', call());
+        const app = newPool({ user: 'app', password: 'right' });
+        expect(await open(app, 'row', { schema }).read(call())).toBe('a');
+        expect(await schemas(pool)).toEqual([schema]);
+      },
+    );
+  });
+
+  describe("with the pool's verify hook", () => {
+    const verifying = (sql: string, config?: pg.PoolConfig) =>
+      newPool({ ...config, verify: (client, done) => client.query(sql, (error) => done(error)) });
+
+    test('each environment has its own leader, even beside a table with other rows', async () => {
+      await dedicated(newPool(), 'other').swap(null, 'a', call());
+      await newPool().query('CREATE SCHEMA staging; CREATE SCHEMA production');
+      const replicas = ['staging', 'production'].map((schema) =>
+        newReplica(verifying(`SET search_path = ${schema}`)),
+      );
+      await Promise.all(replicas.map((replica) => replica.elect()));
+      expect(await schemas(newPool())).toEqual(['production', 'public', 'staging']);
+      expect(replicas.flatMap((replica) => messages(replica, 'RECORD_MISPLACED'))).toEqual([]);
+    });
+
+    test.each(['SET search_path = tenant', 'SET ROLE owner'])(
+      'an existing lease stays where it is, with a warning, if the hook runs %s',
+      async (sql) => {
+        const app = { user: 'app', password: 'right' };
+        await newPool().query('CREATE SCHEMA tenant AUTHORIZATION app');
+        const unverified = newReplica(newPool(app));
+        await unverified.elect();
+        const replica = newReplica(verifying(sql, app));
+        await replica.start();
+        expect(await replica.waitForLeader()).toMatchObject({ ip: unverified.label });
+        await unverified.stop();
+        await replica.elect();
+        expect(messages(replica, 'RECORD_MISPLACED')).toEqual([expect.stringMatching(/"public".*`schema`/)]);
+        expect(await schemas(newPool())).toEqual(['public']);
+      },
+    );
+
+    test.each([
+      ['the hook leaves the schema alone', "SET timezone = 'UTC'", undefined, 'a'],
+      ['the schema option decides', 'SET search_path = tenant', 'tenant', null],
+    ])('there is no warning if %s', async (_name, sql, schema, value) => {
+      await newPool().query('CREATE SCHEMA tenant');
+      await dedicated(newPool(), 'row').swap(null, 'a', call());
+      const warnings: unknown[] = [];
+      const record = inPostgres(verifying(sql), 'row', { schema }).dedicated?.((warning) =>
+        warnings.push(warning),
+      );
+      expect([await record?.read(call()), warnings]).toEqual([value, []]);
+      record?.close();
+    });
+
+    test('a connection that the hook rejects is not used', async () => {
+      const record = dedicated(newPool({ verify: (_, done) => done(new Error('wrong server')) }), 'row');
+      await expect(record.read(call())).rejects.toThrow('wrong server');
+      expect(await schemas(newPool())).toEqual([]);
+    });
+  });
+});
