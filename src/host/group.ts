@@ -65,6 +65,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
     return {
       host: this.#host.schedules,
       runTask: (signal, create) => this.#runner.runTask(signal, create),
+      generation: () => this.#runner.generation,
       log: this.#host.scheduleLog,
       namePrefix: `${this.name}/`,
     };

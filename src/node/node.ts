@@ -112,6 +112,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     this.scheduling = {
       host: new ScheduleHost(this.#options, (warning) => this.emit('warning', warning)),
       runTask: (signal, create) => this.#jobs.runTask(signal, create),
+      generation: () => this.#jobs.generation,
       log: this.#reporter.scheduleLog,
       hasRegistry: this.#options.registry !== undefined,
     };

@@ -86,8 +86,8 @@ export class Replica extends Emitter<ReplicaEvents> {
       onChange: () => this.#announceOtherHolder(),
     });
     this.#node = new RaftNode({ ...nodeOptions, members: [NODE_ID, ARBITER_ID], store: NO_STORE, transport });
-    const { host, runTask } = this.#node.scheduling;
-    this.scheduling = { host, runTask, log: this.#reporter.scheduleLog, leaseRecord: record };
+    const { host, runTask, generation } = this.#node.scheduling;
+    this.scheduling = { host, runTask, generation, log: this.#reporter.scheduleLog, leaseRecord: record };
     this.#forwardEvents();
   }
 

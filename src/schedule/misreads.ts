@@ -42,5 +42,5 @@ function findAbbreviation(timeZone: string): string | null {
   const resolved = new Intl.DateTimeFormat('en-US', { timeZone }).resolvedOptions().timeZone;
   const meaning =
     resolved === timeZone.toUpperCase() ? 'a fixed offset without daylight saving time' : resolved;
-  return `has the time zone ${JSON.stringify(timeZone)}, an abbreviation that is read as ${meaning}; use a name such as 'Europe/London'`;
+  return `has the time zone ${JSON.stringify(timeZone)}, an abbreviation that is read as ${meaning}; use the name of a region, in the form 'Europe/London'`;
 }

@@ -90,7 +90,7 @@ export class Planner {
     const { calendar, history } = this.#schedule;
     const write = { state: withDefinition(state, calendar.id, history.registeredAtMs, now) };
     const previous = Calendar.fromId(state.definitions[0]?.id);
-    if (previous === null || state.pausedAtMs !== undefined) return write;
+    if (previous === null) return write;
     const first = previous.next(resumeAfter(state, previous.id) ?? now);
     return this.#skip(
       write,
@@ -175,7 +175,8 @@ export class Planner {
       lastMs: last,
       clearedFromMs: this.#clock.wallNow() + 1,
     };
-    const wasPaused = last <= (write.state.resumedAtMs ?? 0);
+    const { pausedAtMs, resumedAtMs = 0 } = write.state;
+    const wasPaused = pausedAtMs !== undefined || last <= resumedAtMs;
     return {
       ...write,
       state: wasPaused ? write.state : { ...write.state, loss },

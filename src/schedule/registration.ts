@@ -44,6 +44,8 @@ export interface Registration extends ResolvedSchedule {
   readonly openStore: () => StateStore;
   readonly history: History;
   readonly reports: Reports;
+  /** See `JobRunner.generation`. */
+  readonly generation: number;
   /** Whether the call has been aborted or its node has stopped. Its job may still be running. */
   isOver: boolean;
 }
@@ -59,11 +61,11 @@ export function register(
   options: ResolvedSchedule,
   job: Registration['job'],
 ): Registration {
-  const { host, namePrefix = '' } = raft.scheduling;
+  const { host, generation, namePrefix = '' } = raft.scheduling;
   const { clock, handoverMs, timing } = host.options;
   const name = namePrefix + options.name;
   const previous = findRegistration(raft, options.name);
-  if (previous !== undefined && !previous.isOver && previous.signal?.aborted !== true)
+  if (previous?.generation === generation() && !previous.isOver && previous.signal?.aborted !== true)
     throw new RaftError('BAD_OPTION', `name: a schedule named ${JSON.stringify(name)} is already registered`);
   const shared = sharedOf(host);
   const openStore = storeOpener(raft, name, options.record);
@@ -81,6 +83,7 @@ export function register(
     openStore,
     history: new History(options.calendar, clock, failoverMs),
     reports: new Reports(name, { warn: host.warn, onError: (error) => events.emit('error', error) }),
+    generation: generation(),
     isOver: false,
   };
   shared.registrations.set(name, registration);

@@ -42,6 +42,10 @@ export class Reports {
     );
   }
 
+  hung({ message }: JobFault): void {
+    this.#sinks.warn({ code: 'JOB_NOT_RUNNING', message });
+  }
+
   attemptEnded(run: Run, limit: number, what: string, cause?: unknown): void {
     const { attempt, scheduledAtMs, result, retryAtMs, startedAtMs } = run;
     const action = retryAtMs === null ? 'gave up on' : 'will retry';

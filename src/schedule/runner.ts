@@ -8,11 +8,12 @@
 //
 // A due run completes, or an event and health say that it did not:
 // - The leader reports failed and skipped runs, and stores the loss for every node's health (`Planner`, `Attempt`).
-// - Any node reports a run that does not start (`OverdueWatch`), and its own attempt that hangs (`Attempt.fault`).
+// - Any node reports a run that does not start (`OverdueWatch`), and its own attempt that hangs (`HungWatch`).
 import { RaftError, type RaftErrorCode } from '../core/errors.js';
 import type { LeaderContext, Task, TaskHooks } from '../runtime/jobs/types.js';
 import type { JobFault } from '../wire/metrics-reply.js';
 import { Attempt } from './attempt.js';
+import { HungWatch } from './hung-watch.js';
 import { OverdueWatch } from './overdue.js';
 import { Planner, type Write } from './planner.js';
 import type { Registration } from './registration.js';
@@ -32,6 +33,7 @@ export class Runner implements Task {
   readonly #hooks: TaskHooks;
   readonly #sleeper: Sleeper;
   readonly #overdue: OverdueWatch;
+  readonly #hung: HungWatch;
   /** Null unless this node is the leader. */
   #planner: Planner | null = null;
   #attempt: Attempt | null = null;
@@ -53,6 +55,7 @@ export class Runner implements Task {
     this.#hooks = hooks;
     this.#sleeper = new Sleeper(schedule.clock, schedule.shared.timer, schedule.shared.pacer);
     this.#overdue = new OverdueWatch(schedule);
+    this.#hung = new HungWatch(schedule, hooks.options.handoverMs);
   }
 
   /** It never rejects, because that would end the `schedule` call. */
@@ -90,10 +93,12 @@ export class Runner implements Task {
     this.#attempt?.interrupt(this.#schedule.signal?.reason, true);
   }
 
-  /** The job that blocks this schedule may belong to an earlier registration. */
+  /** The job that blocks this schedule may belong to an earlier registration. Only the latest one lists it. */
   fault(): JobFault | null {
     const { name, shared } = this.#schedule;
-    return this.#isClosed ? null : (shared.runners.get(name)?.hungFault ?? null);
+    return shared.registrations.get(name) === this.#schedule
+      ? (shared.runners.get(name)?.hungFault ?? null)
+      : null;
   }
 
   runFault(): JobFault | null {
@@ -177,12 +182,12 @@ export class Runner implements Task {
 
   async #watch(isBlocked: boolean): Promise<number | null> {
     const { clock } = this.#schedule;
-    if (this.#isClosed) return this.#attempt?.isSettled === false ? Infinity : null;
-    // A timer would keep the process alive if the node never starts.
+    if (this.#isClosed && this.#attempt?.isSettled !== false) return null;
+    // A timer would keep the process alive if the node never starts, or has stopped.
     if (!this.#hooks.isRunning()) return Infinity;
-    const untilMs = await this.#overdue.check(isBlocked, () => this.#read());
-    const msUntilHung = this.#attempt?.msUntilHung ?? 0;
-    return msUntilHung > 0 ? Math.min(untilMs, clock.wallNow() + Math.ceil(msUntilHung)) : untilMs;
+    const untilMs = this.#isClosed ? Infinity : await this.#overdue.check(isBlocked, () => this.#read());
+    const forMs = this.#hung.check(this.#attempt, this.#hooks.leadership() !== null);
+    return Math.min(untilMs, clock.wallNow() + Math.ceil(forMs));
   }
 
   async #read(): Promise<State> {

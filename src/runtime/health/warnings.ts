@@ -6,6 +6,7 @@ export interface RaftWarning {
    * - `EVENT_LOOP_DELAY`: event loop delay threatens or has ended a lease. The message suggests a longer election timeout.
    * - `JOB_NOT_AWAITED`: a handover skipped the job from whose async context it was requested, and that job kept running.
    * - `JOB_NOT_RUNNING`: this node is the leader, but a `whileLeader` job has failed, or a job ignores its aborted signal.
+   *   A follower warns too if that job is a scheduled run.
    * - `LARGE_RECORD`: too many schedules share one record, all of which every run rewrites.
    * - `LARGE_REGISTRY`: the registry is approaching its size limit or the available memory.
    * - `LEARNING`: this node joined a cluster that holds data with an empty store, so it cannot vote until it is readmitted.

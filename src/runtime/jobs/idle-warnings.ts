@@ -4,7 +4,7 @@ import type { FailedJobs } from './failed-jobs.js';
 import type { JobOwner, JobRunnerOptions } from './types.js';
 
 /** How often the warning about a hung job is repeated. Nothing else would remind an operator of it. */
-const REPEAT_MS = 60_000;
+export const REPEAT_MS: number = 60_000;
 
 /** Warns about the jobs that are not running during one leadership. */
 export class IdleWarnings {

@@ -90,6 +90,7 @@ export class JobRunner {
   #cancelTimer: () => void = () => {};
   /** How often `cancelPending` was called. */
   #cancellations = 0;
+  #stops = 0;
 
   constructor(owner: JobOwner, options: JobRunnerOptions) {
     this.#owner = owner;
@@ -122,6 +123,11 @@ export class JobRunner {
   get hasFailedJob(): boolean {
     for (const job of this.#jobs) if (job.hasFailed) return this.#failover.turns.has(this.#options.ip);
     return false;
+  }
+
+  /** Changes as soon as all calls made so far are bound to end, because the owner has begun to stop or to leave. */
+  get generation(): number {
+    return this.#cancellations + this.#stops;
   }
 
   /** Whether the calling code belongs to one of the running jobs. */
@@ -161,6 +167,7 @@ export class JobRunner {
   /** Aborts the jobs at once. Resolves when the owner may give up its lease and close its transport. */
   beginStop(drains: boolean = this.drainsOnStop): Promise<void> {
     if (this.#state.name === 'stopping') return this.#state.finished;
+    this.#stops++;
     const handover = this.#handover ?? (drains ? this.#newHandover() : null);
     const finished = handover?.finished() ?? Promise.resolve();
     this.#enter({ name: 'stopping', handover, finished });

@@ -27,6 +27,8 @@ export interface Scheduling {
   readonly host: ScheduleHost;
   /** See `JobRunner.runTask`. */
   readonly runTask: (signal: AbortSignal | undefined, create: (hooks: TaskHooks) => Task) => Promise<void>;
+  /** See `JobRunner.generation`. */
+  readonly generation: () => number;
   /** Writes a line about a schedule to the logger; undefined if there is none. */
   readonly log: ScheduleLog | undefined;
   /** Keeps apart the schedules of groups that share a host. */

@@ -1,3 +1,4 @@
+import { RaftHost } from 'raftbeat/host';
 import { describe, expect, test } from 'vitest';
 import { forbidUnhandledRejections, gate } from '../node/virtual.js';
 import { fail, hang, iso, START } from './fixture.js';
@@ -66,6 +67,42 @@ describe.each(KINDS)('on %s', (kind) => {
     });
   });
 
+  test('a definition that changes during a pause reports the runs that the pause held back', async () => {
+    const service = await elected();
+    const { leader } = service;
+    const cancel = new AbortController();
+    void leader.add({ ...EVERY_MINUTE, signal: cancel.signal });
+    await service.runTo(20);
+    await service.finish(leader.control.pause());
+    await service.runTo(50);
+    cancel.abort();
+    void leader.add({ cron: '0 0 1 1 *' });
+    await service.runTo(55);
+    expect(service.messages('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining(iso(40))]);
+    expect(leader.faults).toEqual([]);
+  });
+
+  test('can be registered again while its node or group is still stopping, but only once', async () => {
+    const service = await elected();
+    const { leader } = service;
+    const { process } = leader;
+    void leader.add();
+    await service.runTo(11);
+    if (process instanceof RaftHost) {
+      void process.group('jobs').leave();
+      process.group('jobs');
+    } else {
+      void process.stop();
+      void process.start();
+    }
+    void leader.add();
+    await expect(leader.add()).rejects.toMatchObject({ code: 'BAD_OPTION' });
+    await service.runTo(15);
+    for (const other of service.instances) if (other !== leader) void other.add();
+    await service.runTo(41);
+    expect(service.ticks.at(-1)).toBe(40);
+  });
+
   test('a changed definition reports the runs that the previous one was still due', async () => {
     const service = await elected();
     service.add();
@@ -112,6 +149,25 @@ describe.each(KINDS)('on %s', (kind) => {
       await service.runTo(112);
       expect([service.ticks, service.instances.flatMap(({ faults }) => faults)]).toEqual([[40, 40, 100], []]);
     });
+
+    test.each(['resigns', 'aborts the schedule'])(
+      'is still listed and warned about after its node %s',
+      async (how) => {
+        const service = await elected();
+        const { leader } = service;
+        const cancel = new AbortController();
+        service.add(
+          { ...EVERY_MINUTE, signal: cancel.signal },
+          (_, instance) => instance === leader && hang(),
+        );
+        await service.runTo(41);
+        if (how === 'resigns') await service.finish<unknown>(leader.raft.resign());
+        else cancel.abort();
+        await service.runTo(170);
+        expect(leader.faults).toMatchObject(fault('hung', 'has not ended'));
+        expect(service.messages('JOB_NOT_RUNNING')).toEqual(Array(3).fill(expect.stringContaining(iso(40))));
+      },
+    );
 
     test('without a timeout is reported by the leader once the next run is overdue', async () => {
       const service = await elected();

@@ -18,7 +18,7 @@ const CONFIG = {
 const SILENCE_MS = 1_500;
 
 // The worker state that Vitest's functions expect.
-globalThis.__vitest_worker__ = { config: { snapshotOptions: {} } };
+globalThis.__vitest_worker__ = { config: { snapshotOptions: {} }, metaEnv: process.env };
 
 /** Loads a bundle's test files and returns their tests. Rethrows load errors. */
 export async function load(bundle, paths, mutation) {
@@ -51,6 +51,7 @@ export async function run(tests, done) {
   // A failed test may not have cleaned up.
   vitest.vi.restoreAllMocks();
   vitest.vi.unstubAllGlobals();
+  vitest.vi.unstubAllEnvs();
   return isOver;
 }
 
