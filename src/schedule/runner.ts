@@ -41,6 +41,8 @@ export class Runner implements Task {
   #state: State | null = null;
   /** The version that the store announced last. */
   #announced: State | null = null;
+  /** False while an earlier registration of the name may still be running its job. */
+  #hasTurn = false;
   #isWriting = false;
   /** The last write whose outcome is unknown. */
   #inDoubt: Write | null = null;
@@ -74,6 +76,7 @@ export class Runner implements Task {
     }
     if (!this.#isClosed) {
       shared.runners.set(name, this);
+      this.#hasTurn = true;
       await shared.pacer.turn();
       while (!this.#isClosed || this.#hasUnsaved || this.#attempt?.isSettled === false) await this.#tryStep();
       shared.runners.delete(name);
@@ -95,10 +98,11 @@ export class Runner implements Task {
 
   /** The job that blocks this schedule may belong to an earlier registration. Only the latest one lists it. */
   fault(): JobFault | null {
+    // Every heartbeat asks this of thousands of schedules.
+    if (this.#hasTurn && this.#attempt === null) return null;
     const { name, shared } = this.#schedule;
-    return shared.registrations.get(name) === this.#schedule
-      ? (shared.runners.get(name)?.hungFault ?? null)
-      : null;
+    const fault = shared.runners.get(name)?.hungFault ?? null;
+    return shared.registrations.get(name) === this.#schedule ? fault : null;
   }
 
   runFault(): JobFault | null {
