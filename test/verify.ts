@@ -76,7 +76,8 @@ const PARTS: Readonly<Record<string, Part>> = {
     commands: [tests('integration/brokers')],
   },
   replicas: {
-    about: 'elections through a shared record: real processes on PostgreSQL, and 1,000 simulated runs',
+    about:
+      'elections through a shared record: PostgreSQL with standbys and PgBouncer, real processes, and 1,000 simulated runs',
     needs: 'postgresql, pgbouncer, pm2',
     minutes: 2,
     commands: [tests('integration/replicas', 'verification/replicas')],
@@ -130,7 +131,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     commands: [tests('verification/seeded-bugs')],
   },
   mutation: {
-    about: 'mutation testing of the core and the node',
+    about: 'mutation testing of the core, the node, schedules and replicas',
     minutes: 70,
     commands: ['node --import tsx test/verification/mutation/run.ts'],
   },

@@ -16,7 +16,7 @@ const { values } = parseArgs({
 });
 const TIMING = { leaderTimeoutMs: 1_000, heartbeatMs: 200 };
 const COUNT_STATEMENTS = `SELECT sum(calls) AS queries, sum(calls) FILTER (WHERE query LIKE '%UPDATE%') AS writes
-  FROM pg_stat_statements WHERE query NOT LIKE '%pg_stat_statements%'`;
+  FROM pg_stat_statements WHERE query NOT LIKE '%pg_stat_statements%' AND query NOT LIKE 'SET LOCAL%'`;
 
 const machine = new Machine();
 const postgres = await startPostgres(

@@ -7,10 +7,18 @@ import { Stryker } from '@stryker-mutator/core';
 type MutantResult = Awaited<ReturnType<Stryker['runMutationTest']>>[number];
 
 /** The minimum mutation score for each part of the source, in percent. */
-const THRESHOLDS = { core: 95, node: 93, schedule: 85 } as const;
+const THRESHOLDS = { core: 95, node: 93, schedule: 85, replicas: 85 } as const;
 type Part = keyof typeof THRESHOLDS;
 const PARTS = Object.keys(THRESHOLDS) as readonly Part[];
-const FOLDERS = { core: ['core'], node: ['wire', 'runtime', 'node'], schedule: ['schedule'] };
+const FOLDERS = {
+  core: ['core'],
+  node: ['wire', 'runtime', 'node'],
+  schedule: ['schedule'],
+  replicas: ['replicas'],
+};
+
+/** Only tests against a real server can judge these. */
+const NEEDS_SERVER = '!src/replicas/postgres/!(lease-connection|record).ts';
 
 const { values } = parseArgs({ options: { mutate: { type: 'string' } } });
 const wanted =
@@ -36,7 +44,7 @@ async function runPart(part: Part): Promise<readonly MutantResult[]> {
   const work = mkdtempSync(join(tmpdir(), 'raftbeat-mutation-'));
   try {
     const stryker = new Stryker({
-      mutate,
+      mutate: [...mutate, NEEDS_SERVER],
       testRunner: 'bundled',
       plugins: ['runner', 'texts', 'types'].map((name) => `./test/verification/mutation/${name}.js`),
       ignorers: ['texts'],

@@ -16,6 +16,7 @@ const TESTS = {
   core: /^unit\/(core\/(?!pure).*|scenarios\/.*|node\/(first-election|membership-quorum|new-nodes|readmission|sole-founder))\.test\.ts$/,
   node: /^(unit\/(node|runtime|wire)\/(?!exit-signals-).*|stress\/fuzz\/(controller|decode))\.test\.ts$/,
   schedule: /^unit\/schedule\/(?!cost).*\.test\.ts$/,
+  replicas: /^unit\/replicas\/.*\.test\.ts$/,
 };
 
 /** Tests run in tiers by duration, fastest first, because most mutants die early. */

@@ -1,0 +1,57 @@
+import type pg from 'pg';
+import * as current from 'raftbeat/replicas';
+import { afterAll, describe, expect, test } from 'vitest';
+import { Previous } from '../../compat/upgrades/previous.js';
+import { cleanups } from '../../support/cleanups.js';
+import { hasPostgres } from '../brokers/postgres.js';
+import { poolOn, schemas, sharedServer } from './support.js';
+
+const previous = new Previous('ae39967');
+afterAll(() => previous[Symbol.dispose]());
+const released = await previous.import<typeof current>('./replicas');
+
+describe.skipIf(!(await hasPostgres()))('replicas of 0.3.0 and of this version', () => {
+  const server = sharedServer();
+
+  test.each<[string, pg.PoolConfig]>([
+    ['a plain pool', {}],
+    ['a search path', { options: '-c search_path=tenant' }],
+    [
+      'a verify hook',
+      { verify: (client, done) => client.query('SET search_path = tenant', (error) => done(error)) },
+    ],
+  ])('share one lease through an upgrade and a rollback, with %s', async (_name, config) => {
+    const admin = poolOn(server.port);
+    await admin.query('CREATE SCHEMA tenant');
+    const [all, tokens]: [current.Replica[], number[]] = [[], []];
+    let overlaps = 0;
+    const start = async ({ Replica, inPostgres }: typeof current): Promise<current.Replica> => {
+      const record = inPostgres(poolOn(server.port, config), "it's 名");
+      const replica = new Replica({ record, label: String(all.length), leaderTimeoutMs: 2_000 }).on(
+        'warning',
+        () => {},
+      );
+      cleanups.push(() => replica.stop());
+      all.push(replica);
+      void replica.whileLeader(({ fencingToken }) => {
+        tokens.push(fencingToken);
+        overlaps += all.filter((other) => other !== replica && other.isLeader()).length;
+      });
+      await replica.start();
+      return replica;
+    };
+
+    let leader = await start(released);
+    await leader.elect();
+    for (const version of [current, released, current]) {
+      const next = await start(version);
+      expect((await next.waitForLeader()).ip).toBe(leader.label);
+      await leader.stop();
+      await next.elect();
+      leader = next;
+    }
+    await expect.poll(() => tokens).toHaveLength(4);
+    expect([overlaps, tokens]).toEqual([0, [...new Set(tokens)].sort()]);
+    expect(await schemas(admin)).toHaveLength(1);
+  });
+});

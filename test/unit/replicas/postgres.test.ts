@@ -1,0 +1,172 @@
+// What takes too long against a real server, or needs `pg-native`. The rest is in `integration/replicas`.
+import type { RaftWarning } from 'raftbeat';
+import { type DedicatedRecord, inPostgres } from 'raftbeat/replicas';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { SimRandom } from '../../../src/testing/sim/random.js';
+import { cleanups } from '../../support/cleanups.js';
+import { FakePool } from './fake-pg.js';
+
+const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+const never = () => new Promise(() => {});
+const failing = (code: string) => () => Promise.reject(Object.assign(new Error(`error ${code}`), { code }));
+
+function leaseOn(pool: FakePool, name = 'lease') {
+  const warnings: RaftWarning[] = [];
+  const record = inPostgres(pool, name).dedicated?.((warning) => warnings.push(warning)) as DedicatedRecord;
+  cleanups.push(() => record.close());
+  /** Makes one call with a limit of a second, lets that second pass, and returns `ok` or the error's message. */
+  const read = async (): Promise<string> => {
+    const call = new AbortController();
+    const outcome = record.read(call).then(
+      () => 'ok',
+      (error) => error.message,
+    );
+    await vi.advanceTimersByTimeAsync(1_000);
+    call.abort(new Error('timeout'));
+    return outcome;
+  };
+  const readFor = async (seconds: number): Promise<string[]> => {
+    const outcomes: string[] = [];
+    while (outcomes.length < seconds) outcomes.push(await read());
+    return outcomes;
+  };
+  return { record, warnings, read, readFor };
+}
+
+describe('the connection of a lease', () => {
+  beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }));
+  afterEach(() => void vi.useRealTimers());
+
+  test.each([
+    [{}, 3],
+    [{ maxLifetimeSeconds: 3_600 }, 3],
+    [{ maxLifetimeSeconds: 25 }, 5],
+  ])('is replaced without a failed call under the pool options %j', async (options, count) => {
+    const pool = new FakePool(options);
+    const lease = leaseOn(pool);
+    await lease.read();
+    pool.logIn = () => sleep(3_000);
+    expect(new Set(await lease.readFor(119))).toEqual(new Set(['ok']));
+    expect([pool.clients.length, pool.open.length]).toEqual([count, 1]);
+    expect(pool.clients[0]?.isDestroyed).toBe(true);
+  });
+
+  test('is closed only after its query has ended', async () => {
+    const pool = new FakePool({ maxLifetimeSeconds: 1.5 });
+    const lease = leaseOn(pool);
+    await lease.read();
+    pool.answer = (client) => client === pool.clients[0] && sleep(900);
+    expect(await lease.read()).toBe('ok');
+    expect(pool.open).toEqual([pool.clients[1]]);
+  });
+
+  test('stays in use while its replacement does not answer, with one warning per outage', async () => {
+    const pool = new FakePool();
+    const lease = leaseOn(pool);
+    for (const count of [1, 2]) {
+      pool.answer = () => {};
+      await lease.readFor(40);
+      const [current] = pool.open;
+      pool.answer = (client) => client !== current && never();
+      expect(new Set(await lease.readFor(130))).toEqual(new Set(['ok']));
+      const warning = { code: 'RECONNECT_FAILED', message: expect.stringContaining('within 30000 ms') };
+      expect(lease.warnings).toEqual(Array(count).fill(warning));
+    }
+  });
+
+  test.each([
+    ['55P03', 1],
+    ['25006', 2],
+  ])('after the error %s, makes %d connections', async (code, count) => {
+    const pool = new FakePool();
+    const lease = leaseOn(pool);
+    pool.answer = failing(code);
+    expect(await lease.read()).toBe(`error ${code}`);
+    pool.answer = () => {};
+    expect([await lease.read(), pool.clients.length]).toEqual(['ok', count]);
+  });
+
+  test.each([
+    [{}, 29_000],
+    [{ connectionTimeoutMillis: 60_000 }, 50_000],
+  ])('with the pool options %j, waits for a login of %d ms', async (options, ms) => {
+    const pool = new FakePool(options);
+    pool.logIn = () => sleep(ms);
+    expect((await leaseOn(pool).readFor(ms / 1_000 + 1)).at(-1)).toBe('ok');
+    expect(pool.open).toEqual([pool.clients[0]]);
+  });
+
+  test('gives up on a login that hangs, so that a slow one can succeed', async () => {
+    const pool = new FakePool();
+    pool.logIn = (client) => (client === pool.clients[0] ? never() : sleep(2_500));
+    expect((await leaseOn(pool).readFor(35)).at(-1)).toBe('ok');
+  });
+
+  test('with pg-native, attempts one login at a time in the whole process, and lets libpq end it', async () => {
+    const pool = Object.assign(new FakePool(), { isNative: true });
+    const leases = ['a', 'b', 'c'].map((name) => leaseOn(pool, name));
+    pool.logIn = () => sleep(30_000).then(failing('timeout expired'));
+    for (const lease of leases) await lease.readFor(5);
+    expect([pool.logins, pool.clients[0]?.settings]).toEqual([1, { connectionTimeoutMillis: 30_000 }]);
+    pool.logIn = async () => {};
+    for (const lease of leases) expect((await lease.readFor(16)).at(-1)).toBe('ok');
+    expect(pool.open).toHaveLength(3);
+  });
+
+  test.each(Array.from({ length: 20 }, (_, at) => at + 1))(
+    'never has more than two connections, recovers and leaves none behind with seed %d',
+    async (seed) => {
+      const random = new SimRandom(seed, 'connections');
+      const pool = new FakePool({ maxLifetimeSeconds: random.pick([0.3, 2, 5]) });
+      const lease = leaseOn(pool);
+      let most = 0;
+      const fate = () =>
+        random.pick([
+          () => sleep(random.below(900)),
+          () => sleep(1),
+          () => sleep(2_500),
+          never,
+          failing('08006'),
+        ])();
+      pool.logIn = () => {
+        most = Math.max(most, pool.open.length);
+        return fate();
+      };
+      pool.answer = () => random.chance(0.3) && fate();
+      for (let step = 0; step < 60; step++) {
+        await lease.read();
+        if (random.chance(0.1)) pool.open[0]?.emit('error', new Error('ECONNRESET'));
+      }
+      expect(most).toBe(2);
+      pool.logIn = pool.answer = async () => {};
+      expect((await lease.readFor(2)).at(-1)).toBe('ok');
+      lease.record.close();
+      expect(await lease.read()).toContain('closed');
+      await vi.advanceTimersByTimeAsync(60_000);
+      expect([pool.open, vi.getTimerCount()]).toEqual([[], 0]);
+    },
+  );
+});
+
+describe('inPostgres', () => {
+  test('says how to get a pool from other clients', () => {
+    expect(() => inPostgres({} as never, 'lease')).toThrow(/TypeORM.*Drizzle.*Knex.*Prisma/);
+  });
+
+  test.each(['', 'a\0b', 'é'.repeat(32), 7])('rejects the schema %j', (schema) => {
+    expect(() => inPostgres(new FakePool(), 'lease', { schema } as never)).toThrow(/^schema: /);
+  });
+
+  test('returns one record per pool, schema and name', () => {
+    const pool = new FakePool();
+    const record = inPostgres(pool, 'a', { schema: 'x' });
+    expect(inPostgres(pool, 'a', { schema: 'x' })).toBe(record);
+    expect([inPostgres(pool, 'a'), inPostgres(pool, 'b', { schema: 'x' })]).not.toContain(record);
+  });
+
+  test('works with a wrapper of a pool that lends no connections', async () => {
+    const pool = new FakePool();
+    expect(await inPostgres(pool, 'a').read(new AbortController())).toBeNull();
+    expect(pool.open).toEqual([]);
+  });
+});
