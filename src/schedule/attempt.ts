@@ -86,6 +86,20 @@ export class Attempt {
     this.#abort(reason);
   }
 
+  /** Gives up on the run if it needs a retry, because the state that would hold it is gone. */
+  onStateDeleted(): void {
+    const { history, reports } = this.#options.schedule;
+    const run = this.unsaved;
+    if (run === null || run.result === 'running') return;
+    history.unfinishedMs = null;
+    if (run.retryAtMs !== null)
+      reports.attemptEnded(
+        { ...run, retryAtMs: null },
+        run.attempt,
+        'cannot be retried, because the state was deleted',
+      );
+  }
+
   #timeOut(): void {
     this.checkLeadership();
     if (this.#hang !== null) return;

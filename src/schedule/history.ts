@@ -1,6 +1,6 @@
 import type { Clock } from '../runtime/clock.js';
 import type { Calendar } from './calendar.js';
-import { INITIAL, resumeAfter, type State } from './state.js';
+import { INITIAL, isUnfinished, resumeAfter, type State } from './state.js';
 
 /**
  * What this process has seen of a schedule's state. It decides where to count from when the stored state cannot: for a new or
@@ -11,6 +11,8 @@ export class History {
   state: State = INITIAL;
   /** Set while the stored state has lost runs that were recorded. No tick up to this time may run. */
   resetAtMs: number | null = null;
+  /** The `scheduledAt` of a run that had yet to finish when the state was lost, and that nobody has reported. */
+  unfinishedMs: number | null = null;
   /** The highest cursor seen; null until a leader has written the state. */
   #cursorMs: number | null = null;
   readonly #calendar: Calendar;
@@ -47,14 +49,20 @@ export class History {
 
   /** @param hasSeenAll whether no run can have been recorded unseen, because this node has led since it last read the state */
   observe(state: State, hasSeenAll: boolean): void {
+    const previous = this.state;
     this.state = state;
     const [current] = state.definitions;
     const seenMs = this.#cursorMs;
     const neededMs = Math.min(seenMs ?? 0, this.resetAtMs ?? Infinity);
     if (current !== undefined && Math.max(state.cursorMs, current.firstSeenAtMs) >= neededMs) {
       this.#cursorMs = state.cursorMs;
-      this.resetAtMs = null;
-    } else if (seenMs !== null) this.resetAtMs ??= this.#resetTime(seenMs, hasSeenAll);
+      this.resetAtMs = this.unfinishedMs = null;
+    } else if (seenMs !== null && this.resetAtMs === null) {
+      this.resetAtMs = this.#resetTime(seenMs, hasSeenAll);
+      this.unfinishedMs = isUnfinished(previous.run)
+        ? previous.run.scheduledAtMs
+        : (previous.requestedRunAtMs ?? null);
+    }
   }
 
   #resetTime(seenMs: number, hasSeenAll: boolean): number {

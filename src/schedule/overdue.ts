@@ -1,6 +1,6 @@
 import { reasonOf } from '../runtime/reason.js';
 import type { Registration } from './registration.js';
-import { iso, runsOf } from './reports.js';
+import { iso } from './reports.js';
 import type { State } from './state.js';
 
 /** A run that some leader should start, and from when. */
@@ -25,8 +25,6 @@ interface Suspicion {
 export class OverdueWatch {
   readonly #schedule: Registration;
   #suspicion: Suspicion | null = null;
-  /** The first tick that this node expects, until a leader has adopted its definition. */
-  #firstExpectedMs: number | null = null;
 
   constructor(schedule: Registration) {
     this.#schedule = schedule;
@@ -35,7 +33,6 @@ export class OverdueWatch {
   /** Called when this node is free to start the next run itself. */
   reset(): void {
     this.#suspicion = null;
-    this.#firstExpectedMs = null;
   }
 
   /**
@@ -45,7 +42,6 @@ export class OverdueWatch {
    */
   async check(isBlocked: boolean, refresh: () => Promise<unknown>): Promise<number> {
     const { clock, failoverMs, reports } = this.#schedule;
-    this.#checkFirstRuns();
     const untilMs = this.#updateSuspicion(isBlocked);
     const suspicion = this.#suspicion;
     if (suspicion?.isReported !== true) reports.onTime();
@@ -100,25 +96,5 @@ export class OverdueWatch {
     if (requestedRunAtMs !== undefined) return { scheduledAtMs: requestedRunAtMs, fromMs: 0 };
     const tick = this.#schedule.history.nextDueMs;
     return { scheduledAtMs: tick, fromMs: tick };
-  }
-
-  /** A leader counts a new definition from its own registration, which may be later than this node's. */
-  #checkFirstRuns(): void {
-    const { calendar, history, reports } = this.#schedule;
-    const [current] = history.state.definitions;
-    if (current?.id !== calendar.id) {
-      this.#firstExpectedMs = history.nextDueMs;
-      return;
-    }
-    const firstMs = this.#firstExpectedMs ?? Infinity;
-    this.#firstExpectedMs = null;
-    if (firstMs > current.firstSeenAtMs) return;
-    const [lastMs = firstMs] = calendar.backwards(firstMs, current.firstSeenAtMs);
-    const { lastSuccessAtMs } = history.state;
-    reports.lostLocally(
-      'SCHEDULE_SKIPPED',
-      `skipped the missed ${runsOf({ firstMs, lastMs })}; the leader got this schedule only afterwards`,
-      (state) => state.lastSuccessAtMs !== lastSuccessAtMs,
-    );
   }
 }

@@ -5,7 +5,15 @@ import { Calendar } from './calendar.js';
 import type { Registration } from './registration.js';
 import { iso } from './reports.js';
 import { attemptLimit, failedRun, retryDelayMs } from './retries.js';
-import { type Loss, type Run, resumeAfter, type State, withDefinition, withRun } from './state.js';
+import {
+  isUnfinished,
+  type Loss,
+  type Run,
+  resumeAfter,
+  type State,
+  withDefinition,
+  withRun,
+} from './state.js';
 
 /** How often a schedule whose stored time is in the future repeats its warning. */
 const SKEW_CHECK_MS = 60_000;
@@ -75,8 +83,7 @@ export class Planner {
     const after = resumeAfter(state, calendar.id);
     if (after === null) return this.#redefine(state, now);
     const { run, requestedRunAtMs } = state;
-    if (run !== null && (run.result === 'running' || run.retryAtMs !== null))
-      return this.#resume(state, run, now);
+    if (isUnfinished(run)) return this.#resume(state, run, now);
     if (requestedRunAtMs !== undefined)
       return this.#claim(
         { ...state, requestedRunAtMs: undefined },
@@ -105,14 +112,15 @@ export class Planner {
   #restore(state: State, cursorMs: number, now: number): Write {
     const { calendar, history } = this.#schedule;
     const defined = withDefinition(state, calendar.id, history.registeredAtMs, now);
-    const first = calendar.next(Math.max(history.recordedUntilMs, history.registeredAtMs));
+    const unseen = calendar.next(Math.max(history.recordedUntilMs, history.registeredAtMs));
+    const first = Math.min(history.unfinishedMs ?? unseen, unseen);
     // A restored run has long since ended.
     const restored = { ...defined, cursorMs, run: null };
     return this.#skip(
       { state: restored },
       first,
-      cursorMs,
-      'its state was deleted, so an earlier leader may or may not have run them',
+      unseen <= cursorMs ? cursorMs : (history.unfinishedMs ?? cursorMs),
+      'its state was deleted, so the outcome is unknown',
     );
   }
 
@@ -145,7 +153,10 @@ export class Planner {
     const isDueToFailover = first > Math.max(from, state.resumedAtMs ?? 0) && first <= until;
     const tick = isDueToFailover ? first : await this.#backlog.oldest(first, now);
     const advanced = { ...state, cursorMs: tick };
-    const advice = 'raise catchUp to run more of them';
+    const advice =
+      tick <= (state.resumedAtMs ?? 0)
+        ? 'the schedule was paused, and catchUp allows no more'
+        : 'raise catchUp to run more of them';
     if (!isDueToFailover && this.#isTooLate(state, tick, now))
       return this.#skip({ state: advanced }, first, tick, advice);
     return this.#skip(this.#claim(advanced, { scheduledAtMs: tick, attempt: 0 }), first, tick - 1, advice);

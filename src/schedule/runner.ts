@@ -8,10 +8,11 @@
 //
 // A due run completes, or an event and health say that it did not:
 // - The leader reports failed and skipped runs, and stores the loss for every node's health (`Planner`, `Attempt`).
-// - Any node reports a run that does not start (`OverdueWatch`), and its own attempt that hangs (`HungWatch`).
+// - Any node reports a run that does not start (`OverdueWatch`, `AdoptionWatch`), and its own attempt that hangs (`HungWatch`).
 import { RaftError, type RaftErrorCode } from '../core/errors.js';
 import type { LeaderContext, Task, TaskHooks } from '../runtime/jobs/types.js';
 import type { JobFault } from '../wire/metrics-reply.js';
+import { AdoptionWatch } from './adoption.js';
 import { Attempt } from './attempt.js';
 import { HungWatch } from './hung-watch.js';
 import { OverdueWatch } from './overdue.js';
@@ -34,6 +35,7 @@ export class Runner implements Task {
   readonly #sleeper: Sleeper;
   readonly #overdue: OverdueWatch;
   readonly #hung: HungWatch;
+  readonly #adoption: AdoptionWatch;
   /** Null unless this node is the leader. */
   #planner: Planner | null = null;
   #attempt: Attempt | null = null;
@@ -57,6 +59,7 @@ export class Runner implements Task {
     this.#hooks = hooks;
     this.#sleeper = new Sleeper(schedule.clock, schedule.shared.timer, schedule.shared.pacer);
     this.#overdue = new OverdueWatch(schedule);
+    this.#adoption = new AdoptionWatch(schedule);
     this.#hung = new HungWatch(schedule, hooks.options.handoverMs);
   }
 
@@ -154,6 +157,7 @@ export class Runner implements Task {
     if (this.#failures === null) this.#schedule.reports.onTime();
     // The history may have seen another version meanwhile, but the plan must be consistent with the one that it replaces.
     this.#observe(state);
+    this.#adoption.check();
     const next = await planner.next(state);
     if ('untilMs' in next) return this.#failures === null ? next.untilMs : null;
     if (this.#leader === planner.leader) await this.#write(next);
@@ -178,6 +182,7 @@ export class Runner implements Task {
       return true;
     }
     const next = attempt?.unsaved ? withOutcome(state, attempt.unsaved) : null;
+    if (next === null && this.#schedule.history.resetAtMs !== null) attempt?.onStateDeleted();
     if (next !== null) await this.#write({ state: next });
     else if (attempt?.isSettled === true) this.#attempt = null;
     else if (attempt !== null) attempt.unsaved = null;
@@ -189,6 +194,7 @@ export class Runner implements Task {
     if (this.#isClosed && this.#attempt?.isSettled !== false) return null;
     // A timer would keep the process alive if the node never starts, or has stopped.
     if (!this.#hooks.isRunning()) return Infinity;
+    if (!this.#isClosed) this.#adoption.check();
     const untilMs = this.#isClosed ? Infinity : await this.#overdue.check(isBlocked, () => this.#read());
     const forMs = this.#hung.check(this.#attempt, this.#hooks.leadership() !== null);
     return Math.min(untilMs, clock.wallNow() + Math.ceil(forMs));

@@ -108,6 +108,11 @@ export function withDefinition(state: State, id: string, seenAtMs: number, now: 
   return { ...state, definitions: [{ id, firstSeenAtMs, replacedAtMs: null }, ...others] };
 }
 
+/** Whether a run has an attempt in progress, or another one ahead. */
+export function isUnfinished(run: Run | null): run is Run {
+  return run !== null && (run.result === 'running' || run.retryAtMs !== null);
+}
+
 /** Whether two versions of the state are the same write. */
 export function isSameWrite(a: State, b: State): boolean {
   return (

@@ -43,7 +43,14 @@ export class Handover {
     });
   }
 
+  /** However short `handoverMs` is, a schedule gets one heartbeat to record the handover. Otherwise it would count as a crash. */
   async #drain(running: RunningJobs, owner: Pick<JobOwner, 'warn'>): Promise<void> {
+    const { handoverMs, timing } = this.#options;
+    await this.#waitForJobs(running, owner);
+    if (handoverMs < timing.heartbeatMs) await running.drainHolds(timing.heartbeatMs - handoverMs);
+  }
+
+  async #waitForJobs(running: RunningJobs, owner: Pick<JobOwner, 'warn'>): Promise<void> {
     const { ip, clock, handoverMs } = this.#options;
     if (handoverMs === 0) return;
     if (!running.isDrained) {

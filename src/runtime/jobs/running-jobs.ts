@@ -30,7 +30,9 @@ export function outsideJob<T>(call: () => T): T {
 export class RunningJobs {
   readonly #clock: Clock;
   readonly #running = new Set<Invocation>();
-  readonly #onDrained = new Set<() => void>();
+  readonly #holds = new Set<object>();
+  /** Called whenever there may be less to wait for. */
+  readonly #waiters = new Set<() => void>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -39,7 +41,7 @@ export class RunningJobs {
   /** Whether there is no job left to wait for. */
   get isDrained(): boolean {
     for (const { handoverCalls } of this.#running) if (handoverCalls === 0) return false;
-    return true;
+    return this.#holds.size === 0;
   }
 
   /** Whether the calling code belongs to one of these jobs. */
@@ -58,15 +60,19 @@ export class RunningJobs {
       runningInProcess.delete(invocation);
       // Before Node 24, an enabled storage slows down every promise in the process.
       if (runningInProcess.size === 0) callers?.disable();
-      this.#end(invocation);
+      this.#running.delete(invocation);
+      this.#notify();
     }
   }
 
   /** Makes a drain wait until the returned function is called. It is for the library's own work, and tracks no async context. */
   hold(): () => void {
-    const invocation: Invocation = { handoverCalls: 0 };
-    this.#running.add(invocation);
-    return () => this.#end(invocation);
+    const hold = {};
+    this.#holds.add(hold);
+    return () => {
+      this.#holds.delete(hold);
+      this.#notify();
+    };
   }
 
   /** Until `call` settles, no drain waits for the calling job or its enclosing jobs, even a drain that began earlier. */
@@ -74,7 +80,7 @@ export class RunningJobs {
     const exempt = callersAmong(this.#running);
     if (exempt.length === 0) return call;
     for (const invocation of exempt) invocation.handoverCalls++;
-    this.#notifyIfDrained();
+    this.#notify();
     return call.finally(() => {
       for (const invocation of exempt) invocation.handoverCalls--;
       // A job whose last step was this call ends within the current turn.
@@ -89,16 +95,26 @@ export class RunningJobs {
   }
 
   /** Waits up to `timeoutMs` for the jobs to end, and returns whether they did. */
-  async drain(timeoutMs: number): Promise<boolean> {
-    if (this.isDrained || timeoutMs === 0) return this.isDrained;
+  drain(timeoutMs: number): Promise<boolean> {
+    return this.#waitFor(() => this.isDrained, timeoutMs);
+  }
+
+  /** Like `drain`, for the library's own work only. */
+  drainHolds(timeoutMs: number): Promise<boolean> {
+    return this.#waitFor(() => this.#holds.size === 0, timeoutMs);
+  }
+
+  async #waitFor(isDone: () => boolean, timeoutMs: number): Promise<boolean> {
+    if (isDone() || timeoutMs === 0) return isDone();
     return new Promise((resolve) => {
       const finish = (): void => {
         cancelTimer();
-        this.#onDrained.delete(finish);
-        resolve(this.isDrained);
+        this.#waiters.delete(check);
+        resolve(isDone());
       };
+      const check = (): void => void (isDone() && finish());
       const cancelTimer = this.#clock.setTimer(finish, timeoutMs);
-      this.#onDrained.add(finish);
+      this.#waiters.add(check);
     });
   }
 
@@ -110,13 +126,8 @@ export class RunningJobs {
     }
   }
 
-  #end(invocation: Invocation): void {
-    this.#running.delete(invocation);
-    this.#notifyIfDrained();
-  }
-
-  #notifyIfDrained(): void {
-    if (this.#onDrained.size > 0 && this.isDrained) for (const finish of this.#onDrained) finish();
+  #notify(): void {
+    for (const check of this.#waiters) check();
   }
 }
 

@@ -13,8 +13,8 @@ const fault = (state: string, text: string) => [
 ];
 
 describe.each(KINDS)('on %s', (kind) => {
-  async function elected(): Promise<Service> {
-    const service = new Service(kind);
+  async function elected(options = {}): Promise<Service> {
+    const service = new Service(kind, options);
     await service.runTo(5);
     return service;
   }
@@ -65,6 +65,24 @@ describe.each(KINDS)('on %s', (kind) => {
       await service.runTo(30);
       expect(service.codes).toEqual([]);
     });
+  });
+
+  test.each([
+    ['7,9 * * * * *', [expect.stringContaining(`run for ${iso(47)};`)]],
+    ['9,13 * * * * *', []],
+  ])('a change to %s reports the added times that the old leader has passed', async (cron, expected) => {
+    const service = await elected();
+    const { leader, followers } = service;
+    void leader.add({ cron: '9 * * * * *' });
+    service.add({ cron, catchUp: 10 }, undefined, followers);
+    await service.runTo(50.5);
+    await service.stop(leader);
+    await service.runTo(52.9);
+    expect(service.ticks).toEqual([49]);
+    expect(service.messages('SCHEDULE_SKIPPED')).toEqual([...expected, ...expected]);
+    for (const { faults } of followers) expect(faults).toHaveLength(expected.length);
+    await service.runTo(115);
+    expect(followers.flatMap(({ faults }) => faults)).toEqual([]);
   });
 
   test('a definition that changes during a pause reports the runs that the pause held back', async () => {
@@ -196,8 +214,8 @@ describe.each(KINDS)('on %s', (kind) => {
 
   describe('during a rolling deploy', () => {
     /** Replaces the leader `count` times, four seconds apart, during a run of ten seconds. */
-    async function deploy(count: number, options = {}, obeysSignal = true) {
-      const service = await elected();
+    async function deploy(count: number, options = {}, obeysSignal = true, serviceOptions = {}) {
+      const service = await elected(serviceOptions);
       const job: Job = ({ signal }, instance) => instance.work(10_000, obeysSignal ? signal : undefined);
       service.add({ ...EVERY_MINUTE, ...options }, job);
       await service.runTo(41);
@@ -229,6 +247,10 @@ describe.each(KINDS)('on %s', (kind) => {
         });
       },
     );
+
+    test.each([0, 1])('handovers use up no attempts with handoverMs %d', async (handoverMs) => {
+      expect((await deploy(5, {}, true, { handoverMs })).attempts).toEqual([1, 2, 3, 4, 5, 6]);
+    });
 
     test('an explicit maxAttempts limits the starts', async () => {
       const { service, attempts } = await deploy(5, { maxAttempts: 3 });
@@ -269,6 +291,32 @@ describe.each(KINDS)('on %s', (kind) => {
       }
       await service.runTo(41);
       expect([service.ticks, service.codes]).toEqual([[10, 20, 30, 40], []]);
+    });
+
+    test.each([
+      ['an attempt that then fails', 41, true, /gave up on the run for (\S+);.*deleted/],
+      ['a planned retry', 43.5, true, /skipped the missed run for (\S+);.*deleted/],
+      ['an attempt that then succeeds', 41, false, null],
+    ])('during %s reports whether the run is lost', async (_name, seconds, fails, report) => {
+      const service = await elected();
+      service.add(EVERY_MINUTE, (_, instance) => instance.work(3_000).then(() => fails && fail()));
+      await service.runTo(seconds);
+      await service.finish(service.leader.control.deleteState());
+      await service.runTo(60);
+      const losses = service.problems.filter(({ message }) => /gave up|skipped/.test(message));
+      expect(losses.map(({ message }) => report?.exec(message)?.[1])).toEqual(fails ? [iso(40)] : []);
+      expect([service.ticks, service.leader.faults.length]).toEqual([[40], fails ? 1 : 0]);
+    });
+
+    test('during a run that a deploy then interrupts is reported by the next leader', async () => {
+      const service = await elected();
+      service.add(EVERY_MINUTE, ({ signal }, instance) => instance.work(30_000, signal));
+      await service.runTo(43);
+      await service.eraseState();
+      await service.runTo(46);
+      await service.stop(service.leader);
+      await service.runTo(55);
+      expect(service.leader.faults).toMatchObject(fault('failed', iso(40)));
     });
 
     test('repeats nothing if the leader then dies before the followers have seen its last run', async () => {

@@ -84,9 +84,9 @@ export class Instance {
   }
 
   #create(): Instance['process'] {
-    const { kind, network, lease, random, stores } = this.#service;
+    const { kind, network, lease, random, stores, handoverMs } = this.#service;
     const { ip, clock } = this;
-    const shared = { clock, random: () => random.next(), leaderTimeoutMs: L, handoverMs: HANDOVER_MS };
+    const shared = { clock, random: () => random.next(), leaderTimeoutMs: L, handoverMs };
     if (kind === 'replicas')
       return new Replica({ ...shared, label: ip, record: this.#connect(lease, () => false) });
     const store = stores.get(ip) ?? (kind === 'nodes' ? new MemoryStore() : new MemoryGroupStore());
@@ -136,8 +136,13 @@ export class Service {
   readonly starts: (ScheduleContext & { readonly instance: Instance; readonly at: number })[] = [];
   instances: Instance[] = [];
   isRecordDown = false;
+  readonly handoverMs: number;
 
-  constructor(kind: Kind, { seed = 1, world = new World(), record = new MemoryRecord() } = {}) {
+  constructor(
+    kind: Kind,
+    { seed = 1, world = new World(), record = new MemoryRecord(), handoverMs = HANDOVER_MS } = {},
+  ) {
+    this.handoverMs = handoverMs;
     this.kind = kind;
     this.world = world;
     this.record = record;
