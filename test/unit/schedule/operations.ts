@@ -39,7 +39,7 @@ export class Operations {
   readonly #completed = new Map<number, number>();
   /** The times at which some instance listed a fault. */
   readonly #faultyAt: number[] = [];
-  /** Runs that an operator has asked for, and runs that were under way when one deleted the state. */
+  /** Runs that an operator has asked for, and those among them that a deletion may have withdrawn. */
   readonly #requested: number[] = [];
   readonly #abandoned = new Set<number>();
   readonly #hung: (() => void)[] = [];
@@ -211,7 +211,7 @@ export class Operations {
       return void this.#requested.push((await service.finish(control.runNow())).getTime());
     this.#hasDeleted = true;
     await service.finish(control.deleteState()).finally(() => {
-      for (const tick of this.#unaccounted(START + service.world.now)) this.#abandoned.add(tick);
+      for (const tick of this.#requested) this.#abandoned.add(tick);
     });
   }
 
