@@ -21,7 +21,8 @@ export interface Pool extends PostgresPool {
   query(text: string, values?: string[]): Promise<Result>;
   /** Missing in a wrapper that exposes only `query`. */
   connect?(): Promise<PooledClient>;
-  listenerCount(event: 'error'): number;
+  readonly ending?: boolean;
+  listenerCount(event: 'acquire' | 'error'): number;
   on(event: 'error', listener: () => void): unknown;
   emit(event: 'connect' | 'remove', client: Client): unknown;
 }

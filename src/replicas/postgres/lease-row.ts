@@ -20,10 +20,15 @@ export class LeaseRow {
   /** The schema of a lease that only an unverified connection finds. */
   #unverifiedSchema: string | null = null;
 
-  constructor(pool: Pool, name: string, schema: string | undefined) {
+  constructor(pool: Pool, name: string, table: Table) {
     this.#pool = pool;
     this.#name = name;
-    this.#table = new Table(schema);
+    this.#table = table;
+  }
+
+  /** Where a connection that is prepared like the pool's has found the table, if one has. */
+  get schema(): string | null {
+    return this.#unverifiedSchema === null ? this.#table.schema : null;
   }
 
   open(warn: (warning: RaftWarning) => void): DedicatedRecord {
@@ -45,7 +50,7 @@ export class LeaseRow {
     if (this.#unverifiedSchema !== null) return connection;
     const find = (): Promise<string | null> =>
       Table.findRow(this.#name, (text) => connection.query(bounded(text, LOOKUP_TIMEOUT_MS), signal));
-    const mayMove = this.#pool.options.verify !== undefined && !this.#table.isPinned;
+    const mayMove = this.#pool.options.verify !== undefined && this.#table.schema === null;
     const unverified = mayMove ? await find() : null;
     await connection.verify();
     if (unverified === null || unverified === (await find())) return connection;

@@ -2,9 +2,7 @@ import { checkOption, RaftError } from '../../core/errors.js';
 import { checkUnknownOptions } from '../../runtime/unknown-options.js';
 import type { SharedRecord } from '../record.js';
 import type { Pool, PostgresPool } from './driver.js';
-import { LeaseRow } from './lease-row.js';
-import { PoolBorrower } from './pool-borrower.js';
-import { Table } from './table.js';
+import { Scope } from './scope.js';
 
 /** Options of {@link inPostgres}. */
 export interface PostgresOptions {
@@ -24,14 +22,6 @@ const MAX_SCHEMA_BYTES = 63;
 const NOT_A_POOL =
   'pool must be a Pool from the pg package: pass new pg.Pool(settings). With TypeORM pass dataSource.driver.master, ' +
   'and with Drizzle db.$client. With Knex or Prisma, create a pg.Pool with the same connection settings';
-
-/** The records that one pool reaches with one `schema` option. */
-interface Scope {
-  readonly table: Table;
-  readonly borrower: PoolBorrower;
-  /** One object per row. Schedules rely on its identity to batch their writes, and to stay out of a replica's lease. */
-  readonly records: Map<string, SharedRecord>;
-}
 
 const scopesByPool = new WeakMap<Pool, Map<string | undefined, Scope>>();
 
@@ -54,27 +44,10 @@ export function inPostgres(pool: PostgresPool, name: string, options: PostgresOp
   const isSchema = schema === undefined || (isText(schema) && Buffer.byteLength(schema) <= MAX_SCHEMA_BYTES);
   checkOption('schema', isSchema, `a string of 1 to ${MAX_SCHEMA_BYTES} bytes without NUL`, schema);
 
-  const { table, borrower, records } = scopeOf(pool, schema);
-  const known = records.get(name);
-  if (known !== undefined) return known;
-  const lease = new LeaseRow(pool, name, schema);
-  const record: SharedRecord = {
-    ...table.row(name, borrower.query),
-    dedicated: (warn = () => {}) => lease.open(warn),
-  };
-  records.set(name, record);
-  return record;
-}
-
-function scopeOf(pool: Pool, schema: string | undefined): Scope {
   const scopes = scopesByPool.get(pool) ?? new Map<string | undefined, Scope>();
-  const scope = scopes.get(schema) ?? {
-    table: new Table(schema),
-    borrower: new PoolBorrower(pool),
-    records: new Map(),
-  };
+  const scope = scopes.get(schema) ?? new Scope(pool, schema);
   scopesByPool.set(pool, scopes.set(schema, scope));
-  return scope;
+  return scope.record(name);
 }
 
 function isPool(pool: PostgresPool | undefined): pool is Pool {

@@ -32,15 +32,21 @@ type Run = (text: string) => Promise<Rows>;
 export class Table {
   #schema: string | null;
   readonly #isFixed: boolean;
+  readonly #known: () => string | null;
 
-  /** @param schema a schema that never changes. By default, the search path decides */
-  constructor(schema?: string) {
+  /**
+   * @param schema a schema that never changes. By default, the search path decides
+   * @param known returns the schema in which this process has already found the table, if that applies here too
+   */
+  constructor(schema: string | undefined, known: () => string | null) {
     this.#schema = schema ?? null;
     this.#isFixed = schema !== undefined;
+    this.#known = known;
   }
 
-  get isPinned(): boolean {
-    return this.#schema !== null;
+  /** Null until it is pinned. */
+  get schema(): string | null {
+    return this.#schema;
   }
 
   pin(schema: string): void {
@@ -92,7 +98,8 @@ export class Table {
   }
 
   async #run(statement: (table: string) => string, run: Run): Promise<Rows> {
-    if (this.isPinned) {
+    this.#schema ??= this.#known();
+    if (this.#schema !== null) {
       try {
         return await run(statement(qualified(this.#schema)));
       } catch (error) {

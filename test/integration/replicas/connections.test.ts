@@ -1,7 +1,9 @@
+import { Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import pg from 'pg';
 import { inPostgres } from 'raftbeat/replicas';
 import { describe, expect, test } from 'vitest';
+import { cleanups } from '../../support/cleanups.js';
 import { hasPgBouncer, startPgBouncer } from '../brokers/pgbouncer.js';
 import { hasPostgres } from '../brokers/postgres.js';
 import { backends, call, dedicated, messages, newReplica, poolOn, proxyTo, sharedServer } from './support.js';
@@ -96,6 +98,46 @@ describe.skipIf(!(await hasPostgres()))('connections', () => {
     });
   });
 
+  test('a password function that throws leaves at most two half-open logins, however many records retry', async () => {
+    const sockets: Socket[] = [];
+    const stream = () => sockets[sockets.push(new Socket()) - 1];
+    cleanups.push(() => sockets.map((socket) => socket.destroy()));
+    let password = (): string => {
+      throw new Error('vault is down');
+    };
+    const pool = newPool({ user: 'app', password: () => password(), stream });
+    const readAll = () =>
+      Promise.allSettled(Array.from({ length: 12 }, (_, at) => inPostgres(pool, `${at}`).read(call())));
+    for (let round = 0; round < 3; round++)
+      expect(await readAll()).toMatchObject(Array(12).fill({ reason: { message: 'vault is down' } }));
+    expect(sockets.filter(({ destroyed }) => !destroyed)).toHaveLength(2);
+    password = () => 'right';
+    expect(await readAll()).toMatchObject(Array(12).fill({ value: null }));
+  });
+
+  test('pooled records work beside a full pool that times out, with at most two connections of their own', async () => {
+    let [open, most] = [0, 0];
+    const pool = newPool({ max: 1, connectionTimeoutMillis: 1_000 });
+    const held = await pool.connect();
+    pool.on('connect', (client) => {
+      most = Math.max(most, ++open);
+      const end = client.end.bind(client);
+      client.end = () => {
+        open--;
+        return end();
+      };
+    });
+    const reads = Array.from({ length: 12 }, (_, at) => inPostgres(pool, `${at}`).read(call()));
+    expect([await Promise.all(reads), most <= 2]).toEqual([Array(12).fill(null), true]);
+    held.release();
+  });
+
+  test('a pooled record stops working when its pool has ended', async () => {
+    const pool = new pg.Pool({ host: '127.0.0.1', port: server.port, user: 'postgres' });
+    await pool.end();
+    await expect(inPostgres(pool, 'row').read(call())).rejects.toThrow('after calling end');
+  });
+
   test('a connect listener still gets the errors of its own statements', async () => {
     const codes: string[] = [];
     const pool = newPool().on('connect', (client) =>
@@ -178,7 +220,9 @@ describe.skipIf(!(await hasPostgres()))('connections', () => {
 
     test('only warns if PgBouncer has no room', async () => {
       const port = await startPgBouncer(server, 'max_client_conn = 1');
-      await poolOn(port).query('SELECT 1');
+      // The probe that waited for the port may still hold the only place.
+      const holder = poolOn(port);
+      await expect.poll(() => holder.query('SELECT 1')).toBeDefined();
       const replica = newReplica(poolOn(port), 'lease', 60_000);
       await replica.start();
       expect(messages(replica, 'RECORD_UNAVAILABLE')).toEqual([

@@ -74,6 +74,30 @@ describe.skipIf(!(await hasPostgres()))('the schema of the table', () => {
     );
   });
 
+  test('a pooled record uses the table of the lease, whatever search path the application has left behind', async () => {
+    const pool = newPool({ max: 1 });
+    await dedicated(pool, 'lease').read(call());
+    await pool.query('CREATE SCHEMA tenant; SET search_path = tenant');
+    await inPostgres(pool, 'schedules').read(call());
+    expect(await schemas(pool)).toEqual(['public']);
+  });
+
+  test.each(['an acquire listener', 'a verify hook'])(
+    'a pooled record stays where %s puts it, apart from its lease',
+    async (hook) => {
+      await newPool().query('CREATE SCHEMA tenant');
+      await dedicated(newPool(), 'lease').swap(null, 'a', call());
+      const SET = 'SET search_path = tenant';
+      const pool =
+        hook === 'a verify hook'
+          ? newPool({ verify: (client, done) => client.query(SET, (error) => done(error)) })
+          : newPool().on('acquire', (client) => void client.query(SET));
+      expect(await dedicated(pool, 'lease').read(call())).toBe('a');
+      await inPostgres(pool, 'schedules').read(call());
+      expect(await schemas(newPool())).toEqual(['public', 'tenant']);
+    },
+  );
+
   describe("with the pool's verify hook", () => {
     const verifying = (sql: string, config?: pg.PoolConfig) =>
       newPool({ ...config, verify: (client, done) => client.query(sql, (error) => done(error)) });
