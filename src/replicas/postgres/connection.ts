@@ -5,8 +5,8 @@ import { isStatementError } from './errors.js';
 
 const LOGIN_TIMEOUT_MS = 30_000;
 
-/** How long the server gets to confirm an orderly close. */
-const GOODBYE_MS = 1_000;
+/** How long the server gets to confirm a graceful close. */
+const CLOSE_TIMEOUT_MS = 1_000;
 
 /** A login of `pg-native` cannot be canceled, and occupies one of the four threads that the process needs for files and DNS. */
 const nativeLogins = new CallLimit(1);
@@ -65,12 +65,12 @@ export class Connection {
     return rowsOf(await abortable(signal, () => abortable(this.#closed.signal, run)));
   };
 
-  /** Says goodbye, which keeps the server's log clean. It does not keep the process alive if the server is unreachable. */
+  /** Closes gracefully, which keeps the server's log clean. It does not keep the process alive if the server is unreachable. */
   close(): void {
     if (!this.#end(new Error('the connection was closed'))) return;
     const stream = this.#client.connection?.stream;
     stream?.unref?.();
-    setTimeout(() => stream?.destroy(), GOODBYE_MS).unref();
+    setTimeout(() => stream?.destroy(), CLOSE_TIMEOUT_MS).unref();
   }
 
   destroy(reason: unknown): void {

@@ -7,7 +7,7 @@ import { bounded } from './sql.js';
 import { Table } from './table.js';
 
 /** Bounds the wait for a lock while a connection is being opened. Each further attempt would otherwise leave a backend behind. */
-const LOOKUP_TIMEOUT_MS = 250;
+const LOOKUP_TIMEOUT_MS = 1_000;
 
 /**
  * A row that holds a lease, and the connections to it. Version 0.3.0 skipped the pool's `verify` hook. If the hook leads away from a lease

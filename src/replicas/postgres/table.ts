@@ -57,7 +57,7 @@ export class Table {
   static async findRow(name: string, run: Run): Promise<string | null> {
     try {
       const [{ found = null } = {}] = await run(locate(''));
-      const isUsable = `has_table_privilege('${NAME}', 'UPDATE')`;
+      const isUsable = `has_column_privilege('${NAME}', 'value', 'UPDATE')`;
       const select = `SELECT 1 FROM ${NAME} WHERE name = ${literal(name)} AND ${isUsable}`;
       return found !== null && (await run(select)).length > 0 ? found : null;
     } catch (error) {
