@@ -42,6 +42,11 @@ export class Attempt {
     return (this.#hang?.from ?? Infinity) - this.#options.hooks.options.clock.now();
   }
 
+  /** The run as it stands, if `leader` started this attempt. */
+  runUnder(leader: LeaderContext): Run | null {
+    return this.#leader === leader ? this.#run : null;
+  }
+
   start(leader: LeaderContext): void {
     const { schedule, hooks } = this.#options;
     this.#leader = leader;

@@ -33,7 +33,7 @@ export interface ScheduleControl {
   /** Ends a pause. `catchUp` decides which of the missed runs are made up. Idempotent. */
   resume(): Promise<void>;
   /**
-   * Deletes the stored state, including a pause. A run that needs a retry is reported as lost, and no run is repeated. A leader that still has the schedule
+   * Deletes the stored state, including a pause. A run that is waiting for a retry is reported as lost, and no run is repeated. A leader that still has the schedule
    * stores a fresh state, so to remove it for good, abort the schedule on every instance first.
    */
   deleteState(): Promise<void>;

@@ -11,6 +11,8 @@ export class History {
   state: State = INITIAL;
   /** Set while the stored state has lost runs that were recorded. No tick up to this time may run. */
   resetAtMs: number | null = null;
+  /** The last state seen before it was lost. */
+  beforeReset: State = INITIAL;
   /** The `scheduledAt` of a run that had yet to finish when the state was lost, and that nobody has reported. */
   unfinishedMs: number | null = null;
   /** The highest cursor seen; null until a leader has written the state. */
@@ -59,6 +61,7 @@ export class History {
       this.resetAtMs = this.unfinishedMs = null;
     } else if (seenMs !== null && this.resetAtMs === null) {
       this.resetAtMs = this.#resetTime(seenMs, hasSeenAll);
+      this.beforeReset = previous;
       this.unfinishedMs = isUnfinished(previous.run)
         ? previous.run.scheduledAtMs
         : (previous.requestedRunAtMs ?? null);

@@ -79,7 +79,7 @@ export class Planner {
   async next(state: State): Promise<Write | Wait> {
     const { calendar, history } = this.#schedule;
     const now = this.#clock.wallNow();
-    if (history.resetAtMs !== null) return this.#restore(state, history.resetAtMs, now);
+    if (history.resetAtMs !== null) return this.#restore(state, history.resetAtMs);
     const after = resumeAfter(state, calendar.id);
     if (after === null) return this.#redefine(state, now);
     const { run, requestedRunAtMs } = state;
@@ -108,20 +108,41 @@ export class Planner {
     );
   }
 
-  /** Puts back the cursor that a deletion or a restore has lost, so that no leader repeats a run. */
-  #restore(state: State, cursorMs: number, now: number): Write {
+  /** Like `next` after the state was lost, while this leadership is in the middle of `run`. A successor must find it. */
+  restoreDuring(state: State, cursorMs: number, run: Run): Write {
+    return { state: withRun(this.#restored(state, cursorMs), run) };
+  }
+
+  #restore(state: State, cursorMs: number): Write {
     const { calendar, history } = this.#schedule;
-    const defined = withDefinition(state, calendar.id, history.registeredAtMs, now);
-    const unseen = calendar.next(Math.max(history.recordedUntilMs, history.registeredAtMs));
-    const first = Math.min(history.unfinishedMs ?? unseen, unseen);
-    // A restored run has long since ended.
-    const restored = { ...defined, cursorMs, run: null };
+    const unseen = calendar.next(Math.max(history.recordedUntilMs, this.#countsFromMs));
     return this.#skip(
-      { state: restored },
-      first,
+      { state: this.#restored(state, cursorMs) },
+      Math.min(history.unfinishedMs ?? unseen, unseen),
       unseen <= cursorMs ? cursorMs : (history.unfinishedMs ?? cursorMs),
       'its state was deleted, so the outcome is unknown',
     );
+  }
+
+  /** Puts back what a deletion or a restore has lost, so that no leader repeats a run or forgets one that was already due. */
+  #restored(state: State, cursorMs: number): State {
+    const { calendar, history } = this.#schedule;
+    const now = Math.floor(this.#clock.wallNow());
+    const { pausedAtMs, resumedAtMs } = history.beforeReset;
+    return {
+      ...withDefinition(state, calendar.id, this.#countsFromMs, now),
+      cursorMs,
+      // A restored run has long since ended.
+      run: null,
+      resumedAtMs: pausedAtMs === undefined ? resumedAtMs : now,
+    };
+  }
+
+  /** When this node's definition began, by the state that was lost or else by its registration. */
+  get #countsFromMs(): number {
+    const { calendar, history } = this.#schedule;
+    const [current] = history.beforeReset.definitions;
+    return Math.min(history.registeredAtMs, current?.id === calendar.id ? current.firstSeenAtMs : Infinity);
   }
 
   /** Continues a run that was interrupted or has failed. */

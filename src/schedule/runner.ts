@@ -147,6 +147,7 @@ export class Runner implements Task {
     const planner = this.#currentPlanner();
     if (planner === null && !this.#hasUnsaved) return this.#watch(false);
     const state = this.#state ?? (await this.#read());
+    if (planner !== null && (await this.#restoreAttempt(planner, state))) return null;
     if (await this.#recordAttempt(state)) return null;
     if (planner === null) {
       this.#inDoubt = null;
@@ -172,6 +173,16 @@ export class Runner implements Task {
     this.#failures = null;
     if (leader !== null) this.#hasGivenUp = false;
     return this.#planner;
+  }
+
+  /** Stores the current attempt again if the state was deleted under it. Returns whether it did. */
+  async #restoreAttempt(planner: Planner, state: State): Promise<boolean> {
+    const run = this.#attempt?.runUnder(planner.leader) ?? null;
+    if (run === null) return false;
+    this.#observe(state);
+    const { resetAtMs } = this.#schedule.history;
+    if (resetAtMs !== null) await this.#write(planner.restoreDuring(state, resetAtMs, run));
+    return resetAtMs !== null;
   }
 
   /** Completes a write that was in doubt, or stores the news of the attempt. Returns whether it did either. */

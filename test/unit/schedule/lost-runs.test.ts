@@ -2,7 +2,7 @@ import { RaftHost } from 'raftbeat/host';
 import { describe, expect, test } from 'vitest';
 import { forbidUnhandledRejections, gate } from '../node/virtual.js';
 import { fail, hang, iso, START } from './fixture.js';
-import { FAILOVER_MS, type Job, KINDS, Service } from './service.js';
+import { FAILOVER_MS, type Instance, type Job, KINDS, Service } from './service.js';
 
 forbidUnhandledRejections();
 
@@ -293,30 +293,67 @@ describe.each(KINDS)('on %s', (kind) => {
       expect([service.ticks, service.codes]).toEqual([[10, 20, 30, 40], []]);
     });
 
-    test.each([
-      ['an attempt that then fails', 41, true, /gave up on the run for (\S+);.*deleted/],
-      ['a planned retry', 43.5, true, /skipped the missed run for (\S+);.*deleted/],
-      ['an attempt that then succeeds', 41, false, null],
-    ])('during %s reports whether the run is lost', async (_name, seconds, fails, report) => {
+    const replace = async (service: Service, instance: Instance, options: object, job?: Job) => {
+      await service.stop(instance);
+      void service.launch(instance.ip).add(options, job);
+      await service.world.advance(1_500);
+    };
+
+    test('reports a run whose planned retry it drops', async () => {
       const service = await elected();
-      service.add(EVERY_MINUTE, (_, instance) => instance.work(3_000).then(() => fails && fail()));
-      await service.runTo(seconds);
+      service.add(EVERY_MINUTE, (_, instance) => instance.work(3_000).then(fail));
+      await service.runTo(43.5);
       await service.finish(service.leader.control.deleteState());
       await service.runTo(60);
-      const losses = service.problems.filter(({ message }) => /gave up|skipped/.test(message));
-      expect(losses.map(({ message }) => report?.exec(message)?.[1])).toEqual(fails ? [iso(40)] : []);
-      expect([service.ticks, service.leader.faults.length]).toEqual([[40], fails ? 1 : 0]);
+      expect(service.messages('SCHEDULE_SKIPPED')).toEqual([
+        expect.stringContaining(`run for ${iso(40)}; its state`),
+      ]);
+      expect([service.ticks, service.leader.faults.length]).toEqual([[40], 1]);
     });
 
-    test('during a run that a deploy then interrupts is reported by the next leader', async () => {
+    test('reports a run that fails after its schedule was removed for good', async () => {
       const service = await elected();
-      service.add(EVERY_MINUTE, ({ signal }, instance) => instance.work(30_000, signal));
-      await service.runTo(43);
-      await service.eraseState();
-      await service.runTo(46);
-      await service.stop(service.leader);
-      await service.runTo(55);
-      expect(service.leader.faults).toMatchObject(fault('failed', iso(40)));
+      const cancel = new AbortController();
+      service.add({ ...EVERY_MINUTE, signal: cancel.signal }, (_, instance) =>
+        instance.work(3_000).then(fail),
+      );
+      await service.runTo(41);
+      const { control } = service.leader;
+      cancel.abort();
+      await service.finish(control.deleteState());
+      await service.runTo(50);
+      expect(service.messages('JOB_FAILED')).toEqual([expect.stringMatching(/gave up.*state was deleted/)]);
+    });
+
+    test.each(['stop', 'kill'] as const)(
+      'keeps a run in progress, even for a restarted successor after a %s',
+      async (end) => {
+        const service = await elected();
+        const job: Job = ({ signal }, instance) => instance.work(12_000, signal);
+        service.add(EVERY_MINUTE, job);
+        await service.runTo(41);
+        await service.eraseState();
+        for (const follower of service.followers) await replace(service, follower, EVERY_MINUTE, job);
+        await service[end](service.leader);
+        await service.runTo(70);
+        expect(service.ticks).toEqual([40, 40]);
+        expect(service.leader.status.lastRun).toMatchObject({ attempt: 2, result: 'succeeded' });
+      },
+    );
+
+    test('ends a pause like resume, even for runs from before the processes started', async () => {
+      const service = await elected();
+      service.add();
+      await service.runTo(11);
+      await service.finish(service.leader.control.pause());
+      await service.runTo(31);
+      for (const instance of [...service.instances]) await replace(service, instance, {});
+      await service.finish(service.leader.control.deleteState());
+      await service.runTo(39);
+      expect([service.ticks, service.leader.faults]).toEqual([[10, 30], []]);
+      expect(service.messages('SCHEDULE_SKIPPED')).toEqual([
+        expect.stringMatching(`${iso(20)}; the schedule was paused`),
+      ]);
     });
 
     test('repeats nothing if the leader then dies before the followers have seen its last run', async () => {
