@@ -95,7 +95,7 @@ export class Attempt {
   onStateDeleted(): void {
     const { history, reports } = this.#options.schedule;
     const run = this.unsaved;
-    if (run === null || run.result === 'running') return;
+    if (run === null || run.result === 'running' || run.scheduledAtMs !== history.unfinishedMs) return;
     history.unfinishedMs = null;
     if (run.retryAtMs !== null)
       reports.attemptEnded(
