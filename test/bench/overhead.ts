@@ -49,7 +49,7 @@ try {
   for (const service of services) {
     await cpuPerRequest(service, 500);
     await sleep(100);
-    // A full garbage collection while idle slows down Node's own request handling for good. Every long-lived service has had one.
+    // Every long-lived service has had a full garbage collection, but only some of these processes would have.
     await ask(service, 'collect');
     await cpuPerRequest(service, 2_000);
   }

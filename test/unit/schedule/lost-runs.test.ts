@@ -252,6 +252,21 @@ describe.each(KINDS)('on %s', (kind) => {
       expect((await deploy(5, {}, true, { handoverMs })).attempts).toEqual([1, 2, 3, 4, 5, 6]);
     });
 
+    test('a lost lease is not a handover, and uses up an attempt', async () => {
+      const service = await elected();
+      service.add(EVERY_MINUTE, ({ signal }, instance) => instance.work(30_000, signal));
+      await service.runTo(41);
+      const { leader } = service;
+      leader.clock.stall();
+      await service.runTo(42.1);
+      leader.clock.resume();
+      await service.runTo(48);
+      const messages = service.messages('SCHEDULE_INTERRUPTED');
+      expect(new Set(messages.map((message) => /attempt \d of \d/.exec(message)?.[0]))).toEqual(
+        new Set(['attempt 1 of 3']),
+      );
+    });
+
     test('an explicit maxAttempts limits the starts', async () => {
       const { service, attempts } = await deploy(5, { maxAttempts: 3 });
       expect(attempts).toEqual([1, 2, 3]);

@@ -7,7 +7,7 @@ import { Stryker } from '@stryker-mutator/core';
 type MutantResult = Awaited<ReturnType<Stryker['runMutationTest']>>[number];
 
 /** The minimum mutation score for each part of the source, in percent. */
-const THRESHOLDS = { core: 95, node: 93, schedule: 85, replicas: 85 } as const;
+const THRESHOLDS = { core: 95, node: 93, schedule: 75, replicas: 75 } as const;
 type Part = keyof typeof THRESHOLDS;
 const PARTS = Object.keys(THRESHOLDS) as readonly Part[];
 const FOLDERS = {

@@ -1,0 +1,107 @@
+import { describe, expect, test } from 'vitest';
+import {
+  decodeState,
+  isSameWrite,
+  type Run,
+  type State,
+  withDefinition,
+  withOutcome,
+  withRun,
+} from '../../../src/schedule/state.js';
+
+const RUN: Run = {
+  attemptId: 'first',
+  attempt: 1,
+  term: 3,
+  scheduledAtMs: 1_000,
+  result: 'running',
+  startedAtMs: 1_001,
+  finishedAtMs: null,
+  retryAtMs: null,
+};
+const LOSS = { cause: 'failed', firstMs: 500, lastMs: 500, clearedFromMs: 1_000 } as const;
+const STATE: State = {
+  version: 1,
+  writeId: 'write',
+  cursorMs: 1_000,
+  definitions: [{ id: 'old', firstSeenAtMs: 10, replacedAtMs: null }],
+  run: RUN,
+  lastSuccessAtMs: 20,
+  requestedRunAtMs: 30,
+  loss: LOSS,
+};
+
+test('decodes a state with every field', () => {
+  expect(decodeState(STATE)).toBe(STATE);
+});
+
+test.each([
+  { version: 0 },
+  { cursorMs: '1000' },
+  { cursorMs: 1e20 },
+  { lastSuccessAtMs: 'never' },
+  { requestedRunAtMs: null },
+  { loss: null },
+  { loss: { ...LOSS, lastMs: null } },
+  { definitions: {} },
+  { definitions: [STATE.definitions[0], null] },
+  { run: undefined },
+  { run: { ...RUN, scheduledAtMs: null } },
+  { run: { ...RUN, attempt: 1.5 } },
+  { run: { ...RUN, retryAtMs: 'soon' } },
+])('rejects a state with %j', (change) => {
+  expect(() => decodeState({ ...STATE, ...change })).toThrow(
+    expect.objectContaining({ code: 'STORE_CORRUPT' }),
+  );
+});
+
+test("tells a leader's write from an operator's change to it", () => {
+  const changes = [{}, { writeId: 'other' }, { pausedAtMs: 1 }, { requestedRunAtMs: undefined }];
+  expect(changes.map((change) => isSameWrite(STATE, { ...STATE, ...change }))).toEqual([
+    true,
+    false,
+    false,
+    false,
+  ]);
+});
+
+test.each([
+  [3_599_999, 10],
+  [3_600_000, 99],
+])('a definition that returns after %d ms counts from %d', (ms, firstSeenAtMs) => {
+  const replaced = withDefinition(STATE, 'new', 50, 2_000);
+  expect(withDefinition(replaced, 'old', 99, 2_000 + ms).definitions).toEqual([
+    { id: 'old', firstSeenAtMs, replacedAtMs: null },
+    { id: 'new', firstSeenAtMs: 50, replacedAtMs: 2_000 + ms },
+  ]);
+});
+
+test.each([
+  [{ result: 'succeeded' }, undefined],
+  [{ result: 'succeeded', scheduledAtMs: 999 }, LOSS],
+  [{ result: 'succeeded', scheduledAtMs: 999, isManual: true }, undefined],
+  [{ result: 'running' }, LOSS],
+  [{ result: 'failed', retryAtMs: 2_000 }, LOSS],
+  [{ result: 'failed' }, { ...LOSS, firstMs: 1_000, lastMs: 1_000 }],
+] as const)('a run with %j leaves the loss %j', (change, loss) => {
+  expect(withRun(STATE, { ...RUN, ...change }).loss).toEqual(loss);
+});
+
+describe('the outcome of an attempt', () => {
+  test.each<[string, Partial<Run>, Partial<Run>, boolean]>([
+    ['is stored while the attempt is running', {}, { result: 'failed' }, true],
+    ['is stored after its handover', { term: null }, { result: 'failed' }, true],
+    ['records a handover', {}, { term: null }, true],
+    ['records a handover only once', { term: null }, { term: null }, false],
+    ['does not replace a later attempt', { attemptId: 'second' }, { result: 'failed' }, false],
+    ['replaces a later attempt if it is a success', { attemptId: 'second' }, { result: 'succeeded' }, true],
+    ['does not replace a manual run for the same time', { isManual: true }, { result: 'succeeded' }, false],
+    ['does not replace the verdict of a successor', { result: 'interrupted' }, { result: 'failed' }, false],
+    ['gives back an attempt that never started', { result: 'interrupted' }, { result: 'pending' }, true],
+  ])('%s', (_name, stored, change, isStored) => {
+    const outcome = { ...RUN, ...change };
+    expect(withOutcome({ ...STATE, run: { ...RUN, ...stored } }, outcome)?.run).toBe(
+      isStored ? outcome : undefined,
+    );
+  });
+});
