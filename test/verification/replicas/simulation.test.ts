@@ -130,7 +130,13 @@ const MUTANTS: readonly Mutant[] = [
     'this.#dedicated ?? record',
     'record',
   ],
-  [13, 'no replica reports a leader while writes commit too late', 'record-lease', ', candidate: true', ''],
+  [
+    13,
+    'no replica reports a leader while writes commit too late',
+    'record-lease',
+    'candidate: true',
+    'candidate: false',
+  ],
 ];
 
 test.each(MUTANTS)('removing rule %i fails "%s"', async (rule, caughtBy, file, find, replace) => {
