@@ -29,7 +29,6 @@ export function metricsOf(node: NodeState): RaftMetrics {
   const { changes } = counts;
   const leaseLeftMs = driver?.inspect((core, now) => core.leaseLeftMs(now)) ?? 0;
   const leaderSinceMs = leader === null ? null : (changes.at(-1)?.atMs ?? null);
-  const now = clock.wallNow();
   const shown = {
     ip,
     isRunning: driver !== null,
@@ -39,7 +38,8 @@ export function metricsOf(node: NodeState): RaftMetrics {
     rejoining: driver?.inspect((core) => core.rejoining) ?? false,
     peers: peers.others.map((other) => peerMetrics(other, node)),
   };
-  const view = driver && viewOf(node, driver.core, shown.peers, now - (leaderSinceMs ?? now));
+  const view =
+    driver && viewOf(node, driver.core, shown.peers, leader === null ? 0 : clock.now() - counts.changedAt);
   return {
     ...shown,
     state: peers.self.state,

@@ -24,6 +24,8 @@ export class OutcomeCounter {
 
 /** The counters of a node or host. They persist across `stop()` and `start()`. */
 export class Counters {
+  /** When the leader last changed, on the monotonic clock. */
+  changedAt = 0;
   readonly rpcStats: RpcStats = new RpcStats();
   readonly writes: OutcomeCounter = new OutcomeCounter();
   readonly reads: OutcomeCounter = new OutcomeCounter();
@@ -49,6 +51,7 @@ export class Counters {
     const isMade = name === 'makeLeader';
     if (isMade) this.#totals.leaderChanges++;
     else if (leader.ip === this.#ip) this.#totals.leadershipsLost++;
+    this.changedAt = this.#clock.now();
     this.#changes.push({ atMs: this.#clock.wallNow(), leader: isMade ? leader.ip : null, term });
     if (this.#changes.length > MAX_CHANGES) this.#changes.shift();
   }

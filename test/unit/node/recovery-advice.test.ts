@@ -140,3 +140,16 @@ test('a new leader does not count a voter that it has never reached', async () =
   await cluster.world.advance(L / 20);
   expect(cluster.health(next)).toMatchObject({ ok: false, missing: [down], failuresTolerated: 0 });
 });
+
+test('one lost heartbeat does not make a voter missing, whatever the wall clock does', async () => {
+  const cluster = new Deployment({ members: [A, B, C] });
+  const clock = cluster.world.host();
+  await cluster.start([A], { clock, members: [{ ip: A, priority: 9 }, B, C] });
+  await cluster.start([B, C], { members: [{ ip: A, priority: 9 }, B, C] });
+  expect(await cluster.leader()).toBe(A);
+  await cluster.world.advance(L);
+  clock.stepWall(-60_000);
+  await cluster.stop(C);
+  await cluster.until(() => cluster.node(A).metrics().peers[1]?.problem !== null);
+  expect(cluster.health(A).ok).toBe(true);
+});
