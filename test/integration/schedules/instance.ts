@@ -2,10 +2,8 @@
 import { appendFileSync, existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import pg from 'pg';
-import { fromEnv } from 'raftbeat/env';
-import { inPostgres, Replica } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
+import { startElector } from './elector.js';
 
 export interface LogEntry {
   readonly event: 'started' | 'finished' | 'recorded' | NodeJS.Signals;
@@ -16,15 +14,7 @@ export interface LogEntry {
 }
 
 const [directory = '', instance] = process.argv.slice(2);
-const connectionString = process.env['DATABASE_URL'];
-const pool = connectionString ? new pg.Pool({ connectionString, max: 1 }) : undefined;
-const options = { leaderTimeoutMs: 1_500, stopOnSignals: false };
-const raft = pool
-  ? new Replica({ ...options, record: inPostgres(pool, 'lease') })
-  : fromEnv({ ...options, registry: true });
-process.once('SIGTERM', () => raft.stop());
-await raft.start();
-void raft.waitForLeader().then(() => console.log('ready'));
+const { raft, pool, record } = await startElector();
 
 const lastRun = () => raft.metrics().schedules?.[0]?.lastRun;
 
@@ -41,7 +31,6 @@ setInterval(() => {
   log('recorded', run.scheduledAtMs, run.attempt);
 }, 50).unref();
 
-const record = pool && inPostgres(pool, 'schedules');
 await schedule(
   raft,
   { name: 'tick', cron: '* * * * * *', catchUp: 1_000, maxAttempts: 9, record },
