@@ -2,6 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { RaftError } from '../core/errors.js';
 import type { MembersRequest } from '../core/messages.js';
+import { unelectableWarning } from '../node/registry/warnings.js';
 import { decodeVotingStatus } from '../wire/voting-status.js';
 import { type Address, readAddress } from './address.js';
 import { fetchState, fetchView, sendAdminCommand } from './client.js';
@@ -67,7 +68,9 @@ Exit codes: 0: the members were listed or the change was committed; 1: the comma
     const clientOptions = readAdminOptions(values);
     const { name, ip } = readChange(values);
     const { action, done } = CHANGES[name];
-    await change(readAddress(url), clientOptions, { type: 'members', action, ip });
+    const address = readAddress(url);
+    await change(address, clientOptions, { type: 'members', action, ip });
+    if (name === 'remove') await warnIfUnelectable(address, clientOptions, ip);
     console.log(values.json ? JSON.stringify({ [name]: ip }) : `${ip} ${done}`);
     return 0;
   },
@@ -98,6 +101,19 @@ async function change(
   // The node may still be starting. A read is safe to retry after any error.
   const { ip } = await retryUntil(end, always, () => fetchView(address, clientOptions));
   await retryUntil(end, isSafeToRetry, () => sendAdminCommand(address, clientOptions, ip, command));
+}
+
+/** The change is committed, so the command succeeds even if the member has stopped in the meantime. */
+async function warnIfUnelectable(
+  address: Address,
+  clientOptions: ClientOptions,
+  removed: string,
+): Promise<void> {
+  const status = await fetchState(address, clientOptions)
+    .then(decodeVotingStatus)
+    .catch(() => null);
+  const warning = status?.members && unelectableWarning(status.members, removed);
+  if (warning) console.error(`raftbeat: warning: ${warning.message}`);
 }
 
 /** Retries `act` on retryable errors until the deadline `end`. */

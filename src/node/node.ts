@@ -48,7 +48,7 @@ import { metricsOf } from './metrics.js';
 import { type NacosChange, NacosData } from './nacos/data.js';
 import { type RaftNodeOptions, type ResolvedOptions, resolveOptions } from './options.js';
 import { type AddPeerOptions, type Published, RegistryClient, type WriteOptions } from './registry/client.js';
-import { ignoredMembersWarning, volatileRegistryWarning } from './registry/warnings.js';
+import { ignoredMembersWarning, unelectableWarning, volatileRegistryWarning } from './registry/warnings.js';
 import {
   type Datum,
   type DatumListener,
@@ -340,13 +340,16 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
 
   /**
    * Removes the member `ip`, and resolves once the change is committed. A leader that is removed waits for its jobs and
-   * transfers leadership.
+   * transfers leadership. Removing the last voter with a priority above 0 leaves the cluster without a leader, and emits a
+   * `NO_LEADER` warning; set `requireElectable` to have it rejected instead.
    *
-   * @throws RaftError `BAD_TARGET` (not a member, or the last voter that can lead), `BUSY` (another change is in
+   * @throws RaftError `BAD_TARGET` (not a member, or the last voter), `BUSY` (another change is in
    *   progress, or a quorum of the remaining voters did not respond within one election timeout), or the same errors as `publish`
    */
   async removePeer(ip: string): Promise<void> {
-    return this.#requireRegistry().removePeer(ip);
+    await this.#requireRegistry().removePeer(ip);
+    const warning = unelectableWarning(this.members, ip);
+    if (warning !== null) this.emit('warning', warning);
   }
 
   #requireRegistry(): RegistryClient {
@@ -404,7 +407,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   }
 
   async #start(): Promise<void> {
-    const { ip, store, transport, clock, rules, registry } = this.#options;
+    const { ip, store, transport, clock, rules, registry, readmit, requireElectable } = this.#options;
     this.#jobs.onStarted();
     const opened = await store.open(ip, (error) => this.#failed(error));
     // Split off the data, or the core would retain a second copy along with the stored state.
@@ -421,8 +424,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
         peers: this.#peers,
         stored,
         registry:
-          registry &&
-          ((host) => new Registry(host, { ...own, limits: registry, readmit: this.#options.readmit })),
+          registry && ((host) => new Registry(host, { ...own, limits: registry, readmit, requireElectable })),
         nacosDatums: rules === 'nacos' ? (host) => new NacosDatums(host, keptDatums) : undefined,
       });
       core.sendBeatOnly = this.#sendBeatOnly;

@@ -42,6 +42,11 @@ export interface RaftNodeOptions extends RuntimeOptions {
    * With `false`, remove, add and promote the node yourself. The leader's setting applies, so use the same on all nodes. @default true
    */
   readonly readmit?: boolean;
+  /**
+   * With a registry, makes `removePeer` reject with `BAD_TARGET` for the last voter with a priority above 0, without which no leader
+   * can be elected. The leader's setting applies, so use the same on all nodes. @default false
+   */
+  readonly requireElectable?: boolean;
   /** Sends heartbeats without data, as in Nacos; see `RaftNode.sendBeatOnly`. @default false */
   readonly sendBeatOnly?: boolean;
   /**
@@ -58,6 +63,7 @@ export interface ResolvedOptions extends ResolvedRuntimeOptions {
   readonly rules: RulesName;
   readonly registry: RegistryLimits | undefined;
   readonly readmit: boolean;
+  readonly requireElectable: boolean;
   readonly sendBeatOnly: boolean;
   readonly releaseOnDisconnect: boolean;
 }
@@ -68,6 +74,7 @@ const NODE_KEYS: readonly (keyof RaftNodeOptions)[] = [
   'rules',
   'registry',
   'readmit',
+  'requireElectable',
   'sendBeatOnly',
   'releaseOnDisconnect',
 ];
@@ -81,7 +88,12 @@ export function resolveOptions(options: RaftNodeOptions): ResolvedOptions {
   checkOptionNames(options, NODE_KEYS);
   const { rules = options.preset === 'nacos' ? 'nacos' : 'raftbeat' } = options;
   const { store = new MemoryStore(), nacosDatums = null } = options;
-  const { readmit = true, sendBeatOnly = false, releaseOnDisconnect = false } = options;
+  const {
+    readmit = true,
+    requireElectable = false,
+    sendBeatOnly = false,
+    releaseOnDisconnect = false,
+  } = options;
   checkOption('rules', Object.hasOwn(RULES, rules), `one of ${Object.keys(RULES).join(', ')}`, rules);
   checkOption('store', hasMethods(store, 'open', 'save', 'close'), 'a RaftStore', store);
   if (nacosDatums !== null) {
@@ -90,6 +102,7 @@ export function resolveOptions(options: RaftNodeOptions): ResolvedOptions {
     checkOption('nacosDatums', isStore && rules === 'nacos', expected, nacosDatums);
   }
   checkOption('readmit', typeof readmit === 'boolean', 'true or false', readmit);
+  checkOption('requireElectable', typeof requireElectable === 'boolean', 'true or false', requireElectable);
   checkOption('sendBeatOnly', typeof sendBeatOnly === 'boolean', 'true or false', sendBeatOnly);
   const mayRelease = releaseOnDisconnect === false || (releaseOnDisconnect === true && rules === 'raftbeat');
   const allowed = rules === 'nacos' ? "false with rules: 'nacos'" : 'true or false';
@@ -103,6 +116,7 @@ export function resolveOptions(options: RaftNodeOptions): ResolvedOptions {
     rules,
     registry: registry && fitToTransport(registry, shared.transport),
     readmit,
+    requireElectable,
     sendBeatOnly,
     releaseOnDisconnect,
   };

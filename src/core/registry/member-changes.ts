@@ -18,6 +18,7 @@ interface LeaderView {
   readonly followers: FollowerStatus;
   readonly readmission: Readmission | null;
   readonly isCurrent: boolean;
+  readonly requireElectable: boolean;
 }
 
 /** Decides which membership change, manual or automatic, a leader may append next (section 4, members; readmission). */
@@ -55,6 +56,11 @@ export class MemberChangePlanner {
         `${ip} started with an empty store after it was listed; remove it and add it again`,
       );
     const members = changeMembers(this.#registry.datums.memberList, change);
+    if (this.#registry.requireElectable && !members.some(canLead))
+      throw new RaftError(
+        'BAD_TARGET',
+        `cannot ${action} ${ip}: it is the last voter with a priority above 0`,
+      );
     // A new voter that is far behind would delay every commit that needs it for a quorum.
     if (isPromotion && !this.#hasCaughtUp(ip, 1)) throw stillCatchingUp(ip);
     return members;

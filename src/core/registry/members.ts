@@ -76,8 +76,6 @@ export function changeMembers(
   if (action === 'remove') {
     if (others.every(({ observer }) => observer))
       throw badTarget(`cannot remove ${ip}: it is the last voter`);
-    if (canLead(present) && !others.some(canLead))
-      throw badTarget(`cannot remove ${ip}: it is the last voter with a priority above 0`);
     return others;
   }
   if (!present.observer) throw badTarget(`${ip} is already a voter`);
@@ -86,7 +84,7 @@ export function changeMembers(
   );
 }
 
-export function canLead({ observer, priority }: StoredMember): boolean {
+export function canLead({ observer, priority }: Required<Member>): boolean {
   return !observer && priority > 0;
 }
 

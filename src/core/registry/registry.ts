@@ -44,6 +44,8 @@ export interface RegistryOptions {
   readonly limits?: Partial<RegistryLimits>;
   /** Whether this node, as leader, restores the vote of a voter that lost its store. @default true */
   readonly readmit?: boolean;
+  /** Whether this node, as leader, refuses to remove the last voter with a priority above 0. @default false */
+  readonly requireElectable?: boolean;
 }
 
 /**
@@ -62,6 +64,8 @@ export class Registry {
   readonly followers: FollowerStatus;
   /** @internal Null if readmission is turned off. */
   readonly readmission: Readmission | null;
+  /** @internal */
+  readonly requireElectable: boolean;
   /** @internal */
   readonly memberChanges: MemberChangePlanner;
   /** @internal */
@@ -83,7 +87,13 @@ export class Registry {
 
   constructor(
     { peers, timing, lastSentAt }: RegistryHost,
-    { stored = NO_DATA, ownSize, limits: given, readmit = true }: RegistryOptions = {},
+    {
+      stored = NO_DATA,
+      ownSize,
+      limits: given,
+      readmit = true,
+      requireElectable = false,
+    }: RegistryOptions = {},
   ) {
     const limits = { ...REGISTRY_LIMITS, ...given };
     this.datums = new Datums(stored, limits.maxHistorySize, ownSize);
@@ -120,6 +130,7 @@ export class Registry {
     this.#lastSentAt = lastSentAt;
     this.binding = new StoreBinding(datums, peers.self.ip);
     this.readmission = readmit ? new Readmission(timing.leaderTimeoutMs) : null;
+    this.requireElectable = requireElectable;
     this.followers = new FollowerStatus(2 * timing.heartbeatMs);
     this.memberChanges = new MemberChangePlanner(this, this.#replication, peers);
     this.changeQueue = new ChangeQueue(this.memberChanges, {

@@ -1,4 +1,6 @@
 import { type Member, Membership } from '../../core/membership.js';
+import { findMember } from '../../core/node-id.js';
+import { canLead } from '../../core/registry/members.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import type { ResolvedOptions } from '../options.js';
 
@@ -35,6 +37,19 @@ export function ignoredMembersWarning(
     `the members option [${formatMembers(configured.members)}] is ignored in favor of the registry's stored list ` +
     `[${formatMembers(stored)}]. Change the membership with addPeer, promote and removePeer, or update the option to match`;
   return { code: 'MEMBERS_IGNORED', message };
+}
+
+/** Warns if no voter can lead now that `removed` is gone. `members` may still list it. */
+export function unelectableWarning(
+  members: readonly Required<Member>[],
+  removed: string,
+): RaftWarning | null {
+  const gone = findMember(members, removed);
+  if (members.some((member) => member !== gone && canLead(member))) return null;
+  const message =
+    `${removed} was the last voter with a priority above 0, so no leader can be elected. To keep using the cluster, run ` +
+    '`raftbeat recover` as its health advises. Set requireElectable: true to have such a removal rejected';
+  return { code: 'NO_LEADER', message };
 }
 
 function formatMembers(members: readonly Required<Member>[]): string {

@@ -32,6 +32,11 @@ export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
     };
   const waiting = diagnoseFirstStart(view);
   if (waiting !== null) return waiting;
+  if (voters.every(({ priority }) => priority === 0) && voters.some(hasRegistryState))
+    return {
+      cause: 'No election can succeed: no voter has a priority above 0',
+      advice: [`To keep using the cluster, ${describeRecovery(view, votes)}`],
+    };
   const noQuorum = `No quorum: ${available.length} of ${voters.length} voters can vote, and an election needs ${quorum}`;
   if (voters.length - nonVoting.filter(({ noVote }) => noVote === 'lostData').length < quorum)
     return { cause: noQuorum, advice: [`No election can succeed: ${describeRecovery(view, votes)}`] };

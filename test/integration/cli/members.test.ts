@@ -81,3 +81,17 @@ test('members waits for both the new node and the contacted member to start', as
   await joiner.start();
   expect(await done).toMatchObject({ code: 0 });
 });
+
+test('members warns when it has removed the last voter that can lead', async () => {
+  const ips = await freeAddresses(2);
+  const members = ips.map((ip, index) => ({ ip, priority: 1 - index }));
+  const nodes = ips.map(
+    (ip) => new RaftNode({ ip, members, transport: new HttpTransport({ secret: SECRET }), registry: true }),
+  );
+  for (const node of nodes) cleanups.push(() => node.stop());
+  await Promise.all(nodes.map((node) => node.start()));
+  expect(await raftbeat(['members', ips[1]!, '--remove', ips[0]!], KNOWN)).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining(`warning: ${ips[0]} was the last voter with a priority above 0`),
+  });
+});

@@ -7,8 +7,8 @@ forbidUnhandledRejections();
 
 const D = 'd:1';
 
-async function withData(members: readonly (string | { ip: string; priority: number })[]) {
-  const cluster = new Deployment({ members, registry: true }).keepStores();
+async function withData(members: readonly (string | { ip: string; priority: number })[], options = {}) {
+  const cluster = new Deployment({ members, registry: true, ...options }).keepStores();
   await cluster.start([A, B, C]);
   await cluster.settle(cluster.node(await cluster.leader()).publish('k', 1));
   await cluster.world.advance(L);
@@ -153,3 +153,45 @@ test('one lost heartbeat does not make a voter missing, whatever the wall clock 
   await cluster.until(() => cluster.node(A).metrics().peers[1]?.problem !== null);
   expect(cluster.health(A).ok).toBe(true);
 });
+
+const ONE_ELECTABLE = [A, { ip: B, priority: 0 }, { ip: C, priority: 0 }];
+
+test.each([A, B])(
+  'removing the last electable voter through %s succeeds, warns, and can be undone',
+  async (via) => {
+    const cluster = await withData(ONE_ELECTABLE);
+    await cluster.settle(cluster.node(via).removePeer(A));
+    expect(cluster.messages(via, 'NO_LEADER')).toEqual([
+      expect.stringMatching(/^a:1 was the last voter with a priority above 0.*raftbeat recover/),
+    ]);
+    await cluster.world.advance(5 * L);
+    expect(cluster.leaders).toEqual([]);
+    for (const ip of [A, B, C]) {
+      expect(cluster.health(ip).text).toContain('no voter has a priority above 0');
+      expect(cluster.health(ip).text).not.toContain('Start an up-to-date voter');
+    }
+    expect(await followAdvice(cluster, via)).toEqual(['k']);
+  },
+);
+
+test('recovery is advised at once if no voter is electable, even while a quorum is down', async () => {
+  const cluster = await withData(ONE_ELECTABLE);
+  await cluster.settle(cluster.node(A).removePeer(A));
+  for (const ip of [A, C]) await cluster.stop(ip);
+  await cluster.world.advance(5 * L);
+  expect(cluster.health(B).text).toContain('no voter has a priority above 0');
+  expect(await followAdvice(cluster, B)).toEqual(['k']);
+});
+
+test.each([A, B])(
+  'requireElectable rejects the removal of the last electable voter through %s',
+  async (via) => {
+    const cluster = await withData(ONE_ELECTABLE, { requireElectable: true });
+    await expect(cluster.settle(cluster.node(via).removePeer(A))).rejects.toMatchObject({
+      code: 'BAD_TARGET',
+      message: expect.stringContaining('cannot remove a:1: it is the last voter with a priority above 0'),
+    });
+    await cluster.settle(cluster.node(via).removePeer(C));
+    expect([cluster.leaders, cluster.messages(via, 'NO_LEADER')]).toEqual([[A], []]);
+  },
+);

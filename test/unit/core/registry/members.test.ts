@@ -322,24 +322,6 @@ describe('a leader that removes itself', () => {
     expect([bench.base, bench.host.self.state]).toEqual(['2/2', 'LEADER']);
   });
 
-  test('is rejected if no other voter can ever lead', () => {
-    const bench = leader([A, B]);
-    const changes: readonly MemberChange[] = [
-      { ...ADD_D, priority: 0 },
-      { action: 'promote', ip: D },
-      { action: 'remove', ip: B },
-    ];
-    for (const what of changes) {
-      change(bench, what);
-      for (const ip of [B, D]) bench.ack(ip, bench.last);
-    }
-    expect(refusal(() => change(bench, { action: 'remove', ip: A }))).toMatchObject({
-      code: 'BAD_TARGET',
-      message: 'cannot remove a:1: it is the last voter with a priority above 0',
-    });
-    expect([bench.base, bench.host.self.state]).toEqual(['2/4', 'LEADER']);
-  });
-
   test('does not campaign after its removal', () => {
     const bench = leader();
     change(bench, { action: 'remove', ip: A });
