@@ -1,4 +1,5 @@
 import { RaftError } from '../core/errors.js';
+import { errorField } from '../runtime/errors.js';
 
 export interface Command {
   readonly usage: string;
@@ -26,5 +27,5 @@ export function sanitize(text: string): string {
 /** Recognizes both our own usage errors and those from `parseArgs`. */
 export function isUsageError(error: unknown): error is Error {
   if (error instanceof RaftError) return error.code === 'BAD_OPTION';
-  return error instanceof Error && 'code' in error && String(error.code).startsWith('ERR_PARSE_ARGS');
+  return errorField(error, 'code')?.startsWith('ERR_PARSE_ARGS') === true;
 }

@@ -1,5 +1,6 @@
 import { constants } from 'node:os';
 import { parseArgs } from 'node:util';
+import { errorField } from '../runtime/errors.js';
 import type { Command } from './command.js';
 import { freeAddresses } from './demo/addresses.js';
 import { Cluster, type Member } from './demo/cluster.js';
@@ -36,7 +37,7 @@ error occurred.`,
       console.log('ok');
       return 0;
     } catch (error) {
-      if (exitCode === 1) console.error(`NOT OK: ${error instanceof Error ? error.message : error}`);
+      if (exitCode === 1) console.error(`NOT OK: ${errorField(error, 'message') ?? error}`);
       return exitCode;
     } finally {
       await cluster.end();

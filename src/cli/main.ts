@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 import { readFileSync } from 'node:fs';
 import { textOf } from '../core/errors.js';
+import { errorField } from '../runtime/errors.js';
 import { type Command, isUsageError, sanitize, usageError } from './command.js';
 import { demo } from './demo.js';
 import { members } from './members.js';
@@ -45,7 +46,7 @@ function version(): string {
 }
 
 function failed(error: unknown): number {
-  const message = error instanceof Error ? error.message : textOf(error);
+  const message = errorField(error, 'message') ?? textOf(error);
   const hint = isUsageError(error) ? '\nSee raftbeat --help.' : '';
   console.error(`raftbeat: ${sanitize(message)}${hint}`);
   return isUsageError(error) ? 2 : 1;

@@ -15,6 +15,7 @@ import {
   type WaitOptions,
 } from '../runtime/jobs/job-runner.js';
 import type { ScheduleHost, Scheduling } from '../runtime/jobs/schedule-host.js';
+import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import type { Waiters } from '../runtime/waiters.js';
 import type { JobFault } from '../wire/metrics-reply.js';
 import type { GroupReplica } from './group-replica.js';
@@ -58,10 +59,10 @@ export class RaftGroup extends Emitter<RaftEvents> {
     this.bootstrap = bootstrap;
     this.#host = host;
     this.#view = new LeaderView(host.ip, host.isStopping);
+    SCHEDULING.define(this, () => this.#scheduling());
   }
 
-  /** @internal */
-  get scheduling(): Scheduling {
+  #scheduling(): Scheduling {
     return {
       host: this.#host.schedules,
       runTask: (signal, create) => this.#runner.runTask(signal, create),

@@ -82,7 +82,13 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   constructor(options: RaftHostOptions) {
     super();
     this.#options = resolveHostOptions(options);
-    this.#lifecycle = new Lifecycle(new ExitSignals(this.#options.stopOnSignals, () => this.stop()));
+    this.#lifecycle = new Lifecycle(
+      new ExitSignals(
+        this.#options.stopOnSignals,
+        () => this.stop(),
+        (error) => this.emit('error', error),
+      ),
+    );
     const { ip, clock } = this.#options;
     this.#counters = new Counters(ip, clock);
     this.#reporter = new Reporter(this.#options);

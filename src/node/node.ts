@@ -29,6 +29,7 @@ import {
   staleObserverText,
   supersededText,
 } from '../runtime/health/warnings.js';
+import { HAS_FAILED_JOB } from '../runtime/jobs/failed-jobs.js';
 import {
   type JobOptions,
   type JobOwner,
@@ -36,7 +37,7 @@ import {
   type LeaderContext,
   type WaitOptions,
 } from '../runtime/jobs/job-runner.js';
-import { ScheduleHost, type Scheduling } from '../runtime/jobs/schedule-host.js';
+import { SCHEDULING, ScheduleHost, type Scheduling } from '../runtime/jobs/schedule-host.js';
 import { closeAll, Lifecycle } from '../runtime/lifecycle.js';
 import { copyIncrementally } from '../runtime/store/registry-state.js';
 import type { Stored } from '../runtime/store/store.js';
@@ -82,8 +83,6 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     if (this.#driver === null) throw notRunning('node');
     return this.#driver.nacos;
   });
-  /** @internal */
-  readonly scheduling: Scheduling;
   readonly #options: ResolvedOptions;
   readonly #counters: Counters;
   readonly #jobs: JobRunner;
@@ -109,19 +108,27 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     this.#options = resolveOptions(options);
     this.#counters = new Counters(this.#options.ip, this.#options.clock);
     this.#reporter = new Reporter(this.#options);
-    this.scheduling = {
+    const scheduling: Scheduling = {
       host: new ScheduleHost(this.#options, (warning) => this.emit('warning', warning)),
       runTask: (signal, create) => this.#jobs.runTask(signal, create),
       generation: () => this.#jobs.generation,
       log: this.#reporter.scheduleLog,
       hasRegistry: this.#options.registry !== undefined,
     };
+    SCHEDULING.define(this, () => scheduling);
+    HAS_FAILED_JOB.define(this, () => this.#jobs.hasFailedJob);
     this.#sendBeatOnly = this.#options.sendBeatOnly;
     this.#peers = this.#newPeers();
     this.#jobs = new JobRunner(this.#newJobOwner(), this.#options);
     this.#view = new LeaderView(this.#options.ip);
     this.#view.jobs = this.#jobs;
-    this.#lifecycle = new Lifecycle(new ExitSignals(this.#options.stopOnSignals, () => this.stop()));
+    this.#lifecycle = new Lifecycle(
+      new ExitSignals(
+        this.#options.stopOnSignals,
+        () => this.stop(),
+        (error) => this.emit('error', error),
+      ),
+    );
   }
 
   /** This node's id. */
@@ -375,11 +382,6 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     return this.#jobs.whileLeader(job, options);
   }
 
-  /** @internal See `JobRunner.hasFailedJob`. */
-  get hasFailedJob(): boolean {
-    return this.#jobs.hasFailedJob;
-  }
-
   /** Returns a JSON-serializable snapshot of this node's state, health and counters. It performs no I/O. */
   metrics(): RaftMetrics {
     const metrics = metricsOf({
@@ -393,7 +395,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
       isLeader: this.isLeader(),
       leader: this.leader?.ip ?? null,
     });
-    return { ...metrics, ...this.scheduling.host.metrics() };
+    return { ...metrics, ...SCHEDULING.of(this).host.metrics() };
   }
 
   /** Counts and logs each event before its listeners run. */
@@ -450,7 +452,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
           if (id !== undefined && sender !== undefined) driver.onQuery(sender, id);
         },
         startupWaitMs: () => monitor.startupWaitMs,
-        hasFailedJob: () => rules !== 'nacos' && this.hasFailedJob,
+        hasFailedJob: () => rules !== 'nacos' && this.#jobs.hasFailedJob,
       };
       const submit = driver.submit.bind(driver);
       const controller = new RaftController(submit, driver, driver.nacos, watch, client);

@@ -1,5 +1,5 @@
 import type { RaftErrorCode } from '../core/errors.js';
-import type { HostMetrics, LinkMetrics, RaftMetrics, Tally } from '../wire/metrics-reply.js';
+import type { Health, HostMetrics, LinkMetrics, RaftMetrics, Tally } from '../wire/metrics-reply.js';
 
 /** A `RaftNode` or a `RaftHost`. */
 export interface Watched {
@@ -66,7 +66,7 @@ export const INSTRUMENTS: readonly Instrument[] = [
       'failures_tolerated',
       '{failure}',
       'Additional voter failures the cluster can tolerate; not reported by followers',
-      ({ health }) => sampleOf(health, 'failuresTolerated'),
+      (metrics) => sampleOf(healthOf(metrics), 'failuresTolerated'),
     ),
     absentValue: -1,
   },
@@ -157,11 +157,7 @@ export const INSTRUMENTS: readonly Instrument[] = [
     'job_faults',
     '{fault}',
     'Jobs and schedules that are listed in health.jobFaults, by state',
-    ({ health }) =>
-      JOB_STATES.map((state) => ({
-        labels: { state },
-        value: health.jobFaults.filter((fault) => fault.state === state).length,
-      })),
+    jobFaults,
     ['state'],
   ),
   gauge(
@@ -192,7 +188,7 @@ function instrument(kind: Instrument['kind']) {
 
 /** The names of the scalar fields of `Metrics`. */
 type ScalarField<Metrics> = {
-  [Name in keyof Metrics]: Metrics[Name] extends number | boolean | null ? Name : never;
+  [Name in keyof Metrics]-?: Required<Metrics>[Name] extends number | boolean | null ? Name : never;
 }[keyof Metrics] &
   string;
 
@@ -222,6 +218,20 @@ function ofFollowers(name: ScalarField<LinkMetrics>): Read {
     if (isNode(metrics) ? !metrics.isLeader : metrics.leads === 0) return [];
     return metrics.peers.flatMap((peer: LinkMetrics) => sampleOf(peer, name, { peer: peer.ip }));
   };
+}
+
+/** A source that was written for an older version may have no health, or only some of its fields. */
+function healthOf({ health }: { readonly health?: Health }): Partial<Health> {
+  return health ?? {};
+}
+
+function jobFaults(metrics: RaftMetrics | HostMetrics): readonly Sample[] {
+  const faults = healthOf(metrics).jobFaults;
+  if (faults === undefined) return [];
+  return JOB_STATES.map((state) => ({
+    labels: { state },
+    value: faults.filter((fault) => fault.state === state).length,
+  }));
 }
 
 function ofSchedules(name: 'lastSuccessAtMs' | 'nextRunAtMs'): Read {

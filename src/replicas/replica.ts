@@ -16,8 +16,10 @@ import { Counters } from '../runtime/health/counters.js';
 import { NoLeaderWatch } from '../runtime/health/no-leader.js';
 import { Reporter } from '../runtime/health/reporter.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
+import { HAS_FAILED_JOB } from '../runtime/jobs/failed-jobs.js';
 import type { JobOptions, LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.js';
 import type { Scheduling } from '../runtime/jobs/schedule-host.js';
+import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import { resolveRuntimeOptions } from '../runtime/options.js';
 import type { RaftStore } from '../runtime/store/store.js';
 import type { Transport } from '../runtime/transport.js';
@@ -51,8 +53,6 @@ const NO_STORE: RaftStore = {
 export class Replica extends Emitter<ReplicaEvents> {
   /** How other replicas, logs and metrics refer to this process. */
   readonly label: string;
-  /** @internal */
-  readonly scheduling: Scheduling;
   readonly #node: RaftNode;
   readonly #counters: Counters;
   readonly #reporter: Reporter;
@@ -65,9 +65,9 @@ export class Replica extends Emitter<ReplicaEvents> {
   /** @throws RaftError `BAD_OPTION` naming the option */
   constructor(options: ReplicaOptions) {
     super();
-    const { record, label, logger, ...shared } = resolveReplicaOptions(options);
+    const { record, label, logger: givenLogger, ...shared } = resolveReplicaOptions(options);
     const nodeOptions = { ...shared, ip: NODE_ID, preset: 'service' } as const;
-    const { clock, timing } = resolveRuntimeOptions({ ...nodeOptions, logger });
+    const { clock, timing, logger } = resolveRuntimeOptions({ ...nodeOptions, logger: givenLogger });
     const warn = (warning: RaftWarning): void => void this.emit('warning', warning);
     this.label = label;
     this.#counters = new Counters(label, clock);
@@ -82,12 +82,19 @@ export class Replica extends Emitter<ReplicaEvents> {
       timing,
       warn,
       node: () => this.#node,
-      hasFailedJob: () => this.#node.hasFailedJob,
+      hasFailedJob: () => HAS_FAILED_JOB.of(this.#node),
       onChange: () => this.#announceOtherHolder(),
     });
     this.#node = new RaftNode({ ...nodeOptions, members: [NODE_ID, ARBITER_ID], store: NO_STORE, transport });
-    const { host, runTask, generation } = this.#node.scheduling;
-    this.scheduling = { host, runTask, generation, log: this.#reporter.scheduleLog, leaseRecord: record };
+    const { host, runTask, generation } = SCHEDULING.of(this.#node);
+    const scheduling: Scheduling = {
+      host,
+      runTask,
+      generation,
+      log: this.#reporter.scheduleLog,
+      leaseRecord: record,
+    };
+    SCHEDULING.define(this, () => scheduling);
     this.#forwardEvents();
   }
 

@@ -20,3 +20,16 @@ export async function stored(work: () => Promise<void>): Promise<void> {
     throw new RaftError('STORE_FAILED', `failed to save to the store: ${textOf(cause)}`, { cause });
   }
 }
+
+/**
+ * Reads a field of any thrown value. Use it instead of `instanceof Error`, which is false for an error from another realm, such as
+ * Node's own errors under Jest.
+ */
+export function errorField(error: unknown, name: 'code' | 'message' | 'name' | 'stack'): string | undefined {
+  try {
+    const value = (error as Record<string, unknown>)[name];
+    return typeof value === 'string' ? value : undefined;
+  } catch {
+    return undefined; // User code can throw anything, including null and an object whose getters throw.
+  }
+}

@@ -3,10 +3,8 @@
  * the signal, exiting is left to its handler.
  */
 
-import { RaftError, textOf } from '../core/errors.js';
-import { createDebug } from './debug/debug.js';
-
-const debug = createDebug('raftbeat:node');
+import { RaftError } from '../core/errors.js';
+import { reasonOf } from './reason.js';
 
 type Stop = () => Promise<void>;
 
@@ -28,28 +26,37 @@ export function ownProcess(): Process | null {
 }
 
 export class ExitSignals {
-  readonly #names: readonly string[];
-  readonly #stop: Stop;
+  /** What to do on each signal. */
+  readonly #stops: ReadonlyMap<string, Stop>;
 
-  /** @throws RaftError `BAD_OPTION` in a worker thread */
-  constructor(names: readonly string[], stop: Stop) {
+  /**
+   * @param onError reports a failed shutdown, since no caller awaits it
+   * @throws RaftError `BAD_OPTION` in a worker thread
+   */
+  constructor(names: readonly string[], stop: Stop, onError: (error: RaftError) => void) {
     if (names.length > 0 && ownProcess()?.getBuiltinModule('node:worker_threads').isMainThread === false)
       throw new RaftError(
         'BAD_OPTION',
         `stopOnSignals: a worker thread cannot receive ${names.join(' or ')}; handle signals in the main thread and tell the worker to call stop()`,
       );
-    this.#names = names;
-    this.#stop = stop;
+    this.#stops = new Map(
+      names.map((name) => [name, () => stop().catch((cause) => onError(shutdownFailed(name, cause)))]),
+    );
   }
 
   /** Idempotent. */
   listen(): void {
-    for (const name of this.#names) handlerFor(name).add(this.#stop);
+    for (const [name, stop] of this.#stops) handlerFor(name).add(stop);
   }
 
   unlisten(): void {
-    for (const name of this.#names) handlerFor(name).delete(this.#stop);
+    for (const [name, stop] of this.#stops) handlerFor(name).delete(stop);
   }
+}
+
+function shutdownFailed(signal: string, cause: unknown): RaftError {
+  const code = cause instanceof RaftError ? cause.code : 'INTERNAL';
+  return new RaftError(code, `the shutdown after ${signal} failed: ${reasonOf(cause)}`, { cause });
 }
 
 const HANDLERS = Symbol.for('raftbeat: exits by signal');
@@ -109,9 +116,7 @@ class SignalHandler {
     this.#wasSignaled = true;
     const others = this.#process.listeners(this.#name).length - 1 - signalExitListeners();
     const hasAppHandler = others > 0 || this.#lostListener;
-    const stop = (each: Stop): Promise<void> =>
-      each().catch((error) => debug('while stopping: %s', textOf(error)));
-    await Promise.all([...this.#stops].map(stop));
+    await Promise.allSettled([...this.#stops].map((stop) => stop()));
     if (!hasAppHandler) this.#terminate();
   };
 

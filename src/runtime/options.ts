@@ -4,7 +4,7 @@ import { isSameNodeId } from '../core/node-id.js';
 import { MAX_MS, resolveTiming, type Timing } from '../core/timing.js';
 import { type Clock, systemClock } from './clock.js';
 import { ownProcess } from './exit-signals.js';
-import type { Logger } from './health/logger.js';
+import { type Logger, type MessageLogger, withFields } from './health/logger.js';
 import type { RaftWarning } from './health/warnings.js';
 import type { Transport } from './transport.js';
 import { memberWarnings } from './unknown-options.js';
@@ -41,10 +41,11 @@ export interface RuntimeOptions extends Partial<Timing> {
    */
   readonly handoverMs?: number;
   /**
-   * Receives leader changes, warnings and errors with structured fields: a pino logger, or `console`. Events are still emitted.
+   * Receives leader changes, warnings and errors with structured fields: a pino logger, or `console`. The `Logger` of NestJS
+   * receives only messages. Events are still emitted.
    * @default none; errors and important warnings go to stderr unless they have a listener
    */
-  readonly logger?: Logger | undefined;
+  readonly logger?: Logger | MessageLogger | undefined;
   /** The clock and timers, for tests on fake time. @default the system clock */
   readonly clock?: Clock;
   /** Returns a random number in [0, 1), for reproducible tests. @default Math.random */
@@ -52,7 +53,8 @@ export interface RuntimeOptions extends Partial<Timing> {
 }
 
 export interface ResolvedRuntimeOptions
-  extends Required<Omit<RuntimeOptions, keyof Timing | 'stopOnSignals'>> {
+  extends Required<Omit<RuntimeOptions, keyof Timing | 'stopOnSignals' | 'logger'>> {
+  readonly logger: Logger | undefined;
   /** Whether a transport was given without `members`, which is probably a mistake. */
   readonly isMemberListMissing: boolean;
   /** Problems with the options, to be emitted at startup. */
@@ -108,14 +110,14 @@ export function resolveRuntimeOptions(
   canJoin = false,
 ): ResolvedRuntimeOptions {
   const { ip, preset = 'lan', bootstrap = false, rejoin = 'majority', handoverMs = 5_000 } = options;
-  const { clock = systemClock, random = Math.random, logger } = options;
+  const { clock = systemClock, random = Math.random } = options;
   checkIp('ip', ip);
   checkOption('preset', Object.hasOwn(PRESETS, preset), `one of ${Object.keys(PRESETS).join(', ')}`, preset);
   checkOption('bootstrap', typeof bootstrap === 'boolean', 'true or false', bootstrap);
   checkOption('rejoin', rejoin === 'majority' || rejoin === 'strict', `'majority' or 'strict'`, rejoin);
   checkOption('random', typeof random === 'function', 'a function', random);
   checkOption('clock', hasMethods(clock, 'now', 'wallNow', 'setTimer', 'afterMail'), 'a Clock', clock);
-  checkLogger(logger);
+  const logger = resolveLogger(options.logger);
   const isDuration = Number.isFinite(handoverMs) && handoverMs >= 0 && handoverMs <= MAX_MS;
   checkOption('handoverMs', isDuration, `a number of milliseconds from 0 to ${MAX_MS}`, handoverMs);
   const members = resolveMembers(ip, options.members, canJoin);
@@ -137,9 +139,13 @@ export function resolveRuntimeOptions(
 }
 
 /** @throws RaftError `BAD_OPTION` */
-export function checkLogger(logger: unknown): void {
-  const isLogger = logger === undefined || hasMethods(logger, 'info', 'warn', 'error');
-  checkOption('logger', isLogger, 'an object with info, warn and error methods, such as pino or console');
+function resolveLogger(logger: RuntimeOptions['logger']): Logger | undefined {
+  if (logger === undefined || hasMethods(logger, 'info', 'warn', 'error'))
+    return logger as Logger | undefined;
+  const expected =
+    "an object with info (or log), warn and error methods, such as pino, console or Nest's Logger";
+  checkOption('logger', hasMethods(logger, 'log', 'warn', 'error'), expected);
+  return withFields(logger as MessageLogger);
 }
 
 function timingOf(preset: PresetName, options: Partial<Timing>): Timing {

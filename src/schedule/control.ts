@@ -1,4 +1,6 @@
 import { checkOption, RaftError } from '../core/errors.js';
+import { isBuiltIn } from '../runtime/built-in.js';
+import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import { findRegistration, type Registration, type ScheduleTarget } from './registration.js';
 import { iso } from './reports.js';
@@ -45,7 +47,7 @@ export interface ScheduleControl {
  * @throws RaftError `BAD_OPTION` if there is no such schedule
  */
 export function controlSchedule(raft: ScheduleTarget, name: string): ScheduleControl {
-  checkOption('raft', raft?.scheduling !== undefined, 'a RaftNode, RaftGroup or Replica');
+  checkOption('raft', SCHEDULING.isOn(raft), 'a RaftNode, RaftGroup or Replica');
   const found = typeof name === 'string' ? findRegistration(raft, name) : undefined;
   checkOption(
     'name',
@@ -72,7 +74,7 @@ export function controlSchedule(raft: ScheduleTarget, name: string): ScheduleCon
 async function runNow(schedule: Registration, options: RunNowOptions): Promise<Date> {
   checkOption(
     'options',
-    typeof options === 'object' && options !== null && !(options instanceof Date),
+    typeof options === 'object' && options !== null && !isBuiltIn(options, 'Date'),
     'an object such as { scheduledAt }',
     options,
   );

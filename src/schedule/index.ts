@@ -1,6 +1,7 @@
 /** @module raftbeat/schedule */
 
 import { checkOption } from '../core/errors.js';
+import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import { findMisreads } from './misreads.js';
 import { resolveSchedule, type ScheduleContext, type ScheduleOptions } from './options.js';
 import { type Registration, register, type ScheduleTarget } from './registration.js';
@@ -26,12 +27,12 @@ export async function schedule(
   options: ScheduleOptions,
   job: (context: ScheduleContext) => unknown,
 ): Promise<void> {
-  checkOption('raft', raft?.scheduling !== undefined, 'a RaftNode, RaftGroup or Replica');
+  checkOption('raft', SCHEDULING.isOn(raft), 'a RaftNode, RaftGroup or Replica');
   const resolved = resolveSchedule(options);
   checkOption('job', typeof job === 'function', 'a function', job);
   const registration = register(raft, resolved, job);
   const { name, calendar, history, shared, store, signal } = registration;
-  const { host, runTask } = raft.scheduling;
+  const { host, runTask } = SCHEDULING.of(raft);
   host.schedules.set(name, { status: () => statusOf(name, calendar, history) });
   try {
     announce(raft, registration);
@@ -46,10 +47,13 @@ export async function schedule(
 }
 
 /** Shows when the schedule will run, because a mistake in an expression or time zone causes no error. */
-function announce({ scheduling }: ScheduleTarget, { name, calendar, clock, reports }: Registration): void {
+function announce(raft: ScheduleTarget, { name, calendar, clock, reports }: Registration): void {
   const upcoming = (count: number): string => calendar.upcoming(clock.wallNow(), count).map(iso).join(', ');
   for (const misread of findMisreads(calendar))
     reports.warn('SCHEDULE_AMBIGUOUS', `${misread}. As written, it next runs at ${upcoming(3)}`);
   const definition = `${JSON.stringify(calendar.cron)} in ${calendar.timeZone}`;
-  scheduling.log?.(name, `schedule ${JSON.stringify(name)} (${definition}) next runs at ${upcoming(1)}`);
+  SCHEDULING.of(raft).log?.(
+    name,
+    `schedule ${JSON.stringify(name)} (${definition}) next runs at ${upcoming(1)}`,
+  );
 }

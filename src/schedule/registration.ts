@@ -6,6 +6,7 @@ import type { SharedRecord } from '../replicas/record.js';
 import type { Replica } from '../replicas/replica.js';
 import type { Clock } from '../runtime/clock.js';
 import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';
+import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import type { JobFault } from '../wire/metrics-reply.js';
 import { History } from './history.js';
 import type { ResolvedSchedule, ScheduleContext } from './options.js';
@@ -61,7 +62,7 @@ export function register(
   options: ResolvedSchedule,
   job: Registration['job'],
 ): Registration {
-  const { host, generation, namePrefix = '' } = raft.scheduling;
+  const { host, generation, namePrefix = '' } = SCHEDULING.of(raft);
   const { clock, handoverMs, timing } = host.options;
   const name = namePrefix + options.name;
   const previous = findRegistration(raft, options.name);
@@ -90,12 +91,13 @@ export function register(
   return registration;
 }
 
-export function findRegistration({ scheduling }: ScheduleTarget, name: string): Registration | undefined {
-  return sharedByHost.get(scheduling.host)?.registrations.get((scheduling.namePrefix ?? '') + name);
+export function findRegistration(raft: ScheduleTarget, name: string): Registration | undefined {
+  const { host, namePrefix = '' } = SCHEDULING.of(raft);
+  return sharedByHost.get(host)?.registrations.get(namePrefix + name);
 }
 
 function storeOpener(raft: ScheduleTarget, name: string, record: SharedRecord | undefined): () => StateStore {
-  const { host, hasRegistry, leaseRecord } = raft.scheduling;
+  const { host, hasRegistry, leaseRecord } = SCHEDULING.of(raft);
   if (record === undefined) {
     if (hasRegistry) return () => inRegistry(raft as RaftNode, name, sharedOf(host).registryWrites);
     const alternative = hasRegistry === false ? ', or set `registry: true` on every node' : '';

@@ -1,3 +1,5 @@
+import { isBuiltIn } from '../runtime/built-in.js';
+
 /** The part of a Vitest or `node:test` context that a case uses to mark itself as skipped. */
 export interface CaseRunner {
   readonly skip?: (reason: string) => unknown;
@@ -26,7 +28,7 @@ export function check(condition: boolean, message: string): asserts condition {
 /** Serializes a value with sorted keys, so that equal data compares equal as a string. */
 export function show(value: unknown): string {
   return JSON.stringify(value, (_, part: unknown) => {
-    if (part instanceof Map) return [...part].sort(([a], [b]) => (a < b ? -1 : 1));
+    if (isBuiltIn(part, 'Map')) return [...part].sort(([a], [b]) => (a < b ? -1 : 1));
     if (part === null || typeof part !== 'object' || Array.isArray(part)) return part;
     return Object.fromEntries(Object.entries(part).sort(([a], [b]) => (a < b ? -1 : 1)));
   });

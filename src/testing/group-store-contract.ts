@@ -1,5 +1,6 @@
 import type { StoredState } from '../core/outputs.js';
 import type { GroupStore } from '../host/group-store.js';
+import { isBuiltIn } from '../runtime/built-in.js';
 import { type ContractCase, check } from './contract.js';
 import {
   type Bench,
@@ -92,7 +93,7 @@ const rules: Rules<GroupStore> = {
     await store.save(FIRST);
     await store.close();
     const read = await store.open(IP);
-    if (read instanceof Map) read.delete('one');
+    if (isBuiltIn(read, 'Map')) read.delete('one');
     await store.close();
     expectStates(await store.open(IP), FIRST, 'after mutating the result of open()');
   },

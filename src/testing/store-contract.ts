@@ -1,4 +1,5 @@
 import type { StoredState } from '../core/outputs.js';
+import { errorField } from '../runtime/errors.js';
 import type { RaftStore } from '../runtime/store/store.js';
 import { type ContractCase, check } from './contract.js';
 import {
@@ -173,5 +174,5 @@ async function expectCode(
 }
 
 function hasCode(error: unknown, code: string): boolean {
-  return error instanceof Error && 'code' in error && error.code === code;
+  return errorField(error, 'code') === code;
 }

@@ -1,5 +1,6 @@
 import type { Beat, RaftRequest } from '../core/messages.js';
 import type { PeerSnapshot } from '../core/peer.js';
+import { isBuiltIn } from '../runtime/built-in.js';
 import type { Receive, Transport } from '../runtime/transport.js';
 import type { RaftReply, StateReply } from '../wire/replies.js';
 import { type ContractCase, check, show } from './contract.js';
@@ -353,7 +354,10 @@ async function outcomeOf(promise: Promise<unknown>, what: string): Promise<Promi
 async function checkRejects(promise: Promise<unknown>, what: string): Promise<void> {
   const outcome = await outcomeOf(promise, what);
   check(outcome.status === 'rejected', `${what} should reject, but resolved`);
-  check(outcome.reason instanceof Error, `${what} should reject with an Error, got ${outcome.reason}`);
+  check(
+    outcome.reason instanceof Error || isBuiltIn(outcome.reason, 'Error'),
+    `${what} should reject with an Error, got ${outcome.reason}`,
+  );
 }
 
 /** Compares JSON values deeply. */

@@ -1,4 +1,5 @@
 import { RaftError } from '../core/errors.js';
+import { checkIp } from '../core/membership.js';
 import type { RaftRequest } from '../core/messages.js';
 import { nodeIdKey } from '../core/node-id.js';
 import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../runtime/transport.js';
@@ -6,10 +7,32 @@ import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../ru
 /** An in-process network for tests. */
 export class MemoryNetwork {
   readonly #receivers = new Map<string, Receive>();
+  readonly #isolated = new Set<string>();
 
   /** Returns a new transport for a node on this network. */
   transport(): MemoryTransport {
     return new MemoryTransport(this);
+  }
+
+  /**
+   * Cuts the node `ip` off from all others until `heal` is called. The node keeps running, and stays isolated if it restarts.
+   *
+   * @throws RaftError `BAD_OPTION` unless `ip` is a node id
+   */
+  isolate(ip: string): void {
+    this.#isolated.add(keyOf(ip));
+  }
+
+  /** Reconnects the node `ip`, or every isolated node. @throws RaftError `BAD_OPTION` unless `ip` is a node id */
+  heal(ip?: string): void {
+    if (ip === undefined) this.#isolated.clear();
+    else this.#isolated.delete(keyOf(ip));
+  }
+
+  /** @internal @throws RaftError `UNREACHABLE` if either node is isolated */
+  checkLink(from: string, to: string): void {
+    const isolated = [from, to].find((ip) => this.#isolated.has(nodeIdKey(ip)));
+    if (isolated !== undefined) throw new RaftError('UNREACHABLE', `${isolated} is isolated`, { ip: to });
   }
 
   /** @internal */
@@ -30,6 +53,11 @@ export class MemoryNetwork {
     if (receive === undefined) throw new RaftError('UNREACHABLE', `no node is listening at ${ip}`, { ip });
     return receive;
   }
+}
+
+function keyOf(ip: string): string {
+  checkIp('ip', ip);
+  return nodeIdKey(ip);
 }
 
 interface Running {
@@ -91,6 +119,7 @@ export class MemoryTransport implements Transport {
     if (this.#running === null) throw new RaftError('NOT_RUNNING', 'transport is not running');
     const { ip, stopped, aborts } = this.#running;
     if (signal?.aborted === true) throw aborted(to);
+    this.#network.checkLink(ip, to);
     const receive = this.#network.receiver(to);
     return new Promise((resolve, reject) => {
       const abort = (): void => {
@@ -104,7 +133,10 @@ export class MemoryTransport implements Transport {
       aborts.add(abort);
       signal?.addEventListener('abort', abort);
       receive(structuredClone(request), ip, stopped.signal)
-        .then((reply) => structuredClone(reply))
+        .then((reply) => {
+          this.#network.checkLink(ip, to);
+          return structuredClone(reply);
+        })
         .finally(forget)
         .then(resolve, reject);
     });

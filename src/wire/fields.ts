@@ -171,7 +171,8 @@ export function readPeer(fields: Fields): PeerSnapshot {
 function isJsonObject(value: unknown): value is NacosValue {
   if (typeof value !== 'object' || value === null) return false;
   const prototype: unknown = Object.getPrototypeOf(value);
-  return prototype === Object.prototype || prototype === null;
+  // The last test accepts a plain object from another realm, which is what structuredClone returns under Jest.
+  return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
 /** Avoids allocation and defers the `hasOwn` check, because a value may contain hundreds of thousands of objects. */

@@ -181,7 +181,7 @@ export class Watchers {
     };
     try {
       const result = listener(datum === null ? null : toDatum(datum), key);
-      if (result instanceof Promise) result.catch(failed);
+      if (result !== undefined) Promise.resolve(result).catch(failed);
     } catch (cause) {
       failed(cause);
     }

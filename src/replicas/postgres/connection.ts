@@ -1,3 +1,4 @@
+import { isBuiltIn } from '../../runtime/built-in.js';
 import { abortable } from '../abortable.js';
 import { CallLimit } from '../call-limit.js';
 import { type Client, type Pool, type Rows, rowsOf, untilIdle } from './driver.js';
@@ -125,7 +126,7 @@ export class Connection {
         ? (error: unknown, result: unknown) => isMuted(error) || arg(error, result)
         : arg;
     const result = this.#query(...args.map(guard));
-    if (!(result instanceof Promise)) return result;
+    if (!isBuiltIn(result, 'Promise')) return result;
     return result.catch((error) => (isMuted(error) ? new Promise(() => {}) : Promise.reject(error)));
   }
 }

@@ -1,3 +1,5 @@
+import { errorField } from '../../runtime/errors.js';
+
 export const UNDEFINED_TABLE: string = '42P01';
 export const SERIALIZATION_FAILURE: string = '40001';
 const LOCK_TIMEOUT = '55P03';
@@ -25,7 +27,7 @@ export function isNotPermitted(error: unknown): boolean {
 
 /** Whether retrying cannot help, because the settings or the table are wrong. */
 export function isMisconfigured(error: unknown): boolean {
-  const message = error instanceof Error ? error.message : '';
+  const message = errorField(error, 'message') ?? '';
   if (sqlState(error) === PROTOCOL_VIOLATION) return POOLER_DENIAL.test(message);
   return MISCONFIGURED.includes(sqlState(error)) || DRIVER_DENIAL.some((pattern) => pattern.test(message));
 }

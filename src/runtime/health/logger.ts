@@ -28,6 +28,23 @@ export interface Logger {
   error(fields: LogFields, message: string): unknown;
 }
 
+/** A logger that has `log` instead of `info` and takes the message first, such as the `Logger` of NestJS. */
+export interface MessageLogger {
+  log(message: string): unknown;
+  warn(message: string): unknown;
+  error(message: string, stack?: string): unknown;
+}
+
+/** Adapts a `MessageLogger`. It gets no fields, because NestJS would print them as a second entry. */
+export function withFields(logger: MessageLogger): Logger {
+  const text = ({ code }: LogFields, message: string): string => (code ? `${message} (${code})` : message);
+  return {
+    info: (fields, message) => logger.log(text(fields, message)),
+    warn: (fields, message) => logger.warn(text(fields, message)),
+    error: (fields, message) => logger.error(text(fields, message), fields.stack),
+  };
+}
+
 const WINDOW_MS = 10_000;
 const ENTRIES_PER_WINDOW = 10;
 

@@ -2,6 +2,7 @@ import type { RaftError } from '../../core/errors.js';
 import type { LeaderLostEvent, MakeLeaderEvent } from '../../core/events.js';
 import type { Clock } from '../clock.js';
 import { createDebug } from '../debug/debug.js';
+import { errorField } from '../errors.js';
 import { type LogFields, type Logger, LogWriter } from './logger.js';
 import { StderrFallback } from './stderr-fallback.js';
 import type { RaftWarning } from './warnings.js';
@@ -84,10 +85,6 @@ export class Reporter {
 
 /** Only the stack of a cause is logged: database and broker clients attach credentials to their error objects. */
 function stackOf(problem: RaftWarning | RaftError): Pick<LogFields, 'stack'> {
-  try {
-    const stack: unknown = (problem as { cause?: Error }).cause?.stack;
-    return typeof stack === 'string' ? { stack } : {};
-  } catch {
-    return {}; // User code can throw anything, including an object whose getters throw.
-  }
+  const stack = errorField((problem as RaftError).cause, 'stack');
+  return stack === undefined ? {} : { stack };
 }

@@ -1,5 +1,6 @@
 import { textOf } from '../../core/errors.js';
 import type { JobFault } from '../../wire/metrics-reply.js';
+import { HiddenGetter } from '../hidden-getter.js';
 import type { JobFunction } from './types.js';
 
 export interface FailedJob {
@@ -54,3 +55,6 @@ function isSameCode(a: JobFunction, b: JobFunction): boolean {
   const source = String(a);
   return source === String(b) && (a.name === b.name || !source.includes('[native code]'));
 }
+
+/** A node's `JobRunner.hasFailedJob`, for the replica that wraps it. */
+export const HAS_FAILED_JOB: HiddenGetter<boolean> = new HiddenGetter('has failed job');

@@ -1,6 +1,7 @@
 import { RaftError, textOf } from '../../core/errors.js';
 import type { JobFault } from '../../wire/metrics-reply.js';
 import { detached } from '../async-context.js';
+import { errorField } from '../errors.js';
 import { LeaseAbortController } from './lease-signal.js';
 import { isGoodRun } from './turns.js';
 import type { JobFunction, JobOptions, LeaderContext, Task, TaskHooks } from './types.js';
@@ -182,7 +183,7 @@ export class Job implements Task {
   }
 
   #reportLateFailure(cause: unknown, signal: AbortSignal): void {
-    const isAbort = cause instanceof Error && cause.name === 'AbortError';
+    const isAbort = errorField(cause, 'name') === 'AbortError';
     if (isAbort || cause === signal.reason) return;
     const message = `the whileLeader job failed after its signal was aborted: ${textOf(cause)}`;
     this.#hooks.emitError(new RaftError('LISTENER_FAILED', message, { cause }));

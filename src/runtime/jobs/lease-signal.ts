@@ -8,13 +8,18 @@ import { detached } from '../async-context.js';
 export class LeaseAbortController {
   readonly signal: AbortSignal;
   readonly #controller = new AbortController();
+  /** Set before the signal is aborted. Deno's `abort()` reads `signal.aborted`, which must not call `abort` again. */
+  #isAborted = false;
 
   /** @param refresh calls `abort` if the signal should be aborted by now */
   constructor(refresh: () => void) {
-    this.signal = refreshOnRead(this.#controller.signal, refresh);
+    this.signal = refreshOnRead(this.#controller.signal, () => {
+      if (!this.#isAborted) refresh();
+    });
   }
 
   abort(reason: unknown): void {
+    this.#isAborted = true;
     detached(() => this.#controller.abort(reason));
   }
 }
@@ -40,10 +45,9 @@ export class Leadership {
 }
 
 function refreshOnRead(signal: AbortSignal, refresh: () => void): AbortSignal {
-  const stored = (name: 'aborted' | 'reason'): unknown => Reflect.get(AbortSignal.prototype, name, signal);
   const read = (name: 'aborted' | 'reason'): unknown => {
-    if (stored('aborted') !== true) refresh();
-    return stored(name);
+    refresh();
+    return Reflect.get(AbortSignal.prototype, name, signal);
   };
   return Object.defineProperties(signal, {
     aborted: { get: () => read('aborted') },

@@ -1,6 +1,7 @@
 import type { ScheduleStatus } from '../../wire/metrics-reply.js';
 import type { ScheduleLog } from '../health/reporter.js';
 import type { RaftWarning } from '../health/warnings.js';
+import { HiddenGetter } from '../hidden-getter.js';
 import type { ResolvedRuntimeOptions } from '../options.js';
 import type { Task, TaskHooks } from './types.js';
 
@@ -21,6 +22,8 @@ export class ScheduleHost {
     return { schedules: [...this.schedules.values()].map((schedule) => schedule.status()) };
   }
 }
+
+export const SCHEDULING: HiddenGetter<Scheduling> = new HiddenGetter('scheduling');
 
 /** How schedules attach to one node, group or replica. */
 export interface Scheduling {

@@ -3,6 +3,7 @@ import * as fs from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { checkOption, RaftError, textOf } from '../../core/errors.js';
+import { errorField } from '../../runtime/errors.js';
 
 /** Windows reports these while another program, such as a virus scanner, has the file open. */
 const IN_USE: readonly unknown[] = ['EACCES', 'EBUSY', 'EPERM'];
@@ -59,7 +60,7 @@ export async function readFileOrNull(path: string, length?: number): Promise<Buf
       await file.close();
     }
   } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return null;
+    if (errorField(error, 'code') === 'ENOENT') return null;
     throw error;
   }
 }

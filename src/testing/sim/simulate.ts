@@ -1,5 +1,6 @@
 import { RaftHost } from '../../host/host.js';
 import { RaftNode } from '../../node/node.js';
+import { errorField } from '../../runtime/errors.js';
 import type { Violation } from './checks.js';
 import { Clients, type DataReport } from './clients.js';
 import type { Fault } from './faults.js';
@@ -141,7 +142,7 @@ interface ProcessLike {
 async function watched<T>(world: World, keepsStacks: boolean, run: () => Promise<T>): Promise<T> {
   const host = (globalThis as { process?: Partial<ProcessLike> }).process;
   const note = (cause: unknown): void => {
-    const what = cause instanceof Error ? cause.stack : String(cause);
+    const what = errorField(cause, 'stack') ?? String(cause);
     world.report('ERROR', '', `unhandled rejection: ${what}`);
   };
   const traced = Error as { stackTraceLimit?: number };

@@ -2,6 +2,7 @@ import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type ErrorReply, RaftError } from '../../core/errors.js';
+import { errorField } from '../../runtime/errors.js';
 import type { RaftReply } from '../../wire/replies.js';
 import { AUTH_HEADER } from './auth.js';
 import { BodyReader } from './bodies.js';
@@ -91,7 +92,7 @@ export abstract class BaseHandler {
   }
 
   #sendError(res: ServerResponse, error: unknown): void {
-    const why = error instanceof Error ? error.message : String(error);
+    const why = errorField(error, 'message') ?? String(error);
     const reply = this.#encodeError(error instanceof RaftError ? error : new RaftError('INTERNAL', why));
     send(res, reply, this.signers.get(res));
   }

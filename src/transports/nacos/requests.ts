@@ -2,6 +2,7 @@ import { promisify } from 'node:util';
 import * as zlib from 'node:zlib';
 import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
+import { errorField } from '../../runtime/errors.js';
 import type { HttpOutgoing } from '../http/client.js';
 import { peerFields, urlProofJson, wirePeer } from './json.js';
 
@@ -203,7 +204,7 @@ async function decompress(body: Buffer, maxOutputLength: number): Promise<Buffer
   try {
     return await gunzip(body, { maxOutputLength });
   } catch (cause) {
-    if (cause instanceof Error && 'code' in cause && cause.code === 'ERR_BUFFER_TOO_LARGE') {
+    if (errorField(cause, 'code') === 'ERR_BUFFER_TOO_LARGE') {
       throw new RaftError('TOO_LARGE', `the body is larger than ${maxOutputLength} bytes`, { cause });
     }
     throw unreadable('the body is not valid gzip', cause);

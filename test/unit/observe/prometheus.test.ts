@@ -181,3 +181,12 @@ test('a host reports whether every group has a leader', async () => {
   expect(await scraped(HOST)).toContain('raftbeat_leader_known{ip="h:1"} 1');
   expect(await scraped({ ...HOST, leaderless: 1 })).toContain('raftbeat_leader_known{ip="h:1"} 0');
 });
+
+test.each([
+  ['no health', undefined],
+  ['only the health fields of 0.2.0', { ok: true, text: 'fine' }],
+])('exports a source whose metrics have %s', async (_, health) => {
+  const series = await scraped({ ...HOST, health } as never, { ...LEADER, health } as never);
+  expect(series).toContain('raftbeat_leader{ip="a:1"} 1');
+  expect(series.filter((line) => /job_faults|failures_tolerated/.test(line))).toEqual([]);
+});

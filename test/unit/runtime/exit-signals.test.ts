@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events';
-import { RaftNode } from 'raftbeat';
+import { MemoryNetwork, RaftNode } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { ExitSignals } from '../../../src/runtime/exit-signals.js';
@@ -42,12 +42,13 @@ function newProcess({ pid = 7 } = {}) {
   };
   putOwn();
   const nodes = ['a', 'b'].map((name) => {
-    const signals = new ExitSignals(['SIGTERM'], async () => {
+    const stop = async () => {
       signals.unlisten();
       await null;
       done.push(`${name} stopped`);
       if (name === 'a') throw new Error('its store failed');
-    });
+    };
+    const signals: ExitSignals = new ExitSignals(['SIGTERM'], stop, () => {});
     signals.listen();
     return signals;
   });
@@ -154,6 +155,26 @@ test.each([
     await Promise.all([one.stop(), one.stop()]);
     expect(listeners()).toEqual(before);
   }
+});
+
+test.each([
+  ['node', RaftNode],
+  ['host', RaftHost],
+])('a %s reports a failed shutdown before the process ends', async (_, Raft) => {
+  const printed = vi.spyOn(console, 'error').mockReturnValue();
+  const transport = new MemoryNetwork().transport();
+  vi.spyOn(transport, 'stop').mockRejectedValue(new Error('the socket is stuck'));
+  await new Raft({ ip: 'a', members: ['a'], transport, stopOnSignals: ['SIGUSR2'] }).start();
+  const printedAtExit = new Promise((resolve) =>
+    vi.spyOn(process, 'kill').mockImplementation(() => {
+      resolve([...printed.mock.calls]);
+      return true;
+    }),
+  );
+  process.emit('SIGUSR2', 'SIGUSR2');
+  expect(await printedAtExit).toEqual([
+    [expect.stringContaining('INTERNAL: the shutdown after SIGUSR2 failed: the socket is stuck')],
+  ]);
 });
 
 test('stopOnSignals is off by default, and requires a process object', async () => {

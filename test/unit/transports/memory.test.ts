@@ -1,4 +1,4 @@
-import { MemoryNetwork } from 'raftbeat';
+import { MemoryNetwork, RaftNode } from 'raftbeat';
 import { expect, onTestFinished, test, vi } from 'vitest';
 
 test('many concurrent requests cause no max-listeners warning', async () => {
@@ -33,4 +33,41 @@ test('serves concurrent requests without starting an interval timer', async () =
   expect(setTimer).not.toHaveBeenCalled();
   const ask = () => a.request('b', { type: 'resign' }, { signal: new AbortController().signal });
   expect(await Promise.all(Array.from({ length: 1_500 }, ask))).toEqual(Array(1_500).fill(await answer()));
+});
+
+test('an isolated node can neither send nor receive until it is healed', async () => {
+  const network = new MemoryNetwork();
+  const transports = { a: network.transport(), b: network.transport(), c: network.transport() };
+  for (const [ip, transport] of Object.entries(transports))
+    await transport.start(ip, async () => 'ok' as never);
+  const { signal } = new AbortController();
+  const outcomes = () =>
+    Promise.all(
+      (['ab', 'ba', 'bc'] as const).map(([from, to]) =>
+        transports[from as 'a'].request(to!, { type: 'peer' }, { signal }).catch(({ code }) => code),
+      ),
+    );
+  network.isolate('A');
+  expect(await outcomes()).toEqual(['UNREACHABLE', 'UNREACHABLE', 'ok']);
+  network.isolate('c');
+  network.heal('a');
+  expect(await outcomes()).toEqual(['ok', 'ok', 'UNREACHABLE']);
+  network.heal();
+  expect(await outcomes()).toEqual(['ok', 'ok', 'ok']);
+});
+
+test('isolation drops a reply that is in flight', async () => {
+  const network = new MemoryNetwork();
+  const [a, b] = [network.transport(), network.transport()];
+  await a.start('a', async () => 'ok' as never);
+  await b.start('b', async () => network.isolate('b') as never);
+  await expect(a.request('b', { type: 'peer' }, new AbortController())).rejects.toMatchObject({
+    code: 'UNREACHABLE',
+  });
+});
+
+test.each(['isolate', 'heal'] as const)('%s rejects a node in place of its id', (method) => {
+  expect(() => new MemoryNetwork()[method](new RaftNode({ ip: 'a' }) as never)).toThrow(
+    expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringMatching(/^ip: /) }),
+  );
 });

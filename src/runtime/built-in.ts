@@ -1,0 +1,11 @@
+interface BuiltIns {
+  readonly Date: Date;
+  readonly Error: Error;
+  readonly Map: Map<string, unknown>;
+  readonly Promise: Promise<unknown>;
+}
+
+/** Like `instanceof`, but also true for a value from another realm, such as one that Node creates under Jest. */
+export function isBuiltIn<Name extends keyof BuiltIns>(value: unknown, name: Name): value is BuiltIns[Name] {
+  return Object.prototype.toString.call(value) === `[object ${name}]`;
+}
