@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
 import type { SecureContextOptions } from 'node:tls';
 import { MAX_MS } from '../core/timing.js';
-import { readSecretFile, readSecrets } from '../env/parse.js';
+import { secretWarnings } from '../env/mistakes.js';
+import { readSecretFile, readSecrets, secretVariables } from '../env/parse.js';
 import { usageError } from './command.js';
 
 /** The `parseArgs` options shared by all commands that contact a node. */
@@ -69,5 +70,9 @@ export function readAdminOptions(values: Readonly<Record<string, unknown>>): Cli
  * @throws RaftError `BAD_OPTION`
  */
 export function readSecret(file: string | undefined): readonly string[] | undefined {
-  return file === undefined ? readSecrets(process.env) : [readSecretFile('--secret-file', file)];
+  const secrets = file === undefined ? readSecrets(process.env) : [readSecretFile('--secret-file', file)];
+  const [source = ''] = file === undefined ? secretVariables(process.env) : ['--secret-file'];
+  for (const { message } of secretWarnings(source, secrets ?? []))
+    console.error(`raftbeat: warning: ${message}`);
+  return secrets;
 }

@@ -79,11 +79,23 @@ function hostOf(member: string): string {
  */
 export function resolveBind(own: Endpoint, bind: string | undefined): Endpoint {
   const host = isIP(own.host) !== 0 || isLoopback(own.host) ? own.host : '::';
-  if (bind === undefined) return { host, port: own.port };
-  const bracketed = (name: string): string => (isIPv6(name) ? `[${name}]` : name);
-  const endpoint = /^:?\d+$/.test(bind)
-    ? parseEndpoint(`${bracketed(host)}:${bind.replace(':', '')}`)
-    : (parseEndpoint(`${bracketed(bind)}:${own.port}`) ?? parseEndpoint(bind));
+  return { host, port: own.port, ...parseBind(bind) };
+}
+
+/** Parses `RAFTBEAT_BIND`. @throws RaftError `BAD_OPTION` */
+export function parseBind(bind: string | undefined): Partial<Endpoint> {
+  if (bind === undefined) return {};
+  const endpoint = /^:?\d+$/.test(bind) ? asPort(bind) : (asHost(bind) ?? parseEndpoint(bind));
   checkOption('RAFTBEAT_BIND', endpoint !== null, 'a host, a port, or host:port', bind);
-  return endpoint as Endpoint;
+  return endpoint as Partial<Endpoint>;
+}
+
+function asPort(text: string): Pick<Endpoint, 'port'> | null {
+  const endpoint = parseEndpoint(`host:${text.replace(':', '')}`);
+  return endpoint && { port: endpoint.port };
+}
+
+function asHost(text: string): Pick<Endpoint, 'host'> | null {
+  const endpoint = parseEndpoint(`${isIPv6(text) ? `[${text}]` : text}:1`);
+  return endpoint && { host: endpoint.host };
 }

@@ -7,31 +7,41 @@ import type { Settings } from './settings.js';
 
 const POLL_MS = 100;
 
+/** How a pm2 worker waits while another process holds the store or the port. */
+interface Wait {
+  readonly ms: number;
+  /** The worker's `NODE_APP_INSTANCE`. */
+  readonly instance: string;
+}
+
 /** A node that reports configuration warnings when it starts, and can wait for the process that it replaces. */
 export class EnvNode extends RaftNode {
   readonly #warnings: RaftWarning[];
   readonly #clock: Clock;
-  readonly #waitMs: number;
+  readonly #wait: Wait | null;
   /** Lets a waiting `start` notice that `stop` was called. */
   #stops = 0;
 
-  /** @param waitMs how long `start` waits while another process holds the store or the port */
-  constructor({ options, warnings }: Settings, waitMs: number) {
+  constructor({ options, warnings }: Settings, wait: Wait | null) {
     super(options);
     this.#warnings = [...warnings];
     this.#clock = options.clock ?? systemClock;
-    this.#waitMs = waitMs;
+    this.#wait = wait;
   }
 
   override async start(): Promise<void> {
     const stops = this.#stops;
-    const deadline = this.#clock.now() + this.#waitMs;
+    const since = this.#clock.now();
+    let hasWarned = false;
     for (const warning of this.#warnings.splice(0)) this.emit('warning', warning);
     while (stops === this.#stops) {
       try {
         return await super.start();
       } catch (error) {
-        if (!isInUse(error) || this.#clock.now() >= deadline) throw error;
+        const wait = this.#wait;
+        if (wait === null || !isInUse(error) || this.#clock.now() >= since + wait.ms) throw error;
+        if (!hasWarned) this.emit('warning', waitingWarning(this.ip, wait, error));
+        hasWarned = true;
       }
       await new Promise<void>((resolve) => this.#clock.setTimer(resolve, POLL_MS));
     }
@@ -44,7 +54,15 @@ export class EnvNode extends RaftNode {
   }
 }
 
-function isInUse(error: unknown): boolean {
+function waitingWarning(ip: string, { ms, instance }: Wait, cause: RaftError): RaftWarning {
+  const message =
+    `waiting up to ${Math.round(ms / 1_000)} s for another process that runs as ${ip} to stop (${cause.message}). This is normal during ` +
+    `pm2 reload. Otherwise, several workers have the same NODE_APP_INSTANCE (${instance}) or RAFTBEAT_ADDRESS: run them as one pm2 app ` +
+    'with `instances` and set neither variable, or give each its own RAFTBEAT_ADDRESS';
+  return { code: 'START_DELAYED', message };
+}
+
+function isInUse(error: unknown): error is RaftError {
   if (!(error instanceof RaftError)) return false;
   return (
     error.code === 'STORE_IN_USE' || (error.cause as NodeJS.ErrnoException | undefined)?.code === 'EADDRINUSE'

@@ -1,11 +1,13 @@
 /** @module raftbeat/env */
 
-import { checkOption, RaftError } from '../core/errors.js';
+import { RaftError } from '../core/errors.js';
 import type { RaftNode } from '../node/node.js';
-import type { RaftNodeOptions } from '../node/options.js';
 import { EnvNode } from './env-node.js';
+import { checkEnvOptions, type EnvOptions } from './options.js';
 import { readSettings } from './settings.js';
 import { ignoredVariables } from './variables.js';
+
+export type { EnvOptions } from './options.js';
 
 /** `pm2 reload` starts the new worker first, and stops the old one once its `listen_timeout` has passed. */
 const PM2_RELOAD_MS = 60_000;
@@ -22,20 +24,22 @@ const PM2_RELOAD_MS = 60_000;
  *
  * Under pm2, `start()` waits up to a minute, plus any `handoverMs` you set, for the old worker to release the port and the store.
  *
- * @param options node options, which override the environment. If you pass a `transport`, give it the secret yourself.
+ * @param options node options, which override the environment, and `http` for transport options. If you pass a `transport` instead, give
+ *   it the secret yourself.
  * @throws RaftError `BAD_OPTION` naming the variable or option
  */
-export function fromEnv(options: Partial<RaftNodeOptions> = {}): RaftNode {
-  checkOption('options', typeof options === 'object' && options !== null, 'an object', options);
+export function fromEnv(options: EnvOptions = {}): RaftNode {
+  checkEnvOptions(options);
   const { env } = process;
   const ignored = ignoredVariables(env);
-  const waitMs = env['NODE_APP_INSTANCE'] ? PM2_RELOAD_MS + (options.handoverMs ?? 0) : 0;
+  const instance = env['NODE_APP_INSTANCE'];
+  const wait = instance ? { instance, ms: PM2_RELOAD_MS + (options.handoverMs ?? 0) } : null;
   try {
     const settings = readSettings(env, options);
-    return new EnvNode({ ...settings, warnings: [...ignored, ...settings.warnings] }, waitMs);
+    return new EnvNode({ ...settings, warnings: [...ignored, ...settings.warnings] }, wait);
   } catch (error) {
     if (!(error instanceof RaftError) || ignored.length === 0) throw error;
-    // A misspelled variable is the likely cause, and there is no node to emit its warning.
+    // An ignored variable is the likely cause, and there is no node to emit its warning.
     const notes = ignored.map(({ message }) => message).join('; ');
     throw new RaftError(error.code, `${error.message}. Note: ${notes}`, { cause: error.cause });
   }

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { checkOption, RaftError } from '../core/errors.js';
 import { checkMember, type Member } from '../core/membership.js';
 import { MAX_MS } from '../core/timing.js';
+import { secretMistake } from './mistakes.js';
 
 /** Environment variables by name, as in `process.env`. */
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -100,7 +101,9 @@ export function readSecretFile(name: string, path: string): string {
 
 function checkSecret(name: string, value: unknown): string {
   const secret = typeof value === 'string' ? value.replace(/[\r\n]+$/, '') : '';
-  checkOption(name, secret.length >= 16, 'a secret of at least 16 characters');
+  const mistake = secretMistake(secret);
+  const note = mistake === undefined ? '' : `, but it has ${mistake}`;
+  checkOption(name, secret.length >= 16, `a secret of at least 16 characters${note}`);
   return secret;
 }
 

@@ -8,10 +8,11 @@ import { nodeIdKey } from '../core/node-id.js';
 import type { RaftNodeOptions } from '../node/options.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import { FileStore } from '../stores/file/file.js';
-import { HttpTransport } from '../transports/http/http.js';
-import { isLoopback } from '../transports/http/wire.js';
-import { findOwnAddress, resolveBind, toEndpoint, withoutScheme } from './address.js';
-import { type Environment, idOf, parseDuration, parseMembers, readSecrets } from './parse.js';
+import { findOwnAddress, withoutScheme } from './address.js';
+import { dataDirectoryWarnings } from './mistakes.js';
+import type { EnvOptions } from './options.js';
+import { type Environment, idOf, parseDuration, parseMembers } from './parse.js';
+import { newTransport, ownTransportWarnings } from './transport.js';
 import { readVariable } from './variables.js';
 
 type Members = readonly (string | Member)[];
@@ -30,28 +31,35 @@ const SINGLE_NODE: RaftWarning = {
 };
 
 /** A variable is not read if an option overrides it. @throws RaftError `BAD_OPTION` naming the variable */
-export function readSettings(env: Environment, given: Partial<RaftNodeOptions>): Settings {
+export function readSettings(env: Environment, envOptions: EnvOptions): Settings {
+  const { http, ...given } = envOptions;
   const members = given.members ?? readMembers(env, Boolean(given.registry));
   const ids = members === undefined ? [] : Membership.of(members).ips;
   const address = given.ip ?? readAddress(env, members);
   const ip = address ?? SINGLE_NODE_ID;
   const isAlone = members === undefined || ids.length === 1;
-  const isPlainName = typeof given.ip === 'string' && !given.ip.includes(':');
+  const isPlainName = typeof given.ip === 'string' && !given.ip.includes(':') && !http?.address;
   const needsPort = address !== undefined && !(isAlone && isPlainName);
-  const transport = given.transport ?? (needsPort ? newTransport(env, given, ip, ids) : undefined);
+  const created = !given.transport && needsPort ? newTransport(env, envOptions, ip, ids) : null;
+  const directory = readDataDirectory(env);
   const hasTimeout = given.leaderTimeoutMs !== undefined || given.preset !== undefined;
   const timeout = hasTimeout ? undefined : readVariable(env, 'RAFTBEAT_TIMEOUT_MS');
   const options: RaftNodeOptions = {
     ...given,
-    ...(transport && { transport }),
+    ...(created && { transport: created.transport }),
     ...(timeout && { leaderTimeoutMs: parseDuration('RAFTBEAT_TIMEOUT_MS', timeout, 10) }),
     ip,
     members: members ?? [ip],
-    store: given.store ?? newStore(env, ip),
+    store: given.store ?? newStore(directory, ip),
     preset: given.preset ?? 'service',
     stopOnSignals: given.stopOnSignals ?? true,
   };
-  return { options, warnings: members === undefined ? [SINGLE_NODE] : [] };
+  const warnings = [
+    ...(given.transport ? ownTransportWarnings(env) : (created?.warnings ?? [])),
+    ...(given.store ? [] : dataDirectoryWarnings(directory)),
+    ...(members === undefined ? [SINGLE_NODE] : []),
+  ];
+  return { options, warnings };
 }
 
 /** Returns undefined for a single node. With a registry, an explicit `[]` means that the node will join a running cluster. */
@@ -80,31 +88,12 @@ function readAddress(env: Environment, members: Members | undefined): string | u
   throw new RaftError('BAD_OPTION', 'RAFTBEAT_ADDRESS is required for a node that joins a running cluster');
 }
 
-function newTransport(
-  env: Environment,
-  given: Partial<RaftNodeOptions>,
-  address: string,
-  members: readonly string[],
-): HttpTransport {
-  const endpoints = members.map((member) =>
-    toEndpoint(given.members ? 'members' : 'RAFTBEAT_MEMBERS', member),
-  );
-  const own = toEndpoint(given.ip === undefined ? 'RAFTBEAT_ADDRESS' : 'ip', address);
-  const bind = resolveBind(own, readVariable(env, 'RAFTBEAT_BIND'));
-  const secret = readSecrets(env);
-  if (secret !== undefined) return new HttpTransport({ bind, secret });
-  const exposed = [own, ...endpoints, bind].find(({ host }) => !isLoopback(host));
-  if (exposed === undefined) return new HttpTransport({ bind });
-  throw new RaftError(
-    'BAD_OPTION',
-    `RAFTBEAT_SECRET is required because ${exposed.host} is not a loopback address. Give every node the same secret of at least 16 characters, for example from "openssl rand -hex 32"`,
-  );
+function readDataDirectory(env: Environment): string {
+  // No shell expands `~` in a .env file or a systemd unit.
+  return readVariable(env, 'RAFTBEAT_DATA_DIR')?.replace(/^~(?=$|[/\\])/, () => homedir()) ?? '.raftbeat';
 }
 
 /** The file is named after the node, so that pm2 workers can share a directory. Changing the name would orphan existing stores. */
-function newStore(env: Environment, ip: string): FileStore {
-  // No shell expands `~` in a .env file or a systemd unit.
-  const directory =
-    readVariable(env, 'RAFTBEAT_DATA_DIR')?.replace(/^~(?=$|[/\\])/, () => homedir()) ?? '.raftbeat';
+function newStore(directory: string, ip: string): FileStore {
   return new FileStore(join(directory, `raft-${nodeIdKey(ip).replace(/[^\p{L}\d.-]/gu, '_')}`));
 }

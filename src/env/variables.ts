@@ -1,6 +1,7 @@
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import { isMisspelling } from '../runtime/unknown-options.js';
-import { type Environment, secretVariables, unquote } from './parse.js';
+import { markedVariables } from './byte-order-mark.js';
+import { type Environment, unquote } from './parse.js';
 
 const PREFIX = 'RAFTBEAT_';
 const NAMES = [
@@ -20,19 +21,37 @@ export function readVariable(
   env: Environment,
   name: `RAFTBEAT_${(typeof NAMES)[number]}`,
 ): string | undefined {
-  return unquote((env[name] ?? '').replace(/,\s*$/, '')) || undefined;
+  // Without its members every node would lead. Honoring another marked variable could move the store or change the secret.
+  const marked = name === 'RAFTBEAT_MEMBERS' ? markedVariables(env).get(name) : undefined;
+  return unquote((marked ?? env[name] ?? '').replace(/,\s*$/, '')) || undefined;
 }
 
-/** Returns a warning for each `RAFTBEAT_` variable that has no effect. */
+/** Returns a warning for each unknown `RAFTBEAT_` variable, and for a variable that a byte order mark hides. */
 export function ignoredVariables(env: Environment): readonly RaftWarning[] {
   const unknown = Object.keys(env).filter(
     (name) => name.toUpperCase().startsWith(PREFIX) && !VARIABLES.includes(name) && !isServiceLink(name, env),
   );
-  const [used, ...shadowed] = secretVariables(env);
+  const marked = [...markedVariables(env).keys()].filter((name) => name !== 'RAFTBEAT_MEMBERS');
   return [
-    ...unknown.map((name) => `ignoring unknown variable ${name} (${suggest(name)})`),
-    ...shadowed.map((name) => `ignoring ${name} because ${used} is also set`),
-  ].map((message) => ({ code: 'UNKNOWN_OPTION', message }));
+    ...unknown.map(
+      (name): RaftWarning => ({
+        code: 'UNKNOWN_OPTION',
+        message: `ignoring unknown variable ${name} (${suggest(name)})`,
+      }),
+    ),
+    ...marked.map((name) => ignored(name, describeMark(name))),
+  ];
+}
+
+export function ignored(variable: string, reason: string): RaftWarning {
+  return { code: 'UNKNOWN_OPTION', message: `ignoring ${variable} because ${reason}` };
+}
+
+function describeMark(variable: string): string {
+  const advice = 'a byte order mark precedes it in the env file. Save the file as UTF-8 without it';
+  return variable === 'RAFTBEAT_DATA_DIR'
+    ? `${advice}, and move the store to that directory while the node is stopped`
+    : advice;
 }
 
 function suggest(variable: string): string {

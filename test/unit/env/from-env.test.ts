@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { MemoryStore, type RaftNode } from 'raftbeat';
+import { MemoryStore, type RaftNode, type RaftWarning } from 'raftbeat';
 import { fromEnv } from 'raftbeat/env';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { systemClock } from '../../../src/runtime/clock.js';
@@ -54,12 +54,14 @@ describe.each([
     vi.stubEnv('NODE_APP_INSTANCE', '0');
     const clock = { ...systemClock, setTimer: vi.fn(systemClock.setTimer) };
     const node = create({ ...options(), clock });
+    const warnings: RaftWarning[] = [];
+    node.on('warning', (warning) => warnings.push(warning));
     const outcome = node.start().then(
       () => 'started',
       (error) => error.code,
     );
     await expect.poll(() => clock.setTimer).toHaveBeenCalled();
-    return { node, clock, outcome };
+    return { node, clock, outcome, warnings };
   }
 
   test('fails at once outside pm2', async () => {
@@ -72,6 +74,15 @@ describe.each([
     await old.stop();
     expect(await outcome).toBe('started');
     expect(await ran).toHaveProperty('fencingToken');
+  });
+
+  test('says once what it is waiting for', async () => {
+    const { node, clock, warnings } = await waitingWorker();
+    await expect.poll(() => clock.setTimer.mock.calls.length).toBeGreaterThan(1);
+    const message = `^waiting up to 60 s for another process that runs as ${node.ip} to stop.*NODE_APP_INSTANCE \\(0\\)`;
+    expect(warnings.filter(({ code }) => code === 'START_DELAYED')).toEqual([
+      { code: 'START_DELAYED', message: expect.stringMatching(message) },
+    ]);
   });
 
   test('gives up after a minute', async () => {

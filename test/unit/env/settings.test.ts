@@ -132,7 +132,6 @@ test.each([
   ['RAFTBEAT_TIMEOUT', 'mean RAFTBEAT_TIMEOUT_MS'],
   ['raftbeat_datadir', 'mean RAFTBEAT_DATA_DIR'],
   ['RAFTBEAT_PORT', 'RAFTBEAT_BIND'],
-  ['RAFTBEAT_SECRET_FILE', 'RAFTBEAT_SECRET is'],
 ])('warns that %s is ignored', (name, hint) => {
   const message = expect.stringMatching(`${name}.*${hint}`);
   expect(ignoredVariables({ ...CLUSTER, [name]: 'x' })).toEqual([{ code: 'UNKNOWN_OPTION', message }]);

@@ -1,0 +1,15 @@
+// `node --env-file` makes a file's byte order mark part of the first variable's name.
+import type { Environment } from './parse.js';
+
+/** Node 20 also includes any comments and blank lines that precede the variable. */
+const MARKED_NAME = /^\uFEFF(?:.*\n)?\s*(?:export\s+)?(\w+)$/s;
+
+/** Returns the marked variables by their intended names, except those that the environment overrides. */
+export function markedVariables(env: Environment): ReadonlyMap<string, string | undefined> {
+  const marked = new Map<string, string | undefined>();
+  for (const [key, value] of Object.entries(env)) {
+    const name = MARKED_NAME.exec(key)?.[1];
+    if (name !== undefined && !env[name]) marked.set(name, value);
+  }
+  return marked;
+}

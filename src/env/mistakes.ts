@@ -1,0 +1,55 @@
+// Detects values that an env file passed on more literally than their author meant. They are still used as written: correcting a secret
+// would split a cluster during its upgrade, and correcting a path would orphan the store.
+import { resolve } from 'node:path';
+import type { RaftWarning } from '../runtime/health/warnings.js';
+
+type Mistake = readonly [pattern: RegExp, cause: string];
+
+const COMMAND: Mistake = [/\$\(.+\)|^`.+`$/, 'an unexpanded command'];
+const COMMENT: Mistake = [/\s#/, 'a trailing comment'];
+
+const SECRET_MISTAKES: readonly Mistake[] = [
+  COMMAND,
+  [/\$\{.+\}|^\$[A-Z_][A-Z\d_]*$/, 'an unexpanded variable'],
+  [/^\uFEFF/, 'a byte order mark'],
+  [/^["'“‘].*["'”’]$/s, 'surrounding quotes'],
+  [/^\s|\s$/, 'leading or trailing spaces'],
+  COMMENT,
+];
+
+const PATH_MISTAKES: readonly Mistake[] = [
+  COMMENT,
+  COMMAND,
+  [/\$[{A-Za-z_]|%\w+%/, 'an unexpanded variable'],
+];
+
+function findMistake(mistakes: readonly Mistake[], value: string): string | undefined {
+  return mistakes.find(([pattern]) => pattern.test(value))?.[1];
+}
+
+/** Describes what is probably wrong with a secret, without quoting it. */
+export function secretMistake(secret: string): string | undefined {
+  return findMistake(SECRET_MISTAKES, secret);
+}
+
+/** @param name the variable or flag that `secrets` came from */
+export function secretWarnings(name: string, secrets: readonly string[]): readonly RaftWarning[] {
+  return secrets.flatMap((secret, at) => {
+    const cause = secretMistake(secret);
+    if (cause === undefined) return [];
+    const source = name === 'RAFTBEAT_SECRETS' ? `${name}[${at}]` : name;
+    const message =
+      `${source} has ${cause}, which is used as part of the secret. Such a secret may be guessable, or differ between nodes. ` +
+      'Rotate it with RAFTBEAT_SECRETS, or correct it on all nodes at once';
+    return { code: 'SUSPICIOUS_VALUE', message };
+  });
+}
+
+export function dataDirectoryWarnings(directory: string): readonly RaftWarning[] {
+  const cause = findMistake(PATH_MISTAKES, directory);
+  if (cause === undefined) return [];
+  const message =
+    `RAFTBEAT_DATA_DIR has ${cause}, which is used as part of the path, so the store is in "${resolve(directory)}". ` +
+    'To correct the variable, stop the node and move its files to the intended directory';
+  return [{ code: 'SUSPICIOUS_VALUE', message }];
+}

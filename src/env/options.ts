@@ -1,0 +1,40 @@
+import { checkOption, RaftError } from '../core/errors.js';
+import type { RaftNodeOptions } from '../node/options.js';
+import type { HttpTransportOptions } from '../transports/http/options.js';
+
+/** Options for `fromEnv`. They override the environment. */
+export interface EnvOptions extends Partial<RaftNodeOptions> {
+  /**
+   * Options for the HTTP transport that `fromEnv` creates, such as `address`, `server` and `tls`. The secrets still come from the
+   * environment. With `address`, `RAFTBEAT_MEMBERS` and `RAFTBEAT_ADDRESS` hold node ids instead of addresses.
+   *
+   * @default none
+   */
+  readonly http?: Omit<HttpTransportOptions, 'listen'>;
+}
+
+const HTTP_KEYS: readonly (keyof HttpTransportOptions)[] = [
+  'address',
+  'bind',
+  'path',
+  'secret',
+  'server',
+  'tls',
+  'ui',
+];
+
+/** Checks what `RaftNode` and `HttpTransport` cannot. @throws RaftError `BAD_OPTION` */
+export function checkEnvOptions(options: EnvOptions): void {
+  checkOption('options', typeof options === 'object' && options !== null, 'an object', options);
+  const misplaced = HTTP_KEYS.find((key) => key in options);
+  if (misplaced !== undefined)
+    throw new RaftError(
+      'BAD_OPTION',
+      `${misplaced}: this is a transport option; pass it as http: { ${misplaced} }`,
+    );
+  const { http, transport } = options;
+  if (http === undefined) return;
+  checkOption('http', typeof http === 'object' && http !== null, 'an object of HttpTransport options', http);
+  checkOption('http', transport === undefined, 'undefined when the transport option is set');
+  checkOption('http.listen', !('listen' in http), 'no such option; use http.server to share a port');
+}

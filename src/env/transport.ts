@@ -1,0 +1,75 @@
+// Creates the HTTP transport from the environment and the `http` option.
+import { RaftError } from '../core/errors.js';
+import type { RaftWarning } from '../runtime/health/warnings.js';
+import { HttpTransport } from '../transports/http/http.js';
+import type { HttpTlsOptions, HttpTransportOptions } from '../transports/http/options.js';
+import { type Endpoint, isLoopback } from '../transports/http/wire.js';
+import { parseBind, resolveBind, toEndpoint } from './address.js';
+import { secretWarnings } from './mistakes.js';
+import type { EnvOptions } from './options.js';
+import { type Environment, readSecrets, secretVariables } from './parse.js';
+import { ignored, readVariable } from './variables.js';
+
+/** @param members all node ids. @throws RaftError `BAD_OPTION` */
+export function newTransport(
+  env: Environment,
+  given: EnvOptions,
+  ip: string,
+  members: readonly string[],
+): { readonly transport: HttpTransport; readonly warnings: readonly RaftWarning[] } {
+  const { http = {} } = given;
+  const isMapped = http.address !== undefined;
+  const peers = isMapped
+    ? []
+    : members.map((id) => toEndpoint(given.members ? 'members' : 'RAFTBEAT_MEMBERS', id));
+  const own = isMapped ? null : toEndpoint(given.ip === undefined ? 'RAFTBEAT_ADDRESS' : 'ip', ip);
+  const warnings: RaftWarning[] = [];
+  const options: { -readonly [Key in keyof HttpTransportOptions]: HttpTransportOptions[Key] } = { ...http };
+
+  const bind = readVariable(env, 'RAFTBEAT_BIND');
+  if (http.server === undefined)
+    options.bind = { ...(own === null ? parseBind(bind) : resolveBind(own, bind)), ...http.bind };
+  else if (bind !== undefined)
+    warnings.push(ignored('RAFTBEAT_BIND', "the node shares the application's server"));
+
+  const secrets = http.secret === undefined ? readSecrets(env) : undefined;
+  if (secrets !== undefined) {
+    const [used = '', ...shadowed] = secretVariables(env);
+    options.secret = secrets;
+    warnings.push(
+      ...shadowed.map((name) => ignored(name, `${used} is also set`)),
+      ...secretWarnings(used, secrets),
+    );
+  }
+  const transport = new HttpTransport(options);
+  requireAuthentication(options, own === null ? null : [own, ...peers]);
+  return { transport, warnings };
+}
+
+/** @param endpoints where the members are, or null if only `address` knows */
+function requireAuthentication(
+  { secret, tls, server, bind }: HttpTransportOptions,
+  endpoints: readonly Endpoint[] | null,
+): void {
+  // A shared server has its own TLS settings.
+  const { requestCert, rejectUnauthorized } = (server ?? tls ?? {}) as HttpTlsOptions;
+  if (secret !== undefined || (requestCert === true && rejectUnauthorized !== false)) return;
+  const hosts = [...(endpoints ?? []).map(({ host }) => host), bind?.host];
+  const exposed = hosts.find((host) => host !== undefined && !isLoopback(host));
+  if (exposed === undefined && (endpoints !== null || bind?.host !== undefined)) return;
+  const reason =
+    exposed === undefined ? 'http.address may return any address' : `${exposed} is not a loopback address`;
+  throw new RaftError(
+    'BAD_OPTION',
+    `RAFTBEAT_SECRET is required because ${reason}. Give every node the same secret of at least 16 characters, for example from "openssl rand -hex 32"`,
+  );
+}
+
+/** A rotation sets `RAFTBEAT_SECRETS`, which an application that builds its own transport probably does not read. */
+export function ownTransportWarnings(env: Environment): readonly RaftWarning[] {
+  if (!secretVariables(env).includes('RAFTBEAT_SECRETS')) return [];
+  const message =
+    'fromEnv does not pass RAFTBEAT_SECRETS to a transport that the application created, which keeps the secret that it was given. ' +
+    'For HTTP, replace the transport option with the http option';
+  return [{ code: 'UNKNOWN_OPTION', message }];
+}

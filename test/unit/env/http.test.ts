@@ -1,0 +1,98 @@
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { MemoryNetwork, MemoryStore } from 'raftbeat';
+import { fromEnv } from 'raftbeat/env';
+import { afterEach, expect, test, vi } from 'vitest';
+import { cleanups } from '../../support/cleanups.js';
+import { freeAddresses } from '../transports/ports.js';
+
+const [OLD, NEW] = ['the old secret of a cluster', 'the new secret of a cluster'];
+const pem = (name: string) => readFileSync(new URL(`../../support/fixtures/tls/${name}`, import.meta.url));
+const MUTUAL_TLS = { key: pem('server.key'), cert: pem('server.crt'), ca: pem('ca.crt'), requestCert: true };
+
+afterEach(() => void vi.unstubAllEnvs());
+
+function create(env: Record<string, string>, options: Parameters<typeof fromEnv>[0]) {
+  vi.unstubAllEnvs();
+  for (const [name, value] of Object.entries(env)) vi.stubEnv(`RAFTBEAT_${name}`, value);
+  const warnings: string[] = [];
+  const node = fromEnv({ stopOnSignals: false, store: new MemoryStore(), leaderTimeoutMs: 500, ...options });
+  cleanups.push(() => node.stop());
+  return { node: node.on('warning', ({ message }) => warnings.push(message)), warnings };
+}
+
+const stateAt = async (address: string) => (await fetch(`http://${address}/raft/state`)).json();
+
+test('named nodes find each other through http.address, and use the secrets from the environment', async () => {
+  const addresses = await freeAddresses(3);
+  const http = { address: (id: string) => addresses['abc'.indexOf(id)]! };
+  const start = async (ADDRESS: string, secrets: Record<string, string>) => {
+    const { node } = create({ MEMBERS: 'a b c', ADDRESS, ...secrets }, { http, bootstrap: true });
+    await node.start();
+    return node;
+  };
+  const a = await start('a', { SECRETS: JSON.stringify([NEW]), SECRET: OLD });
+  await start('b', { SECRET: NEW });
+  const outdated = await start('c', { SECRET: OLD });
+  await a.waitForLeader();
+  const problem = () => outdated.metrics().peers.find(({ ip }) => ip === 'a')?.problem?.code;
+  await expect.poll(problem).toBe('UNAUTHORIZED');
+});
+
+test('RAFTBEAT_BIND and http.bind each override a part of a mapped address', async () => {
+  const [address = ''] = await freeAddresses(1);
+  const env = { MEMBERS: 'a', ADDRESS: 'a', BIND: `127.0.0.2:${address.split(':')[1]}` };
+  const http = { address: () => '127.0.0.3:1', bind: { host: '127.0.0.1' } };
+  await create(env, { http }).node.start();
+  expect(await stateAt(address)).toMatchObject({ ip: 'a' });
+});
+
+test('http.server shares a port, and RAFTBEAT_BIND is then reported as ignored', async () => {
+  const [address = ''] = await freeAddresses(1);
+  const server = createServer((_, response) => response.end('app'));
+  await once(server.listen(Number(address.split(':')[1]), '127.0.0.1'), 'listening');
+  cleanups.push(() => void server.close().closeAllConnections());
+  const { node, warnings } = create({ MEMBERS: address, BIND: '1' }, { http: { server } });
+  await node.start();
+  expect(await stateAt(address)).toMatchObject({ ip: address });
+  expect(await (await fetch(`http://${address}/`)).text()).toBe('app');
+  expect(warnings).toEqual(["ignoring RAFTBEAT_BIND because the node shares the application's server"]);
+});
+
+test('without members, the node runs alone whatever the http option says', async () => {
+  const { node } = create({}, { http: { address: () => 'billing-0:7001' } });
+  expect(await node.elect()).toMatchObject({ fencingToken: 1 });
+});
+
+const REMOTE = { MEMBERS: 'a:1,b:1', ADDRESS: 'a:1' };
+const NAMED = { MEMBERS: 'a,b', ADDRESS: 'a' };
+const address = (id: string) => `${id}:1`;
+
+test.each([
+  ['mapped addresses', NAMED, { address }],
+  ['a shared server', REMOTE, { server: createServer() }],
+  ['TLS without client certificates', REMOTE, { tls: { ...MUTUAL_TLS, requestCert: false } }],
+  ['TLS that accepts any certificate', REMOTE, { tls: { ...MUTUAL_TLS, rejectUnauthorized: false } }],
+  ['TLS options that a shared server ignores', REMOTE, { server: createServer(), tls: MUTUAL_TLS }],
+  ['a public http.bind', { MEMBERS: '127.0.0.1:1' }, { bind: { host: '::' } }],
+])('requires a secret with %s', (_, env, http) => {
+  expect(() => create(env, { http })).toThrow(/^RAFTBEAT_SECRET is required because/);
+  expect(() => create({ ...env, SECRET: NEW }, { http })).not.toThrow();
+  expect(() => create(env, { http: { ...http, secret: NEW } })).not.toThrow();
+});
+
+test('requires no secret with mutual TLS', () => {
+  expect(create(REMOTE, { http: { tls: MUTUAL_TLS } }).node.ip).toBe('a:1');
+});
+
+test.each([
+  [{ http: true }, /^http: expected an object/],
+  [{ http: {}, transport: new MemoryNetwork().transport() }, /^http: .*transport/],
+  [{ http: { listen: false } }, /^http.listen: .*http.server/],
+  [{ http: { path: 'raft' } }, /^path: /],
+  [{ tls: MUTUAL_TLS }, /^tls: .*http: \{ tls }/],
+  [{ server: null }, /^server: .*http: \{ server }/],
+])('rejects the options %#', (options, message) => {
+  expect(() => create({ ...REMOTE, SECRET: NEW }, options as never)).toThrow(message);
+});

@@ -1,0 +1,158 @@
+import { writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { MemoryNetwork, MemoryStore } from 'raftbeat';
+import { describe, expect, test } from 'vitest';
+import { readSecrets } from '../../../src/env/parse.js';
+import { readSettings } from '../../../src/env/settings.js';
+import { ignoredVariables } from '../../../src/env/variables.js';
+import { cleanups } from '../../support/cleanups.js';
+import { makeDirectory } from '../stores/places.js';
+
+const SECRET = '3f9c1a7be2d84056a1b2';
+const NODE = { RAFTBEAT_MEMBERS: '127.0.0.1:1' };
+/** The text of an unexpanded variable. */
+const braced = (name: string) => `\${${name}}`;
+const warningsOf = (env: object, given = {}) => readSettings({ ...NODE, ...env }, given).warnings;
+
+/** The variable names that `node --env-file` makes of a first line that follows a byte order mark. */
+const markedNames = (name: string) =>
+  ['', 'export ', '  ', '# billing\n', '\n# billing\n\n'].map((before) => `\uFEFF${before}${name}`);
+
+describe('a byte order mark', () => {
+  test.each(markedNames('RAFTBEAT_MEMBERS'))('is ignored in %j', (name) => {
+    const env = { [name]: '127.0.0.1:1,127.0.0.1:2', RAFTBEAT_ADDRESS: '127.0.0.1:2' };
+    expect(readSettings(env, {}).options.members).toEqual(['127.0.0.1:1', '127.0.0.1:2']);
+    expect(ignoredVariables(env)).toEqual([]);
+  });
+
+  test('does not let the file override the environment', () => {
+    const env = {
+      '\uFEFFRAFTBEAT_MEMBERS': '127.0.0.1:2',
+      '\uFEFFRAFTBEAT_BIND': '2',
+      RAFTBEAT_BIND: '3',
+      ...NODE,
+    };
+    expect(readSettings(env, {}).options.members).toEqual(['127.0.0.1:1']);
+    expect(ignoredVariables(env)).toEqual([]);
+  });
+
+  test.each(markedNames('RAFTBEAT_DATA_DIR'))('leaves the store where it is with %j, and warns', (name) => {
+    const env = { [name]: '/data' };
+    expect(readSettings(env, {}).options.store).toMatchObject({ path: resolve('.raftbeat/raft-local') });
+    expect(ignoredVariables(env)).toEqual([
+      {
+        code: 'UNKNOWN_OPTION',
+        message: expect.stringMatching(
+          /^ignoring RAFTBEAT_DATA_DIR because .*byte order mark.*move the store/,
+        ),
+      },
+    ]);
+  });
+
+  test.each(['RAFTBEAT_SECRET', 'NODE_ENV'])('is reported for %s', (name) => {
+    expect(ignoredVariables({ [`\uFEFF${name}`]: SECRET })).toEqual([
+      { code: 'UNKNOWN_OPTION', message: expect.stringMatching(`^ignoring ${name} because .*without it$`) },
+    ]);
+  });
+
+  test.each(['\uFEFF# RAFTBEAT_MEMBERS', '\uFEFF#RAFTBEAT_MEMBERS'])(
+    'does not revive the comment %j',
+    (name) => {
+      expect(readSettings({ [name]: 'a:1' }, {}).options.members).toEqual(['local']);
+      expect(ignoredVariables({ [name]: 'a:1' })).toEqual([]);
+    },
+  );
+});
+
+describe.each([
+  ['$(openssl rand -hex 32)', 'an unexpanded command'],
+  ['`openssl rand -hex 32`', 'an unexpanded command'],
+  [braced('BILLING_RAFT_SECRET'), 'an unexpanded variable'],
+  ['$BILLING_RAFT_SECRET', 'an unexpanded variable'],
+  [`\uFEFF${SECRET}`, 'a byte order mark'],
+  [`"${SECRET}"`, 'surrounding quotes'],
+  [`'${SECRET}'\r`, 'surrounding quotes'],
+  [`“${SECRET}”`, 'surrounding quotes'],
+  [`${SECRET}  `, 'leading or trailing spaces'],
+  [` ${SECRET}`, 'leading or trailing spaces'],
+  [`${SECRET} # rotated in May`, 'a trailing comment'],
+])('the secret %j', (secret, cause) => {
+  function expectWarning(env: Record<string, string>, name: string) {
+    const warnings = warningsOf(env);
+    expect(warnings).toEqual([
+      { code: 'SUSPICIOUS_VALUE', message: expect.stringMatching(`^${name} has ${cause}`) },
+    ]);
+    expect(warnings[0]!.message).not.toMatch(/3f9c|BILLING|hex 32/);
+    expect(readSecrets(env)).toContain(secret.replace('\r', ''));
+  }
+
+  test('is used as written, with a warning', () =>
+    expectWarning({ RAFTBEAT_SECRET: secret }, 'RAFTBEAT_SECRET'));
+
+  test('is reported in a list', () =>
+    expectWarning({ RAFTBEAT_SECRETS: JSON.stringify([SECRET, secret]) }, 'RAFTBEAT_SECRETS\\[1]'));
+
+  test('is reported in a file', async () => {
+    const [directory, remove] = await makeDirectory();
+    cleanups.push(remove);
+    writeFileSync(join(directory, 'secret'), `${secret}\n`);
+    expectWarning({ RAFTBEAT_SECRET_FILE: join(directory, 'secret') }, 'RAFTBEAT_SECRET_FILE');
+  });
+});
+
+test.each([SECRET, `${SECRET}\r\n`, 'a pass phrase with spaces', `$2b$10$${SECRET}`, `x#y$Z"${SECRET}'`])(
+  'the secret %j causes no warning',
+  (RAFTBEAT_SECRET) => expect(warningsOf({ RAFTBEAT_SECRET })).toEqual([]),
+);
+
+test('the error for a short secret names an unexpanded variable as the cause', () => {
+  expect(() => readSecrets({ RAFTBEAT_SECRET: braced('SECRET') })).toThrow(
+    /^RAFTBEAT_SECRET: .*16 characters, but it has an unexpanded variable$/,
+  );
+});
+
+test.each([
+  ['/data   # survives restarts', 'a trailing comment'],
+  ['$HOME/data', 'an unexpanded variable'],
+  [`${braced('STATE_DIRECTORY')}/raft`, 'an unexpanded variable'],
+  ['%APPDATA%/raft', 'an unexpanded variable'],
+  ['$(pwd)/data', 'an unexpanded command'],
+])('the data directory %j is used as written, with a warning', (RAFTBEAT_DATA_DIR, cause) => {
+  const { options, warnings } = readSettings({ ...NODE, RAFTBEAT_DATA_DIR }, {});
+  expect(options.store).toMatchObject({ path: resolve(RAFTBEAT_DATA_DIR, 'raft-127.0.0.1_1') });
+  expect(warnings).toEqual([
+    { code: 'SUSPICIOUS_VALUE', message: expect.stringMatching(`^RAFTBEAT_DATA_DIR has ${cause}`) },
+  ]);
+  expect(warnings[0]!.message).toContain(resolve(RAFTBEAT_DATA_DIR));
+});
+
+test.each(['/data/c#', '/my data/100%', '//server/c$/data'])(
+  'the data directory %j causes no warning',
+  (path) => {
+    expect(warningsOf({ RAFTBEAT_DATA_DIR: path })).toEqual([]);
+  },
+);
+
+test('a variable that an option overrides is not checked', () => {
+  const env = { RAFTBEAT_DATA_DIR: '$HOME', RAFTBEAT_SECRET: `"${SECRET}"` };
+  expect(warningsOf(env, { store: new MemoryStore(), http: { secret: SECRET } })).toEqual([]);
+});
+
+describe('with RAFTBEAT_SECRETS and RAFTBEAT_SECRET', () => {
+  const env = { RAFTBEAT_SECRETS: JSON.stringify([SECRET]), RAFTBEAT_SECRET: SECRET };
+
+  test('the list is used', () => {
+    expect(warningsOf(env)).toEqual([
+      { code: 'UNKNOWN_OPTION', message: 'ignoring RAFTBEAT_SECRET because RAFTBEAT_SECRETS is also set' },
+    ]);
+  });
+
+  test("the warning says that neither reaches the application's own transport", () => {
+    expect(warningsOf(env, { transport: new MemoryNetwork().transport() })).toEqual([
+      {
+        code: 'UNKNOWN_OPTION',
+        message: expect.stringMatching(/^fromEnv does not pass RAFTBEAT_SECRETS.*http option/),
+      },
+    ]);
+  });
+});
