@@ -23,11 +23,11 @@ const tests = (...folders: readonly string[]): string =>
 
 const PARTS: Readonly<Record<string, Part>> = {
   package: {
-    about: 'the published package: types, size, API reference, and use from Node, Bun, Deno and bundlers',
+    about: 'the published package: types, size, API reference, and use from Node and bundlers',
     minutes: 1,
     commands: [
       'publint --strict',
-      'attw --pack . --profile esm-only',
+      'attw --pack .',
       'size-limit',
       'typedoc --options .typedoc.json --emit none',
       'node --import tsx test/compat/package/installed/run.ts',
@@ -39,6 +39,11 @@ const PARTS: Readonly<Record<string, Part>> = {
     needs: 'git',
     minutes: 1,
     commands: [tests('compat/install')],
+  },
+  frameworks: {
+    about: 'the packed package in Jest, NestJS, Next.js, Bun and Deno, which are installed from npm',
+    minutes: 3,
+    commands: [tests('compat/frameworks')],
   },
   commands: { about: 'the CLI and the demo', minutes: 1, commands: [tests('integration/cli')] },
   processes: {

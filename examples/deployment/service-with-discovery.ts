@@ -5,20 +5,15 @@
 import { byFile, Discovery } from 'raftbeat/discovery';
 import { fromEnv } from 'raftbeat/env';
 import { FileStore } from 'raftbeat/file';
-import { HttpTransport } from 'raftbeat/http';
 
-// A missing secret becomes an empty one, which the transport rejects.
-const {
-  RAFTBEAT_SECRET = '',
-  PEERS = 'peers.json',
-  STORE = '.raftbeat/raft',
-  HOST = '::',
-  REGISTRY,
-} = process.env;
+const { PEERS = 'peers.json', STORE = '.raftbeat/raft', HOST = '::', REGISTRY } = process.env;
 
 const { address } = new Discovery({ find: byFile(PEERS), refreshMs: 1_000 });
-const transport = new HttpTransport({ address, secret: RAFTBEAT_SECRET, bind: { host: HOST, port: 7001 } });
-const raft = fromEnv({ transport, store: new FileStore(STORE), registry: REGISTRY === 'true' });
+const raft = fromEnv({
+  http: { address, bind: { host: HOST, port: 7001 } },
+  store: new FileStore(STORE),
+  registry: REGISTRY === 'true',
+});
 await raft.start();
 
 await raft.whileLeader(({ fencingToken }) => console.log(`running the job with token ${fencingToken}`));

@@ -61,7 +61,6 @@ class SchedulesController {
       useFactory: async (config: Config) => ({
         registry: true,
         handoverMs: config.shutdownGraceMs,
-        logger: console,
       }),
     }),
   ],
@@ -70,7 +69,7 @@ class SchedulesController {
 })
 class AppModule {}
 
-const app = await NestFactory.create(AppModule, { logger: ['error', 'warn'] });
+const app = await NestFactory.create(AppModule);
 app.setGlobalPrefix('api');
 app.enableShutdownHooks();
 await app.listen(app.get(Config).port, '127.0.0.1');

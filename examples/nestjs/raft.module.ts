@@ -3,17 +3,30 @@ import {
   ConfigurableModuleBuilder,
   Global,
   Inject,
+  Logger,
   Module,
   type OnModuleInit,
 } from '@nestjs/common';
-import { RaftNode, type RaftNodeOptions } from 'raftbeat';
-import { fromEnv } from 'raftbeat/env';
+import { MemoryStore, RaftNode } from 'raftbeat';
+import { type EnvOptions, fromEnv } from 'raftbeat/env';
 
-type Options = Partial<RaftNodeOptions>;
-
-const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModuleBuilder<Options>()
+const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModuleBuilder<EnvOptions>()
   .setClassMethodName('forRoot')
   .build();
+
+function createNode(options: EnvOptions): RaftNode {
+  const logger = new Logger('Raft');
+  // Test suites run in parallel, so each gets a single node with no files and no port. NODE_ENV=test would also match a staging cluster.
+  if (process.env['JEST_WORKER_ID'] ?? process.env['VITEST'])
+    return new RaftNode({
+      ip: 'test',
+      store: new MemoryStore(),
+      registry: options.registry ?? false,
+      logger,
+    });
+  // Nest handles SIGTERM, provided that main.ts calls app.enableShutdownHooks().
+  return fromEnv({ logger, stopOnSignals: false, ...options });
+}
 
 /**
  * Provides a `RaftNode` through `forRoot` or `forRootAsync`. The node listens on its own port, so global prefixes, guards and body
@@ -21,14 +34,7 @@ const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModule
  */
 @Global()
 @Module({
-  providers: [
-    {
-      provide: RaftNode,
-      inject: [MODULE_OPTIONS_TOKEN],
-      // Nest handles SIGTERM, through enableShutdownHooks().
-      useFactory: (options: Options) => fromEnv({ stopOnSignals: false, ...options }),
-    },
-  ],
+  providers: [{ provide: RaftNode, inject: [MODULE_OPTIONS_TOKEN], useFactory: createNode }],
   exports: [RaftNode],
 })
 export class RaftModule extends ConfigurableModuleClass implements OnModuleInit, BeforeApplicationShutdown {

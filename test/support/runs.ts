@@ -16,8 +16,13 @@ export class Run implements AsyncDisposable {
   stdout = '';
   stderr = '';
 
-  constructor(args: readonly string[], env: NodeJS.ProcessEnv = {}, cwd: string = ROOT) {
-    this.#process = spawn(process.execPath, args, {
+  constructor(
+    args: readonly string[],
+    env: NodeJS.ProcessEnv = {},
+    cwd: string = ROOT,
+    command: string = process.execPath,
+  ) {
+    this.#process = spawn(command, args, {
       cwd,
       env: { ...process.env, ...env },
       stdio: ['ignore', 'pipe', 'pipe'],

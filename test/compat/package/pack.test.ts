@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
@@ -21,6 +22,7 @@ const ALLOWED = [
   /^src\/docs\/[\w-]+\.(?:md|svg)$/,
   /^examples\/(?!playground\/)[\w/@.-]+\.(?:md|ts|cjs|json|yaml|service)$/,
   /^dist\/(?:[\w-]+\/)*[\w-]+(?:\.js|\.d\.ts)$/,
+  /^dist\/cjs\/(?:[\w-]+\/)*[\w-]+(?:\.cjs|\.d\.cts)$/,
 ];
 
 test('the package contains only the build and the documents', () => {
@@ -29,7 +31,7 @@ test('the package contains only the build and the documents', () => {
 });
 
 test('every built file has a source file', () => {
-  const built = paths.filter((path) => path.startsWith('dist/') && !path.startsWith('dist/shared/'));
+  const built = paths.filter((path) => /^dist\/(?!shared\/|cjs\/)/.test(path));
   const sources = built.map((path) => path.replace('dist/', 'src/').replace(/(?:\.d\.ts|\.js)$/, '.ts'));
   expect(sources.filter((source) => !existsSync(root + source))).toEqual([]);
 });
@@ -59,13 +61,22 @@ test('no file refers to a source map, since none are shipped', () => {
 });
 
 test('every export target is in the package', () => {
-  const targets = Object.values(exports).flatMap((target) =>
-    typeof target === 'string' ? target : Object.values(target as Record<string, string>),
-  );
+  const leaves = (target: unknown): string[] =>
+    typeof target === 'string' ? [target] : Object.values(target as object).flatMap(leaves);
+  const targets = leaves(exports);
   const wanted = [...targets, ...Object.values(bin as Record<string, string>)];
   expect(wanted.length).toBeGreaterThan(20);
   expect(wanted.filter((path) => !paths.includes(path.replace('./', '')))).toEqual([]);
 });
+
+test.each(Object.keys(exports).filter((name) => name !== './package.json'))(
+  'the CommonJS build of %s is strict, and exports the same names as the ES module',
+  async (name) => {
+    const [esm, cjs] = [root + exports[name].default, root + exports[name].require.default];
+    expect(Object.keys(createRequire(root)(cjs)).sort()).toEqual(Object.keys(await import(esm)).sort());
+    expect(readFileSync(cjs, 'utf8')).toMatch(/^"use strict";/);
+  },
+);
 
 test('the CLI is executable from a shell', () => {
   for (const path of Object.values(bin as Record<string, string>))

@@ -1,5 +1,5 @@
 /**
- * Installs the packed tarball and tests it with `import`, `require`, Bun, Deno, bundlers and the CLI.
+ * Installs the packed tarball and tests it with `import`, `require`, bundlers and the CLI.
  *
  *     npm run verify -- package
  */
@@ -18,14 +18,10 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type BuildOptions, build } from 'esbuild';
+import { build as rolldown } from 'rolldown';
 import { freeAddresses } from '../../../unit/transports/ports.js';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
-/** Runtimes that npm provides. */
-const RUNTIMES = {
-  bun: { version: '1.4.5', args: [] },
-  deno: { version: '2.9.6', args: ['run', '--allow-all'] },
-} as const;
 const INSTALL = ['install', '--no-audit', '--no-fund', '--silent'] as const;
 const PATIENCE_MS = 300_000;
 
@@ -34,7 +30,6 @@ const entries = Object.keys(exports)
   .filter((name) => name !== './package.json')
   .map((name) => name.replace('.', 'raftbeat'));
 const folder = mkdtempSync(join(tmpdir(), 'raftbeat-installed-'));
-const tools = mkdtempSync(join(tmpdir(), 'raftbeat-tools-'));
 let failures = 0;
 
 /** Runs a command in the consumer project and returns its output. Throws if it fails. */
@@ -93,26 +88,30 @@ async function bundled(entry: string, options: BuildOptions): Promise<string> {
   return outfile;
 }
 
-/** Returns a runtime's executable, or null if npm has none for this platform. */
-function provided(name: keyof typeof RUNTIMES): string | null {
-  const program = join(tools, 'node_modules/.bin', name);
-  try {
-    run('npm', [...INSTALL, '--prefix', tools, `${name}@${RUNTIMES[name].version}`]);
-    run(program, ['--version']);
-    return program;
-  } catch (error) {
-    console.log(`skipped  ${name}: npm does not provide it here: ${String(error).split('\n', 1)}`);
-    return null;
-  }
-}
-
-async function checkRuntime(name: keyof typeof RUNTIMES): Promise<void> {
-  const program = provided(name);
-  if (program === null) return;
-  const { args } = RUNTIMES[name];
-  await check(`${name}, imports`, () => run(program, [...args, 'imports.mjs']), 'imported');
-  const ips = await freeAddresses(3);
-  await check(`${name}, an election`, () => run(program, [...args, 'program.mjs', ...ips]), 'elected');
+/** Bundles a program that both imports and requires the package. */
+async function checkOneCopy(): Promise<void> {
+  writeFileSync(join(folder, 'required.cjs'), "module.exports = require('raftbeat');");
+  writeFileSync(
+    join(folder, 'both.mjs'),
+    `import { RaftNode } from 'raftbeat';
+    import required from './required.cjs';
+    console.log(RaftNode === required.RaftNode);`,
+  );
+  for (const platform of ['node', 'browser'] as const)
+    await check(
+      `one copy, esbuild for ${platform}`,
+      async () => run(process.execPath, [await bundled('both.mjs', { platform })]),
+      'true',
+    );
+  const file = join(folder, 'rolled.mjs');
+  await check(
+    'one copy, rolldown',
+    async () => {
+      await rolldown({ input: join(folder, 'both.mjs'), platform: 'node', output: { file } });
+      return run(process.execPath, [file]);
+    },
+    'true',
+  );
 }
 
 async function checkAll(): Promise<void> {
@@ -125,6 +124,11 @@ async function checkAll(): Promise<void> {
   );
   await check('node, import', () => run(process.execPath, ['imports.mjs']), 'imported');
   await check('node, require', () => run(process.execPath, ['--no-warnings', 'requires.cjs']), 'imported');
+  await check(
+    'node, require without require(esm)',
+    () => run(process.execPath, ['--no-experimental-require-module', 'requires.cjs']),
+    'imported',
+  );
   const ips = await freeAddresses(3);
   await check('node, an election', () => run(process.execPath, ['program.mjs', ...ips]), 'elected');
   await check('the command', () => run('npx', ['raftbeat', '--version']), version);
@@ -137,6 +141,12 @@ async function checkAll(): Promise<void> {
       () => run(process.execPath, [...tsc, '--types', 'node', '--module', ...module, 'types.ts']),
       '',
     );
+  copyFileSync(join(folder, 'types.ts'), join(folder, 'types.cts'));
+  await check(
+    'types, NodeNext from CommonJS, without skipLibCheck',
+    () => run(process.execPath, [...tsc, '--types', 'node', '--module', 'NodeNext', 'types.cts']),
+    '',
+  );
   await check(
     'bundled for node',
     async () => run(process.execPath, [await bundled('program.mjs', { platform: 'node' }), ...ips]),
@@ -153,13 +163,12 @@ async function checkAll(): Promise<void> {
     async () => run(process.execPath, [await bundled('page.mjs', { platform: 'browser', minify: true })]),
     'elected',
   );
-  await checkRuntime('bun');
-  await checkRuntime('deno');
+  await checkOneCopy();
 }
 
 try {
   await checkAll();
 } finally {
-  for (const made of [folder, tools]) rmSync(made, { recursive: true, force: true });
+  rmSync(folder, { recursive: true, force: true });
 }
 process.exitCode = failures === 0 ? 0 : 1;

@@ -1,0 +1,13 @@
+/**
+ * A Next.js server with a job that runs on only one instance. Copy the files in this folder into your project, under `src/` if it has
+ * one. Then build it, and start it once for each address:
+ *
+ *     export RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
+ *     RAFTBEAT_ADDRESS=127.0.0.1:7001 PORT=3001 node_modules/.bin/next start
+ *
+ * `curl 127.0.0.1:3001/api/leader` shows the leader. Do not set `NEXT_MANUAL_SIG_HANDLE`.
+ */
+export async function register(): Promise<void> {
+  // Next.js removes this branch, and with it raftbeat, from the Edge bundle.
+  if (process.env.NEXT_RUNTIME === 'nodejs') await (await import('./raft')).startRaft();
+}

@@ -1,0 +1,59 @@
+// Runs under Jest, in a project that has installed the packed package.
+const { mkdtempSync } = require('node:fs');
+const { setTimeout: sleep } = require('node:timers/promises');
+const { MemoryNetwork, RaftNode } = require('raftbeat');
+const { fromEnv } = require('raftbeat/env');
+const { schedule } = require('raftbeat/schedule');
+const { simulate } = require('raftbeat/testing');
+
+jest.setTimeout(60_000);
+afterEach(() => jest.useRealTimers());
+
+test('fromEnv() creates a store, keeps its data, and aborts a job without an error', async () => {
+  process.env.RAFTBEAT_DATA_DIR = mkdtempSync('data-');
+  const errors = [];
+  const raft = fromEnv({ registry: true })
+    .on('warning', () => {})
+    .on('error', (error) => errors.push(error));
+  await raft.elect();
+  await raft.publish('k', { n: 1 });
+  await new Promise((started) =>
+    raft.whileLeader(({ signal }) => {
+      started();
+      return sleep(60_000, undefined, { signal });
+    }),
+  );
+  await raft.stop();
+  await raft.elect();
+  expect((await raft.readDatum('k')).value).toEqual({ n: 1 });
+  await raft.stop();
+  expect(errors).toEqual([]);
+});
+
+test('a schedule fails over on fake timers', async () => {
+  jest.useFakeTimers();
+  const network = new MemoryNetwork();
+  const members = ['a', 'b', 'c'];
+  const runs = [];
+  const nodes = members.map(
+    (ip) => new RaftNode({ ip, members, transport: network.transport(), registry: true }),
+  );
+  for (const node of nodes) {
+    // The isolated node reports that it cannot record its last run.
+    node.on('warning', () => {}).on('error', () => {});
+    node.start();
+    schedule(node, { name: 'report', cron: '* * * * * *' }, () => runs.push(node.ip));
+  }
+  await jest.advanceTimersByTimeAsync(4_000);
+  network.isolate(runs.at(-1));
+  await jest.advanceTimersByTimeAsync(4_000);
+  expect(new Set(runs).size).toBe(2);
+  const stopped = Promise.all(nodes.map((node) => node.stop()));
+  await jest.advanceTimersByTimeAsync(2_000);
+  await stopped;
+});
+
+test('the simulator runs', async () => {
+  const { elections, violations } = await simulate({ seed: 7, peers: 3, hours: 0.002, registry: true });
+  expect([elections > 0, violations]).toEqual([true, []]);
+});

@@ -1,0 +1,63 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Project, splitBy } from './project.js';
+
+const project = new Project();
+afterAll(() => project.remove());
+
+const JOB = `
+import { Injectable } from '@nestjs/common';
+import { RaftNode } from 'raftbeat';
+import { schedule } from 'raftbeat/schedule';
+
+@Injectable()
+export class Jobs {
+  constructor(private readonly raft: RaftNode) {}
+
+  onApplicationBootstrap() {
+    void schedule(this.raft, { name: 'report', cron: '* * * * * *' }, () => console.log('report sent'));
+  }
+}`;
+
+function edit(path: string, from: string, to: string): void {
+  expect(project.read(path)).toContain(from);
+  project.write(path, project.read(path).replace(from, to));
+}
+
+beforeAll(async () => {
+  const scaffold = 'new app --directory . --skip-install --skip-git --package-manager npm'.split(' ');
+  await project.exec('npx', '--yes', '--prefer-offline', '@nestjs/cli@11', ...scaffold);
+  await project.install('croner');
+  project.copyExample('nestjs/raft.module.ts', 'src/raft.module.ts');
+  project.write('src/jobs.ts', JOB);
+  const imports = "import { Jobs } from './jobs';\nimport { RaftModule } from './raft.module';\n";
+  edit('src/app.module.ts', '@Module(', `${imports}@Module(`);
+  edit('src/app.module.ts', 'imports: []', 'imports: [RaftModule.forRoot({ registry: true })]');
+  edit('src/app.module.ts', '[AppService]', '[AppService, Jobs]');
+  edit('src/main.ts', '?? 3000)', "?? 3000, '127.0.0.1')");
+  edit('src/main.ts', 'await app.listen', 'app.enableShutdownHooks();\nawait app.listen');
+});
+
+test('the stock unit tests pass', async () => {
+  expect(await project.exec('npm', 'test')).toMatch(/Tests: +1 passed, 1 total/);
+});
+
+test('the stock e2e test passes in parallel suites, with no files and no open handles', async () => {
+  project.write('test/copy.e2e-spec.ts', project.read('test/app.e2e-spec.ts'));
+  const output = await project.exec('npm', 'run', 'test:e2e', '--', '--maxWorkers=2');
+  expect(output).toMatch(/Tests: +2 passed, 2 total/);
+  expect(output).not.toMatch(/did not exit|failed to exit/);
+  expect(existsSync(join(project.root, '.raftbeat'))).toBe(false);
+});
+
+test("the built service logs through Nest's Logger, and hands its schedule over at SIGTERM", async () => {
+  await project.exec('npm', 'run', 'build');
+  const instances = await project.startCluster([process.execPath, 'dist/main.js']);
+  const [leader, others] = await splitBy(instances, /report sent/);
+  expect(leader.run.output).toContain(`LOG [Raft] raftbeat: ${leader.ip} is now the leader`);
+  leader.run.signal('SIGTERM');
+  await leader.run.ends();
+  expect(leader.run.output).toContain(`${leader.ip} is no longer the leader`);
+  await splitBy(others, /report sent/);
+});

@@ -1,0 +1,50 @@
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Project, splitBy } from './project.js';
+
+const project = new Project();
+afterAll(() => project.remove());
+
+const SLOW_ROUTE = `
+export async function POST(request: Request) {
+  console.log('request started');
+  const ms = Number(await request.text());
+  await new Promise((resolve) => setTimeout(resolve, ms));
+  return new Response('finished');
+}`;
+
+const NEXT_START = [process.execPath, project.bin('next'), 'start', '--hostname', '127.0.0.1'];
+const STANDALONE = [process.execPath, '.next/standalone/server.js'];
+
+beforeAll(async () => {
+  project.write('package.json', '{ "private": true }');
+  const typescript = ['typescript@5', '@types/node@20', '@types/react@19'];
+  await project.install('next@16.5.3', 'react@19', 'react-dom@19', ...typescript);
+  for (const file of ['instrumentation.ts', 'raft.ts', 'app/api/leader/route.ts'])
+    project.copyExample(`nextjs/${file}`, file);
+  project.write('app/api/slow/route.ts', SLOW_ROUTE);
+  project.write('next.config.mjs', "export default { output: 'standalone' };");
+  expect(await project.exec(project.bin('next'), 'build')).not.toMatch(/warning/i);
+});
+
+test.each([
+  ['next start', 'outlasts the job', NEXT_START, 3_000],
+  ['the standalone server', 'outlasts the job', STANDALONE, 3_000],
+  ['the standalone server', 'ends before the job', STANDALONE, 0],
+])('on SIGTERM, %s finishes the handover and a request that %s', async (_, _when, command, requestMs) => {
+  const instances = await project.startCluster(command, { HOSTNAME: '127.0.0.1' });
+  const [leader, others] = await splitBy(instances, /job step/);
+  expect(await (await fetch(`${leader.url}/api/leader`)).json()).toMatchObject({ isLeader: true });
+  const response = fetch(`${leader.url}/api/slow`, { method: 'POST', body: `${requestMs}` });
+  await leader.run.says(/request started/);
+  leader.run.signal('SIGTERM');
+  expect(await (await response).text()).toBe('finished');
+  await leader.run.ends();
+  expect(leader.run.output).toMatch(/job finished.*is no longer the leader/s);
+  await splitBy(others, /job step/);
+});
+
+test('the server exits with the reason if the node cannot start', async () => {
+  const [first] = await project.startCluster(NEXT_START, { RAFTBEAT_MEMBERS: '' });
+  expect(await first!.run.ends()).toBe(1);
+  expect(first!.run.output).toContain('RAFTBEAT_MEMBERS is required');
+});

@@ -1,0 +1,80 @@
+import { readFileSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { readDocument } from '../../docs/documents.js';
+import { Project, splitBy } from './project.js';
+
+const project = new Project();
+afterAll(() => project.remove());
+
+const { exports, peerDependencies } = JSON.parse(
+  readFileSync(new URL('../../../package.json', import.meta.url), 'utf8'),
+);
+const SUBPATHS = Object.keys(exports).flatMap((name) =>
+  name === './package.json' ? [] : name.replace('.', 'raftbeat'),
+);
+const JOB = /running the job with token (\d+)/;
+
+const ONE_COPY = `
+import { createRequire } from 'node:module';
+const require = createRequire(import.meta.url);
+for (const name of ${JSON.stringify(SUBPATHS)}) {
+  const [[key, imported]] = Object.entries(await import(name));
+  if (require(name)[key] !== imported) throw new Error(name + ' was loaded twice');
+}
+console.log('one copy');`;
+
+const FAILED_SHUTDOWN = `
+import { MemoryStore, RaftNode } from 'raftbeat';
+const store = Object.assign(new MemoryStore(), { close: () => Promise.reject(new Error('the disk is gone')) });
+const raft = new RaftNode({ ip: 'a', store, stopOnSignals: true });
+await raft.start();
+await raft.whileLeader(({ signal }) => {
+  signal.addEventListener('abort', () => console.log('aborted:', signal.aborted));
+  console.log('running');
+  return new Promise((resolve) => signal.addEventListener('abort', resolve));
+});`;
+
+beforeAll(async () => {
+  project.write('package.json', '{ "private": true }');
+  await project.install('bun@1.4.5', 'deno@2.9.6', ...Object.keys(peerDependencies));
+  project.write('leader.mjs', readDocument('README.md').snippets[0]!.code);
+  project.write('one-copy.mjs', ONE_COPY);
+  project.write('failed-shutdown.mjs', FAILED_SHUTDOWN);
+});
+
+describe.each([
+  ['Node', [process.execPath]],
+  ['Bun', [project.bin('bun')]],
+  // The launcher in .bin would stand between a signal and Deno.
+  ['Deno', [`${project.root}/node_modules/deno/deno`, 'run', '--allow-all']],
+])('on %s', (_, runtime) => {
+  test('import and require load the same copy of every subpath', async () => {
+    const run = project.start([...runtime, 'one-copy.mjs']);
+    expect([await run.ends(), run.stdout], run.output).toEqual([0, 'one copy\n']);
+  });
+
+  test.each(['SIGTERM', 'SIGKILL'] as const)(
+    "the README's program moves the job after %s",
+    async (signal) => {
+      const [leader, others] = await splitBy(await project.startCluster([...runtime, 'leader.mjs']), JOB);
+      leader.run.signal(signal);
+      expect(await leader.run.ends(), leader.run.output).toBeNull();
+      const stoppedAt = performance.now();
+      const [next] = await splitBy(others, JOB);
+      const [before, after] = [leader, next].map(({ run }) => Number(JOB.exec(run.stdout)?.[1]));
+      expect(after).toBeGreaterThan(before!);
+      expect(leader.run.stderr).toBe('');
+      // Without a handover, the others wait for nearly the whole election timeout of 5 s.
+      if (signal === 'SIGTERM') expect(performance.now() - stoppedAt).toBeLessThan(3_000);
+    },
+  );
+
+  test('SIGTERM aborts the job, and a failed shutdown is reported', async () => {
+    const run = project.start([...runtime, 'failed-shutdown.mjs']);
+    await run.says(/running/);
+    run.signal('SIGTERM');
+    await run.ends();
+    expect(run.stdout).toBe('running\naborted: true\n');
+    expect(run.stderr).toContain('the shutdown after SIGTERM failed: the disk is gone');
+  });
+});
