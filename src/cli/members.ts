@@ -44,9 +44,9 @@ export const members: Command = {
 ${SECRET_HELP}
 
   --list            list the members with their roles and priorities; needs neither a secret nor a registry
-  --add IP          add a running node as an observer, which replicates the data but does not vote
-  --promote IP      make an observer a voter once it has caught up
-  --remove IP       remove a member; it need not be running
+  --add ID          add a running node as an observer, which replicates the data but does not vote
+  --promote ID      make an observer a voter once it has caught up
+  --remove ID       remove a member; it need not be running
 ${SECRET_FILE_HELP}
 ${CLIENT_HELP}
 

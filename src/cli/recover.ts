@@ -9,9 +9,9 @@ import { recoverCluster } from '../stores/recover.js';
 import { type Command, usageError } from './command.js';
 
 export const recover: Command = {
-  usage: 'recover IP PATH',
+  usage: 'recover ID PATH',
   summary: "Recovers a cluster that has permanently lost its quorum, using one surviving node's store.",
-  details: `IP is the surviving node's id. PATH is the path of its FileStore or FileGroupStore. Stop the node first.
+  details: `ID is the surviving node's id. PATH is the path of its FileStore or FileGroupStore. Stop the node first.
 
 Run this on one node only. The lost nodes must be stopped and must never restart with their old stores: they could
 elect their own leader (split brain).

@@ -23,7 +23,7 @@ export const resign: Command = {
   details: `URL is the leader's address, as for \`raftbeat state\`.
 ${SECRET_HELP}
 
-  --to IP           the successor (default: chosen by the leader)
+  --to ID           the successor (default: chosen by the leader)
 ${SECRET_FILE_HELP}
 ${CLIENT_HELP}
 

@@ -19,27 +19,27 @@ const OPTIONS = {
 } as const;
 
 export const witness: Command = {
-  usage: 'witness IP',
+  usage: 'witness ID',
   summary: 'Runs a tiebreaker for a two-server cluster: a member that votes but never becomes leader.',
-  details: `IP is the witness's host:port, as the other members reach it.
+  details: `ID is the witness's host:port, as the other members reach it.
 
 Two servers alone lose their quorum when either one fails. A witness on a third machine, which can be small, lets
-the cluster tolerate one failure. List it in the servers' members as { ip: IP, priority: 0 }.
+the cluster tolerate one failure. List it in the servers' members as { ip: ID, priority: 0 }.
 
 The witness uses the HTTP transport and stores no registry data. A cluster with a registry needs a third server.
 
-  --members IP,...  all members, including the witness
+  --members ID,...  all members, including the witness
   --data DIR        directory for its term and vote; must persist across restarts
-  --bind HOST       address to listen on (default: the host in IP)
-  --preset NAME     timing preset, which must match the servers: lan, wan or service (default: lan)
+  --bind HOST       address to listen on (default: the host in ID)
+  --preset NAME     timing preset, normally that of the servers: lan, wan or service (default: lan)
 ${SECRET_FILE_HELP}
 
-Exit codes: 0: stopped by a signal; 1: the witness failed; 2: usage error.`,
+SIGTERM and SIGINT end the witness by that signal. Exit codes: 1: the witness failed; 2: usage error.`,
   run: async (args) => {
     const { values, positionals } = parseArgs({ args: [...args], options: OPTIONS, allowPositionals: true });
     const [ip, more] = positionals;
     if (ip === undefined || more !== undefined)
-      throw usageError("witness: expected one IP (the witness's own host:port)");
+      throw usageError("witness: expected one ID (the witness's own host:port)");
     const { data, bind } = values;
     const others = parseMembers('--members', values.members ?? '').filter(
       (member) => !isSameNodeId(idOf(member), ip),

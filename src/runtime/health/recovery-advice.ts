@@ -14,7 +14,7 @@ export function describeRecovery(view: ClusterView, votes: Votes): string {
   const isKnown = best !== undefined && survivors.every(({ revision }) => !self.revision || revision);
   const command = isKnown
     ? `run \`raftbeat recover ${best.ip} PATH\` on ${best.ip}`
-    : 'run `raftbeat recover IP PATH` on the one with the newest data';
+    : 'run `raftbeat recover ID PATH` on the one with the newest data';
   if (!(isKnown ? hasRegistryState(best) : self.revision))
     return `stop every node, ${command}, and start every member, giving each lost one an empty store`;
   const check = isKnown

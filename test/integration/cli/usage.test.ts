@@ -11,8 +11,8 @@ test.each(['--help', '-h'])('%s lists all commands', async (flag) => {
     'state URL...',
     'resign URL',
     'members URL',
-    'recover IP PATH',
-    'witness IP',
+    'recover ID PATH',
+    'witness ID',
   ])
     expect(stdout).toContain(`raftbeat ${command}\n`);
 });
@@ -52,7 +52,7 @@ test.each([
   [['members', 'a:1', '--add'], '--add'],
   [['recover', 'a:1'], 'node id and the path of its store'],
   [['recover', 'a:1', '/nothing/there'], 'ENOENT'],
-  [['witness'], 'expected one IP'],
+  [['witness'], 'expected one ID'],
   [['witness', 'a:1', '--members', 'a:1,b:1'], '--members'],
   [['witness', 'a:1', '--members', 'a:1,b:1,c:1'], '--data'],
   [['witness', 'a:1', '--members', 'a:1,b:1,c:1', '--data', 'x', '--preset', 'x'], '--preset'],

@@ -1,7 +1,7 @@
-import { writeFileSync } from 'node:fs';
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import type { StateReply } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { commandsBelow, Site } from './site.js';
+import { commandsBelow, SECRET, Site } from './site.js';
 
 /** Longer than the commands' own timeouts, so that a failing test still cleans up. */
 const PATIENCE = { timeout: 600_000 };
@@ -40,7 +40,7 @@ const KEPT = { datum: expect.objectContaining({ value: '"kept"' }) };
 describe.runIf(process.platform === 'linux')('The runbook, without a registry,', PATIENCE, () => {
   test('recovers from a lost disk and a corrupt store', async () => {
     await using site = await Site.open(false);
-    const [start, , moveAway] = commandsBelow('Lost disk');
+    const [moveAway, start] = commandsBelow('Lost disk');
     await site.lose('billing-2');
     await site.follow(start);
     expect(await voters(site, NAMES)).toEqual(NAMES);
@@ -84,6 +84,23 @@ describe.runIf(process.platform === 'linux')('The runbook, without a registry,',
     expect((await leaderOf(site)).term).toBeGreaterThan(term + 1_000_000);
   });
 
+  test('rotates the secret in three deploys, although RAFTBEAT_SECRET stays set', async () => {
+    await using site = await Site.open(false);
+    const page = readFileSync(new URL('../../../src/docs/security.md', import.meta.url), 'utf8');
+    const steps = page.match(/RAFTBEAT_SECRETS='.*'/g) ?? [];
+    expect(steps).toHaveLength(3);
+    const [gate] = commandsBelow('Rolling deploys');
+    for (const step of steps)
+      for (const name of NAMES) {
+        const line = step.replace('OLD', SECRET).replace('NEW', 'the secret that replaces it');
+        appendFileSync(site.path(name, 'etc/billing/environment'), `${line}\n`);
+        await site.type(name, `systemctl stop raftbeat@${name}; systemctl start raftbeat@${name}\n${gate}`);
+      }
+    await expect(stateOf(site, 'billing-0')).rejects.toMatchObject({ code: 'UNAUTHORIZED' });
+    const resign = 'npx raftbeat resign 10.0.0.1:7001';
+    expect(await site.type('billing-0', resign)).toContain('billing-');
+  });
+
   test('replaces a member with a new one', async () => {
     await using site = await Site.open(false);
     site.install('billing-3', 4);
@@ -98,10 +115,10 @@ describe.runIf(process.platform === 'linux')('The runbook, with a registry,', PA
   test("recovers from a lost disk and restores the node's vote", async () => {
     await using site = await Site.open(true);
     await publish(site, 'k');
-    const [start, addAgain] = commandsBelow('Lost disk');
+    const [, start, addAgain] = commandsBelow('Lost disk');
     await site.lose('billing-2');
     await site.follow(start);
-    expect(await voters(site, NAMES)).toEqual(['billing-0', 'billing-1']);
+    expect(await voters(site, NAMES)).toEqual(NAMES);
     await site.follow(addAgain);
     expect(await voters(site, NAMES)).toEqual(NAMES);
     expect(await read(site, 'k')).toEqual(KEPT);
@@ -112,9 +129,7 @@ describe.runIf(process.platform === 'linux')('The runbook, with a registry,', PA
     await site.crash('billing-2');
     site.install('billing-2', 4);
     const [replace] = commandsBelow('Lost machine');
-    const [, addAgain] = commandsBelow('Lost disk');
     await site.follow(replace);
-    await site.follow(addAgain);
     expect(await voters(site, NAMES)).toEqual(NAMES);
   });
 

@@ -26,7 +26,7 @@ const MANUAL = ['operations', 'recovery']
   .map((page) => readFileSync(join(ROOT, `src/docs/${page}.md`), 'utf8'))
   .join('\n');
 const UNIT = readFileSync(join(ROOT, 'examples/deployment/raftbeat@.service'), 'utf8');
-const SECRET = 'a secret of some length';
+export const SECRET = 'a secret of some length';
 /** The subnet in the manual. Tests map it into 127.0.0.0/8, all of which is loopback on Linux. */
 const NETWORK = '10.0.0.';
 /** A preload that makes each service exit when the test process does. */
@@ -65,8 +65,7 @@ export class Site implements AsyncDisposable {
     await site.#equip();
     const names = ['billing-0', 'billing-1', 'billing-2'];
     const peers = names.map((ip, at) => ({ ip, address: `${site.#network}${at + 1}:7001` }));
-    // Readmission takes one timeout. The 5 s of the service preset let a test see the node without its vote.
-    const timeoutMs = hasRegistry ? 5_000 : 500;
+    const timeoutMs = hasRegistry ? 2_000 : 500;
     const environment = `RAFTBEAT_MEMBERS='${names.join(' ')}'\nRAFTBEAT_SECRET='${SECRET}'\nREGISTRY=${hasRegistry}\nRAFTBEAT_TIMEOUT_MS=${timeoutMs}\n`;
     for (const [at, name] of names.entries()) {
       site.#place(name, at + 1);

@@ -146,7 +146,7 @@ describe('without a leader', () => {
   test("names no node to recover while a survivor's revision is unknown", () => {
     const peers = [up('b'), down('c'), down('d'), down('e')];
     expect(assess({ role: 'leaderless', self: up('a', at(1)), peers }).text).toContain(
-      `run \`raftbeat recover IP PATH\` on the one with the newest data, ${ADD}`,
+      `run \`raftbeat recover ID PATH\` on the one with the newest data, ${ADD}`,
     );
   });
 
