@@ -34,7 +34,8 @@ The witness uses the HTTP transport and stores no registry data. A cluster with 
   --preset NAME     timing preset, normally that of the servers: lan, wan or service (default: lan)
 ${SECRET_FILE_HELP}
 
-SIGTERM and SIGINT end the witness by that signal. Exit codes: 1: the witness failed; 2: usage error.`,
+SIGTERM and SIGINT end the witness by that signal, without an exit code.
+Exit codes: 0: this help was shown; 1: the witness failed; 2: usage error.`,
   run: async (args) => {
     const { values, positionals } = parseArgs({ args: [...args], options: OPTIONS, allowPositionals: true });
     const [ip, more] = positionals;

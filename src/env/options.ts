@@ -1,9 +1,10 @@
 import { checkOption, RaftError } from '../core/errors.js';
 import type { RaftNodeOptions } from '../node/options.js';
+import type { WithAnyLogger } from '../runtime/health/logger.js';
 import type { HttpTransportOptions } from '../transports/http/options.js';
 
 /** Options for `fromEnv`. They override the environment. */
-export interface EnvOptions extends Partial<RaftNodeOptions> {
+export interface EnvOptions extends WithAnyLogger<Partial<RaftNodeOptions>> {
   /**
    * Options for the HTTP transport that `fromEnv` creates, such as `address`, `server` and `tls`. The secrets still come from the
    * environment. With `address`, `RAFTBEAT_MEMBERS` and `RAFTBEAT_ADDRESS` hold node ids instead of addresses.

@@ -6,6 +6,7 @@ import { RaftError } from '../core/errors.js';
 import { type Member, Membership } from '../core/membership.js';
 import { nodeIdKey } from '../core/node-id.js';
 import type { RaftNodeOptions } from '../node/options.js';
+import type { WithAnyLogger } from '../runtime/health/logger.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import { FileStore } from '../stores/file/file.js';
 import { findOwnAddress, withoutScheme } from './address.js';
@@ -18,7 +19,7 @@ import { readVariable } from './variables.js';
 type Members = readonly (string | Member)[];
 
 export interface Settings {
-  readonly options: RaftNodeOptions;
+  readonly options: WithAnyLogger<RaftNodeOptions>;
   readonly warnings: readonly RaftWarning[];
 }
 
@@ -44,7 +45,7 @@ export function readSettings(env: Environment, envOptions: EnvOptions): Settings
   const directory = readDataDirectory(env);
   const hasTimeout = given.leaderTimeoutMs !== undefined || given.preset !== undefined;
   const timeout = hasTimeout ? undefined : readVariable(env, 'RAFTBEAT_TIMEOUT_MS');
-  const options: RaftNodeOptions = {
+  const options: WithAnyLogger<RaftNodeOptions> = {
     ...given,
     ...(created && { transport: created.transport }),
     ...(timeout && { leaderTimeoutMs: parseDuration('RAFTBEAT_TIMEOUT_MS', timeout, 10) }),

@@ -1,6 +1,7 @@
 import { checkOption } from '../core/errors.js';
 import { Membership } from '../core/membership.js';
 import { resolveTiming } from '../core/timing.js';
+import type { WithAnyLogger } from '../runtime/health/logger.js';
 import {
   checkOptionNames,
   hasMethods,
@@ -35,7 +36,7 @@ export interface ResolvedHostOptions extends Omit<ResolvedRuntimeOptions, 'membe
  *
  * @throws RaftError `BAD_OPTION` naming the option
  */
-export function resolveHostOptions(options: RaftHostOptions): ResolvedHostOptions {
+export function resolveHostOptions(options: WithAnyLogger<RaftHostOptions>): ResolvedHostOptions {
   checkOptionNames(options, ['store', 'balance']);
   const { store = new MemoryGroupStore(), balance = true } = options;
   const preset: string | undefined = options.preset;

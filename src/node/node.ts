@@ -17,6 +17,7 @@ import { ExitSignals } from '../runtime/exit-signals.js';
 import { Counters } from '../runtime/health/counters.js';
 import { redactJobErrors } from '../runtime/health/health.js';
 import { LeaderView } from '../runtime/health/leader-view.js';
+import type { WithAnyLogger } from '../runtime/health/logger.js';
 import { HealthMonitor } from '../runtime/health/monitor.js';
 import { Reporter } from '../runtime/health/reporter.js';
 import {
@@ -103,7 +104,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   readonly #lifecycle: Lifecycle;
 
   /** @throws RaftError `BAD_OPTION` naming the invalid option */
-  constructor(options: RaftNodeOptions) {
+  constructor(options: WithAnyLogger<RaftNodeOptions>) {
     super();
     this.#options = resolveOptions(options);
     this.#counters = new Counters(this.#options.ip, this.#options.clock);

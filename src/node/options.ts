@@ -1,6 +1,7 @@
 import { checkOption, RaftError } from '../core/errors.js';
 import { REGISTRY_LIMITS, type RegistryLimits } from '../core/registry/limits.js';
 import { RULES, type RulesName } from '../core/rules.js';
+import type { WithAnyLogger } from '../runtime/health/logger.js';
 import {
   checkOptionNames,
   hasMethods,
@@ -84,7 +85,7 @@ const NODE_KEYS: readonly (keyof RaftNodeOptions)[] = [
  *
  * @throws RaftError `BAD_OPTION` naming the option
  */
-export function resolveOptions(options: RaftNodeOptions): ResolvedOptions {
+export function resolveOptions(options: WithAnyLogger<RaftNodeOptions>): ResolvedOptions {
   checkOptionNames(options, NODE_KEYS);
   const { rules = options.preset === 'nacos' ? 'nacos' : 'raftbeat' } = options;
   const { store = new MemoryStore(), nacosDatums = null } = options;

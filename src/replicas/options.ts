@@ -1,5 +1,6 @@
 import { hostname } from 'node:os';
 import { RaftError, shortText } from '../core/errors.js';
+import type { WithAnyLogger } from '../runtime/health/logger.js';
 import { hasMethods, type RuntimeOptions } from '../runtime/options.js';
 import type { SharedRecord } from './record.js';
 
@@ -36,7 +37,9 @@ const KEYS: readonly string[] = [
 const MAX_LABEL_LENGTH = 1_000;
 
 /** Validates the options that a node does not have, and applies the default label. @throws RaftError `BAD_OPTION` */
-export function resolveReplicaOptions(options: ReplicaOptions): ReplicaOptions & { readonly label: string } {
+export function resolveReplicaOptions(
+  options: WithAnyLogger<ReplicaOptions>,
+): WithAnyLogger<ReplicaOptions> & { readonly label: string } {
   if (!hasMethods(options?.record, 'read', 'swap'))
     throw new RaftError('BAD_OPTION', "record must be a SharedRecord, such as inPostgres(pool, 'billing')");
   const unknown = Object.keys(options).find((key) => !KEYS.includes(key));

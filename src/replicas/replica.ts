@@ -13,6 +13,7 @@ import { RaftNode } from '../node/node.js';
 import { detached } from '../runtime/async-context.js';
 import { notRunning } from '../runtime/errors.js';
 import { Counters } from '../runtime/health/counters.js';
+import type { WithAnyLogger } from '../runtime/health/logger.js';
 import { NoLeaderWatch } from '../runtime/health/no-leader.js';
 import { Reporter } from '../runtime/health/reporter.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
@@ -63,7 +64,7 @@ export class Replica extends Emitter<ReplicaEvents> {
   #announced: { readonly leader: PeerSnapshot; readonly isSelf: boolean } | null = null;
 
   /** @throws RaftError `BAD_OPTION` naming the option */
-  constructor(options: ReplicaOptions) {
+  constructor(options: WithAnyLogger<ReplicaOptions>) {
     super();
     const { record, label, logger: givenLogger, ...shared } = resolveReplicaOptions(options);
     const nodeOptions = { ...shared, ip: NODE_ID, preset: 'service' } as const;

@@ -4,7 +4,7 @@ import { isSameNodeId } from '../core/node-id.js';
 import { MAX_MS, resolveTiming, type Timing } from '../core/timing.js';
 import { type Clock, systemClock } from './clock.js';
 import { ownProcess } from './exit-signals.js';
-import { type Logger, type MessageLogger, withFields } from './health/logger.js';
+import { type Logger, type MessageLogger, type WithAnyLogger, withFields } from './health/logger.js';
 import type { RaftWarning } from './health/warnings.js';
 import type { Transport } from './transport.js';
 import { memberWarnings } from './unknown-options.js';
@@ -41,11 +41,11 @@ export interface RuntimeOptions extends Partial<Timing> {
    */
   readonly handoverMs?: number;
   /**
-   * Receives leader changes, warnings and errors with structured fields: a pino logger, or `console`. The `Logger` of NestJS
-   * receives only messages. Events are still emitted.
+   * Receives leader changes, warnings and errors with structured fields: a pino logger, or `console`. The constructors
+   * also accept the `Logger` of NestJS, which receives only messages. Events are still emitted.
    * @default none; errors and important warnings go to stderr unless they have a listener
    */
-  readonly logger?: Logger | MessageLogger | undefined;
+  readonly logger?: Logger | undefined;
   /** The clock and timers, for tests on fake time. @default the system clock */
   readonly clock?: Clock;
   /** Returns a random number in [0, 1), for reproducible tests. @default Math.random */
@@ -53,8 +53,7 @@ export interface RuntimeOptions extends Partial<Timing> {
 }
 
 export interface ResolvedRuntimeOptions
-  extends Required<Omit<RuntimeOptions, keyof Timing | 'stopOnSignals' | 'logger'>> {
-  readonly logger: Logger | undefined;
+  extends Required<Omit<RuntimeOptions, keyof Timing | 'stopOnSignals'>> {
   /** Whether a transport was given without `members`, which is probably a mistake. */
   readonly isMemberListMissing: boolean;
   /** Problems with the options, to be emitted at startup. */
@@ -106,7 +105,7 @@ export function checkOptionNames(options: object, ownKeys: readonly string[]): v
  * @throws RaftError `BAD_OPTION` naming the option
  */
 export function resolveRuntimeOptions(
-  options: RuntimeOptions & { readonly preset?: PresetName },
+  options: WithAnyLogger<RuntimeOptions> & { readonly preset?: PresetName },
   canJoin = false,
 ): ResolvedRuntimeOptions {
   const { ip, preset = 'lan', bootstrap = false, rejoin = 'majority', handoverMs = 5_000 } = options;
@@ -139,7 +138,7 @@ export function resolveRuntimeOptions(
 }
 
 /** @throws RaftError `BAD_OPTION` */
-function resolveLogger(logger: RuntimeOptions['logger']): Logger | undefined {
+function resolveLogger(logger: Logger | MessageLogger | undefined): Logger | undefined {
   if (logger === undefined || hasMethods(logger, 'info', 'warn', 'error'))
     return logger as Logger | undefined;
   const expected =

@@ -35,6 +35,12 @@ export interface MessageLogger {
   error(message: string, stack?: string): unknown;
 }
 
+/** `Options`, with a `logger` that may also be a `MessageLogger`. The constructors accept this type. */
+export type WithAnyLogger<Options> = Omit<Options, 'logger'> & {
+  /** pino, `console`, or the `Logger` of NestJS. */
+  readonly logger?: Logger | MessageLogger | undefined;
+};
+
 /** Adapts a `MessageLogger`. It gets no fields, because NestJS would print them as a second entry. */
 export function withFields(logger: MessageLogger): Logger {
   const text = ({ code }: LogFields, message: string): string => (code ? `${message} (${code})` : message);
