@@ -166,6 +166,10 @@ const HEAD = ['peer', 'role', 'term', 'leader', 'lease left', 'revision', 'reach
 function print(findings: readonly Finding[], { leader, problems, health }: Agreement): void {
   process.stdout.write(tableOf([HEAD, ...findings.map(rowOf)]));
   for (const problem of problems) console.error(sanitize(problem));
+  // Only an observer itself knows that its data is no longer updated.
+  for (const { view } of health?.ok ? findings : [])
+    if (view?.leader && view.votes === false && view.health?.ok === false)
+      console.error(sanitize(`${view.ip}: ${view.health.text}`));
   if (health !== null) console.log(sanitize(health.text));
   else if (leader !== null) console.log(`${leader.ip} is the leader in term ${leader.term}`);
 }

@@ -88,12 +88,48 @@ export class MemberChangePlanner {
     );
     const present = voters.filter((voter) => absent.get(voter) === null);
     const hasQuorum = present.length > voters.length / 2;
-    if (hasQuorum && (present.some(canLead) || !voters.some(canLead))) return null;
+    if (hasQuorum && !voters.some(canLead)) return null;
+    if (hasQuorum && present.some(canLead))
+      return this.#needsSuccessor(members) ? this.#laggingSuccessor(present, isLastChance) : null;
     const problem = hasQuorum
       ? 'no available voter could become the leader'
       : `only ${present.length} of ${voters.length} voters could vote, which is not a quorum`;
     const reasons = [...absent.values()].filter((reason) => reason !== null).join('; ');
     return new RaftError('BUSY', `cannot ${action} ${ip} now: ${problem} (${reasons}); retry later`);
+  }
+
+  /**
+   * Whether this leader has appended its own removal, and must wait until a successor has its whole log. It takes no writes meanwhile,
+   * so that the log stops growing.
+   */
+  get isAwaitingSuccessor(): boolean {
+    const { isChangingMembers, memberList } = this.#registry.datums;
+    return isChangingMembers && this.#needsSuccessor(memberList);
+  }
+
+  get hasSuccessor(): boolean {
+    const { memberList, last } = this.#registry.datums;
+    return memberList.some((member) => canLead(member) && this.#matchOf(member) >= last.seq);
+  }
+
+  /** A removed leader never returns. If voters that cannot lead had more of its log than all that can, they would deny every vote. */
+  #needsSuccessor(members: readonly StoredMember[]): boolean {
+    const voters = members.filter(({ observer }) => !observer);
+    const isRemoved = findMember(members, this.#peers.self.ip) === undefined;
+    return isRemoved && voters.some(canLead) && !voters.every(canLead);
+  }
+
+  /** Under constant writes a slower voter never has the latest commit, so a small lag is accepted in the end. */
+  #laggingSuccessor(present: readonly StoredMember[], isLastChance: boolean): RaftError | null {
+    const minSeq = this.#registry.datums.base.seq - (isLastChance ? MAX_LAG : 0);
+    const successors = present.filter(canLead);
+    if (successors.some((member) => this.#matchOf(member) >= minSeq)) return null;
+    return stillCatchingUp(successors.map(({ ip }) => ip).join(' or '));
+  }
+
+  #matchOf({ ip }: StoredMember): number {
+    const spelled = this.#peers.spelled(ip);
+    return this.#replication.isLearner(spelled) ? -1 : this.#replication.match(spelled);
   }
 
   #whyAbsent(ip: string, since: number): string | null {

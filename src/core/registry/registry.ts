@@ -1,4 +1,4 @@
-import type { RaftError } from '../errors.js';
+import { RaftError } from '../errors.js';
 import { Readmission } from '../joining/readmission.js';
 import { drawFounderId, SoleFounder } from '../joining/sole-founder.js';
 import { StoreBinding } from '../joining/store-binding.js';
@@ -301,6 +301,7 @@ export class Registry {
   commit(voters: readonly string[], self: string): boolean {
     const seq = this.#replication.majorityMatch(voters, self, this.state.savedSeq);
     if (seq < this.state.ownSince || seq <= this.datums.base.seq) return false;
+    if (this.memberChanges.isAwaitingSuccessor && !this.memberChanges.hasSuccessor) return false;
     this.#fold(seq);
     this.#writes.committed(seq);
     return true;
@@ -407,7 +408,9 @@ export class Registry {
     const { id, forward } = write;
     if (this.isRepeated(write)) return false;
     if (forward !== undefined) this.#forwards.note(id, forward);
-    const error = validateWrite(write, this.datums, this.#limits, tailSize);
+    const error = this.memberChanges.isAwaitingSuccessor
+      ? new RaftError('BUSY', 'the leader is being removed; retry later')
+      : validateWrite(write, this.datums, this.#limits, tailSize);
     if (error !== null) this.#forwards.answered({ type: 'answer', id, result: error });
     return error === null;
   }

@@ -64,7 +64,7 @@ function canWin({ priority, revision }: MemberStatus, { available, quorum }: Vot
 function adviseCandidate(view: ClusterView, votes: Votes): readonly string[] {
   const start = 'Start an up-to-date voter with a priority above 0';
   return votes.voters.some(hasRegistryState)
-    ? [start, `If every such voter has lost its store, ${describeRecovery(view, votes)}`]
+    ? [start, `If there is none, ${describeRecovery(view, votes)}`]
     : [`${start}, or raise the priority of one`];
 }
 

@@ -112,6 +112,6 @@ export function supersededText(ip: string, leader: string): string {
 export function staleObserverText(ip: string, voter: string): string {
   return (
     `${voter} lost its store and founded a second cluster. ${ip} follows it, but holds the original data, which is no longer updated. ` +
-    `Restart ${ip} with an empty store. To keep the original data instead, stop ${voter} and run \`raftbeat recover\` on ${ip}`
+    `Restart ${ip} with an empty store. To keep the original data instead, stop ${voter}, move its store's files aside, and run \`raftbeat recover\` on ${ip}`
   );
 }

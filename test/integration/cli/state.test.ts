@@ -178,3 +178,26 @@ test('state explains that a RaftHost has no single leader', async () => {
   const { code, stderr } = await raftbeat(['state', ip]);
   expect([code, stderr]).toEqual([1, expect.stringContaining('RaftHost')]);
 });
+
+test('state shows that an observer of a wiped sole voter has outdated data', async () => {
+  const [voter = '', observer = ''] = await freeAddresses(2);
+  const members = [voter, { ip: observer, observer: true }];
+  const start = async (ip: string) => {
+    const node = new RaftNode({ ip, members, transport: new HttpTransport(), registry: true }).on(
+      'warning',
+      () => {},
+    );
+    cleanups.push(() => node.stop());
+    await node.start();
+    return node;
+  };
+  const [original, watching] = await Promise.all([start(voter), start(observer)]);
+  await original.elect();
+  await original.publish('k', 1);
+  await expect.poll(() => watching.keys()).toEqual(['k']);
+  await original.stop();
+  await start(voter);
+  await expect
+    .poll(() => raftbeat(['state', voter]))
+    .toMatchObject({ code: 0, stderr: expect.stringMatching(`^${observer}: .*second cluster`) });
+});

@@ -172,6 +172,59 @@ describe('a leader that removes itself', () => {
   });
 });
 
+describe('a leader that removes itself while witnesses have newer data than its only successor', () => {
+  const WITH_WITNESSES = [B, { ip: C, priority: 0 }, { ip: D, priority: 0 }];
+  /** Gives b:1 heartbeats at once, but each batch only after `ms`. */
+  const delayData = (cluster: Deployment, ms: number) =>
+    cluster.network.treat((_, to, request) =>
+      to === B && request.type === 'beat' && request.data?.batches?.length
+        ? { does: 'carry', replyMs: ms }
+        : null,
+    );
+
+  test.each([false, true])(
+    'hands over once that voter has caught up (sendBeatOnly: %s)',
+    async (sendBeatOnly) => {
+      const cluster = await led(WITH_WITNESSES, { registry: { maxMessageSize: 100 }, sendBeatOnly });
+      await cluster.stop(B);
+      for (let key = 0; key < 20; key++) await cluster.settle(cluster.node(A).publish(`k${key}`, key));
+      delayData(cluster, 10);
+      await cluster.start([B]);
+      await cluster.settle(cluster.node(A).removePeer(A));
+      await cluster.crash(A);
+      expect(await cluster.leader()).toBe(B);
+      expect(cluster.node(B).keys()).toHaveLength(20);
+    },
+  );
+
+  test('rejects the removal if that voter stays far behind', async () => {
+    const cluster = await led(WITH_WITNESSES, { registry: { maxMessageSize: 100 } });
+    await cluster.stop(B);
+    for (let key = 0; key < 200; key++) await cluster.settle(cluster.node(A).publish(`k${key}`, key));
+    delayData(cluster, H / 2);
+    await cluster.start([B]);
+    await expect(cluster.settle(cluster.node(A).removePeer(A))).rejects.toMatchObject({
+      code: 'BUSY',
+      message: 'b:1 is still catching up; retry later',
+    });
+    expect(cluster.leaders).toEqual([A]);
+  });
+
+  test('takes no more writes, and keeps leading until that voter has the removal', async () => {
+    const cluster = await led(WITH_WITNESSES);
+    const heal = cluster.network.treat((_, to, request) =>
+      to === B && request.type === 'beat' && request.data?.batches?.length ? LOSE : null,
+    );
+    const removed = cluster.node(A).removePeer(A);
+    await cluster.world.advance(2 * L);
+    await expect(cluster.settle(cluster.node(C).publish('k', 1))).rejects.toMatchObject({ code: 'BUSY' });
+    heal();
+    await cluster.settle(removed);
+    await cluster.crash(A);
+    expect(await cluster.leader()).toBe(B);
+  });
+});
+
 describe('promote', () => {
   test('waits until a new node has replayed the log up to its own entry', async () => {
     const cluster = await led([], { registry: { maxMessageSize: 100 } });
