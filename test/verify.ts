@@ -87,6 +87,13 @@ const PARTS: Readonly<Record<string, Part>> = {
     minutes: 2,
     commands: [tests('integration/replicas', 'verification/replicas')],
   },
+  records: {
+    about:
+      'replicas on a Kubernetes API server, a MongoDB replica set, MariaDB and MySQL, and the Kubernetes manifests',
+    needs: 'Linux, micromamba and mariadb-server-core',
+    minutes: 6,
+    commands: [`${tests('integration/records')} --maxWorkers 2`],
+  },
   browser: {
     about: 'the status page, the playground and the documentation site',
     needs: 'chromium',

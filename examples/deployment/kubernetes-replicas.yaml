@@ -14,10 +14,21 @@ spec:
     metadata:
       labels: { app: billing }
     spec:
-      terminationGracePeriodSeconds: 20 # longer than handoverMs plus leaderTimeoutMs
+      terminationGracePeriodSeconds: 30 # longer than the preStop pause, handoverMs and leaderTimeoutMs together
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000 # the user `node` in the official images
+        runAsGroup: 1000
+        seccompProfile: { type: RuntimeDefault }
       containers:
         - name: billing
           image: billing
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
+          lifecycle:
+            # Keeps serving until load balancers have dropped the pod. Needs Kubernetes 1.30.
+            preStop: { sleep: { seconds: 5 } }
           env:
             - name: POD_IP
               valueFrom: { fieldRef: { fieldPath: status.podIP } }
@@ -30,6 +41,15 @@ spec:
             periodSeconds: 2
           resources:
             requests: { cpu: 250m, memory: 128Mi }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: billing
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app: billing }
 ---
 apiVersion: v1
 kind: Service

@@ -28,7 +28,8 @@ spec:
   serviceName: billing
   replicas: 3
   podManagementPolicy: Parallel # the first election needs every pod
-  minReadySeconds: 15 # paces a rollout: a restarted node may not vote for one election timeout (5 s)
+  # Paces a rollout. Peers may use a pod's old address until their DNS cache expires (30 s in CoreDNS), and it may not vote for 5 s.
+  minReadySeconds: 45
   selector:
     matchLabels: { app: billing }
   template:
@@ -36,10 +37,28 @@ spec:
       labels: { app: billing }
     spec:
       terminationGracePeriodSeconds: 20
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000 # the user `node` in the official images
+        runAsGroup: 1000
+        fsGroup: 1000 # makes the volume writable
+        seccompProfile: { type: RuntimeDefault }
+      # Two pods on one machine would lose the quorum together. Use DoNotSchedule if you always have three machines.
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: { app: billing }
       containers:
         - name: billing
           image: billing
           command: [node, service.js]
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
+          resources:
+            requests: { cpu: 250m, memory: 128Mi } # without them, a busy neighbor can delay heartbeats
           env:
             # Each pod finds itself in this list by its host name.
             - { name: RAFTBEAT_MEMBERS, value: 'billing-0.billing:7001,billing-1.billing:7001,billing-2.billing:7001' }

@@ -18,7 +18,7 @@ export interface RecordCallOptions {
 export interface SharedRecord {
   /** Returns the current value, or null if there is none. */
   read(options: RecordCallOptions): Promise<string | null>;
-  /** Stores `next` only if the record equals `expected`, and returns whether it did. If it rejects, the outcome is unknown. */
+  /** Stores `next` only if the record equals `expected`, and returns whether it did. If it rejects or is aborted, it may still take effect. */
   swap(expected: string | null, next: string, options: RecordCallOptions): Promise<boolean>;
   /**
    * Returns the same record on a connection that the application's queries cannot delay. A `Replica` calls it at each `start()`, makes

@@ -5,23 +5,41 @@ import { type ContractCase, check, show } from './contract.js';
 export interface RecordHarness {
   /** Returns a handle to the record `name`. Handles with the same name share one value, and a new name starts empty. */
   open(name: string): SharedRecord | Promise<SharedRecord>;
+  /** Deletes the record `name` as an operator would, without using a handle. If set, the contract checks a swap after a deletion. */
+  remove?(name: string): unknown;
+  /**
+   * Like `open`, but the handle shares no connection or pool with any other. If set, the contract checks that each swap is committed,
+   * and that reads do not stay in an old snapshot.
+   */
+  openSeparately?(name: string): SharedRecord | Promise<SharedRecord>;
 }
 
 /** Opens another handle to the case's record, or with `suffix` to a different record. */
 type Open = (suffix?: string) => Promise<SharedRecord>;
 
-/** Returns the requirements for a `SharedRecord`, as cases for any test runner. They cannot check durability. */
+/**
+ * Returns the requirements for a `SharedRecord`, as cases for any test runner. They cannot check durability: a record that loses a swap
+ * in a crash or failover, such as MongoDB with `w: 1`, passes them all. Test that with a real failover.
+ */
 export function recordContract(harness: RecordHarness): readonly ContractCase[] {
-  return Object.entries(RULES).map(([name, rule]) => ({
+  const { remove, openSeparately } = harness;
+  const rules = {
+    ...RULES,
+    ...(remove && deletionRules((name) => remove.call(harness, name))),
+    ...(openSeparately && connectionRules(async (name) => openSeparately.call(harness, name))),
+  };
+  return Object.entries(rules).map(([name, rule]) => ({
     name,
     run() {
       const recordName = `contract-${crypto.randomUUID()}`;
-      return rule(async (suffix = '') => harness.open(recordName + suffix));
+      return rule(async (suffix = '') => harness.open(recordName + suffix), recordName);
     },
   }));
 }
 
-const RULES: Readonly<Record<string, (open: Open) => Promise<void>>> = {
+type Rules = Readonly<Record<string, (open: Open, name: string) => Promise<void>>>;
+
+const RULES: Rules = {
   'a new record reads as null': async (open) => expectValue(await open(), null),
   'other handles read each stored value verbatim': async (open) => {
     const [writer, reader] = [await open(), await open()];
@@ -72,6 +90,44 @@ const RULES: Readonly<Record<string, (open: Open) => Promise<void>>> = {
     await expectValue(record, 'a');
   },
 };
+
+function deletionRules(remove: (name: string) => unknown): Rules {
+  return {
+    'a swap after a deletion fails and does not recreate the record': async (open, name) => {
+      const record = await open();
+      await expectSwap(record, null, 'a', true);
+      await remove(name);
+      await expectSwap(record, 'a', 'b', false);
+      await expectValue(await open(), null);
+      await expectSwap(record, null, 'c', true);
+    },
+  };
+}
+
+function connectionRules(openSeparately: (name: string) => Promise<SharedRecord>): Rules {
+  async function exchange(record: SharedRecord, other: SharedRecord): Promise<void> {
+    await expectSwap(record, null, 'a', true);
+    await expectValue(other, 'a');
+    await expectValue(record, 'a');
+    await expectSwap(other, 'a', 'b', true);
+    await expectValue(record, 'b');
+    await expectSwap(record, 'b', 'c', true);
+    await expectValue(other, 'c');
+  }
+  return {
+    "separate connections see each other's swaps": async (open, name) =>
+      exchange(await open(), await openSeparately(name)),
+    "a dedicated and a separate connection see each other's swaps": async (open, name) => {
+      const record = await open();
+      const dedicated = record.dedicated?.();
+      try {
+        await exchange(dedicated ?? record, await openSeparately(name));
+      } finally {
+        dedicated?.close();
+      }
+    },
+  };
+}
 
 const call = (): RecordCallOptions => ({ signal: new AbortController().signal });
 const brief = (value: unknown): string => String(show(value)).slice(0, 60);

@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { nowMs } from '../../bench/failover/watch.js';
 import { compiled } from '../../support/compiled.js';
 import { until } from '../../support/runs.js';
 import type { Entry, Settings } from './program.js';
@@ -80,4 +81,11 @@ export class Fleet implements AsyncDisposable {
       );
     expect(samples.filter(isStale)).toEqual([]);
   }
+}
+
+/** Requires a new leader after `faultAt`, within two timeouts of `readyAt`. */
+export async function expectFailover(fleet: Fleet, faultAt: number, readyAt = nowMs()): Promise<number> {
+  const { at, pid } = await fleet.nextLeader(faultAt);
+  expect(at - readyAt).toBeLessThan(2 * TIMEOUT);
+  return pid;
 }

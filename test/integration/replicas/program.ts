@@ -2,9 +2,10 @@
 import { appendFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import pg from 'pg';
-import { inPostgres, Replica } from 'raftbeat/replicas';
+import { inPostgres, Replica, type SharedRecord } from 'raftbeat/replicas';
 import { nowMs } from '../../bench/failover/watch.js';
 import { endWithParent } from '../../support/parent.js';
+import { connect } from '../records/open.js';
 
 export interface Settings {
   readonly url: string;
@@ -41,10 +42,14 @@ if (process.env['pm_id'] === undefined) endWithParent();
 const wallNow = Date.now;
 Date.now = () => wallNow() + wallOffsetMs;
 
-const pool = new pg.Pool({ connectionString: settings.url, max: 1 });
-if (settings.fillsPool) void pool.query('SELECT pg_sleep(600)');
+function onFullPool(): SharedRecord {
+  const pool = new pg.Pool({ connectionString: settings.url, max: 1 });
+  void pool.query('SELECT pg_sleep(600)');
+  return inPostgres(pool, settings.name);
+}
+
 const raft = new Replica({
-  record: inPostgres(pool, settings.name),
+  record: settings.fillsPool ? onFullPool() : connect(settings.url).open(settings.name),
   label: String(process.pid),
   leaderTimeoutMs,
   handoverMs: 5 * leaderTimeoutMs,

@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 /** `late` delivers a request after `lateMs`, even if its sender has gone. `reset` lets it take effect, then closes the connection. */
 export type Fault = 'hang' | 'late' | 'reset';
 
-/** A TCP proxy in front of PostgreSQL that injects network faults. */
+/** A TCP proxy that injects network faults. */
 export class FaultyProxy implements Disposable {
   url = '';
   port = 0;

@@ -9,17 +9,10 @@ import { hasPm2, PM2, pm2Env } from '../../support/pm2.js';
 import { runExample, until } from '../../support/runs.js';
 import { freeAddresses } from '../../unit/transports/ports.js';
 import { hasPostgres, type Postgres, startPostgres } from '../brokers/postgres.js';
-import { Fleet, PROGRAM, TIMEOUT } from './fleet.js';
+import { expectFailover, Fleet, PROGRAM, TIMEOUT } from './fleet.js';
 import { FaultyProxy } from './proxy.js';
 
 const isPm2Installed = await hasPm2();
-
-/** Requires a new leader after `faultAt`, within two timeouts of `readyAt`. */
-async function expectFailover(fleet: Fleet, faultAt: number, readyAt = nowMs()): Promise<number> {
-  const { at, pid } = await fleet.nextLeader(faultAt);
-  expect(at - readyAt).toBeLessThan(2 * TIMEOUT);
-  return pid;
-}
 
 /** Requires that jobs never overlap, and that each starts within half a timeout of the previous one's end. */
 function expectHandovers(fleet: Fleet): void {

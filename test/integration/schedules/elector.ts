@@ -1,17 +1,17 @@
-import pg from 'pg';
 import { fromEnv } from 'raftbeat/env';
-import { inPostgres, Replica } from 'raftbeat/replicas';
+import { Replica } from 'raftbeat/replicas';
+import { connect } from '../records/open.js';
 
 /** Starts a replica if DATABASE_URL is set, otherwise a node with a registry. It prints `ready` once there is a leader, and stops at SIGTERM. */
 export async function startElector() {
-  const connectionString = process.env['DATABASE_URL'];
-  const pool = connectionString ? new pg.Pool({ connectionString, max: 1 }) : undefined;
+  const url = process.env['DATABASE_URL'];
+  const records = url ? connect(url) : undefined;
   const options = { leaderTimeoutMs: 1_500, stopOnSignals: false };
-  const raft = pool
-    ? new Replica({ ...options, record: inPostgres(pool, 'lease') })
+  const raft = records
+    ? new Replica({ ...options, record: records.open('lease') })
     : fromEnv({ ...options, registry: true });
   process.once('SIGTERM', () => raft.stop());
   await raft.start();
   void raft.waitForLeader().then(() => console.log('ready'));
-  return { raft, pool, record: pool && inPostgres(pool, 'schedules') };
+  return { raft, records, record: records?.open('schedules') };
 }

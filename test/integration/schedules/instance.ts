@@ -14,7 +14,7 @@ export interface LogEntry {
 }
 
 const [directory = '', instance] = process.argv.slice(2);
-const { raft, pool, record } = await startElector();
+const { raft, records, record } = await startElector();
 
 const lastRun = () => raft.metrics().schedules?.[0]?.lastRun;
 
@@ -49,4 +49,4 @@ await schedule(
   },
 );
 await raft.stop();
-await pool?.end();
+await records?.close();

@@ -6,7 +6,7 @@ import { schedule } from 'raftbeat/schedule';
 import { startElector } from './elector.js';
 
 const [directory = '', cron = ''] = process.argv.slice(2);
-const { raft, pool, record } = await startElector();
+const { raft, records, record } = await startElector();
 
 setInterval(() => {
   const run = raft.metrics().schedules?.[0]?.lastRun;
@@ -20,4 +20,4 @@ await schedule(raft, { name: 'report', cron, timeZone: 'UTC', record }, async ({
   console.log(`finished attempt ${attempt}`);
 });
 await raft.stop();
-await pool?.end();
+await records?.close();

@@ -44,9 +44,20 @@ export const IN_USE: StoredState = { term: 0, voteFor: null, promisedMs: 0 };
 
 const WALL_START = 1_700_000_000_000;
 
+const realCalls = new Set<Promise<unknown>>();
+
+/** Keeps virtual time still until a call to a real server has settled. */
+export function withoutVirtualTime<T>(call: Promise<T>): Promise<T> {
+  const settled: Promise<unknown> = Promise.allSettled([call]).then(() => realCalls.delete(settled));
+  realCalls.add(settled);
+  return call;
+}
+
 /** Runs pending callbacks until every promise that can settle has settled. */
 export function settle(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
+  return new Promise((resolve) =>
+    setImmediate(() => resolve(realCalls.size === 0 ? undefined : Promise.all(realCalls).then(settle))),
+  );
 }
 
 /** Whether `promise` has settled by now, and how. */

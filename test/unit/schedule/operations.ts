@@ -1,3 +1,5 @@
+import type { SharedRecord } from 'raftbeat/replicas';
+import { MemoryRecord } from 'raftbeat/testing';
 import { expect } from 'vitest';
 import { L } from '../node/virtual.js';
 import { fail, START } from './fixture.js';
@@ -47,8 +49,9 @@ export class Operations {
   #hangsNext = false;
   #isFaulty = true;
 
-  constructor(kind: Kind, seed: number) {
-    this.#service = new Service(kind, { seed });
+  /** @param open creates the records for the lease and the schedules */
+  constructor(kind: Kind, seed: number, open = (): SharedRecord => new MemoryRecord()) {
+    this.#service = new Service(kind, { seed, lease: open(), record: open() as MemoryRecord });
     const { random } = this.#service;
     this.#options = {
       catchUp: random.pick<string | number>(['latest', 'none', 3]),

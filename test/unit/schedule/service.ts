@@ -129,7 +129,7 @@ export class Service {
   readonly world: World;
   readonly network: Network;
   readonly random: SimRandom;
-  readonly lease = new MemoryRecord();
+  readonly lease: SharedRecord;
   readonly record: MemoryRecord;
   readonly stores = new Map<string, MemoryStore | MemoryGroupStore>();
   readonly problems: Problem[] = [];
@@ -140,12 +140,19 @@ export class Service {
 
   constructor(
     kind: Kind,
-    { seed = 1, world = new World(), record = new MemoryRecord(), handoverMs = HANDOVER_MS } = {},
+    {
+      seed = 1,
+      world = new World(),
+      record = new MemoryRecord(),
+      lease = new MemoryRecord() as SharedRecord,
+      handoverMs = HANDOVER_MS,
+    } = {},
   ) {
     this.handoverMs = handoverMs;
     this.kind = kind;
     this.world = world;
     this.record = record;
+    this.lease = lease;
     this.network = new Network(world);
     this.random = new SimRandom(seed, 'service');
     for (const ip of [A, B, C]) this.launch(ip);

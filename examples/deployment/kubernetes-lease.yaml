@@ -1,0 +1,67 @@
+# A Deployment with one leader, and neither volumes nor a database. The pods use inKubernetes('billing'), and
+# inKubernetes('billing-schedules') for schedules. They create both Leases; do not add those to this file.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: billing
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: billing-leases
+rules:
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    resourceNames: [billing, billing-schedules]
+    verbs: [get, update, create]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: billing-leases
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: billing-leases }
+subjects:
+  - { kind: ServiceAccount, name: billing }
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: billing
+spec:
+  replicas: 2
+  strategy:
+    # Start a new pod before stopping an old one, so that the leader always has a successor.
+    rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }
+  selector:
+    matchLabels: { app: billing }
+  template:
+    metadata:
+      labels: { app: billing }
+    spec:
+      serviceAccountName: billing
+      terminationGracePeriodSeconds: 30 # longer than the preStop pause, handoverMs and leaderTimeoutMs together
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000 # the user `node` in the official images
+        runAsGroup: 1000
+        seccompProfile: { type: RuntimeDefault }
+      containers:
+        - name: billing
+          image: billing
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
+          lifecycle:
+            # Keeps serving until load balancers have dropped the pod. Needs Kubernetes 1.30.
+            preStop: { sleep: { seconds: 5 } }
+          resources:
+            requests: { cpu: 250m, memory: 128Mi }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: billing
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app: billing }

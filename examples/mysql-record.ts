@@ -1,0 +1,115 @@
+/**
+ * A `SharedRecord` for MySQL and MariaDB, and a model for writing your own. Create the table, and copy this file into your project:
+ *
+ *     const raft = new Replica({ record: new MysqlRecord(process.env.DATABASE_URL, 'billing') });
+ *
+ * A failover to an asynchronous replica can undo a swap, and so cause two leaders for a moment.
+ */
+import { type Connection, createConnection, type ResultSetHeader, type RowDataPacket } from 'mysql2/promise';
+import { RaftError } from 'raftbeat';
+import type { RecordCallOptions, SharedRecord } from 'raftbeat/replicas';
+
+/** The columns are binary, because even the collation `utf8mb4_bin` ignores trailing spaces. */
+export const CREATE_TABLE: string =
+  'CREATE TABLE IF NOT EXISTS raftbeat_records (name VARBINARY(255) PRIMARY KEY, value LONGBLOB NOT NULL) ENGINE=InnoDB';
+
+const DUPLICATE_ENTRY = 1062;
+/** Wrong credentials, missing privileges, and a missing database or table. */
+const MISCONFIGURED = [1044, 1045, 1049, 1142, 1146];
+
+export class MysqlRecord implements SharedRecord {
+  readonly #url: string;
+  readonly #name: string;
+  #connection: Promise<Connection> | null = null;
+
+  /** It opens its own connection. One from the application's pool could be inside a transaction that later undoes a swap. */
+  constructor(url: string, name: string) {
+    if (Buffer.byteLength(name) > 255) throw new RangeError('the name must be at most 255 bytes long');
+    this.#url = url;
+    this.#name = name;
+  }
+
+  async read(options: RecordCallOptions): Promise<string | null> {
+    const sql = 'SELECT value FROM raftbeat_records WHERE name = ?';
+    const [row] = await this.#execute<RowDataPacket[]>(sql, [this.#name], options);
+    return row === undefined ? null : row['value'].toString();
+  }
+
+  /** Each swap is one statement, so a process that pauses holds no lock. */
+  async swap(expected: string | null, next: string, options: RecordCallOptions): Promise<boolean> {
+    if (expected === null) return this.#insert(next, options);
+    const sql = 'UPDATE raftbeat_records SET value = ? WHERE name = ? AND value = ?';
+    const result = await this.#execute<ResultSetHeader>(sql, [next, this.#name, expected], options);
+    return result.affectedRows === 1;
+  }
+
+  /** A `Replica` calls this at each start, and closes the result when it stops. No other user of this record can then delay a renewal. */
+  dedicated(): MysqlRecord {
+    return new MysqlRecord(this.#url, this.#name);
+  }
+
+  /** Drops the connection without waiting for the server; a later call opens another. Call it yourself on a record for schedules. */
+  close(): void {
+    this.#connection?.then(
+      (connection) => connection.destroy(),
+      () => {},
+    );
+    this.#connection = null;
+  }
+
+  /** A plain INSERT, because ON DUPLICATE KEY can report two winners, and INSERT IGNORE truncates values. */
+  async #insert(value: string, options: RecordCallOptions): Promise<boolean> {
+    try {
+      await this.#execute(
+        'INSERT INTO raftbeat_records (name, value) VALUES (?, ?)',
+        [this.#name, value],
+        options,
+      );
+      return true;
+    } catch (error) {
+      if (errnoOf(error) === DUPLICATE_ENTRY) return false;
+      throw error;
+    }
+  }
+
+  async #execute<Result>(
+    sql: string,
+    values: readonly string[],
+    { signal }: RecordCallOptions,
+  ): Promise<Result> {
+    signal.throwIfAborted();
+    // A call that timed out may be on a dead connection, which would block every later call.
+    const close = (): void => this.close();
+    signal.addEventListener('abort', close);
+    try {
+      this.#connection ??= this.#connect();
+      const connection = await this.#connection;
+      const [result] = await connection.execute(
+        sql,
+        values.map((value) => Buffer.from(value)),
+      );
+      return result as Result;
+    } catch (cause) {
+      // After a failover, only a new connection reaches the new primary.
+      if (errnoOf(cause) !== DUPLICATE_ENTRY && !signal.aborted) this.close();
+      // A RaftError fails start(). Any other error counts as an outage, and the replica keeps retrying.
+      if (!MISCONFIGURED.includes(errnoOf(cause))) throw cause;
+      throw new RaftError('STORE_FAILED', (cause as Error).message, { cause });
+    } finally {
+      signal.removeEventListener('abort', close);
+    }
+  }
+
+  async #connect(): Promise<Connection> {
+    const connection = await createConnection(this.#url);
+    // The next call reports a lost connection. Without a listener, it would crash the process.
+    connection.on('error', () => {});
+    // The server's default may be off, and a swap would then be undone when the connection closes.
+    await connection.query('SET autocommit = 1');
+    return connection;
+  }
+}
+
+function errnoOf(error: unknown): number {
+  return (error as { readonly errno?: number }).errno ?? 0;
+}

@@ -1,0 +1,92 @@
+// Node's modules are loaded on first use, so that `raftbeat/replicas` also loads where they do not exist.
+import type { IncomingMessage } from 'node:http';
+import type { Agent } from 'node:https';
+import type { ServiceAccount } from './service-account.js';
+
+/** Where a Lease is, and how to reach it. */
+export interface LeaseAddress {
+  readonly host: string;
+  readonly port: number;
+  readonly account: ServiceAccount;
+  readonly namespace: string;
+  readonly name: string;
+}
+
+export interface ApiReply {
+  readonly status: number;
+  /** A Lease, or a Status for an error. */
+  readonly body: { readonly reason?: string; readonly message?: string };
+  /** How long the server asks clients to wait, or 0. */
+  readonly retryAfterMs: number;
+}
+
+/** Sends requests for one Lease. It uses HTTP/1.1 and its own agent, so that aborting a request discards a dead connection. */
+export class LeaseApi {
+  readonly #address: LeaseAddress;
+  readonly #agent: Agent = new (process.getBuiltinModule('node:https').Agent)({ keepAlive: true });
+
+  constructor(address: LeaseAddress) {
+    this.#address = address;
+  }
+
+  get(signal: AbortSignal): Promise<ApiReply> {
+    return this.#send('GET', '', undefined, signal);
+  }
+
+  /** Also creates the Lease, because RBAC cannot grant a POST by name. */
+  put(
+    lease: object,
+    signal: AbortSignal,
+    { isDryRun = false }: { readonly isDryRun?: boolean } = {},
+  ): Promise<ApiReply> {
+    return this.#send('PUT', isDryRun ? '?dryRun=All' : '', JSON.stringify(lease), signal);
+  }
+
+  close(): void {
+    this.#agent.destroy();
+  }
+
+  async #send(
+    method: string,
+    query: string,
+    body: string | undefined,
+    signal: AbortSignal,
+  ): Promise<ApiReply> {
+    signal.throwIfAborted();
+    const { host, port, account, namespace, name } = this.#address;
+    const options = {
+      protocol: 'https:',
+      host,
+      port,
+      method,
+      path: `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/${name}${query}`,
+      headers: {
+        accept: 'application/json',
+        authorization: `Bearer ${account.read('token')}`,
+        'content-type': 'application/json',
+        'user-agent': 'raftbeat',
+      },
+      ca: account.read('ca.crt'),
+      agent: this.#agent,
+      signal,
+    };
+    // Packages such as global-agent patch `https.request` to replace the agent with a proxy's.
+    const { ClientRequest } = process.getBuiltinModule('node:http');
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      new ClientRequest(options, resolve).on('error', reject).end(body);
+    });
+    let text = '';
+    for await (const chunk of response.setEncoding('utf8')) text += chunk;
+    const retryAfterMs = 1_000 * (Number(response.headers['retry-after']) || 0);
+    return { status: response.statusCode ?? 0, body: parseBody(text), retryAfterMs };
+  }
+}
+
+/** An overloaded server or a proxy answers in plain text. */
+function parseBody(text: string): ApiReply['body'] {
+  try {
+    return Object(JSON.parse(text));
+  } catch {
+    return { message: text.trim().slice(0, 200) };
+  }
+}

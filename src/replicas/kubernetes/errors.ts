@@ -1,0 +1,46 @@
+import { RaftError } from '../../core/errors.js';
+import type { ApiReply, LeaseAddress } from './api.js';
+
+const RBAC_DENIAL = /User "system:serviceaccount:([\w.-]+):([\w.-]+)" cannot /;
+
+export function isDenied({ status }: ApiReply): boolean {
+  return status === 401 || status === 403;
+}
+
+/** Returns a `RaftError` if retrying cannot help, which fails `start()`, and a plain error for an outage. */
+export function errorOf(reply: ApiReply, address: LeaseAddress): Error {
+  const { status, body } = reply;
+  const problem = `the API server answered ${status} for the Lease ${address.namespace}/${address.name}: ${body.message ?? 'no reason given'}`;
+  // An update of a missing Lease creates it, so this means that the namespace is missing.
+  const isMissing = status === 404 && body.reason === 'NotFound';
+  if (!isDenied(reply) && !isMissing) return new Error(problem);
+  const [, namespace, name] = RBAC_DENIAL.exec(body.message ?? '') ?? [];
+  if (namespace !== undefined && name !== undefined)
+    return new RaftError(
+      'STORE_FAILED',
+      `${problem}. Apply this Role:\n${roleFor(address, { namespace, name })}`,
+    );
+  const advice = status === 401 ? ". The pod's service account token is not valid" : '';
+  return new RaftError('STORE_FAILED', problem + advice);
+}
+
+/** Names are quoted, because YAML would read one such as `1` or `on` as another type. */
+function roleFor(
+  { namespace, name }: LeaseAddress,
+  account: Pick<LeaseAddress, 'namespace' | 'name'>,
+): string {
+  const role = `raftbeat-${name}`;
+  return `apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: { name: '${role}', namespace: '${namespace}' }
+rules:
+  - { apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: ['${name}'], verbs: [get, update, create] }
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: { name: '${role}-${account.name}', namespace: '${namespace}' }
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: '${role}' }
+subjects:
+  - { kind: ServiceAccount, name: '${account.name}', namespace: '${account.namespace}' }
+`;
+}

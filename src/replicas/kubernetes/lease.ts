@@ -1,0 +1,102 @@
+// Converts between a record's value and a Lease object (protocol, section 6).
+import { RaftError } from '../../core/errors.js';
+import { MAX_MS } from '../../core/timing.js';
+import { decodeEntry, encodeEntry, type LeaseEntry } from '../lease-entry.js';
+
+const ANNOTATION = 'raftbeat/record';
+/** The API server's limit for all annotations of an object. */
+const MAX_ANNOTATION_BYTES = 256 * 1_024;
+/** The default of client-go's users, for a holder that states no duration. */
+const DEFAULT_DURATION_SECONDS = 15;
+const MAX_INT32 = 2 ** 31 - 1;
+
+/** The fields that raftbeat uses. An update sends all others back unchanged. */
+export interface Lease {
+  readonly metadata: {
+    readonly name: string;
+    /** Without it, an update would recreate a deleted Lease. */
+    readonly uid?: string;
+    readonly resourceVersion?: string;
+    readonly annotations?: Readonly<Record<string, string>>;
+  };
+  readonly spec?: {
+    readonly holderIdentity?: string;
+    readonly leaseDurationSeconds?: number;
+    readonly acquireTime?: string;
+    readonly renewTime?: string;
+    readonly leaseTransitions?: number;
+  };
+}
+
+export function newLease(name: string): Lease {
+  const type = { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease' };
+  return { ...type, metadata: { name } };
+}
+
+/** Other electors, such as client-go, ignore the annotation. Their holder therefore overrides it, as an entry that each renewal changes. */
+export function readValue({ metadata, spec = {} }: Lease): string | null {
+  const value = metadata.annotations?.[ANNOTATION] ?? null;
+  const entry = entryOf(value);
+  const { holderIdentity, leaseDurationSeconds } = spec;
+  const isElection = value === null || entry !== null;
+  if (!isElection || !holderIdentity || (entry !== null && holderIdentity === identityOf(entry)))
+    return value;
+  const durationMs = Math.min(1_000 * (leaseDurationSeconds || DEFAULT_DURATION_SECONDS), MAX_MS);
+  return encodeEntry({
+    state: 'held',
+    writer: `${metadata.uid}/${metadata.resourceVersion}`,
+    sequence: 0,
+    label: holderIdentity,
+    term: entry?.term ?? 0,
+    timeoutMs: Math.max(durationMs, entry?.timeoutMs ?? 0),
+  });
+}
+
+/** @throws RaftError `TOO_LARGE` */
+export function withValue(lease: Lease, value: string): Lease {
+  const annotations = { ...lease.metadata.annotations, [ANNOTATION]: value };
+  const bytes = Buffer.byteLength(Object.entries(annotations).flat().join(''));
+  if (bytes > MAX_ANNOTATION_BYTES)
+    throw new RaftError(
+      'TOO_LARGE',
+      `the Lease ${lease.metadata.name} would need ${bytes} bytes of annotations, and Kubernetes allows ${MAX_ANNOTATION_BYTES}. ` +
+        'Keep at most 200 schedules in one Lease: spread them over several, and remove unused ones with deleteState()',
+    );
+  const entry = entryOf(value);
+  return {
+    ...lease,
+    metadata: { ...lease.metadata, annotations },
+    ...(entry !== null && { spec: withHolder(lease.spec ?? {}, entry) }),
+  };
+}
+
+/** Mirrors the holder for kubectl and client-go. */
+function withHolder(spec: NonNullable<Lease['spec']>, entry: LeaseEntry): NonNullable<Lease['spec']> {
+  const holderIdentity = identityOf(entry);
+  // The API requires microseconds.
+  const now = new Date().toISOString().replace('Z', '000Z');
+  const isAcquired = holderIdentity !== '' && holderIdentity !== spec.holderIdentity;
+  const leaseTransitions = Math.min((spec.leaseTransitions ?? -1) + 1, MAX_INT32);
+  return {
+    ...spec,
+    holderIdentity,
+    // client-go notices a renewal only when its time changes by a whole second.
+    leaseDurationSeconds: Math.ceil(entry.timeoutMs / 1_000) + 1,
+    renewTime: now,
+    ...(isAcquired && { acquireTime: now, leaseTransitions }),
+  };
+}
+
+/** Only a release frees the Lease. A `vacant` entry stands for a holder that may still be active. */
+function identityOf({ state, label, writer }: LeaseEntry): string {
+  return state === 'released' ? '' : `${label}_${writer.slice(0, 8)}`;
+}
+
+/** Returns null for any other value, such as the state of schedules. */
+function entryOf(value: string | null): LeaseEntry | null {
+  try {
+    return value === null ? null : decodeEntry(value);
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,56 @@
+import { checkOption, RaftError } from '../../core/errors.js';
+import { checkUnknownOptions } from '../../runtime/unknown-options.js';
+import type { SharedRecord } from '../record.js';
+import { LeaseRecord } from './lease-record.js';
+import { ServiceAccount } from './service-account.js';
+
+/** Options of {@link inKubernetes}. */
+export interface KubernetesOptions {
+  /** The namespace of the Lease. @default the pod's namespace */
+  readonly namespace?: string | undefined;
+  /**
+   * The directory with the service account's `token`, `ca.crt` and `namespace` files.
+   *
+   * @default '/var/run/secrets/kubernetes.io/serviceaccount'
+   */
+  readonly directory?: string | undefined;
+}
+
+const DNS_LABEL = /^[a-z\d](?:[a-z\d-]*[a-z\d])?$/;
+
+/**
+ * Returns a record stored in a `coordination.k8s.io/v1` Lease, which is created on first use. The pod's service account needs the verbs
+ * `get`, `update` and `create` on it.
+ *
+ * @param name the Lease's name. Each election needs its own, and so do the schedules of each service
+ * @throws RaftError `BAD_OPTION`, also outside a pod
+ */
+export function inKubernetes(name: string, options: KubernetesOptions = {}): SharedRecord {
+  const isName =
+    typeof name === 'string' && name.length <= 253 && name.split('.').every((label) => DNS_LABEL.test(label));
+  checkOption(
+    'name',
+    isName,
+    "a Kubernetes name of lowercase letters, digits, '-' and '.', such as billing",
+    name,
+  );
+  const {
+    namespace: given,
+    directory = '/var/run/secrets/kubernetes.io/serviceaccount',
+    ...unknown
+  } = options ?? {};
+  checkUnknownOptions('inKubernetes', unknown, { namespace: given });
+  checkOption('directory', typeof directory === 'string', 'a path', directory);
+  const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = process.env;
+  // Falling back to a local election would make every process a leader.
+  if (!host)
+    throw new RaftError(
+      'BAD_OPTION',
+      'inKubernetes works only in a pod, but KUBERNETES_SERVICE_HOST is not set. For development, use new MemoryRecord() from raftbeat/testing',
+    );
+  const account = new ServiceAccount(directory);
+  const namespace = given ?? account.read('namespace');
+  const isNamespace = typeof namespace === 'string' && namespace.length <= 63 && DNS_LABEL.test(namespace);
+  checkOption('namespace', isNamespace, 'the name of a Kubernetes namespace', namespace);
+  return new LeaseRecord({ host, port: Number(port || 443), account, namespace, name });
+}

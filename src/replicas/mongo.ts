@@ -1,0 +1,110 @@
+import { checkOption, RaftError } from '../core/errors.js';
+import { hasMethods } from '../runtime/options.js';
+import { reasonOf } from '../runtime/reason.js';
+import { abortable } from './abortable.js';
+import type { RecordCallOptions, SharedRecord } from './record.js';
+
+/** A `Collection` from the `mongodb` package. Only its shape is declared, so that raftbeat does not depend on `mongodb`. */
+export interface MongoCollection {
+  findOne(filter: never, options: never): Promise<unknown>;
+  insertOne(document: never, options: never): Promise<unknown>;
+  updateOne(filter: never, update: never, options: never): Promise<unknown>;
+}
+
+interface Collection {
+  findOne(filter: object, options: object): Promise<{ readonly value?: unknown } | null>;
+  insertOne(document: object, options: object): Promise<unknown>;
+  updateOne(filter: object, update: object, options: object): Promise<{ readonly matchedCount: number }>;
+}
+
+interface ServerError {
+  readonly code?: unknown;
+  readonly keyPattern?: object;
+}
+
+// These override the settings of the client and the collection.
+/** A failover can undo a write that fewer members have. */
+const MAJORITY_WRITE = { writeConcern: { w: 'majority' } };
+const PRIMARY_READ = { readPreference: 'primary', readConcern: { level: 'majority' } };
+/** A collection's own collation may treat different values as equal. */
+const EXACT_MATCH = { collation: { locale: 'simple' } };
+
+const DUPLICATE_KEY = 11_000;
+/** Unauthorized, AuthenticationFailed, DocumentValidationFailure, and a duplicate in an index other than `_id`. */
+const MISCONFIGURED: readonly unknown[] = [13, 18, 121, DUPLICATE_KEY];
+
+const NOT_A_COLLECTION =
+  "collection must be a Collection from the mongodb package, such as db.collection('raftbeat'). " +
+  "With Mongoose, pass connection.db.collection('raftbeat') once it has connected";
+
+/**
+ * Returns a record stored in the document `{ _id: name, value }`, which is created on first use. Writes wait for a majority, and reads go
+ * to the primary, whatever the client's settings. Calls use the client's connection pool, so a full pool can depose the leader.
+ *
+ * @param name each election needs its own name, and so do the schedules of each service
+ * @throws RaftError `BAD_OPTION`
+ */
+export function inMongo(collection: MongoCollection, name: string): SharedRecord {
+  // A Mongoose model has these methods too, but is a function. The value is not shown, because it contains the password.
+  if (typeof collection !== 'object' || !hasMethods(collection, 'findOne', 'insertOne', 'updateOne'))
+    throw new RaftError('BAD_OPTION', NOT_A_COLLECTION);
+  checkOption('name', typeof name === 'string' && name !== '', 'a non-empty string', name);
+  const documents = collection as Collection;
+  return {
+    read: (options) => call(options, (limits) => read(documents, name, limits)),
+    swap: (expected, next, options) =>
+      call(options, (limits) =>
+        expected === null
+          ? insert(documents, name, next, limits)
+          : update(documents, name, expected, next, limits),
+      ),
+  };
+}
+
+async function read(documents: Collection, _id: string, limits: object): Promise<string | null> {
+  const document = await documents.findOne({ _id }, { ...limits, ...PRIMARY_READ, ...EXACT_MATCH });
+  if (document === null) return null;
+  if (typeof document.value === 'string') return document.value;
+  throw new RaftError(
+    'STORE_MISMATCH',
+    `the document ${JSON.stringify(_id)} holds other data; give raftbeat its own collection`,
+  );
+}
+
+async function insert(documents: Collection, _id: string, value: string, limits: object): Promise<boolean> {
+  try {
+    await documents.insertOne({ _id, value }, { ...limits, ...MAJORITY_WRITE });
+    return true;
+  } catch (error) {
+    const { code, keyPattern = { _id: 1 } }: ServerError = Object(error);
+    if (code === DUPLICATE_KEY && '_id' in keyPattern) return false;
+    throw error;
+  }
+}
+
+async function update(
+  documents: Collection,
+  _id: string,
+  expected: string,
+  value: string,
+  limits: object,
+): Promise<boolean> {
+  const options = { ...limits, ...MAJORITY_WRITE, ...EXACT_MATCH };
+  const { matchedCount } = await documents.updateOne({ _id, value: expected }, { $set: { value } }, options);
+  return matchedCount === 1;
+}
+
+/** The driver cannot abort a write. The limits make the server give up, and from version 6.11 the driver too. */
+async function call<T>(
+  { signal, timeoutMs }: RecordCallOptions,
+  run: (limits: object) => Promise<T>,
+): Promise<T> {
+  const limitMs = timeoutMs && Math.ceil(timeoutMs);
+  try {
+    return await abortable(signal, () => run(limitMs ? { maxTimeMS: limitMs, timeoutMS: limitMs } : {}));
+  } catch (cause) {
+    const { code }: ServerError = Object(cause);
+    if (!MISCONFIGURED.includes(code)) throw cause;
+    throw new RaftError('STORE_FAILED', `MongoDB rejected the call: ${reasonOf(cause)}`, { cause });
+  }
+}

@@ -1,0 +1,62 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { Run } from '../../support/runs.js';
+import { findKubernetes, Kubernetes } from './kubernetes-server.js';
+import { connected, newReplica } from './suite.js';
+
+const bin = await findKubernetes();
+
+describe.skipIf(bin === null)('in a namespace that enforces the restricted Pod Security level', () => {
+  let cluster: Kubernetes;
+  let controllers: Run;
+  beforeAll(async () => {
+    cluster = await Kubernetes.start(bin!);
+    const args = `--kubeconfig=${cluster.config} --secure-port=0 --leader-elect=false --controllers=deployment,replicaset,statefulset,serviceaccount`;
+    controllers = new Run(
+      args.split(' '),
+      {},
+      cluster.directory,
+      join(cluster.bin, 'kube-controller-manager'),
+    );
+  });
+  afterAll(async () => {
+    await controllers[Symbol.asyncDispose]();
+    await cluster.end();
+  });
+
+  async function apply(manifest: string): Promise<string> {
+    const namespace = `test-${crypto.randomUUID()}`;
+    await cluster.kubectl(`create namespace ${namespace}`);
+    const labels = ['enforce', 'warn'].map((mode) => `pod-security.kubernetes.io/${mode}=restricted`);
+    await cluster.kubectl(`label namespace ${namespace} ${labels.join(' ')}`);
+    const text = readFileSync(new URL(`../../../examples/deployment/${manifest}`, import.meta.url), 'utf8');
+    await cluster.kubectl(`apply --warnings-as-errors -n ${namespace} -f -`, text);
+    return namespace;
+  }
+
+  // The autoscaler's controller is not running, so its Deployment stays at one pod.
+  test.each([
+    ['kubernetes.yaml', 3],
+    ['kubernetes-replicas.yaml', 1],
+    ['kubernetes-lease.yaml', 2],
+  ])('%s creates %d pods, and has a disruption budget for them', async (manifest, count) => {
+    const namespace = await apply(manifest);
+    const list = async (what: string) =>
+      JSON.parse(await cluster.kubectl(`get ${what} -n ${namespace} -o json`)).items;
+    await expect.poll(() => list('pods'), { interval: 500 }).toHaveLength(count);
+    const [budget] = await list('poddisruptionbudgets');
+    for (const pod of await list('pods'))
+      expect(pod.metadata.labels).toMatchObject(budget.spec.selector.matchLabels);
+  });
+
+  test("the Role in kubernetes-lease.yaml is enough for the pod's election and schedules", async () => {
+    const namespace = await apply('kubernetes-lease.yaml');
+    const path = '{.spec.template.spec.serviceAccountName}';
+    const name = await cluster.kubectl(`get deployment billing -n ${namespace} -o jsonpath=${path}`);
+    const records = connected((await cluster.mount(namespace, name)).url);
+    await newReplica(records.open('billing')).elect();
+    expect(await records.open('billing-schedules').swap(null, 'state', new AbortController())).toBe(true);
+    await expect(records.open('another').read(new AbortController())).rejects.toThrow('403');
+  });
+});

@@ -1,0 +1,92 @@
+import { MongoClient } from 'mongodb';
+import { inMongo } from 'raftbeat/replicas';
+import { recordContract } from 'raftbeat/testing';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { nowMs } from '../../bench/failover/watch.js';
+import { cleanups } from '../../support/cleanups.js';
+import { Fleet } from '../replicas/fleet.js';
+import { command, findMongo, ReplicaSet, startMongod } from './mongo-server.js';
+import { connected, newReplica, recordSuite } from './suite.js';
+
+const bin = await findMongo();
+const call = (timeoutMs = 60_000) => ({ signal: AbortSignal.timeout(timeoutMs), timeoutMs });
+
+describe.skipIf(bin === null)('a record in a MongoDB replica set', () => {
+  let set: ReplicaSet;
+  let client: MongoClient;
+  beforeAll(async () => {
+    set = await ReplicaSet.start(bin!);
+    client = new MongoClient(set.url, { w: 'majority' });
+  });
+  afterAll(async () => {
+    await client.close();
+    await set.end();
+  });
+
+  recordSuite({
+    url: () => set.url,
+    remove: (name) => client.db().collection<{ _id: string }>('raftbeat').deleteOne({ _id: name }),
+  });
+
+  test('the contract passes in a collection whose collation ignores case and spaces', async () => {
+    const collation = { locale: 'en', strength: 1, alternate: 'shifted' };
+    const collection = await client.db().createCollection('collated', { collation });
+    const cases = recordContract({ open: (name) => inMongo(collection, name) });
+    await expect(Promise.all(cases.map(({ run }) => run()))).resolves.toHaveLength(cases.length);
+  });
+
+  test('start() fails in a collection that holds other data', async () => {
+    const users = client.db().collection<{ _id: string }>('users');
+    await users.createIndex({ email: 1 }, { unique: true });
+    await users.insertOne({ _id: 'taken' });
+    await expect(newReplica(inMongo(users, 'taken')).start()).rejects.toMatchObject({
+      code: 'STORE_MISMATCH',
+    });
+    await expect(newReplica(inMongo(users, 'free')).start()).rejects.toMatchObject({ code: 'STORE_FAILED' });
+  });
+
+  test('start() fails with a wrong password, and without privileges', async () => {
+    const server = await startMongod(bin!, set.directory, '--auth');
+    cleanups.push(() => server.end());
+    await command(server, { createUser: 'admin', pwd: 'right', roles: ['userAdmin'] });
+    for (const [password, reason] of [
+      ['wrong', 'Authentication failed'],
+      ['right', 'not authorized'],
+    ]) {
+      const url = `mongodb://admin:${password}@${server.address}/test?authSource=admin`;
+      await expect(newReplica(connected(url).open('billing'), 10_000).start()).rejects.toMatchObject({
+        code: 'STORE_FAILED',
+        message: expect.stringContaining(reason!),
+      });
+    }
+  });
+
+  test('a failover loses no acknowledged swap, and the replicas elect a leader again', async () => {
+    await using fleet = new Fleet(set.url);
+    await fleet.start(3);
+    await fleet.nextLeader();
+    const record = connected(set.url).open('counter');
+    expect(await record.swap(null, '0', call())).toBe(true);
+
+    // The secondaries stop replicating, so a write that only the primary has is lost with it.
+    const primary = await set.primary();
+    const secondaries = set.members.filter((member) => member !== primary);
+    const setReplication = (mode: string) =>
+      Promise.all(
+        secondaries.map((member) => command(member, { configureFailPoint: 'stopReplProducer', mode })),
+      );
+    await setReplication('alwaysOn');
+    let acknowledged = 0;
+    const swap = () => record.swap(`${acknowledged}`, `${acknowledged + 1}`, call(1_000)).catch(() => false);
+    while (acknowledged < 10 && (await swap())) acknowledged++;
+    await primary.end();
+    await setReplication('off');
+    await set.primary();
+    const readyAt = nowMs();
+
+    await expect.poll(async () => Number(await record.read(call()))).toBeGreaterThanOrEqual(acknowledged);
+    expect(acknowledged).toBeLessThan(10);
+    await fleet.find('leading', ({ at }) => at > readyAt);
+    expect(fleet.entries('warning').filter(({ text }) => text?.startsWith('RECORD_ROLLED_BACK'))).toEqual([]);
+  });
+});

@@ -1,0 +1,35 @@
+import { MongoClient } from 'mongodb';
+import pg from 'pg';
+import { inKubernetes, inMongo, inPostgres, type SharedRecord } from 'raftbeat/replicas';
+import { MysqlRecord } from '../../../examples/mysql-record.js';
+
+/** A client of a server that holds records. */
+export interface Records {
+  open(name: string): SharedRecord;
+  close(): Promise<unknown>;
+}
+
+/** Connects to any kind of server. A `kubernetes:` URL has the service account's directory as its path. */
+export function connect(url: string): Records {
+  if (url.startsWith('kubernetes:')) {
+    const { hostname, port, pathname: directory } = new URL(url);
+    const open = (name: string): SharedRecord => {
+      Object.assign(process.env, { KUBERNETES_SERVICE_HOST: hostname, KUBERNETES_SERVICE_PORT: port });
+      return inKubernetes(name, { directory });
+    };
+    return { open, close: async () => {} };
+  }
+  if (url.startsWith('mongodb:')) {
+    const client = new MongoClient(url);
+    return { open: (name) => inMongo(client.db().collection('raftbeat'), name), close: () => client.close() };
+  }
+  if (url.startsWith('mysql:')) {
+    const opened: MysqlRecord[] = [];
+    return {
+      open: (name) => opened[opened.push(new MysqlRecord(url, name)) - 1]!,
+      close: async () => opened.map((record) => record.close()),
+    };
+  }
+  const pool = new pg.Pool({ connectionString: url, max: 1 });
+  return { open: (name) => inPostgres(pool, name), close: () => pool.end() };
+}

@@ -1,0 +1,100 @@
+import { Replica, type SharedRecord } from 'raftbeat/replicas';
+import { recordContract } from 'raftbeat/testing';
+import { describe, expect, test } from 'vitest';
+import { nowMs } from '../../bench/failover/watch.js';
+import { cleanups } from '../../support/cleanups.js';
+import { L, World, withoutVirtualTime } from '../../unit/node/virtual.js';
+import { HANDOVER_MS } from '../../unit/runtime/jobs/clusters.js';
+import { jobSuite } from '../../unit/runtime/jobs/suite.js';
+import { Operations } from '../../unit/schedule/operations.js';
+import { expectFailover, Fleet, TIMEOUT } from '../replicas/fleet.js';
+import { checkUnderFaults } from '../schedules/faults.js';
+import { connect, type Records } from './open.js';
+
+/** A server that holds records. It need not be running until the tests start. */
+export interface RecordServer {
+  url(): string;
+  /** Deletes a record as an operator would. */
+  remove(name: string): Promise<unknown>;
+  /** Turns any string into a valid name. */
+  toName?(name: string): string;
+}
+
+/** Connects for the duration of the test. */
+export function connected(url: string): Records {
+  const records = connect(url);
+  cleanups.push(() => records.close());
+  return records;
+}
+
+/** Starts a replica in this process, for the duration of the test. */
+export function newReplica(record: SharedRecord, leaderTimeoutMs = TIMEOUT) {
+  const warnings: string[] = [];
+  const replica = new Replica({ record, leaderTimeoutMs, label: `replica-${crypto.randomUUID()}` });
+  replica.on('warning', ({ code, message }) => warnings.push(`${code}: ${message}`));
+  cleanups.push(() => replica.stop());
+  return Object.assign(replica, { warnings });
+}
+
+/** A new record whose calls take no virtual time. */
+function onVirtualTime(records: Records): SharedRecord {
+  const record = records.open(crypto.randomUUID());
+  return {
+    read: ({ signal }) => withoutVirtualTime(record.read({ signal })),
+    swap: (expected, next, { signal }) => withoutVirtualTime(record.swap(expected, next, { signal })),
+  };
+}
+
+/** The behavior that every kind of record shares. */
+export function recordSuite(
+  { url, remove, toName = (name) => name }: RecordServer,
+  runs = { onVirtualTime: true },
+): void {
+  const open = (name: string) => connected(url()).open(toName(name));
+  const cases = recordContract({ open, openSeparately: open, remove: (name) => remove(toName(name)) });
+  test.each(cases)('contract: $name', ({ run }) => run());
+
+  describe('with real processes', () => {
+    test('kill -9, a pause, SIGTERM and a deletion each end with one leader, despite skewed clocks', async () => {
+      await using fleet = new Fleet(url());
+      for (const wallOffsetMs of [-3_600_000, 0, 3_600_000, 0])
+        await fleet.start(1, { wallOffsetMs, cleanupMs: 300 });
+      let { pid: leader } = await fleet.nextLeader();
+      for (const signal of ['SIGKILL', 'SIGSTOP', 'SIGTERM'] as const) {
+        const [previous, faultAt] = [leader, nowMs()];
+        await fleet.signal([previous], signal);
+        leader = await expectFailover(fleet, faultAt);
+        if (signal === 'SIGSTOP') await fleet.signal([previous], 'SIGCONT');
+        const ended =
+          signal !== 'SIGKILL' &&
+          (await fleet.find('jobEnd', ({ pid, at }) => pid === previous && at > faultAt));
+        if (ended && signal === 'SIGTERM')
+          expect((await fleet.nextLeader(faultAt)).at).toBeGreaterThan(ended.at);
+      }
+      const deletedAt = nowMs();
+      await remove(fleet.settings.name);
+      await expectFailover(fleet, deletedAt);
+      await fleet.find('warning', ({ text }) => /^RECORD_ROLLED_BACK/.test(text ?? ''));
+    });
+
+    test('a schedule loses no tick through restarts, kill -9 and a pause', () => checkUnderFaults(url()));
+  });
+
+  describe.runIf(runs.onVirtualTime)('on virtual time', () => {
+    jobSuite('Replica', (size) => {
+      const world = new World();
+      const options = {
+        record: onVirtualTime(connected(url())),
+        leaderTimeoutMs: L,
+        handoverMs: HANDOVER_MS,
+      };
+      const replicas = Array.from({ length: size }, () => new Replica({ ...options, clock: world.host() }));
+      return { world, members: replicas.map((replica) => ({ raft: replica, service: replica })) };
+    });
+
+    test.each([1, 2])('a due run completes or is reported under the operations of seed %d', (seed) => {
+      const records = connected(url());
+      return new Operations('replicas', seed, () => onVirtualTime(records)).check();
+    });
+  });
+}

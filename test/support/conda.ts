@@ -1,0 +1,29 @@
+import { execFile } from 'node:child_process';
+import { existsSync, mkdirSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+
+const CACHE = join(homedir(), '.cache/raftbeat/conda');
+
+/**
+ * Returns the directory with the programs of conda-forge packages, and installs them first if necessary. Without `micromamba`, prints a
+ * skip notice and returns null.
+ */
+export async function condaPrograms(name: string, ...packages: readonly string[]): Promise<string | null> {
+  const prefix = join(CACHE, name);
+  const marker = join(prefix, 'installed');
+  if (existsSync(marker)) return join(prefix, 'bin');
+  const run = promisify(execFile);
+  if (process.platform !== 'linux' || !(await run('micromamba', ['--version']).catch(() => false))) {
+    process.stderr.write(
+      `skipped: tests that need ${name}, because they need Linux and micromamba to install it\n`,
+    );
+    return null;
+  }
+  mkdirSync(CACHE, { recursive: true });
+  const install = `[ -e "$0/installed" ] || { micromamba create -yq -p "$0" -c conda-forge --override-channels "$@" && touch "$0/installed"; }`;
+  // Other test workers may want the same packages.
+  await run('flock', [join(CACHE, 'lock'), 'sh', '-c', install, prefix, ...packages]);
+  return join(prefix, 'bin');
+}
