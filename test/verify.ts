@@ -90,9 +90,9 @@ const PARTS: Readonly<Record<string, Part>> = {
   records: {
     about:
       'replicas on a Kubernetes API server, a MongoDB replica set, MariaDB and MySQL, and the Kubernetes manifests',
-    needs: 'Linux, micromamba and mariadb-server-core',
+    needs: 'Linux, micromamba, mariadb-server-core, mariadb-client-core',
     minutes: 6,
-    commands: [`${tests('integration/records')} --maxWorkers 2`],
+    commands: [tests('integration/records')],
   },
   browser: {
     about: 'the status page, the playground and the documentation site',

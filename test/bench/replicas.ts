@@ -1,56 +1,102 @@
-// Measures the load that idle replicas put on PostgreSQL, as counted by the server. They share one process, each with its own connection.
+// Measures the load that idle replicas put on each kind of server, as counted by the server. They share one process.
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import pg from 'pg';
-import { inPostgres, Replica } from 'raftbeat/replicas';
+import { Replica } from 'raftbeat/replicas';
 import { startPostgres } from '../integration/brokers/postgres.js';
+import { findKubernetes, Kubernetes } from '../integration/records/kubernetes-server.js';
+import { command, findMongo, ReplicaSet } from '../integration/records/mongo-server.js';
+import { connect } from '../integration/records/open.js';
 import { Machine } from './report.js';
+
+interface CountingServer {
+  readonly url: string;
+  /** How many requests for records it has served. */
+  requests(): Promise<number>;
+  end(): Promise<unknown>;
+}
 
 const { values } = parseArgs({
   options: {
-    seconds: { type: 'string', default: '10' },
+    seconds: { type: 'string', default: '20' },
     json: { type: 'string', default: join(tmpdir(), 'raftbeat-bench-replicas.json') },
   },
 });
-const TIMING = { leaderTimeoutMs: 1_000, heartbeatMs: 200 };
-const COUNT_STATEMENTS = `SELECT sum(calls) AS queries, sum(calls) FILTER (WHERE query LIKE '%UPDATE%') AS writes
+const TIMING = { leaderTimeoutMs: 5_000, heartbeatMs: 1_000 };
+const COUNT_STATEMENTS = `SELECT sum(calls) AS queries
   FROM pg_stat_statements WHERE query NOT LIKE '%pg_stat_statements%' AND query NOT LIKE 'SET LOCAL%'`;
 
 const machine = new Machine();
-const postgres = await startPostgres(
-  'fsync=on',
-  'max_connections=150',
-  'shared_preload_libraries=pg_stat_statements',
-);
-const pool = new pg.Pool({ connectionString: postgres.url }).on('error', () => {});
-try {
-  await pool.query('CREATE EXTENSION pg_stat_statements');
-  const rows = [await measure(10), await measure(100)];
-  console.table(rows);
-  machine.report(values.json, { rows });
-} finally {
-  await pool.end();
-  await postgres.end();
+const rows: object[] = [];
+for (const [name, start] of Object.entries({
+  PostgreSQL: postgres,
+  Kubernetes: kubernetes,
+  MongoDB: mongo,
+})) {
+  const server = await start();
+  try {
+    for (const count of [10, 100]) rows.push({ name, ...(await measure(server, count)) });
+  } finally {
+    await server.end();
+  }
 }
+console.table(rows);
+machine.report(values.json, { rows });
 
-async function measure(count: number): Promise<object> {
-  const record = inPostgres(pool, `bench-${count}`);
+async function measure(server: CountingServer, count: number): Promise<object> {
+  const records = connect(server.url);
+  const record = records.open(`bench-${count}`);
   const replicas = Array.from({ length: count }, () => new Replica({ record, ...TIMING }));
   for (const replica of replicas) await replica.start();
   await Promise.all(replicas.map((replica) => replica.waitForLeader()));
-  await pool.query('SELECT pg_stat_statements_reset()');
-  const startedAt = performance.now();
+  const [before, startedAt] = [await server.requests(), performance.now()];
   await delay(Number(values.seconds) * 1_000);
-  const [{ queries, writes }] = (await pool.query(COUNT_STATEMENTS)).rows;
+  const requests = (await server.requests()) - before;
   const heartbeats = (performance.now() - startedAt) / TIMING.heartbeatMs;
   const elections = replicas.reduce((sum, replica) => sum + replica.metrics().electionsWon, 0);
   await Promise.all(replicas.map((replica) => replica.stop()));
+  await records.close();
   return {
     replicas: count,
-    'queries per replica per heartbeat': Number((queries / count / heartbeats).toFixed(2)),
-    'writes per heartbeat': Number((writes / heartbeats).toFixed(2)),
+    'requests per replica per heartbeat': Number((requests / count / heartbeats).toFixed(2)),
     elections,
   };
+}
+
+async function postgres(): Promise<CountingServer> {
+  const { url, end } = await startPostgres(
+    'fsync=on',
+    'max_connections=150',
+    'shared_preload_libraries=pg_stat_statements',
+  );
+  const pool = new pg.Pool({ connectionString: url }).on('error', () => {});
+  await pool.query('CREATE EXTENSION pg_stat_statements');
+  return {
+    url,
+    requests: async () => Number((await pool.query(COUNT_STATEMENTS)).rows[0].queries),
+    end: () => pool.end().then(end),
+  };
+}
+
+async function kubernetes(): Promise<CountingServer> {
+  const cluster = await Kubernetes.start((await findKubernetes()) as string);
+  const requests = async (): Promise<number> => {
+    const series = (await cluster.kubectl('get --raw /metrics')).matchAll(
+      /^apiserver_request_total.*resource="leases".* (\S+)$/gm,
+    );
+    return [...series].reduce((sum, [, count]) => sum + Number(count), 0);
+  };
+  return { url: (await cluster.account()).url, requests, end: () => cluster.end() };
+}
+
+async function mongo(): Promise<CountingServer> {
+  const set = await ReplicaSet.start((await findMongo()) as string);
+  const primary = await set.primary();
+  const requests = async (): Promise<number> => {
+    const { find, update } = (await command(primary, { serverStatus: 1 }))['metrics'].commands;
+    return find.total + update.total;
+  };
+  return { url: set.url, requests, end: () => set.end() };
 }

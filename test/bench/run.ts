@@ -3,12 +3,16 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { findKubernetes } from '../integration/records/kubernetes-server.js';
+import { findMongo } from '../integration/records/mongo-server.js';
 import { areInstalled } from '../support/debian.js';
 
 interface Part {
   /** The programs to build: the benchmark, then its child processes. */
   readonly programs: readonly string[];
   readonly needs: readonly (readonly [program: string, packageName?: string])[];
+  /** Whether it also needs Kubernetes and MongoDB. */
+  readonly needsRecordServers?: true;
   /** Arguments for a quick smoke run. */
   readonly short: readonly string[];
 }
@@ -57,10 +61,16 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
   burst: { programs: ['burst', 'burst/member'], needs: [], short: ['--schedules', '1000'] },
   overhead: { programs: ['overhead', 'overhead/service'], needs: [], short: ['--rounds', '3'] },
-  replicas: { programs: ['replicas'], needs: [POSTGRES], short: ['--seconds', '2'] },
+  replicas: {
+    programs: ['replicas'],
+    needs: [POSTGRES],
+    needsRecordServers: true,
+    short: ['--seconds', '2'],
+  },
   failover: {
     programs: ['failover', ...MEMBERS],
     needs: [ETCD, POSTGRES, ['redis-server']],
+    needsRecordServers: true,
     short: ['--trials', '1', '--minutes', '1'],
   },
 };
@@ -84,8 +94,9 @@ async function runAll(): Promise<void> {
 }
 
 /** @returns the exit code */
-async function run({ programs, needs, short: _ }: Part, args: readonly string[]): Promise<number> {
+async function run({ programs, needs, needsRecordServers }: Part, args: readonly string[]): Promise<number> {
   if (!(await areInstalled(needs))) return 0;
+  if (needsRecordServers && !((await findKubernetes()) && (await findMongo()))) return 0;
   await build({
     entryPoints: programs.map((program) => `${HERE}${program}.ts`),
     outdir: BUILT,

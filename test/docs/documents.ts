@@ -9,11 +9,12 @@ export const ROOT: string = fileURLToPath(new URL('../../', import.meta.url));
  *
  * - `script` (the default) and `commonjs`: it prints something and exits.
  * - `service`: it runs until SIGTERM, and prints "job" or "report" once its job runs.
- * - `postgres`: a service that needs `DATABASE_URL`.
+ * - `postgres` and `mongodb`: a service that needs `DATABASE_URL`.
+ * - `pod`: a service that needs a Kubernetes service account.
  * - `cluster`: a service that is started three times, with the variables that its page gives.
  * - `vitest`: a test file.
  */
-const KINDS = ['script', 'commonjs', 'service', 'postgres', 'cluster', 'vitest'] as const;
+const KINDS = ['script', 'commonjs', 'service', 'postgres', 'mongodb', 'pod', 'cluster', 'vitest'] as const;
 
 /** A program in a document. */
 export interface Snippet {

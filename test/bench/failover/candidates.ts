@@ -1,5 +1,7 @@
 import { startPostgres } from '../../integration/brokers/postgres.js';
 import { REDIS, Server } from '../../integration/brokers/server.js';
+import { findKubernetes, Kubernetes } from '../../integration/records/kubernetes-server.js';
+import { findMongo, ReplicaSet } from '../../integration/records/mongo-server.js';
 import type { Candidate } from './candidate.js';
 import { EtcdServers } from './etcd-servers.js';
 import { Processes, program, type Service } from './processes.js';
@@ -57,12 +59,16 @@ export function candidates(directory: string): readonly Candidate[] {
     }),
     new Processes({ ...byRedis, name: 'redlock', program: program('redlock') }),
     new Processes({ ...byRedis, name: 'safe-redis-leader', program: program('safe-redis') }),
-    new Processes({
-      ...byPostgres,
-      name: 'Replica, PostgreSQL',
-      program: program('replica'),
-      options: { leaderTimeoutMs: LEASE_MS },
-    }),
+    ...Object.entries({ PostgreSQL: postgres, Kubernetes: kubernetes, MongoDB: mongo }).map(
+      ([name, service]) =>
+        new Processes({
+          ...byPostgres,
+          service,
+          name: `Replica, ${name}`,
+          program: program('replica'),
+          options: { leaderTimeoutMs: LEASE_MS },
+        }),
+    ),
     new Processes({ ...byPostgres, name: 'advisory lock, PostgreSQL', program: program('advisory-lock') }),
   ];
 }
@@ -70,6 +76,16 @@ export function candidates(directory: string): readonly Candidate[] {
 async function postgres(): Promise<Service> {
   const { url, end } = await startPostgres('fsync=on');
   return { options: { url }, end };
+}
+
+async function kubernetes(): Promise<Service> {
+  const cluster = await Kubernetes.start((await findKubernetes()) as string);
+  return { options: { url: (await cluster.account()).url }, end: () => cluster.end() };
+}
+
+async function mongo(): Promise<Service> {
+  const set = await ReplicaSet.start((await findMongo()) as string);
+  return { options: { url: set.url }, end: () => set.end() };
 }
 
 async function redis(): Promise<Service> {

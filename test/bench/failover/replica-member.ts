@@ -1,10 +1,10 @@
-/** A `Replica` with its lease in PostgreSQL. */
-import pg from 'pg';
-import { inPostgres, Replica } from 'raftbeat/replicas';
+/** A `Replica` with its lease on the server at `options.url`. */
+import { Replica } from 'raftbeat/replicas';
+import { connect } from '../../integration/records/open.js';
 import { memberArguments, serveMember } from './member.js';
 
 const { ip, directory, options } = memberArguments();
-const record = inPostgres(new pg.Pool({ connectionString: options.url }), 'bench');
+const record = connect(options.url).open('bench');
 const raft = new Replica({ record, label: ip, leaderTimeoutMs: options.leaderTimeoutMs });
 
 serveMember(

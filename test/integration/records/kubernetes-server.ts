@@ -53,7 +53,9 @@ export class Kubernetes {
       ...args.split(' '),
     ];
     return new Promise((resolve, reject) => {
-      execFile(join(this.bin, 'kubectl'), all, (error, stdout) => (error ? reject(error) : resolve(stdout)))
+      execFile(join(this.bin, 'kubectl'), all, { maxBuffer: Infinity }, (error, stdout) =>
+        error ? reject(error) : resolve(stdout),
+      )
         .stdin?.on('error', () => {})
         .end(input);
     });

@@ -1,9 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { snippetsOfKind } from '../../docs/documents.js';
+import { Workspace } from '../../docs/workspace.js';
 import { Run } from '../../support/runs.js';
 import { findKubernetes, Kubernetes } from './kubernetes-server.js';
-import { connected, newReplica } from './suite.js';
+import { connected } from './suite.js';
 
 const bin = await findKubernetes();
 
@@ -50,13 +52,20 @@ describe.skipIf(bin === null)('in a namespace that enforces the restricted Pod S
       expect(pod.metadata.labels).toMatchObject(budget.spec.selector.matchLabels);
   });
 
-  test("the Role in kubernetes-lease.yaml is enough for the pod's election and schedules", async () => {
+  test("the manual's program runs with the Role in kubernetes-lease.yaml, and nothing more is allowed", async () => {
     const namespace = await apply('kubernetes-lease.yaml');
     const path = '{.spec.template.spec.serviceAccountName}';
     const name = await cluster.kubectl(`get deployment billing -n ${namespace} -o jsonpath=${path}`);
-    const records = connected((await cluster.mount(namespace, name)).url);
-    await newReplica(records.open('billing')).elect();
-    expect(await records.open('billing-schedules').swap(null, 'state', new AbortController())).toBe(true);
-    await expect(records.open('another').read(new AbortController())).rejects.toThrow('403');
+    const { directory, url } = await cluster.mount(namespace, name);
+    const snippet = snippetsOfKind('pod')[0]!;
+    const code = snippet.code
+      .replaceAll(/(?<=inKubernetes\('[\w-]+')/g, `, ${JSON.stringify({ directory })}`)
+      .replace('0 3 * * *', '* * * * * *');
+    await using workspace = await Workspace.create();
+    const env = { KUBERNETES_SERVICE_HOST: '127.0.0.1', KUBERNETES_SERVICE_PORT: `${cluster.port}` };
+    const run = workspace.run([workspace.add({ ...snippet, code })], env);
+    await run.says(/sending the report/);
+    expect(run.stderr).toBe('');
+    await expect(connected(url).open('another').read(new AbortController())).rejects.toThrow('403');
   });
 });

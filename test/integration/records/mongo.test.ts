@@ -3,6 +3,8 @@ import { inMongo } from 'raftbeat/replicas';
 import { recordContract } from 'raftbeat/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { nowMs } from '../../bench/failover/watch.js';
+import { snippetsOfKind } from '../../docs/documents.js';
+import { Workspace } from '../../docs/workspace.js';
 import { cleanups } from '../../support/cleanups.js';
 import { Fleet } from '../replicas/fleet.js';
 import { command, findMongo, ReplicaSet, startMongod } from './mongo-server.js';
@@ -26,6 +28,13 @@ describe.skipIf(bin === null)('a record in a MongoDB replica set', () => {
   recordSuite({
     url: () => set.url,
     remove: (name) => client.db().collection<{ _id: string }>('raftbeat').deleteOne({ _id: name }),
+  });
+
+  test("the manual's program runs its job", async () => {
+    await using workspace = await Workspace.create();
+    const run = workspace.run([workspace.add(snippetsOfKind('mongodb')[0]!)], { DATABASE_URL: set.url });
+    await run.says(/running the job/);
+    expect(run.stderr).toBe('');
   });
 
   test('the contract passes in a collection whose collation ignores case and spaces', async () => {

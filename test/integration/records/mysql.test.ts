@@ -7,7 +7,7 @@ import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CREATE_TABLE } from '../../../examples/mysql-record.js';
 import { condaPrograms } from '../../support/conda.js';
-import { isInstalled } from '../../support/debian.js';
+import { areInstalled } from '../../support/debian.js';
 import { until } from '../../support/runs.js';
 import { Server } from '../brokers/server.js';
 import { FaultyProxy } from '../replicas/proxy.js';
@@ -19,9 +19,17 @@ const USER = `--user=${userInfo().username}`;
 describe.each([
   {
     name: 'MariaDB',
-    isThere: await isInstalled('/usr/sbin/mariadbd', 'mariadb-server-core'),
+    isThere: await areInstalled([
+      ['/usr/sbin/mariadbd', 'mariadb-server-core'],
+      ['my_print_defaults', 'mariadb-client-core'],
+    ]),
     program: '/usr/sbin/mariadbd',
-    initialize: ['mariadb-install-db', '--no-defaults', '--auth-root-authentication-method=normal'],
+    initialize: [
+      'mariadb-install-db',
+      '--no-defaults',
+      '--force',
+      '--auth-root-authentication-method=normal',
+    ],
     options: [],
   },
   {

@@ -71,6 +71,8 @@ export function recordSuite(
         if (ended && signal === 'SIGTERM')
           expect((await fleet.nextLeader(faultAt)).at).toBeGreaterThan(ended.at);
       }
+      // Otherwise the survivor may know neither the last term nor a later time of day, and repeat the token.
+      await fleet.find('makeLeader', ({ pid, text }) => pid !== leader && text === String(leader));
       const deletedAt = nowMs();
       await remove(fleet.settings.name);
       await expectFailover(fleet, deletedAt);

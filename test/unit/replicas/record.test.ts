@@ -38,3 +38,23 @@ test.each(
 )('the contract rejects a record that %s', async (_, fault) => {
   await expect(Promise.all(contractWith(fault).map(({ run }) => run()))).rejects.toThrow(/^expected/);
 });
+
+test.each(['writes', 'reads'])(
+  'a separate connection reveals a record that leaves its %s in a transaction',
+  async (what) => {
+    const committed = new Map<string, MemoryRecord>();
+    const stored = (name: string) =>
+      committed.get(name) ?? committed.set(name, new MemoryRecord()).get(name)!;
+    const open = (name: string): SharedRecord => {
+      const view = new MemoryRecord();
+      return {
+        read: (call) => view.read(call),
+        swap: async (...args) =>
+          (what === 'writes' || (await stored(name).swap(...args))) && view.swap(...args),
+      };
+    };
+    const cases = recordContract({ open, openSeparately: stored }).slice(contractWith(() => ({})).length);
+    expect(cases).toHaveLength(2);
+    for (const { run } of cases) await expect(run()).rejects.toThrow(/^expected read/);
+  },
+);

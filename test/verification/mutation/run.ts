@@ -18,7 +18,7 @@ const FOLDERS = {
 };
 
 /** Only tests against a real server can judge these. */
-const NEEDS_SERVER = '!src/replicas/postgres/!(lease-connection|record).ts';
+const NEEDS_SERVER = '!src/replicas/{postgres/!(lease-connection|record),kubernetes/api}.ts';
 
 const { values } = parseArgs({ options: { mutate: { type: 'string' } } });
 const wanted =

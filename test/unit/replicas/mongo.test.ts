@@ -1,0 +1,76 @@
+// The integration tests use a real replica set. These check what is sent, and how replies are read.
+import { inMongo } from 'raftbeat/replicas';
+import { expect, test, vi } from 'vitest';
+
+const call = { signal: new AbortController().signal };
+
+function fake() {
+  const collection = { findOne: vi.fn(), insertOne: vi.fn(), updateOne: vi.fn() };
+  return { ...collection, record: inMongo(collection, 'billing') };
+}
+
+// Every later release must read this document.
+test('stores { _id, value } with majority writes, primary reads and exact matches', async () => {
+  const { record, findOne, insertOne, updateOne } = fake();
+  findOne.mockResolvedValueOnce(null).mockResolvedValue({ _id: 'billing', value: 'a' });
+  updateOne.mockResolvedValueOnce({ matchedCount: 1 }).mockResolvedValue({ matchedCount: 0 });
+  const limited = { ...call, timeoutMs: 2.5 };
+  expect([await record.read(call), await record.read(call)]).toEqual([null, 'a']);
+  expect(await record.swap(null, 'a', call)).toBe(true);
+  expect([await record.swap('a', 'b', limited), await record.swap('a', 'b', limited)]).toEqual([true, false]);
+  const [writeConcern, collation] = [{ w: 'majority' }, { locale: 'simple' }];
+  expect(findOne.mock.lastCall).toStrictEqual([
+    { _id: 'billing' },
+    { readPreference: 'primary', readConcern: { level: 'majority' }, collation },
+  ]);
+  expect(insertOne.mock.lastCall).toStrictEqual([{ _id: 'billing', value: 'a' }, { writeConcern }]);
+  expect(updateOne.mock.lastCall).toStrictEqual([
+    { _id: 'billing', value: 'a' },
+    { $set: { value: 'b' } },
+    { writeConcern, collation, maxTimeMS: 3, timeoutMS: 3 },
+  ]);
+});
+
+test.each([
+  [{ code: 11_000, keyPattern: { _id: 1 } }, false],
+  [{ code: 11_000 }, false],
+  [{ code: 11_000, keyPattern: { email: 1 } }, 'STORE_FAILED'],
+  [{ code: 13 }, 'STORE_FAILED'],
+  [{ code: 18 }, 'STORE_FAILED'],
+  [{ code: 121 }, 'STORE_FAILED'],
+  [{ code: 189 }, 189],
+])('an insert that fails with %j gives %s', async (error, outcome) => {
+  const { record, insertOne } = fake();
+  insertOne.mockRejectedValue(error);
+  expect(await record.swap(null, 'a', call).catch(({ code }) => code)).toBe(outcome);
+});
+
+test('a document without a string value is never taken for a missing one', async () => {
+  const { record, findOne } = fake();
+  findOne.mockResolvedValue({ _id: 'billing', value: 7 });
+  await expect(record.read(call)).rejects.toMatchObject({ code: 'STORE_MISMATCH' });
+});
+
+test('an aborted call rejects although the driver never answers', async () => {
+  const { record, updateOne } = fake();
+  updateOne.mockReturnValue(new Promise(() => {}));
+  const controller = new AbortController();
+  const swapped = record.swap('a', 'b', controller);
+  controller.abort(new Error('gave up'));
+  await expect(swapped).rejects.toThrow('gave up');
+});
+
+test.each([
+  ['a connection string', 'mongodb://user:password@db'],
+  ['a database', { collection() {} }],
+  ['a Mongoose model', Object.assign(() => {}, fake())],
+  ['null', null],
+])('rejects %s without showing it', (_, collection) => {
+  expect(() => inMongo(collection as never, 'billing')).toThrow(
+    /^collection must be a Collection(?!.*password)/,
+  );
+});
+
+test.each(['', { $ne: null }])('rejects the name %j', (name) => {
+  expect(() => inMongo(fake(), name as never)).toThrow(/^name: /);
+});
