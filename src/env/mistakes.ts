@@ -12,6 +12,7 @@ const SECRET_MISTAKES: readonly Mistake[] = [
   COMMAND,
   [/\$\{.+\}|^\$[A-Z_][A-Z\d_]*$/, 'an unexpanded variable'],
   [/^\uFEFF/, 'a byte order mark'],
+  [/\0/, 'UTF-16 encoding'],
   [/^["'“‘].*["'”’]$/s, 'surrounding quotes'],
   [/^\s|\s$/, 'leading or trailing spaces'],
   COMMENT,

@@ -6,8 +6,8 @@ import type { HttpTransportOptions } from '../transports/http/options.js';
 /** Options for `fromEnv`. They override the environment. */
 export interface EnvOptions extends WithAnyLogger<Partial<RaftNodeOptions>> {
   /**
-   * Options for the HTTP transport that `fromEnv` creates, such as `address`, `server` and `tls`. The secrets still come from the
-   * environment. With `address`, `RAFTBEAT_MEMBERS` and `RAFTBEAT_ADDRESS` hold node ids instead of addresses.
+   * Options for the HTTP transport that `fromEnv` creates, such as `address`, `server` and `tls`. Omit `secret`, which overrides the
+   * environment's and so defeats a rotation through `RAFTBEAT_SECRETS`. With `address`, `RAFTBEAT_MEMBERS` and `RAFTBEAT_ADDRESS` hold node ids instead of addresses.
    *
    * @default none
    */

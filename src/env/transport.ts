@@ -33,6 +33,8 @@ export function newTransport(
     warnings.push(ignored('RAFTBEAT_BIND', "the node shares the application's server"));
 
   const secrets = http.secret === undefined ? readSecrets(env) : undefined;
+  if (http.secret !== undefined)
+    warnings.push(...secretVariables(env).map((name) => ignored(name, 'http.secret is set')));
   if (secrets !== undefined) {
     const [used = '', ...shadowed] = secretVariables(env);
     options.secret = secrets;
@@ -70,6 +72,6 @@ export function ownTransportWarnings(env: Environment): readonly RaftWarning[] {
   if (!secretVariables(env).includes('RAFTBEAT_SECRETS')) return [];
   const message =
     'fromEnv does not pass RAFTBEAT_SECRETS to a transport that the application created, which keeps the secret that it was given. ' +
-    'For HTTP, replace the transport option with the http option';
+    'For HTTP, replace the transport option with the http option, without its secret';
   return [{ code: 'UNKNOWN_OPTION', message }];
 }

@@ -1,4 +1,4 @@
-import { checkOption, RaftError } from '../core/errors.js';
+import { checkOption, RaftError, shortText } from '../core/errors.js';
 import { isBuiltIn } from '../runtime/built-in.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
@@ -49,13 +49,8 @@ export interface ScheduleControl {
 export function controlSchedule(raft: ScheduleTarget, name: string): ScheduleControl {
   checkOption('raft', SCHEDULING.isOn(raft), 'a RaftNode, RaftGroup or Replica');
   const found = typeof name === 'string' ? findRegistration(raft, name) : undefined;
-  checkOption(
-    'name',
-    found !== undefined,
-    'the name of a schedule that is registered on this instance',
-    name,
-  );
-  const current = (): Registration => findRegistration(raft, name) ?? (found as Registration);
+  if (found === undefined) throw notRegistered(raft, name);
+  const current = (): Registration => findRegistration(raft, name) ?? found;
   const now = (): number => Math.floor(current().clock.wallNow());
   const change = (edit: (state: State) => State): Promise<void> =>
     update(current(), (value) => edit(decodeState(value)));
@@ -69,6 +64,15 @@ export function controlSchedule(raft: ScheduleTarget, name: string): ScheduleCon
       ),
     deleteState: () => update(current(), () => undefined),
   };
+}
+
+function notRegistered(raft: ScheduleTarget, name: unknown): RaftError {
+  const { host, namePrefix = '' } = SCHEDULING.of(raft);
+  const message =
+    typeof name === 'string' && host.schedules.has(namePrefix + name)
+      ? `name: ${shortText(name)} was registered through another copy of raftbeat. Load only one; in Next.js, set serverExternalPackages: ['raftbeat']`
+      : `name: expected the name of a schedule that is registered on this instance, got ${shortText(name)}`;
+  return new RaftError('BAD_OPTION', message);
 }
 
 async function runNow(schedule: Registration, options: RunNowOptions): Promise<Date> {

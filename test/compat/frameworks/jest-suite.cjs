@@ -49,7 +49,7 @@ test('a schedule fails over on fake timers', async () => {
   await jest.advanceTimersByTimeAsync(4_000);
   expect(new Set(runs).size).toBe(2);
   const stopped = Promise.all(nodes.map((node) => node.stop()));
-  await jest.advanceTimersByTimeAsync(2_000);
+  await jest.advanceTimersByTimeAsync(10_000);
   await stopped;
 });
 

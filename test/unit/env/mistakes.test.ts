@@ -70,6 +70,7 @@ describe.each([
   [braced('BILLING_RAFT_SECRET'), 'an unexpanded variable'],
   ['$BILLING_RAFT_SECRET', 'an unexpanded variable'],
   [`\uFEFF${SECRET}`, 'a byte order mark'],
+  [Buffer.from(`\uFEFF${SECRET}`, 'utf16le').toString(), 'UTF-16 encoding'],
   [`"${SECRET}"`, 'surrounding quotes'],
   [`'${SECRET}'\r`, 'surrounding quotes'],
   [`“${SECRET}”`, 'surrounding quotes'],
@@ -135,7 +136,9 @@ test.each(['/data/c#', '/my data/100%', '//server/c$/data'])(
 
 test('a variable that an option overrides is not checked', () => {
   const env = { RAFTBEAT_DATA_DIR: '$HOME', RAFTBEAT_SECRET: `"${SECRET}"` };
-  expect(warningsOf(env, { store: new MemoryStore(), http: { secret: SECRET } })).toEqual([]);
+  expect(warningsOf(env, { store: new MemoryStore(), http: { secret: SECRET } })).toEqual([
+    { code: 'UNKNOWN_OPTION', message: 'ignoring RAFTBEAT_SECRET because http.secret is set' },
+  ]);
 });
 
 describe('with RAFTBEAT_SECRETS and RAFTBEAT_SECRET', () => {

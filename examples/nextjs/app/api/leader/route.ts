@@ -1,7 +1,8 @@
-/** Keeps Next.js from answering with the result of a call at build time, when there is no node. */
-export const dynamic = 'force-dynamic';
+import { connection } from 'next/server';
 
-export function GET(): Response {
+export async function GET(): Promise<Response> {
+  // Otherwise Next.js may answer with the result of a call at build time, when there is no node.
+  await connection();
   const { raft } = globalThis;
   return Response.json({ ip: raft?.ip, isLeader: raft?.isLeader(), leader: raft?.leader?.ip ?? null });
 }
