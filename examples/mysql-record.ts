@@ -3,7 +3,7 @@
  *
  *     const raft = new Replica({ record: new MysqlRecord(process.env.DATABASE_URL, 'billing') });
  *
- * A failover to an asynchronous replica can undo a swap, and so cause two leaders for a moment.
+ * A failover to an asynchronous replica can undo a swap, which can cause split brain for one lease.
  */
 import { type Connection, createConnection, type ResultSetHeader, type RowDataPacket } from 'mysql2/promise';
 import { RaftError } from 'raftbeat';

@@ -6,6 +6,7 @@
 // `dist/cjs` is for loaders that cannot require an ES module, such as Jest. The conditions that precede `require` in package.json
 // give the ES modules to all others (`module` for bundlers, `module-sync` for Node), so that a process loads only one copy.
 import { readFileSync, writeFileSync } from 'node:fs';
+import { basename } from 'node:path';
 import { build } from 'rolldown';
 
 const { exports, bin, dependencies, peerDependencies } = JSON.parse(readFileSync('package.json', 'utf8'));
@@ -15,21 +16,26 @@ const libraries = files.map(nameOf);
 const programs = [bin.raftbeat, './dist/cli/demo/peer.js'].map(nameOf);
 
 await Promise.all([
-  bundle([...libraries, ...programs], 'esm', 'dist', 'js'),
-  bundle(libraries, 'cjs', 'dist/cjs', 'cjs'),
+  bundle([...libraries, ...programs], 'esm', 'dist', '.js'),
+  bundle(libraries, 'cjs', 'dist/cjs', '-build.cjs'),
 ]);
 
-// Re-exports keep each class a single type in a project that both imports and requires it.
 for (const name of libraries) {
-  const root = '../'.repeat(name.split('/').length);
-  writeFileSync(`dist/cjs/${name}.d.cts`, `export * from '${root}${name}.js';\n`);
+  const esm = `${'../'.repeat(name.split('/').length)}${name}.js`;
+  // Re-exports keep each class a single type in a project that both imports and requires it.
+  writeFileSync(`dist/cjs/${name}.d.cts`, `export * from '${esm}';\n`);
+  // A bundler with custom conditions arrives here too, and must still get the ES module.
+  writeFileSync(
+    `dist/cjs/${name}.cjs`,
+    `try {\n  module.exports = require('${esm}');\n} catch {\n  module.exports = require('./${basename(name)}-build.cjs');\n}\n`,
+  );
 }
 
 function nameOf(file) {
   return file.slice('./dist/'.length, -'.js'.length);
 }
 
-function bundle(names, format, dir, extension) {
+function bundle(names, format, dir, suffix) {
   return build({
     input: Object.fromEntries(names.map((name) => [name, `src/${name}.ts`])),
     external: (id) => id.startsWith('node:') || packages.includes(id),
@@ -44,8 +50,8 @@ function bundle(names, format, dir, extension) {
       dir,
       // The declarations carry the docstrings. Here they would make up a third of the code to load.
       comments: { jsdoc: false },
-      entryFileNames: `[name].${extension}`,
-      chunkFileNames: `shared/[name].${extension}`,
+      entryFileNames: `[name]${suffix}`,
+      chunkFileNames: `shared/[name]${suffix}`,
       minifyInternalExports: false,
       codeSplitting: {
         groups: [

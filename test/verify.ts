@@ -143,7 +143,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     commands: [tests('verification/seeded-bugs')],
   },
   mutation: {
-    about: 'mutation testing of the core, the node, schedules and replicas',
+    about: 'mutation testing of the core, the node, schedules, replicas and fromEnv',
     minutes: 70,
     commands: ['node --import tsx test/verification/mutation/run.ts'],
   },

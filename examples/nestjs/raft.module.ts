@@ -16,8 +16,9 @@ const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModule
 
 function createNode(options: EnvOptions): RaftNode {
   const logger = new Logger('Raft');
-  // Test suites run in parallel, so each gets a single node with no files and no port. NODE_ENV=test would also match a staging cluster.
-  if (process.env['JEST_WORKER_ID'] ?? process.env['VITEST'])
+  // Test suites run in parallel, so each gets a single node with no files and no port. An environment variable would also match
+  // real instances that a test starts, and make each of them a leader.
+  if ('describe' in globalThis)
     return new RaftNode({
       ip: 'test',
       store: new MemoryStore(),

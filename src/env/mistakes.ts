@@ -40,7 +40,7 @@ export function secretWarnings(name: string, secrets: readonly string[]): readon
     if (cause === undefined) return [];
     const source = name === 'RAFTBEAT_SECRETS' ? `${name}[${at}]` : name;
     const message =
-      `${source} has ${cause}, which is used as part of the secret. Such a secret may be guessable, or differ between nodes. ` +
+      `${source} has ${cause}, and is used as written. Such a secret may be guessable, or differ between nodes. ` +
       'Rotate it with RAFTBEAT_SECRETS, or correct it on all nodes at once';
     return { code: 'SUSPICIOUS_VALUE', message };
   });
@@ -50,7 +50,7 @@ export function dataDirectoryWarnings(directory: string): readonly RaftWarning[]
   const cause = findMistake(PATH_MISTAKES, directory);
   if (cause === undefined) return [];
   const message =
-    `RAFTBEAT_DATA_DIR has ${cause}, which is used as part of the path, so the store is in "${resolve(directory)}". ` +
+    `RAFTBEAT_DATA_DIR has ${cause}, and is used as written, so the store is in "${resolve(directory)}". ` +
     'To correct the variable, stop the node and move its files to the intended directory';
   return [{ code: 'SUSPICIOUS_VALUE', message }];
 }

@@ -7,7 +7,8 @@ import type { HttpTransportOptions } from '../transports/http/options.js';
 export interface EnvOptions extends WithAnyLogger<Partial<RaftNodeOptions>> {
   /**
    * Options for the HTTP transport that `fromEnv` creates, such as `address`, `server` and `tls`. Omit `secret`, which overrides the
-   * environment's and so defeats a rotation through `RAFTBEAT_SECRETS`. With `address`, `RAFTBEAT_MEMBERS` and `RAFTBEAT_ADDRESS` hold node ids instead of addresses.
+   * environment's and so defeats a rotation through `RAFTBEAT_SECRETS`. With `address`, `RAFTBEAT_MEMBERS` and `RAFTBEAT_ADDRESS`
+   * hold node ids instead of addresses.
    *
    * @default none
    */
@@ -37,5 +38,5 @@ export function checkEnvOptions(options: EnvOptions): void {
   if (http === undefined) return;
   checkOption('http', typeof http === 'object' && http !== null, 'an object of HttpTransport options', http);
   checkOption('http', transport === undefined, 'undefined when the transport option is set');
-  checkOption('http.listen', !('listen' in http), 'no such option; use http.server to share a port');
+  checkOption('http.listen', !('listen' in http), 'undefined; use http.server to share a port');
 }

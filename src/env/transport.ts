@@ -32,11 +32,11 @@ export function newTransport(
   else if (bind !== undefined)
     warnings.push(ignored('RAFTBEAT_BIND', "the node shares the application's server"));
 
+  const variables = secretVariables(env);
   const secrets = http.secret === undefined ? readSecrets(env) : undefined;
-  if (http.secret !== undefined)
-    warnings.push(...secretVariables(env).map((name) => ignored(name, 'http.secret is set')));
-  if (secrets !== undefined) {
-    const [used = '', ...shadowed] = secretVariables(env);
+  if (secrets === undefined) warnings.push(...variables.map((name) => ignored(name, 'http.secret is set')));
+  else {
+    const [used = '', ...shadowed] = variables;
     options.secret = secrets;
     warnings.push(
       ...shadowed.map((name) => ignored(name, `${used} is also set`)),

@@ -41,7 +41,10 @@ export function resolveReplicaOptions(
   options: WithAnyLogger<ReplicaOptions>,
 ): WithAnyLogger<ReplicaOptions> & { readonly label: string } {
   if (!hasMethods(options?.record, 'read', 'swap'))
-    throw new RaftError('BAD_OPTION', "record must be a SharedRecord, such as inPostgres(pool, 'billing')");
+    throw new RaftError(
+      'BAD_OPTION',
+      "record must be a SharedRecord, such as inKubernetes('billing') or inPostgres(pool, 'billing')",
+    );
   const unknown = Object.keys(options).find((key) => !KEYS.includes(key));
   if (unknown !== undefined)
     throw new RaftError(

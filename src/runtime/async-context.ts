@@ -2,6 +2,7 @@
 
 interface AsyncResource {
   runInAsyncScope<T>(work: () => T): T;
+  emitDestroy(): unknown;
 }
 
 /** The subset of `AsyncLocalStorage` that the library uses. */
@@ -12,7 +13,7 @@ export interface ContextStorage<Value> {
 }
 
 interface AsyncHooks {
-  readonly AsyncResource: new (type: string) => AsyncResource;
+  readonly AsyncResource: new (type: string, options: object) => AsyncResource;
   readonly AsyncLocalStorage: new <Value>() => ContextStorage<Value>;
 }
 
@@ -21,7 +22,12 @@ const { process } = globalThis as {
 };
 const hooks = process?.getBuiltinModule?.('async_hooks');
 
-const captureContext = (): AsyncResource | undefined => hooks && new hooks.AsyncResource('raftbeat');
+/** The resource is marked as destroyed at once, or tools such as `jest --detectOpenHandles` would report it. It remains usable. */
+function captureContext(): AsyncResource | undefined {
+  const resource = hooks && new hooks.AsyncResource('raftbeat', { requireManualDestroy: true });
+  resource?.emitDestroy();
+  return resource;
+}
 
 /** The symbols under which a resource holds `AsyncLocalStorage` values: before Node 24, and since. */
 const CONTEXT_SYMBOLS = ['kResourceStore', 'context_frame'];

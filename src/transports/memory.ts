@@ -15,7 +15,7 @@ export class MemoryNetwork {
   }
 
   /**
-   * Cuts the node `ip` off from all others until `heal` is called. The node keeps running, and stays isolated if it restarts.
+   * Partitions the node `ip` from all others until `heal` is called. The node keeps running, and stays isolated if it restarts.
    *
    * @throws RaftError `BAD_OPTION` unless `ip` is a node id
    */

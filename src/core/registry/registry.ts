@@ -44,7 +44,7 @@ export interface RegistryOptions {
   readonly limits?: Partial<RegistryLimits>;
   /** Whether this node, as leader, restores the vote of a voter that lost its store. @default true */
   readonly readmit?: boolean;
-  /** Whether this node, as leader, refuses to remove the last voter with a priority above 0. @default false */
+  /** Whether this node, as leader, rejects the removal of the last voter with a priority above 0. @default false */
   readonly requireElectable?: boolean;
 }
 

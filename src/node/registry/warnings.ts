@@ -45,7 +45,9 @@ export function unelectableWarning(
   removed: string,
 ): RaftWarning | null {
   const gone = findMember(members, removed);
-  if (members.some((member) => member !== gone && canLead(member))) return null;
+  const voters = members.filter((member) => member !== gone && !member.observer);
+  // A node that is still joining knows no voters.
+  if (voters.length === 0 || voters.some(canLead)) return null;
   const message =
     `${removed} was the last voter with a priority above 0, so no leader can be elected. To keep using the cluster, run ` +
     '`raftbeat recover` as its health advises. Set requireElectable: true to have such a removal rejected';

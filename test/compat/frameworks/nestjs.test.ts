@@ -43,7 +43,7 @@ test('the stock unit tests pass', async () => {
   expect(await project.exec('npm', 'test')).toMatch(/Tests: +1 passed, 1 total/);
 });
 
-test('the stock e2e test passes in parallel suites, with no files and no open handles', async () => {
+test('the stock e2e test passes in parallel suites, and leaves no files', async () => {
   project.write('test/copy.e2e-spec.ts', project.read('test/app.e2e-spec.ts'));
   const output = await project.exec('npm', 'run', 'test:e2e', '--', '--maxWorkers=2');
   expect(output).toMatch(/Tests: +2 passed, 2 total/);
@@ -51,9 +51,17 @@ test('the stock e2e test passes in parallel suites, with no files and no open ha
   expect(existsSync(join(project.root, '.raftbeat'))).toBe(false);
 });
 
+test('Jest finds no open handle', async () => {
+  const output = await project.exec('npm', 'run', 'test:e2e', '--', '--detectOpenHandles');
+  expect(output).not.toContain('open handle');
+});
+
 test("the built service logs through Nest's Logger, and hands its schedule over at SIGTERM", async () => {
   await project.exec('npm', 'run', 'build');
-  const instances = await project.startCluster([process.execPath, 'dist/main.js']);
+  const instances = await project.startCluster([process.execPath, 'dist/main.js'], {
+    JEST_WORKER_ID: '1',
+    NODE_ENV: 'test',
+  });
   const [leader, others] = await splitBy(instances, /report sent/);
   expect(leader.run.output).toContain(`LOG [Raft] raftbeat: ${leader.ip} is now the leader`);
   leader.run.signal('SIGTERM');

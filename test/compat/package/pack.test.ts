@@ -72,7 +72,10 @@ test('every export target is in the package', () => {
 test.each(Object.keys(exports).filter((name) => name !== './package.json'))(
   'the CommonJS build of %s is strict, and exports the same names as the ES module',
   async (name) => {
-    const [esm, cjs] = [root + exports[name].default, root + exports[name].require.default];
+    const [esm, cjs] = [
+      root + exports[name].default,
+      root + exports[name].require.default.replace('.cjs', '-build.cjs'),
+    ];
     expect(Object.keys(createRequire(root)(cjs)).sort()).toEqual(Object.keys(await import(esm)).sort());
     expect(readFileSync(cjs, 'utf8')).toMatch(/^"use strict";/);
   },

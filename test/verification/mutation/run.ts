@@ -7,7 +7,7 @@ import { Stryker } from '@stryker-mutator/core';
 type MutantResult = Awaited<ReturnType<Stryker['runMutationTest']>>[number];
 
 /** The minimum mutation score for each part of the source, in percent. */
-const THRESHOLDS = { core: 95, node: 93, schedule: 75, replicas: 75 } as const;
+const THRESHOLDS = { core: 95, node: 93, schedule: 75, replicas: 75, env: 75 } as const;
 type Part = keyof typeof THRESHOLDS;
 const PARTS = Object.keys(THRESHOLDS) as readonly Part[];
 const FOLDERS = {
@@ -15,6 +15,7 @@ const FOLDERS = {
   node: ['wire', 'runtime', 'node'],
   schedule: ['schedule'],
   replicas: ['replicas'],
+  env: ['env'],
 };
 
 /** Only tests against a real server can judge these. */

@@ -17,6 +17,7 @@ const TESTS = {
   node: /^(unit\/(node|runtime|wire)\/(?!exit-signals-).*|stress\/fuzz\/(controller|decode))\.test\.ts$/,
   schedule: /^unit\/schedule\/(?!cost).*\.test\.ts$/,
   replicas: /^unit\/replicas\/.*\.test\.ts$/,
+  env: /^unit\/env\/(?!http|from-env).*\.test\.ts$/,
 };
 
 /** Tests run in tiers by duration, fastest first, because most mutants die early. */

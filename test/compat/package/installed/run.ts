@@ -97,10 +97,15 @@ async function checkOneCopy(): Promise<void> {
     import required from './required.cjs';
     console.log(RaftNode === required.RaftNode);`,
   );
-  for (const platform of ['node', 'browser'] as const)
+  const variants: BuildOptions[] = [
+    { platform: 'node' },
+    { platform: 'browser' },
+    { platform: 'node', conditions: ['production'] },
+  ];
+  for (const options of variants)
     await check(
-      `one copy, esbuild for ${platform}`,
-      async () => run(process.execPath, [await bundled('both.mjs', { platform })]),
+      `one copy, esbuild with ${JSON.stringify(options)}`,
+      async () => run(process.execPath, [await bundled('both.mjs', options)]),
       'true',
     );
   const file = join(folder, 'rolled.mjs');
