@@ -106,6 +106,8 @@ export class MysqlRecord implements SharedRecord {
     connection.on('error', () => {});
     // The server's default may be off, and a swap would then be undone when the connection closes.
     await connection.query('SET autocommit = 1');
+    // The server keeps waiting for a lock after the connection is dropped, so aborted calls would use up its connections.
+    await connection.query('SET innodb_lock_wait_timeout = 1, lock_wait_timeout = 1');
     return connection;
   }
 }

@@ -18,6 +18,7 @@ interface Collection {
 }
 
 interface ServerError {
+  readonly name?: unknown;
   readonly code?: unknown;
   readonly keyPattern?: object;
 }
@@ -28,10 +29,15 @@ const MAJORITY_WRITE = { writeConcern: { w: 'majority' } };
 const PRIMARY_READ = { readPreference: 'primary', readConcern: { level: 'majority' } };
 /** A collection's own collation may treat different values as equal. */
 const EXACT_MATCH = { collation: { locale: 'simple' } };
+const PLAIN_REPLY = { raw: false, promoteValues: true };
 
 const DUPLICATE_KEY = 11_000;
 /** Unauthorized, AuthenticationFailed, DocumentValidationFailure, and a duplicate in an index other than `_id`. */
 const MISCONFIGURED: readonly unknown[] = [13, 18, 121, DUPLICATE_KEY];
+
+const CLIENT_CLOSED =
+  'the MongoClient is closed. If its first connection failed, it does not try again: call `await client.connect()` before start(), ' +
+  'and exit or repeat that call if it rejects';
 
 const NOT_A_COLLECTION =
   "collection must be a Collection from the mongodb package, such as db.collection('raftbeat'). " +
@@ -51,18 +57,18 @@ export function inMongo(collection: MongoCollection, name: string): SharedRecord
   checkOption('name', typeof name === 'string' && name !== '', 'a non-empty string', name);
   const documents = collection as Collection;
   return {
-    read: (options) => call(options, (limits) => read(documents, name, limits)),
+    read: (options) => call(options, (common) => read(documents, name, common)),
     swap: (expected, next, options) =>
-      call(options, (limits) =>
+      call(options, (common) =>
         expected === null
-          ? insert(documents, name, next, limits)
-          : update(documents, name, expected, next, limits),
+          ? insert(documents, name, next, common)
+          : update(documents, name, expected, next, common),
       ),
   };
 }
 
-async function read(documents: Collection, _id: string, limits: object): Promise<string | null> {
-  const document = await documents.findOne({ _id }, { ...limits, ...PRIMARY_READ, ...EXACT_MATCH });
+async function read(documents: Collection, _id: string, common: object): Promise<string | null> {
+  const document = await documents.findOne({ _id }, { ...common, ...PRIMARY_READ, ...EXACT_MATCH });
   if (document === null) return null;
   if (typeof document.value === 'string') return document.value;
   throw new RaftError(
@@ -71,9 +77,9 @@ async function read(documents: Collection, _id: string, limits: object): Promise
   );
 }
 
-async function insert(documents: Collection, _id: string, value: string, limits: object): Promise<boolean> {
+async function insert(documents: Collection, _id: string, value: string, common: object): Promise<boolean> {
   try {
-    await documents.insertOne({ _id, value }, { ...limits, ...MAJORITY_WRITE });
+    await documents.insertOne({ _id, value }, { ...common, ...MAJORITY_WRITE });
     return true;
   } catch (error) {
     const { code, keyPattern = { _id: 1 } }: ServerError = Object(error);
@@ -87,23 +93,27 @@ async function update(
   _id: string,
   expected: string,
   value: string,
-  limits: object,
+  common: object,
 ): Promise<boolean> {
-  const options = { ...limits, ...MAJORITY_WRITE, ...EXACT_MATCH };
+  const options = { ...common, ...MAJORITY_WRITE, ...EXACT_MATCH };
   const { matchedCount } = await documents.updateOne({ _id, value: expected }, { $set: { value } }, options);
   return matchedCount === 1;
 }
 
-/** The driver cannot abort a write. The limits make the server give up, and from version 6.11 the driver too. */
+/**
+ * The driver cannot abort a write, so the limits make the server give up and the driver close a silent connection. `timeoutMS` would do
+ * both, but can crash the process in drivers 6.11 to 6.14.
+ */
 async function call<T>(
   { signal, timeoutMs }: RecordCallOptions,
-  run: (limits: object) => Promise<T>,
+  run: (common: object) => Promise<T>,
 ): Promise<T> {
-  const limitMs = timeoutMs && Math.ceil(timeoutMs);
+  const limits = timeoutMs && { maxTimeMS: Math.ceil(timeoutMs), socketTimeoutMS: Math.ceil(timeoutMs) };
   try {
-    return await abortable(signal, () => run(limitMs ? { maxTimeMS: limitMs, timeoutMS: limitMs } : {}));
+    return await abortable(signal, () => run({ ...PLAIN_REPLY, ...limits }));
   } catch (cause) {
-    const { code }: ServerError = Object(cause);
+    const { name, code }: ServerError = Object(cause);
+    if (name === 'MongoTopologyClosedError') throw new RaftError('STORE_FAILED', CLIENT_CLOSED, { cause });
     if (!MISCONFIGURED.includes(code)) throw cause;
     throw new RaftError('STORE_FAILED', `MongoDB rejected the call: ${reasonOf(cause)}`, { cause });
   }

@@ -1,4 +1,6 @@
 import { RaftError } from '../../core/errors.js';
+import type { RaftWarning } from '../../runtime/health/warnings.js';
+import type { LeaseEntry } from '../lease-entry.js';
 import type { ApiReply, LeaseAddress } from './api.js';
 
 const RBAC_DENIAL = /User "system:serviceaccount:([\w.-]+):([\w.-]+)" cannot /;
@@ -22,6 +24,16 @@ export function errorOf(reply: ApiReply, address: LeaseAddress): Error {
     );
   const advice = status === 401 ? ". The pod's service account token is not valid" : '';
   return new RaftError('STORE_FAILED', problem + advice);
+}
+
+export function foreignHolderWarning(
+  { label, timeoutMs }: LeaseEntry,
+  { namespace, name }: LeaseAddress,
+): RaftWarning {
+  const message =
+    `the Lease ${namespace}/${name} is held by ${JSON.stringify(label)}, which is not a raftbeat replica. No replica leads until it is ` +
+    `released, or nothing in it has changed for ${timeoutMs / 1_000} s. If that holder is gone for good, delete the Lease`;
+  return { code: 'STRANGER', message };
 }
 
 /** Names are quoted, because YAML would read one such as `1` or `on` as another type. */

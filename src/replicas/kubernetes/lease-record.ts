@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { RaftWarning } from '../../runtime/health/warnings.js';
 import type { DedicatedRecord, RecordCallOptions, SharedRecord } from '../record.js';
 import { type ApiReply, type LeaseAddress, LeaseApi } from './api.js';
-import { errorOf, isDenied } from './errors.js';
-import { type Lease, newLease, readValue, withValue } from './lease.js';
+import { errorOf, foreignHolderWarning, isDenied } from './errors.js';
+import { foreignEntry, type Lease, newLease, readValue, withValue } from './lease.js';
 
 /** How often a swap is repeated while only other fields of the Lease change. */
 const MAX_ATTEMPTS = 5;
@@ -52,14 +53,20 @@ export class LeaseRecord implements SharedRecord {
   }
 
   /** Its reads first check the permissions. Otherwise a replica that lacks `update` would find out only when the leader is gone. */
-  dedicated(): DedicatedRecord {
+  dedicated(warn?: (warning: RaftWarning) => void): DedicatedRecord {
     const record = new LeaseRecord(this.#address);
     let isChecked = false;
+    let foreignHolder: string | undefined;
     return {
       read: async (options) => {
         if (!isChecked) await record.#checkAccess(options);
         isChecked = true;
-        return record.read(options);
+        const value = await record.read(options);
+        const foreign = foreignEntry(record.#lease);
+        if (foreign !== null && foreign.label !== foreignHolder)
+          warn?.(foreignHolderWarning(foreign, this.#address));
+        foreignHolder = foreign?.label;
+        return value;
       },
       swap: (expected, next, options) => record.swap(expected, next, options),
       close: () => record.#api.close(),

@@ -33,23 +33,31 @@ export function newLease(name: string): Lease {
   return { ...type, metadata: { name } };
 }
 
+export function readValue(lease: Lease): string | null {
+  const foreign = foreignEntry(lease);
+  return foreign === null ? annotationOf(lease) : encodeEntry(foreign);
+}
+
 /** Other electors, such as client-go, ignore the annotation. Their holder therefore overrides it, as an entry that each renewal changes. */
-export function readValue({ metadata, spec = {} }: Lease): string | null {
-  const value = metadata.annotations?.[ANNOTATION] ?? null;
+export function foreignEntry(lease: Lease): LeaseEntry | null {
+  const { metadata, spec: { holderIdentity, leaseDurationSeconds } = {} } = lease;
+  const value = annotationOf(lease);
   const entry = entryOf(value);
-  const { holderIdentity, leaseDurationSeconds } = spec;
   const isElection = value === null || entry !== null;
-  if (!isElection || !holderIdentity || (entry !== null && holderIdentity === identityOf(entry)))
-    return value;
+  if (!isElection || !holderIdentity || (entry !== null && holderIdentity === identityOf(entry))) return null;
   const durationMs = Math.min(1_000 * (leaseDurationSeconds || DEFAULT_DURATION_SECONDS), MAX_MS);
-  return encodeEntry({
+  return {
     state: 'held',
     writer: `${metadata.uid}/${metadata.resourceVersion}`,
     sequence: 0,
     label: holderIdentity,
     term: entry?.term ?? 0,
     timeoutMs: Math.max(durationMs, entry?.timeoutMs ?? 0),
-  });
+  };
+}
+
+function annotationOf({ metadata }: Lease): string | null {
+  return metadata.annotations?.[ANNOTATION] ?? null;
 }
 
 /** @throws RaftError `TOO_LARGE` */

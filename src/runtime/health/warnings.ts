@@ -31,7 +31,7 @@ export interface RaftWarning {
    *   Or this node is an observer of such a node, and its data is no longer updated.
    * - `SLOW_JOB`: leadership was transferred while a job was still running.
    * - `START_DELAYED`: a pm2 worker is waiting for another process to release its store or port.
-   * - `STRANGER`: a node that is not in the member list is sending requests.
+   * - `STRANGER`: a node that is not in the member list is sending requests, or another elector holds a replica's Kubernetes Lease.
    * - `SUSPICIOUS_VALUE`: a secret or the data directory contains something like quotes, a comment or an unexpanded variable.
    * - `UNKNOWN_OPTION`: a member field or an environment variable is ignored, probably because it is misspelled.
    * - `VOLATILE_REGISTRY`: a multi-node registry has no durable store, so overlapping restarts can lose the quorum and the data.

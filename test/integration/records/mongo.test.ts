@@ -1,3 +1,4 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import { MongoClient } from 'mongodb';
 import { inMongo } from 'raftbeat/replicas';
 import { recordContract } from 'raftbeat/testing';
@@ -6,7 +7,9 @@ import { nowMs } from '../../bench/failover/watch.js';
 import { snippetsOfKind } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { cleanups } from '../../support/cleanups.js';
+import { freeAddress } from '../../unit/transports/ports.js';
 import { Fleet } from '../replicas/fleet.js';
+import { FaultyProxy } from '../replicas/proxy.js';
 import { command, findMongo, ReplicaSet, startMongod } from './mongo-server.js';
 import { connected, newReplica, recordSuite } from './suite.js';
 
@@ -52,6 +55,35 @@ describe.skipIf(bin === null)('a record in a MongoDB replica set', () => {
       code: 'STORE_MISMATCH',
     });
     await expect(newReplica(inMongo(users, 'free')).start()).rejects.toMatchObject({ code: 'STORE_FAILED' });
+  });
+
+  test.each([{ raw: true }, { promoteValues: false }])(
+    'the contract passes on a client with %j',
+    async (options) => {
+      const own = new MongoClient(set.url, options);
+      cleanups.push(() => own.close());
+      const cases = recordContract({ open: (name) => inMongo(own.db().collection('raftbeat'), name) });
+      await expect(Promise.all(cases.map(({ run }) => run()))).resolves.toHaveLength(cases.length);
+    },
+  );
+
+  test('health says what to do if the client has given up on its first connection', async () => {
+    const url = `mongodb://${await freeAddress()}/test?serverSelectionTimeoutMS=100`;
+    const replica = newReplica(connected(url).open('billing'));
+    await replica.start();
+    await expect.poll(() => replica.metrics().health.text).toContain('await client.connect()');
+  });
+
+  test('the leader keeps its term when its connection goes silent, and closes that connection', async () => {
+    using proxy = await FaultyProxy.start((await set.primary()).port);
+    const own = new MongoClient(`mongodb://127.0.0.1:${proxy.port}/test?directConnection=true&maxPoolSize=1`);
+    const leader = newReplica(inMongo(own.db().collection('raftbeat'), 'silent'), 5_000);
+    const { signal } = await leader.elect();
+    proxy.silence();
+    await delay(5_000);
+    expect(signal.aborted).toBe(false);
+    await leader.stop();
+    await own.close();
   });
 
   test('start() fails with a wrong password, and without privileges', async () => {

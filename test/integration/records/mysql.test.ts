@@ -98,6 +98,20 @@ describe.each([
     await leader.stop();
   });
 
+  test('replicas behind a locked row leave no waiting connections behind', async () => {
+    const replica = newReplica(connected(url()).open('locked'), 1_000);
+    await replica.elect();
+    const locker = await createConnection(url());
+    await locker.query("SELECT * FROM raftbeat_records WHERE name = 'locked' FOR UPDATE");
+    await delay(6_000);
+    const [waiting] = await locker.query(
+      "SELECT id FROM information_schema.processlist WHERE info LIKE 'UPDATE%'",
+    );
+    await locker.end();
+    expect((waiting as unknown[]).length).toBeLessThanOrEqual(4);
+    await replica.elect();
+  });
+
   test('a replica leads again after the server crashes', async () => {
     const replica = newReplica(connected(url()).open('crash'));
     const { fencingToken } = await replica.elect();

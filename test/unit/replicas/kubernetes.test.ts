@@ -215,6 +215,22 @@ describe('inKubernetes', () => {
     expect(error.message).toMatch(message);
   });
 
+  test('warns once about each foreign holder', async () => {
+    const server = fakeServer();
+    const warn = vi.fn();
+    const dedicated = server.open().dedicated!(warn);
+    for (const holderIdentity of ['', 'old-pod', 'old-pod', 'other-pod']) {
+      const metadata = { name: 'billing', resourceVersion: `${++server.version}` };
+      server.lease = { metadata, spec: { holderIdentity, leaseDurationSeconds: 3_600 } };
+      await dedicated.read(call);
+    }
+    expect(warn.mock.calls).toEqual(
+      ['old-pod', 'other-pod'].map((holder) => [
+        { code: 'STRANGER', message: expect.stringMatching(`shop/billing is held by "${holder}".* 3600 s`) },
+      ]),
+    );
+  });
+
   test("a proxy's 404 is not a missing Lease", async () => {
     const server = fakeServer();
     server.get.mockResolvedValue(reply(404));

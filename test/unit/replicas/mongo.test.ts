@@ -18,16 +18,20 @@ test('stores { _id, value } with majority writes, primary reads and exact matche
   expect([await record.read(call), await record.read(call)]).toEqual([null, 'a']);
   expect(await record.swap(null, 'a', call)).toBe(true);
   expect([await record.swap('a', 'b', limited), await record.swap('a', 'b', limited)]).toEqual([true, false]);
+  const decoding = { raw: false, promoteValues: true };
   const [writeConcern, collation] = [{ w: 'majority' }, { locale: 'simple' }];
   expect(findOne.mock.lastCall).toStrictEqual([
     { _id: 'billing' },
-    { readPreference: 'primary', readConcern: { level: 'majority' }, collation },
+    { ...decoding, readPreference: 'primary', readConcern: { level: 'majority' }, collation },
   ]);
-  expect(insertOne.mock.lastCall).toStrictEqual([{ _id: 'billing', value: 'a' }, { writeConcern }]);
+  expect(insertOne.mock.lastCall).toStrictEqual([
+    { _id: 'billing', value: 'a' },
+    { ...decoding, writeConcern },
+  ]);
   expect(updateOne.mock.lastCall).toStrictEqual([
     { _id: 'billing', value: 'a' },
     { $set: { value: 'b' } },
-    { writeConcern, collation, maxTimeMS: 3, timeoutMS: 3 },
+    { ...decoding, writeConcern, collation, maxTimeMS: 3, socketTimeoutMS: 3 },
   ]);
 });
 
@@ -38,6 +42,7 @@ test.each([
   [{ code: 13 }, 'STORE_FAILED'],
   [{ code: 18 }, 'STORE_FAILED'],
   [{ code: 121 }, 'STORE_FAILED'],
+  [{ name: 'MongoTopologyClosedError' }, 'STORE_FAILED'],
   [{ code: 189 }, 189],
 ])('an insert that fails with %j gives %s', async (error, outcome) => {
   const { record, insertOne } = fake();
