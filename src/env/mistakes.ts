@@ -1,6 +1,6 @@
 // Detects values that an env file passed on more literally than their author meant. They are still used as written: correcting a secret
 // would split a cluster during its upgrade, and correcting a path would orphan the store.
-import { resolve } from 'node:path';
+import { resolve, sep } from 'node:path';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 
 type Mistake = readonly [pattern: RegExp, cause: string];
@@ -47,10 +47,14 @@ export function secretWarnings(name: string, secrets: readonly string[]): readon
 }
 
 export function dataDirectoryWarnings(directory: string): readonly RaftWarning[] {
+  const path = resolve(directory);
   const cause = findMistake(PATH_MISTAKES, directory);
-  if (cause === undefined) return [];
-  const message =
-    `RAFTBEAT_DATA_DIR has ${cause}, and is used as written, so the store is in "${resolve(directory)}". ` +
-    'To correct the variable, stop the node and move its files to the intended directory';
+  // The standalone server of Next.js changes into its build output.
+  if (cause === undefined && !path.split(sep).includes('.next')) return [];
+  const problem =
+    cause === undefined
+      ? `the store is in "${path}", which next build erases, so RAFTBEAT_DATA_DIR must be an absolute path outside it`
+      : `RAFTBEAT_DATA_DIR has ${cause}, and is used as written, so the store is in "${path}"`;
+  const message = `${problem}. To correct the variable, stop the node and move its files to the intended directory`;
   return [{ code: 'SUSPICIOUS_VALUE', message }];
 }

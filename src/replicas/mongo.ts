@@ -2,7 +2,7 @@ import { checkOption, RaftError } from '../core/errors.js';
 import { hasMethods } from '../runtime/options.js';
 import { reasonOf } from '../runtime/reason.js';
 import { abortable } from './abortable.js';
-import type { RecordCallOptions, SharedRecord } from './record.js';
+import type { DedicatedRecord, RecordCallOptions, SharedRecord } from './record.js';
 
 /** A `Collection` from the `mongodb` package. Only its shape is declared, so that raftbeat does not depend on `mongodb`. */
 export interface MongoCollection {
@@ -12,7 +12,10 @@ export interface MongoCollection {
 }
 
 interface Collection {
-  findOne(filter: object, options: object): Promise<{ readonly value?: unknown } | null>;
+  findOne(
+    filter: object,
+    options: object,
+  ): Promise<{ readonly _id: unknown; readonly value?: unknown } | null>;
   insertOne(document: object, options: object): Promise<unknown>;
   updateOne(filter: object, update: object, options: object): Promise<{ readonly matchedCount: number }>;
 }
@@ -56,7 +59,7 @@ export function inMongo(collection: MongoCollection, name: string): SharedRecord
     throw new RaftError('BAD_OPTION', NOT_A_COLLECTION);
   checkOption('name', typeof name === 'string' && name !== '', 'a non-empty string', name);
   const documents = collection as Collection;
-  return {
+  const record: SharedRecord = {
     read: (options) => call(options, (common) => read(documents, name, common)),
     swap: (expected, next, options) =>
       call(options, (common) =>
@@ -65,15 +68,39 @@ export function inMongo(collection: MongoCollection, name: string): SharedRecord
           : update(documents, name, expected, next, common),
       ),
   };
+  return { ...record, dedicated: () => checkingAccess(record) };
 }
 
+/**
+ * The driver cannot set a connection aside, but a replica's first read can check that it may update. Otherwise it would find out only when
+ * it tries to lead.
+ */
+function checkingAccess(record: SharedRecord): DedicatedRecord {
+  let isChecked = false;
+  return {
+    async read(options) {
+      // This changes nothing, whatever the value is.
+      if (!isChecked) await record.swap('', '', options);
+      isChecked = true;
+      return record.read(options);
+    },
+    swap: record.swap,
+    close() {},
+  };
+}
+
+/** It uses the collection's collation, which is that of the `_id` index, to find a document that would block the insert. */
 async function read(documents: Collection, _id: string, common: object): Promise<string | null> {
-  const document = await documents.findOne({ _id }, { ...common, ...PRIMARY_READ, ...EXACT_MATCH });
+  const document = await documents.findOne({ _id }, { ...common, ...PRIMARY_READ });
   if (document === null) return null;
-  if (typeof document.value === 'string') return document.value;
+  if (document._id === _id && typeof document.value === 'string') return document.value;
+  const problem =
+    document._id === _id
+      ? 'holds other data'
+      : `has the same _id as ${JSON.stringify(document._id)} under the collection's collation`;
   throw new RaftError(
     'STORE_MISMATCH',
-    `the document ${JSON.stringify(_id)} holds other data; give raftbeat its own collection`,
+    `the document ${JSON.stringify(_id)} ${problem}; use another name, or give raftbeat its own collection`,
   );
 }
 

@@ -140,10 +140,17 @@ class Takeover {
     if (owner !== null && !releasedTokens.has(owner.token)) {
       const isAlive = (await isRunning(owner, this.#self)) ?? (await this.#isTouched(owner));
       if (isAlive === null) return false;
-      const message = `${this.#path} is held by process ${owner.pid}: stop that process, or give each node its own store`;
-      if (isAlive) throw new RaftError('STORE_IN_USE', message);
+      if (isAlive) throw this.#inUse(owner);
     }
     return this.#remove(text, 0);
+  }
+
+  #inUse({ pid, namespace }: LockOwner): RaftError {
+    const advice =
+      pid === this.#self.pid && namespace === this.#self.namespace
+        ? 'that is this process, so give each node in it its own store. If a watcher such as bun --watch has reloaded it in place, use a MemoryStore in development'
+        : 'stop that process, or give each node its own store';
+    return new RaftError('STORE_IN_USE', `${this.#path} is held by process ${pid}: ${advice}`);
   }
 
   /** Whether the owner still touches the file; null while it is too early to tell. */

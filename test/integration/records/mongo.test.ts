@@ -43,6 +43,10 @@ describe.skipIf(bin === null)('a record in a MongoDB replica set', () => {
   test('the contract passes in a collection whose collation ignores case and spaces', async () => {
     const collation = { locale: 'en', strength: 1, alternate: 'shifted' };
     const collection = await client.db().createCollection('collated', { collation });
+    await inMongo(collection, 'billing').swap(null, 'a', call());
+    await expect(inMongo(collection, 'Billing').read(call())).rejects.toMatchObject({
+      code: 'STORE_MISMATCH',
+    });
     const cases = recordContract({ open: (name) => inMongo(collection, name) });
     await expect(Promise.all(cases.map(({ run }) => run()))).resolves.toHaveLength(cases.length);
   });

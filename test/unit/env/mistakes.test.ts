@@ -134,6 +134,12 @@ test.each(['/data/c#', '/my data/100%', '//server/c$/data'])(
   },
 );
 
+test('warns if the store is in the build output of Next.js', () => {
+  expect(warningsOf({ RAFTBEAT_DATA_DIR: '/app/.next/standalone/.raftbeat' })).toEqual([
+    { code: 'SUSPICIOUS_VALUE', message: expect.stringMatching(/next build erases.*RAFTBEAT_DATA_DIR/) },
+  ]);
+});
+
 test('a variable that an option overrides is not checked', () => {
   const env = { RAFTBEAT_DATA_DIR: '$HOME', RAFTBEAT_SECRET: `"${SECRET}"` };
   expect(warningsOf(env, { store: new MemoryStore(), http: { secret: SECRET } })).toEqual([

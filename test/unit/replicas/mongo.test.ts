@@ -22,7 +22,7 @@ test('stores { _id, value } with majority writes, primary reads and exact matche
   const [writeConcern, collation] = [{ w: 'majority' }, { locale: 'simple' }];
   expect(findOne.mock.lastCall).toStrictEqual([
     { _id: 'billing' },
-    { ...decoding, readPreference: 'primary', readConcern: { level: 'majority' }, collation },
+    { ...decoding, readPreference: 'primary', readConcern: { level: 'majority' } },
   ]);
   expect(insertOne.mock.lastCall).toStrictEqual([
     { _id: 'billing', value: 'a' },
@@ -54,6 +54,22 @@ test('a document without a string value is never taken for a missing one', async
   const { record, findOne } = fake();
   findOne.mockResolvedValue({ _id: 'billing', value: 7 });
   await expect(record.read(call)).rejects.toMatchObject({ code: 'STORE_MISMATCH' });
+});
+
+test("another name's document is never taken for this one", async () => {
+  const { record, findOne } = fake();
+  findOne.mockResolvedValue({ _id: 'Billing', value: 'a' });
+  await expect(record.read(call)).rejects.toThrow(/"billing" has the same _id as "Billing"/);
+});
+
+test("a replica's reads check the privilege to update until that has worked once", async () => {
+  const { record, findOne, updateOne } = fake();
+  findOne.mockResolvedValue(null);
+  updateOne.mockRejectedValueOnce({ code: 13 }).mockResolvedValue({ matchedCount: 0 });
+  const dedicated = record.dedicated!();
+  await expect(dedicated.read(call)).rejects.toMatchObject({ code: 'STORE_FAILED' });
+  expect([await dedicated.read(call), await dedicated.read(call)]).toEqual([null, null]);
+  expect(updateOne).toHaveBeenCalledTimes(2);
 });
 
 test('an aborted call rejects although the driver never answers', async () => {
