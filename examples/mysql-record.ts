@@ -5,6 +5,7 @@
  *
  * A failover to an asynchronous replica can undo a swap, which can cause split brain for one lease.
  */
+import { connect, type Socket } from 'node:net';
 import { type Connection, createConnection, type ResultSetHeader, type RowDataPacket } from 'mysql2/promise';
 import { RaftError } from 'raftbeat';
 import type { RecordCallOptions, SharedRecord } from 'raftbeat/replicas';
@@ -15,11 +16,12 @@ export const CREATE_TABLE: string =
 
 const DUPLICATE_ENTRY = 1062;
 /** Wrong credentials, missing privileges, and a missing database or table. */
-const MISCONFIGURED = [1044, 1045, 1049, 1142, 1146];
+const MISCONFIGURED = [1044, 1045, 1046, 1049, 1142, 1146];
 
 export class MysqlRecord implements SharedRecord {
   readonly #url: string;
   readonly #name: string;
+  #socket: Socket | null = null;
   #connection: Promise<Connection> | null = null;
 
   /** It opens its own connection. One from the application's pool could be inside a transaction that later undoes a swap. */
@@ -50,10 +52,7 @@ export class MysqlRecord implements SharedRecord {
 
   /** Drops the connection without waiting for the server; a later call opens another. Call it yourself on a record for schedules. */
   close(): void {
-    this.#connection?.then(
-      (connection) => connection.destroy(),
-      () => {},
-    );
+    this.#socket?.destroy();
     this.#connection = null;
   }
 
@@ -92,7 +91,7 @@ export class MysqlRecord implements SharedRecord {
     } catch (cause) {
       // After a failover, only a new connection reaches the new primary.
       if (errnoOf(cause) !== DUPLICATE_ENTRY && !signal.aborted) this.close();
-      // A RaftError fails start(). Any other error counts as an outage, and the replica keeps retrying.
+      // A RaftError in the first read fails start(). After any other error, the replica warns and keeps retrying.
       if (!MISCONFIGURED.includes(errnoOf(cause))) throw cause;
       throw new RaftError('STORE_FAILED', (cause as Error).message, { cause });
     } finally {
@@ -101,7 +100,14 @@ export class MysqlRecord implements SharedRecord {
   }
 
   async #connect(): Promise<Connection> {
-    const connection = await createConnection(this.#url);
+    // The driver's own destroy() waits for the server to close the socket, and so keeps the process alive.
+    const { hostname, port } = new URL(this.#url);
+    this.#socket = connect({
+      host: hostname.replace(/^\[|]$/g, ''),
+      port: Number(port || 3306),
+      noDelay: true,
+    });
+    const connection = await createConnection({ uri: this.#url, stream: this.#socket });
     // The next call reports a lost connection. Without a listener, it would crash the process.
     connection.on('error', () => {});
     // The server's default may be off, and a swap would then be undone when the connection closes.

@@ -26,6 +26,9 @@ const MAX_QUIET_CONFLICTS = 3;
 
 const PREDECESSOR_POLL_MS = 100;
 
+/** How long a step may wait for a silent record once the node has stopped. Meanwhile the process cannot exit. */
+const STOPPED_STEP_MS = 5_000;
+
 const storeDelayMs = (failures: number): number => Math.min(50 * 2 ** (failures - 1), 5_000);
 
 /** One `schedule` call. It is a single loop, which keeps the async context of that call. */
@@ -53,6 +56,8 @@ export class Runner implements Task {
   /** Set when a former leader has stopped trying to record its attempt. It tries again as the leader. */
   #hasGivenUp = false;
   #releaseHandover: (() => void) | null = null;
+  #isInStep = false;
+  #cancelStepLimit: (() => void) | null = null;
 
   constructor(schedule: Registration, hooks: TaskHooks) {
     this.#schedule = schedule;
@@ -97,6 +102,7 @@ export class Runner implements Task {
     this.#sleeper.wakeNow();
     this.#attempt?.checkLeadership();
     this.#attempt?.interrupt(this.#schedule.signal?.reason, true);
+    this.#limitStep();
   }
 
   /** The job that blocks this schedule may belong to an earlier registration. Only the latest one lists it. */
@@ -132,14 +138,31 @@ export class Runner implements Task {
 
   async #tryStep(): Promise<void> {
     this.#sleeper.reset();
+    this.#isInStep = true;
+    this.#limitStep();
     try {
       const untilMs = await this.#step();
+      this.#endStep();
       this.#failures = null;
       this.#holdHandover();
       await (untilMs === null ? this.#schedule.shared.pacer.turn() : this.#sleep({ untilMs }));
     } catch (cause) {
+      this.#endStep();
       await this.#backOff(cause);
     }
+  }
+
+  /** Closing the store makes its calls reject with `NOT_RUNNING`. */
+  #limitStep(): void {
+    const { clock, store } = this.#schedule;
+    if (this.#isInStep && this.#isClosed && !this.#hooks.isRunning())
+      this.#cancelStepLimit ??= clock.setTimer(() => store.close(), STOPPED_STEP_MS);
+  }
+
+  #endStep(): void {
+    this.#isInStep = false;
+    this.#cancelStepLimit?.();
+    this.#cancelStepLimit = null;
   }
 
   /** Makes one transition and returns null, or returns the wall-clock time until which there is nothing to do. */
