@@ -111,12 +111,12 @@ export class Deployment {
   }
 
   /** Advances time until `promise` settles. */
-  async settle<T>(promise: Promise<T>): Promise<T> {
+  async settle<T>(promise: Promise<T>, ms?: number): Promise<T> {
     let isSettled = false;
     void Promise.allSettled([promise]).then(() => {
       isSettled = true;
     });
-    await this.until(() => isSettled);
+    await this.until(() => isSettled, ms);
     return promise;
   }
 }

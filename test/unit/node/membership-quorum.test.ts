@@ -210,6 +210,39 @@ describe('a leader that removes itself while witnesses have newer data than its 
     expect(cluster.leaders).toEqual([A]);
   });
 
+  test('accepts a small lag once the wait is over, and commits when that voter has caught up', async () => {
+    const cluster = await led(WITH_WITNESSES, { registry: { maxMessageSize: 100 } });
+    await cluster.stop(B);
+    for (let key = 0; key < 60; key++) await cluster.settle(cluster.node(A).publish(`k${key}`, key));
+    delayData(cluster, H / 2);
+    await cluster.start([B]);
+    await cluster.until(() => cluster.node(B).leader !== null);
+    await cluster.settle(cluster.node(A).removePeer(A), 20 * L);
+    await cluster.crash(A);
+    expect(await cluster.leader()).toBe(B);
+  });
+
+  test('does not wait for a second successor', async () => {
+    const cluster = await led([B, C, { ip: D, priority: 0 }]);
+    delayData(cluster, H);
+    await cluster.settle(cluster.node(A).publish('k', 1));
+    const began = cluster.world.now;
+    await cluster.settle(cluster.node(A).removePeer(A));
+    expect(cluster.world.now - began).toBeLessThan(H / 2);
+  });
+
+  test.each([
+    ['another node is removed', WITH_WITNESSES, D],
+    ['the only node that cannot lead is an observer', [B, C, { ip: D, observer: true }], A],
+  ])('does not hold back writes if %s', async (_, others, removed) => {
+    const cluster = await led(others as never);
+    cluster.network.treat((from) => (from === A ? { does: 'carry', replyMs: 10 } : null));
+    void cluster.node(A).removePeer(removed);
+    await cluster.until(() => !cluster.node(A).members.some(({ ip }) => ip === removed));
+    const outcome = await cluster.settle(cluster.node(A).publish('k', 1)).catch(({ code }) => code);
+    expect(outcome).not.toBe('BUSY');
+  });
+
   test('takes no more writes, and keeps leading until that voter has the removal', async () => {
     const cluster = await led(WITH_WITNESSES);
     const heal = cluster.network.treat((_, to, request) =>

@@ -1,5 +1,6 @@
 // The integration tests use a real API server. These use a fake with the same update rules.
-import { rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inKubernetes } from 'raftbeat/replicas';
 import { recordContract } from 'raftbeat/testing';
@@ -7,8 +8,6 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { type ApiReply, LeaseApi } from '../../../src/replicas/kubernetes/api.js';
 import { type Lease, newLease, readValue, withValue } from '../../../src/replicas/kubernetes/lease.js';
 import { decodeEntry, encodeEntry, type LeaseEntry } from '../../../src/replicas/lease-entry.js';
-import { cleanups } from '../../support/cleanups.js';
-import { makeDirectory } from '../stores/places.js';
 
 const call = { signal: new AbortController().signal };
 const reply = (status: number, body: object = {}, retryAfterMs = 0): ApiReply => ({
@@ -21,14 +20,16 @@ const DENIED = reply(403, {
 });
 let directory: string;
 
-beforeEach(async () => {
-  const [made, remove] = await makeDirectory();
-  cleanups.push(remove);
-  directory = made;
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'raftbeat-account-'));
   for (const file of ['token', 'ca.crt', 'namespace']) writeFileSync(join(directory, file), 'shop\n');
   vi.stubEnv('KUBERNETES_SERVICE_HOST', '127.0.0.1');
 });
-afterEach(() => void vi.unstubAllEnvs());
+afterEach(() => {
+  vi.unstubAllEnvs();
+  vi.restoreAllMocks();
+  rmSync(directory, { recursive: true });
+});
 
 /** Replaces the API server with one Lease in memory. */
 function fakeServer({ ignoresUid = false } = {}) {
@@ -251,7 +252,7 @@ describe('inKubernetes', () => {
     async (verb) => {
       const server = fakeServer();
       server[verb].mockResolvedValue(DENIED);
-      const options = { signal: AbortSignal.timeout(1_500), timeoutMs: 500 };
+      const options = { signal: AbortSignal.timeout(1_500), timeoutMs: 300 };
       await expect(server.open().dedicated!().read(options)).rejects.toMatchObject({ code: 'STORE_FAILED' });
     },
   );

@@ -13,7 +13,7 @@ import { load, run } from './vitest.js';
 /** Only in-process tests that import the source directly: no sockets, child processes or builds. */
 const TESTS = {
   // Joining takes several nodes and restarts, so its rules are tested on whole nodes.
-  core: /^unit\/(core\/(?!pure).*|scenarios\/.*|node\/(first-election|membership-quorum|new-nodes|readmission|sole-founder))\.test\.ts$/,
+  core: /^unit\/(core\/(?!pure).*|scenarios\/.*|node\/(first-election|membership-quorum|new-nodes|readmission|recovery-advice|sole-founder))\.test\.ts$/,
   node: /^(unit\/(node|runtime|wire)\/(?!exit-signals-).*|stress\/fuzz\/(controller|decode))\.test\.ts$/,
   schedule: /^unit\/schedule\/(?!cost).*\.test\.ts$/,
   replicas: /^unit\/replicas\/.*\.test\.ts$/,
