@@ -182,14 +182,20 @@ describe('a leader that removes itself while witnesses have newer data than its 
         : null,
     );
 
+  /** b:1 has just restarted, and lacks `batches` batches that take `ms` each. */
+  async function withLaggingSuccessor(batches: number, ms: number, sendBeatOnly = false) {
+    const cluster = await led(WITH_WITNESSES, { registry: { maxMessageSize: 100 }, sendBeatOnly });
+    await cluster.stop(B);
+    for (let key = 0; key < batches; key++) await cluster.settle(cluster.node(A).publish(`k${key}`, key));
+    delayData(cluster, ms);
+    await cluster.start([B]);
+    return cluster;
+  }
+
   test.each([false, true])(
     'hands over once that voter has caught up (sendBeatOnly: %s)',
     async (sendBeatOnly) => {
-      const cluster = await led(WITH_WITNESSES, { registry: { maxMessageSize: 100 }, sendBeatOnly });
-      await cluster.stop(B);
-      for (let key = 0; key < 20; key++) await cluster.settle(cluster.node(A).publish(`k${key}`, key));
-      delayData(cluster, 10);
-      await cluster.start([B]);
+      const cluster = await withLaggingSuccessor(20, 10, sendBeatOnly);
       await cluster.settle(cluster.node(A).removePeer(A));
       await cluster.crash(A);
       expect(await cluster.leader()).toBe(B);
@@ -198,11 +204,7 @@ describe('a leader that removes itself while witnesses have newer data than its 
   );
 
   test('rejects the removal if that voter stays far behind', async () => {
-    const cluster = await led(WITH_WITNESSES, { registry: { maxMessageSize: 100 } });
-    await cluster.stop(B);
-    for (let key = 0; key < 200; key++) await cluster.settle(cluster.node(A).publish(`k${key}`, key));
-    delayData(cluster, H / 2);
-    await cluster.start([B]);
+    const cluster = await withLaggingSuccessor(200, H / 2);
     await expect(cluster.settle(cluster.node(A).removePeer(A))).rejects.toMatchObject({
       code: 'BUSY',
       message: 'b:1 is still catching up; retry later',
@@ -211,11 +213,7 @@ describe('a leader that removes itself while witnesses have newer data than its 
   });
 
   test('accepts a small lag once the wait is over, and commits when that voter has caught up', async () => {
-    const cluster = await led(WITH_WITNESSES, { registry: { maxMessageSize: 100 } });
-    await cluster.stop(B);
-    for (let key = 0; key < 60; key++) await cluster.settle(cluster.node(A).publish(`k${key}`, key));
-    delayData(cluster, H / 2);
-    await cluster.start([B]);
+    const cluster = await withLaggingSuccessor(60, H / 2);
     await cluster.until(() => cluster.node(B).leader !== null);
     await cluster.settle(cluster.node(A).removePeer(A), 20 * L);
     await cluster.crash(A);
