@@ -32,7 +32,7 @@ export function foreignHolderWarning(
 ): RaftWarning {
   const message =
     `the Lease ${namespace}/${name} is held by ${JSON.stringify(label)}, which is not a raftbeat replica. No replica leads until it is ` +
-    `released, or nothing in it has changed for ${timeoutMs / 1_000} s. If that holder is gone for good, delete the Lease`;
+    `released, or nothing in it has changed for ${timeoutMs / 1_000} s. If that holder will not return, delete the Lease`;
   return { code: 'STRANGER', message };
 }
 
