@@ -6,7 +6,7 @@ import { checkOption, RaftError } from '../core/errors.js';
 import { reasonOf } from '../runtime/reason.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import { parsed } from '../wire/parse-json.js';
-import { soleRecipient, subscribeWithTimeout, wellFormed } from './shared/broker.js';
+import { soleRecipient, subscribeWithTimeout, wellFormed, withTimeout } from './shared/broker.js';
 import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
 
 /**
@@ -136,7 +136,9 @@ class RedisBus implements Bus {
     };
     this.#subscriber.on('message', this.#listen);
     await subscribeWithTimeout(
-      async () => {
+      async (timeout) => {
+        // ioredis would send SUBSCRIBE ahead of its ready check, which then fails and drops the subscription.
+        while (this.#subscriber.status === 'connect') await delay(10, undefined, { signal: timeout });
         await this.#subscriber.subscribe(...this.#channels);
         await this.#verifyDelivery();
       },
@@ -168,11 +170,16 @@ class RedisBus implements Bus {
     const server = JSON.stringify((await this.#client.call?.('HELLO').catch(() => null)) ?? null);
     if (/"role"[,:]"replica"/.test(server))
       throw new RaftError('BAD_OPTION', 'client must be connected to the Redis primary, not a replica');
-    this.#isEchoed = false;
+    const count = await withTimeout(FIRST_ECHO_MS, (timeout) => this.#publishUntilEchoed(timeout));
+    this.#countsAll = count > 0 && !/"mode"[,:]"cluster"/.test(server);
+  }
+
+  /** Returns the number of subscribers that the last PUBLISH reported. */
+  async #publishUntilEchoed(timeout: AbortSignal): Promise<number> {
     let count = 0;
     let publishError: unknown;
-    for (const end = performance.now() + FIRST_ECHO_MS; !this.#isEchoed; await delay(10)) {
-      if (performance.now() > end) throw noEcho(publishError);
+    for (this.#isEchoed = false; !this.#isEchoed; await delay(10)) {
+      if (timeout.aborted) throw noEcho(publishError);
       try {
         count = await this.#client.publish(this.#channels[0] ?? '', this.#echo);
         publishError = undefined;
@@ -180,7 +187,7 @@ class RedisBus implements Bus {
         publishError = error;
       }
     }
-    this.#countsAll = count > 0 && !/"mode"[,:]"cluster"/.test(server);
+    return count;
   }
 
   /**

@@ -4,6 +4,7 @@ import type { BusMessage } from './bus.js';
 
 /** How long startup waits for the broker, in ms. */
 const SUBSCRIBE_TIMEOUT_MS = 5_000;
+const TICK_MS = 250;
 
 /**
  * Returns the recipient of a unicast message, or null if the message belongs on the broadcast
@@ -19,29 +20,43 @@ export function wellFormed(ip: string): string {
 }
 
 /**
+ * Runs `task` with a signal that aborts after `ms`. A blocked event loop counts as a single tick, because the broker's
+ * reply may have arrived meanwhile and not been read yet. Services often block while they start.
+ */
+export async function withTimeout<T>(ms: number, task: (timeout: AbortSignal) => Promise<T>): Promise<T> {
+  const timeout = new AbortController();
+  let leftMs = ms;
+  const ticks = setInterval(() => {
+    leftMs -= TICK_MS;
+    if (leftMs <= 0) timeout.abort(new Error(`timed out after ${ms} ms`));
+  }, TICK_MS);
+  try {
+    return await task(timeout.signal);
+  } finally {
+    clearInterval(ticks);
+  }
+}
+
+/**
  * Subscribes and waits for the broker's confirmation. Calls `undo` on failure.
  *
  * @throws RaftError `UNREACHABLE` on rejection or timeout; a RaftError from `subscribe` is rethrown
  */
 export async function subscribeWithTimeout(
-  subscribe: () => Promise<unknown>,
+  subscribe: (timeout: AbortSignal) => Promise<unknown>,
   undo: () => Promise<void>,
 ): Promise<void> {
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(
-      () => reject(new Error(`timed out after ${SUBSCRIBE_TIMEOUT_MS} ms`)),
-      SUBSCRIBE_TIMEOUT_MS,
-    );
-  });
   try {
-    await Promise.race([subscribe(), late]);
+    await withTimeout(SUBSCRIBE_TIMEOUT_MS, (timeout) => {
+      const late = new Promise((_, reject) =>
+        timeout.addEventListener('abort', () => reject(timeout.reason)),
+      );
+      return Promise.race([subscribe(timeout), late]);
+    });
   } catch (cause) {
     await undo();
     if (cause instanceof RaftError) throw cause;
     const what = `the broker did not confirm the subscription: ${reasonOf(cause)}`;
     throw new RaftError('UNREACHABLE', what, { cause });
-  } finally {
-    clearTimeout(timer);
   }
 }

@@ -2,6 +2,7 @@ import { type RaftError, RaftNode } from 'raftbeat';
 import { transportContract } from 'raftbeat/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { Receive } from '../../../src/runtime/transport.js';
+import { blockEventLoop } from '../../support/block.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../unit/transports/http-kit.js';
 import { proxyTo } from '../../unit/transports/proxy.js';
@@ -120,6 +121,18 @@ function rules({ program, newClient, publishRaw }: Medium): void {
     expect((await rejection(transport.request('b', PEER, { signal: AbortSignal.timeout(9_000) }))).code).toBe(
       'UNREACHABLE',
     );
+  });
+
+  test('starts although the event loop is blocked for longer than the subscription timeout', async () => {
+    const { transport, close } = await newClient(broker.address, `blocked-${clusters++}`);
+    cleanups.push(async () => {
+      await transport.stop();
+      await close();
+    });
+    // Both immediates run in one phase of the event loop, so no reply is read between them.
+    const started = new Promise((resolve) => setImmediate(() => resolve(transport.start('a', answerPeer))));
+    setImmediate(() => blockEventLoop(5_100));
+    await expect(started).resolves.toBeUndefined();
   });
 
   test('stops without waiting for an unresponsive broker', async () => {

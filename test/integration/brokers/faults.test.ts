@@ -7,6 +7,7 @@ import { type RaftError, RaftNode } from 'raftbeat';
 import { NatsTransport } from 'raftbeat/nats';
 import { RedisTransport } from 'raftbeat/redis';
 import { describe, expect, test, vi } from 'vitest';
+import { blockEventLoop } from '../../support/block.js';
 import { isInstalled } from '../../support/debian.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../unit/transports/http-kit.js';
@@ -45,6 +46,24 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
     const ask = () => a.request('b', PEER, { signal: AbortSignal.timeout(200) });
     await vi.waitFor(async () => expect(await ask()).toEqual(SNAPSHOT), PATIENCE_MS);
     expect(proxy.connections).toBe(2);
+  });
+
+  test('starts while the subscriber is still in its handshake', async () => {
+    const { address } = await serverOf(REDIS);
+    const subscriber = clientOf(address);
+    await new Promise((resolve) => subscriber.once('connect', resolve));
+    const transport = transportOf(clientOf(address), subscriber);
+    await expect(transport.start('a', answerPeer)).resolves.toBeUndefined();
+  });
+
+  test('starts although the event loop is blocked while the test message is on its way', async () => {
+    const { address } = await serverOf(REDIS);
+    const client = clientOf(address);
+    vi.spyOn(client, 'publish').mockImplementationOnce(async () => {
+      blockEventLoop(3_100);
+      return 0;
+    });
+    await expect(transportOf(client, clientOf(address)).start('a', answerPeer)).resolves.toBeUndefined();
   });
 
   test('reports a permanently closed client', async () => {
