@@ -90,7 +90,7 @@ export class MemberChangePlanner {
     const hasQuorum = present.length > voters.length / 2;
     if (hasQuorum && !voters.some(canLead)) return null;
     if (hasQuorum && present.some(canLead))
-      return this.#needsSuccessor(members) ? this.#laggingSuccessor(present, isLastChance) : null;
+      return this.#needsSuccessor(members) && !isLastChance ? this.#laggingSuccessor(present) : null;
     const problem = hasQuorum
       ? 'no available voter could become the leader'
       : `only ${present.length} of ${voters.length} voters could vote, which is not a quorum`;
@@ -119,9 +119,9 @@ export class MemberChangePlanner {
     return isRemoved && voters.some(canLead) && !voters.every(canLead);
   }
 
-  /** Under constant writes a slower voter never has the latest commit, so a small lag is accepted in the end. */
-  #laggingSuccessor(present: readonly StoredMember[], isLastChance: boolean): RaftError | null {
-    const minSeq = this.#registry.datums.base.seq - (isLastChance ? MAX_LAG : 0);
+  /** Waiting before the append keeps writes flowing. It only delays the removal, because the commit waits for the successor too. */
+  #laggingSuccessor(present: readonly StoredMember[]): RaftError | null {
+    const minSeq = this.#registry.datums.base.seq;
     const successors = present.filter(canLead);
     if (successors.some((member) => this.#matchOf(member) >= minSeq)) return null;
     return stillCatchingUp(successors.map(({ ip }) => ip).join(' or '));

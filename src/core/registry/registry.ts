@@ -409,7 +409,7 @@ export class Registry {
     if (this.isRepeated(write)) return false;
     if (forward !== undefined) this.#forwards.note(id, forward);
     const error = this.memberChanges.isAwaitingSuccessor
-      ? new RaftError('BUSY', 'the leader is being removed; retry later')
+      ? new RaftError('NO_LEADER', 'the leader is being removed; nothing was written')
       : validateWrite(write, this.datums, this.#limits, tailSize);
     if (error !== null) this.#forwards.answered({ type: 'answer', id, result: error });
     return error === null;

@@ -203,22 +203,19 @@ describe('a leader that removes itself while witnesses have newer data than its 
     },
   );
 
-  test('rejects the removal if that voter stays far behind', async () => {
-    const cluster = await withLaggingSuccessor(200, H / 2);
-    await expect(cluster.settle(cluster.node(A).removePeer(A))).rejects.toMatchObject({
-      code: 'BUSY',
-      message: 'b:1 is still catching up; retry later',
-    });
-    expect(cluster.leaders).toEqual([A]);
-  });
-
-  test('accepts a small lag once the wait is over, and commits when that voter has caught up', async () => {
-    const cluster = await withLaggingSuccessor(60, H / 2);
-    await cluster.until(() => cluster.node(B).leader !== null);
-    await cluster.settle(cluster.node(A).removePeer(A), 20 * L);
-    await cluster.crash(A);
-    expect(await cluster.leader()).toBe(B);
-  });
+  test.each([60, 200])(
+    'appends the removal after one timeout if that voter still lacks %i batches',
+    async (lag) => {
+      const cluster = await withLaggingSuccessor(lag, H / 2);
+      const removed = cluster.node(A).removePeer(A);
+      await cluster.world.advance(L - H);
+      expect(votersOf(cluster)).toContain(A);
+      await cluster.settle(removed, 40 * L);
+      await cluster.crash(A);
+      expect(await cluster.leader()).toBe(B);
+      expect(cluster.node(B).keys()).toHaveLength(lag);
+    },
+  );
 
   test('does not wait for a second successor', async () => {
     const cluster = await led([B, C, { ip: D, priority: 0 }]);
@@ -232,13 +229,13 @@ describe('a leader that removes itself while witnesses have newer data than its 
   test.each([
     ['another node is removed', WITH_WITNESSES, D],
     ['the only node that cannot lead is an observer', [B, C, { ip: D, observer: true }], A],
-  ])('does not hold back writes if %s', async (_, others, removed) => {
+  ])('does not reject writes if %s', async (_, others, removed) => {
     const cluster = await led(others as never);
     cluster.network.treat((from) => (from === A ? { does: 'carry', replyMs: 10 } : null));
     void cluster.node(A).removePeer(removed);
     await cluster.until(() => !cluster.node(A).members.some(({ ip }) => ip === removed));
     const outcome = await cluster.settle(cluster.node(A).publish('k', 1)).catch(({ code }) => code);
-    expect(outcome).not.toBe('BUSY');
+    expect(outcome).not.toBe('NO_LEADER');
   });
 
   test('takes no more writes, and keeps leading until that voter has the removal', async () => {
@@ -248,7 +245,9 @@ describe('a leader that removes itself while witnesses have newer data than its 
     );
     const removed = cluster.node(A).removePeer(A);
     await cluster.world.advance(2 * L);
-    await expect(cluster.settle(cluster.node(C).publish('k', 1))).rejects.toMatchObject({ code: 'BUSY' });
+    await expect(cluster.settle(cluster.node(C).publish('k', 1))).rejects.toMatchObject({
+      code: 'NO_LEADER',
+    });
     heal();
     await cluster.settle(removed);
     await cluster.crash(A);
