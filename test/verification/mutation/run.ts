@@ -91,11 +91,11 @@ function fileOf({ fileName }: MutantResult): string {
   return relative(process.cwd(), fileName);
 }
 
-/** Returns the changed line before and after: `src/core/a.ts: if (a < 0) return; => if (true) return;`. */
+/** Returns the changed line before and after: `src/core/a.ts:7: if (a < 0) return; => if (true) return;`. */
 function textOf(mutant: MutantResult): string {
   const { start, end } = mutant.location;
   const line = readFileSync(mutant.fileName, 'utf8').split('\n')[start.line - 1] ?? '';
   const rest = start.line === end.line ? line.slice(end.column - 1) : '';
   const mutated = `${line.slice(0, start.column - 1)}${mutant.replacement}${rest}`;
-  return `${fileOf(mutant)}: ${line} => ${mutated}`.replace(/\s+/g, ' ');
+  return `${fileOf(mutant)}:${start.line}: ${line} => ${mutated}`.replace(/\s+/g, ' ');
 }
