@@ -1,7 +1,7 @@
-import { L, LEASE } from '../../test/unit/core/cluster.js';
+import { L, LEASE } from '../../test/support/core/cluster.js';
+import type { Mail, ScenarioCluster } from '../../test/unit/scenarios/cluster.js';
 import { Scenario } from '../../test/unit/scenarios/commands.js';
 import type { Process } from '../../test/unit/scenarios/process.js';
-import type { Mail, World } from '../../test/unit/scenarios/world.js';
 import { modeOf, votesOf } from './cluster.js';
 import type { LinkFault, MessageKind, MessageView, PeerView, Picture } from './picture.js';
 import { readScript, type ScriptLine } from './script.js';
@@ -134,7 +134,7 @@ function viewOf(ip: string, process: Process | undefined): PeerView {
 function messageOf(
   { at, from, to, kind, isAnswer, text }: Mail,
   number: number,
-  { now }: World,
+  { now }: ScenarioCluster,
 ): MessageView {
   const arrivesAt = Number.isFinite(at) ? at : now + 1;
   return {

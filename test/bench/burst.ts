@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { freeAddresses } from '../unit/transports/ports.js';
+import { freeAddresses } from '../support/ports.js';
 import { directoryOfRun, limitRun } from './bounds.js';
 import type { Result, Setup } from './burst/member.js';
 import { Machine } from './report.js';

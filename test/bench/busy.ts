@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { freeAddresses } from '../unit/transports/ports.js';
+import { freeAddresses } from '../support/ports.js';
+import { Worker } from '../support/worker.js';
 import { directoryOfRun, limitRun } from './bounds.js';
 import { startLoad } from './busy/load.js';
 import type { ServiceCalls, ServiceOptions } from './busy/service.js';
-import { Worker } from './worker.js';
 
 interface Service {
   readonly address: string;

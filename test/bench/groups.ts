@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { freeAddresses } from '../../src/cli/demo/addresses.js';
+import { Worker } from '../support/worker.js';
 import { directoryOfRun, limitRun } from './bounds.js';
 import { nowMs } from './failover/watch.js';
 import type { HostCalls } from './groups/member.js';
 import { Machine } from './report.js';
 import { cpuMs, residentBytes } from './rest/usage.js';
-import { Worker } from './worker.js';
 
 const { values } = parseArgs({
   options: {

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { freeAddresses } from '../unit/transports/ports.js';
+import { freeAddresses } from '../support/ports.js';
 import { limitRun } from './bounds.js';
 import type { Setup, Usage } from './overhead/service.js';
 import { median } from './registry/load.js';

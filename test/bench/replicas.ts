@@ -5,10 +5,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import pg from 'pg';
 import { Replica } from 'raftbeat/replicas';
-import { startPostgres } from '../integration/brokers/postgres.js';
-import { findKubernetes, Kubernetes } from '../integration/records/kubernetes-server.js';
-import { command, findMongo, ReplicaSet } from '../integration/records/mongo-server.js';
 import { connect } from '../integration/records/open.js';
+import { findKubernetes, Kubernetes } from '../support/servers/kubernetes.js';
+import { command, findMongo, ReplicaSet } from '../support/servers/mongo.js';
+import { startPostgres } from '../support/servers/postgres.js';
 import { Machine } from './report.js';
 
 interface CountingServer {

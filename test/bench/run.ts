@@ -3,9 +3,9 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { findKubernetes } from '../integration/records/kubernetes-server.js';
-import { findMongo } from '../integration/records/mongo-server.js';
 import { areInstalled } from '../support/debian.js';
+import { findKubernetes } from '../support/servers/kubernetes.js';
+import { findMongo } from '../support/servers/mongo.js';
 
 interface Part {
   /** The programs to build: the benchmark, then its child processes. */

@@ -7,7 +7,7 @@ import { transformSync } from 'esbuild';
 import * as raftbeat from 'raftbeat';
 import { transportContract } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
-import { freeAddresses } from '../unit/transports/ports.js';
+import { freeAddresses } from '../support/ports.js';
 import { DOCUMENTS, ROOT } from './documents.js';
 
 const TRANSPORT_CLASS = /\bclass (\w+) implements Transport\b/g;

@@ -1,8 +1,8 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { transformSync } from 'esbuild';
+import { freeAddresses } from '../support/ports.js';
 import { Run } from '../support/runs.js';
-import { freeAddresses } from '../unit/transports/ports.js';
 import { ROOT, type Snippet } from './documents.js';
 
 /** Inside the package, so that `raftbeat` resolves to its build. */

@@ -1,7 +1,7 @@
-import { startPostgres } from '../../integration/brokers/postgres.js';
-import { REDIS, Server } from '../../integration/brokers/server.js';
-import { findKubernetes, Kubernetes } from '../../integration/records/kubernetes-server.js';
-import { findMongo, ReplicaSet } from '../../integration/records/mongo-server.js';
+import { findKubernetes, Kubernetes } from '../../support/servers/kubernetes.js';
+import { findMongo, ReplicaSet } from '../../support/servers/mongo.js';
+import { startPostgres } from '../../support/servers/postgres.js';
+import { REDIS, Server } from '../../support/servers/server.js';
 import type { Candidate } from './candidate.js';
 import { EtcdServers } from './etcd-servers.js';
 import { Processes, program, type Service } from './processes.js';

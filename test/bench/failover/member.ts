@@ -1,4 +1,4 @@
-import { serve } from '../worker.js';
+import { serve } from '../../support/worker.js';
 import { type Belief, Beliefs, type Heard, Leaders, nowMs } from './watch.js';
 
 /** Adapts an election library to the benchmark. */

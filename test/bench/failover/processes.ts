@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { freeAddresses } from '../../../src/cli/demo/addresses.js';
-import { Worker } from '../worker.js';
+import { Worker } from '../../support/worker.js';
 import type { Candidate, Failover, Pause } from './candidate.js';
 import type { MemberCalls } from './member.js';
 import { type Belief, nowMs } from './watch.js';

@@ -2,8 +2,8 @@
 import { FileGroupStore } from 'raftbeat/file';
 import { RaftHost } from 'raftbeat/host';
 import { HttpTransport } from 'raftbeat/http';
+import { serve } from '../../support/worker.js';
 import { nowMs } from '../failover/watch.js';
-import { serve } from '../worker.js';
 
 const [ip = '', ips = '', directory = '', count = '0'] = process.argv.slice(2);
 let messages = 0;

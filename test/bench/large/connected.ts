@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { freeAddresses } from '../../../src/cli/demo/addresses.js';
+import { Worker } from '../../support/worker.js';
 import { bytesBetween, socketsOf } from '../rest/sockets.js';
 import { cpuMs, residentBytes } from '../rest/usage.js';
-import { Worker } from '../worker.js';
 import type { PeersCalls } from './peers.js';
 
 /** The cost of a cluster of real processes that are connected by http. */

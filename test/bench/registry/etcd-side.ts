@@ -2,8 +2,8 @@
 import type { ChildProcess } from 'node:child_process';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
+import { serve } from '../../support/worker.js';
 import { etcdUrls, startEtcd } from '../etcd.js';
-import { serve } from '../worker.js';
 import { type Load, load, type Order, VALUE_BYTES } from './load.js';
 
 const MEMBERS = 3;

@@ -3,7 +3,7 @@ import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { RaftNode } from 'raftbeat';
 import { FileStore } from 'raftbeat/file';
-import { serve } from '../worker.js';
+import { serve } from '../../support/worker.js';
 import { type Load, load, type Order, VALUE_BYTES } from './load.js';
 import { WatchedTransport } from './watched-transport.js';
 

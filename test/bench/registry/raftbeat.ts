@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { freeAddresses } from '../../../src/cli/demo/addresses.js';
-import { Worker } from '../worker.js';
+import { Worker } from '../../support/worker.js';
 import type { Load, Order } from './load.js';
 import type { PeerCalls } from './raftbeat-peer.js';
 

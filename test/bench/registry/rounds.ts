@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import { Worker } from '../worker.js';
+import { Worker } from '../../support/worker.js';
 import type { EtcdCalls } from './etcd-side.js';
 import { type Load, median } from './load.js';
 import { RaftbeatCluster } from './raftbeat.js';

@@ -5,8 +5,8 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { onTestFinished } from 'vitest';
+import { freeAddresses } from '../../support/ports.js';
 import { Run, until } from '../../support/runs.js';
-import { freeAddresses } from '../../unit/transports/ports.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 

@@ -7,8 +7,8 @@ import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
 import { isInstalled } from '../../support/debian.js';
-import { makeDirectory } from '../../unit/stores/places.js';
-import { freeAddresses } from '../../unit/transports/ports.js';
+import { freeAddresses } from '../../support/ports.js';
+import { makeDirectory } from '../../support/temp-directory.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const ELECTION = '../package/installed/program.mjs';

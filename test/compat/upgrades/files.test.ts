@@ -9,8 +9,8 @@ import * as nacos from 'raftbeat/nacos';
 import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { DataChanges } from '../../../src/core/registry/datum.js';
 import { encodeLine, LineReader } from '../../../src/stores/file/lines.js';
-import { makeDirectory } from '../../unit/stores/places.js';
-import { Previous, RELEASED } from './previous.js';
+import { Previous, RELEASED } from '../../support/previous-release.js';
+import { makeDirectory } from '../../support/temp-directory.js';
 
 const previous = RELEASED.map((version) => new Previous(version));
 afterAll(() => {

@@ -1,7 +1,7 @@
 // A deploy can create a cluster whose nodes do not all run the same version.
 import { afterAll, describe, expect, test } from 'vitest';
-import { A, B, C, L } from '../../unit/node/virtual.js';
-import { Previous } from './previous.js';
+import { A, B, C, L } from '../../support/constants.js';
+import { Previous } from '../../support/previous-release.js';
 import { CURRENT, type Version, VirtualCluster, versionOf } from './virtual-cluster.js';
 
 const previous = new Previous('ae39967');

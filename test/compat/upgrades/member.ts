@@ -3,11 +3,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { serve } from '../../bench/worker.js';
-import { believe } from '../../stress/chaos/beliefs.js';
 import { useRegistry } from '../../stress/chaos/clients.js';
+import { logLeadership } from '../../stress/chaos/leadership-log.js';
+import { withMessageLog } from '../../stress/chaos/message-log.js';
 import { Journal } from '../../stress/chaos/records.js';
-import { noted } from '../../stress/chaos/spoken.js';
+import { serve } from '../../support/worker.js';
 
 /** `dist` is the build to run. */
 const [dist = '', directory = '', ip = '', ...members] = process.argv.slice(2);
@@ -22,7 +22,7 @@ journal.write({ is: 'start', disk: 0 });
 const raft = new RaftNode({
   ip,
   members,
-  transport: noted(ip, new HttpTransport({ secret: 'shared by both versions' }), journal),
+  transport: withMessageLog(ip, new HttpTransport({ secret: 'shared by both versions' }), journal),
   store: new FileStore(join(directory, ip)),
   registry: true,
 });
@@ -42,7 +42,7 @@ async function insist<T>(does: () => Promise<T>): Promise<T> {
 const calls = {
   start: async () => {
     await raft.start();
-    believe(raft, journal);
+    logLeadership(raft, journal);
     useRegistry(raft, journal);
   },
   stop: async () => raft.stop(),

@@ -2,11 +2,11 @@ import { RaftNode } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { formatReport, type SimOptions, simulate } from 'raftbeat/testing';
 import { afterAll, describe, expect, test } from 'vitest';
+import { Previous } from '../../support/previous-release.js';
 import { SMALL_MEMBERSHIP } from '../../verification/model/membership/bounds.js';
 import { exploreMembership } from '../../verification/model/membership/space.js';
 import { inTurn } from './in-turn.js';
 import { nextVersion, type Refusals } from './next.js';
-import { Previous } from './previous.js';
 
 const previous = new Previous();
 const old = await previous.import<typeof import('raftbeat')>('.');

@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Worker } from '../../bench/worker.js';
 import { check } from '../../stress/chaos/check.js';
 import { readLines } from '../../stress/chaos/records.js';
+import { freeAddresses } from '../../support/ports.js';
+import { Previous, RECENT } from '../../support/previous-release.js';
 import { Run, until } from '../../support/runs.js';
-import { freeAddresses } from '../../unit/transports/ports.js';
+import { Worker } from '../../support/worker.js';
 import type { MemberCalls } from './member.js';
-import { Previous, RECENT } from './previous.js';
 
 const CALM = { rounds: [], taken: [], refused: 0, undone: [], accidents: [] };
 

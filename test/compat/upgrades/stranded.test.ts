@@ -1,8 +1,9 @@
 // Release ae39967 could leave a cluster without a leader for good. These tests strand one with it, and then upgrade.
 import { type RaftNode, recoverCluster } from 'raftbeat';
 import { afterAll, assert, describe, expect, test } from 'vitest';
-import { A, B, C, L, LOSE } from '../../unit/node/virtual.js';
-import { Previous } from './previous.js';
+import { A, B, C, L } from '../../support/constants.js';
+import { Previous } from '../../support/previous-release.js';
+import { LOSE } from '../../support/virtual/network.js';
 import { CURRENT, VirtualCluster, versionOf } from './virtual-cluster.js';
 
 const previous = new Previous('ae39967');

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, test } from 'vitest';
-import { Previous, RECENT } from './previous.js';
+import { Previous, RECENT } from '../../support/previous-release.js';
 import { surfaceOf } from './surface.js';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));

@@ -8,9 +8,9 @@ import { HttpTransport } from 'raftbeat/http';
 import { transportContract } from 'raftbeat/testing';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { afterAll, describe, test } from 'vitest';
-import { channels, hub, overMedium, overTcp } from '../../unit/transports/harnesses.js';
+import { Previous } from '../../support/previous-release.js';
+import { channels, hub, overMedium, overTcp } from '../../support/transports/harnesses.js';
 import { inTurn } from './in-turn.js';
-import { Previous } from './previous.js';
 
 const previous = new Previous();
 afterAll(() => previous[Symbol.dispose]());

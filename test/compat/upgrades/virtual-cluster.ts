@@ -4,9 +4,11 @@ import { RaftNode, type RaftNodeOptions, type RaftStore } from 'raftbeat';
 import * as file from 'raftbeat/file';
 import * as host from 'raftbeat/host';
 import { cleanups } from '../../support/cleanups.js';
-import { L, Network, TestTransport, World } from '../../unit/node/virtual.js';
-import { makeDirectory } from '../../unit/stores/places.js';
-import type { Previous } from './previous.js';
+import { L } from '../../support/constants.js';
+import type { Previous } from '../../support/previous-release.js';
+import { makeDirectory } from '../../support/temp-directory.js';
+import { Network, TestTransport } from '../../support/virtual/network.js';
+import { World } from '../../support/virtual/time.js';
 
 /** The classes of one version. */
 export type Version = Pick<typeof main, 'RaftNode'> &

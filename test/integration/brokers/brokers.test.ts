@@ -4,10 +4,10 @@ import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vite
 import type { Receive } from '../../../src/runtime/transport.js';
 import { blockEventLoop } from '../../support/block.js';
 import { PATIENCE_MS } from '../../support/patience.js';
-import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../unit/transports/http-kit.js';
-import { proxyTo } from '../../unit/transports/proxy.js';
-import { MEDIUMS, type Medium } from './mediums.js';
-import { Server } from './server.js';
+import { MEDIUMS, type Medium } from '../../support/servers/brokers.js';
+import { Server } from '../../support/servers/server.js';
+import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../support/transports/http.js';
+import { proxyTo } from '../../support/transports/proxy.js';
 
 let clusters = 0;
 

@@ -4,7 +4,7 @@ import { byAddress, bySrv } from 'raftbeat/discovery';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { isInstalled } from '../../support/debian.js';
-import { type Program, Server } from './server.js';
+import { type Program, Server } from '../../support/servers/server.js';
 
 const ZONE = 'billing.default.svc.cluster.local';
 

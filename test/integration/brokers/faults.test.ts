@@ -10,10 +10,10 @@ import { describe, expect, test, vi } from 'vitest';
 import { blockEventLoop } from '../../support/block.js';
 import { isInstalled } from '../../support/debian.js';
 import { PATIENCE_MS } from '../../support/patience.js';
-import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../unit/transports/http-kit.js';
-import { freeAddress } from '../../unit/transports/ports.js';
-import { proxyTo } from '../../unit/transports/proxy.js';
-import { NATS, type Program, REDIS, Server } from './server.js';
+import { freeAddress } from '../../support/ports.js';
+import { NATS, type Program, REDIS, Server } from '../../support/servers/server.js';
+import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../support/transports/http.js';
+import { proxyTo } from '../../support/transports/proxy.js';
 
 /** Starts a server that is stopped after the test. */
 async function serverOf({ name, args }: Program, ...more: readonly string[]): Promise<Server> {

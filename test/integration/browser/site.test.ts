@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { closeBrowser, openPage } from './chromium.js';
+import { closeBrowser, openPage } from '../../support/servers/chromium.js';
 
 const ROOT = new URL('../../../', import.meta.url);
 const SITE = new URL('.docs/', ROOT);

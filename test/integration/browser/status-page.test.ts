@@ -3,9 +3,9 @@ import { MemoryStore, RaftNode, type RaftNodeOptions } from 'raftbeat';
 import { HttpTransport, type HttpTransportOptions } from 'raftbeat/http';
 import { afterAll, afterEach, describe, expect, test } from 'vitest';
 import type { RaftMetrics } from '../../../src/wire/metrics-reply.js';
-import { HOST, LEADER } from '../../unit/observe/watched.js';
-import { freeAddress } from '../../unit/transports/ports.js';
-import { closeBrowser, openPage } from './chromium.js';
+import { freeAddress } from '../../support/ports.js';
+import { closeBrowser, openPage } from '../../support/servers/chromium.js';
+import { HOST, LEADER } from '../../support/virtual/watched.js';
 
 const ends: (() => unknown)[] = [];
 

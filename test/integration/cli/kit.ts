@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs';
 import { RaftNode } from 'raftbeat';
 import { HttpTransport, type HttpTransportOptions } from 'raftbeat/http';
 import { cleanups } from '../../support/cleanups.js';
+import { freeAddresses } from '../../support/ports.js';
 import { Run } from '../../support/runs.js';
-import { freeAddresses } from '../../unit/transports/ports.js';
 
 const { bin, version } = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8'));
 export const VERSION: string = version;

@@ -1,8 +1,8 @@
 import { RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test } from 'vitest';
+import { freeAddresses } from '../../support/ports.js';
 import { until } from '../../support/runs.js';
-import { freeAddresses } from '../../unit/transports/ports.js';
 import { cleanups, cluster, raftbeat, SECRET } from './kit.js';
 
 const KNOWN = { RAFTBEAT_SECRET: SECRET };

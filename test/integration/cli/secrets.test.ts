@@ -5,9 +5,9 @@ import { MemoryStore, RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { expect, test } from 'vitest';
+import { freeAddresses } from '../../support/ports.js';
 import { Run } from '../../support/runs.js';
-import { send } from '../../unit/transports/http-kit.js';
-import { freeAddresses } from '../../unit/transports/ports.js';
+import { send } from '../../support/transports/http.js';
 import { BIN, cleanups, raftbeat } from './kit.js';
 
 /** Commas and quotes show that secrets are read verbatim. */

@@ -7,7 +7,7 @@ import { MemoryGroupStore, RaftNode } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { HttpTransport, type HttpTransportOptions } from 'raftbeat/http';
 import { expect, test } from 'vitest';
-import { freeAddresses } from '../../unit/transports/ports.js';
+import { freeAddresses } from '../../support/ports.js';
 import { cleanups, cluster, raftbeat } from './kit.js';
 
 const pem = (name: string): string =>

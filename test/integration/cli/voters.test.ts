@@ -4,8 +4,8 @@ import { HttpTransport } from 'raftbeat/http';
 import { expect, test } from 'vitest';
 import { voterProblems } from '../../../src/cli/voters.js';
 import { decodeVotingStatus } from '../../../src/wire/voting-status.js';
-import { Previous } from '../../compat/upgrades/previous.js';
-import { freeAddresses } from '../../unit/transports/ports.js';
+import { freeAddresses } from '../../support/ports.js';
+import { Previous } from '../../support/previous-release.js';
 import { cleanups, raftbeat } from './kit.js';
 
 const leaderTimeoutMs = 2_000;

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test } from 'vitest';
+import { freeAddresses } from '../../support/ports.js';
 import { Run, runExample } from '../../support/runs.js';
-import { freeAddresses } from '../../unit/transports/ports.js';
 import { cleanups, raftbeat, SECRET } from './kit.js';
 
 /**

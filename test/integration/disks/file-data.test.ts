@@ -9,7 +9,7 @@ import type { StoredState } from '../../../src/core/outputs.js';
 import type { Batch, DataChanges, StoredDatum } from '../../../src/core/registry/datum.js';
 import type { Stored } from '../../../src/runtime/store/store.js';
 import { FileStore } from '../../../src/stores/file/file.js';
-import { makeDirectory } from '../../unit/stores/places.js';
+import { makeDirectory } from '../../support/temp-directory.js';
 
 const IP = 'a:1';
 const STATE: StoredState = { term: 7, voteFor: 'b:1', promisedMs: 0.5 };

@@ -6,7 +6,7 @@ import type { StoredState } from '../../../src/core/outputs.js';
 import type { Base, Batch, DataChanges, StoredDatum } from '../../../src/core/registry/datum.js';
 import type { Stored } from '../../../src/runtime/store/store.js';
 import { FileStore } from '../../../src/stores/file/file.js';
-import { makeDirectory } from '../../unit/stores/places.js';
+import { makeDirectory } from '../../support/temp-directory.js';
 import { appends, crashes, isIn, type NotedStep } from './crashes.js';
 import { DiskModel, type DiskWrite, type Image } from './images.js';
 import { disk } from './recorded-disk.js';

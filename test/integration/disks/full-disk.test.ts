@@ -3,7 +3,7 @@ import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
 import { compiled } from '../../support/compiled.js';
-import { makeDirectory } from '../../unit/stores/places.js';
+import { makeDirectory } from '../../support/temp-directory.js';
 
 const canMount = spawnSync('unshare', ['--mount', 'true']).status === 0;
 if (!canMount) process.stderr.write('skipped: full disks, which need Linux and permission to mount\n');

@@ -3,8 +3,8 @@ import { type GroupStore, MemoryGroupStore, RaftError, type StoredState } from '
 import { FileGroupStore } from 'raftbeat/file';
 import { groupStoreContract, type StoreHarness } from 'raftbeat/testing';
 import { describe, expect, it, vi } from 'vitest';
-import { makeDirectory } from '../../unit/stores/places.js';
-import { rejectedBy } from '../../unit/stores/rejected.js';
+import { rejectedBy } from '../../support/stores/rejected.js';
+import { makeDirectory } from '../../support/temp-directory.js';
 
 const memory: StoreHarness<GroupStore> = {
   create: async () => ({ open: () => new MemoryGroupStore(), dispose: async () => {} }),

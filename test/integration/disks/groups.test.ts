@@ -4,7 +4,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import type { StoredState } from 'raftbeat';
 import { FileGroupStore } from 'raftbeat/file';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { makeDirectory } from '../../unit/stores/places.js';
+import { makeDirectory } from '../../support/temp-directory.js';
 import { appends, crashes, isIn, type NotedStep } from './crashes.js';
 import type { DiskStep, Image } from './images.js';
 import { disk } from './recorded-disk.js';

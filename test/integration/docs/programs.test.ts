@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { ROOT, type Snippet, snippetsOfKind } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { until } from '../../support/runs.js';
-import { hasPostgres, startPostgres } from '../brokers/postgres.js';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
 
 async function checkService(snippet: Snippet, env: NodeJS.ProcessEnv = {}): Promise<void> {
   await using workspace = await Workspace.create();

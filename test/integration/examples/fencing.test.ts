@@ -10,10 +10,10 @@ import { inRegistry } from '../../../examples/fencing/registry.js';
 import { inS3 } from '../../../examples/fencing/s3.js';
 import { cleanups } from '../../support/cleanups.js';
 import { isInstalled } from '../../support/debian.js';
+import { freeAddresses } from '../../support/ports.js';
 import { type Run, runExample, until } from '../../support/runs.js';
-import { freeAddresses } from '../../unit/transports/ports.js';
-import { hasPostgres, startPostgres } from '../brokers/postgres.js';
-import { REDIS, Server } from '../brokers/server.js';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
+import { REDIS, Server } from '../../support/servers/server.js';
 
 interface Store {
   readonly url: string;

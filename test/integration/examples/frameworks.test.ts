@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { isInstalled } from '../../support/debian.js';
-import { REDIS, Server } from '../brokers/server.js';
+import { REDIS, Server } from '../../support/servers/server.js';
 import { startInstances, theOneThatPrints } from './instances.js';
 
 test.runIf(await isInstalled('redis-server'))(

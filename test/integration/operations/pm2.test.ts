@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { buildProgram } from '../../support/bundled.js';
 import { hasPm2, PM2, pm2Env } from '../../support/pm2.js';
-import { freeAddresses } from '../../unit/transports/ports.js';
+import { freeAddresses } from '../../support/ports.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const CONFIG = join(ROOT, 'examples/deployment/ecosystem.config.cjs');

@@ -8,7 +8,7 @@ import { Live } from '../../../examples/playground/live.js';
 import { isInFlight, type Picture } from '../../../examples/playground/picture.js';
 import { fromHash, NEW_RUN } from '../../../examples/playground/run.js';
 import { runExample } from '../../support/runs.js';
-import { closeBrowser, openPage, PATIENCE_MS } from '../browser/chromium.js';
+import { closeBrowser, openPage, PATIENCE_MS } from '../../support/servers/chromium.js';
 
 /**
  * Generous limits that only catch hangs and allow for a browser install. No assertion depends on

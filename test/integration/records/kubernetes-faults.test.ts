@@ -8,9 +8,9 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { nowMs } from '../../bench/failover/watch.js';
 import { cleanups } from '../../support/cleanups.js';
 import { Run } from '../../support/runs.js';
+import { type Account, ALL_VERBS, findKubernetes, Kubernetes } from '../../support/servers/kubernetes.js';
 import { expectFailover, Fleet, TIMEOUT } from '../replicas/fleet.js';
 import { FaultyProxy } from '../replicas/proxy.js';
-import { type Account, ALL_VERBS, findKubernetes, Kubernetes } from './kubernetes-server.js';
 import { connected, newReplica } from './suite.js';
 
 const bin = await findKubernetes();

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe } from 'vitest';
-import { type Account, findKubernetes, Kubernetes } from './kubernetes-server.js';
+import { type Account, findKubernetes, Kubernetes } from '../../support/servers/kubernetes.js';
 import { recordSuite } from './suite.js';
 
 const bin = await findKubernetes();

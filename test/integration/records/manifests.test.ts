@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { snippetsOfKind } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { Run } from '../../support/runs.js';
-import { findKubernetes, Kubernetes } from './kubernetes-server.js';
+import { findKubernetes, Kubernetes } from '../../support/servers/kubernetes.js';
 import { connected } from './suite.js';
 
 const bin = await findKubernetes();

@@ -7,10 +7,10 @@ import { nowMs } from '../../bench/failover/watch.js';
 import { snippetsOfKind } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { cleanups } from '../../support/cleanups.js';
-import { freeAddress } from '../../unit/transports/ports.js';
+import { freeAddress } from '../../support/ports.js';
+import { command, findMongo, ReplicaSet, startMongod } from '../../support/servers/mongo.js';
 import { Fleet } from '../replicas/fleet.js';
 import { FaultyProxy } from '../replicas/proxy.js';
-import { command, findMongo, ReplicaSet, startMongod } from './mongo-server.js';
 import { connected, newReplica, recordSuite } from './suite.js';
 
 const bin = await findMongo();

@@ -9,7 +9,7 @@ import { CREATE_TABLE } from '../../../examples/mysql-record.js';
 import { condaPrograms } from '../../support/conda.js';
 import { areInstalled } from '../../support/debian.js';
 import { until } from '../../support/runs.js';
-import { Server } from '../brokers/server.js';
+import { Server } from '../../support/servers/server.js';
 import { FaultyProxy } from '../replicas/proxy.js';
 import { connected, newReplica, recordSuite } from './suite.js';
 

@@ -4,8 +4,8 @@ import pg from 'pg';
 import { inPostgres } from 'raftbeat/replicas';
 import { describe, expect, test } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
-import { hasPgBouncer, startPgBouncer } from '../brokers/pgbouncer.js';
-import { hasPostgres } from '../brokers/postgres.js';
+import { hasPgBouncer, startPgBouncer } from '../../support/servers/pgbouncer.js';
+import { hasPostgres } from '../../support/servers/postgres.js';
 import { backends, call, dedicated, messages, newReplica, poolOn, proxyTo, sharedServer } from './support.js';
 
 const hasPooler = await hasPgBouncer();

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
-import { hasPostgres, type Postgres, startPostgres } from '../brokers/postgres.js';
+import { hasPostgres, type Postgres, startPostgres } from '../../support/servers/postgres.js';
 import { backends, messages, newReplica, poolOn, proxyTo, type WatchedReplica } from './support.js';
 
 const TIMEOUT = 2_000;

@@ -3,8 +3,8 @@ import { inPostgres } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { recordContract } from 'raftbeat/testing';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { hasPgBouncer, startPgBouncer } from '../brokers/pgbouncer.js';
-import { hasPostgres, type Postgres, startPostgres } from '../brokers/postgres.js';
+import { hasPgBouncer, startPgBouncer } from '../../support/servers/pgbouncer.js';
+import { hasPostgres, type Postgres, startPostgres } from '../../support/servers/postgres.js';
 import { backends, call, dedicated, newReplica, poolOn } from './support.js';
 
 const hasServer = await hasPostgres();

@@ -6,9 +6,9 @@ import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { nowMs } from '../../bench/failover/watch.js';
 import { hasPm2, PM2, pm2Env } from '../../support/pm2.js';
+import { freeAddresses } from '../../support/ports.js';
 import { runExample, until } from '../../support/runs.js';
-import { freeAddresses } from '../../unit/transports/ports.js';
-import { hasPostgres, type Postgres, startPostgres } from '../brokers/postgres.js';
+import { hasPostgres, type Postgres, startPostgres } from '../../support/servers/postgres.js';
 import { expectFailover, Fleet, PROGRAM, TIMEOUT } from './fleet.js';
 import { FaultyProxy } from './proxy.js';
 

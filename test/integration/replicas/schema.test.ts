@@ -1,8 +1,8 @@
 import type pg from 'pg';
 import { inPostgres } from 'raftbeat/replicas';
 import { describe, expect, test } from 'vitest';
-import { hasPgBouncer, startPgBouncer } from '../brokers/pgbouncer.js';
-import { hasPostgres } from '../brokers/postgres.js';
+import { hasPgBouncer, startPgBouncer } from '../../support/servers/pgbouncer.js';
+import { hasPostgres } from '../../support/servers/postgres.js';
 import { call, dedicated, messages, newReplica, poolOn, schemas, sharedServer } from './support.js';
 
 const hasPooler = await hasPgBouncer();

@@ -9,7 +9,7 @@ import {
 } from 'raftbeat/replicas';
 import { afterAll, beforeAll, beforeEach } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
-import { type Postgres, startPostgres } from '../brokers/postgres.js';
+import { type Postgres, startPostgres } from '../../support/servers/postgres.js';
 import { FaultyProxy } from './proxy.js';
 
 export type WatchedReplica = Replica & { readonly warnings: readonly RaftWarning[] };

@@ -1,9 +1,9 @@
 import type pg from 'pg';
 import * as current from 'raftbeat/replicas';
 import { afterAll, describe, expect, test } from 'vitest';
-import { Previous } from '../../compat/upgrades/previous.js';
 import { cleanups } from '../../support/cleanups.js';
-import { hasPostgres } from '../brokers/postgres.js';
+import { Previous } from '../../support/previous-release.js';
+import { hasPostgres } from '../../support/servers/postgres.js';
 import { poolOn, schemas, sharedServer } from './support.js';
 
 const previous = new Previous('ae39967');

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { freeAddresses } from '../../support/ports.js';
 import { Run, runExample } from '../../support/runs.js';
-import { freeAddresses } from '../../unit/transports/ports.js';
 import { Fleet, gapsIn } from './fleet.js';
 
 const ENV = { REPORT_CRON: '* * * * * *', RAFTBEAT_TIMEOUT_MS: '2000' };

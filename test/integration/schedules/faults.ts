@@ -2,8 +2,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { compiled } from '../../support/compiled.js';
+import { freeAddresses } from '../../support/ports.js';
 import { Run } from '../../support/runs.js';
-import { freeAddresses } from '../../unit/transports/ports.js';
 import { Fleet, gapsIn } from './fleet.js';
 import type { LogEntry } from './instance.js';
 

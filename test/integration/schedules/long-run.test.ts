@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
 import { compiled } from '../../support/compiled.js';
+import { freeAddresses } from '../../support/ports.js';
 import { Run } from '../../support/runs.js';
-import { freeAddresses } from '../../unit/transports/ports.js';
-import { hasPostgres, startPostgres } from '../brokers/postgres.js';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
 import { Fleet } from './fleet.js';
 
 const program = await compiled(new URL('long-run.ts', import.meta.url));

@@ -1,7 +1,7 @@
 import { describe, test } from 'vitest';
-import { forbidUnhandledRejections } from '../../unit/node/virtual.js';
-import { Operations } from '../../unit/schedule/operations.js';
-import { KINDS } from '../../unit/schedule/service.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { Operations } from '../../support/schedules/operations.js';
+import { KINDS } from '../../support/schedules/service.js';
 
 forbidUnhandledRejections();
 

@@ -1,6 +1,6 @@
 import { test } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
-import { hasPostgres, startPostgres } from '../brokers/postgres.js';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
 import { checkUnderFaults } from './faults.js';
 
 test('three nodes lose no tick through restarts, kill -9 and a pause', () => checkUnderFaults(''));

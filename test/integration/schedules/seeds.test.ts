@@ -1,6 +1,6 @@
 import { test } from 'vitest';
-import { forbidUnhandledRejections } from '../../unit/node/virtual.js';
-import { FaultyRun } from '../../unit/schedule/property.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { FaultyRun } from '../../support/schedules/property.js';
 
 forbidUnhandledRejections();
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isPossible, runStorm } from './run-storm.js';
+import { isPossible, runStorm } from './launch.js';
 import { assertNoViolations } from './summary.js';
 
 const MS = 60_000;

@@ -2,9 +2,9 @@ import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import type { StormReport } from './chaos-run.js';
 import { check } from './check.js';
 import { type Entry, Journal, type Line, readLines } from './records.js';
-import type { StormReport } from './storm.js';
 
 const CALM: StormReport = { rounds: [], taken: [], refused: 0, undone: [], accidents: [] };
 

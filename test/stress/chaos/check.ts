@@ -1,7 +1,7 @@
 import { checkLinearizable, type RegistryOperation } from 'raftbeat/testing';
+import type { StormReport } from './chaos-run.js';
 import type { Line } from './records.js';
 import { FORGED_TERM, LEADER_TIMEOUT_MS } from './settings.js';
-import type { StormReport } from './storm.js';
 
 /** L1: the time limit for agreeing on a leader after the faults end. */
 const RECOVERY_BOUND_MS = 10 * LEADER_TIMEOUT_MS;

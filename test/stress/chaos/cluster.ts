@@ -3,7 +3,7 @@ import { LEADER_TIMEOUT_MS } from './settings.js';
 import { until } from './until.js';
 
 /** Observes the cluster from outside. */
-export class Cluster {
+export class ChaosCluster {
   readonly hosts: readonly Host[];
 
   constructor(hosts: readonly Host[]) {

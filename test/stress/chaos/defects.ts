@@ -1,5 +1,5 @@
 import type { Patch } from '../../support/bundled.js';
-import type { StormOptions } from './run-storm.js';
+import type { StormOptions } from './launch.js';
 import type { TransportName } from './settings.js';
 
 const FILES = 'stores/file/files.ts';

@@ -1,13 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { SimRandom } from '../../../src/testing/sim/random.js';
-import type { Cluster } from './cluster.js';
+import type { ChaosCluster } from './cluster.js';
 import type { Host } from './host.js';
 import type { Network } from './network.js';
 import { LEADER_TIMEOUT_MS } from './settings.js';
 
 /** The cluster and the random numbers that faults use. */
 export interface Storm {
-  readonly cluster: Cluster;
+  readonly cluster: ChaosCluster;
   readonly network: Network;
   readonly random: SimRandom;
 }

@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises';
 import type { PlantedDefect } from './defects.js';
-import { runStorm } from './run-storm.js';
+import { runStorm } from './launch.js';
 
 /** Runs are short, because each is checked only at its end. */
 const STORM_MS = 30_000;

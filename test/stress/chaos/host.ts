@@ -2,7 +2,7 @@ import { closeSync, openSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { Worker } from '../../bench/worker.js';
+import { Worker } from '../../support/worker.js';
 import { Disk } from './disk.js';
 import type { MemberCalls } from './member.js';
 import type { Network } from './network.js';

@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type RaftError, RaftNode } from 'raftbeat';
 import { FileStore } from 'raftbeat/file';
-import { serve } from '../../bench/worker.js';
-import { believe } from './beliefs.js';
+import { serve } from '../../support/worker.js';
 import { useRegistry } from './clients.js';
+import { logLeadership } from './leadership-log.js';
 import { work } from './ledger-client.js';
+import { withMessageLog } from './message-log.js';
 import { Journal } from './records.js';
 import { addressOf, GIVES_UP, ipOf, LEADER_TIMEOUT_MS, type MemberSettings } from './settings.js';
-import { noted } from './spoken.js';
 import { breakableSyncs } from './syncs.js';
 import { transportOf } from './transport.js';
 
@@ -29,7 +29,7 @@ try {
 const raft = new RaftNode({
   ip,
   members: settings.members.map(ipOf),
-  transport: noted(
+  transport: withMessageLog(
     ip,
     transportOf(settings.transport, { address: addressOf, secret: settings.secret }),
     journal,
@@ -47,7 +47,7 @@ const calls = {
       failed(error);
       throw error;
     });
-    believe(raft, journal);
+    logLeadership(raft, journal);
     work(raft, settings.ledger);
     useRegistry(raft, journal);
   },

@@ -15,9 +15,9 @@ export async function buildPrograms(
     return program;
   };
   const [storm, member, enemy] = await Promise.all([
-    built('storm'),
+    built('chaos-run'),
     built('member', patches),
-    built('enemy'),
+    built('forger'),
   ]);
   return { storm, member, enemy };
 }

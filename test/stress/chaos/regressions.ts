@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
-import { runStorm, type StormResult } from './run-storm.js';
+import { runStorm, type StormResult } from './launch.js';
 
 /** Named runs with a fixed seed and conditions. */
 export const REGRESSIONS: ReadonlyMap<string, () => Promise<StormResult>> = new Map([

@@ -5,8 +5,8 @@
 import { parseArgs } from 'node:util';
 import { DEFECTS } from './defects.js';
 import { findDefect } from './find-defect.js';
+import { isPossible, runStorm } from './launch.js';
 import { REGRESSIONS } from './regressions.js';
-import { isPossible, runStorm } from './run-storm.js';
 import type { TransportName } from './settings.js';
 import { summary } from './summary.js';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { StormResult } from './run-storm.js';
+import type { StormResult } from './launch.js';
 import { assertNoViolations, summary } from './summary.js';
 
 const SPLIT_BRAIN = 'S1: a and b both led in term 1';

@@ -1,5 +1,5 @@
 import { leaderships } from './check.js';
-import type { StormResult } from './run-storm.js';
+import type { StormResult } from './launch.js';
 
 /** How many violations to print. */
 const TOLD = 20;

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { RaftController, RaftCore, RaftPeerSet, type RaftReply, type StoredState } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { H, IN_USE, L, peer, TIMING } from '../../unit/core/cluster.js';
-import { arbitraryRequest } from '../../unit/node/messages.js';
+import { H, IN_USE, L, peer, TIMING } from '../../support/core/cluster.js';
+import { arbitraryRequest } from '../../support/messages.js';
 import { anyJson, FUZZ, prototypes } from './hostile.js';
 
 /** The roles of a peer. Members of its cluster are `a:1`, `b:1` and `c:1`, which also occur in the arbitrary messages. */

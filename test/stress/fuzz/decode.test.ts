@@ -10,7 +10,7 @@ import {
   decodeVoteReply,
 } from '../../../src/wire/decode.js';
 import { decodeBeatsReply } from '../../../src/wire/groups.js';
-import { arbitraryRequest } from '../../unit/node/messages.js';
+import { arbitraryRequest } from '../../support/messages.js';
 import { anyJson, FUZZ, prototypes } from './hostile.js';
 
 type Decode = (raw: unknown) => unknown;

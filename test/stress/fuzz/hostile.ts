@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { arbitraryRequest, SEED } from '../../unit/node/messages.js';
+import { arbitraryRequest, SEED } from '../../support/messages.js';
 
 /** How many runs each property has; `FUZZ_RUNS=100000` for a long one. */
 export const RUNS = Number(process.env['FUZZ_RUNS'] ?? 200);

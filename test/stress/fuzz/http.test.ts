@@ -3,7 +3,7 @@ import { HttpTransport } from 'raftbeat/http';
 import { afterEach, describe, expect, test } from 'vitest';
 import { AUTH_HEADER, HttpAuth } from '../../../src/transports/http/auth.js';
 import { heapBytes } from '../../support/heap.js';
-import { freeAddress } from '../../unit/transports/ports.js';
+import { freeAddress } from '../../support/ports.js';
 import { victim } from '../security/victim.js';
 import { anyJson, FUZZ, prototypes } from './hostile.js';
 import { exchange, post, type RawResponse, responses } from './raw.js';

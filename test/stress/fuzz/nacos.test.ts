@@ -13,7 +13,7 @@ import {
 } from '../../../src/wire/decode.js';
 import { decodeDoneReply, decodeNacosDatumsReply } from '../../../src/wire/nacos.js';
 import { parseJson } from '../../../src/wire/parse-json.js';
-import { BASE, endOf, requestOf, SAMPLE, urlDecode } from '../../unit/transports/nacos-kit.js';
+import { BASE, endOf, requestOf, SAMPLE, urlDecode } from '../../support/transports/nacos.js';
 import { anyJson, FUZZ, hostile, prototypes } from './hostile.js';
 
 const LIMIT = 10_000;

@@ -1,6 +1,6 @@
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
-import { arbitraryRequest } from '../../unit/node/messages.js';
+import { arbitraryRequest } from '../../support/messages.js';
 import { anyJson } from './hostile.js';
 import { post } from './raw.js';
 

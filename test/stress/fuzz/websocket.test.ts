@@ -5,8 +5,8 @@ import { HttpAuth } from '../../../src/transports/http/auth.js';
 import { Handshake } from '../../../src/transports/websocket/handshake.js';
 import { MessageSigner } from '../../../src/transports/websocket/message-signer.js';
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
-import { cleanups, listening, PEER, SNAPSHOT } from '../../unit/transports/http-kit.js';
-import { introduction, peer } from '../../unit/transports/websocket-kit.js';
+import { cleanups, listening, PEER, SNAPSHOT } from '../../support/transports/http.js';
+import { introduction, peer } from '../../support/transports/websocket.js';
 import { asked, BODY_LIMIT, message, type Piece, piece } from './frames.js';
 import { FUZZ, prototypes } from './hostile.js';
 import {

@@ -3,19 +3,19 @@ import type { RaftRequest } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
 import type { Receive, Transport } from '../../../src/runtime/transport.js';
 import { PATIENCE_MS } from '../../support/patience.js';
-import { answerPeer, cleanups, dial, PEER, received, SNAPSHOT } from '../../unit/transports/http-kit.js';
-import { proxyTo } from '../../unit/transports/proxy.js';
+import { answerPeer, cleanups, dial, PEER, received, SNAPSHOT } from '../../support/transports/http.js';
+import { proxyTo } from '../../support/transports/proxy.js';
 import { prototypes } from '../fuzz/hostile.js';
 import { forged, forgedAsOriginal } from './forged.js';
-import { GROUNDS, type Ground, type Sides } from './grounds.js';
-import { odd } from './odd.js';
+import { withInvalidValues } from './invalid-values.js';
+import { SETUPS, type Setup, type Sides } from './setups.js';
 import { OTHERS, victim } from './victim.js';
 
 const TERM = 1_000_000;
 const KEY = 'com.alibaba.nacos.naming.domains.meta.forged';
 
 /** The state-changing requests that this transport can carry. */
-function asked({ rules }: Ground, ip: string): readonly RaftRequest[] {
+function asked({ rules }: Setup, ip: string): readonly RaftRequest[] {
   return (rules === 'nacos' ? forgedAsOriginal : forged)(ip, TERM, KEY);
 }
 
@@ -33,7 +33,7 @@ function ask(transport: Transport, to: string, request: RaftRequest = PEER): Pro
 }
 
 /** Starts the node under test and a legitimate member. */
-async function attacked(ground: Ground) {
+async function attacked(ground: Setup) {
   const sides = await ground.open();
   const options = ground.rules === 'nacos' ? { rules: ground.rules } : { registry: true };
   const target = await victim(await sides.newIp(), await sides.newMember(), options);
@@ -46,7 +46,7 @@ async function attacked(ground: Ground) {
   return { ...target, sides, friend, isServed };
 }
 
-const all = GROUNDS.map((ground) => [ground.name, ground] as const);
+const all = SETUPS.map((ground) => [ground.name, ground] as const);
 
 describe.each(all.filter(([, { lacking }]) => lacking !== null))('Over %s', (_, ground) => {
   test(`a client without ${ground.lacking} cannot change the term, vote, leader or data under any id`, async () => {
@@ -84,7 +84,7 @@ describe.each(all.filter(([, { lacking }]) => lacking !== null))('Over %s', (_, 
 });
 
 /** Captures a request between two members. A third member is not involved. */
-async function overheard(ground: Ground, sides: Sides) {
+async function overheard(ground: Setup, sides: Sides) {
   const ips = [await sides.newIp(), await sides.newIp(), await sides.newIp()] as const;
   const askedOf: string[] = [];
   const bytes: Buffer[] = [];
@@ -114,7 +114,7 @@ describe.each(all)('Over %s', (_, ground) => {
   test('requests from non-members and malformed requests change nothing', async () => {
     const { ip, look, friend, isServed } = await attacked(ground);
     const before = { look: look(), prototypes: prototypes() };
-    for (const request of [...asked(ground, 'x:1'), ...odd(asked(ground, OTHERS[0]))])
+    for (const request of [...asked(ground, 'x:1'), ...withInvalidValues(asked(ground, OTHERS[0]))])
       expect(await ask(friend, ip, request)).not.toMatchObject({ granted: true });
     expect({ look: look(), prototypes: prototypes() }).toEqual(before);
     await isServed();
@@ -142,7 +142,7 @@ const BEGINNINGS = [
 const EACH = 4;
 
 test('silent and stalled clients are disconnected and do not block others', async () => {
-  const open = GROUNDS.filter(({ hasAddress }) => hasAddress).map(async (ground) => {
+  const open = SETUPS.filter(({ hasAddress }) => hasAddress).map(async (ground) => {
     const { ip, isServed } = await attacked(ground);
     const sockets = Array.from({ length: EACH }, () => BEGINNINGS.map((text) => begin(ip, text))).flat();
     for (let count = 0; count < EACH; count++) await isServed();

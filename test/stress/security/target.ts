@@ -6,7 +6,7 @@ import { HttpTransport } from 'raftbeat/http';
 import { NacosTransport } from 'raftbeat/nacos';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { endWithParent } from '../../support/parent.js';
-import { freeAddress } from '../../unit/transports/ports.js';
+import { freeAddress } from '../../support/ports.js';
 
 export interface Cost {
   /** The longest event loop block, in thread CPU time to exclude other load on the machine. */

@@ -1,5 +1,5 @@
 import { RaftNode, type RaftNodeOptions, type RaftStore, type StoredState, type Transport } from 'raftbeat';
-import { cleanups } from '../../unit/transports/http-kit.js';
+import { cleanups } from '../../support/transports/http.js';
 
 /** The other members, which are never started. */
 export const OTHERS = ['m:1', 'n:1'] as const;

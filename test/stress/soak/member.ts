@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { RaftNode } from 'raftbeat';
 import { FileStore } from 'raftbeat/file';
-import { serve } from '../../bench/worker.js';
+import { serve } from '../../support/worker.js';
 import { transportOf } from '../chaos/transport.js';
 import { Load } from './load.js';
 

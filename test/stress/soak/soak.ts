@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { buildProgram } from '../../support/bundled.js';
 import type { TransportName } from '../chaos/settings.js';
+import { type Size, SoakCluster } from './cluster.js';
 import { type Point, type Slope, slopeOf } from './slope.js';
-import { type Size, Trio } from './trio.js';
 
 /** Inside node_modules, so that the program can resolve its dependencies. */
 const PLACE = fileURLToPath(new URL('../../../node_modules/.cache/raftbeat/', import.meta.url));
@@ -37,7 +37,7 @@ export async function soak({ ms, transport }: SoakOptions): Promise<Soaked> {
   try {
     const program = join(directory, 'member.mjs');
     await buildProgram(MEMBER, program);
-    const trio = await Trio.start(program, directory, transport);
+    const trio = await SoakCluster.start(program, directory, transport);
     try {
       return { transport, ...(await watch(trio, ms)) };
     } finally {
@@ -51,7 +51,7 @@ export async function soak({ ms, transport }: SoakOptions): Promise<Soaked> {
 /** Enough rounds to apply every disturbance once and fit a line. */
 const LEAST_SAMPLES = 5;
 
-async function watch(trio: Trio, ms: number): Promise<Omit<Soaked, 'transport'>> {
+async function watch(trio: SoakCluster, ms: number): Promise<Omit<Soaked, 'transport'>> {
   const begun = performance.now();
   const samples: Sample[] = [];
   let writes = 0;

@@ -1,7 +1,7 @@
 import { Membership, type Output, RaftCore, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, L, peer } from './cluster.js';
-import { candidate, leaderOf, refusal, winner } from './support.js';
+import { A, B, C, L, peer } from '../../support/core/cluster.js';
+import { candidate, leaderOf, refusal, winner } from '../../support/core/helpers.js';
 
 describe('RaftPeerSet and RaftCore without a driver', () => {
   test("makeLeader emits an event and fetches the former leader's state", () => {

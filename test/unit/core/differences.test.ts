@@ -1,14 +1,28 @@
 import { MakeLeaderEvent, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, Cluster, D, E, H, Host, IN_USE, L, LATENCY, peer, TIMING } from './cluster.js';
-import { candidate, leaderOf, refusal, save } from './support.js';
+import {
+  A,
+  B,
+  C,
+  CoreCluster,
+  CoreNode,
+  D,
+  E,
+  H,
+  IN_USE,
+  L,
+  LATENCY,
+  peer,
+  TIMING,
+} from '../../support/core/cluster.js';
+import { candidate, leaderOf, refusal, save } from '../../support/core/helpers.js';
 
 /** A follower at term 5 in a three-node cluster, past its start-up wait. */
 function follower(
-  options: ConstructorParameters<typeof Host>[3] = {},
+  options: ConstructorParameters<typeof CoreNode>[3] = {},
   stored = { ...IN_USE, term: 5 },
-): Host {
-  const host = new Host(A, [A, B, C], stored, options);
+): CoreNode {
+  const host = new CoreNode(A, [A, B, C], stored, options);
   host.core.tick(0);
   return host;
 }
@@ -30,7 +44,7 @@ describe('D1: higher terms', () => {
   test.each(['vote', 'beat', 'peer'] as const)(
     'a higher term in a reply to a %s makes a leader step down',
     (kind) => {
-      const cluster = new Cluster([A, B, C]);
+      const cluster = new CoreCluster([A, B, C]);
       const leader = cluster.host(cluster.elect());
       const other = cluster.ips.find((ip) => ip !== leader.ip) as string;
       const reply = peer(other, { term: 9 });
@@ -44,12 +58,12 @@ describe('D1: higher terms', () => {
   );
 
   test("adopts a higher term from a member's error, but not from an unknown peer's", () => {
-    const cluster = new Cluster([A, B, C]);
+    const cluster = new CoreCluster([A, B, C]);
     const leader = cluster.host(cluster.elect());
     const other = cluster.ips.find((ip) => ip !== leader.ip) as string;
     const request = { type: 'state' } as const;
     const refused = refusal(() =>
-      new Host(B, [A, B, C], { ...IN_USE, term: 9 }, {}).core.receivedBeat(
+      new CoreNode(B, [A, B, C], { ...IN_USE, term: 9 }, {}).core.receivedBeat(
         { peer: leaderOf(A, 1), datums: [] },
         0,
       ),
@@ -82,8 +96,8 @@ describe('D1: higher terms', () => {
 
 describe('D2: vote counting', () => {
   /** A candidate at term 6 in a five-node cluster, whose own vote is durable. */
-  function candidateOfFive(): Host {
-    const host = new Host(A, [A, B, C, D, E], { ...IN_USE, term: 5 }, {});
+  function candidateOfFive(): CoreNode {
+    const host = new CoreNode(A, [A, B, C, D, E], { ...IN_USE, term: 5 }, {});
     host.core.tick(0);
     host.core.tick(AFTER_START + 5 * TIMING.staggerMs);
     const round = host.core.takeOutputs().find((output) => output.type === 'send');
@@ -157,7 +171,7 @@ describe('D2: vote counting', () => {
 
 describe('D3: leases', () => {
   test('a partitioned leader steps down', () => {
-    const cluster = new Cluster([A, B, C]);
+    const cluster = new CoreCluster([A, B, C]);
     const leader = cluster.host(cluster.elect());
     cluster.isolate(leader.ip);
     cluster.run(L);
@@ -242,7 +256,7 @@ describe('D5: one vote and one leader per term', () => {
     expect(refusal(() => core.receivedBeat({ peer: leaderOf(C, 5), datums: [] }, 2 + L)).code).toBe(
       'CONFLICTING_LEADER',
     );
-    const cluster = new Cluster([A, B, C]);
+    const cluster = new CoreCluster([A, B, C]);
     const leader = cluster.host(cluster.elect());
     const other = cluster.ips.find((ip) => ip !== leader.ip) as string;
     const claim = () => leader.core.receivedBeat({ peer: leaderOf(other, 1), datums: [] }, cluster.now);
@@ -250,7 +264,7 @@ describe('D5: one vote and one leader per term', () => {
   });
 
   test('a leader reports a conflict when it learns of it', () => {
-    const cluster = new Cluster([A, B, C]);
+    const cluster = new CoreCluster([A, B, C]);
     const leader = cluster.host(cluster.elect());
     const error = refusal(() =>
       leader.core.receivedBeat({ peer: leaderOf(leader.ip === A ? B : A, 1), datums: [] }, cluster.now),
@@ -265,14 +279,17 @@ describe('D6: members only', () => {
   const stranger = 'x:1';
 
   test.each([
-    ['vote', (host: Host) => host.core.receivedVote({ peer: candidate(stranger, 9) }, AFTER_START)],
+    ['vote', (host: CoreNode) => host.core.receivedVote({ peer: candidate(stranger, 9) }, AFTER_START)],
     [
       'beat',
-      (host: Host) => host.core.receivedBeat({ peer: leaderOf(stranger, 9), datums: [] }, AFTER_START),
+      (host: CoreNode) => host.core.receivedBeat({ peer: leaderOf(stranger, 9), datums: [] }, AFTER_START),
     ],
-    ['transfer', (host: Host) => host.core.receivedTransfer({ peer: leaderOf(stranger, 5) }, AFTER_START)],
-    ['makeLeader', (host: Host) => host.core.peers.makeLeader(leaderOf(stranger, 9))],
-    ['update', (host: Host) => host.core.peers.update(leaderOf(stranger, 9))],
+    [
+      'transfer',
+      (host: CoreNode) => host.core.receivedTransfer({ peer: leaderOf(stranger, 5) }, AFTER_START),
+    ],
+    ['makeLeader', (host: CoreNode) => host.core.peers.makeLeader(leaderOf(stranger, 9))],
+    ['update', (host: CoreNode) => host.core.peers.update(leaderOf(stranger, 9))],
   ])('rejects a %s from an unknown peer without side effects', (_name, call) => {
     const host = follower();
     expect(refusal(() => call(host))).toMatchObject({
@@ -359,12 +376,12 @@ describe('D7: votes in an equal term', () => {
 
 describe('D8: makeLeader on every peer', () => {
   test('a winner announces itself with its first lease, not at its win', () => {
-    const cluster = new Cluster([A, B, C]);
+    const cluster = new CoreCluster([A, B, C]);
     cluster.loses = (_from, _to, request) => request.type === 'beat';
     cluster.runUntil(() => cluster.ips.some((ip) => cluster.host(ip).self.state === 'LEADER'));
     const winner = cluster.ips
       .map((ip) => cluster.host(ip))
-      .find((host) => host.self.state === 'LEADER') as Host;
+      .find((host) => host.self.state === 'LEADER') as CoreNode;
     expect(winner.events).toEqual(['leaderElectFinished 1']);
     expect(winner.core.isLeader(cluster.now)).toBe(false);
     cluster.loses = () => false;
@@ -416,7 +433,7 @@ describe('D9: leaderLost', () => {
   });
 
   test('is not emitted for an unannounced leader', () => {
-    const cluster = new Cluster([A, B, C]);
+    const cluster = new CoreCluster([A, B, C]);
     cluster.loses = (_from, _to, request) => request.type === 'beat';
     cluster.run(2 * L + 500);
     const events = cluster.ips.flatMap((ip) => cluster.host(ip).events);
@@ -427,7 +444,7 @@ describe('D9: leaderLost', () => {
 
 describe('D10: a flapping peer does not unseat a leader', () => {
   test('a node that misses heartbeats changes neither leader nor term, even if it can send', () => {
-    const cluster = new Cluster([A, B, C]);
+    const cluster = new CoreCluster([A, B, C]);
     const leader = cluster.elect();
     const [deaf, other] = cluster.ips.filter((ip) => ip !== leader) as [string, string];
     cluster.cut(leader, deaf);
@@ -447,13 +464,13 @@ describe('D10: a flapping peer does not unseat a leader', () => {
 
 describe('D14: fetching the state of former leaders', () => {
   /** A has followed B in term 5 and C in term 6, and is fetching B's state. */
-  function changedLeader(): Host {
+  function changedLeader(): CoreNode {
     const host = follower();
     host.core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     host.core.receivedBeat({ peer: leaderOf(C, 6), datums: [] }, 2);
     return host;
   }
-  const fetches = (host: Host) => host.core.takeOutputs().filter((output) => output.type === 'fetchPeer');
+  const fetches = (host: CoreNode) => host.core.takeOutputs().filter((output) => output.type === 'fetchPeer');
 
   test('keeps at most one fetch in flight', () => {
     const host = changedLeader();
@@ -529,7 +546,7 @@ describe('D14: fetching the state of former leaders', () => {
 
 describe('D15: the start-up wait', () => {
   test('no peer campaigns or votes within one promise period of its start', () => {
-    const cluster = new Cluster([A, B, C]);
+    const cluster = new CoreCluster([A, B, C]);
     cluster.run(L - 1);
     expect(cluster.sent.filter(({ request }) => request.type === 'vote')).toEqual([]);
     expect(cluster.core(A).receivedVote({ peer: candidate(B, 1) }, L - 1)).toMatchObject({
@@ -548,7 +565,7 @@ describe('D15: the start-up wait', () => {
   });
 
   test('a single-node cluster skips the wait', () => {
-    const cluster = new Cluster([A]);
+    const cluster = new CoreCluster([A]);
     cluster.run(0);
     expect(cluster.leaders).toEqual([A]);
   });
@@ -562,7 +579,7 @@ describe('D15: the start-up wait', () => {
 
 describe('D16: ranked timeouts', () => {
   test('followers campaign staggerMs apart', () => {
-    const cluster = new Cluster([A, B, C, D, E]);
+    const cluster = new CoreCluster([A, B, C, D, E]);
     const leader = cluster.elect();
     cluster.run(L);
     cluster.isolate(leader);
@@ -579,7 +596,7 @@ describe('D16: ranked timeouts', () => {
   });
 
   test('the second in rank campaigns if the first is down', () => {
-    const cluster = new Cluster([A, B, C, D, E]);
+    const cluster = new CoreCluster([A, B, C, D, E]);
     const leader = cluster.elect();
     cluster.run(L);
     cluster.kill(leader);
@@ -593,7 +610,7 @@ describe('D16: ranked timeouts', () => {
 
 describe('D18: a quorum of one', () => {
   test('a single node elects itself with an unlimited lease', () => {
-    const cluster = new Cluster([A]);
+    const cluster = new CoreCluster([A]);
     cluster.run(100 * L);
     expect(cluster.leaders).toEqual([A]);
     expect(cluster.host(A).events).toEqual(['leaderElectFinished 1', 'makeLeader a:1 1']);
@@ -601,7 +618,7 @@ describe('D18: a quorum of one', () => {
   });
 
   test('a sole voter leads and sends heartbeats to its observers', () => {
-    const cluster = new Cluster([A, { ip: B, observer: true }]);
+    const cluster = new CoreCluster([A, { ip: B, observer: true }]);
     cluster.run(2 * L);
     expect(cluster.leaders).toEqual([A]);
     expect(cluster.host(B).leader).toBe(A);

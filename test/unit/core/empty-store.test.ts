@@ -1,6 +1,20 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, Cluster, D, E, H, type Host, IN_USE, L, LATENCY, peer, TIMING } from './cluster.js';
-import { beat, candidate, leaderOf, one, refusal } from './support.js';
+import {
+  A,
+  B,
+  C,
+  CoreCluster,
+  type CoreNode,
+  D,
+  E,
+  H,
+  IN_USE,
+  L,
+  LATENCY,
+  peer,
+  TIMING,
+} from '../../support/core/cluster.js';
+import { beat, candidate, leaderOf, one, refusal } from '../../support/core/helpers.js';
 
 describe('empty store', () => {
   test('a recovering node rejects protocol requests', () => {
@@ -20,7 +34,7 @@ describe('empty store', () => {
   });
 
   /** The recovery id that a node sends after its start-up wait. */
-  function idOf(host: Host): number {
+  function idOf(host: CoreNode): number {
     host.core.tick(L);
     const asked = host.core.takeOutputs().find((output) => output.type === 'fetchPeer');
     if (asked?.type !== 'fetchPeer' || asked.id === undefined) throw new Error('it does not ask');
@@ -146,7 +160,7 @@ describe('empty store', () => {
   });
 
   test('founders recover even if they start at different times', () => {
-    const cluster = new Cluster(five, { bootstrap: true }, null);
+    const cluster = new CoreCluster(five, { bootstrap: true }, null);
     for (const ip of [B, C, D, E]) cluster.kill(ip);
     for (const ip of [B, C]) {
       cluster.run(L / 3);
@@ -157,7 +171,7 @@ describe('empty store', () => {
   });
 
   test('bootstrap left on does not let an emptied peer vote again with a peer that missed the election', () => {
-    const cluster = new Cluster([A, { ip: B, priority: 0 }, { ip: C, priority: 2 }], { bootstrap: true });
+    const cluster = new CoreCluster([A, { ip: B, priority: 0 }, { ip: C, priority: 2 }], { bootstrap: true });
     cluster.cut(B, C);
     cluster.cut(C, B);
     expect(cluster.elect()).toBe(C);
@@ -170,13 +184,13 @@ describe('empty store', () => {
   });
 
   test('a new cluster needs all nodes, or a quorum with bootstrap', () => {
-    const waiting = new Cluster(five, {}, null);
+    const waiting = new CoreCluster(five, {}, null);
     for (const ip of [D, E]) waiting.kill(ip);
     waiting.run(10 * L);
     expect(waiting.leaders).toEqual([]);
     for (const ip of [D, E]) waiting.start(ip, null);
     waiting.elect();
-    const told = new Cluster(five, { bootstrap: true }, null);
+    const told = new CoreCluster(five, { bootstrap: true }, null);
     for (const ip of [D, E]) told.kill(ip);
     told.elect();
     for (const ip of [D, E]) told.start(ip, null);
@@ -185,7 +199,7 @@ describe('empty store', () => {
   });
 
   test('a wiped node recovers its term without disrupting the leader', () => {
-    const cluster = new Cluster([A, B, C]);
+    const cluster = new CoreCluster([A, B, C]);
     const leader = cluster.elect();
     cluster.run(L);
     const wiped = cluster.ips.find((ip) => ip !== leader) as string;
@@ -197,7 +211,7 @@ describe('empty store', () => {
   });
 
   test('an empty single-node cluster starts immediately', () => {
-    const cluster = new Cluster([A], {}, null);
+    const cluster = new CoreCluster([A], {}, null);
     cluster.run(0);
     expect(cluster.leaders).toEqual([A]);
   });
@@ -255,7 +269,7 @@ describe('empty store', () => {
   });
 
   test('waits for the longest promise that any peer reports', () => {
-    const cluster = new Cluster([A, { ip: B, priority: 2 }, C]);
+    const cluster = new CoreCluster([A, { ip: B, priority: 2 }, C]);
     cluster.start(A, IN_USE, { timing: { ...TIMING, leaderTimeoutMs: 10 * L } });
     expect(cluster.elect()).toBe(B);
     cluster.cut(A, C);

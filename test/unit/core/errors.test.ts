@@ -1,7 +1,7 @@
 import { RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { assert, checkOption, textOf } from '../../../src/core/errors.js';
-import { refusal } from './support.js';
+import { refusal } from '../../support/core/helpers.js';
 
 describe('errors', () => {
   test('RaftError exposes its name, code and details', () => {

@@ -10,8 +10,17 @@ import {
 import { describe, expect, test } from 'vitest';
 import type { SaveOutput } from '../../../src/core/outputs.js';
 import { MAX_MS } from '../../../src/core/timing.js';
-import { A, B, C, H, Host, IN_USE, L, LEASE, peer, TIMING } from './cluster.js';
-import { ack, beat, candidate, leaderOf, one, refusal, requests, winner } from './support.js';
+import { A, B, C, CoreNode, H, IN_USE, L, LEASE, peer, TIMING } from '../../support/core/cluster.js';
+import {
+  ack,
+  beat,
+  candidate,
+  leaderOf,
+  one,
+  refusal,
+  requests,
+  winner,
+} from '../../support/core/helpers.js';
 
 describe('input handling', () => {
   test.each([Number.NaN, Number.POSITIVE_INFINITY])('rejects the time %s', (now) => {
@@ -57,7 +66,7 @@ describe('input handling', () => {
     asking.core.tick(2 * L);
     const [request] = requests(asking);
     expect(request).toMatchObject({ type: 'vote', preVote: true, round: Math.floor(random() * 2 ** 31) + 1 });
-    const empty = new Host(A, [A, B, C], null, { random });
+    const empty = new CoreNode(A, [A, B, C], null, { random });
     expect(empty.core.getPeer(0).rejoinId).toBe(Math.floor(random() * 2 ** 48));
   });
 

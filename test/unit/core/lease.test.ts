@@ -2,8 +2,22 @@ import { describe, expect, test } from 'vitest';
 import { Lease } from '../../../src/core/lease.js';
 import { promisedForMs } from '../../../src/core/promise.js';
 import { resolveTiming } from '../../../src/core/timing.js';
-import { A, B, C, D, E, H, type Host, IN_USE, L, LEASE, peer, STAGGER, TIMING } from './cluster.js';
-import { ack, candidate, leaderOf, one, requests, winner } from './support.js';
+import {
+  A,
+  B,
+  C,
+  type CoreNode,
+  D,
+  E,
+  H,
+  IN_USE,
+  L,
+  LEASE,
+  peer,
+  STAGGER,
+  TIMING,
+} from '../../support/core/cluster.js';
+import { ack, candidate, leaderOf, one, requests, winner } from '../../support/core/helpers.js';
 
 describe('lease', () => {
   test('lasts L(1 - rho)/(1 + rho) from when the heartbeat was sent', () => {
@@ -128,7 +142,7 @@ describe('lease', () => {
   });
 
   test('a lease that ended is not renewed by a waiting acknowledgement, nor by any other input', () => {
-    const inputs: ((host: Host, now: number) => unknown)[] = [
+    const inputs: ((host: CoreNode, now: number) => unknown)[] = [
       ({ core }, now) => core.receivedBeatReply(B, ack(now - 1), now),
       ({ core }, now) => core.tick(now),
       ({ core }, now) => core.receivedVote({ peer: candidate(C, 5) }, now),

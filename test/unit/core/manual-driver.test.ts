@@ -1,7 +1,7 @@
 import { RaftCore, type RaftCoreOptions, RaftPeerSet } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { A, B, C, L } from './cluster.js';
-import { beat, leaderOf, one, refusal } from './support.js';
+import { A, B, C, L } from '../../support/core/cluster.js';
+import { beat, leaderOf, one, refusal } from '../../support/core/helpers.js';
 
 const MISSING = undefined as never;
 const newPeers = (): RaftPeerSet => new RaftPeerSet({ local: A, members: [A, B, C] });

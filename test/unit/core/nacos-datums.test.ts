@@ -1,7 +1,7 @@
 import { type NacosDatums, type Output, RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, type Host, IN_USE, L, peer } from './cluster.js';
-import { beat, leaderOf, one, refusal, requests } from './support.js';
+import { A, B, C, type CoreNode, IN_USE, L, peer } from '../../support/core/cluster.js';
+import { beat, leaderOf, one, refusal, requests } from '../../support/core/helpers.js';
 
 const KEY = 'com.alibaba.nacos.naming.domains.meta.public##G@@a';
 const LIST = 'com.alibaba.nacos.naming.iplist.public##G@@a';
@@ -9,13 +9,13 @@ const value = { name: 'G@@a' };
 /** When the leader of these tests is elected, in ms: a peer that starts waits for L first. */
 const ELECTED = 2 * L;
 
-function datumsOf({ core }: Host): NacosDatums {
+function datumsOf({ core }: CoreNode): NacosDatums {
   if (core.nacosDatums === null) throw new Error('the rules of Nacos are not in force');
   return core.nacosDatums;
 }
 
 /** Returns the leader of term 6 in a cluster of A, B and C. */
-function leader(members: readonly string[] = [A, B, C]): Host {
+function leader(members: readonly string[] = [A, B, C]): CoreNode {
   const host = one({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: 5 }, members);
   host.core.tick(ELECTED);
   host.core.saved({ ...IN_USE, term: 6, voteFor: A }, ELECTED);
@@ -258,7 +258,7 @@ describe('a follower', () => {
     datum: { key, value, timestamp: 3 },
     source: leaderOf(B, term),
   });
-  const follower = (): Host => {
+  const follower = (): CoreNode => {
     const host = one({ rules: 'nacos', random: () => 0.5 });
     host.core.receivedBeat(beat(B, 5), 1);
     host.core.takeOutputs();
@@ -414,7 +414,7 @@ describe('a node with missing datums', () => {
   const DATUM = { key: KEY, value, timestamp: 2 };
   const TERM = 105;
   /** A node that saw a datum listed in an accepted or rejected heartbeat, and its election deadline. */
-  const behind = (by: 'beat' | 'refused beat', members = [A, B, C]): [Host, number] => {
+  const behind = (by: 'beat' | 'refused beat', members = [A, B, C]): [CoreNode, number] => {
     const host = one({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: TERM }, members);
     const hear = () => host.core.receivedBeat({ ...beat(B, by === 'beat' ? TERM : 5), datums: NAMED }, 1);
     if (by === 'beat') hear();
@@ -422,7 +422,7 @@ describe('a node with missing datums', () => {
     host.core.takeOutputs();
     return [host, host.core.nextDeadline()];
   };
-  const due = (host: Host, at: number): readonly Output[] => {
+  const due = (host: CoreNode, at: number): readonly Output[] => {
     host.core.tick(at);
     return host.core.takeOutputs().filter(({ type }) => type === 'send');
   };
@@ -450,7 +450,7 @@ describe('a node with missing datums', () => {
   });
 
   /** Whether the next election timeout starts a campaign instead of a fetch. */
-  const stands = (host: Host): boolean => {
+  const stands = (host: CoreNode): boolean => {
     due(host, host.core.nextDeadline());
     return host.self.state === 'CANDIDATE';
   };
@@ -466,7 +466,7 @@ describe('a node with missing datums', () => {
     expect(stands(host)).toBe(true);
   });
 
-  test.each<[string, boolean, (host: Host, at: number) => unknown]>([
+  test.each<[string, boolean, (host: CoreNode, at: number) => unknown]>([
     [
       'an older one comes',
       false,
@@ -486,7 +486,7 @@ describe('a node with missing datums', () => {
     expect(stands(host)).toBe(may);
   });
 
-  test.each<[string, boolean, (host: Host) => unknown]>([
+  test.each<[string, boolean, (host: CoreNode) => unknown]>([
     [
       'lists only known datums',
       true,

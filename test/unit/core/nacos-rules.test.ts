@@ -1,7 +1,7 @@
 import { type PeerState, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, H, type Host, IN_USE, L, peer, TIMING } from './cluster.js';
-import { beat, candidate, leaderOf, one, refusal, requests } from './support.js';
+import { A, B, C, type CoreNode, H, IN_USE, L, peer, TIMING } from '../../support/core/cluster.js';
+import { beat, candidate, leaderOf, one, refusal, requests } from '../../support/core/helpers.js';
 
 const KEY = 'com.alibaba.nacos.naming.domains.meta.public##G@@a';
 
@@ -9,7 +9,7 @@ describe('the Nacos rules', () => {
   const nacos = { rules: 'nacos', random: () => 0.5 } as const;
 
   /** The leader of term 6, elected at 2 L. */
-  function leading(): Host {
+  function leading(): CoreNode {
     const host = one(nacos);
     host.core.tick(2 * L);
     host.core.saved({ ...IN_USE, term: 6, voteFor: A }, 2 * L);

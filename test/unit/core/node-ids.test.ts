@@ -1,8 +1,8 @@
 import { RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, D, IN_USE, L, peer } from './cluster.js';
-import { Bench } from './registry/support.js';
-import { ack, beat, candidate, leaderOf, one, winner } from './support.js';
+import { A, B, C, D, IN_USE, L, peer } from '../../support/core/cluster.js';
+import { ack, beat, candidate, leaderOf, one, winner } from '../../support/core/helpers.js';
+import { RegistryFixture } from '../../support/core/registry.js';
 
 const upper = (ip: string): string => ip.toUpperCase();
 
@@ -45,7 +45,7 @@ describe('another spelling of a node id', () => {
   });
 
   test('promotes the observer', () => {
-    const bench = new Bench({ members: [A, B, C] });
+    const bench = new RegistryFixture({ members: [A, B, C] });
     const { core } = bench.host;
     bench.lead();
     for (const ip of [B, C]) bench.ack(ip, '2/1');

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, Cluster, D, IN_USE, L, peer } from './cluster.js';
-import { candidate, leaderOf, one, refusal, requests } from './support.js';
+import { A, B, C, CoreCluster, D, IN_USE, L, peer } from '../../support/core/cluster.js';
+import { candidate, leaderOf, one, refusal, requests } from '../../support/core/helpers.js';
 
 describe('observers', () => {
   const members = [A, B, C, { ip: D, observer: true }];
 
   test('follow the leader, never campaign, and receive no vote requests', () => {
-    const cluster = new Cluster(members);
+    const cluster = new CoreCluster(members);
     const leader = cluster.elect();
     cluster.run(L);
     expect(cluster.host(D).leader).toBe(leader);
@@ -19,7 +19,7 @@ describe('observers', () => {
   });
 
   test('neither grant nor receive votes', () => {
-    const cluster = new Cluster(members);
+    const cluster = new CoreCluster(members);
     cluster.run(L);
     expect(cluster.core(D).receivedVote({ peer: candidate(A, 9) }, L)).toMatchObject({
       granted: false,

@@ -1,6 +1,15 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, Host, IN_USE, L, LEASE, peer, TIMING } from './cluster.js';
-import { ack, beat, candidate, leaderOf, one, refusal, requests, winner } from './support.js';
+import { A, B, C, CoreNode, IN_USE, L, LEASE, peer, TIMING } from '../../support/core/cluster.js';
+import {
+  ack,
+  beat,
+  candidate,
+  leaderOf,
+  one,
+  refusal,
+  requests,
+  winner,
+} from '../../support/core/helpers.js';
 
 describe('promise', () => {
   test('1. a heartbeat blocks votes for other nodes for one election timeout', () => {
@@ -125,7 +134,7 @@ describe('promise', () => {
   });
 
   test('5. the start-up wait is measured from the first input', () => {
-    const host = new Host(A, [A, B, C], IN_USE, {});
+    const host = new CoreNode(A, [A, B, C], IN_USE, {});
     expect(host.core.nextDeadline()).toBe(Number.NEGATIVE_INFINITY);
     host.core.tick(1e9);
     expect(host.core.receivedVote({ peer: candidate(B, 6) }, 1e9 + L - 1).granted).toBe(false);

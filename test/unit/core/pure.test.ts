@@ -5,8 +5,8 @@ import { build } from 'esbuild';
 import { RaftCore, RaftPeerSet } from 'raftbeat';
 import ts from 'typescript';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, L } from './cluster.js';
-import { candidate, leaderOf } from './support.js';
+import { A, B, C, L } from '../../support/core/cluster.js';
+import { candidate, leaderOf } from '../../support/core/helpers.js';
 
 const source = fileURLToPath(new URL('../../../src/', import.meta.url));
 

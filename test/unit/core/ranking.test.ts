@@ -2,8 +2,8 @@ import { RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { ElectionTimeouts, rankOf } from '../../../src/core/ranking.js';
 import { resolveTiming } from '../../../src/core/timing.js';
-import { A, B, C, Cluster, D, E, IN_USE, L, peer, STAGGER, TIMING } from './cluster.js';
-import { beat, one, requests } from './support.js';
+import { A, B, C, CoreCluster, D, E, IN_USE, L, peer, STAGGER, TIMING } from '../../support/core/cluster.js';
+import { beat, one, requests } from '../../support/core/helpers.js';
 
 describe('ranked timeouts', () => {
   const voters = [A, B, C, D, E].map((ip) => ({ ip, priority: 1 }));
@@ -115,7 +115,7 @@ describe('ranked timeouts', () => {
   });
 
   test('a node with priority 0 votes but never campaigns', () => {
-    const cluster = new Cluster([{ ip: A, priority: 0 }, B, C]);
+    const cluster = new CoreCluster([{ ip: A, priority: 0 }, B, C]);
     expect(cluster.elect()).not.toBe(A);
     cluster.kill(cluster.leaders[0] as string);
     expect(cluster.elect()).not.toBe(A);
@@ -127,7 +127,7 @@ describe('ranked timeouts', () => {
 
   test('the node with the highest priority is elected first', () => {
     for (const first of [A, B, C]) {
-      const cluster = new Cluster([A, B, C].map((ip) => ({ ip, priority: ip === first ? 2 : 1 })));
+      const cluster = new CoreCluster([A, B, C].map((ip) => ({ ip, priority: ip === first ? 2 : 1 })));
       expect(cluster.elect()).toBe(first);
     }
   });

@@ -1,22 +1,36 @@
 import { describe, expect, test } from 'vitest';
 import { Lease } from '../../../src/core/lease.js';
 import { resolveTiming } from '../../../src/core/timing.js';
-import { A, B, C, Cluster, D, H, type Host, IN_USE, L, LATENCY, LEASE, STAGGER, TIMING } from './cluster.js';
-import { Bench } from './registry/support.js';
-import { ack, beat, one, refusal, winner } from './support.js';
+import {
+  A,
+  B,
+  C,
+  CoreCluster,
+  type CoreNode,
+  D,
+  H,
+  IN_USE,
+  L,
+  LATENCY,
+  LEASE,
+  STAGGER,
+  TIMING,
+} from '../../support/core/cluster.js';
+import { ack, beat, one, refusal, winner } from '../../support/core/helpers.js';
+import { RegistryFixture } from '../../support/core/registry.js';
 
 const RELEASE = { releaseOnDisconnect: true } as const;
 
 /** A three-node cluster with an established leader. */
 function led(options: { releaseOnDisconnect?: boolean } = RELEASE) {
-  const cluster = new Cluster([A, B, C], options);
+  const cluster = new CoreCluster([A, B, C], options);
   const leader = cluster.elect();
   cluster.run(2 * H);
   const followers = cluster.ips.filter((ip) => ip !== leader);
   return { cluster, leader, followers: followers as [string, string] };
 }
 
-function disconnect(cluster: Cluster, ip: string, from: string): void {
+function disconnect(cluster: CoreCluster, ip: string, from: string): void {
   cluster.core(ip).disconnected(from, cluster.now);
   cluster.carryOut(ip);
 }
@@ -121,7 +135,7 @@ describe('a leader that loses the connection to a follower (D17)', () => {
   });
 
   /** A leader elected at 2 L. B acknowledged its first heartbeat, and C disconnected two heartbeats later. */
-  function withoutC(): Host {
+  function withoutC(): CoreNode {
     const host = winner(2 * L, [A, B, C], RELEASE);
     host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     host.core.tick(2 * L + H);
@@ -170,11 +184,11 @@ describe('a leader that loses the connection to a follower (D17)', () => {
 
 describe('a linearizable read with releaseOnDisconnect', () => {
   /** When the newest heartbeat to B was sent. */
-  const newest = (bench: Bench): number => bench.requests('beat', B).at(-1)?.sentAt as number;
+  const newest = (bench: RegistryFixture): number => bench.requests('beat', B).at(-1)?.sentAt as number;
 
   /** A leader all of whose heartbeats B has acknowledged. */
-  function leading(): Bench {
-    const bench = new Bench(RELEASE);
+  function leading(): RegistryFixture {
+    const bench = new RegistryFixture(RELEASE);
     bench.lead();
     bench.ack(B, '2/1');
     bench.cluster.run(H / 2);
@@ -221,7 +235,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
     expect(bench.told(id)).toBe('read null');
   });
 
-  test.each<[string, string, (bench: Bench) => number | undefined]>([
+  test.each<[string, string, (bench: RegistryFixture) => number | undefined]>([
     ['a removal of a key that is not there', 'ok null', (bench) => bench.write({ key: 'k', value: null })[0]],
     ['a failed condition', 'CONFLICT', (bench) => bench.write({ key: 'k', value: '1', ifTimestamp: 7 })[0]],
     [
@@ -245,7 +259,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
   });
 
   test('completes immediately on a sole voter', () => {
-    const bench = new Bench({ ...RELEASE, members: [A], stored: { ...IN_USE, term: 1 } as never });
+    const bench = new RegistryFixture({ ...RELEASE, members: [A], stored: { ...IN_USE, term: 1 } as never });
     bench.cluster.run(L);
     expect(bench.told(bench.read('k'))).toBe('read null');
   });

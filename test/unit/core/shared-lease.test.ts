@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { SharedLease } from '../../../src/core/shared-lease.js';
-import { SEED } from '../node/messages.js';
-import { A, B, C, D, L, LEASE } from './cluster.js';
-import { ack, winner } from './support.js';
+import { A, B, C, D, L, LEASE } from '../../support/core/cluster.js';
+import { ack, winner } from '../../support/core/helpers.js';
+import { SEED } from '../../support/messages.js';
 
 const ELECTED = 2 * L;
 const OBSERVER = 'o:1';

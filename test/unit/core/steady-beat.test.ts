@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { A, B, C, H, L, peer } from './cluster.js';
-import { ack, beat, leaderOf, one, refusal, save, winner } from './support.js';
+import { A, B, C, H, L, peer } from '../../support/core/cluster.js';
+import { ack, beat, leaderOf, one, refusal, save, winner } from '../../support/core/helpers.js';
 
 /** A follower of B in term 5, with no pending outputs. */
 function following() {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { leaseMs, MAX_MS, resolveTiming, type Timing } from '../../../src/core/timing.js';
-import { refusal } from './support.js';
+import { refusal } from '../../support/core/helpers.js';
 
 describe('timing', () => {
   test('accepts the defaults for a fractional election timeout', () => {

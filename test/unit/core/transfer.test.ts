@@ -1,10 +1,30 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, Cluster, H, type Host, IN_USE, L, LATENCY, TIMING } from './cluster.js';
-import { ack, beat, candidate, leaderOf, one, refusal, requests, winner } from './support.js';
+import {
+  A,
+  B,
+  C,
+  CoreCluster,
+  type CoreNode,
+  H,
+  IN_USE,
+  L,
+  LATENCY,
+  TIMING,
+} from '../../support/core/cluster.js';
+import {
+  ack,
+  beat,
+  candidate,
+  leaderOf,
+  one,
+  refusal,
+  requests,
+  winner,
+} from '../../support/core/helpers.js';
 
 describe('transfer and resign', () => {
-  function ledCluster(members: ConstructorParameters<typeof Cluster>[0] = [A, B, C]) {
-    const cluster = new Cluster(members);
+  function ledCluster(members: ConstructorParameters<typeof CoreCluster>[0] = [A, B, C]) {
+    const cluster = new CoreCluster(members);
     const leader = cluster.elect();
     cluster.run(L / 2);
     return { cluster, leader, core: cluster.core(leader), others: cluster.ips.filter((ip) => ip !== leader) };
@@ -130,7 +150,7 @@ describe('transfer and resign', () => {
     expect(reply.granted).toBe(false);
   });
 
-  test.each<[string, (host: Host) => void]>([
+  test.each<[string, (host: CoreNode) => void]>([
     ['of another term', (host) => host.core.receivedTransfer({ peer: leaderOf(B, 4) }, 1)],
     ['of a later term', (host) => host.core.receivedTransfer({ peer: leaderOf(B, 6) }, 1)],
     [

@@ -1,13 +1,25 @@
 import type { VoteReply } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { compareRevisions } from '../../../src/core/revision.js';
-import { A, B, C, Cluster, D, E, type Host, IN_USE, L, peer, TIMING } from './cluster.js';
-import { beat, candidate, leaderOf, one, requests } from './support.js';
+import {
+  A,
+  B,
+  C,
+  CoreCluster,
+  type CoreNode,
+  D,
+  E,
+  IN_USE,
+  L,
+  peer,
+  TIMING,
+} from '../../support/core/cluster.js';
+import { beat, candidate, leaderOf, one, requests } from '../../support/core/helpers.js';
 
 describe('pre-vote', () => {
   /** A peer of three at term 5 that has just opened a round, and that round's number. */
-  function asking(options: ConstructorParameters<typeof Host>[3] = {}): {
-    host: Host;
+  function asking(options: ConstructorParameters<typeof CoreNode>[3] = {}): {
+    host: CoreNode;
     round: number;
     now: number;
   } {
@@ -45,7 +57,7 @@ describe('pre-vote', () => {
     expect(asking().round).not.toBe(asking({ random: () => 0.5 }).round);
   });
 
-  test.each<[string, (host: Host, now: number) => unknown]>([
+  test.each<[string, (host: CoreNode, now: number) => unknown]>([
     ['accepting a heartbeat', (host, now) => host.core.receivedBeat(beat(C, 5), now)],
     ['granting a vote', (host, now) => host.core.receivedVote({ peer: candidate(C, 5) }, now)],
     ['changing the term', (host, now) => host.core.receivedPeer(C, peer(C, { term: 6 }), now)],
@@ -84,7 +96,7 @@ describe('pre-vote', () => {
   });
 
   test('a peer that cannot reach a quorum never raises its term (L2)', () => {
-    const cluster = new Cluster([A, B, C, D, E]);
+    const cluster = new CoreCluster([A, B, C, D, E]);
     cluster.elect();
     for (const ip of [A, B, C, D, E]) cluster.isolate(ip);
     cluster.run(50 * L);
@@ -181,7 +193,7 @@ describe('vote', () => {
   });
 
   test('a candidate that lost keeps its term until a quorum would elect it', () => {
-    const cluster = new Cluster([A, B, C]);
+    const cluster = new CoreCluster([A, B, C]);
     cluster.loses = (_from, _to, request) => request.type === 'vote' && request.preVote !== true;
     cluster.run(L + 3 * TIMING.staggerMs);
     const terms = () => Math.max(...cluster.ips.map((ip) => cluster.host(ip).self.term));

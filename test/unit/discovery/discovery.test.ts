@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { byAddress, byFile, Discovery, type Find, type FoundPeer } from 'raftbeat/discovery';
 import { afterEach, expect, test } from 'vitest';
-import { cleanups, rejection } from '../transports/http-kit.js';
+import { cleanups, rejection } from '../../support/transports/http.js';
 
 /** A discovery that finds what the test says, and looks as often as the test asks. */
 class Place {

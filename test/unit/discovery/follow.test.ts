@@ -2,7 +2,7 @@ import { MemoryNetwork, RaftNode } from 'raftbeat';
 import { Discovery, follow } from 'raftbeat/discovery';
 import { expect, test, vi } from 'vitest';
 import { PATIENCE_MS } from '../../support/patience.js';
-import { cleanups, rejection } from '../transports/http-kit.js';
+import { cleanups, rejection } from '../../support/transports/http.js';
 
 /** A cluster whose members follow what the test says is found. */
 async function cluster(seeds: readonly string[], removeAfterMs?: number) {

@@ -5,7 +5,7 @@ import { MemoryStore, type RaftNode, type RaftWarning } from 'raftbeat';
 import { fromEnv } from 'raftbeat/env';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { systemClock } from '../../../src/runtime/clock.js';
-import { freeAddresses } from '../transports/ports.js';
+import { freeAddresses } from '../../support/ports.js';
 
 const nodes: RaftNode[] = [];
 

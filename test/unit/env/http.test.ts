@@ -5,7 +5,7 @@ import { MemoryNetwork, MemoryStore } from 'raftbeat';
 import { fromEnv } from 'raftbeat/env';
 import { afterEach, expect, test, vi } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
-import { freeAddresses } from '../transports/ports.js';
+import { freeAddresses } from '../../support/ports.js';
 
 const [OLD, NEW] = ['the old secret of a cluster', 'the new secret of a cluster'];
 const pem = (name: string) => readFileSync(new URL(`../../support/fixtures/tls/${name}`, import.meta.url));

@@ -6,7 +6,7 @@ import { readSecrets } from '../../../src/env/parse.js';
 import { readSettings } from '../../../src/env/settings.js';
 import { ignoredVariables } from '../../../src/env/variables.js';
 import { cleanups } from '../../support/cleanups.js';
-import { makeDirectory } from '../stores/places.js';
+import { makeDirectory } from '../../support/temp-directory.js';
 
 const SECRET = '3f9c1a7be2d84056a1b2';
 const NODE = { RAFTBEAT_MEMBERS: '127.0.0.1:1' };

@@ -3,9 +3,10 @@ import { describe, expect, test } from 'vitest';
 import { type PlannedTransfer, planTransfers } from '../../../src/host/balance.js';
 import type { GroupReplica } from '../../../src/host/group-replica.js';
 import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.js';
-import { SEED } from '../node/messages.js';
-import { A, B, C, H, L, LOSE } from '../node/virtual.js';
-import { checkHosts, HostLab, leads } from './lab.js';
+import { A, B, C, H, L } from '../../support/constants.js';
+import { SEED } from '../../support/messages.js';
+import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.js';
+import { LOSE } from '../../support/virtual/network.js';
 
 checkHosts();
 
@@ -136,21 +137,21 @@ describe('hosts', () => {
       { ip: B, priority: 5 },
       { ip: C, priority: 0 },
     ];
-    const hosts = new HostLab(members, options);
+    const hosts = new HostCluster(members, options);
     await hosts.elect();
     await hosts.until(() => hosts.sites.map(({ raft }) => leads(raft).length).join() === '6,6,0', 20 * L);
     expect(hosts.site(A).events.some((event) => event.includes(`makeLeader ${C}`))).toBe(false);
   });
 
   test('that are observers know every leader and never lead', async () => {
-    const hosts = new HostLab([A, B, { ip: C, observer: true }], options);
+    const hosts = new HostCluster([A, B, { ip: C, observer: true }], options);
     await hosts.spread().catch(() => {});
     expect(hosts.isLed()).toBe(true);
     expect(hosts.sites.map(({ raft }) => leads(raft).length)).toEqual([6, 6, 0]);
   });
 
   test('do not rebalance with `balance: false`', async () => {
-    const hosts = new HostLab([A, B, C], { ...options, balance: false });
+    const hosts = new HostCluster([A, B, C], { ...options, balance: false });
     await hosts.site(A).raft.start();
     await hosts.site(B).raft.start();
     await hosts.until(() => hosts.isLed([hosts.site(A), hosts.site(B)]));
@@ -160,7 +161,7 @@ describe('hosts', () => {
   });
 
   test('do not transfer to a host that misses heartbeats', async () => {
-    const hosts = new HostLab([A, B, C], options);
+    const hosts = new HostCluster([A, B, C], options);
     await hosts.site(A).raft.start();
     await hosts.site(B).raft.start();
     await hosts.until(() => hosts.isLed([hosts.site(A), hosts.site(B)]));

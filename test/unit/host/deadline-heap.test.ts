@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { DeadlineHeap, type HeapItem } from '../../../src/host/deadline-heap.js';
-import { SEED } from '../node/messages.js';
+import { SEED } from '../../support/messages.js';
 
 type Step =
   | { readonly does: 'set'; readonly item: number; readonly due: number }

@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest';
 import type { Beats } from '../../../src/core/messages.js';
-import { A, B, C, H, L } from '../node/virtual.js';
-import { checkHosts, HostLab, leads } from './lab.js';
+import { A, B, C, H, L } from '../../support/constants.js';
+import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.js';
 
 checkHosts();
 
 describe('hosts that start', () => {
   test('elect exactly one leader for each group, which all of them know', async () => {
-    const hosts = new HostLab();
+    const hosts = new HostCluster();
     await hosts.elect();
     for (const name of hosts.names) {
       const [leader, ...more] = hosts.leadersOf(name);
@@ -17,13 +17,13 @@ describe('hosts that start', () => {
   });
 
   test('finish within one election timeout plus a few round trips', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 300 });
+    const hosts = new HostCluster([A, B, C], { groups: 300 });
     await hosts.start();
     expect(await hosts.until(() => hosts.isLed())).toBeLessThan(2 * L);
   });
 
   test('balance leadership to within one group', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 40 });
+    const hosts = new HostCluster([A, B, C], { groups: 40 });
     await hosts.spread();
     expect(hosts.sites.map(({ raft }) => leads(raft).length).toSorted()).toEqual([13, 13, 14]);
   });
@@ -31,7 +31,7 @@ describe('hosts that start', () => {
 
 test('sends one heartbeat per peer and interval for any number of groups', async () => {
   for (const groups of [3, 300]) {
-    const hosts = new HostLab([A, B, C], { groups });
+    const hosts = new HostCluster([A, B, C], { groups });
     await hosts.spread();
     const from = hosts.network.sent.length;
     await hosts.advance(10 * H);
@@ -43,7 +43,7 @@ test('sends one heartbeat per peer and interval for any number of groups', async
 });
 
 test('batches the saves of one turn into a single write', async () => {
-  const hosts = new HostLab([A, B, C], { groups: 100 });
+  const hosts = new HostCluster([A, B, C], { groups: 100 });
   await hosts.elect();
   for (const { store } of hosts.sites) {
     expect(store.writes.reduce((sum, states) => sum + states.size, 0)).toBeGreaterThanOrEqual(100);
@@ -53,7 +53,7 @@ test('batches the saves of one turn into a single write', async () => {
 
 describe('until a save is durable (D4)', () => {
   test('no vote request or vote is sent', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 30 });
+    const hosts = new HostCluster([A, B, C], { groups: 30 });
     for (const { store } of hosts.sites) store.hangs = true;
     await hosts.start();
     await hosts.advance(3 * L);
@@ -64,7 +64,7 @@ describe('until a save is durable (D4)', () => {
   });
 
   test('the first heartbeat is not acknowledged', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 30 });
+    const hosts = new HostCluster([A, B, C], { groups: 30 });
     await hosts.elect();
     const { leader, others } = hosts.rolesOf('g0');
     for (const { store } of others) store.hangs = true;

@@ -9,7 +9,7 @@ import { RemoteLeader } from '../../../src/host/heartbeats/remote-leader.js';
 import type { HostDriver } from '../../../src/host/host-driver.js';
 import { Outbox } from '../../../src/host/outbox.js';
 import type { RpcClient } from '../../../src/runtime/rpc-client.js';
-import { forbidUnhandledRejections, settle } from '../node/virtual.js';
+import { forbidUnhandledRejections, settle } from '../../support/promises.js';
 
 forbidUnhandledRejections();
 

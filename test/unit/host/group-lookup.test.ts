@@ -1,8 +1,9 @@
 import type { RaftGroup } from 'raftbeat/host';
 import { describe, expect, test } from 'vitest';
-import { A, B, L, settle } from '../node/virtual.js';
-import { untilAborted } from '../runtime/jobs/clusters.js';
-import { HostLab } from './lab.js';
+import { A, B, L } from '../../support/constants.js';
+import { untilAborted } from '../../support/jobs/clusters.js';
+import { settle } from '../../support/promises.js';
+import { HostCluster } from '../../support/virtual/host-cluster.js';
 
 const CALLBACKS: Record<string, (group: RaftGroup, callback: () => void) => unknown> = {
   job: (group, callback) => group.whileLeader((context) => untilAborted(context).then(callback)),
@@ -13,7 +14,7 @@ const CALLBACKS: Record<string, (group: RaftGroup, callback: () => void) => unkn
 
 describe.each(Object.entries(CALLBACKS))("host.group() in a leaving group's own %s", (_, register) => {
   async function groupsAfterLeave(use: (group: RaftGroup) => unknown): Promise<number> {
-    const hosts = new HostLab([A, B], { groups: 1 });
+    const hosts = new HostCluster([A, B], { groups: 1 });
     await hosts.elect();
     const { raft } = hosts.rolesOf('g0').leader;
     register(raft.group('g0'), () => void use(raft.group('g0')));

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
-import { L, outcome } from '../node/virtual.js';
-import { delayTransferReplies, groupCluster } from '../runtime/jobs/clusters.js';
-import { startCluster } from '../runtime/jobs/suite.js';
+import { L } from '../../support/constants.js';
+import { delayTransferReplies, groupCluster } from '../../support/jobs/clusters.js';
+import { startCluster } from '../../support/jobs/suite.js';
+import { outcome } from '../../support/promises.js';
 
 test('resign() resolves if the successor takes over but its reply times out', async () => {
   const cluster = groupCluster(3);

@@ -1,12 +1,13 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, H, L, peer } from '../node/virtual.js';
-import { checkHosts, HostLab } from './lab.js';
+import { A, B, C, H, L } from '../../support/constants.js';
+import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.js';
+import { peer } from '../../support/virtual/requests.js';
 
 checkHosts();
 
 /** Has a host leave a group whose vote in term 7 is being saved. */
 async function leftDuringSave() {
-  const hosts = new HostLab([A, B, C], { groups: 1 });
+  const hosts = new HostCluster([A, B, C], { groups: 1 });
   const { raft, store } = hosts.site(A);
   await raft.start();
   await hosts.advance(L);
@@ -21,7 +22,7 @@ async function leftDuringSave() {
 
 describe('a group that is left and opened again', () => {
   test('keeps its term and its vote', async () => {
-    const hosts = new HostLab();
+    const hosts = new HostCluster();
     await hosts.elect();
     const { others } = hosts.rolesOf('g0');
     const before = hosts.group(others[0].ip).term;
@@ -51,7 +52,7 @@ describe('a group that is left and opened again', () => {
   });
 
   test('stays inactive if it had not yet recovered from an empty store', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 1, empty: true });
+    const hosts = new HostCluster([A, B, C], { groups: 1, empty: true });
     await hosts.site(A).raft.start();
     await hosts.advance(H);
     await hosts.group(A).leave();
@@ -65,7 +66,7 @@ describe('a group that is left and opened again', () => {
   });
 
   test('is not affected by leave() on the old group object', async () => {
-    const hosts = new HostLab();
+    const hosts = new HostCluster();
     await hosts.elect();
     const { others } = hosts.rolesOf('g0');
     const old = hosts.group(others[0].ip);
@@ -78,7 +79,7 @@ describe('a group that is left and opened again', () => {
   });
 
   test('gets a new object once leave() completes, even after repeated calls', async () => {
-    const hosts = new HostLab();
+    const hosts = new HostCluster();
     await hosts.elect();
     const { leader } = hosts.rolesOf('g0');
     const old = hosts.group(leader.ip);
@@ -89,7 +90,7 @@ describe('a group that is left and opened again', () => {
   });
 
   test('stays inactive if it is left during start(), and can be reopened immediately', async () => {
-    const hosts = new HostLab();
+    const hosts = new HostCluster();
     const site = hosts.site(A);
     let open = (): void => {};
     site.transport.startGate = new Promise<void>((resolve) => {
@@ -110,7 +111,7 @@ describe('a group that is left and opened again', () => {
 
 describe('a group that only some hosts have opened', () => {
   test('elects a leader if they form a quorum', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 3 });
+    const hosts = new HostCluster([A, B, C], { groups: 3 });
     await hosts.site(C).raft.group('g0').leave();
     await hosts.start();
     await hosts.until(() => hosts.isLed());
@@ -120,7 +121,7 @@ describe('a group that only some hosts have opened', () => {
   });
 
   test('neither elects a leader nor raises its term without a quorum', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 3 });
+    const hosts = new HostCluster([A, B, C], { groups: 3 });
     for (const ip of [B, C]) await hosts.group(ip).leave();
     await hosts.start();
     for (let time = 0; time < 10; time++) {
@@ -133,7 +134,7 @@ describe('a group that only some hosts have opened', () => {
 
 describe('a host with a wiped store', () => {
   test('stays inactive until it has recovered, then follows', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 3 });
+    const hosts = new HostCluster([A, B, C], { groups: 3 });
     await hosts.spread();
     const { leader, others } = hosts.rolesOf('g0');
     const [emptied, other] = others;
@@ -157,13 +158,13 @@ describe('a host with a wiped store', () => {
   });
 
   test('forms a cluster with other empty hosts when bootstrap is set', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 5, empty: true, bootstrap: true });
+    const hosts = new HostCluster([A, B, C], { groups: 5, empty: true, bootstrap: true });
     await Promise.all([A, B].map((ip) => hosts.site(ip).raft.start()));
     await hosts.until(() => hosts.isLed([hosts.site(A), hosts.site(B)]));
   });
 
   test('can bootstrap a single group', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 0, empty: true });
+    const hosts = new HostCluster([A, B, C], { groups: 0, empty: true });
     await Promise.all([A, B].map((ip) => hosts.site(ip).raft.start()));
     const groups = [A, B].map((ip) => hosts.site(ip).raft.group('new', { bootstrap: true }));
     const unsaid = [A, B].map((ip) => hosts.site(ip).raft.group('unsaid'));
@@ -173,7 +174,7 @@ describe('a host with a wiped store', () => {
 });
 
 test("a rejection with a higher term deposes only that group's leader", async () => {
-  const hosts = new HostLab();
+  const hosts = new HostCluster();
   await hosts.spread();
   const { leader, others } = hosts.rolesOf('g0');
   const { term } = hosts.group(leader.ip);

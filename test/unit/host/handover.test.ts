@@ -1,12 +1,13 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, L, settle } from '../node/virtual.js';
-import { checkHosts, HostLab } from './lab.js';
+import { A, B, C, L } from '../../support/constants.js';
+import { settle } from '../../support/promises.js';
+import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.js';
 
 checkHosts();
 
 /** Hosts whose jobs work in steps. Records any group whose steps overlap across hosts. */
 async function atWork(stepMs: number) {
-  const hosts = new HostLab([A, B, C], { groups: 6 });
+  const hosts = new HostCluster([A, B, C], { groups: 6 });
   const steps = new Map<string, string>();
   const together = new Set<string>();
   for (const { ip, raft, process } of hosts.sites)

@@ -1,14 +1,15 @@
 import { RaftCore } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
 import { leaseMs, resolveTiming } from '../../../src/core/timing.js';
-import { A, B, C, H, L, LOSE, TIMING } from '../node/virtual.js';
-import { checkHosts, HostLab, leads } from './lab.js';
+import { A, B, C, H, L, TIMING } from '../../support/constants.js';
+import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.js';
+import { LOSE } from '../../support/virtual/network.js';
 
 checkHosts();
 
 /** Hosts whose groups have been idle for many leases, and the groups that A leads. */
-async function resting(members: ConstructorParameters<typeof HostLab>[0] = [A, B, C]) {
-  const hosts = new HostLab(members, { groups: 30, balance: false });
+async function resting(members: ConstructorParameters<typeof HostCluster>[0] = [A, B, C]) {
+  const hosts = new HostCluster(members, { groups: 30, balance: false });
   await hosts.elect();
   const led = leads(hosts.site(A).raft);
   expect(led).not.toEqual([]);

@@ -1,11 +1,12 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, gate, H, L, outcome, settle } from '../node/virtual.js';
-import { checkHosts, HostLab, leads } from './lab.js';
+import { A, B, C, H, L } from '../../support/constants.js';
+import { gate, outcome, settle } from '../../support/promises.js';
+import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.js';
 
 checkHosts();
 
 test('balancing keeps a group away from the host on which its job failed, until the job is replaced', async () => {
-  const hosts = new HostLab([A, B, C], { groups: 3, heartbeatMs: L / 4 });
+  const hosts = new HostCluster([A, B, C], { groups: 3, heartbeatMs: L / 4 });
   const { raft, events } = hosts.site(A);
   for (const group of raft.groups) group.whileLeader(() => Promise.reject(new Error('down'))).catch(() => {});
   await hosts.start();
@@ -23,7 +24,7 @@ test('balancing keeps a group away from the host on which its job failed, until 
 });
 
 test('resign(to) rejects if that host is stopped', async () => {
-  const hosts = new HostLab([A, B, C], { groups: 1 });
+  const hosts = new HostCluster([A, B, C], { groups: 1 });
   await hosts.elect();
   const { leader, others } = hosts.rolesOf('g0');
   await hosts.stop(others[0]);
@@ -36,7 +37,7 @@ test('resign(to) rejects if that host is stopped', async () => {
 });
 
 test('stop() right after leave() lets the transfer finish', async () => {
-  const hosts = new HostLab([A, B, C], { groups: 1 });
+  const hosts = new HostCluster([A, B, C], { groups: 1 });
   await hosts.elect();
   await hosts.advance(H);
   const { leader } = hosts.rolesOf('g0');
@@ -47,7 +48,7 @@ test('stop() right after leave() lets the transfer finish', async () => {
 
 describe('a group that is opened again during leave()', () => {
   async function reopened() {
-    const hosts = new HostLab([A], { groups: 1 });
+    const hosts = new HostCluster([A], { groups: 1 });
     await hosts.elect();
     const step = gate();
     const first = hosts.group(A).whileLeader(() => step.shut);

@@ -1,17 +1,19 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, H, IN_USE, L, LOSE, outcome, settle } from '../node/virtual.js';
-import { checkHosts, HostLab, leads, type Site } from './lab.js';
+import { A, B, C, H, IN_USE, L } from '../../support/constants.js';
+import { outcome, settle } from '../../support/promises.js';
+import { checkHosts, HostCluster, leads, type Site } from '../../support/virtual/host-cluster.js';
+import { LOSE } from '../../support/virtual/network.js';
 
 checkHosts();
 
 /** The hosts that are not `site`. */
-function others(hosts: HostLab, site: Site): readonly Site[] {
+function others(hosts: HostCluster, site: Site): readonly Site[] {
   return hosts.sites.filter((other) => other !== site);
 }
 
 describe('stop()', () => {
   test("distributes the host's groups over its peers before shutting down", async () => {
-    const hosts = new HostLab([A, B, C], { groups: 30, balance: false });
+    const hosts = new HostCluster([A, B, C], { groups: 30, balance: false });
     await hosts.elect();
     const site = hosts.sites.find(({ raft }) => leads(raft).length > 0)!;
     const rest = others(hosts, site);
@@ -26,7 +28,7 @@ describe('stop()', () => {
   });
 
   test('ends whileLeader and waitForLeader of all groups, and their signals', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 3 });
+    const hosts = new HostCluster([A, B, C], { groups: 3 });
     await hosts.spread();
     const { leader } = hosts.rolesOf('g0');
     const signals: AbortSignal[] = [];
@@ -45,7 +47,7 @@ describe('stop()', () => {
   });
 
   test('rejects pending elect() calls, while elect() on a leader resolves immediately', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 3 });
+    const hosts = new HostCluster([A, B, C], { groups: 3 });
     await hosts.spread();
     const { leader, others } = hosts.rolesOf('g0');
     const group = leader.raft.group('g0');
@@ -60,7 +62,7 @@ describe('stop()', () => {
   });
 
   test('leaves no timers, open store, leadership or traffic', async () => {
-    const hosts = new HostLab();
+    const hosts = new HostCluster();
     await hosts.spread();
     const site = hosts.site(A);
     await hosts.stop(site);
@@ -75,7 +77,7 @@ describe('stop()', () => {
   });
 
   test('is not delayed by unanswered elections', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 3 });
+    const hosts = new HostCluster([A, B, C], { groups: 3 });
     const site = hosts.site(A);
     for (let at = 0; at < 300; at++) site.raft.group(`only here ${at}`);
     for (let at = 0; at < 300; at++) site.store.states.set(`only here ${at}`, IN_USE);
@@ -89,7 +91,7 @@ describe('stop()', () => {
   });
 
   test('is not delayed by recovering groups that poll a dead host', async () => {
-    const hosts = new HostLab();
+    const hosts = new HostCluster();
     await hosts.spread();
     const [site, gone] = [hosts.site(A), hosts.site(C)];
     await hosts.stop(gone);
@@ -102,7 +104,7 @@ describe('stop()', () => {
   });
 
   test('is idempotent, is safe before start(), and allows a restart', async () => {
-    const hosts = new HostLab();
+    const hosts = new HostCluster();
     await hosts.site(A).raft.stop();
     await hosts.spread();
     const site = hosts.site(A);
@@ -116,7 +118,7 @@ describe('stop()', () => {
 
 describe('a restarted host', () => {
   test('regains its share after being responsive for two election timeouts', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 40 });
+    const hosts = new HostCluster([A, B, C], { groups: 40 });
     await hosts.spread();
     const site = hosts.site(A);
     await hosts.stop(site);
@@ -130,7 +132,7 @@ describe('a restarted host', () => {
   });
 
   test('regains its share even if its peers have groups without a quorum', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 40 });
+    const hosts = new HostCluster([A, B, C], { groups: 40 });
     for (const { ip, raft, store } of hosts.sites) {
       for (let at = 0; at < 300; at++) {
         store.states.set(`only ${ip} ${at}`, IN_USE);
@@ -149,7 +151,7 @@ describe('a restarted host', () => {
   });
 
   test('causes no more transfers once leadership is balanced', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 40 });
+    const hosts = new HostCluster([A, B, C], { groups: 40 });
     await hosts.spread();
     const events = hosts.sites.map((site) => site.events.length);
     await hosts.advance(20 * L);
@@ -158,7 +160,7 @@ describe('a restarted host', () => {
 });
 
 test('all groups of a crashed host fail over within two election timeouts', async () => {
-  const hosts = new HostLab([A, B, C], { groups: 200 });
+  const hosts = new HostCluster([A, B, C], { groups: 200 });
   await hosts.spread();
   const site = hosts.site(A);
   hosts.network.isolate(A);
@@ -170,7 +172,7 @@ test('all groups of a crashed host fail over within two election timeouts', asyn
 
 describe('a save that fails', () => {
   test('stops the host, ends all its leaderships and is reported once', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 30 });
+    const hosts = new HostCluster([A, B, C], { groups: 30 });
     await hosts.spread();
     const { leader: site } = hosts.rolesOf('g0');
     const signals: AbortSignal[] = [];
@@ -196,7 +198,7 @@ describe('a save that fails', () => {
   });
 
   test('allows a restart once the store recovers', async () => {
-    const hosts = new HostLab();
+    const hosts = new HostCluster();
     await hosts.site(A).raft.start();
     hosts.site(A).store.saveFault = new Error('the disk is full');
     await Promise.all([hosts.site(B).raft.start(), hosts.site(C).raft.start()]);
@@ -208,7 +210,7 @@ describe('a save that fails', () => {
   });
 
   test('discards messages queued in the same turn', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 30 });
+    const hosts = new HostCluster([A, B, C], { groups: 30 });
     await hosts.site(A).raft.start();
     const site = hosts.site(A);
     site.store.hangs = true;
@@ -222,7 +224,7 @@ describe('a save that fails', () => {
   });
 
   test('is not written if it is still queued when the host stops', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 1 });
+    const hosts = new HostCluster([A, B, C], { groups: 1 });
     hosts.site(A).store.hangs = true;
     const [site] = hosts.sites as [Site];
     site.raft.group('g1');
@@ -252,7 +254,7 @@ describe('a start that fails', () => {
   test.each(['store', 'transport'] as const)(
     'because of its %s cleans up and can be retried',
     async (what) => {
-      const hosts = new HostLab();
+      const hosts = new HostCluster();
       const site = hosts.site(A);
       const cause = new Error('no');
       if (what === 'store') site.store.openFault = cause;
@@ -271,7 +273,7 @@ describe('a start that fails', () => {
 
 describe('resign', () => {
   test('transfers one group to the requested host without affecting others', async () => {
-    const hosts = new HostLab([A, B, C], { balance: false });
+    const hosts = new HostCluster([A, B, C], { balance: false });
     await hosts.elect();
     const { leader, others } = hosts.rolesOf('g0');
     const before = hosts.names.slice(1).map((name) => hosts.leadersOf(name));
@@ -283,7 +285,7 @@ describe('resign', () => {
   });
 
   test('rejects on a follower, for an ineligible target, and on a stopped host', async () => {
-    const hosts = new HostLab();
+    const hosts = new HostCluster();
     await hosts.elect();
     const { leader, others } = hosts.rolesOf('g0');
     await expect(hosts.group(others[0].ip).resign()).rejects.toMatchObject({ code: 'NOT_LEADER' });
@@ -295,7 +297,7 @@ describe('resign', () => {
 });
 
 test('events are emitted on both the group and its host', async () => {
-  const hosts = new HostLab([A, B, C], { groups: 2 });
+  const hosts = new HostCluster([A, B, C], { groups: 2 });
   const told: string[] = [];
   for (const group of hosts.site(A).raft.groups) {
     group.on(
@@ -322,7 +324,7 @@ describe('a group that is left and reopened while start() is pending', () => {
   test.each([false, true])(
     'runs only the job that was registered afterwards (restart: %s)',
     async (isRestart) => {
-      const hosts = new HostLab([A], { groups: 0 });
+      const hosts = new HostCluster([A], { groups: 0 });
       const { raft } = hosts.sites[0]!;
       if (isRestart) await raft.start();
       const runs: string[] = [];

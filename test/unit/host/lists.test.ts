@@ -3,8 +3,8 @@ import { describe, expect, test } from 'vitest';
 import type { Beats } from '../../../src/core/messages.js';
 import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.js';
 import { RemoteLeader } from '../../../src/host/heartbeats/remote-leader.js';
-import { SEED } from '../node/messages.js';
-import { A, L } from '../node/virtual.js';
+import { A, L } from '../../support/constants.js';
+import { SEED } from '../../support/messages.js';
 
 function beats(fields: Partial<Beats>): Beats {
   return {

@@ -2,8 +2,12 @@ import type { Member, RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import type { Beats, GroupRequests } from '../../../src/core/messages.js';
 import type { BeatsReply } from '../../../src/wire/replies.js';
-import { A, B, beat, C, H, IN_USE, L, Lab, LOSE, peer, settle } from '../node/virtual.js';
-import { checkHosts, HostLab, leads, namesOf } from './lab.js';
+import { A, B, C, H, IN_USE, L } from '../../support/constants.js';
+import { settle } from '../../support/promises.js';
+import { checkHosts, HostCluster, leads, namesOf } from '../../support/virtual/host-cluster.js';
+import { LOSE } from '../../support/virtual/network.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { beat, peer } from '../../support/virtual/requests.js';
 
 checkHosts();
 
@@ -25,14 +29,14 @@ const vote = (ip: string, term: number) =>
 
 describe('a host rejects', () => {
   test('heartbeats from an unknown peer or its own id', async () => {
-    const hosts = new HostLab();
+    const hosts = new HostCluster();
     await hosts.start();
     expect(await hosts.network.receive(A, beats({ ip: 'x:1' }))).toMatchObject({ code: 'UNKNOWN_PEER' });
     expect(await hosts.network.receive(A, beats({ ip: A }))).toMatchObject({ code: 'DUPLICATE_PEER' });
   });
 
   test('each group request from an unknown peer or its own id', async () => {
-    const hosts = new HostLab();
+    const hosts = new HostCluster();
     await hosts.start();
     expect(await hosts.ask(A, 'g0', vote('x:1', 1))).toMatchObject({ code: 'UNKNOWN_PEER' });
     expect(await hosts.ask(A, 'g0', vote(A, 1))).toMatchObject({ code: 'DUPLICATE_PEER' });
@@ -40,7 +44,7 @@ describe('a host rejects', () => {
   });
 
   test('requests for groups that are not open, but answers the rest of the batch', async () => {
-    const hosts = new HostLab();
+    const hosts = new HostCluster();
     await hosts.start();
     const requests = ['x', 'g0', 'y'].map((group) => ({ group, request: { type: 'peer' } as const }));
     expect(await hosts.network.receive(A, { type: 'groups', requests })).toMatchObject({
@@ -49,7 +53,7 @@ describe('a host rejects', () => {
   });
 
   test('request types that only nodes support', async () => {
-    const hosts = new HostLab();
+    const hosts = new HostCluster();
     await hosts.start();
     const requests: readonly RaftRequest[] = [
       vote(B, 1),
@@ -67,7 +71,7 @@ describe('a host rejects', () => {
   });
 
   test('malformed requests, and all requests while it is stopped', async () => {
-    const hosts = new HostLab();
+    const hosts = new HostCluster();
     await hosts.start();
     expect(await hosts.network.receive(A, { ...beats(), version: 'x' })).toMatchObject({
       code: 'BAD_REQUEST',
@@ -79,14 +83,14 @@ describe('a host rejects', () => {
 });
 
 test('a node rejects request types that only hosts support', async () => {
-  const nodes = new Lab();
+  const nodes = new NodeCluster();
   await nodes.start();
   for (const request of [beats(), { type: 'groups', requests: [] }])
     expect(await nodes.network.receive(A, request)).toMatchObject({ code: 'UNSUPPORTED' });
 });
 
 test('a host reports how many groups it has open and how many it leads', async () => {
-  const hosts = new HostLab([A, B, C], { groups: 30 });
+  const hosts = new HostCluster([A, B, C], { groups: 30 });
   await hosts.spread();
   expect(await hosts.network.receive(A, { type: 'state' })).toEqual({
     ip: A,
@@ -102,7 +106,7 @@ test('a host reports how many groups it has open and how many it leads', async (
 
 describe('a coalesced heartbeat', () => {
   test("is answered with the list version and each group's rejection", async () => {
-    const hosts = new HostLab();
+    const hosts = new HostCluster();
     await hosts.start();
     const led = [
       { group: 'g0', term: 3 },
@@ -126,7 +130,7 @@ describe('a coalesced heartbeat', () => {
     ];
 
     /** Sends a heartbeat, and returns an object that will hold the reply. */
-    async function sent(hosts: HostLab) {
+    async function sent(hosts: HostCluster) {
       const answer: { reply: BeatsReply | null } = { reply: null };
       await hosts.start();
       void hosts.network.receive(A, beats({ led })).then((reply) => {
@@ -137,7 +141,7 @@ describe('a coalesced heartbeat', () => {
     }
 
     test('yields to other messages before it is answered', async () => {
-      const hosts = new HostLab();
+      const hosts = new HostCluster();
       const answer = await sent(hosts);
       expect(await hosts.network.receive(A, { type: 'state' })).toMatchObject({ ip: A });
       expect(answer.reply).toBeNull();
@@ -147,7 +151,7 @@ describe('a coalesced heartbeat', () => {
     });
 
     test('skips groups that are removed from the list meanwhile', async () => {
-      const hosts = new HostLab();
+      const hosts = new HostCluster();
       const answer = await sent(hosts);
       void hosts.network.receive(A, beats({ since: 1, version: 2, led: [], unled: ['g0'] }));
       await hosts.advance(1);
@@ -158,7 +162,7 @@ describe('a coalesced heartbeat', () => {
   });
 
   test('from an older term is rejected with the current term', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 1 });
+    const hosts = new HostCluster([A, B, C], { groups: 1 });
     hosts.site(A).store.states.set('g0', { ...IN_USE, term: 9 });
     await hosts.start();
     expect(await hosts.network.receive(A, beats())).toMatchObject({
@@ -167,7 +171,7 @@ describe('a coalesced heartbeat', () => {
   });
 
   test('immediately resends the full list to a restarted host', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 9, balance: false });
+    const hosts = new HostCluster([A, B, C], { groups: 9, balance: false });
     await hosts.elect();
     const [first] = hosts.sites.filter(({ raft }) => leads(raft).length > 0);
     const other = hosts.sites.find((site) => site !== first)!;
@@ -181,7 +185,7 @@ describe('a coalesced heartbeat', () => {
 
 test('a restarted host learns every leader from a list that spans several messages', async () => {
   const followers = [B, C].map((ip) => ({ ip, priority: 0 }));
-  const hosts = new HostLab([A, ...followers], { groups: 0 });
+  const hosts = new HostCluster([A, ...followers], { groups: 0 });
   for (const name of namesOf(1_500).map((each) => `${each}${'\u7d44'.repeat(250)}`))
     for (const { raft, store } of hosts.sites) {
       raft.group(name);
@@ -200,7 +204,7 @@ describe('groups that start simultaneously', () => {
   const GROUPS = 4_500;
 
   /** Tracks the peak number of in-flight requests between hosts. */
-  function watch(hosts: HostLab): Map<string, number> {
+  function watch(hosts: HostCluster): Map<string, number> {
     const open = new Map<string, number>();
     const most = new Map<string, number>();
     const { onLeaving } = hosts.network;
@@ -230,7 +234,7 @@ describe('groups that start simultaneously', () => {
       [A, B, C, { ip: 'd:1', observer: true }, { ip: 'e:1', observer: true }],
     ],
   ])('campaign in batches, so that their elections do not time out: %s', async (_, members) => {
-    const hosts = new HostLab(members, { groups: GROUPS });
+    const hosts = new HostCluster(members, { groups: GROUPS });
     const most = watch(hosts);
     await hosts.start();
     await hosts.until(() => hosts.isLed(), 20 * L);
@@ -239,7 +243,7 @@ describe('groups that start simultaneously', () => {
   });
 
   test('are not delayed by one unresponsive host', async () => {
-    const hosts = new HostLab([A, B, C], { groups: 1_500 });
+    const hosts = new HostCluster([A, B, C], { groups: 1_500 });
     hosts.network.treat((from, to) => (from === C || to === C ? LOSE : null));
     await hosts.start();
     await hosts.until(() => hosts.isLed([hosts.site(A), hosts.site(B)]), 10 * L);

@@ -1,13 +1,13 @@
 import type { HostMetrics } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { Deployment } from '../node/deployment.js';
-import { A, B, C, H, L, LATENCY } from '../node/virtual.js';
-import { checkHosts, HostLab } from './lab.js';
+import { A, B, C, H, L, LATENCY } from '../../support/constants.js';
+import { Deployment } from '../../support/virtual/deployment.js';
+import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.js';
 
 checkHosts();
 
 test('host metrics aggregate all groups', async () => {
-  const hosts = new HostLab();
+  const hosts = new HostCluster();
   await hosts.elect();
   await hosts.advance(2 * H);
   const all = hosts.sites.map(({ raft }) => raft.metrics());
@@ -30,7 +30,7 @@ test('host metrics aggregate all groups', async () => {
 });
 
 test('host metrics count lost leaderships and show unresponsive hosts', async () => {
-  const hosts = new HostLab();
+  const hosts = new HostCluster();
   await hosts.elect();
   const before = hosts.site(A).raft.metrics();
   expect(before.leads).toBeGreaterThan(0);
@@ -43,7 +43,7 @@ test('host metrics count lost leaderships and show unresponsive hosts', async ()
 });
 
 test('host metrics count errors and persist after stop()', async () => {
-  const hosts = new HostLab();
+  const hosts = new HostCluster();
   const { raft, store } = hosts.site(A);
   raft.on('makeLeader', () => {
     throw new Error('a listener');
@@ -58,7 +58,7 @@ test('host metrics count errors and persist after stop()', async () => {
 });
 
 test('a host answers a metrics request', async () => {
-  const hosts = new HostLab();
+  const hosts = new HostCluster();
   await hosts.elect();
   const reply = (await hosts.network.receive(A, { type: 'metrics' })) as HostMetrics;
   const { received, ...rest } = hosts.site(A).raft.metrics();

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, Host, IN_USE, L, peer } from '../core/cluster.js';
-import { beat, candidate, leaderOf } from '../core/support.js';
-import { SEED } from '../node/messages.js';
+import { A, B, C, CoreNode, IN_USE, L, peer } from '../../support/core/cluster.js';
+import { beat, candidate, leaderOf } from '../../support/core/helpers.js';
+import { SEED } from '../../support/messages.js';
 
 /**
  * Checks the property that CoalescedHeartbeats relies on. A core that receives only the latest heartbeat or replies,
@@ -54,15 +54,15 @@ function stepsOf(news: fc.Arbitrary<Step>): fc.Arbitrary<readonly Step[]> {
   });
 }
 
-type Input = (host: Host) => unknown;
+type Input = (host: CoreNode) => unknown;
 
 /** Two cores with the same inputs. The eager one gets them at once, and the lazy one as late as possible. */
 class Pair {
   now = 0;
   /** How many inputs the lazy core skipped. */
   spared = 0;
-  readonly #eager: Host;
-  readonly #lazy: Host;
+  readonly #eager: CoreNode;
+  readonly #lazy: CoreNode;
   readonly #theirs: number;
   /** The lazy core's deferred inputs, by sender. */
   readonly #untold = new Map<From, Input>();
@@ -71,8 +71,8 @@ class Pair {
   #aheadMs = 0;
 
   constructor(random: number, own: number, theirs: number) {
-    const make = (): Host =>
-      new Host(
+    const make = (): CoreNode =>
+      new CoreNode(
         A,
         [A, B, C],
         { ...IN_USE, term: 5 },
@@ -211,7 +211,7 @@ class Pair {
   }
 
   /** The observable state of a core after `input`. */
-  #take(host: Host, input: Input): unknown {
+  #take(host: CoreNode, input: Input): unknown {
     const { core, events, errors } = host;
     const reply = attempt(() => input(host));
     const outputs = [];

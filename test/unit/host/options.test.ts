@@ -2,8 +2,8 @@ import { MemoryNetwork, MemoryTransport } from 'raftbeat';
 import { RaftHost, type RaftHostOptions } from 'raftbeat/host';
 import { describe, expect, test } from 'vitest';
 import { resolveHostOptions } from '../../../src/host/host-options.js';
-import { A, B, C } from '../node/virtual.js';
-import { refusal, TestGroupStore } from './lab.js';
+import { A, B, C } from '../../support/constants.js';
+import { refusal, TestGroupStore } from '../../support/virtual/host-cluster.js';
 
 const transport = new MemoryTransport(new MemoryNetwork());
 const GIVEN: RaftHostOptions = { ip: A, members: [A, B, C], transport };

@@ -4,8 +4,11 @@ import type { Beats, GroupRequests } from '../../../src/core/messages.js';
 import { resolveTiming } from '../../../src/core/timing.js';
 import type { GroupReplica, RunningHost } from '../../../src/host/group-replica.js';
 import { Outbox } from '../../../src/host/outbox.js';
-import { A, B, C, H, HOLD, L, peer, settle } from '../node/virtual.js';
-import { checkHosts, HostLab, leads, namesOf } from './lab.js';
+import { A, B, C, H, L } from '../../support/constants.js';
+import { settle } from '../../support/promises.js';
+import { checkHosts, HostCluster, leads, namesOf } from '../../support/virtual/host-cluster.js';
+import { HOLD } from '../../support/virtual/network.js';
+import { peer } from '../../support/virtual/requests.js';
 
 checkHosts();
 
@@ -100,7 +103,7 @@ test.each([
 });
 
 test('a dead host gets only periodic heartbeats, however many groups are elected', async () => {
-  const hosts = new HostLab([A, B, C], { groups: 60 });
+  const hosts = new HostCluster([A, B, C], { groups: 60 });
   await hosts.spread();
   hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : null));
   const since = hosts.now;
@@ -110,7 +113,7 @@ test('a dead host gets only periodic heartbeats, however many groups are elected
 });
 
 test('groups wait for capacity on a slow host instead of sending vote requests only to a dead one', async () => {
-  const hosts = new HostLab([{ ip: A, priority: 9 }, { ip: B, priority: 0 }, C], { groups: 400 });
+  const hosts = new HostCluster([{ ip: A, priority: 9 }, { ip: B, priority: 0 }, C], { groups: 400 });
   hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : HOLD));
   await hosts.start();
   await hosts.advance(1.8 * L);
@@ -125,7 +128,7 @@ test('groups wait for capacity on a slow host instead of sending vote requests o
 });
 
 test('a host that ignores heartbeats gets no vote or peer requests', async () => {
-  const hosts = new HostLab([A, B, C], { groups: 60 });
+  const hosts = new HostCluster([A, B, C], { groups: 60 });
   await hosts.spread();
   hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : null));
   const since = hosts.now;
@@ -135,7 +138,7 @@ test('a host that ignores heartbeats gets no vote or peer requests', async () =>
 });
 
 test('a host that has missed two heartbeats still gets vote requests', async () => {
-  const hosts = new HostLab([A, B, C], { groups: 6, balance: false });
+  const hosts = new HostCluster([A, B, C], { groups: 6, balance: false });
   await hosts.elect();
   const [name = ''] = leads(hosts.site(B).raft);
   expect(leads(hosts.site(A).raft)).not.toEqual([]);
@@ -154,7 +157,7 @@ test('a host that has missed two heartbeats still gets vote requests', async () 
 });
 
 test('groups elected while a long list is in flight share one heartbeat after its reply', async () => {
-  const hosts = new HostLab([A, B, C], { groups: 300, balance: false });
+  const hosts = new HostCluster([A, B, C], { groups: 300, balance: false });
   await hosts.elect();
   const heartbeats = () => hosts.sent(A, 'beats').filter(({ to }) => to === C);
   const regular = heartbeats().length;

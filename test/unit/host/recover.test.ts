@@ -1,12 +1,12 @@
 import { recoverGroups } from 'raftbeat/host';
 import { expect, test } from 'vitest';
-import { A, B, C, IN_USE } from '../node/virtual.js';
-import { checkHosts, HostLab } from './lab.js';
+import { A, B, C, IN_USE } from '../../support/constants.js';
+import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.js';
 
 checkHosts();
 
 test('recovers from a permanent loss of quorum with one surviving store and empty replacements', async () => {
-  const hosts = new HostLab([A, B, C], { empty: true });
+  const hosts = new HostCluster([A, B, C], { empty: true });
   const { store } = hosts.site(A);
   for (const name of hosts.names) store.states.set(name, IN_USE);
   await recoverGroups(store, A);

@@ -1,14 +1,15 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, H, L, LATENCY, LEASE, LOSE } from '../node/virtual.js';
-import { checkHosts, HostLab, leads, type Site } from './lab.js';
+import { A, B, C, H, L, LATENCY, LEASE } from '../../support/constants.js';
+import { checkHosts, HostCluster, leads, type Site } from '../../support/virtual/host-cluster.js';
+import { LOSE } from '../../support/virtual/network.js';
 
 checkHosts();
 
 /** Balanced hosts with a few groups, and one host that leads some of them. */
 async function spread(
   groups = 6,
-): Promise<{ readonly hosts: HostLab; readonly site: Site; readonly led: readonly string[] }> {
-  const hosts = new HostLab([A, B, C], { groups });
+): Promise<{ readonly hosts: HostCluster; readonly site: Site; readonly led: readonly string[] }> {
+  const hosts = new HostCluster([A, B, C], { groups });
   await hosts.spread();
   const site = hosts.site(B);
   return { hosts, site, led: leads(site.raft) };
@@ -16,7 +17,7 @@ async function spread(
 
 /** Runs a job in each group that `site` leads, and returns their signals. */
 async function signalsOf(
-  hosts: HostLab,
+  hosts: HostCluster,
   { raft }: Site,
   led: readonly string[],
 ): Promise<readonly AbortSignal[]> {
@@ -128,7 +129,7 @@ describe('replies that arrive after lease expiry', () => {
 test('a new leader whose first replies are too late gets its lease from the next reply', async () => {
   const clockDrift = 0.4;
   const leaseMs = (L * (1 - clockDrift)) / (1 + clockDrift);
-  const hosts = new HostLab([A, B, C], { groups: 1, clockDrift });
+  const hosts = new HostCluster([A, B, C], { groups: 1, clockDrift });
   const asked = new Set<string>();
   const slow = hosts.network.treat((_, to, { type }) => {
     if (type !== 'beats') return null;

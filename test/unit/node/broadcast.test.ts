@@ -1,17 +1,8 @@
 import type { BroadcastOptions, RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import {
-  A,
-  B,
-  C,
-  DEADLINE,
-  forbidUnhandledRejections,
-  H,
-  L,
-  Lab,
-  type LabOptions,
-  type Peer,
-} from './virtual.js';
+import { A, B, C, DEADLINE, H, L } from '../../support/constants.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { NodeCluster, type NodeClusterOptions, type Peer } from '../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
@@ -47,9 +38,9 @@ function publishing({ transport }: Peer): Sendings {
   return sendings;
 }
 
-function labThatPublishes(options: LabOptions = {}, members?: readonly string[]) {
-  const lab = new Lab(members, options);
-  return { lab, sendings: new Map(lab.peers.map((peer) => [peer.ip, publishing(peer)])) };
+function labThatPublishes(options: NodeClusterOptions = {}, members?: readonly string[]) {
+  const cluster = new NodeCluster(members, options);
+  return { cluster, sendings: new Map(cluster.peers.map((peer) => [peer.ip, publishing(peer)])) };
 }
 
 function beatsOf({ direct }: Sendings): readonly RaftRequest[] {
@@ -58,11 +49,11 @@ function beatsOf({ direct }: Sendings): readonly RaftRequest[] {
 
 describe('with a transport that supports broadcast', () => {
   test('each heartbeat is one broadcast, and the replies renew the lease', async () => {
-    const { lab, sendings } = labThatPublishes();
-    const { leader, followers } = await lab.elect();
+    const { cluster, sendings } = labThatPublishes();
+    const { leader, followers } = await cluster.elect();
     const own = sendings.get(leader.ip) as Sendings;
     const before = own.published.length;
-    await lab.advance(10 * H);
+    await cluster.advance(10 * H);
     expect(own.published.length - before).toBe(10);
     expect(new Set(own.published.flatMap(({ to }) => to))).toEqual(new Set(followers.map(({ ip }) => ip)));
     expect(beatsOf(own)).toEqual([]);
@@ -70,8 +61,8 @@ describe('with a transport that supports broadcast', () => {
   });
 
   test('vote requests are not broadcast', async () => {
-    const { lab, sendings } = labThatPublishes();
-    await lab.elect();
+    const { cluster, sendings } = labThatPublishes();
+    await cluster.elect();
     const types = [...sendings.values()].flatMap(({ published }) =>
       published.map(({ request }) => request.type),
     );
@@ -79,40 +70,40 @@ describe('with a transport that supports broadcast', () => {
   });
 
   test('heartbeats with data are sent individually, then broadcasts resume', async () => {
-    const { lab, sendings } = labThatPublishes({ registry: true });
-    const { leader } = await lab.elect();
-    await lab.advance(3 * H);
+    const { cluster, sendings } = labThatPublishes({ registry: true });
+    const { leader } = await cluster.elect();
+    await cluster.advance(3 * H);
     const own = sendings.get(leader.ip) as Sendings;
     const direct = beatsOf(own).length;
     const written = leader.node.publish('key', 1);
-    await lab.advance(3 * H);
+    await cluster.advance(3 * H);
     await written;
     expect(beatsOf(own).length).toBe(direct + 2);
     const published = own.published.length;
-    await lab.advance(5 * H);
+    await cluster.advance(5 * H);
     expect(own.published.length).toBe(published + 5);
     for (const { request } of own.published) expect(request).not.toHaveProperty('data.batches.0');
   });
 
   test('a heartbeat to the only peer is not broadcast', async () => {
-    const { lab, sendings } = labThatPublishes({}, [A, B]);
-    const { leader } = await lab.elect();
-    await lab.advance(10 * H);
+    const { cluster, sendings } = labThatPublishes({}, [A, B]);
+    const { leader } = await cluster.elect();
+    await cluster.advance(10 * H);
     const own = sendings.get(leader.ip) as Sendings;
     expect([own.published.length, beatsOf(own).length > 10]).toEqual([0, true]);
   });
 
   test('a heartbeat to a subset of peers is not broadcast', async () => {
-    const { lab, sendings } = labThatPublishes({ registry: true }, [A, B, C, 'd:1']);
-    const { leader, followers } = await lab.elect();
-    await lab.advance(3 * H);
-    lab.network.isolate(followers[0].ip);
+    const { cluster, sendings } = labThatPublishes({ registry: true }, [A, B, C, 'd:1']);
+    const { leader, followers } = await cluster.elect();
+    await cluster.advance(3 * H);
+    cluster.network.isolate(followers[0].ip);
     const written = leader.node.publish('key', 1);
-    await lab.advance(H);
+    await cluster.advance(H);
     await written;
     const own = sendings.get(leader.ip) as Sendings;
     const published = own.published.length;
-    await lab.advance(3 * H);
+    await cluster.advance(3 * H);
     expect(own.published.length).toBe(published);
     expect(leader.node.isLeader()).toBe(true);
   });
@@ -129,32 +120,32 @@ describe('with a transport that supports broadcast', () => {
     ['gets malformed replies', (to, _request, { answered }) => to.map((ip) => answered(ip, undefined))],
   ])('a broadcast that %s ends leadership like a partition', async (_, broadcast) => {
     let breaks = false;
-    const { lab } = labThatPublishes();
-    const { leader } = await lab.elect();
+    const { cluster } = labThatPublishes();
+    const { leader } = await cluster.elect();
     const { broadcast: works } = leader.transport as unknown as { broadcast: Broadcast };
     Object.assign(leader.transport, {
       broadcast: (...args: Parameters<Broadcast>) => (breaks ? broadcast : works)(...args),
     });
-    await lab.advance(2 * H);
+    await cluster.advance(2 * H);
     breaks = true;
-    await lab.until(() => !leader.node.isLeader(), L);
+    await cluster.until(() => !leader.node.isLeader(), L);
     breaks = false;
-    await lab.until(() => lab.leaders.length === 1, 5 * L);
-    expect(lab.peers.flatMap(({ errors }) => errors)).toEqual([]);
+    await cluster.until(() => cluster.leaders.length === 1, 5 * L);
+    expect(cluster.peers.flatMap(({ errors }) => errors)).toEqual([]);
   });
 
   test('a broadcast is cleaned up at its deadline or on stop()', async () => {
-    const { lab } = labThatPublishes();
-    const { leader, followers } = await lab.elect();
+    const { cluster } = labThatPublishes();
+    const { leader, followers } = await cluster.elect();
     const signals: AbortSignal[] = [];
     Object.assign(leader.transport, {
       broadcast: ((_to, _request, { signal }) => void signals.push(signal)) satisfies Broadcast,
     });
-    await lab.advance(H + DEADLINE);
+    await cluster.advance(H + DEADLINE);
     expect(signals[0]?.aborted).toBe(true);
     expect(signals.at(-1)?.aborted).toBe(false);
     for (const { node } of [leader, ...followers]) void node.stop();
-    await lab.advance(2 * L);
+    await cluster.advance(2 * L);
     expect(signals.every(({ aborted }) => aborted)).toBe(true);
     expect(leader.host.timers).toBe(0);
   });

@@ -15,21 +15,11 @@ import { describe, expect, test, vi } from 'vitest';
 import type { LateCalls } from '../../../src/node/controller.js';
 import { decodeWritesReply } from '../../../src/wire/data.js';
 import { decodeBeatReply, decodePeerReply, decodeVoteReply } from '../../../src/wire/decode.js';
-import { arbitraryRequest, SEED } from './messages.js';
-import {
-  A,
-  B,
-  beat,
-  C,
-  forbidUnhandledRejections,
-  H,
-  IN_USE,
-  L,
-  Lab,
-  peer,
-  settle,
-  TIMING,
-} from './virtual.js';
+import { A, B, C, H, IN_USE, L, TIMING } from '../../support/constants.js';
+import { arbitraryRequest, SEED } from '../../support/messages.js';
+import { forbidUnhandledRejections, settle } from '../../support/promises.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { beat, peer } from '../../support/virtual/requests.js';
 
 forbidUnhandledRejections();
 
@@ -71,19 +61,19 @@ describe('getPeer', () => {
   });
 
   test('returns remaining times that count down', async () => {
-    const lab = new Lab();
-    await lab.elect();
-    await lab.advance(H / 2);
-    const first = (await lab.network.receive(lab.leaders[0]!, { type: 'peer' })) as PeerReply;
-    await lab.advance(10);
-    const second = (await lab.network.receive(lab.leaders[0]!, { type: 'peer' })) as PeerReply;
+    const cluster = new NodeCluster();
+    await cluster.elect();
+    await cluster.advance(H / 2);
+    const first = (await cluster.network.receive(cluster.leaders[0]!, { type: 'peer' })) as PeerReply;
+    await cluster.advance(10);
+    const second = (await cluster.network.receive(cluster.leaders[0]!, { type: 'peer' })) as PeerReply;
     expect(first.heartbeatDueMs - second.heartbeatDueMs).toBe(10);
   });
 
   test('says whether the store was empty', async () => {
-    const lab = new Lab([A, B, C], { stored: null });
-    await lab.node(A).start();
-    expect(await lab.network.receive(A, { type: 'peer', id: 3 })).toMatchObject({
+    const cluster = new NodeCluster([A, B, C], { stored: null });
+    await cluster.node(A).start();
+    expect(await cluster.network.receive(A, { type: 'peer', id: 3 })).toMatchObject({
       ip: A,
       empty: true,
       id: 3,
@@ -93,53 +83,53 @@ describe('getPeer', () => {
 
 describe('getLeader', () => {
   test('returns null before there is a leader, and then the same one on all peers', async () => {
-    const lab = new Lab();
-    await lab.node(A).start();
-    expect(await lab.network.receive(A, { type: 'leader' })).toEqual({ leader: null });
-    const { leader } = await lab.elect();
-    await lab.advance(H);
-    for (const { ip } of lab.peers) {
-      expect(await lab.network.receive(ip, { type: 'leader' })).toMatchObject({
+    const cluster = new NodeCluster();
+    await cluster.node(A).start();
+    expect(await cluster.network.receive(A, { type: 'leader' })).toEqual({ leader: null });
+    const { leader } = await cluster.elect();
+    await cluster.advance(H);
+    for (const { ip } of cluster.peers) {
+      expect(await cluster.network.receive(ip, { type: 'leader' })).toMatchObject({
         leader: { ip: leader.ip, state: 'LEADER', term: 1 },
       });
     }
   });
 
   test('returns null before the first lease and after the lease expires', async () => {
-    const lab = new Lab();
-    const heal = lab.network.treat((_from, _to, { type }) => (type === 'beat' ? { does: 'lose' } : null));
-    await lab.start();
-    await lab.until(() => lab.peers.some(({ node }) => node.state === 'LEADER'));
-    const winner = lab.peers.find(({ node }) => node.state === 'LEADER')!;
-    expect(await lab.network.receive(winner.ip, { type: 'leader' })).toEqual({ leader: null });
+    const cluster = new NodeCluster();
+    const heal = cluster.network.treat((_from, _to, { type }) => (type === 'beat' ? { does: 'lose' } : null));
+    await cluster.start();
+    await cluster.until(() => cluster.peers.some(({ node }) => node.state === 'LEADER'));
+    const winner = cluster.peers.find(({ node }) => node.state === 'LEADER')!;
+    expect(await cluster.network.receive(winner.ip, { type: 'leader' })).toEqual({ leader: null });
     heal();
-    await lab.until(() => winner.node.isLeader());
+    await cluster.until(() => winner.node.isLeader());
     winner.host.stall();
-    await lab.advance(2 * L);
-    expect(await lab.network.receive(winner.ip, { type: 'leader' })).toEqual({ leader: null });
+    await cluster.advance(2 * L);
+    expect(await cluster.network.receive(winner.ip, { type: 'leader' })).toEqual({ leader: null });
   });
 
   test('returns a snapshot', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     const reply = (await leader.transport.receive?.({ type: 'leader' }, 'test')) as LeaderReply;
     const told = reply.leader as PeerSnapshot;
     expect(Object.getPrototypeOf(told)).toBe(Object.prototype);
     Object.assign(told, { term: 99, state: 'CANDIDATE' });
     expect([leader.node.term, leader.node.state]).toEqual([1, 'LEADER']);
-    await lab.advance(H);
-    expect(lab.leaders).toEqual([leader.ip]);
+    await cluster.advance(H);
+    expect(cluster.leaders).toEqual([leader.ip]);
   });
 });
 
 describe('a members admin command', () => {
   test('is executed by the leader, and rejected if membership is static', async () => {
     const order = { type: 'members', action: 'removePeer', ip: C } as const;
-    const lab = new Lab([A, B, C], { registry: true });
-    const { leader } = await lab.elect();
-    const other = lab.peers.find(({ ip }) => ip !== leader.ip)?.ip ?? '';
-    const reply = lab.network.receive(leader.ip, { ...order, ip: other });
-    await lab.advance(2 * H);
+    const cluster = new NodeCluster([A, B, C], { registry: true });
+    const { leader } = await cluster.elect();
+    const other = cluster.peers.find(({ ip }) => ip !== leader.ip)?.ip ?? '';
+    const reply = cluster.network.receive(leader.ip, { ...order, ip: other });
+    await cluster.advance(2 * H);
     expect(await reply).toEqual({ changed: true });
     expect(leader.node.members.map(({ ip }) => ip)).not.toContain(other);
     const { controller } = bare();
@@ -149,11 +139,11 @@ describe('a members admin command', () => {
 
 describe('getState', () => {
   test("returns the node's view of itself and the cluster", async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    await lab.advance(2 * H);
-    for (const { ip, node } of lab.peers) {
-      const reply = (await lab.network.receive(ip, { type: 'state' })) as StateReply;
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    await cluster.advance(2 * H);
+    for (const { ip, node } of cluster.peers) {
+      const reply = (await cluster.network.receive(ip, { type: 'state' })) as StateReply;
       expect(reply).toMatchObject({
         ip,
         state: node.state,
@@ -168,51 +158,54 @@ describe('getState', () => {
   });
 
   test('includes the remaining lease only on the leader', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    for (const { ip } of lab.peers) {
-      const { leaseMs } = (await lab.network.receive(ip, { type: 'state' })) as StateReply;
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    for (const { ip } of cluster.peers) {
+      const { leaseMs } = (await cluster.network.receive(ip, { type: 'state' })) as StateReply;
       if (ip !== leader.ip) expect(leaseMs).toBeUndefined();
       else expect(leaseMs).toSatisfy((ms: number) => ms > 0 && ms < L);
     }
   });
 
   test('omits the unlimited lease of a single-node cluster', async () => {
-    const lab = new Lab([A]);
-    await lab.elect();
-    const reply = await lab.network.receive(A, { type: 'state' });
+    const cluster = new NodeCluster([A]);
+    await cluster.elect();
+    const reply = await cluster.network.receive(A, { type: 'state' });
     expect(reply).toMatchObject({ isLeader: true });
     expect(reply).not.toHaveProperty('leaseMs');
   });
 
   test('returns the revision of the data, if there is a registry', async () => {
-    const lab = new Lab([A, B, C], { registry: true });
-    await lab.elect();
-    await lab.advance(2 * H);
-    for (const { ip } of lab.peers)
-      expect(await lab.network.receive(ip, { type: 'state' })).toMatchObject({
+    const cluster = new NodeCluster([A, B, C], { registry: true });
+    await cluster.elect();
+    await cluster.advance(2 * H);
+    for (const { ip } of cluster.peers)
+      expect(await cluster.network.receive(ip, { type: 'state' })).toMatchObject({
         revision: { term: 1, seq: 1 },
       });
-    const bare = new Lab();
+    const bare = new NodeCluster();
     await bare.elect();
     expect(await bare.network.receive(A, { type: 'state' })).not.toHaveProperty('revision');
   });
 
   test('does not report a leader whose lease has expired', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     leader.host.stall();
-    await lab.advance(2 * L);
-    expect(await lab.network.receive(leader.ip, { type: 'state' })).toMatchObject({
+    await cluster.advance(2 * L);
+    expect(await cluster.network.receive(leader.ip, { type: 'state' })).toMatchObject({
       isLeader: false,
       leader: null,
     });
   });
 
   test('reports recovery from an empty store', async () => {
-    const lab = new Lab([A, B, C], { stored: null });
-    await lab.node(A).start();
-    expect(await lab.network.receive(A, { type: 'state' })).toMatchObject({ rejoining: true, leader: null });
+    const cluster = new NodeCluster([A, B, C], { stored: null });
+    await cluster.node(A).start();
+    expect(await cluster.network.receive(A, { type: 'state' })).toMatchObject({
+      rejoining: true,
+      leader: null,
+    });
   });
 });
 
@@ -293,17 +286,17 @@ describe('receive', () => {
   });
 
   test("makes an eligible node a candidate on a transfer, counting the sender's vote", async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
     const [{ ip }] = followers;
     const order = { type: 'transfer', peer: leader.node.leader };
-    expect(await lab.network.receive(ip, order)).toMatchObject({
+    expect(await cluster.network.receive(ip, order)).toMatchObject({
       ip,
       state: 'CANDIDATE',
       term: 2,
       voteFor: ip,
     });
-    expect(lab.sent(ip, 'vote').map(({ request }) => request)).toMatchObject([
+    expect(cluster.sent(ip, 'vote').map(({ request }) => request)).toMatchObject([
       { transfer: true },
       { transfer: true },
     ]);
@@ -392,8 +385,8 @@ describe('untrusted input', () => {
   test("never stops a node, and only a member's valid request can depose the leader", async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(raw, { minLength: 5, maxLength: 20 }), async (requests) => {
-        const lab = new Lab();
-        const { leader } = await lab.elect();
+        const cluster = new NodeCluster();
+        const { leader } = await cluster.elect();
         for (const request of requests) {
           const reply = (await leader.transport.receive?.(request, 'test')) as RaftReply;
           expectValid(request, reply);

@@ -1,7 +1,9 @@
 import { RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { DisconnectWatch } from '../../../src/node/disconnect-watch.js';
-import { A, B, C, forbidUnhandledRejections, H, outcome, settle, World } from './virtual.js';
+import { A, B, C, H } from '../../support/constants.js';
+import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
+import { World } from '../../support/virtual/time.js';
 
 forbidUnhandledRejections();
 

@@ -1,35 +1,37 @@
 import { expect, test } from 'vitest';
-import { forbidUnhandledRejections, L, Lab, outcome } from './virtual.js';
+import { L } from '../../support/constants.js';
+import { forbidUnhandledRejections, outcome } from '../../support/promises.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
 test('elect() resolves on exactly one node, with its term as the fencing token', async () => {
-  const lab = new Lab();
-  const asked = lab.peers.map(({ node }) => node.elect());
-  await lab.advance(10 * L);
-  const [leader] = lab.leaders;
+  const cluster = new NodeCluster();
+  const asked = cluster.peers.map(({ node }) => node.elect());
+  await cluster.advance(10 * L);
+  const [leader] = cluster.leaders;
   const outcomes = await Promise.all(asked.map(outcome));
-  expect(outcomes).toEqual(lab.peers.map(({ ip }) => (ip === leader ? 'resolved' : 'pending')));
+  expect(outcomes).toEqual(cluster.peers.map(({ ip }) => (ip === leader ? 'resolved' : 'pending')));
   const { signal, fencingToken } = await Promise.race(asked);
-  expect([signal.aborted, fencingToken]).toEqual([false, lab.node(leader ?? '').fencingToken]);
+  expect([signal.aborted, fencingToken]).toEqual([false, cluster.node(leader ?? '').fencingToken]);
 });
 
 test('elect() on the leader returns the current leadership, which resign() ends', async () => {
-  const lab = new Lab();
-  const { leader } = await lab.elect();
+  const cluster = new NodeCluster();
+  const { leader } = await cluster.elect();
   const [one, two] = [await leader.node.elect(), await leader.node.elect()];
   expect(one.signal).toBe(two.signal);
   const resigned = leader.node.resign();
   expect(one.signal.aborted).toBe(true);
   const again = leader.node.elect();
-  await lab.advance(3 * L);
+  await cluster.advance(3 * L);
   expect(await outcome(resigned)).toBe('resolved');
   expect(await outcome(again)).toBe('pending');
 });
 
 test('elect() rejects when its signal is aborted or the node stops', async () => {
-  const lab = new Lab();
-  const { followers } = await lab.elect();
+  const cluster = new NodeCluster();
+  const { followers } = await cluster.elect();
   const [one, two] = followers.map(({ node }) => node);
   const aborter = new AbortController();
   const aborted = one?.elect({ signal: aborter.signal });
@@ -42,8 +44,8 @@ test('elect() rejects when its signal is aborted or the node stops', async () =>
 });
 
 test('elect() rejects if start() fails', async () => {
-  const lab = new Lab();
-  const [peer] = lab.peers;
+  const cluster = new NodeCluster();
+  const [peer] = cluster.peers;
   peer!.store.open = () => Promise.reject(new Error('no disk'));
   await expect(peer!.node.elect()).rejects.toThrow('no disk');
 });

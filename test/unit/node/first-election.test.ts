@@ -1,7 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { SimRandom } from '../../../src/testing/sim/random.js';
-import { Deployment } from './deployment.js';
-import { A, B, C, forbidUnhandledRejections, L, LOSE } from './virtual.js';
+import { A, B, C, L } from '../../support/constants.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { Deployment } from '../../support/virtual/deployment.js';
+import { LOSE } from '../../support/virtual/network.js';
 
 forbidUnhandledRejections();
 

@@ -1,60 +1,68 @@
 import { MemoryNetwork, RaftNode } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { A, B, C, forbidUnhandledRejections, L, Lab, smallNumbers } from './virtual.js';
+import { A, B, C, L } from '../../support/constants.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
 /** A new cluster with data, bootstrapped by two of its three members. */
-async function begun(ms = 3 * L): Promise<Lab> {
+async function begun(ms = 3 * L): Promise<NodeCluster> {
   const random = smallNumbers();
-  const lab = new Lab([A, B, C], { stored: null, bootstrap: true, registry: true, readmit: false, random });
-  await Promise.all([A, B].map((ip) => lab.node(ip).start()));
-  await lab.until(() => lab.leaders.length === 1);
-  await lab.node(C).start();
-  await lab.advance(ms);
-  return lab;
+  const cluster = new NodeCluster([A, B, C], {
+    stored: null,
+    bootstrap: true,
+    registry: true,
+    readmit: false,
+    random,
+  });
+  await Promise.all([A, B].map((ip) => cluster.node(ip).start()));
+  await cluster.until(() => cluster.leaders.length === 1);
+  await cluster.node(C).start();
+  await cluster.advance(ms);
+  return cluster;
 }
 
-const warnings = (lab: Lab, ip: string): readonly string[] =>
-  lab.peer(ip).events.filter((event) => event.startsWith('warning'));
+const warnings = (cluster: NodeCluster, ip: string): readonly string[] =>
+  cluster.peer(ip).events.filter((event) => event.startsWith('warning'));
 
 test('a member that joins a cluster with data late emits LEARNING once per start', async () => {
-  const lab = await begun();
-  expect([A, B, C].map((ip) => warnings(lab, ip).filter((it) => it === 'warning LEARNING').length)).toEqual([
-    0, 0, 1,
-  ]);
-  const stopped = lab.node(C).stop();
-  await lab.advance(L);
+  const cluster = await begun();
+  expect(
+    [A, B, C].map((ip) => warnings(cluster, ip).filter((it) => it === 'warning LEARNING').length),
+  ).toEqual([0, 0, 1]);
+  const stopped = cluster.node(C).stop();
+  await cluster.advance(L);
   await stopped;
-  await lab.node(C).start();
-  await lab.advance(3 * L);
-  expect(warnings(lab, C).filter((it) => it === 'warning LEARNING')).toHaveLength(2);
+  await cluster.node(C).start();
+  await cluster.advance(3 * L);
+  expect(warnings(cluster, C).filter((it) => it === 'warning LEARNING')).toHaveLength(2);
 });
 
 test('LEARNING is emitted as soon as the learner state is saved', async () => {
-  const lab = await begun(0);
-  await lab.until(() => lab.node(C).metrics().learning === true);
-  await lab.advance(1);
-  expect(warnings(lab, C)).toContain('warning LEARNING');
+  const cluster = await begun(0);
+  await cluster.until(() => cluster.node(C).metrics().learning === true);
+  await cluster.advance(1);
+  expect(warnings(cluster, C)).toContain('warning LEARNING');
 });
 
 test('following the advice in LEARNING restores the vote', async () => {
-  const lab = await begun();
+  const cluster = await begun();
   const messages: string[] = [];
-  lab.node(C).on('warning', ({ message }) => messages.push(message));
-  const [leader = ''] = lab.leaders;
-  const node = lab.node(leader);
+  cluster.node(C).on('warning', ({ message }) => messages.push(message));
+  const [leader = ''] = cluster.leaders;
+  const node = cluster.node(leader);
   for (const change of [() => node.removePeer(C), () => node.addPeer(C), () => node.promote(C)]) {
     const done = change();
-    await lab.advance(L);
+    await cluster.advance(L);
     await done;
   }
-  expect(lab.node(C).metrics().learning).toBe(false);
+  expect(cluster.node(C).metrics().learning).toBe(false);
   expect(messages).toEqual([]);
-  const stopped = lab.node(leader === A ? B : A).stop();
-  await lab.advance(5 * L);
+  const stopped = cluster.node(leader === A ? B : A).stop();
+  await cluster.advance(5 * L);
   await stopped;
-  expect(lab.leaders).toEqual([leader]);
+  expect(cluster.leaders).toEqual([leader]);
 });
 
 test('a joining node does not emit LEARNING', async () => {

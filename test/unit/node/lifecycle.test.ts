@@ -2,26 +2,17 @@ import { RaftError, RaftNode } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import type { ExitSignals } from '../../../src/runtime/exit-signals.js';
 import { Lifecycle } from '../../../src/runtime/lifecycle.js';
-import {
-  A,
-  B,
-  beat,
-  DEADLINE,
-  forbidUnhandledRejections,
-  gate,
-  H,
-  L,
-  Lab,
-  LOSE,
-  outcome,
-  settle,
-} from './virtual.js';
+import { A, B, DEADLINE, H, L } from '../../support/constants.js';
+import { forbidUnhandledRejections, gate, outcome, settle } from '../../support/promises.js';
+import { LOSE } from '../../support/virtual/network.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { beat } from '../../support/virtual/requests.js';
 
 forbidUnhandledRejections();
 
 /** Asserts that the node has released all its resources. */
-function expectClosed(lab: Lab, ip: string): void {
-  const { host, store, transport } = lab.peer(ip);
+function expectClosed(cluster: NodeCluster, ip: string): void {
+  const { host, store, transport } = cluster.peer(ip);
   expect({ isOpen: store.isOpen, isServing: transport.isServing, timers: host.timers }).toEqual({
     isOpen: false,
     isServing: false,
@@ -31,8 +22,8 @@ function expectClosed(lab: Lab, ip: string): void {
 
 describe('start', () => {
   test('opens the store and starts the transport once for repeated calls', async () => {
-    const lab = new Lab();
-    const { node, store, transport } = lab.peer(A);
+    const cluster = new NodeCluster();
+    const { node, store, transport } = cluster.peer(A);
     await Promise.all([node.start(), node.start()]);
     await node.start();
     expect([store.opens, transport.starts]).toEqual([1, 1]);
@@ -41,38 +32,38 @@ describe('start', () => {
   test.each(['reject', 'throw'] as const)(
     'rejects with a store error (%s) before starting the transport, and can be retried',
     async (how) => {
-      const lab = new Lab([A]);
-      const { node, store, transport } = lab.peer(A);
+      const cluster = new NodeCluster([A]);
+      const { node, store, transport } = cluster.peer(A);
       const cause = new RaftError('STORE_CORRUPT', 'broken');
       store.openFault = { how, cause };
       await expect(node.start()).rejects.toBe(cause);
       expect(transport.starts).toBe(0);
-      expectClosed(lab, A);
+      expectClosed(cluster, A);
       await expect(node.resign()).rejects.toMatchObject({ code: 'NOT_RUNNING' });
       store.openFault = null;
       await node.start();
-      await lab.until(() => node.isLeader());
+      await cluster.until(() => node.isLeader());
     },
   );
 
   test.each(['reject', 'throw'] as const)(
     'rejects with a transport error (%s), closes the store and transport, and can be retried',
     async (how) => {
-      const lab = new Lab([A]);
-      const { node, store, transport } = lab.peer(A);
+      const cluster = new NodeCluster([A]);
+      const { node, store, transport } = cluster.peer(A);
       const cause = new Error('the port is taken');
       transport.startFault = { how, cause };
       await expect(node.start()).rejects.toBe(cause);
       expect([store.closes, transport.stops]).toEqual([1, 1]);
-      expectClosed(lab, A);
+      expectClosed(cluster, A);
       transport.startFault = null;
       await node.start();
-      await lab.until(() => node.isLeader());
+      await cluster.until(() => node.isLeader());
     },
   );
 
   test('rejects with the original error if cleanup also fails', async () => {
-    const { node, store, transport } = new Lab([A]).peer(A);
+    const { node, store, transport } = new NodeCluster([A]).peer(A);
     transport.startFault = { how: 'reject', cause: new Error('the port is taken') };
     transport.stopFault = { how: 'throw', cause: new Error('never started') };
     store.closeFault = { how: 'reject', cause: new Error('stuck') };
@@ -81,15 +72,15 @@ describe('start', () => {
   });
 
   test('is required before the node joins elections', async () => {
-    const lab = new Lab([A]);
-    await lab.advance(10 * L);
-    expect(lab.node(A).isLeader()).toBe(false);
-    expect(lab.peer(A).store.opens).toBe(0);
+    const cluster = new NodeCluster([A]);
+    await cluster.advance(10 * L);
+    expect(cluster.node(A).isLeader()).toBe(false);
+    expect(cluster.peer(A).store.opens).toBe(0);
   });
 
   test('during a stop waits for it, and then starts', async () => {
-    const lab = new Lab([A]);
-    const { node, store, transport } = lab.peer(A);
+    const cluster = new NodeCluster([A]);
+    const { node, store, transport } = cluster.peer(A);
     const closing = gate();
     await node.start();
     store.closeGate = closing.shut;
@@ -100,11 +91,11 @@ describe('start', () => {
     closing.open();
     await Promise.all([stopped, started]);
     expect([store.opens, transport.starts, transport.isServing]).toEqual([2, 2, true]);
-    await lab.until(() => node.isLeader());
+    await cluster.until(() => node.isLeader());
   });
 
   test('during a stop starts once, however often it is called', async () => {
-    const { node, store, transport } = new Lab([A]).peer(A);
+    const { node, store, transport } = new NodeCluster([A]).peer(A);
     const serving = gate();
     transport.startGate = serving.shut;
     const calls = [node.stop(), node.start()];
@@ -117,8 +108,8 @@ describe('start', () => {
   });
 
   test('between two stops leaves the node stopped', async () => {
-    const lab = new Lab([A]);
-    const { node, store } = lab.peer(A);
+    const cluster = new NodeCluster([A]);
+    const { node, store } = cluster.peer(A);
     const closing = gate();
     await node.start();
     store.closeGate = closing.shut;
@@ -126,62 +117,62 @@ describe('start', () => {
     await settle();
     closing.open();
     await Promise.all(calls);
-    await lab.advance(L);
-    expectClosed(lab, A);
+    await cluster.advance(L);
+    expectClosed(cluster, A);
     expect(node.isLeader()).toBe(false);
   });
 
   test('succeeds after waiting for a stop that fails', async () => {
-    const lab = new Lab([A]);
-    const { node, transport } = lab.peer(A);
+    const cluster = new NodeCluster([A]);
+    const { node, transport } = cluster.peer(A);
     transport.stopFault = { how: 'reject', cause: new Error('stuck') };
     const stopped = node.stop();
     const started = node.start();
     await expect(stopped).rejects.toThrow('stuck');
     await expect(started).resolves.toBe(undefined);
-    await lab.until(() => node.isLeader());
+    await cluster.until(() => node.isLeader());
   });
 
   test('rejects if the node fails while the transport is starting', async () => {
-    const lab = new Lab();
-    const { node, store, transport, errors } = lab.peer(A);
+    const cluster = new NodeCluster();
+    const { node, store, transport, errors } = cluster.peer(A);
     const serving = gate();
     transport.startGate = serving.shut;
     store.saveFault = { how: 'reject', cause: new Error('full') };
     const started = node.start();
     started.catch(() => {});
     await settle();
-    await lab.network.receive(A, beat(B, 1));
+    await cluster.network.receive(A, beat(B, 1));
     serving.open();
     await expect(started).rejects.toBeInstanceOf(RaftError);
     await settle();
-    expectClosed(lab, A);
+    expectClosed(cluster, A);
     expect(errors.map(({ code }) => code)).toEqual(['STORE_FAILED']);
   });
 });
 
 describe('stop', () => {
   test('closes the store and transport once for concurrent calls, and can be repeated', async () => {
-    const lab = new Lab();
-    const { node, store, transport } = lab.peer(A);
+    const cluster = new NodeCluster();
+    const { node, store, transport } = cluster.peer(A);
     await node.start();
     await Promise.all([node.stop(), node.stop()]);
     expect([store.closes, transport.stops]).toEqual([1, 1]);
     await node.stop();
-    expectClosed(lab, A);
+    expectClosed(cluster, A);
   });
 
   test('is safe before start()', async () => {
-    const lab = new Lab([A]);
-    const { node } = lab.peer(A);
+    const cluster = new NodeCluster([A]);
+    const { node } = cluster.peer(A);
     await node.stop();
     await node.start();
-    await lab.until(() => node.isLeader());
+    await cluster.until(() => node.isLeader());
   });
 
   test('waits for a pending start, then closes everything', async () => {
-    const lab = new Lab();
-    const { node, store, transport } = lab.peer(A);
+    const cluster = new NodeCluster();
+    const { node, store, transport } = cluster.peer(A);
     const opening = gate();
     store.openGate = opening.shut;
     const started = node.start();
@@ -190,23 +181,23 @@ describe('stop', () => {
     opening.open();
     await Promise.all([started, stopped]);
     expect([store.opens, store.closes, transport.starts, transport.stops]).toEqual([1, 1, 1, 1]);
-    expectClosed(lab, A);
+    expectClosed(cluster, A);
   });
 
   test('succeeds even if the pending start fails', async () => {
-    const lab = new Lab();
-    const { node, store } = lab.peer(A);
+    const cluster = new NodeCluster();
+    const { node, store } = cluster.peer(A);
     store.openFault = { how: 'reject', cause: new Error('broken') };
     const started = node.start();
     const stopped = node.stop();
     await expect(started).rejects.toThrow('broken');
     await stopped;
-    expectClosed(lab, A);
+    expectClosed(cluster, A);
   });
 
   test('can be retried after a failure', async () => {
-    const lab = new Lab([A]);
-    const { node, transport } = lab.peer(A);
+    const cluster = new NodeCluster([A]);
+    const { node, transport } = cluster.peer(A);
     await node.start();
     transport.stopFault = { how: 'reject', cause: new Error('stuck') };
     await expect(node.stop()).rejects.toThrow('stuck');
@@ -218,8 +209,8 @@ describe('stop', () => {
   test.each(['reject', 'throw'] as const)(
     'closes both the store and the transport if one fails (%s)',
     async (how) => {
-      const lab = new Lab();
-      const { node, store, transport } = lab.peer(A);
+      const cluster = new NodeCluster();
+      const { node, store, transport } = cluster.peer(A);
       const cause = new Error('stuck');
       await node.start();
       transport.stopFault = { how, cause };
@@ -239,7 +230,7 @@ describe('stop', () => {
   );
 
   test('rejects with the first error if both fail', async () => {
-    const { node, store, transport } = new Lab().peer(A);
+    const { node, store, transport } = new NodeCluster().peer(A);
     await node.start();
     transport.stopFault = { how: 'reject', cause: new Error('of the transport') };
     store.closeFault = { how: 'reject', cause: new Error('of the store') };
@@ -247,95 +238,95 @@ describe('stop', () => {
   });
 
   test('transfers leadership well within an election timeout', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
-    await lab.advance(2 * H);
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
+    await cluster.advance(2 * H);
     const stopped = leader.node.stop();
-    const took = await lab.until(() => followers.some(({ node }) => node.isLeader()));
+    const took = await cluster.until(() => followers.some(({ node }) => node.isLeader()));
     await stopped;
     expect(took).toBeLessThan(H);
-    expectClosed(lab, leader.ip);
+    expectClosed(cluster, leader.ip);
   });
 
   test('makes isLeader() false synchronously', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     void leader.node.stop();
     await settle();
     expect(leader.node.isLeader()).toBe(false);
   });
 
   test('finishes within one request deadline if no peer responds', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    lab.network.treat((_from, _to, { type }) => (type === 'transfer' ? LOSE : null));
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    cluster.network.treat((_from, _to, { type }) => (type === 'transfer' ? LOSE : null));
     const stopped = leader.node.stop();
     expect(await outcome(stopped)).toBe('pending');
-    await lab.advance(DEADLINE);
+    await cluster.advance(DEADLINE);
     expect(await outcome(stopped)).toBe('resolved');
-    expectClosed(lab, leader.ip);
+    expectClosed(cluster, leader.ip);
   });
 
   test('is immediate on a follower, and does not affect the cluster', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
     await followers[0].node.stop();
-    expectClosed(lab, followers[0].ip);
-    await lab.advance(10 * L);
-    expect(lab.leaders).toEqual([leader.ip]);
+    expectClosed(cluster, followers[0].ip);
+    await cluster.advance(10 * L);
+    expect(cluster.leaders).toEqual([leader.ip]);
   });
 
   test('aborts in-flight requests and sends no more', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    lab.network.treat((_from, _to, { type }) => (type === 'beat' ? LOSE : null));
-    await lab.advance(2 * H);
-    const open = lab.sent(leader.ip, 'beat').filter(({ at }) => at > lab.now - 2 * H);
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    cluster.network.treat((_from, _to, { type }) => (type === 'beat' ? LOSE : null));
+    await cluster.advance(2 * H);
+    const open = cluster.sent(leader.ip, 'beat').filter(({ at }) => at > cluster.now - 2 * H);
     expect(open.length).toBeGreaterThan(0);
     expect(open.map(({ signal }) => signal.aborted)).not.toContain(true);
     const stopped = leader.node.stop();
-    await lab.until(() => !leader.transport.isServing);
+    await cluster.until(() => !leader.transport.isServing);
     await stopped;
     expect(open.map(({ signal }) => signal.aborted)).not.toContain(false);
-    const count = lab.network.sent.filter(({ from }) => from === leader.ip).length;
-    await lab.advance(5 * L);
-    expect(lab.network.sent.filter(({ from }) => from === leader.ip)).toHaveLength(count);
+    const count = cluster.network.sent.filter(({ from }) => from === leader.ip).length;
+    await cluster.advance(5 * L);
+    expect(cluster.network.sent.filter(({ from }) => from === leader.ip)).toHaveLength(count);
     expect(leader.host.timers).toBe(0);
   });
 
   test('clears the leader and rejects further requests', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
     for (const { ip, node, transport } of [leader, followers[0]]) {
       const stopped = node.stop();
-      await lab.advance(DEADLINE);
+      await cluster.advance(DEADLINE);
       await stopped;
       expect([node.isLeader(), node.leader, node.fencingToken]).toEqual([false, null, null]);
       await expect(node.resign()).rejects.toMatchObject({ code: 'NOT_RUNNING' });
       expect(await transport.receive?.({ type: 'peer' }, 'test')).toMatchObject({ code: 'NOT_RUNNING' });
-      expectClosed(lab, ip);
+      expectClosed(cluster, ip);
     }
   });
 
   test('is called at the end of an `await using` block', async () => {
-    const lab = new Lab();
+    const cluster = new NodeCluster();
     {
-      await using node = lab.node(A);
+      await using node = cluster.node(A);
       await node.start();
-      expect(lab.peer(A).transport.isServing).toBe(true);
+      expect(cluster.peer(A).transport.isServing).toBe(true);
     }
-    expectClosed(lab, A);
+    expectClosed(cluster, A);
   });
 });
 
 describe('a restart', () => {
   test('resumes from the stored term, and leads with a higher fencing token', async () => {
-    const lab = new Lab([A]);
-    const { node } = lab.peer(A);
+    const cluster = new NodeCluster([A]);
+    const { node } = cluster.peer(A);
     const tokens: (number | null)[] = [];
     for (let round = 0; round < 3; round++) {
       await node.start();
-      await lab.until(() => node.isLeader());
+      await cluster.until(() => node.isLeader());
       tokens.push(node.fencingToken);
       await node.stop();
     }
@@ -343,24 +334,24 @@ describe('a restart', () => {
   });
 
   test('of a member brings it back into the cluster', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
     const { node } = followers[0];
     await node.stop();
-    await lab.advance(2 * L);
+    await cluster.advance(2 * L);
     await node.start();
     expect(node.leader).toBe(null);
-    await lab.advance(2 * H);
+    await cluster.advance(2 * H);
     expect(node.leader?.ip).toBe(leader.ip);
-    expect(lab.tooEarly).toEqual([]);
+    expect(cluster.tooEarly).toEqual([]);
   });
 });
 
 test('a node needs neither a transport nor a store to lead a cluster of one', async () => {
-  const lab = new Lab([A]);
-  const node = new RaftNode({ ip: 'me', clock: lab.world.host() });
+  const cluster = new NodeCluster([A]);
+  const node = new RaftNode({ ip: 'me', clock: cluster.world.host() });
   await node.start();
-  await lab.until(() => node.isLeader());
+  await cluster.until(() => node.isLeader());
   expect(node.leader?.ip).toBe('me');
   await node.stop();
   expect(node.isLeader()).toBe(false);

@@ -6,9 +6,10 @@ import type { RaftWarning } from '../../../src/runtime/health/warnings.js';
 import { HttpTransport } from '../../../src/transports/http/http.js';
 import { MemoryNetwork } from '../../../src/transports/memory.js';
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
+import { A, B, C, L } from '../../support/constants.js';
 import { PatientClock } from '../../support/patient-clock.js';
-import { freeAddress } from '../transports/ports.js';
-import { A, B, C, L, Lab } from './virtual.js';
+import { freeAddress } from '../../support/ports.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
 const OWN = '127.0.0.1:7001';
 
@@ -88,12 +89,12 @@ test.each([HttpTransport, WebSocketTransport])('reports a duplicate node id over
 });
 
 test('reports a duplicate node id even if the other process takes seconds to reply', async () => {
-  const lab = new Lab([A, B, C]);
+  const cluster = new NodeCluster([A, B, C]);
   const reply = { ip: A };
-  lab.network.treat((from, to) =>
+  cluster.network.treat((from, to) =>
     from === A && to === A ? { does: 'answer', reply, replyMs: 5 * L } : null,
   );
-  await lab.elect();
-  await lab.advance(5 * L);
-  expect(lab.peers[0]?.errors).toMatchObject([{ code: 'DUPLICATE_PEER', ip: A }]);
+  await cluster.elect();
+  await cluster.advance(5 * L);
+  expect(cluster.peers[0]?.errors).toMatchObject([{ code: 'DUPLICATE_PEER', ip: A }]);
 });

@@ -1,6 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { Deployment } from './deployment.js';
-import { A, B, C, forbidUnhandledRejections, H, L, LOSE } from './virtual.js';
+import { A, B, C, H, L } from '../../support/constants.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { Deployment } from '../../support/virtual/deployment.js';
+import { LOSE } from '../../support/virtual/network.js';
 
 forbidUnhandledRejections();
 

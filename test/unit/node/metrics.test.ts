@@ -1,34 +1,22 @@
 import { type RaftMetrics, RaftNode, type SentMetrics } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { RaftController } from '../../../src/node/controller.js';
-import {
-  A,
-  B,
-  beat,
-  C,
-  DEADLINE,
-  forbidUnhandledRejections,
-  H,
-  L,
-  LATENCY,
-  Lab,
-  LEASE,
-  LOSE,
-  settle,
-  smallNumbers,
-  type Treatment,
-} from './virtual.js';
+import { A, B, C, DEADLINE, H, L, LATENCY, LEASE } from '../../support/constants.js';
+import { forbidUnhandledRejections, settle } from '../../support/promises.js';
+import { LOSE, type Treatment } from '../../support/virtual/network.js';
+import { NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.js';
+import { beat } from '../../support/virtual/requests.js';
 
 forbidUnhandledRejections();
 
 const NOTHING_SENT = { answered: 0, refused: 0, timedOut: 0, failed: 0 };
 
 /** Returns three nodes that have just elected a leader. Their random numbers differ, so that each process has its own id. */
-async function elected(options: ConstructorParameters<typeof Lab>[1] = {}) {
-  const lab = new Lab([A, B, C], { random: smallNumbers(), ...options });
-  const roles = await lab.elect();
-  await lab.advance(H);
-  return { lab, ...roles };
+async function elected(options: ConstructorParameters<typeof NodeCluster>[1] = {}) {
+  const cluster = new NodeCluster([A, B, C], { random: smallNumbers(), ...options });
+  const roles = await cluster.elect();
+  await cluster.advance(H);
+  return { cluster, ...roles };
 }
 
 describe('metrics()', () => {
@@ -42,7 +30,7 @@ describe('metrics()', () => {
       isLearner: false,
     };
     expect(
-      new RaftNode({ ip: A, members: [A, B], transport: new Lab().peer(A).transport }).metrics(),
+      new RaftNode({ ip: A, members: [A, B], transport: new NodeCluster().peer(A).transport }).metrics(),
     ).toEqual({
       ip: A,
       isRunning: false,
@@ -85,23 +73,23 @@ describe('metrics()', () => {
   });
 
   test('returns a JSON-serializable snapshot', async () => {
-    const { lab, leader } = await elected({ registry: true });
+    const { cluster, leader } = await elected({ registry: true });
     const metrics = leader.node.metrics();
     const copy = JSON.parse(JSON.stringify(metrics));
-    lab.network.isolate(leader.ip);
-    await lab.advance(3 * L);
+    cluster.network.isolate(leader.ip);
+    await cluster.advance(3 * L);
     expect(metrics).toEqual(copy);
     expect(leader.node.metrics()).not.toEqual(copy);
   });
 
   test('reports the leader and its start time, and the remaining lease only on the leader', async () => {
-    const lab = new Lab();
+    const cluster = new NodeCluster();
     const heardAt = new Map<string, number>();
-    for (const { ip, node, host } of lab.peers)
+    for (const { ip, node, host } of cluster.peers)
       node.on('makeLeader', () => void heardAt.set(ip, host.wallNow()));
-    const { leader } = await lab.elect();
-    await lab.advance(H + 1.5);
-    for (const { ip, node } of lab.peers) {
+    const { leader } = await cluster.elect();
+    await cluster.advance(H + 1.5);
+    for (const { ip, node } of cluster.peers) {
       const { isRunning, isLeader, state, term, leader: known, leaderSinceMs, leaseLeftMs } = node.metrics();
       expect([isRunning, isLeader, state, term, known]).toEqual([
         true,
@@ -118,9 +106,9 @@ describe('metrics()', () => {
   });
 
   test('reports no lease and no leader as soon as the lease expires', async () => {
-    const { lab, leader } = await elected();
+    const { cluster, leader } = await elected();
     leader.host.stall();
-    await lab.advance(2 * L);
+    await cluster.advance(2 * L);
     expect(leader.node.metrics()).toMatchObject({
       state: 'LEADER',
       isLeader: false,
@@ -134,20 +122,20 @@ describe('metrics()', () => {
     ['alone', {}],
     ['by the rules of Nacos', { rules: 'nacos' } as const],
   ])('reports an unlimited lease for a node that leads %s', async (_, options) => {
-    const lab = new Lab([A], options);
-    await lab.elect();
-    expect(lab.node(A).metrics()).toMatchObject({ isLeader: true, leaseLeftMs: null });
+    const cluster = new NodeCluster([A], options);
+    await cluster.elect();
+    expect(cluster.node(A).metrics()).toMatchObject({ isLeader: true, leaseLeftMs: null });
   });
 
   test('counts elections and leader changes, and lists the recent ones', async () => {
-    const { lab, leader, followers } = await elected();
-    const heal = lab.network.isolate(leader.ip);
-    await lab.until(() => lab.leaders.length === 1 && lab.leaders[0] !== leader.ip);
-    await lab.advance(H);
+    const { cluster, leader, followers } = await elected();
+    const heal = cluster.network.isolate(leader.ip);
+    await cluster.until(() => cluster.leaders.length === 1 && cluster.leaders[0] !== leader.ip);
+    await cluster.advance(H);
     heal();
-    await lab.advance(H);
-    const next = lab.leaders[0];
-    const counted = lab.peers.map(({ ip, node }) => {
+    await cluster.advance(H);
+    const next = cluster.leaders[0];
+    const counted = cluster.peers.map(({ ip, node }) => {
       const { leaderChanges, electionsBegun, electionsWon, leadershipsLost } = node.metrics();
       return [ip, leaderChanges, electionsBegun, electionsWon, leadershipsLost];
     });
@@ -171,28 +159,34 @@ describe('metrics()', () => {
   });
 
   test('keeps the last 20 leader changes', async () => {
-    const { lab, leader } = await elected();
-    for (let term = 2; term < 30; term++) await lab.network.receive(leader.ip, beat(B, term));
+    const { cluster, leader } = await elected();
+    for (let term = 2; term < 30; term++) await cluster.network.receive(leader.ip, beat(B, term));
     const terms = leader.node.metrics().changes.map(({ term }) => term);
     expect([terms.length, terms.at(-1)]).toEqual([20, 29]);
   });
 
   test('reports recovery from an empty store', async () => {
-    const lab = new Lab([A, B, C], { stored: null });
-    await lab.node(A).start();
-    expect(lab.node(A).metrics().rejoining).toBe(true);
+    const cluster = new NodeCluster([A, B, C], { stored: null });
+    await cluster.node(A).start();
+    expect(cluster.node(A).metrics().rejoining).toBe(true);
   });
 
   test('reports a learner both on that node and on the leader', async () => {
     const random = smallNumbers();
-    const lab = new Lab([A, B, C], { stored: null, bootstrap: true, registry: true, readmit: false, random });
-    await Promise.all([A, B].map((ip) => lab.node(ip).start()));
-    await lab.until(() => lab.leaders.length === 1);
-    await lab.node(C).start();
-    await lab.advance(3 * L);
-    const leader = lab.leaders[0] ?? '';
-    expect([A, B, C].map((ip) => lab.node(ip).metrics().learning)).toEqual([false, false, true]);
-    const { peers } = lab.node(leader).metrics();
+    const cluster = new NodeCluster([A, B, C], {
+      stored: null,
+      bootstrap: true,
+      registry: true,
+      readmit: false,
+      random,
+    });
+    await Promise.all([A, B].map((ip) => cluster.node(ip).start()));
+    await cluster.until(() => cluster.leaders.length === 1);
+    await cluster.node(C).start();
+    await cluster.advance(3 * L);
+    const leader = cluster.leaders[0] ?? '';
+    expect([A, B, C].map((ip) => cluster.node(ip).metrics().learning)).toEqual([false, false, true]);
+    const { peers } = cluster.node(leader).metrics();
     expect(peers.map(({ ip, isLearner }) => [ip, isLearner])).toEqual([
       [leader === A ? B : A, false],
       [C, true],
@@ -200,9 +194,9 @@ describe('metrics()', () => {
   });
 
   test('keeps its counters across a restart', async () => {
-    const lab = new Lab([A]);
-    const { node } = lab.peer(A);
-    await lab.elect();
+    const cluster = new NodeCluster([A]);
+    const { node } = cluster.peer(A);
+    await cluster.elect();
     await node.stop();
     expect(node.metrics()).toMatchObject({
       isRunning: false,
@@ -213,7 +207,7 @@ describe('metrics()', () => {
       term: 1,
     });
     await node.start();
-    await lab.until(() => node.isLeader());
+    await cluster.until(() => node.isLeader());
     expect(node.metrics()).toMatchObject({ isRunning: true, leaderChanges: 2, electionsWon: 2, term: 2 });
   });
 });
@@ -228,14 +222,14 @@ describe('request metrics', () => {
   ];
 
   test.each(TREATMENTS)('count outbound requests by type as %s', async (outcome, treatment) => {
-    const { lab, leader, followers } = await elected();
+    const { cluster, leader, followers } = await elected();
     const { beat: before = NOTHING_SENT, ...others } = leader.node.metrics().sent;
-    const heal = lab.network.treat((from, to) =>
+    const heal = cluster.network.treat((from, to) =>
       from === leader.ip && to === followers[0].ip ? treatment : null,
     );
-    await lab.advance(H);
+    await cluster.advance(H);
     heal();
-    await lab.advance(DEADLINE);
+    await cluster.advance(DEADLINE);
     const { beat: after = NOTHING_SENT, ...othersAfter } = leader.node.metrics().sent;
     const names = Object.keys(NOTHING_SENT) as (keyof SentMetrics)[];
     const changed = names.filter((name) => after[name] > before[name]);
@@ -246,13 +240,13 @@ describe('request metrics', () => {
   });
 
   test('count inbound requests by type and outcome', async () => {
-    const { lab, followers } = await elected();
+    const { cluster, followers } = await elected();
     const [{ ip, node }] = followers;
     const before = node.metrics().received;
-    await lab.network.receive(ip, beat(lab.leaders[0] ?? '', 0));
-    await lab.network.receive(ip, { type: 'state' });
-    await lab.network.receive(ip, { type: 'x'.repeat(9) });
-    await lab.network.receive(ip, null);
+    await cluster.network.receive(ip, beat(cluster.leaders[0] ?? '', 0));
+    await cluster.network.receive(ip, { type: 'state' });
+    await cluster.network.receive(ip, { type: 'x'.repeat(9) });
+    await cluster.network.receive(ip, null);
     const after = node.metrics().received;
     expect(before.beat?.refused).toBe(0);
     expect(after).toEqual({
@@ -264,22 +258,22 @@ describe('request metrics', () => {
   });
 
   test('report the latest and the smoothed heartbeat round-trip time', async () => {
-    const { lab, leader, followers } = await elected();
+    const { cluster, leader, followers } = await elected();
     const linkOf = (ip: string) => leader.node.metrics().peers.find((peer) => peer.ip === ip);
     const [{ ip }] = followers;
     expect(linkOf(ip)).toMatchObject({ roundTripMs: 2 * LATENCY, smoothedRoundTripMs: 2 * LATENCY });
     let slow = 1;
-    lab.network.treat((_, to) => (to === ip && slow-- > 0 ? { does: 'carry', replyMs: 9 } : null));
-    await lab.until(() => linkOf(ip)?.roundTripMs === 10);
+    cluster.network.treat((_, to) => (to === ip && slow-- > 0 ? { does: 'carry', replyMs: 9 } : null));
+    await cluster.until(() => linkOf(ip)?.roundTripMs === 10);
     expect(linkOf(ip)).toMatchObject({ smoothedRoundTripMs: 3 });
     expect(linkOf(followers[1].ip)).toMatchObject({ roundTripMs: 2, smoothedRoundTripMs: 2 });
   });
 
   test('report the time since a peer last replied', async () => {
-    const { lab, leader, followers } = await elected();
+    const { cluster, leader, followers } = await elected();
     const [{ ip }] = followers;
-    lab.network.isolate(ip);
-    await lab.advance(7 * H);
+    cluster.network.isolate(ip);
+    await cluster.advance(7 * H);
     const [silent, other] = [ip, followers[1].ip].map(
       (each) => leader.node.metrics().peers.find((peer) => peer.ip === each)?.silentMs ?? -1,
     );
@@ -290,7 +284,7 @@ describe('request metrics', () => {
 
 describe('store metrics', () => {
   test('report the number and duration of saves', async () => {
-    const { lab, followers } = await elected();
+    const { cluster, followers } = await elected();
     const [{ node, store, ip }] = followers;
     const before = node.metrics().saves;
     expect(before).toEqual({ count: store.asked.length, totalMs: 0, longestMs: 0 });
@@ -299,8 +293,8 @@ describe('store metrics', () => {
       [6, 20],
     ] as const) {
       store.hangs = true;
-      const answered = lab.network.receive(ip, beat(B === ip ? A : B, term));
-      await lab.advance(ms);
+      const answered = cluster.network.receive(ip, beat(B === ip ? A : B, term));
+      await cluster.advance(ms);
       expect(node.metrics().queueLength).toBeGreaterThan(0);
       store.release();
       await answered;
@@ -310,36 +304,36 @@ describe('store metrics', () => {
   });
 
   test('count a failed save only as an error', async () => {
-    const { lab, followers } = await elected();
+    const { cluster, followers } = await elected();
     const [{ node, store, ip }] = followers;
     const { count } = node.metrics().saves;
     store.saveFault = { how: 'reject', cause: new Error('full') };
-    await lab.network.receive(ip, beat(B === ip ? A : B, 5));
+    await cluster.network.receive(ip, beat(B === ip ? A : B, 5));
     await settle();
     expect(node.metrics()).toMatchObject({ saves: { count }, errors: { STORE_FAILED: 1 }, isRunning: false });
   });
 });
 
 test('counts errors by code, with or without a listener', async () => {
-  const { lab, leader, followers } = await elected({ listens: false });
+  const { cluster, leader, followers } = await elected({ listens: false });
   const [{ node, ip }] = followers;
   node.on('leaderLost', () => {
     throw new Error('a listener');
   });
-  await lab.network.receive(ip, beat(followers[1].ip, 1));
-  await lab.network.receive(ip, beat(followers[1].ip, 1));
-  lab.network.isolate(leader.ip);
-  await lab.advance(3 * L);
+  await cluster.network.receive(ip, beat(followers[1].ip, 1));
+  await cluster.network.receive(ip, beat(followers[1].ip, 1));
+  cluster.network.isolate(leader.ip);
+  await cluster.advance(3 * L);
   expect(node.metrics().errors).toEqual({ CONFLICTING_LEADER: 2, LISTENER_FAILED: 1 });
 });
 
 describe('registry metrics', () => {
   test('report the key count, revisions and follower progress', async () => {
-    const { lab, leader, followers } = await elected({ registry: true });
+    const { cluster, leader, followers } = await elected({ registry: true });
     const [, cut] = followers;
-    lab.network.isolate(cut.ip);
+    cluster.network.isolate(cut.ip);
     const published = leader.node.publish('k', 1);
-    await lab.advance(H);
+    await cluster.advance(H);
     await published;
     const { last, committed, datums, peers } = leader.node.metrics();
     expect([last, committed, datums]).toEqual([{ term: 1, seq: 2 }, { term: 1, seq: 2 }, 2]);
@@ -354,7 +348,7 @@ describe('registry metrics', () => {
   });
 
   test('report call outcomes and pending calls', async () => {
-    const { lab, leader, followers } = await elected({ registry: true });
+    const { cluster, leader, followers } = await elected({ registry: true });
     const [{ node }] = followers;
     const calls = [
       node.publish('k', 1),
@@ -364,14 +358,14 @@ describe('registry metrics', () => {
       leader.node.publish('l', 1),
     ];
     const ended = Promise.allSettled(calls);
-    await lab.advance(H);
+    await cluster.advance(H);
     await ended;
     expect(node.metrics()).toMatchObject({ writes: { ok: 2, CONFLICT: 1 }, reads: { ok: 1 } });
-    for (const { ip } of followers) lab.network.isolate(ip);
+    for (const { ip } of followers) cluster.network.isolate(ip);
     const open = leader.node.publish('l', 2).catch(() => {});
     await settle();
     expect(leader.node.metrics()).toMatchObject({ writes: { ok: 1 }, callsWaiting: 1 });
-    await lab.advance(2 * L);
+    await cluster.advance(2 * L);
     await open;
     expect(leader.node.metrics()).toMatchObject({ writes: { ok: 1, OUTCOME_UNKNOWN: 1 }, callsWaiting: 0 });
     await leader.node.readDatum('l').catch(() => {});
@@ -379,21 +373,21 @@ describe('registry metrics', () => {
   });
 
   test('count keys under the Nacos rules', async () => {
-    const lab = new Lab([A], { rules: 'nacos' });
-    await lab.elect();
-    await lab.node(A).nacos.publish('com.alibaba.nacos.naming.domains.meta.public##a', { name: 'a' });
-    expect(lab.node(A).metrics().datums).toBe(1);
+    const cluster = new NodeCluster([A], { rules: 'nacos' });
+    await cluster.elect();
+    await cluster.node(A).nacos.publish('com.alibaba.nacos.naming.domains.meta.public##a', { name: 'a' });
+    expect(cluster.node(A).metrics().datums).toBe(1);
   });
 });
 
 describe('a metrics request', () => {
   test('is answered even during a save', async () => {
-    const { lab, followers } = await elected();
+    const { cluster, followers } = await elected();
     const [{ node, store, ip }] = followers;
     store.hangs = true;
-    void lab.network.receive(ip, beat(B === ip ? A : B, 5));
+    void cluster.network.receive(ip, beat(B === ip ? A : B, 5));
     await settle();
-    const reply = (await lab.network.receive(ip, { type: 'metrics' })) as RaftMetrics;
+    const reply = (await cluster.network.receive(ip, { type: 'metrics' })) as RaftMetrics;
     expect(reply.queueLength).toBeGreaterThan(0);
     const { received } = node.metrics();
     expect(node.metrics()).toEqual({ ...reply, received });

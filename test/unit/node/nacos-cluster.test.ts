@@ -1,19 +1,9 @@
 import type { NacosDatum, NacosDatumStore, PeerReply, RaftNodeOptions, RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import {
-  A,
-  B,
-  C,
-  DEADLINE,
-  forbidUnhandledRejections,
-  H,
-  HOLD,
-  L,
-  LATENCY,
-  Lab,
-  LOSE,
-  settle,
-} from './virtual.js';
+import { A, B, C, DEADLINE, H, L, LATENCY } from '../../support/constants.js';
+import { forbidUnhandledRejections, settle } from '../../support/promises.js';
+import { HOLD, LOSE } from '../../support/virtual/network.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
@@ -41,27 +31,27 @@ class Stores implements NacosDatumStore {
   async close(): Promise<void> {}
 }
 
-async function cluster(options: Partial<RaftNodeOptions> = {}) {
+async function newCluster(options: Partial<RaftNodeOptions> = {}) {
   let draws = 0;
   const nacosDatums = new Stores();
   const random = (): number => (++draws % 7) / 7;
-  const lab = new Lab([A, B, C], { rules: 'nacos', random, nacosDatums, ...options });
-  await lab.start();
-  await lab.until(() => lab.peers.every(({ node }) => node.leader !== null));
-  await lab.advance(2 * H);
-  const leader = lab.peers.find(({ node }) => node.isLeader());
-  const followers = lab.peers.filter((peer) => peer !== leader);
+  const cluster = new NodeCluster([A, B, C], { rules: 'nacos', random, nacosDatums, ...options });
+  await cluster.start();
+  await cluster.until(() => cluster.peers.every(({ node }) => node.leader !== null));
+  await cluster.advance(2 * H);
+  const leader = cluster.peers.find(({ node }) => node.isLeader());
+  const followers = cluster.peers.filter((peer) => peer !== leader);
   if (leader === undefined) throw new Error('there is no leader');
-  return { lab, leader, followers, nacosDatums };
+  return { cluster, leader, followers, nacosDatums };
 }
 
 /** Waits for the answer of `ip` to `request`. */
-async function ask(lab: Lab, ip: string, request: RaftRequest): Promise<unknown> {
+async function ask(cluster: NodeCluster, ip: string, request: RaftRequest): Promise<unknown> {
   let reply: unknown;
-  void lab.network.receive(ip, request).then((answer) => {
+  void cluster.network.receive(ip, request).then((answer) => {
     reply = answer;
   });
-  await lab.until(() => reply !== undefined, 5_000 + 10 * L);
+  await cluster.until(() => reply !== undefined, 5_000 + 10 * L);
   return reply;
 }
 
@@ -72,21 +62,21 @@ const held = (timestamp: number) => ({ datums: [{ key: KEY, value: VALUE, timest
 
 describe('with the Nacos rules', () => {
   test('the sendBeatOnly option applies from startup', async () => {
-    const { lab, leader } = await cluster({ sendBeatOnly: true });
-    await ask(lab, leader.ip, publish);
-    await lab.advance(2 * H);
-    const beats = lab.sent(leader.ip, 'beat').map(({ request }) => request);
+    const { cluster, leader } = await newCluster({ sendBeatOnly: true });
+    await ask(cluster, leader.ip, publish);
+    await cluster.advance(2 * H);
+    const beats = cluster.sent(leader.ip, 'beat').map(({ request }) => request);
     expect(beats.flatMap((beat) => ('datums' in beat ? beat.datums : []))).toEqual([]);
     expect(beats.length).toBeGreaterThan(2);
   });
 
   test('heartbeats list keys only while sendBeatOnly is off', async () => {
-    const { lab, leader } = await cluster();
-    await ask(lab, leader.ip, publish);
+    const { cluster, leader } = await newCluster();
+    await ask(cluster, leader.ip, publish);
     const named = async (): Promise<unknown> => {
-      const { length } = lab.sent(leader.ip, 'beat');
-      await lab.advance(2 * H);
-      return lab
+      const { length } = cluster.sent(leader.ip, 'beat');
+      await cluster.advance(2 * H);
+      return cluster
         .sent(leader.ip, 'beat')
         .slice(length)
         .map(({ request }) => 'datums' in request && request.datums.length);
@@ -99,32 +89,32 @@ describe('with the Nacos rules', () => {
   });
 
   test.each(['leader', 'follower'])('a publish on a %s reaches every node', async (role) => {
-    const { lab, leader, followers, nacosDatums } = await cluster();
+    const { cluster, leader, followers, nacosDatums } = await newCluster();
     const at = role === 'leader' ? leader.ip : (followers[0]?.ip as string);
-    expect(await ask(lab, at, publish)).toEqual({ done: true });
-    await lab.advance(2 * H);
-    for (const { ip } of lab.peers) expect(await ask(lab, ip, get)).toEqual(held(1));
+    expect(await ask(cluster, at, publish)).toEqual({ done: true });
+    await cluster.advance(2 * H);
+    for (const { ip } of cluster.peers) expect(await ask(cluster, ip, get)).toEqual(held(1));
     expect(nacosDatums.calls).toEqual(Array(3).fill(`write ${KEY} 1`));
   });
 
   test.each(['leader', 'follower'])('a removal on a %s reaches every node', async (role) => {
-    const { lab, leader, followers, nacosDatums } = await cluster();
+    const { cluster, leader, followers, nacosDatums } = await newCluster();
     const at = role === 'leader' ? leader.ip : (followers[0]?.ip as string);
-    await ask(lab, leader.ip, publish);
-    await lab.advance(2 * H);
+    await ask(cluster, leader.ip, publish);
+    await cluster.advance(2 * H);
     nacosDatums.calls.length = 0;
-    expect(await ask(lab, at, remove)).toEqual({ done: true });
-    await lab.advance(2 * H);
-    for (const { ip } of lab.peers) expect(await ask(lab, ip, get)).toEqual({ datums: [null] });
+    expect(await ask(cluster, at, remove)).toEqual({ done: true });
+    await cluster.advance(2 * H);
+    for (const { ip } of cluster.peers) expect(await ask(cluster, ip, get)).toEqual({ datums: [null] });
     expect(new Set(nacosDatums.calls)).toEqual(new Set([`remove ${KEY}`]));
   });
 
   test('a removal is replicated without heartbeats', async () => {
-    const { lab, leader } = await cluster({ sendBeatOnly: true });
-    await ask(lab, leader.ip, publish);
-    await ask(lab, leader.ip, remove);
-    await lab.advance(2 * H);
-    for (const { ip } of lab.peers) expect(await ask(lab, ip, get)).toEqual({ datums: [null] });
+    const { cluster, leader } = await newCluster({ sendBeatOnly: true });
+    await ask(cluster, leader.ip, publish);
+    await ask(cluster, leader.ip, remove);
+    await cluster.advance(2 * H);
+    for (const { ip } of cluster.peers) expect(await ask(cluster, ip, get)).toEqual({ datums: [null] });
   });
 
   test.each([
@@ -133,72 +123,76 @@ describe('with the Nacos rules', () => {
   ])('a removal that %s', async (_what, reply, laterMs) => {
     let draws = 0;
     let isElecting = true;
-    const { lab, leader } = await cluster({ random: () => (isElecting ? (++draws % 7) / 7 : 0) });
+    const { cluster, leader } = await newCluster({ random: () => (isElecting ? (++draws % 7) / 7 : 0) });
     isElecting = false;
-    lab.network.treat((_from, _to, { type }) => (type === 'nacosDelete' ? { does: 'answer', reply } : null));
+    cluster.network.treat((_from, _to, { type }) =>
+      type === 'nacosDelete' ? { does: 'answer', reply } : null,
+    );
     const electionDue = async (): Promise<number> =>
-      lab.now + ((await ask(lab, leader.ip, { type: 'peer' })) as PeerReply).leaderDueMs;
-    await lab.until(() => lab.sent(leader.ip, 'beat').at(-1)?.at === lab.now);
-    await lab.advance(H / 2);
-    await ask(lab, leader.ip, remove);
+      cluster.now + ((await ask(cluster, leader.ip, { type: 'peer' })) as PeerReply).leaderDueMs;
+    await cluster.until(() => cluster.sent(leader.ip, 'beat').at(-1)?.at === cluster.now);
+    await cluster.advance(H / 2);
+    await ask(cluster, leader.ip, remove);
     const due = await electionDue();
-    await lab.advance(H / 4);
+    await cluster.advance(H / 4);
     expect((await electionDue()) - due).toBe(laterMs);
   });
 
   test('a node fetches a missed datum after the next heartbeat', async () => {
-    const { lab, leader, followers } = await cluster();
+    const { cluster, leader, followers } = await newCluster();
     const missed = followers[0]?.ip as string;
-    const release = lab.network.treat((_from, to, request) =>
+    const release = cluster.network.treat((_from, to, request) =>
       to === missed && request.type === 'nacosCommit' ? { does: 'lose' } : null,
     );
-    expect(await ask(lab, leader.ip, publish)).toEqual({ done: true });
+    expect(await ask(cluster, leader.ip, publish)).toEqual({ done: true });
     release();
-    await lab.advance(3 * H);
-    expect(lab.sent(missed, 'nacosGet')).not.toEqual([]);
-    expect(await ask(lab, missed, get)).toEqual(held(1));
+    await cluster.advance(3 * H);
+    expect(cluster.sent(missed, 'nacosGet')).not.toEqual([]);
+    expect(await ask(cluster, missed, get)).toEqual(held(1));
   });
 
   test('concurrent publishes reach each peer one at a time, in order', async () => {
-    const { lab, leader, followers } = await cluster({ sendBeatOnly: true });
+    const { cluster, leader, followers } = await newCluster({ sendBeatOnly: true });
     const slow = followers[0]?.ip as string;
-    const release = lab.network.treat((_from, to, { type }) =>
+    const release = cluster.network.treat((_from, to, { type }) =>
       to === slow && type === 'nacosCommit' ? HOLD : null,
     );
     const replies = Array.from({ length: 60 }, (_, name) =>
-      ask(lab, leader.ip, { ...publish, value: { name: `${name}` } }),
+      ask(cluster, leader.ip, { ...publish, value: { name: `${name}` } }),
     );
     expect(new Set(await Promise.all(replies))).toEqual(new Set(Array(60).fill({ done: true })));
-    const sent = () => lab.sent(leader.ip, 'nacosCommit').filter(({ to }) => to === slow).length;
+    const sent = () => cluster.sent(leader.ip, 'nacosCommit').filter(({ to }) => to === slow).length;
     expect(sent()).toBe(1);
     release();
-    lab.network.release();
-    await lab.until(() => sent() === 60);
-    await lab.advance(H);
-    for (const { ip } of lab.peers)
-      expect(await ask(lab, ip, get)).toEqual({
+    cluster.network.release();
+    await cluster.until(() => sent() === 60);
+    await cluster.advance(H);
+    for (const { ip } of cluster.peers)
+      expect(await ask(cluster, ip, get)).toEqual({
         datums: [{ key: KEY, value: { name: '59' }, timestamp: 60 }],
       });
-    const terms = lab.peers.map(async ({ ip }) => ((await ask(lab, ip, { type: 'peer' })) as PeerReply).term);
+    const terms = cluster.peers.map(
+      async ({ ip }) => ((await ask(cluster, ip, { type: 'peer' })) as PeerReply).term,
+    );
     expect(new Set(await Promise.all(terms)).size).toBe(1);
   });
 
   test('commits queued for an unresponsive peer are dropped, and it catches up later', async () => {
-    const { lab, leader, followers } = await cluster();
+    const { cluster, leader, followers } = await newCluster();
     const silent = followers[0]?.ip as string;
-    const release = lab.network.isolate(silent);
-    for (let count = 0; count < 3; count++) await ask(lab, leader.ip, publish);
-    await lab.advance(DEADLINE);
+    const release = cluster.network.isolate(silent);
+    for (let count = 0; count < 3; count++) await ask(cluster, leader.ip, publish);
+    await cluster.advance(DEADLINE);
     release();
-    await lab.advance(3 * H);
-    expect(lab.sent(leader.ip, 'nacosCommit').filter(({ to }) => to === silent)).toHaveLength(1);
-    expect(await ask(lab, silent, get)).toEqual(held(3));
+    await cluster.advance(3 * H);
+    expect(cluster.sent(leader.ip, 'nacosCommit').filter(({ to }) => to === silent)).toHaveLength(1);
+    expect(await ask(cluster, silent, get)).toEqual(held(3));
   });
 
   test('a node warns once if it cannot fetch a datum', async () => {
-    const { lab, leader, followers } = await cluster();
+    const { cluster, leader, followers } = await newCluster();
     const behind = followers[0] as (typeof followers)[number];
-    lab.network.treat((_from, to, { type }) =>
+    cluster.network.treat((_from, to, { type }) =>
       to === behind.ip && type === 'nacosCommit'
         ? LOSE
         : type === 'nacosGet'
@@ -207,15 +201,17 @@ describe('with the Nacos rules', () => {
     );
     const warnings: string[] = [];
     behind.node.on('warning', ({ code, message }) => warnings.push(`${code} ${message}`));
-    await ask(lab, leader.ip, publish);
-    await lab.advance(20 * H);
+    await ask(cluster, leader.ip, publish);
+    await cluster.advance(20 * H);
     expect(warnings).toEqual([expect.stringMatching(/^NACOS_LACKS .* 1 .*public##a: too much$/)]);
   });
 
   test('a publish fails without a quorum', async () => {
-    const { lab, leader } = await cluster();
-    lab.network.treat((_from, _to, request) => (request.type === 'nacosCommit' ? { does: 'lose' } : null));
-    expect(await ask(lab, leader.ip, publish)).toMatchObject({ code: 'TIMEOUT' });
+    const { cluster, leader } = await newCluster();
+    cluster.network.treat((_from, _to, request) =>
+      request.type === 'nacosCommit' ? { does: 'lose' } : null,
+    );
+    expect(await ask(cluster, leader.ip, publish)).toMatchObject({ code: 'TIMEOUT' });
   });
 
   test.each([
@@ -225,58 +221,60 @@ describe('with the Nacos rules', () => {
   ] as const)(
     "a deposed leader gains 100 terms per 5 s and keeps its successor's writes when %s",
     async (_, fault) => {
-      const { lab, leader, followers } = await cluster();
-      await ask(lab, leader.ip, publish);
-      await lab.advance(H);
+      const { cluster, leader, followers } = await newCluster();
+      await ask(cluster, leader.ip, publish);
+      await cluster.advance(H);
       const { term } = leader.node;
-      const heal = lab.network.treat((from, to) => ([from, to].includes(leader.ip) ? fault : null));
+      const heal = cluster.network.treat((from, to) => ([from, to].includes(leader.ip) ? fault : null));
       for (let attempt = 0; attempt < 12; attempt++) {
-        void lab.network.receive(leader.ip, { ...publish, value: { name: 'failed' } });
-        await lab.advance(500);
+        void cluster.network.receive(leader.ip, { ...publish, value: { name: 'failed' } });
+        await cluster.advance(500);
       }
       expect(leader.node.term - term).toBeLessThanOrEqual(200);
       const successor = followers.find(({ node }) => node.isLeader())?.ip as string;
       const keys = [KEY, `${KEY}1`, `${KEY}2`];
       const value = { name: 'acknowledged' };
       for (const key of keys)
-        expect(await ask(lab, successor, { ...publish, key, value })).toEqual({ done: true });
+        expect(await ask(cluster, successor, { ...publish, key, value })).toEqual({ done: true });
       heal();
-      await lab.advance(2 * H);
-      for (const { node } of lab.peers)
+      await cluster.advance(2 * H);
+      for (const { node } of cluster.peers)
         expect(keys.map((key) => node.nacos.get(key)?.value)).toEqual([value, value, value]);
     },
   );
 
   test('malformed acknowledgements do not count', async () => {
-    const { lab, leader } = await cluster();
-    lab.network.treat((_from, _to, request) =>
+    const { cluster, leader } = await newCluster();
+    cluster.network.treat((_from, _to, request) =>
       request.type === 'nacosCommit' ? { does: 'answer', reply: { done: false } } : null,
     );
-    expect(await ask(lab, leader.ip, publish)).toMatchObject({ code: 'TIMEOUT' });
+    expect(await ask(cluster, leader.ip, publish)).toMatchObject({ code: 'TIMEOUT' });
   });
 
   test('a failed datum store stops the node', async () => {
-    const { lab, leader, nacosDatums } = await cluster();
+    const { cluster, leader, nacosDatums } = await newCluster();
     nacosDatums.fault = new Error('full');
-    void lab.network.receive(leader.ip, publish);
-    await lab.advance(H);
+    void cluster.network.receive(leader.ip, publish);
+    await cluster.advance(H);
     await settle();
     expect(leader.errors.map(({ code }) => code)).toEqual(['STORE_FAILED']);
   });
 
   test('stopping the node rejects a pending publish', async () => {
-    const { lab, leader } = await cluster();
-    lab.network.treat((_from, _to, request) => (request.type === 'nacosCommit' ? { does: 'lose' } : null));
-    const reply = lab.network.receive(leader.ip, publish);
-    await lab.advance(1);
+    const { cluster, leader } = await newCluster();
+    cluster.network.treat((_from, _to, request) =>
+      request.type === 'nacosCommit' ? { does: 'lose' } : null,
+    );
+    const reply = cluster.network.receive(leader.ip, publish);
+    await cluster.advance(1);
     await leader.node.stop();
     expect(await reply).toMatchObject({ code: 'NOT_RUNNING' });
   });
 });
 
 test.each([publish, remove, get])('a cluster without the Nacos rules rejects $type', async (request) => {
-  const lab = new Lab();
-  const { leader } = await lab.elect();
-  const reply = await ask(lab, leader.ip, request);
+  const cluster = new NodeCluster();
+  const { leader } = await cluster.elect();
+  const reply = await ask(cluster, leader.ip, request);
   expect(reply).toMatchObject({ code: 'UNSUPPORTED' });
 });

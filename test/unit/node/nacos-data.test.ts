@@ -1,6 +1,8 @@
 import type { NacosChange, NacosDatumStore } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, forbidUnhandledRejections, H, L, Lab, type Peer } from './virtual.js';
+import { A, B, C, H, L } from '../../support/constants.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { NodeCluster, type Peer } from '../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
@@ -8,15 +10,15 @@ const KEY = 'com.alibaba.nacos.naming.domains.meta.public##a';
 const LIST = 'com.alibaba.nacos.naming.iplist.public##a';
 const VALUE = { name: 'a', instanceList: [] };
 
-async function cluster() {
+async function newCluster() {
   let draws = 0;
-  const lab = new Lab([A, B, C], { rules: 'nacos', random: () => (++draws % 7) / 7 });
-  await lab.start();
-  await lab.until(() => lab.peers.every(({ node }) => node.leader !== null));
-  const leader = lab.peers.find(({ node }) => node.isLeader());
-  const follower = lab.peers.find((peer) => peer !== leader);
+  const cluster = new NodeCluster([A, B, C], { rules: 'nacos', random: () => (++draws % 7) / 7 });
+  await cluster.start();
+  await cluster.until(() => cluster.peers.every(({ node }) => node.leader !== null));
+  const leader = cluster.peers.find(({ node }) => node.isLeader());
+  const follower = cluster.peers.find((peer) => peer !== leader);
   if (leader === undefined || follower === undefined) throw new Error('there is no leader');
-  return { lab, leader, follower };
+  return { cluster, leader, follower };
 }
 
 /** Records the subsequent changes on `node`. */
@@ -27,41 +29,41 @@ function changesOf({ node }: Peer): readonly NacosChange[] {
 }
 
 /** Advances virtual time until `call` settles. */
-async function done<T>(lab: Lab, call: Promise<T>): Promise<T> {
+async function done<T>(cluster: NodeCluster, call: Promise<T>): Promise<T> {
   let isOver = false;
   const ended = (): void => {
     isOver = true;
   };
   call.then(ended, ended);
-  await lab.until(() => isOver, 10 * L);
+  await cluster.until(() => isOver, 10 * L);
   return call;
 }
 
 describe('node.nacos', () => {
   test.each(['leader', 'follower'] as const)('publishes, lists and removes datums on a %s', async (role) => {
-    const { lab, ...peers } = await cluster();
+    const { cluster, ...peers } = await newCluster();
     const { node } = peers[role];
-    await done(lab, node.nacos.publish(LIST, VALUE));
-    await done(lab, node.nacos.publish(KEY, VALUE));
-    await lab.advance(2 * H);
-    for (const { node: each } of lab.peers) {
+    await done(cluster, node.nacos.publish(LIST, VALUE));
+    await done(cluster, node.nacos.publish(KEY, VALUE));
+    await cluster.advance(2 * H);
+    for (const { node: each } of cluster.peers) {
       expect(each.nacos.get(KEY)).toEqual({ key: KEY, value: VALUE, timestamp: 1 });
       expect(each.nacos.keys()).toEqual([KEY, LIST]);
     }
-    await done(lab, node.nacos.remove(KEY));
-    await lab.advance(2 * H);
-    for (const { node: each } of lab.peers) expect(each.nacos.keys()).toEqual([LIST]);
+    await done(cluster, node.nacos.remove(KEY));
+    await cluster.advance(2 * H);
+    for (const { node: each } of cluster.peers) expect(each.nacos.keys()).toEqual([LIST]);
     expect(node.nacos.get(KEY)).toBeNull();
   });
 
   test('emits each change, but not the removal of a missing key', async () => {
-    const { lab, leader, follower } = await cluster();
+    const { cluster, leader, follower } = await newCluster();
     const told = [leader, follower].map(changesOf);
     const datum = { key: KEY, value: VALUE, timestamp: 1 };
-    await done(lab, leader.node.nacos.publish(KEY, VALUE));
-    await done(lab, leader.node.nacos.remove(LIST));
-    await done(lab, leader.node.nacos.remove(KEY));
-    await lab.advance(2 * H);
+    await done(cluster, leader.node.nacos.publish(KEY, VALUE));
+    await done(cluster, leader.node.nacos.remove(LIST));
+    await done(cluster, leader.node.nacos.remove(KEY));
+    await cluster.advance(2 * H);
     const expected = [
       { key: KEY, datum },
       { key: KEY, datum: null },
@@ -70,11 +72,11 @@ describe('node.nacos', () => {
   });
 
   test('emits changes to ephemeral keys', async () => {
-    const { lab, leader, follower } = await cluster();
+    const { cluster, leader, follower } = await newCluster();
     const told = [leader, follower].map(changesOf);
     const key = 'com.alibaba.nacos.naming.iplist.ephemeral.public##a';
-    await done(lab, leader.node.nacos.publish(key, VALUE));
-    await lab.advance(2 * H);
+    await done(cluster, leader.node.nacos.publish(key, VALUE));
+    await cluster.advance(2 * H);
     const expected = [{ key, datum: { key, value: VALUE, timestamp: 1 } }];
     expect(told).toEqual([expected, expected]);
   });
@@ -93,10 +95,10 @@ describe('node.nacos', () => {
         isOpen = false;
       },
     };
-    const lab = new Lab([A], { rules: 'nacos', nacosDatums });
-    await lab.start();
-    expect([lab.node(A).nacos.get(KEY), isOpen]).toEqual([datum, true]);
-    await lab.node(A).stop();
+    const cluster = new NodeCluster([A], { rules: 'nacos', nacosDatums });
+    await cluster.start();
+    expect([cluster.node(A).nacos.get(KEY), isOpen]).toEqual([datum, true]);
+    await cluster.node(A).stop();
     expect(isOpen).toBe(false);
   });
 
@@ -105,15 +107,15 @@ describe('node.nacos', () => {
     ['a value that is not an object', KEY, 'text'],
     ['a value that cannot be serialized', KEY, { at: new Date() }],
   ])('rejects %s', async (_what, key, value) => {
-    const { lab, leader } = await cluster();
+    const { cluster, leader } = await newCluster();
     const publish = leader.node.nacos.publish(key, value as never);
-    await expect(done(lab, publish)).rejects.toMatchObject({ code: 'BAD_REQUEST' });
+    await expect(done(cluster, publish)).rejects.toMatchObject({ code: 'BAD_REQUEST' });
     expect(leader.node.nacos.keys()).toEqual([]);
   });
 
   test('throws NOT_RUNNING on a stopped node', async () => {
-    const { lab, leader } = await cluster();
-    await done(lab, leader.node.stop());
+    const { cluster, leader } = await newCluster();
+    await done(cluster, leader.node.stop());
     const { nacos } = leader.node;
     expect(() => nacos.get(KEY)).toThrow(expect.objectContaining({ code: 'NOT_RUNNING' }));
     expect(() => nacos.keys()).toThrow(expect.objectContaining({ code: 'NOT_RUNNING' }));
@@ -122,13 +124,13 @@ describe('node.nacos', () => {
   });
 
   test('requires the Nacos rules, which exclude the registry', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     const { nacos } = leader.node;
     expect(() => nacos.get(KEY)).toThrow(expect.objectContaining({ code: 'UNSUPPORTED' }));
     expect(() => nacos.keys()).toThrow(expect.objectContaining({ code: 'UNSUPPORTED' }));
-    await expect(done(lab, nacos.publish(KEY, VALUE))).rejects.toMatchObject({ code: 'UNSUPPORTED' });
-    const original = await cluster();
+    await expect(done(cluster, nacos.publish(KEY, VALUE))).rejects.toMatchObject({ code: 'UNSUPPORTED' });
+    const original = await newCluster();
     await expect(original.leader.node.publish('a', 1)).rejects.toMatchObject({ code: 'UNSUPPORTED' });
   });
 });

@@ -1,7 +1,8 @@
 import { NacosDatums, RaftCore, RaftError, RaftPeerSet, type RaftRequest, type RulesName } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { NacosRegistry } from '../../../src/node/nacos/registry.js';
-import { A, B, C, outcome, settle, TIMING } from './virtual.js';
+import { A, B, C, TIMING } from '../../support/constants.js';
+import { outcome, settle } from '../../support/promises.js';
 
 const key = 'com.alibaba.nacos.naming.domains.meta.a';
 const value = { name: 'a' };

@@ -1,7 +1,9 @@
 import { MemoryNetwork, MemoryStore, RaftNode, type RaftNodeOptions } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { Deployment } from './deployment.js';
-import { A, B, C, forbidUnhandledRejections, L, TestStore } from './virtual.js';
+import { A, B, C, L } from '../../support/constants.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { Deployment } from '../../support/virtual/deployment.js';
+import { TestStore } from '../../support/virtual/store.js';
 
 forbidUnhandledRejections();
 

@@ -1,7 +1,9 @@
 import { MemoryStore, type RaftNodeOptions } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
-import { Deployment } from './deployment.js';
-import { A, B, C, forbidUnhandledRejections, H, HOLD, L, TestTransport } from './virtual.js';
+import { A, B, C, H, L } from '../../support/constants.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { Deployment } from '../../support/virtual/deployment.js';
+import { HOLD, TestTransport } from '../../support/virtual/network.js';
 
 forbidUnhandledRejections();
 

@@ -1,7 +1,8 @@
 import { recoverCluster } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { Deployment } from './deployment.js';
-import { A, B, C, forbidUnhandledRejections, L } from './virtual.js';
+import { A, B, C, L } from '../../support/constants.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { Deployment } from '../../support/virtual/deployment.js';
 
 forbidUnhandledRejections();
 

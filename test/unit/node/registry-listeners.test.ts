@@ -1,19 +1,11 @@
 import { MemoryStore, RaftNode, type Transport } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { NO_REVISION } from '../../../src/core/revision.js';
-import {
-  A,
-  B,
-  C,
-  forbidUnhandledRejections,
-  H,
-  L,
-  Lab,
-  type LabOptions,
-  LOSE,
-  settle,
-  type TestStore,
-} from './virtual.js';
+import { A, B, C, H, L } from '../../support/constants.js';
+import { forbidUnhandledRejections, settle } from '../../support/promises.js';
+import { LOSE } from '../../support/virtual/network.js';
+import { NodeCluster, type NodeClusterOptions } from '../../support/virtual/node-cluster.js';
+import type { TestStore } from '../../support/virtual/store.js';
 
 forbidUnhandledRejections();
 
@@ -33,21 +25,21 @@ function noting(heard: string[]): Listener {
   };
 }
 
-async function cluster(options: LabOptions = {}) {
+async function newCluster(options: NodeClusterOptions = {}) {
   let count = 0;
   const random = (): number => (++count % 1_000) / 1_000_000;
-  const lab = new Lab([A, B, C], { registry: true, random, ...options });
-  const { leader, followers } = await lab.elect();
-  await lab.advance(H);
-  return { lab, leader, followers };
+  const cluster = new NodeCluster([A, B, C], { registry: true, random, ...options });
+  const { leader, followers } = await cluster.elect();
+  await cluster.advance(H);
+  return { cluster, leader, followers };
 }
 
-async function done(lab: Lab, promise: Promise<unknown>): Promise<void> {
+async function done(cluster: NodeCluster, promise: Promise<unknown>): Promise<void> {
   let isDone = false;
   promise.then(() => {
     isDone = true;
   });
-  await lab.until(() => isDone);
+  await cluster.until(() => isDone);
 }
 
 /** A heartbeat from b:1 that carries an already committed write to `k`. */
@@ -65,54 +57,56 @@ function committing(): unknown {
 
 describe('a listener', () => {
   test('receives the current data immediately, then each change once and in order', async () => {
-    const { lab, leader, followers } = await cluster();
-    await done(lab, leader.node.publish('a', 1));
-    await done(lab, leader.node.publish('b', 1));
-    await lab.advance(H);
+    const { cluster, leader, followers } = await newCluster();
+    await done(cluster, leader.node.publish('a', 1));
+    await done(cluster, leader.node.publish('b', 1));
+    await cluster.advance(H);
     const all = [leader, ...followers].map(({ node }) => listen(node));
     for (const heard of all) expect(heard).toEqual(['a=1@1', 'b=1@1']);
-    await done(lab, leader.node.publish('a', 2));
-    await done(lab, followers[0].node.remove('b'));
-    await done(lab, Promise.all([1, 2, 3].map((value) => leader.node.publish('c', value))));
-    await lab.advance(2 * H);
+    await done(cluster, leader.node.publish('a', 2));
+    await done(cluster, followers[0].node.remove('b'));
+    await done(cluster, Promise.all([1, 2, 3].map((value) => leader.node.publish('c', value))));
+    await cluster.advance(2 * H);
     const changes = ['a=2@2', 'b gone', 'c=1@2', 'c=2@3', 'c=3@4'];
     for (const heard of all) expect(heard.slice(2)).toEqual(changes);
   });
 
   test('receives only its key or prefix', async () => {
-    const { lab, leader } = await cluster();
+    const { cluster, leader } = await newCluster();
     const one = listen(leader.node, 'a/1');
     const some = listen(leader.node, { prefix: 'a/' });
-    for (const key of ['a/1', 'a/2', 'b/1', 'a/11']) await done(lab, leader.node.publish(key, 1));
+    for (const key of ['a/1', 'a/2', 'b/1', 'a/11']) await done(cluster, leader.node.publish(key, 1));
     expect([one, some]).toEqual([['a/1=1@1'], ['a/1=1@1', 'a/2=1@1', 'a/11=1@1']]);
   });
 
   test('on the leader is called before the write resolves', async () => {
-    const { lab, leader } = await cluster();
+    const { cluster, leader } = await newCluster();
     const heard = listen(leader.node);
     const seen: number[] = [];
     await done(
-      lab,
+      cluster,
       leader.node.publish('k', 1).then(() => seen.push(heard.length)),
     );
     expect(seen).toEqual([1]);
   });
 
   test('never receives uncommitted data', async () => {
-    const { lab, leader, followers } = await cluster();
+    const { cluster, leader, followers } = await newCluster();
     const all = [leader, ...followers].map(({ node }) => listen(node));
-    lab.network.treat((from, _to, request) => (from === leader.ip && request.type === 'beat' ? LOSE : null));
+    cluster.network.treat((from, _to, request) =>
+      from === leader.ip && request.type === 'beat' ? LOSE : null,
+    );
     leader.node.publish('k', 1).catch(() => {});
-    await lab.advance(3 * L);
+    await cluster.advance(3 * L);
     expect(all.slice(1)).toEqual([[], []]);
     expect(all[0]).toEqual([]);
   });
 
   test('added during a save receives that data once, on commit', async () => {
-    const lab = new Lab([A, B, C], { registry: true });
-    const { node, store, transport } = lab.peer(A);
+    const cluster = new NodeCluster([A, B, C], { registry: true });
+    const { node, store, transport } = cluster.peer(A);
     const early = listen(node);
-    await done(lab, node.start());
+    await done(cluster, node.start());
     store.hangs = true;
     void transport.receive?.(committing(), B);
     await settle();
@@ -121,18 +115,18 @@ describe('a listener', () => {
     store.release();
     await settle();
     expect([early, late]).toEqual([['k=1@1'], ['k=1@1']]);
-    await done(lab, node.stop());
+    await done(cluster, node.stop());
   });
 
   test('that throws or rejects is reported without affecting the node', async () => {
-    const { lab, leader } = await cluster();
+    const { cluster, leader } = await newCluster();
     leader.node.listen('k', () => {
       throw new Error('no');
     });
     leader.node.listen('k', () => Promise.reject(new Error('never')));
     const heard = listen(leader.node);
-    await done(lab, leader.node.publish('k', 1));
-    await done(lab, leader.node.publish('k', 2));
+    await done(cluster, leader.node.publish('k', 1));
+    await done(cluster, leader.node.publish('k', 2));
     await settle();
     expect(heard).toEqual(['k=1@1', 'k=2@2']);
     expect(leader.errors.map(({ code }) => code)).toEqual(Array(4).fill('LISTENER_FAILED'));
@@ -140,7 +134,7 @@ describe('a listener', () => {
   });
 
   test('may call publish, listen and unlisten', async () => {
-    const { lab, leader } = await cluster();
+    const { cluster, leader } = await newCluster();
     const inner: string[][] = [];
     const once: Listener = () => {
       leader.node.unlisten('k', once);
@@ -148,34 +142,34 @@ describe('a listener', () => {
       void leader.node.publish('echo', 1);
     };
     leader.node.listen('k', once);
-    await done(lab, leader.node.publish('k', 1));
-    await done(lab, leader.node.publish('k', 2));
-    await lab.advance(H);
+    await done(cluster, leader.node.publish('k', 1));
+    await done(cluster, leader.node.publish('k', 2));
+    await cluster.advance(H);
     expect(inner).toEqual([['k=1@1', expect.any(String), expect.any(String)]]);
     expect(inner[0]?.slice(1).sort()).toEqual(['echo=1@1', 'k=2@2']);
   });
 
   test('is not called after unlisten, which returns whether it was registered', async () => {
-    const { lab, leader } = await cluster();
+    const { cluster, leader } = await newCluster();
     const heard: string[] = [];
     const listener = noting(heard);
     leader.node.listen({ prefix: 'k' }, listener);
     expect(leader.node.unlisten('k', listener)).toBe(false);
     expect(leader.node.unlisten({ prefix: 'k' }, listener)).toBe(true);
     expect(leader.node.unlisten({ prefix: 'k' }, listener)).toBe(false);
-    await done(lab, leader.node.publish('k', 1));
+    await done(cluster, leader.node.publish('k', 1));
     expect(heard).toEqual([]);
   });
 
   test('receives its own copy of the value', async () => {
-    const { lab, leader } = await cluster();
+    const { cluster, leader } = await newCluster();
     leader.node.listen('k', (datum) => {
       const value = datum?.value as number[];
       value.push(0);
     });
     const values: unknown[] = [];
     leader.node.listen('k', (datum) => values.push(datum?.value));
-    await done(lab, leader.node.publish('k', [1]));
+    await done(cluster, leader.node.publish('k', [1]));
     expect([values, leader.node.getDatum('k')?.value]).toEqual([[[1]], [1]]);
   });
 });
@@ -199,107 +193,107 @@ describe('across restarts, a listener', () => {
   });
 
   test('that was added before the start gets the stored data', async () => {
-    const { lab, leader } = await cluster();
-    await done(lab, leader.node.publish('k', 1));
-    await done(lab, leader.node.stop());
+    const { cluster, leader } = await newCluster();
+    await done(cluster, leader.node.publish('k', 1));
+    await done(cluster, leader.node.stop());
     const heard = listen(leader.node);
-    await done(lab, leader.node.start());
-    await lab.advance(2 * L);
+    await done(cluster, leader.node.start());
+    await cluster.advance(2 * L);
     expect(heard).toEqual(['k=1@1']);
   });
 
   test('receives the changes made while its node was stopped, without duplicates', async () => {
-    const { lab, leader, followers } = await cluster();
+    const { cluster, leader, followers } = await newCluster();
     const [follower] = followers;
-    await done(lab, leader.node.publish('old', 1));
-    await done(lab, leader.node.publish('gone', 1));
-    await lab.advance(H);
+    await done(cluster, leader.node.publish('old', 1));
+    await done(cluster, leader.node.publish('gone', 1));
+    await cluster.advance(H);
     const heard = listen(follower.node);
-    await done(lab, follower.node.stop());
-    await done(lab, leader.node.publish('new', 1));
-    await done(lab, leader.node.remove('gone'));
-    await done(lab, follower.node.start());
-    await lab.advance(2 * L);
+    await done(cluster, follower.node.stop());
+    await done(cluster, leader.node.publish('new', 1));
+    await done(cluster, leader.node.remove('gone'));
+    await done(cluster, follower.node.start());
+    await cluster.advance(2 * L);
     expect(heard).toEqual(['old=1@1', 'gone=1@1', 'new=1@1', 'gone gone']);
   });
 
   test('gets nothing twice if the store is behind what it has seen', async () => {
-    const { lab, leader, followers } = await cluster();
+    const { cluster, leader, followers } = await newCluster();
     const [follower] = followers;
     follower.store.fold = () => {};
     const heard = listen(follower.node);
-    for (const value of [1, 2, 3]) await done(lab, leader.node.publish('k', value));
-    await done(lab, leader.node.remove('k'));
-    await lab.advance(H);
-    await done(lab, follower.node.stop());
-    await done(lab, follower.node.start());
+    for (const value of [1, 2, 3]) await done(cluster, leader.node.publish('k', value));
+    await done(cluster, leader.node.remove('k'));
+    await cluster.advance(H);
+    await done(cluster, follower.node.stop());
+    await done(cluster, follower.node.start());
     expect(follower.node.getDatum('k')).toBeNull();
-    await lab.advance(2 * L);
-    await done(lab, leader.node.publish('k', 4));
-    await lab.advance(H);
+    await cluster.advance(2 * L);
+    await done(cluster, leader.node.publish('k', 4));
+    await cluster.advance(H);
     expect(heard).toEqual(['k=1@1', 'k=2@2', 'k=3@3', 'k gone', 'k=4@4']);
   });
 
   test('receives the data of a failed save', async () => {
-    const { lab, leader, followers } = await cluster();
+    const { cluster, leader, followers } = await newCluster();
     const [follower] = followers;
     const heard = listen(follower.node);
-    await done(lab, leader.node.publish('k', 1));
-    await lab.advance(H);
+    await done(cluster, leader.node.publish('k', 1));
+    await cluster.advance(H);
     follower.store.saveFault = { how: 'reject', cause: new Error('full') };
-    await done(lab, leader.node.publish('k', 2));
-    await lab.advance(H);
+    await done(cluster, leader.node.publish('k', 2));
+    await cluster.advance(H);
     follower.store.saveFault = null;
-    await done(lab, follower.node.start());
-    await lab.advance(2 * L);
+    await done(cluster, follower.node.start());
+    await cluster.advance(2 * L);
     expect(heard).toEqual(['k=1@1', 'k=2@2']);
   });
 
   test('misses no stored change, wherever a stop interrupts a message', async () => {
     for (let steps = 0; steps < 25; steps++) {
-      const lab = new Lab([A, B, C], { registry: true });
-      const { node, transport } = lab.peer(A);
+      const cluster = new NodeCluster([A, B, C], { registry: true });
+      const { node, transport } = cluster.peer(A);
       const heard = listen(node);
-      await done(lab, node.start());
+      await done(cluster, node.start());
       void transport.receive?.(committing(), B);
       for (let step = 0; step < steps; step++) await null;
-      await done(lab, node.stop());
-      await done(lab, node.start());
+      await done(cluster, node.stop());
+      await done(cluster, node.start());
       void transport.receive?.(committing(), B);
-      await lab.advance(1);
+      await cluster.advance(1);
       expect([steps, ...heard]).toEqual([steps, 'k=1@1']);
-      await done(lab, node.stop());
+      await done(cluster, node.stop());
     }
   });
 
   test('receives the differences after catching up from a snapshot', async () => {
-    const { lab, leader, followers } = await cluster({ registry: { maxHistorySize: 500 } });
+    const { cluster, leader, followers } = await newCluster({ registry: { maxHistorySize: 500 } });
     const [follower] = followers;
     const heard = listen(follower.node);
-    await done(lab, leader.node.publish('gone', 1));
-    await lab.advance(H);
-    await done(lab, follower.node.stop());
-    await done(lab, leader.node.remove('gone'));
-    for (let number = 0; number < 20; number++) await done(lab, leader.node.publish('k', number));
-    await done(lab, follower.node.start());
-    await lab.advance(2 * L);
-    expect(lab.sent(follower.ip, 'keys').length).toBeGreaterThan(0);
+    await done(cluster, leader.node.publish('gone', 1));
+    await cluster.advance(H);
+    await done(cluster, follower.node.stop());
+    await done(cluster, leader.node.remove('gone'));
+    for (let number = 0; number < 20; number++) await done(cluster, leader.node.publish('k', number));
+    await done(cluster, follower.node.start());
+    await cluster.advance(2 * L);
+    expect(cluster.sent(follower.ip, 'keys').length).toBeGreaterThan(0);
     expect(heard).toEqual(['gone=1@1', 'gone gone', 'k=19@21']);
   });
 
   test('receives missed removals when a stale store is replaced by a snapshot', async () => {
-    const { lab, leader, followers } = await cluster({ registry: { maxHistorySize: 500 } });
+    const { cluster, leader, followers } = await newCluster({ registry: { maxHistorySize: 500 } });
     const [follower] = followers;
     follower.store.fold = () => {};
     const heard = listen(follower.node);
-    await done(lab, leader.node.publish('gone', 1));
-    await lab.advance(H);
-    await done(lab, follower.node.stop());
-    await done(lab, leader.node.remove('gone'));
-    for (let number = 0; number < 20; number++) await done(lab, leader.node.publish('k', number));
-    await done(lab, follower.node.start());
-    await lab.advance(2 * L);
-    expect(lab.sent(follower.ip, 'keys').length).toBeGreaterThan(0);
+    await done(cluster, leader.node.publish('gone', 1));
+    await cluster.advance(H);
+    await done(cluster, follower.node.stop());
+    await done(cluster, leader.node.remove('gone'));
+    for (let number = 0; number < 20; number++) await done(cluster, leader.node.publish('k', number));
+    await done(cluster, follower.node.start());
+    await cluster.advance(2 * L);
+    expect(cluster.sent(follower.ip, 'keys').length).toBeGreaterThan(0);
     expect(heard).toEqual(['gone=1@1', 'gone gone', 'k=19@21']);
   });
 
@@ -307,61 +301,61 @@ describe('across restarts, a listener', () => {
     ['is kept', (store: TestStore) => store.release()],
     ['is lost', (store: TestStore) => store.fail(new Error('gone'))],
   ])('receives a snapshot once if its save hung during stop() and then %s', async (_, end) => {
-    const { lab, leader, followers } = await cluster({ registry: { maxHistorySize: 500 } });
+    const { cluster, leader, followers } = await newCluster({ registry: { maxHistorySize: 500 } });
     const [follower] = followers;
     const heard = listen(follower.node);
-    await done(lab, leader.node.publish('gone', 1));
-    await lab.advance(H);
-    await done(lab, follower.node.stop());
-    await done(lab, leader.node.remove('gone'));
-    for (let number = 0; number < 20; number++) await done(lab, leader.node.publish('k', number));
-    await done(lab, follower.node.start());
-    await lab.until(() => lab.sent(follower.ip, 'datums').length > 0);
+    await done(cluster, leader.node.publish('gone', 1));
+    await cluster.advance(H);
+    await done(cluster, follower.node.stop());
+    await done(cluster, leader.node.remove('gone'));
+    for (let number = 0; number < 20; number++) await done(cluster, leader.node.publish('k', number));
+    await done(cluster, follower.node.start());
+    await cluster.until(() => cluster.sent(follower.ip, 'datums').length > 0);
     follower.store.hangs = true;
-    await lab.until(() => follower.node.getDatum('k') !== null);
+    await cluster.until(() => follower.node.getDatum('k') !== null);
     expect(heard).toEqual(['gone=1@1']);
-    await done(lab, follower.node.stop());
+    await done(cluster, follower.node.stop());
     end(follower.store);
-    await done(lab, follower.node.start());
-    await lab.advance(2 * L);
-    await done(lab, leader.node.publish('k', 20));
-    await lab.advance(H);
+    await done(cluster, follower.node.start());
+    await cluster.advance(2 * L);
+    await done(cluster, leader.node.publish('k', 20));
+    await cluster.advance(H);
     expect(heard).toEqual(['gone=1@1', 'gone gone', 'k=19@21', 'k=20@22']);
   });
 
   test('receives each change once, even if a visible change failed to save', async () => {
-    const { lab, leader, followers } = await cluster();
+    const { cluster, leader, followers } = await newCluster();
     const [{ ip, node, store }] = followers;
     const heard = listen(node);
-    await done(lab, leader.node.publish('k', 1));
-    await lab.advance(H);
-    const heal = lab.network.isolate(ip);
-    await done(lab, leader.node.publish('k', 2));
+    await done(cluster, leader.node.publish('k', 1));
+    await cluster.advance(H);
+    const heal = cluster.network.isolate(ip);
+    await done(cluster, leader.node.publish('k', 2));
     store.hangs = true;
     heal();
-    await lab.until(() => node.getDatum('k')?.value === 2);
-    await done(lab, node.stop());
+    await cluster.until(() => node.getDatum('k')?.value === 2);
+    await done(cluster, node.stop());
     store.fail(new Error('full'));
-    for (const value of [3, 4]) await done(lab, leader.node.publish('k', value));
-    await done(lab, node.start());
+    for (const value of [3, 4]) await done(cluster, leader.node.publish('k', value));
+    await done(cluster, node.start());
     const late = listen(node);
-    await lab.advance(2 * L);
+    await cluster.advance(2 * L);
     expect(heard).toEqual(['k=1@1', 'k=2@2', 'k=3@3', 'k=4@4']);
     expect(late).toEqual(['k=2@2', 'k=3@3', 'k=4@4']);
   });
 
   test('sees every key removed when the cluster loses all stores and starts over', async () => {
-    const lab = new Lab([A], { registry: true });
-    const { node, store } = lab.peer(A);
-    await lab.elect();
-    for (const key of ['a', 'b', 'c']) await done(lab, node.publish(key, 1));
+    const cluster = new NodeCluster([A], { registry: true });
+    const { node, store } = cluster.peer(A);
+    await cluster.elect();
+    for (const key of ['a', 'b', 'c']) await done(cluster, node.publish(key, 1));
     const heard = listen(node);
-    await done(lab, node.stop());
+    await done(cluster, node.stop());
     store.state = null;
     store.kept = null;
-    await done(lab, node.start());
-    await lab.until(() => node.isLeader());
-    await done(lab, node.publish('b', 2));
+    await done(cluster, node.start());
+    await cluster.until(() => node.isLeader());
+    await done(cluster, node.publish('b', 2));
     expect(heard.slice(3)).toEqual(['a gone', 'b gone', 'c gone', 'b=2@1']);
     expect(node.keys()).toEqual(['b']);
   });
@@ -373,23 +367,23 @@ describe('getDatum and keys', () => {
    * afterwards.
    */
   async function shownBy(spoil: (store: TestStore) => void) {
-    const { lab, leader, followers } = await cluster({ registry: { maxHistorySize: 500 } });
+    const { cluster, leader, followers } = await newCluster({ registry: { maxHistorySize: 500 } });
     const [{ node, store }] = followers;
     store.fold = () => {};
-    for (const value of [1, 2]) await done(lab, leader.node.publish('k', value));
-    await lab.advance(H);
+    for (const value of [1, 2]) await done(cluster, leader.node.publish('k', value));
+    await cluster.advance(H);
     const shown = new Set<unknown>();
     const look = (): boolean => {
       shown.add(`${node.getDatum('k')?.value} ${node.keys()}`);
       return false;
     };
-    await done(lab, node.stop());
+    await done(cluster, node.stop());
     look();
     spoil(store);
-    await done(lab, node.start());
-    await lab.world.until(look, 3 * L);
-    await done(lab, leader.node.publish('k', 3));
-    await lab.world.until(look, H);
+    await done(cluster, node.start());
+    await cluster.world.until(look, 3 * L);
+    await done(cluster, leader.node.publish('k', 3));
+    await cluster.world.until(look, H);
     return [...shown];
   }
 

@@ -1,39 +1,30 @@
 import { RaftError, type RaftErrorCode } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import {
-  A,
-  B,
-  C,
-  forbidUnhandledRejections,
-  H,
-  L,
-  Lab,
-  LOSE,
-  outcome,
-  peer,
-  settle,
-  type Treatment,
-} from './virtual.js';
+import { A, B, C, H, L } from '../../support/constants.js';
+import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
+import { LOSE, type Treatment } from '../../support/virtual/network.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { peer } from '../../support/virtual/requests.js';
 
 forbidUnhandledRejections();
 
 const D = 'd:1';
 
 /** A cluster and a joining node `d:1`, which answers only peer requests, with `view`. */
-async function cluster(view: object = {}) {
+async function newCluster(view: object = {}) {
   let draws = 0;
-  const lab = new Lab([A, B, C], { registry: true, random: () => (++draws % 1_000) / 1_000_000 });
-  const { leader, followers } = await lab.elect();
-  await lab.advance(H);
-  lab.network.treat((_from, to, request): Treatment | null => {
+  const cluster = new NodeCluster([A, B, C], { registry: true, random: () => (++draws % 1_000) / 1_000_000 });
+  const { leader, followers } = await cluster.elect();
+  await cluster.advance(H);
+  cluster.network.treat((_from, to, request): Treatment | null => {
     if (to !== D) return null;
     return request.type === 'peer' ? { does: 'answer', reply: { ...peer(D), ...view } } : LOSE;
   });
-  return { lab, leader, follower: followers[0] };
+  return { cluster, leader, follower: followers[0] };
 }
 
 /** Returns how `promise` ends: `done`, or the code of its error. */
-async function came(lab: Lab, promise: Promise<unknown>): Promise<string> {
+async function came(cluster: NodeCluster, promise: Promise<unknown>): Promise<string> {
   let result: string | null = null;
   promise.then(
     () => {
@@ -43,15 +34,16 @@ async function came(lab: Lab, promise: Promise<unknown>): Promise<string> {
       result = error instanceof RaftError ? error.code : String(error);
     },
   );
-  await lab.until(() => result !== null);
+  await cluster.until(() => result !== null);
   return result as unknown as string;
 }
 
-const ipsOf = (lab: Lab, ip: string): readonly string[] => lab.node(ip).peers.map((known) => known.ip);
+const ipsOf = (cluster: NodeCluster, ip: string): readonly string[] =>
+  cluster.node(ip).peers.map((known) => known.ip);
 
 /** The entries for `d:1` in the member lists that the leader sent. */
-function listed(lab: Lab, leader: string): unknown {
-  const ops = lab
+function listed(cluster: NodeCluster, leader: string): unknown {
+  const ops = cluster
     .sent(leader, 'beat')
     .flatMap(({ request }) => (request.type === 'beat' ? (request.data?.batches ?? []) : []))
     .flatMap((batch) => batch.ops);
@@ -61,12 +53,12 @@ function listed(lab: Lab, leader: string): unknown {
 
 describe('addPeer', () => {
   test.each(['leader', 'follower'] as const)('on a %s adds an observer on every node', async (role) => {
-    const { lab, leader, follower } = await cluster();
+    const { cluster, leader, follower } = await newCluster();
     const { node } = role === 'leader' ? leader : follower;
-    expect(await came(lab, node.addPeer(D))).toBe('done');
-    await lab.advance(H);
-    for (const ip of [A, B, C]) expect(ipsOf(lab, ip)).toEqual([A, B, C, D]);
-    expect(listed(lab, leader.ip)).toEqual({ ip: D, priority: 1, voter: false });
+    expect(await came(cluster, node.addPeer(D))).toBe('done');
+    await cluster.advance(H);
+    for (const ip of [A, B, C]) expect(ipsOf(cluster, ip)).toEqual([A, B, C, D]);
+    expect(listed(cluster, leader.ip)).toEqual({ ip: D, priority: 1, voter: false });
   });
 
   test("records the priority and the new node's learner id", async () => {
@@ -74,36 +66,38 @@ describe('addPeer', () => {
       [{ learner: 5, rejoinId: 6 }, 5],
       [{ rejoinId: 6 }, 6],
     ] as const) {
-      const { lab, leader } = await cluster(view);
-      expect(await came(lab, leader.node.addPeer(D, { priority: 3 }))).toBe('done');
-      expect(listed(lab, leader.ip)).toEqual({ ip: D, priority: 3, voter: false, learner });
+      const { cluster, leader } = await newCluster(view);
+      expect(await came(cluster, leader.node.addPeer(D, { priority: 3 }))).toBe('done');
+      expect(listed(cluster, leader.ip)).toEqual({ ip: D, priority: 3, voter: false, learner });
     }
   });
 
   test('fails without a change if the new node does not respond', async () => {
-    const { lab, leader } = await cluster();
-    lab.network.treat((_from, to) => (to === D ? LOSE : null));
-    expect(await came(lab, leader.node.addPeer(D))).toBe('TIMEOUT');
-    expect(ipsOf(lab, leader.ip)).toEqual([A, B, C]);
+    const { cluster, leader } = await newCluster();
+    cluster.network.treat((_from, to) => (to === D ? LOSE : null));
+    expect(await came(cluster, leader.node.addPeer(D))).toBe('TIMEOUT');
+    expect(ipsOf(cluster, leader.ip)).toEqual([A, B, C]);
   });
 
   test('rejects with NO_LEADER if the leader has lost its quorum', async () => {
-    const { lab, leader } = await cluster();
-    lab.network.treat((from, _to, request) => (from === leader.ip && request.type === 'beat' ? LOSE : null));
-    expect(await came(lab, leader.node.addPeer(D))).toBe('NO_LEADER');
+    const { cluster, leader } = await newCluster();
+    cluster.network.treat((from, _to, request) =>
+      from === leader.ip && request.type === 'beat' ? LOSE : null,
+    );
+    expect(await came(cluster, leader.node.addPeer(D))).toBe('NO_LEADER');
     expect(leader.node.members).toHaveLength(3);
   });
 
   test('rejects with OUTCOME_UNKNOWN if the leader loses its quorum after appending the change', async () => {
-    const { lab, leader } = await cluster();
-    lab.network.treat((from) => (from === leader.ip && leader.node.members.length > 3 ? LOSE : null));
-    expect(await came(lab, leader.node.addPeer(D))).toBe('OUTCOME_UNKNOWN');
+    const { cluster, leader } = await newCluster();
+    cluster.network.treat((from) => (from === leader.ip && leader.node.members.length > 3 ? LOSE : null));
+    expect(await came(cluster, leader.node.addPeer(D))).toBe('OUTCOME_UNKNOWN');
   });
 
   test("rejects with OUTCOME_UNKNOWN if the leader's save fails", async () => {
-    const { lab, leader } = await cluster();
+    const { cluster, leader } = await newCluster();
     leader.store.saveFault = { how: 'reject', cause: new Error('full') };
-    expect(await came(lab, leader.node.addPeer(D))).toBe('OUTCOME_UNKNOWN');
+    expect(await came(cluster, leader.node.addPeer(D))).toBe('OUTCOME_UNKNOWN');
     expect(leader.errors).toMatchObject([{ code: 'STORE_FAILED' }]);
   });
 });
@@ -112,46 +106,46 @@ describe('promote and removePeer', () => {
   test.each(['leader', 'follower'] as const)(
     'on a %s reject an invalid change with a definite error',
     async (role) => {
-      const { lab, leader, follower } = await cluster();
+      const { cluster, leader, follower } = await newCluster();
       const { node } = role === 'leader' ? leader : follower;
-      expect(await came(lab, node.promote(B))).toBe('BAD_TARGET');
-      expect(await came(lab, node.removePeer(D))).toBe('BAD_TARGET');
-      expect(await came(lab, node.addPeer(D))).toBe('done');
-      expect(await came(lab, node.promote(D))).toBe('BUSY');
+      expect(await came(cluster, node.promote(B))).toBe('BAD_TARGET');
+      expect(await came(cluster, node.removePeer(D))).toBe('BAD_TARGET');
+      expect(await came(cluster, node.addPeer(D))).toBe('done');
+      expect(await came(cluster, node.promote(D))).toBe('BUSY');
     },
   );
 
   test('removePeer takes effect on all remaining nodes', async () => {
-    const { lab, leader, follower } = await cluster();
+    const { cluster, leader, follower } = await newCluster();
     const others = [A, B, C].filter((ip) => ip !== follower.ip);
-    expect(await came(lab, leader.node.removePeer(follower.ip))).toBe('done');
-    await lab.advance(H);
-    for (const ip of others) expect(ipsOf(lab, ip)).toEqual(others);
+    expect(await came(cluster, leader.node.removePeer(follower.ip))).toBe('done');
+    await cluster.advance(H);
+    for (const ip of others) expect(ipsOf(cluster, ip)).toEqual(others);
   });
 
   test('require a valid node id', async () => {
-    const { lab, leader } = await cluster();
+    const { cluster, leader } = await newCluster();
     for (const call of ['addPeer', 'promote', 'removePeer'] as const) {
       const refused = leader.node[call]('a b').catch((error: RaftError) => error.message);
       expect(await refused).toMatch(/^ip: expected/);
     }
-    expect(lab.sent(leader.ip, 'peer')).toEqual([]);
+    expect(cluster.sent(leader.ip, 'peer')).toEqual([]);
   });
 
   test('reject with NO_LEADER without a leader, and NOT_RUNNING on a stopped node', async () => {
-    const { lab, leader, follower } = await cluster();
-    lab.network.isolate(follower.ip);
-    await lab.advance(3 * L);
-    expect(await came(lab, follower.node.promote(B))).toBe('NO_LEADER');
-    expect(await came(lab, leader.node.stop())).toBe('done');
-    expect(await came(lab, leader.node.promote(B))).toBe('NOT_RUNNING');
+    const { cluster, leader, follower } = await newCluster();
+    cluster.network.isolate(follower.ip);
+    await cluster.advance(3 * L);
+    expect(await came(cluster, follower.node.promote(B))).toBe('NO_LEADER');
+    expect(await came(cluster, leader.node.stop())).toBe('done');
+    expect(await came(cluster, leader.node.promote(B))).toBe('NOT_RUNNING');
   });
 
   test('get UNSUPPORTED from a node without a registry', async () => {
-    const lab = new Lab([A, B, C]);
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster([A, B, C]);
+    const { leader } = await cluster.elect();
     const request = { type: 'member', process: 5, number: 6, term: 1, change: { action: 'promote', ip: B } };
-    expect(await lab.network.receive(leader.ip, request)).toMatchObject({ code: 'UNSUPPORTED' });
+    expect(await cluster.network.receive(leader.ip, request)).toMatchObject({ code: 'UNSUPPORTED' });
   });
 });
 
@@ -176,23 +170,23 @@ describe("a leader's error for forwarded writes", () => {
     })),
   ])('$code is reported as $told, per write and per request', async ({ code, told }) => {
     for (const reply of [{ outcomes: [{ code, message: 'no' }] }, { code, message: 'no' }]) {
-      const { lab, follower } = await cluster();
-      lab.network.treat((_from, _to, { type }) => (type === 'writes' ? { does: 'answer', reply } : null));
-      expect(await came(lab, follower.node.publish('k', 1))).toBe(told);
+      const { cluster, follower } = await newCluster();
+      cluster.network.treat((_from, _to, { type }) => (type === 'writes' ? { does: 'answer', reply } : null));
+      expect(await came(cluster, follower.node.publish('k', 1))).toBe(told);
     }
   });
 
   test('a forwarded write that is too large for the transport fails with a definite error', async () => {
-    const { lab, follower } = await cluster();
+    const { cluster, follower } = await newCluster();
     const cause = new RaftError('TOO_LARGE', 'too long');
-    lab.network.treat((_from, _to, request) =>
+    cluster.network.treat((_from, _to, request) =>
       request.type === 'writes' ? { does: 'reject', cause } : null,
     );
     await expect(
       (async () => {
         const published = follower.node.publish('k', 1);
         published.catch(() => {});
-        await came(lab, published);
+        await came(cluster, published);
         return published;
       })(),
     ).rejects.toBe(cause);
@@ -201,16 +195,18 @@ describe("a leader's error for forwarded writes", () => {
 
 describe('a driver with many callers', () => {
   test('rejects with BUSY beyond 10,000 pending calls, and recovers when they settle', async () => {
-    const { lab, leader } = await cluster();
-    const release = lab.network.treat((from, to) => (from === leader.ip || to === leader.ip ? LOSE : null));
+    const { cluster, leader } = await newCluster();
+    const release = cluster.network.treat((from, to) =>
+      from === leader.ip || to === leader.ip ? LOSE : null,
+    );
     const reads = Array.from({ length: 10_000 }, () => leader.node.publish('k', 1));
     for (const read of reads) read.catch(() => {});
     expect(await outcome(reads.at(-1) as Promise<unknown>)).toBe('pending');
     await expect(leader.node.publish('k', 1)).rejects.toMatchObject({ code: 'BUSY' });
     release();
-    await lab.advance(2 * H);
+    await cluster.advance(2 * H);
     await settle();
     expect(await outcome(reads.at(-1) as Promise<unknown>)).toBe('resolved');
-    expect(await came(lab, leader.node.publish('k', 1))).toBe('done');
+    expect(await came(cluster, leader.node.publish('k', 1))).toBe('done');
   });
 });

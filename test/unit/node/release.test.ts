@@ -1,43 +1,33 @@
 import { describe, expect, test } from 'vitest';
-import {
-  A,
-  B,
-  beat,
-  C,
-  forbidUnhandledRejections,
-  H,
-  HOLD,
-  L,
-  Lab,
-  LOSE,
-  outcome,
-  type Sent,
-  type Treatment,
-} from './virtual.js';
+import { A, B, C, H, L } from '../../support/constants.js';
+import { forbidUnhandledRejections, outcome } from '../../support/promises.js';
+import { HOLD, LOSE, type Sent, type Treatment } from '../../support/virtual/network.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { beat } from '../../support/virtual/requests.js';
 
 forbidUnhandledRejections();
 
 const hold = (ip: string, wait = true) => ({ type: 'hold', ip, wait });
 
 /** A cluster with a leader, and a helper that sends hold requests to its nodes. */
-async function cluster(options: { releaseOnDisconnect?: boolean } = { releaseOnDisconnect: true }) {
-  const lab = new Lab([A, B, C], options);
-  const { leader } = await lab.elect();
-  const [follower, other] = lab.peers.filter((peer) => peer !== leader);
+async function newCluster(options: { releaseOnDisconnect?: boolean } = { releaseOnDisconnect: true }) {
+  const cluster = new NodeCluster([A, B, C], options);
+  const { leader } = await cluster.elect();
+  const [follower, other] = cluster.peers.filter((peer) => peer !== leader);
   if (follower === undefined || other === undefined) throw new Error('there are three');
   const gone = new AbortController();
-  const ask = (to: string, request: object) => lab.network.receive(to, request, gone.signal);
-  return { lab, leader, follower, other, gone, ask };
+  const ask = (to: string, request: object) => cluster.network.receive(to, request, gone.signal);
+  return { cluster, leader, follower, other, gone, ask };
 }
 
 describe('a hold request (D17)', () => {
   test('is kept open by the leader, which answers a probe immediately', async () => {
-    const { leader, follower, ask } = await cluster();
+    const { leader, follower, ask } = await newCluster();
     expect(await ask(leader.ip, hold(follower.ip, false))).toEqual({ held: true });
     expect(await outcome(ask(leader.ip, hold(follower.ip)))).toBe('pending');
   });
 
-  test.each<[string, object, (it: Awaited<ReturnType<typeof cluster>>) => Promise<unknown>]>([
+  test.each<[string, object, (it: Awaited<ReturnType<typeof newCluster>>) => Promise<unknown>]>([
     [
       'from an unknown peer',
       { code: 'UNKNOWN_PEER', message: 'can not find peer: x:1' },
@@ -47,38 +37,38 @@ describe('a hold request (D17)', () => {
     [
       'over a transport that cannot detect disconnects',
       { code: 'UNSUPPORTED' },
-      (it) => it.lab.network.receive(it.leader.ip, hold(it.follower.ip)),
+      (it) => it.cluster.network.receive(it.leader.ip, hold(it.follower.ip)),
     ],
   ])('%s is rejected', async (_what, refusal, asked) => {
-    expect(await asked(await cluster())).toMatchObject(refusal);
+    expect(await asked(await newCluster())).toMatchObject(refusal);
   });
 
   test('is rejected without releaseOnDisconnect', async () => {
-    const { leader, follower, ask } = await cluster({});
+    const { leader, follower, ask } = await newCluster({});
     expect(await ask(leader.ip, hold(follower.ip))).toMatchObject({ code: 'UNSUPPORTED' });
   });
 
   test('is rejected by a leader that has failed without stepping down', async () => {
-    const { lab, leader, follower, gone, ask } = await cluster();
+    const { cluster, leader, follower, gone, ask } = await newCluster();
     leader.store.saveFault = { how: 'reject', cause: new Error('full') };
     await ask(leader.ip, beat(follower.ip, 4));
     const held = leader.transport.receive?.(hold(follower.ip), follower.ip, gone.signal);
     expect(await held).toMatchObject({ code: 'NOT_RUNNING' });
-    expect(lab.leaders).toEqual([]);
+    expect(cluster.leaders).toEqual([]);
   });
 
   test('ends when the leader stops', async () => {
-    const { lab, leader, follower, ask } = await cluster();
+    const { cluster, leader, follower, ask } = await newCluster();
     const held = ask(leader.ip, hold(follower.ip));
     const stopped = leader.node.stop();
-    await lab.until(() => leader.node.leader === null);
-    await lab.advance(H);
+    await cluster.until(() => leader.node.leader === null);
+    await cluster.advance(H);
     expect(await held).toMatchObject({ code: 'NOT_RUNNING' });
     await stopped;
   });
 
   test('ends the lease immediately when every follower disconnects', async () => {
-    const { leader, follower, other, gone, ask } = await cluster();
+    const { leader, follower, other, gone, ask } = await newCluster();
     for (const { ip } of [follower, other]) void ask(leader.ip, hold(ip));
     await outcome(Promise.resolve());
     expect(leader.node.isLeader()).toBe(true);
@@ -93,41 +83,41 @@ describe('followers with releaseOnDisconnect (D17)', () => {
   const held: Treatment = { does: 'answer', reply: { held: true } };
 
   test('send hold requests only while there is a leader', async () => {
-    const lab = new Lab([A, B, C], { releaseOnDisconnect: true });
+    const cluster = new NodeCluster([A, B, C], { releaseOnDisconnect: true });
     let isCut = false;
-    lab.network.treat((_from, _to, { type }) => {
+    cluster.network.treat((_from, _to, { type }) => {
       if (type === 'hold') return held;
       return isCut ? LOSE : null;
     });
-    const { leader, followers } = await lab.elect();
-    await lab.advance(5 * H);
+    const { leader, followers } = await cluster.elect();
+    await cluster.advance(5 * H);
     const asked = (): readonly string[] =>
-      lab.network.sent.filter(isHold).map(({ from, to }) => `${from} ${to}`);
+      cluster.network.sent.filter(isHold).map(({ from, to }) => `${from} ${to}`);
     expect(new Set(asked())).toEqual(new Set(followers.map(({ ip }) => `${ip} ${leader.ip}`)));
     isCut = true;
-    await lab.until(() => lab.peers.every(({ node }) => node.leader === null));
+    await cluster.until(() => cluster.peers.every(({ node }) => node.leader === null));
     const { length } = asked();
-    await lab.advance(5 * H);
+    await cluster.advance(5 * H);
     expect(asked().slice(length)).toEqual([]);
   });
 
   test("fail over as soon as the leader's process dies", async () => {
-    const lab = new Lab([A, B, C], { releaseOnDisconnect: true });
-    lab.network.treat((_from, _to, { type, ...request }) => {
+    const cluster = new NodeCluster([A, B, C], { releaseOnDisconnect: true });
+    cluster.network.treat((_from, _to, { type, ...request }) => {
       if (type !== 'hold') return null;
       return 'wait' in request && request.wait ? HOLD : held;
     });
-    const { leader } = await lab.elect();
-    await lab.advance(2 * H);
+    const { leader } = await cluster.elect();
+    await cluster.advance(2 * H);
     leader.host.stall();
-    lab.network.detach(leader.ip);
-    lab.network.release();
-    expect(await lab.until(() => lab.leaders.some((ip) => ip !== leader.ip))).toBeLessThan(L / 2);
+    cluster.network.detach(leader.ip);
+    cluster.network.release();
+    expect(await cluster.until(() => cluster.leaders.some((ip) => ip !== leader.ip))).toBeLessThan(L / 2);
   });
 });
 
 test('sends no hold requests without releaseOnDisconnect', async () => {
-  const { lab } = await cluster({});
-  await lab.advance(10 * H);
-  expect(lab.network.sent.filter(({ request }) => request.type === 'hold')).toEqual([]);
+  const { cluster } = await newCluster({});
+  await cluster.advance(10 * H);
+  expect(cluster.network.sent.filter(({ request }) => request.type === 'hold')).toEqual([]);
 });

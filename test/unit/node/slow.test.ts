@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
-import { A, B, C, forbidUnhandledRejections, L, Lab } from './virtual.js';
+import { A, B, C, L } from '../../support/constants.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
@@ -11,12 +13,12 @@ test.each([150, 250, 350, 450])(
       draw = (draw * 16_807) % 2_147_483_647;
       return draw / 2_147_483_647;
     };
-    const lab = new Lab([A, B, C, 'd:1', 'e:1'], { random });
-    lab.network.treat(() => ({ does: 'carry', replyMs }));
-    await lab.start();
-    await lab.until(() => lab.leaders.length === 1, 20 * L);
-    const { leaders } = lab;
-    await lab.advance(20 * L);
-    expect(lab.leaders).toEqual(leaders);
+    const cluster = new NodeCluster([A, B, C, 'd:1', 'e:1'], { random });
+    cluster.network.treat(() => ({ does: 'carry', replyMs }));
+    await cluster.start();
+    await cluster.until(() => cluster.leaders.length === 1, 20 * L);
+    const { leaders } = cluster;
+    await cluster.advance(20 * L);
+    expect(cluster.leaders).toEqual(leaders);
   },
 );

@@ -2,8 +2,10 @@ import { recoverCluster } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { encodeMembers, MEMBERS_KEY } from '../../../src/core/registry/members.js';
 import { SimRandom } from '../../../src/testing/sim/random.js';
-import { Deployment } from './deployment.js';
-import { A, B, C, forbidUnhandledRejections, H, L, LOSE } from './virtual.js';
+import { A, B, C, H, L } from '../../support/constants.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { Deployment } from '../../support/virtual/deployment.js';
+import { LOSE } from '../../support/virtual/network.js';
 
 forbidUnhandledRejections();
 

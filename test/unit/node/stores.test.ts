@@ -1,20 +1,9 @@
 import { type PeerReply, RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import {
-  A,
-  B,
-  beat,
-  C,
-  forbidUnhandledRejections,
-  H,
-  L,
-  LATENCY,
-  Lab,
-  outcome,
-  type Peer,
-  peer,
-  settle,
-} from './virtual.js';
+import { A, B, C, H, L, LATENCY } from '../../support/constants.js';
+import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
+import { NodeCluster, type Peer } from '../../support/virtual/node-cluster.js';
+import { beat, peer } from '../../support/virtual/requests.js';
 
 forbidUnhandledRejections();
 
@@ -24,36 +13,36 @@ function vote(ip: string, term: number): unknown {
 }
 
 /** A node with silent peers that is past its startup wait, and so free to vote. */
-async function voter(): Promise<{ readonly lab: Lab; readonly own: Peer }> {
-  const lab = new Lab([{ ip: A, priority: 0 }, B, C]);
-  const own = lab.peer(A);
+async function voter(): Promise<{ readonly cluster: NodeCluster; readonly own: Peer }> {
+  const cluster = new NodeCluster([{ ip: A, priority: 0 }, B, C]);
+  const own = cluster.peer(A);
   await own.node.start();
-  await lab.advance(L);
-  return { lab, own };
+  await cluster.advance(L);
+  return { cluster, own };
 }
 
 describe('until a save is durable', () => {
   test('a candidate neither requests votes nor counts its own', async () => {
-    const lab = new Lab();
-    for (const { store } of lab.peers) store.hangs = true;
-    await lab.start();
-    await lab.until(() => lab.peers.some(({ store }) => store.asked.length > 0));
-    const candidate = lab.peers.find(({ store }) => store.asked.length > 0)!;
+    const cluster = new NodeCluster();
+    for (const { store } of cluster.peers) store.hangs = true;
+    await cluster.start();
+    await cluster.until(() => cluster.peers.some(({ store }) => store.asked.length > 0));
+    const candidate = cluster.peers.find(({ store }) => store.asked.length > 0)!;
     expect(candidate.store.asked).toMatchObject([{ term: 1, voteFor: candidate.ip }]);
     await settle();
-    expect(lab.sent(candidate.ip, 'vote')).toEqual([]);
+    expect(cluster.sent(candidate.ip, 'vote')).toEqual([]);
     candidate.store.release();
     await settle();
-    expect(lab.sent(candidate.ip, 'vote')).toHaveLength(2);
-    expect(lab.tooEarly).toEqual([]);
+    expect(cluster.sent(candidate.ip, 'vote')).toHaveLength(2);
+    expect(cluster.tooEarly).toEqual([]);
   });
 
   test('a single node does not become the leader', async () => {
-    const lab = new Lab([A]);
-    const { node, store, events } = lab.peer(A);
+    const cluster = new NodeCluster([A]);
+    const { node, store, events } = cluster.peer(A);
     store.hangs = true;
     await node.start();
-    await lab.advance(4 * L);
+    await cluster.advance(4 * L);
     expect(store.asked).toEqual([{ term: 1, voteFor: A, promisedMs: 0 }]);
     expect([node.isLeader(), node.state]).toEqual([false, 'CANDIDATE']);
     expect(events).toEqual([]);
@@ -64,9 +53,9 @@ describe('until a save is durable', () => {
   });
 
   test('no vote reply is sent', async () => {
-    const { lab, own } = await voter();
+    const { cluster, own } = await voter();
     own.store.hangs = true;
-    const reply = lab.network.receive(A, vote(B, 4));
+    const reply = cluster.network.receive(A, vote(B, 4));
     expect(await outcome(reply)).toBe('pending');
     expect(own.store.asked.at(-1)).toMatchObject({ term: 4, voteFor: B });
     own.store.release();
@@ -74,11 +63,11 @@ describe('until a save is durable', () => {
   });
 
   test('no rejection reveals the new term', async () => {
-    const { lab, own } = await voter();
-    await lab.network.receive(A, vote(B, 4));
+    const { cluster, own } = await voter();
+    await cluster.network.receive(A, vote(B, 4));
     own.store.hangs = true;
-    const granted = lab.network.receive(A, vote(C, 5));
-    const refused = lab.network.receive(A, vote(B, 4));
+    const granted = cluster.network.receive(A, vote(C, 5));
+    const refused = cluster.network.receive(A, vote(B, 4));
     expect([await outcome(granted), await outcome(refused)]).toEqual(['pending', 'pending']);
     own.store.release();
     expect([await granted, await refused]).toMatchObject([
@@ -88,9 +77,9 @@ describe('until a save is durable', () => {
   });
 
   test('no heartbeat is acknowledged and no leader is announced', async () => {
-    const { lab, own } = await voter();
+    const { cluster, own } = await voter();
     own.store.hangs = true;
-    const reply = lab.network.receive(A, beat(B, 4));
+    const reply = cluster.network.receive(A, beat(B, 4));
     const waiting = own.node.waitForLeader();
     expect(await outcome(reply)).toBe('pending');
     expect(await outcome(waiting)).toBe('pending');
@@ -103,10 +92,10 @@ describe('until a save is durable', () => {
   });
 
   test('a heartbeat that needs a longer promise is not acknowledged', async () => {
-    const { lab, own } = await voter();
-    await lab.network.receive(A, beat(B, 4));
+    const { cluster, own } = await voter();
+    await cluster.network.receive(A, beat(B, 4));
     own.store.hangs = true;
-    const reply = lab.network.receive(A, { ...beat(B, 4), leaderTimeoutMs: 3 * L });
+    const reply = cluster.network.receive(A, { ...beat(B, 4), leaderTimeoutMs: 3 * L });
     expect(await outcome(reply)).toBe('pending');
     expect(own.store.asked.at(-1)).toEqual({ term: 4, voteFor: B, promisedMs: 3 * L });
     own.store.release();
@@ -114,16 +103,16 @@ describe('until a save is durable', () => {
   });
 
   test('later inputs wait, and are then processed in order', async () => {
-    const { lab, own } = await voter();
+    const { cluster, own } = await voter();
     own.store.hangs = true;
     const order: string[] = [];
     const replies = [
-      lab.network.receive(A, vote(B, 4)).then(() => order.push('vote')),
-      lab.network.receive(A, { type: 'peer' }).then(() => order.push('peer')),
-      lab.network.receive(A, { type: 'state' }).then(() => order.push('state')),
-      lab.network.receive(A, beat(B, 4)).then(() => order.push('beat')),
+      cluster.network.receive(A, vote(B, 4)).then(() => order.push('vote')),
+      cluster.network.receive(A, { type: 'peer' }).then(() => order.push('peer')),
+      cluster.network.receive(A, { type: 'state' }).then(() => order.push('state')),
+      cluster.network.receive(A, beat(B, 4)).then(() => order.push('beat')),
     ];
-    await lab.advance(L);
+    await cluster.advance(L);
     expect(order).toEqual([]);
     own.store.release();
     await Promise.all(replies);
@@ -131,27 +120,27 @@ describe('until a save is durable', () => {
   });
 
   test('no message reveals unsaved state, even under faults', async () => {
-    const lab = new Lab();
-    await lab.elect();
+    const cluster = new NodeCluster();
+    await cluster.elect();
     for (let round = 0; round < 6; round++) {
-      const slow = lab.peers[round % 3]!;
+      const slow = cluster.peers[round % 3]!;
       slow.store.hangs = true;
-      const heal = lab.network.isolate(lab.leaders[0] ?? A);
-      await lab.advance(2.5 * L);
+      const heal = cluster.network.isolate(cluster.leaders[0] ?? A);
+      await cluster.advance(2.5 * L);
       heal();
-      await lab.advance(H);
+      await cluster.advance(H);
       slow.store.release();
-      await lab.until(() => lab.leaders.length === 1);
+      await cluster.until(() => cluster.leaders.length === 1);
     }
-    expect(lab.tooEarly).toEqual([]);
+    expect(cluster.tooEarly).toEqual([]);
   });
 
   test('saves do not overlap', async () => {
-    const { lab, own } = await voter();
+    const { cluster, own } = await voter();
     own.store.hangs = true;
-    void lab.network.receive(A, vote(B, 4));
-    void lab.network.receive(A, vote(C, 5));
-    void lab.network.receive(A, beat(C, 6));
+    void cluster.network.receive(A, vote(B, 4));
+    void cluster.network.receive(A, vote(C, 5));
+    void cluster.network.receive(A, beat(C, 6));
     await settle();
     expect(own.store.asked).toHaveLength(1);
     own.store.release();
@@ -162,10 +151,10 @@ describe('until a save is durable', () => {
 
 describe('a save that fails', () => {
   test.each(['reject', 'throw'] as const)('stops the node and emits an error (%s)', async (how) => {
-    const { lab, own } = await voter();
+    const { cluster, own } = await voter();
     const cause = new Error('the disk is full');
     own.store.saveFault = { how, cause };
-    const reply = await lab.network.receive(A, vote(B, 4));
+    const reply = await cluster.network.receive(A, vote(B, 4));
     expect(reply).toMatchObject({ code: 'STORE_FAILED' });
     expect(reply).not.toHaveProperty('granted');
     expect(own.errors).toMatchObject([{ code: 'STORE_FAILED', cause }]);
@@ -181,44 +170,44 @@ describe('a save that fails', () => {
   });
 
   test('with a RaftError reports it unchanged', async () => {
-    const { lab, own } = await voter();
+    const { cluster, own } = await voter();
     const cause = new RaftError('STORE_CORRUPT', 'it holds something else');
     own.store.saveFault = { how: 'reject', cause };
-    expect(await lab.network.receive(A, vote(B, 4))).toMatchObject({ code: 'STORE_CORRUPT' });
+    expect(await cluster.network.receive(A, vote(B, 4))).toMatchObject({ code: 'STORE_CORRUPT' });
     expect(own.errors).toEqual([cause]);
     expect(own.errors[0]).toBe(cause);
   });
 
   test('with an unprintable value still reports STORE_FAILED', async () => {
-    const { lab, own } = await voter();
+    const { cluster, own } = await voter();
     own.store.saveFault = { how: 'reject', cause: Object.create(null) };
-    expect(await lab.network.receive(A, vote(B, 4))).toMatchObject({ code: 'STORE_FAILED' });
+    expect(await cluster.network.receive(A, vote(B, 4))).toMatchObject({ code: 'STORE_FAILED' });
     expect(own.errors).toMatchObject([{ code: 'STORE_FAILED' }]);
   });
 
   test('discards the work queued behind it', async () => {
-    const lab = new Lab();
-    for (const { store } of lab.peers) store.hangs = true;
-    await lab.start();
-    await lab.until(() => lab.peers.some(({ store }) => store.asked.length > 0));
-    const candidate = lab.peers.find(({ store }) => store.asked.length > 0)!;
-    const later = lab.network.receive(candidate.ip, { type: 'peer' });
-    const sent = lab.network.sent.length;
+    const cluster = new NodeCluster();
+    for (const { store } of cluster.peers) store.hangs = true;
+    await cluster.start();
+    await cluster.until(() => cluster.peers.some(({ store }) => store.asked.length > 0));
+    const candidate = cluster.peers.find(({ store }) => store.asked.length > 0)!;
+    const later = cluster.network.receive(candidate.ip, { type: 'peer' });
+    const sent = cluster.network.sent.length;
     candidate.store.fail(new Error('the disk is full'));
     expect(await later).toMatchObject({ code: 'NOT_RUNNING' });
     await settle();
-    expect(lab.network.sent.length).toBe(sent);
+    expect(cluster.network.sent.length).toBe(sent);
     expect(candidate.node.state).not.toBe('LEADER');
     expect(candidate.errors).toMatchObject([{ code: 'STORE_FAILED' }]);
     expect(candidate.transport.isServing).toBe(false);
   });
 
   test('does not expose or announce an unacknowledged leader', async () => {
-    const { lab, own } = await voter();
+    const { cluster, own } = await voter();
     const waiting = own.node.waitForLeader();
     waiting.catch(() => {});
     own.store.saveFault = { how: 'reject', cause: new Error('full') };
-    await lab.network.receive(A, beat(B, 4));
+    await cluster.network.receive(A, beat(B, 4));
     await settle();
     expect(own.node.leader).toBe(null);
     expect(own.events).toEqual([]);
@@ -226,33 +215,33 @@ describe('a save that fails', () => {
   });
 
   test('on the leader notifies listeners that leadership is lost', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
     leader.store.saveFault = { how: 'reject', cause: new Error('full') };
-    await lab.network.receive(leader.ip, beat(followers[0].ip, 4));
+    await cluster.network.receive(leader.ip, beat(followers[0].ip, 4));
     await settle();
     expect([leader.node.isLeader(), leader.node.leader]).toEqual([false, null]);
     expect(leader.events).toContain(`leaderLost ${leader.ip} 1`);
     expect(leader.events).not.toContain(`makeLeader ${followers[0].ip} 4`);
-    await lab.until(() => lab.leaders.length === 1);
+    await cluster.until(() => cluster.leaders.length === 1);
   });
 
   test('leaves a node that can be stopped, and started again', async () => {
-    const { lab, own } = await voter();
+    const { cluster, own } = await voter();
     own.store.saveFault = { how: 'reject', cause: new Error('full') };
-    await lab.network.receive(A, vote(B, 4));
+    await cluster.network.receive(A, vote(B, 4));
     await own.node.stop();
     own.store.saveFault = null;
     await own.node.start();
-    expect(await lab.network.receive(A, { type: 'peer' })).toMatchObject({ ip: A, term: 0 });
-    await lab.advance(L);
-    expect(await lab.network.receive(A, vote(B, 4))).toMatchObject({ granted: true });
+    expect(await cluster.network.receive(A, { type: 'peer' })).toMatchObject({ ip: A, term: 0 });
+    await cluster.advance(L);
+    expect(await cluster.network.receive(A, vote(B, 4))).toMatchObject({ granted: true });
   });
 
   test('during a restart does not affect the new run', async () => {
-    const lab = new Lab([A], { registry: true });
-    const { node, store, errors } = lab.peer(A);
-    await lab.elect();
+    const cluster = new NodeCluster([A], { registry: true });
+    const { node, store, errors } = cluster.peer(A);
+    await cluster.elect();
     store.hangs = true;
     node.publish('k', 1).catch(() => {});
     await settle();
@@ -262,32 +251,32 @@ describe('a save that fails', () => {
     await Promise.all([stopped, started]);
     await node.start();
     expect([store.opens, store.closes, errors.map(({ code }) => code)]).toEqual([2, 1, ['STORE_FAILED']]);
-    await lab.until(() => node.isLeader());
+    await cluster.until(() => node.isLeader());
     await node.stop();
     expect(store.isOpen).toBe(false);
   });
 
   test('lets an error listener restart the node', async () => {
-    const { lab, own } = await voter();
+    const { cluster, own } = await voter();
     own.store.saveFault = { how: 'reject', cause: new Error('full') };
     let started: Promise<void> | null = null;
     own.node.once('error', () => {
       own.store.saveFault = null;
       started = own.node.start();
     });
-    await lab.network.receive(A, vote(B, 4));
+    await cluster.network.receive(A, vote(B, 4));
     await started;
     await settle();
     expect([own.store.opens, own.transport.isServing, own.store.isOpen]).toEqual([2, true, true]);
-    expect(await lab.network.receive(A, { type: 'peer' })).toMatchObject({ ip: A });
+    expect(await cluster.network.receive(A, { type: 'peer' })).toMatchObject({ ip: A });
   });
 
   test('closes the store and transport without an unhandled rejection, even if closing fails', async () => {
-    const { lab, own } = await voter();
+    const { cluster, own } = await voter();
     own.store.saveFault = { how: 'reject', cause: new Error('full') };
     own.store.closeFault = { how: 'throw', cause: new Error('stuck') };
     own.transport.stopFault = { how: 'throw', cause: new Error('stuck') };
-    await lab.network.receive(A, vote(B, 4));
+    await cluster.network.receive(A, vote(B, 4));
     await settle();
     expect([own.store.closes, own.transport.stops]).toEqual([1, 1]);
     expect(own.errors).toHaveLength(1);
@@ -296,12 +285,12 @@ describe('a save that fails', () => {
 
 describe('a save that hangs', () => {
   test('blocks neither isLeader() nor stop()', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
     leader.store.hangs = true;
-    const reply = lab.network.receive(leader.ip, beat(followers[0].ip, 4));
+    const reply = cluster.network.receive(leader.ip, beat(followers[0].ip, 4));
     reply.catch(() => {});
-    const waiting = lab.network.receive(leader.ip, { type: 'peer' });
+    const waiting = cluster.network.receive(leader.ip, { type: 'peer' });
     await settle();
     expect(leader.node.isLeader()).toBe(false);
     await leader.node.stop();
@@ -310,9 +299,9 @@ describe('a save that hangs', () => {
   });
 
   test('has its queued requests rejected by stop()', async () => {
-    const { lab, own } = await voter();
+    const { cluster, own } = await voter();
     own.store.hangs = true;
-    const reply = lab.network.receive(A, vote(B, 4));
+    const reply = cluster.network.receive(A, vote(B, 4));
     await settle();
     await own.node.stop();
     expect(await outcome(reply)).toBe('resolved');
@@ -320,34 +309,34 @@ describe('a save that hangs', () => {
   });
 
   test('queues 1,000 inputs and rejects the next with BUSY', async () => {
-    const { lab, own } = await voter();
+    const { cluster, own } = await voter();
     own.store.hangs = true;
-    const first = lab.network.receive(A, vote(B, 4));
-    const waiting = Array.from({ length: 1_000 }, () => lab.network.receive(A, { type: 'peer' }));
+    const first = cluster.network.receive(A, vote(B, 4));
+    const waiting = Array.from({ length: 1_000 }, () => cluster.network.receive(A, { type: 'peer' }));
     await settle();
     expect(await outcome(Promise.race(waiting))).toBe('pending');
-    expect(await lab.network.receive(A, { type: 'peer' })).toMatchObject({ code: 'BUSY' });
-    expect(await lab.network.receive(A, beat(B, 4))).toMatchObject({ code: 'BUSY' });
+    expect(await cluster.network.receive(A, { type: 'peer' })).toMatchObject({ code: 'BUSY' });
+    expect(await cluster.network.receive(A, beat(B, 4))).toMatchObject({ code: 'BUSY' });
     own.store.release();
     expect(await first).toMatchObject({ granted: true });
     const replies = (await Promise.all(waiting)) as PeerReply[];
     expect(new Set(replies.map(({ term }) => term))).toEqual(new Set([4]));
-    expect(await lab.network.receive(A, { type: 'peer' })).toMatchObject({ ip: A });
+    expect(await cluster.network.receive(A, { type: 'peer' })).toMatchObject({ ip: A });
   });
 
   test('does not prevent failover', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     leader.store.hangs = true;
-    void lab.network.receive(leader.ip, beat(B === leader.ip ? C : B, 4));
-    await lab.until(() => lab.leaders.length === 1 && lab.leaders[0] !== leader.ip);
-    expect(lab.tooEarly).toEqual([]);
+    void cluster.network.receive(leader.ip, beat(B === leader.ip ? C : B, 4));
+    await cluster.until(() => cluster.leaders.length === 1 && cluster.leaders[0] !== leader.ip);
+    expect(cluster.tooEarly).toEqual([]);
   });
 
   test('emits no events if it completes after stop()', async () => {
-    const { lab, own } = await voter();
+    const { cluster, own } = await voter();
     own.store.hangs = true;
-    const reply = lab.network.receive(A, beat(B, 4));
+    const reply = cluster.network.receive(A, beat(B, 4));
     await settle();
     await own.node.stop();
     own.store.release();
@@ -356,11 +345,11 @@ describe('a save that hangs', () => {
   });
 
   test('wins no election if it completes after stop()', async () => {
-    const lab = new Lab([A]);
-    const { node, store, events } = lab.peer(A);
+    const cluster = new NodeCluster([A]);
+    const { node, store, events } = cluster.peer(A);
     store.hangs = true;
     await node.start();
-    await lab.until(() => store.asked.length > 0);
+    await cluster.until(() => store.asked.length > 0);
     await node.stop();
     store.release();
     await settle();
@@ -368,9 +357,9 @@ describe('a save that hangs', () => {
   });
 
   test('is not reported if it fails after stop()', async () => {
-    const { lab, own } = await voter();
+    const { cluster, own } = await voter();
     own.store.hangs = true;
-    const reply = lab.network.receive(A, beat(B, 4));
+    const reply = cluster.network.receive(A, beat(B, 4));
     await settle();
     await own.node.stop();
     own.store.fail(new Error('closed'));
@@ -383,9 +372,9 @@ describe('a save that hangs', () => {
     ['ends', (own: Peer) => own.store.release()],
     ['fails', (own: Peer) => own.store.fail(new Error('closed'))],
   ])('and %s after a restart does nothing to the new run', async (_, end) => {
-    const { lab, own } = await voter();
+    const { cluster, own } = await voter();
     own.store.hangs = true;
-    void lab.network.receive(A, beat(B, 4));
+    void cluster.network.receive(A, beat(B, 4));
     await settle();
     await own.node.stop();
     await own.node.start();
@@ -393,54 +382,54 @@ describe('a save that hangs', () => {
     await settle();
     expect([own.node.leader, own.events, own.errors]).toEqual([null, [], []]);
     expect([own.transport.isServing, own.store.isOpen]).toEqual([true, true]);
-    expect(await lab.network.receive(A, { type: 'peer' })).toMatchObject({ ip: A });
+    expect(await cluster.network.receive(A, { type: 'peer' })).toMatchObject({ ip: A });
   });
 });
 
 describe('an empty store', () => {
   test('on every node still allows an election', async () => {
-    const lab = new Lab([A, B, C], { stored: null });
-    await lab.elect();
-    expect(lab.leaders).toHaveLength(1);
+    const cluster = new NodeCluster([A, B, C], { stored: null });
+    await cluster.elect();
+    expect(cluster.leaders).toHaveLength(1);
   });
 
   test('on one node keeps it out until it has heard from its peers', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
     const [{ ip, node, store }] = followers;
     await node.stop();
     store.state = null;
-    lab.network.isolate(ip);
+    cluster.network.isolate(ip);
     await node.start();
-    await lab.advance(5 * L);
-    expect(await lab.network.receive(ip, beat(leader.ip, 1))).toMatchObject({ code: 'REJOINING' });
-    expect(await lab.network.receive(ip, vote(leader.ip, 1))).toMatchObject({ code: 'REJOINING' });
-    expect(await lab.network.receive(ip, { type: 'state' })).toMatchObject({ rejoining: true, term: 0 });
+    await cluster.advance(5 * L);
+    expect(await cluster.network.receive(ip, beat(leader.ip, 1))).toMatchObject({ code: 'REJOINING' });
+    expect(await cluster.network.receive(ip, vote(leader.ip, 1))).toMatchObject({ code: 'REJOINING' });
+    expect(await cluster.network.receive(ip, { type: 'state' })).toMatchObject({ rejoining: true, term: 0 });
     expect(store.state).toBe(null);
-    lab.network.treat(() => ({ does: 'carry' }));
-    await lab.until(() => node.leader !== null);
+    cluster.network.treat(() => ({ does: 'carry' }));
+    await cluster.until(() => node.leader !== null);
     expect(node.leader?.ip).toBe(leader.ip);
-    expect(lab.leaders).toEqual([leader.ip]);
+    expect(cluster.leaders).toEqual([leader.ip]);
   });
 
   test('on a single node starts a new cluster', async () => {
-    const lab = new Lab([A], { stored: null, durable: true });
-    await lab.elect();
-    expect(lab.node(A).fencingToken).toBe(1);
-    expect(lab.peer(A).events[0]).toBe('warning EMPTY_STORE');
+    const cluster = new NodeCluster([A], { stored: null, durable: true });
+    await cluster.elect();
+    expect(cluster.node(A).fencingToken).toBe(1);
+    expect(cluster.peer(A).events[0]).toBe('warning EMPTY_STORE');
   });
 });
 
 test('a node starts from its stored state', async () => {
-  const lab = new Lab([A, B, C], { stored: { term: 41, voteFor: B, promisedMs: 3 * L } });
-  await lab.start();
-  expect(await lab.network.receive(A, { type: 'peer' })).toMatchObject({
+  const cluster = new NodeCluster([A, B, C], { stored: { term: 41, voteFor: B, promisedMs: 3 * L } });
+  await cluster.start();
+  expect(await cluster.network.receive(A, { type: 'peer' })).toMatchObject({
     term: 41,
     voteFor: B,
     empty: false,
   });
-  await lab.advance(3 * L - LATENCY);
-  expect(lab.network.sent).toEqual([]);
-  await lab.until(() => lab.leaders.length === 1);
-  expect(lab.node(lab.leaders[0]!).fencingToken).toBe(42);
+  await cluster.advance(3 * L - LATENCY);
+  expect(cluster.network.sent).toEqual([]);
+  await cluster.until(() => cluster.leaders.length === 1);
+  expect(cluster.node(cluster.leaders[0]!).fencingToken).toBe(42);
 });

@@ -1,36 +1,27 @@
 import { type Clock, RaftCore, type RaftError, RaftNode } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
-import {
-  A,
-  forbidUnhandledRejections,
-  H,
-  L,
-  LATENCY,
-  Lab,
-  LEASE,
-  type Peer,
-  peer,
-  settle,
-  TestStore,
-  TestTransport,
-  TIMING,
-} from './virtual.js';
+import { A, H, L, LATENCY, LEASE, TIMING } from '../../support/constants.js';
+import { forbidUnhandledRejections, settle } from '../../support/promises.js';
+import { TestTransport } from '../../support/virtual/network.js';
+import { NodeCluster, type Peer } from '../../support/virtual/node-cluster.js';
+import { peer } from '../../support/virtual/requests.js';
+import { TestStore } from '../../support/virtual/store.js';
 
 forbidUnhandledRejections();
 
 /** Stalls the leader until failover completes. */
-async function replace(lab: Lab, leader: Peer): Promise<Peer> {
+async function replace(cluster: NodeCluster, leader: Peer): Promise<Peer> {
   leader.host.stall();
-  const others = lab.peers.filter((peer) => peer !== leader);
-  await lab.until(() => others.some(({ node }) => node.isLeader()));
+  const others = cluster.peers.filter((peer) => peer !== leader);
+  await cluster.until(() => others.some(({ node }) => node.isLeader()));
   return others.find(({ node }) => node.isLeader())!;
 }
 
 describe('a leader whose event loop was blocked beyond its lease', () => {
   test('returns false from isLeader() before any timer or I/O runs', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    await replace(lab, leader);
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    await replace(cluster, leader);
     expect(leader.node.state).toBe('LEADER');
     expect([leader.node.isLeader(), leader.node.leader, leader.node.fencingToken]).toEqual([
       false,
@@ -40,56 +31,56 @@ describe('a leader whose event loop was blocked beyond its lease', () => {
   });
 
   test('returns false from isLeader() in an application timer that fires first', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     const answers: boolean[] = [];
     const ask = (): void => {
       answers.push(leader.node.isLeader());
       if (answers.at(-1) === true) leader.host.setTimer(ask, 10);
     };
     ask();
-    await lab.advance(H);
-    await replace(lab, leader);
+    await cluster.advance(H);
+    await replace(cluster, leader);
     leader.host.resume();
-    await lab.advance(0);
+    await cluster.advance(0);
     expect(answers.at(-1)).toBe(false);
     expect(answers.slice(0, -1)).not.toContain(false);
   });
 
   test('steps down and follows the new leader', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    const other = await replace(lab, leader);
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    const other = await replace(cluster, leader);
     leader.host.resume();
-    await lab.advance(2 * H);
+    await cluster.advance(2 * H);
     expect(leader.node.isLeader()).toBe(false);
     expect(leader.node.leader?.ip).toBe(other.ip);
-    expect(lab.leaders).toEqual([other.ip]);
+    expect(cluster.leaders).toEqual([other.ip]);
     expect(leader.events.slice(-3)).toEqual(
       ['stateChange LEADER>FOLLOWER 1', `leaderLost ${leader.ip} 1`, `makeLeader ${other.ip} 2`].slice(-3),
     );
   });
 
   test('does not send its overdue heartbeat', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    await lab.advance(H);
-    const last = lab.sent(leader.ip, 'beat').at(-1)!.at;
-    await replace(lab, leader);
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    await cluster.advance(H);
+    const last = cluster.sent(leader.ip, 'beat').at(-1)!.at;
+    await replace(cluster, leader);
     leader.host.resume();
-    await lab.advance(L);
-    expect(lab.sent(leader.ip, 'beat').at(-1)!.at).toBe(last);
+    await cluster.advance(L);
+    expect(cluster.sent(leader.ip, 'beat').at(-1)!.at).toBe(last);
   });
 
   test('does not regain the lease from queued acknowledgements', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    await lab.until(() => lab.sent(leader.ip, 'beat').at(-1)!.at === lab.now);
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    await cluster.until(() => cluster.sent(leader.ip, 'beat').at(-1)!.at === cluster.now);
     leader.host.stall();
-    await lab.advance(Math.ceil(LEASE) + 1);
+    await cluster.advance(Math.ceil(LEASE) + 1);
     leader.host.resume();
     const answers: boolean[] = [];
-    await lab.world.until(() => {
+    await cluster.world.until(() => {
       answers.push(leader.node.isLeader());
       return false;
     }, H);
@@ -97,24 +88,24 @@ describe('a leader whose event loop was blocked beyond its lease', () => {
   });
 
   test('aborts its jobs in the first event loop turn', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     let signal: AbortSignal | null = null;
     void leader.node.whileLeader((context) => {
       signal = context.signal;
     });
     await settle();
-    await replace(lab, leader);
+    await replace(cluster, leader);
     const aborted: (boolean | undefined)[] = [];
     leader.node.on('leaderLost', () => void aborted.push(signal?.aborted));
     leader.host.resume();
-    await lab.advance(0);
+    await cluster.advance(0);
     expect(aborted).toEqual([true]);
   });
 
   test('aborts its jobs before reading any message', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     let signal: AbortSignal | null = null;
     void leader.node.whileLeader((context) => {
       signal = context.signal;
@@ -122,145 +113,145 @@ describe('a leader whose event loop was blocked beyond its lease', () => {
     await settle();
     const aborted: (boolean | undefined)[] = [];
     leader.host.stall();
-    leader.host.post(lab.now, () => void aborted.push(signal?.aborted));
-    await lab.advance(2 * L);
+    leader.host.post(cluster.now, () => void aborted.push(signal?.aborted));
+    await cluster.advance(2 * L);
     leader.host.resume();
-    await lab.advance(0);
+    await cluster.advance(0);
     expect(aborted).toEqual([true]);
   });
 
   test('is still the leader after a stall that is shorter than its lease', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    await lab.advance(5 * H);
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    await cluster.advance(5 * H);
     leader.host.stall();
-    await lab.advance(LEASE - H - 2 * LATENCY);
+    await cluster.advance(LEASE - H - 2 * LATENCY);
     expect(leader.node.isLeader()).toBe(true);
     leader.host.resume();
-    await lab.advance(5 * L);
-    expect(lab.leaders).toEqual([leader.ip]);
+    await cluster.advance(5 * L);
+    expect(cluster.leaders).toEqual([leader.ip]);
     expect(leader.node.term).toBe(1);
   });
 });
 
 describe('a follower whose event loop was blocked', () => {
   test('reads queued heartbeats before acting on its election timer, and keeps its leader', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
     const [follower] = followers;
-    await lab.advance(H);
+    await cluster.advance(H);
     follower.host.stall();
-    await lab.advance(10 * L);
+    await cluster.advance(10 * L);
     follower.events.length = 0;
-    const sent = lab.network.sent.length;
+    const sent = cluster.network.sent.length;
     follower.host.resume();
-    await lab.advance(0);
+    await cluster.advance(0);
     expect(follower.events).toEqual([]);
     expect(follower.node.leader?.ip).toBe(leader.ip);
-    expect(lab.network.sent.slice(sent).filter(({ from }) => from === follower.ip)).toEqual([]);
-    await lab.advance(5 * L);
+    expect(cluster.network.sent.slice(sent).filter(({ from }) => from === follower.ip)).toEqual([]);
+    await cluster.advance(5 * L);
     expect(follower.events).toEqual([]);
-    expect(lab.leaders).toEqual([leader.ip]);
+    expect(cluster.leaders).toEqual([leader.ip]);
   });
 
   test('reads queued heartbeats first even if the timer fired during a save', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
     const [next, follower] = followers;
     follower.store.hangs = true;
-    await Promise.all([leader.node.resign(next.ip), lab.advance(2 * LATENCY)]);
-    const heal = lab.network.isolate(follower.ip);
-    await lab.advance(3 * L);
+    await Promise.all([leader.node.resign(next.ip), cluster.advance(2 * LATENCY)]);
+    const heal = cluster.network.isolate(follower.ip);
+    await cluster.advance(3 * L);
     heal();
     follower.host.stall();
-    await lab.advance(3 * H);
+    await cluster.advance(3 * H);
     follower.store.release();
     await settle();
     follower.host.resume();
-    await lab.advance(0);
-    expect(lab.sent(follower.ip, 'preVote')).toEqual([]);
+    await cluster.advance(0);
+    expect(cluster.sent(follower.ip, 'preVote')).toEqual([]);
     expect(follower.node.leader?.ip).toBe(next.ip);
   });
 
   test('campaigns if no heartbeat was queued', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
     const [follower] = followers;
-    lab.network.isolate(follower.ip);
-    await lab.advance(LATENCY);
+    cluster.network.isolate(follower.ip);
+    await cluster.advance(LATENCY);
     follower.host.stall();
-    await lab.advance(2 * L);
+    await cluster.advance(2 * L);
     expect(follower.node.leader?.ip).toBe(leader.ip);
     follower.host.resume();
-    await lab.advance(0);
+    await cluster.advance(0);
     expect(follower.events.at(-1)).toBe(`leaderLost ${leader.ip} 1`);
-    await lab.advance(L);
-    expect(lab.sent(follower.ip, 'preVote').length).toBeGreaterThan(0);
+    await cluster.advance(L);
+    expect(cluster.sent(follower.ip, 'preVote').length).toBeGreaterThan(0);
     expect(follower.node.term).toBe(1);
   });
 });
 
 describe('a leader whose machine was suspended', () => {
   test('returns false from isLeader() immediately, although its monotonic clock stopped', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     const before = leader.host.now();
     leader.host.suspend();
-    await lab.advance(L);
+    await cluster.advance(L);
     leader.host.resume();
     expect(leader.host.now()).toBe(before);
     expect(leader.node.isLeader()).toBe(false);
   });
 
   test('aborts the signals of its jobs at once', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     let signal: AbortSignal | null = null;
     void leader.node.whileLeader((context) => {
       signal = context.signal;
     });
     await settle();
     leader.host.suspend();
-    await lab.advance(L);
+    await cluster.advance(L);
     leader.host.resume();
     expect(leader.node.isLeader()).toBe(false);
     expect((signal as AbortSignal | null)?.aborted).toBe(true);
   });
 
   test('steps down and emits its events in the first event loop turn', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    await lab.advance(H / 2);
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    await cluster.advance(H / 2);
     leader.host.suspend();
-    await lab.advance(L);
+    await cluster.advance(L);
     leader.host.resume();
-    await lab.advance(H);
+    await cluster.advance(H);
     expect(leader.node.state).toBe('FOLLOWER');
     expect(leader.events).toContain(`leaderLost ${leader.ip} 1`);
   });
 
   test('never overlaps with a leader that was elected meanwhile', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     leader.host.suspend();
-    await lab.advance(3 * L);
+    await cluster.advance(3 * L);
     leader.host.resume();
     const seen: number[] = [];
-    await lab.world.until(() => {
-      seen.push(lab.leaders.length);
+    await cluster.world.until(() => {
+      seen.push(cluster.leaders.length);
       return false;
     }, 3 * L);
     expect(Math.max(...seen)).toBe(1);
-    expect(lab.tooEarly).toEqual([]);
+    expect(cluster.tooEarly).toEqual([]);
   });
 
   test('adds up several short suspends', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    lab.network.isolate(leader.ip);
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    cluster.network.isolate(leader.ip);
     for (let round = 0; round < 5 && leader.node.isLeader(); round++) {
       leader.host.suspend();
-      await lab.advance(L / 5);
+      await cluster.advance(L / 5);
       leader.host.resume();
     }
     expect(leader.node.isLeader()).toBe(false);
@@ -268,16 +259,16 @@ describe('a leader whose machine was suspended', () => {
 });
 
 test('a clock that runs backwards does not revive an expired lease', async () => {
-  const lab = new Lab();
-  const { leader } = await lab.elect();
-  await lab.advance(H + 4 * LATENCY);
+  const cluster = new NodeCluster();
+  const { leader } = await cluster.elect();
+  await cluster.advance(H + 4 * LATENCY);
   const { now } = leader.host;
   leader.host.now = () => now.call(leader.host) + 2 * L;
   expect(leader.node.isLeader()).toBe(false);
   leader.host.now = now;
   expect(leader.node.isLeader()).toBe(false);
   const terms: (number | null)[] = [];
-  await lab.world.until(() => {
+  await cluster.world.until(() => {
     terms.push(leader.node.fencingToken);
     return false;
   }, 5 * L);
@@ -286,140 +277,141 @@ test('a clock that runs backwards does not revive an expired lease', async () =>
 
 describe('a wall clock', () => {
   test('that jumps past the lease ends it, and jumping back does not revive it', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     leader.host.stepWall(2 * L);
     expect(leader.node.isLeader()).toBe(false);
     leader.host.stepWall(-2 * L);
     expect(leader.node.isLeader()).toBe(false);
     leader.host.stepWall(-100 * L);
     expect(leader.node.isLeader()).toBe(false);
-    await lab.advance(H);
+    await cluster.advance(H);
     expect(leader.node.isLeader()).toBe(false);
     expect(leader.node.state).toBe('FOLLOWER');
   });
 
   test('that jumps back does not extend the lease', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    await lab.advance(H + 4 * LATENCY);
-    const last = lab.sent(leader.ip, 'beat').at(-1)!.at;
-    lab.network.isolate(leader.ip);
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    await cluster.advance(H + 4 * LATENCY);
+    const last = cluster.sent(leader.ip, 'beat').at(-1)!.at;
+    cluster.network.isolate(leader.ip);
     leader.host.stepWall(-100 * L);
     leader.host.stall();
-    await lab.advance(last + LEASE - lab.now - 1);
+    await cluster.advance(last + LEASE - cluster.now - 1);
     expect(leader.node.isLeader()).toBe(true);
-    await lab.advance(1);
+    await cluster.advance(1);
     expect(leader.node.isLeader()).toBe(false);
   });
 
   test('that jumps back does not mask a later forward jump', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     leader.host.stepWall(-100 * L);
     expect(leader.node.isLeader()).toBe(true);
     leader.host.suspend();
-    await lab.advance(L);
+    await cluster.advance(L);
     leader.host.resume();
     expect(leader.node.isLeader()).toBe(false);
   });
 
   test('with 1 ms of jitter or rounding does not end leadership', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     for (let round = 0; round < 2_000; round++) {
       leader.host.stepWall(round % 2 === 0 ? 1 : -1);
       expect(leader.node.isLeader()).toBe(true);
     }
-    await lab.advance(5 * L);
-    expect(lab.leaders).toEqual([leader.ip]);
+    await cluster.advance(5 * L);
+    expect(cluster.leaders).toEqual([leader.ip]);
     expect(leader.node.term).toBe(1);
   });
 
   test('that jumps ahead on followers does not shorten their promises', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
-    await lab.advance(H + 4 * LATENCY);
-    const accepted = lab.answered(followers[0].ip, 'beat').at(-1)!.at;
-    lab.network.isolate(leader.ip);
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
+    await cluster.advance(H + 4 * LATENCY);
+    const accepted = cluster.answered(followers[0].ip, 'beat').at(-1)!.at;
+    cluster.network.isolate(leader.ip);
     const [asked, other] = followers;
     for (const { host } of followers) host.stepWall(100 * L);
     const candidate = peer(other.ip, { state: 'CANDIDATE', term: 2, voteFor: other.ip });
-    expect(await lab.network.receive(asked.ip, { type: 'vote', peer: candidate })).toMatchObject({
+    expect(await cluster.network.receive(asked.ip, { type: 'vote', peer: candidate })).toMatchObject({
       granted: false,
       term: 1,
-      promiseMs: accepted + L - lab.now,
+      promiseMs: accepted + L - cluster.now,
     });
     expect(other.node.isLeader()).toBe(false);
-    const sent = lab.network.sent.length;
-    await lab.advance(accepted + L - lab.now - 1);
-    expect(lab.network.sent.slice(sent).filter(({ request }) => request.type === 'vote')).toEqual([]);
+    const sent = cluster.network.sent.length;
+    await cluster.advance(accepted + L - cluster.now - 1);
+    expect(cluster.network.sent.slice(sent).filter(({ request }) => request.type === 'vote')).toEqual([]);
     expect(followers.map(({ node }) => node.leader?.ip)).toEqual([leader.ip, leader.ip]);
-    await lab.until(() => followers.some(({ node }) => node.isLeader()));
+    await cluster.until(() => followers.some(({ node }) => node.isLeader()));
   });
 
   test('that jumps ahead does not shorten the startup wait', async () => {
-    const lab = new Lab();
-    await lab.start();
-    await lab.advance(L / 2);
-    for (const { host } of lab.peers) host.stepWall(100 * L);
-    await lab.advance(L / 2 - 1);
-    expect(lab.network.sent).toEqual([]);
+    const cluster = new NodeCluster();
+    await cluster.start();
+    await cluster.advance(L / 2);
+    for (const { host } of cluster.peers) host.stepWall(100 * L);
+    await cluster.advance(L / 2 - 1);
+    expect(cluster.network.sent).toEqual([]);
   });
 });
 
 describe('the deadline timer', () => {
   test('has no effect if it fires early', async () => {
-    const lab = new Lab();
-    for (const { host } of lab.peers) {
+    const cluster = new NodeCluster();
+    for (const { host } of cluster.peers) {
       const { setTimer } = host;
       host.setTimer = (run, ms) => setTimer.call(host, run, Math.max(0, ms - 0.8));
     }
-    const { leader } = await lab.elect();
-    const beats = lab.sent(leader.ip, 'beat').length;
-    await lab.advance(10 * L);
-    const perHeartbeat = (lab.sent(leader.ip, 'beat').length - beats) / ((10 * L) / H);
+    const { leader } = await cluster.elect();
+    const beats = cluster.sent(leader.ip, 'beat').length;
+    await cluster.advance(10 * L);
+    const perHeartbeat = (cluster.sent(leader.ip, 'beat').length - beats) / ((10 * L) / H);
     expect(perHeartbeat).toBeGreaterThan(1.9);
     expect(perHeartbeat).toBeLessThan(2.1);
-    expect(lab.leaders).toEqual([leader.ip]);
+    expect(cluster.leaders).toEqual([leader.ip]);
   });
 
   test('can fire 30 ms late without ending leadership', async () => {
-    const lab = new Lab();
-    for (const { host } of lab.peers) {
+    const cluster = new NodeCluster();
+    for (const { host } of cluster.peers) {
       const { setTimer } = host;
       host.setTimer = (run, ms) => setTimer.call(host, run, ms + 30);
     }
-    const { leader } = await lab.elect();
-    await lab.advance(20 * L);
-    expect(lab.leaders).toEqual([leader.ip]);
-    expect(lab.peers.map(({ node }) => node.term)).toEqual([1, 1, 1]);
+    const { leader } = await cluster.elect();
+    await cluster.advance(20 * L);
+    expect(cluster.leaders).toEqual([leader.ip]);
+    expect(cluster.peers.map(({ node }) => node.term)).toEqual([1, 1, 1]);
   });
 
   test("is an idle node's only timer, apart from request deadlines", async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    await lab.advance(10 * L);
-    for (const { host, ip } of lab.peers) expect(host.timers).toBeLessThanOrEqual(ip === leader.ip ? 3 : 1);
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    await cluster.advance(10 * L);
+    for (const { host, ip } of cluster.peers)
+      expect(host.timers).toBeLessThanOrEqual(ip === leader.ip ? 3 : 1);
   });
 });
 
 test('a bug in the core stops the node and is reported with its cause', async () => {
-  const lab = new Lab();
-  const { leader } = await lab.elect();
+  const cluster = new NodeCluster();
+  const { leader } = await cluster.elect();
   const cause = new TypeError('undefined is not a function');
   const tick = vi.spyOn(RaftCore.prototype, 'tick').mockImplementation(() => {
     throw cause;
   });
-  await lab.until(() => leader.errors.length > 0);
+  await cluster.until(() => leader.errors.length > 0);
   tick.mockRestore();
   expect(leader.errors).toMatchObject([{ code: 'INTERNAL', cause }]);
   expect(leader.transport.isServing).toBe(false);
 });
 
 test('an invalid clock value stops the node and is reported', async () => {
-  const lab = new Lab([A]);
-  const host = lab.world.host();
+  const cluster = new NodeCluster([A]);
+  const host = cluster.world.host();
   let isBroken = false;
   const clock: Clock = {
     now: () => (isBroken ? Number.NaN : host.now()),
@@ -428,14 +420,14 @@ test('an invalid clock value stops the node and is reported', async () => {
     afterMail: (run) => host.afterMail(run),
   };
   const store = new TestStore();
-  const transport = new TestTransport(lab.network, host);
+  const transport = new TestTransport(cluster.network, host);
   const node = new RaftNode({ ...TIMING, ip: A, clock, store, transport, random: () => 0 });
   const errors: RaftError[] = [];
   node.on('error', (error) => void errors.push(error));
   await node.start();
-  await lab.until(() => node.isLeader());
+  await cluster.until(() => node.isLeader());
   isBroken = true;
-  await lab.advance(2 * H);
+  await cluster.advance(2 * H);
   expect(errors).toMatchObject([{ code: 'INTERNAL' }]);
   expect([node.isLeader(), transport.isServing, store.isOpen]).toEqual([false, false, false]);
 });

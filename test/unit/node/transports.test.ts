@@ -1,21 +1,10 @@
 import type { ErrorReply, PeerSnapshot } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import {
-  A,
-  B,
-  beat,
-  C,
-  CARRY,
-  DEADLINE,
-  forbidUnhandledRejections,
-  H,
-  L,
-  LATENCY,
-  Lab,
-  LOSE,
-  outcome,
-  type Treatment,
-} from './virtual.js';
+import { A, B, C, DEADLINE, H, L, LATENCY } from '../../support/constants.js';
+import { forbidUnhandledRejections, outcome } from '../../support/promises.js';
+import { CARRY, LOSE, type Treatment } from '../../support/virtual/network.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { beat } from '../../support/virtual/requests.js';
 
 forbidUnhandledRejections();
 
@@ -47,46 +36,46 @@ const FAILURES: readonly (readonly [string, Treatment])[] = [
 
 describe.each(FAILURES)('a transport that %s', (_, treatment) => {
   test('ends leadership like a partition, without failing the node', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    await lab.advance(2 * H);
-    const heal = lab.network.treat((from) => (from === leader.ip ? treatment : null));
-    await lab.until(() => !leader.node.isLeader(), L);
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    await cluster.advance(2 * H);
+    const heal = cluster.network.treat((from) => (from === leader.ip ? treatment : null));
+    await cluster.until(() => !leader.node.isLeader(), L);
     heal();
-    await lab.until(() => lab.leaders.length === 1, 5 * L);
-    await lab.advance(2 * L);
-    expect(lab.leaders).toHaveLength(1);
-    expect(new Set(lab.peers.map(({ node }) => node.leader?.ip))).toEqual(new Set(lab.leaders));
-    expect(lab.peers.flatMap(({ errors }) => errors)).toEqual([]);
-    expect(lab.tooEarly).toEqual([]);
+    await cluster.until(() => cluster.leaders.length === 1, 5 * L);
+    await cluster.advance(2 * L);
+    expect(cluster.leaders).toHaveLength(1);
+    expect(new Set(cluster.peers.map(({ node }) => node.leader?.ip))).toEqual(new Set(cluster.leaders));
+    expect(cluster.peers.flatMap(({ errors }) => errors)).toEqual([]);
+    expect(cluster.tooEarly).toEqual([]);
   });
 
   test('for only one of two peers does not end leadership', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
-    lab.network.treat((from, to) => (from === leader.ip && to === followers[0].ip ? treatment : null));
-    await lab.advance(10 * L);
-    expect(lab.leaders).toEqual([leader.ip]);
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
+    cluster.network.treat((from, to) => (from === leader.ip && to === followers[0].ip ? treatment : null));
+    await cluster.advance(10 * L);
+    expect(cluster.leaders).toEqual([leader.ip]);
     expect(leader.node.term).toBe(1);
     expect(leader.errors).toEqual([]);
   });
 
   test('leaves no timer for a request that has ended', async () => {
     if (treatment.does === 'lose' || treatment.does === 'carry') return;
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    lab.network.treat((from) => (from === leader.ip ? treatment : null));
-    await lab.advance(5 * H - LATENCY);
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    cluster.network.treat((from) => (from === leader.ip ? treatment : null));
+    await cluster.advance(5 * H - LATENCY);
     expect(leader.host.timers).toBeLessThanOrEqual(3);
   });
 
   test('leaves no timers and no requests behind when the node stops', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    lab.network.treat((from) => (from === leader.ip ? treatment : null));
-    await lab.advance(3 * H);
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    cluster.network.treat((from) => (from === leader.ip ? treatment : null));
+    await cluster.advance(3 * H);
     const stopped = leader.node.stop();
-    await lab.advance(DEADLINE + LATENCY);
+    await cluster.advance(DEADLINE + LATENCY);
     expect(await outcome(stopped)).toBe('resolved');
     expect(leader.host.timers).toBe(0);
   });
@@ -94,102 +83,102 @@ describe.each(FAILURES)('a transport that %s', (_, treatment) => {
 
 describe('a request', () => {
   test('is aborted with TIMEOUT at its deadline, before the election timeout', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    lab.network.isolate(leader.ip);
-    await lab.advance(H);
-    const { signal, at } = lab.sent(leader.ip, 'beat').at(-1)!;
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    cluster.network.isolate(leader.ip);
+    await cluster.advance(H);
+    const { signal, at } = cluster.sent(leader.ip, 'beat').at(-1)!;
     expect(DEADLINE).toBeLessThan(L);
-    await lab.advance(at + DEADLINE - lab.now - 1);
+    await cluster.advance(at + DEADLINE - cluster.now - 1);
     expect(signal.aborted).toBe(false);
-    await lab.advance(1);
+    await cluster.advance(1);
     expect(signal.aborted).toBe(true);
     expect(signal.reason).toMatchObject({ code: 'TIMEOUT' });
   });
 
   test('is never aborted once it has been answered', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    const first = lab.sent(leader.ip, 'beat')[0]!;
-    await lab.advance(2 * DEADLINE);
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    const first = cluster.sent(leader.ip, 'beat')[0]!;
+    await cluster.advance(2 * DEADLINE);
     expect(first.signal.aborted).toBe(false);
     void leader.node.stop();
-    await lab.advance(H);
+    await cluster.advance(H);
     expect(first.signal.aborted).toBe(false);
   });
 
   test('is aborted with NOT_RUNNING when the node stops', async () => {
-    const lab = new Lab();
-    const { followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { followers } = await cluster.elect();
     const [follower] = followers;
-    lab.network.isolate(follower.ip);
-    await lab.until(() => lab.sent(follower.ip, 'preVote').length > 0);
-    const { signal } = lab.sent(follower.ip, 'preVote').at(-1)!;
+    cluster.network.isolate(follower.ip);
+    await cluster.until(() => cluster.sent(follower.ip, 'preVote').length > 0);
+    const { signal } = cluster.sent(follower.ip, 'preVote').at(-1)!;
     await follower.node.stop();
     expect(signal.reason).toMatchObject({ code: 'NOT_RUNNING' });
   });
 
   test('succeeds if the reply arrives just within the deadline', async () => {
-    const lab = new Lab();
-    lab.network.treat((_from, _to, { type }) =>
+    const cluster = new NodeCluster();
+    cluster.network.treat((_from, _to, { type }) =>
       type === 'beat' ? { does: 'carry', replyMs: DEADLINE - 2 * LATENCY } : null,
     );
-    await lab.start();
-    await lab.until(() => lab.leaders.length === 1);
+    await cluster.start();
+    await cluster.until(() => cluster.leaders.length === 1);
   });
 });
 
 describe('a reply', () => {
   test('after the deadline does not renew the lease', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    await lab.advance(H);
-    lab.network.treat((from, _to, { type }) =>
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    await cluster.advance(H);
+    cluster.network.treat((from, _to, { type }) =>
       from === leader.ip && type === 'beat' ? { does: 'carry', replyMs: DEADLINE } : null,
     );
-    const last = lab.now;
-    await lab.until(() => !leader.node.isLeader(), 2 * L);
-    expect(lab.now - last).toBeLessThan(L);
+    const last = cluster.now;
+    await cluster.until(() => !leader.node.isLeader(), 2 * L);
+    expect(cluster.now - last).toBeLessThan(L);
   });
 
   test('after the deadline does not change the term', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    await lab.advance(H);
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    await cluster.advance(H);
     let late = 0;
-    lab.network.treat((from, to, { type }) =>
+    cluster.network.treat((from, to, { type }) =>
       from === leader.ip &&
       type === 'beat' &&
-      to === lab.peers.find((other) => other !== leader)!.ip &&
+      to === cluster.peers.find((other) => other !== leader)!.ip &&
       late++ === 0
         ? { does: 'carry', replyMs: DEADLINE, alter: () => ({ ...refusal, term: 50 }) }
         : null,
     );
-    await lab.advance(2 * L);
+    await cluster.advance(2 * L);
     expect(late).toBeGreaterThan(1);
     expect(leader.node.term).toBe(1);
-    expect(lab.leaders).toEqual([leader.ip]);
+    expect(cluster.leaders).toEqual([leader.ip]);
   });
 
   test('to a vote or heartbeat counts for the addressed peer, whatever id it claims (D6)', async () => {
-    const lab = new Lab([A, B, C, 'd:1', 'e:1']);
+    const cluster = new NodeCluster([A, B, C, 'd:1', 'e:1']);
     // Every peer claims the same id, so counting by claimed id would not reach a quorum.
-    lab.network.treat((_from, to) => ({
+    cluster.network.treat((_from, to) => ({
       does: 'carry',
       alter: (reply) => (to === A ? reply : { ...(reply as PeerSnapshot), ip: 'nobody:1' }),
     }));
-    const { leader } = await lab.elect();
-    await lab.advance(5 * L);
-    expect(lab.leaders).toEqual([leader.ip]);
+    const { leader } = await cluster.elect();
+    await cluster.advance(5 * L);
+    expect(cluster.leaders).toEqual([leader.ip]);
     expect(leader.node.peers.map(({ ip }) => ip)).toEqual([A, B, C, 'd:1', 'e:1']);
     expect(leader.errors).toEqual([]);
   });
 
   test('counts as one vote or acknowledgement even if its sender claims several ids (D6)', async () => {
-    const lab = new Lab([A, B, C, 'd:1', 'e:1']);
+    const cluster = new NodeCluster([A, B, C, 'd:1', 'e:1']);
     const others = [B, C, 'd:1', 'e:1'];
     let turn = 0;
-    lab.network.treat((from, to) => {
+    cluster.network.treat((from, to) => {
       if (from !== A && to !== A) return LOSE;
       if (to !== B && to !== A) return LOSE;
       return {
@@ -198,10 +187,10 @@ describe('a reply', () => {
         alter: (reply) => ({ ...(reply as PeerSnapshot), ip: others[turn++ % 4]! }),
       };
     });
-    await lab.start();
-    await lab.advance(10 * L);
-    expect(lab.peers.map(({ node }) => node.state)).not.toContain('LEADER');
-    expect(lab.leaders).toEqual([]);
+    await cluster.start();
+    await cluster.advance(10 * L);
+    expect(cluster.peers.map(({ node }) => node.state)).not.toContain('LEADER');
+    expect(cluster.leaders).toEqual([]);
   });
 
   test('with a higher term deposes the leader, even if it is an error reply (D1)', async () => {
@@ -209,12 +198,12 @@ describe('a reply', () => {
       (reply: unknown) => ({ ...(reply as PeerSnapshot), term: 8 }),
       () => ({ ...refusal, term: 8 }),
     ]) {
-      const lab = new Lab();
-      const { leader } = await lab.elect();
-      const heal = lab.network.treat((from, _to, { type }) =>
+      const cluster = new NodeCluster();
+      const { leader } = await cluster.elect();
+      const heal = cluster.network.treat((from, _to, { type }) =>
         from === leader.ip && type === 'beat' ? { does: 'carry', alter } : null,
       );
-      await lab.until(() => leader.node.term === 8, 2 * H);
+      await cluster.until(() => leader.node.term === 8, 2 * H);
       heal();
       expect(leader.node.isLeader()).toBe(false);
       expect(leader.events.at(-1)).toBe(`leaderLost ${leader.ip} 1`);
@@ -222,8 +211,8 @@ describe('a reply', () => {
   });
 
   test('that is malformed is ignored, including its term', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     const beats = (alter: (reply: PeerSnapshot) => unknown): Treatment => ({
       does: 'carry',
       alter: (reply) => alter(reply as PeerSnapshot),
@@ -239,12 +228,12 @@ describe('a reply', () => {
       beats((reply) => [{ ...reply, term: 9 }]),
     ];
     for (const treatment of treatments) {
-      const heal = lab.network.treat((from, to, { type }) =>
-        from === leader.ip && type === 'beat' && to !== lab.peers.find((other) => other !== leader)!.ip
+      const heal = cluster.network.treat((from, to, { type }) =>
+        from === leader.ip && type === 'beat' && to !== cluster.peers.find((other) => other !== leader)!.ip
           ? treatment
           : null,
       );
-      await lab.advance(2 * H);
+      await cluster.advance(2 * H);
       heal();
       expect([leader.node.term, leader.node.isLeader()]).toEqual([1, true]);
     }
@@ -253,54 +242,54 @@ describe('a reply', () => {
 
 describe('a request that arrives', () => {
   test('twice is answered twice and changes nothing the second time', async () => {
-    const lab = new Lab();
-    lab.network.treat(() => ({ does: 'carry', times: 3 }));
-    const { leader } = await lab.elect();
-    await lab.advance(5 * L);
-    expect(lab.leaders).toEqual([leader.ip]);
-    expect(lab.peers.map(({ node }) => node.term)).toEqual([1, 1, 1]);
-    expect(lab.peers.map(({ store }) => store.state)).toEqual(
+    const cluster = new NodeCluster();
+    cluster.network.treat(() => ({ does: 'carry', times: 3 }));
+    const { leader } = await cluster.elect();
+    await cluster.advance(5 * L);
+    expect(cluster.leaders).toEqual([leader.ip]);
+    expect(cluster.peers.map(({ node }) => node.term)).toEqual([1, 1, 1]);
+    expect(cluster.peers.map(({ store }) => store.state)).toEqual(
       Array(3).fill({ term: 1, voteFor: leader.ip, promisedMs: expect.any(Number) }),
     );
-    expect(lab.tooEarly).toEqual([]);
+    expect(cluster.tooEarly).toEqual([]);
   });
 
   test('long after it was sent changes nothing', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
-    const [vote] = lab.sent(leader.ip, 'vote');
-    lab.network.isolate(leader.ip);
-    await lab.until(() => lab.leaders.length === 1 && lab.leaders[0] !== leader.ip);
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
+    const [vote] = cluster.sent(leader.ip, 'vote');
+    cluster.network.isolate(leader.ip);
+    await cluster.until(() => cluster.leaders.length === 1 && cluster.leaders[0] !== leader.ip);
     for (const { ip, node } of followers) {
-      expect(await lab.network.receive(ip, vote!.request)).toMatchObject({ granted: false, term: 2 });
+      expect(await cluster.network.receive(ip, vote!.request)).toMatchObject({ granted: false, term: 2 });
       expect(node.term).toBe(2);
     }
-    expect(await lab.network.receive(lab.leaders[0]!, beat(leader.ip, 1))).toMatchObject({
+    expect(await cluster.network.receive(cluster.leaders[0]!, beat(leader.ip, 1))).toMatchObject({
       code: 'OUT_OF_DATE',
       term: 2,
     });
-    expect(lab.leaders).toHaveLength(1);
+    expect(cluster.leaders).toHaveLength(1);
   });
 
   test('from an unknown peer is rejected without changing state (D6)', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
     for (const { ip } of [leader, followers[0]]) {
       for (const type of ['vote', 'beat', 'transfer'] as const) {
-        const reply = await lab.network.receive(ip, { ...beat('nobody:1', 9), type });
+        const reply = await cluster.network.receive(ip, { ...beat('nobody:1', 9), type });
         expect(reply).toMatchObject({ code: 'UNKNOWN_PEER', message: 'can not find peer: nobody:1' });
       }
-      expect(lab.node(ip).term).toBe(1);
-      expect(lab.node(ip).peers).toHaveLength(3);
+      expect(cluster.node(ip).term).toBe(1);
+      expect(cluster.node(ip).peers).toHaveLength(3);
     }
-    expect(lab.leaders).toEqual([leader.ip]);
+    expect(cluster.leaders).toEqual([leader.ip]);
   });
 });
 
 test('a cluster on a lossy network has at most one leader and never sends unsaved state', async () => {
-  const lab = new Lab([A, B, C, 'd:1', 'e:1']);
+  const cluster = new NodeCluster([A, B, C, 'd:1', 'e:1']);
   let draw = 1;
-  lab.network.treat(() => {
+  cluster.network.treat(() => {
     draw = (draw * 48_271) % 2_147_483_647;
     const roll = draw / 2_147_483_647;
     if (roll < 0.1) return LOSE;
@@ -309,12 +298,12 @@ test('a cluster on a lossy network has at most one leader and never sends unsave
     return CARRY;
   });
   const seen: number[] = [];
-  await lab.start();
-  await lab.world.until(() => {
-    seen.push(lab.leaders.length);
+  await cluster.start();
+  await cluster.world.until(() => {
+    seen.push(cluster.leaders.length);
     return false;
   }, 30 * L);
   expect(Math.max(...seen)).toBe(1);
-  expect(lab.tooEarly).toEqual([]);
-  expect(lab.peers.flatMap(({ errors }) => errors)).toEqual([]);
+  expect(cluster.tooEarly).toEqual([]);
+  expect(cluster.peers.flatMap(({ errors }) => errors)).toEqual([]);
 });

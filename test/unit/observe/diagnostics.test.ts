@@ -1,7 +1,9 @@
 import { channel, subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { type DiagnosticsMessage, publishDiagnostics } from 'raftbeat/diagnostics';
 import { afterEach, expect, test, vi } from 'vitest';
-import { A, B, beat, C, L, Lab } from '../node/virtual.js';
+import { A, B, C, L } from '../../support/constants.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { beat } from '../../support/virtual/requests.js';
 
 const subscriptions: (() => void)[] = [];
 
@@ -19,7 +21,7 @@ function heard(name: string): DiagnosticsMessage[] {
 }
 
 test('publishes each event with its node on the matching channel', async () => {
-  const lab = new Lab([A, B, C], { stored: null, durable: true, bootstrap: true });
+  const cluster = new NodeCluster([A, B, C], { stored: null, durable: true, bootstrap: true });
   const names = [
     'stateChange',
     'leaderLost',
@@ -30,14 +32,14 @@ test('publishes each event with its node on the matching channel', async () => {
   ] as const;
   const messages = new Map(names.map((name) => [name, heard(name)]));
   const told = new Map<string, DiagnosticsMessage[]>(names.map((name) => [name, []]));
-  for (const { node } of lab.peers) {
+  for (const { node } of cluster.peers) {
     publishDiagnostics(node);
     for (const name of names) node.on(name, (event: unknown) => void told.get(name)?.push({ node, event }));
   }
-  const { leader, followers } = await lab.elect();
-  lab.network.isolate(leader.ip);
-  await lab.advance(3 * L);
-  await lab.network.receive(followers[0].ip, beat(followers[0].ip, 9));
+  const { leader, followers } = await cluster.elect();
+  cluster.network.isolate(leader.ip);
+  await cluster.advance(3 * L);
+  await cluster.network.receive(followers[0].ip, beat(followers[0].ip, 9));
   for (const name of names) {
     expect(told.get(name)?.length, name).toBeGreaterThan(0);
     expect(messages.get(name), name).toEqual(told.get(name));
@@ -45,26 +47,26 @@ test('publishes each event with its node on the matching channel', async () => {
 });
 
 test('publishes nacosDatum events', async () => {
-  const lab = new Lab([A], { rules: 'nacos' });
+  const cluster = new NodeCluster([A], { rules: 'nacos' });
   const messages = heard('nacosDatum');
-  publishDiagnostics(lab.node(A));
-  await lab.elect();
-  await lab.node(A).nacos.publish('com.alibaba.nacos.naming.domains.meta.public##a', { name: 'a' });
+  publishDiagnostics(cluster.node(A));
+  await cluster.elect();
+  await cluster.node(A).nacos.publish('com.alibaba.nacos.naming.domains.meta.public##a', { name: 'a' });
   expect(messages).toMatchObject([{ event: { datum: { value: { name: 'a' } } } }]);
 });
 
 test('skips channels without subscribers', async () => {
-  const lab = new Lab([A]);
+  const cluster = new NodeCluster([A]);
   const publish = vi.spyOn(channel('raftbeat:makeLeader'), 'publish');
-  publishDiagnostics(lab.node(A));
-  await lab.elect();
+  publishDiagnostics(cluster.node(A));
+  await cluster.elect();
   expect(publish).not.toHaveBeenCalled();
 });
 
 test('stops publishing when the returned function is called', async () => {
-  const lab = new Lab([A]);
+  const cluster = new NodeCluster([A]);
   const messages = heard('makeLeader');
-  publishDiagnostics(lab.node(A))();
-  await lab.elect();
+  publishDiagnostics(cluster.node(A))();
+  await cluster.elect();
   expect(messages).toEqual([]);
 });

@@ -1,8 +1,9 @@
 import { Counter, type OpenMetricsContentType, Registry } from 'prom-client';
 import { exportToPrometheus } from 'raftbeat/prometheus';
 import { expect, test } from 'vitest';
-import { A, H, Lab } from '../node/virtual.js';
-import { ALONE, FOLLOWER, HOST, LEADER, telling } from './watched.js';
+import { A, H } from '../../support/constants.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { ALONE, FOLLOWER, HOST, LEADER, telling } from '../../support/virtual/watched.js';
 
 /** Returns the scrape output without comment lines. */
 async function scraped(...watched: Parameters<typeof telling>[0][]): Promise<readonly string[]> {
@@ -151,12 +152,12 @@ test("unregistering leaves the application's metrics in place", async () => {
 });
 
 test('metrics follow the state of a running node', async () => {
-  const lab = new Lab([A]);
+  const cluster = new NodeCluster([A]);
   const registry = new Registry();
-  exportToPrometheus(lab.node(A), registry);
+  exportToPrometheus(cluster.node(A), registry);
   expect(lines(await registry.metrics())).toContain('raftbeat_leader{ip="a:1"} 0');
-  await lab.elect();
-  await lab.advance(H);
+  await cluster.elect();
+  await cluster.advance(H);
   expect(lines(await registry.metrics())).toContain('raftbeat_leader{ip="a:1"} 1');
 });
 

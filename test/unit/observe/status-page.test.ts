@@ -3,7 +3,7 @@ import { Socket } from 'node:net';
 import { afterEach, expect, test, vi } from 'vitest';
 import * as source from '../../../src/observe/status-page.js';
 import { StatusPage } from '../../../src/transports/http/page.js';
-import { LEADER } from './watched.js';
+import { LEADER } from '../../support/virtual/watched.js';
 
 afterEach(() => vi.restoreAllMocks());
 

@@ -1,6 +1,6 @@
 // Leases as release 0.3.0 stores them. Every later release must honor them: add samples, but never edit one.
 import { expect, test } from 'vitest';
-import { World } from './world.js';
+import { ReplicaCluster } from '../../support/virtual/replica-cluster.js';
 
 const format1 = (state: string): string =>
   `{"kind":"raftbeat-lease","format":1,"state":"${state}","term":4000000000000,"timeoutMs":3000,"label":"http://10.0.3.7:3000","writer":"5d1c0c0e-7b0a-4c57-9f43-2f6a1f0b8e11","sequence":42}`;
@@ -9,7 +9,7 @@ test.each([
   ['held', 'http://10.0.3.7:3000'],
   ['vacant', undefined],
 ])('honors the timeout and term of a %s lease in format 1', async (state, leader) => {
-  const world = new World();
+  const world = new ReplicaCluster();
   world.record.value = format1(state);
   const { replica } = world.start();
   await world.run(2_900);
@@ -20,7 +20,7 @@ test.each([
 });
 
 test('continues after the term of a released lease in format 1', async () => {
-  const world = new World();
+  const world = new ReplicaCluster();
   world.record.value = format1('released');
   const { replica } = world.start();
   await world.run(100);

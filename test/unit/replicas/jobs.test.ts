@@ -1,8 +1,9 @@
 import { Replica } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
-import { L, World } from '../node/virtual.js';
-import { HANDOVER_MS } from '../runtime/jobs/clusters.js';
-import { jobSuite } from '../runtime/jobs/suite.js';
+import { L } from '../../support/constants.js';
+import { HANDOVER_MS } from '../../support/jobs/clusters.js';
+import { jobSuite } from '../../support/jobs/suite.js';
+import { World } from '../../support/virtual/time.js';
 
 jobSuite('Replica', (size) => {
   const world = new World();

@@ -8,9 +8,9 @@ import { exportToPrometheus } from 'raftbeat/prometheus';
 import { inPostgres } from 'raftbeat/replicas';
 import { describe, expect, test, vi } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
-import { runChaos } from './chaos.js';
-import { checkRule, RULE_NAMES } from './rules.js';
-import { TIMEOUT, World } from './world.js';
+import { runChaos } from '../../support/replicas/chaos.js';
+import { checkRule, RULE_NAMES } from '../../support/replicas/rules.js';
+import { ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.js';
 
 const FORMAT_1 = {
   kind: 'raftbeat-lease',
@@ -31,7 +31,7 @@ describe('elections', () => {
   });
 
   test('makes one query per replica per heartbeat', async () => {
-    const world = new World();
+    const world = new ReplicaCluster();
     const pair = await world.pair();
     for (const process of pair) process.calls = 0;
     await world.run(4 * TIMEOUT);
@@ -39,7 +39,7 @@ describe('elections', () => {
   });
 
   test('elects one stable leader with a round trip of a fifth of the timeout', async () => {
-    const world = new World();
+    const world = new ReplicaCluster();
     for (let count = 0; count < 3; count++) world.start().link = () => ({ requestMs: 100, replyMs: 100 });
     await world.run(8 * TIMEOUT);
     expect(world.tokens).toEqual([world.leader?.replica.fencingToken]);
@@ -48,7 +48,7 @@ describe('elections', () => {
   test.each(['stateChange', 'leaderElectFinished', 'makeLeader'] as const)(
     'hands over again without a timeout when the successor stops at %s',
     async (event) => {
-      const world = new World();
+      const world = new ReplicaCluster();
       const [leader, successor] = await world.pair();
       const last = world.start();
       await world.run(10);
@@ -61,7 +61,7 @@ describe('elections', () => {
   );
 
   test('a single replica leads again one timeout after it resigns', async () => {
-    const world = new World();
+    const world = new ReplicaCluster();
     const { replica } = world.create();
     const resigned = replica.elect().then(() => replica.resign());
     await world.run(2.1 * TIMEOUT);
@@ -70,7 +70,7 @@ describe('elections', () => {
   });
 
   test('stop rejects waiters and ends all queries and timers, even during an outage', async () => {
-    const world = new World();
+    const world = new ReplicaCluster();
     const process = world.start();
     process.link = () => ({ requestMs: Infinity });
     const waiting = process.replica.waitForLeader().catch((error) => error.code);
@@ -84,7 +84,7 @@ describe('elections', () => {
 
 describe('observability', () => {
   test('events, logs and metrics name each leader by its label', async () => {
-    const world = new World();
+    const world = new ReplicaCluster();
     const [first] = await world.pair();
     const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() };
     const { replica } = world.create({ label: 'http://Web:3000', logger });
@@ -113,7 +113,7 @@ describe('observability', () => {
   test.each(['all calls', 'writes'])(
     'warns once with the cause while %s fail, and recovers',
     async (kind) => {
-      const world = new World();
+      const world = new ReplicaCluster();
       const pair = await world.pair();
       for (const process of pair)
         process.link = (call) => (kind === 'writes' && call === 'read' ? {} : { fails: 'before' });
@@ -139,7 +139,7 @@ describe('observability', () => {
     ['says nothing if only the writes of candidates are lost', 1, []],
     ['names the last term that led', 0, [expect.stringContaining('after term LED;')]],
   ])('after a restore, %s', async (_name, backupIndex, expected) => {
-    const world = new World();
+    const world = new ReplicaCluster();
     const [first, second] = await world.pair();
     const backups = [world.record.value];
     const witness = world.start();
@@ -162,7 +162,7 @@ describe('observability', () => {
   });
 
   test('a follower learns of a new leader soon after it has read the write of the candidate', async () => {
-    const world = new World();
+    const world = new ReplicaCluster();
     const candidate = world.start();
     candidate.link = () => ({ requestMs: 20 });
     while (!world.record.value?.includes('candidate')) await world.run(1);
@@ -174,7 +174,7 @@ describe('observability', () => {
   });
 
   test('works with the Prometheus, OpenTelemetry and diagnostics exporters', async () => {
-    const world = new World();
+    const world = new ReplicaCluster();
     const { replica } = world.start({ label: 'web' });
     const registry = new Registry();
     const reader = new (class extends MetricReader {
@@ -201,7 +201,7 @@ describe('observability', () => {
 
 describe('input', () => {
   test('reads format 1 with unknown fields, and continues after its term', async () => {
-    const world = new World();
+    const world = new ReplicaCluster();
     world.record.value = JSON.stringify({ ...FORMAT_1, addedLater: true });
     const leader = world.start().replica.waitForLeader();
     await world.run(2 * TIMEOUT);
@@ -216,7 +216,7 @@ describe('input', () => {
     ['STORE_TOO_NEW', JSON.stringify({ ...FORMAT_1, format: 2 })],
     ['STORE_CORRUPT', JSON.stringify({ ...FORMAT_1, timeoutMs: '5' })],
   ])('start rejects with %s, and running replicas leave the value alone', async (code, value) => {
-    const world = new World();
+    const world = new ReplicaCluster();
     await world.pair();
     world.record.value = value;
     await expect(world.create({ record: world.record }).replica.start()).rejects.toMatchObject({ code });
@@ -226,13 +226,15 @@ describe('input', () => {
 
   test('rejects a record whose swap does not return a boolean', async () => {
     const record = { read: async () => null, swap: async () => ({ rowCount: 0 }) as never };
-    await expect(new World().create({ record }).replica.start()).rejects.toMatchObject({ code: 'BAD_REPLY' });
+    await expect(new ReplicaCluster().create({ record }).replica.start()).rejects.toMatchObject({
+      code: 'BAD_REPLY',
+    });
   });
 
   test.each(Object.entries({ record: {}, label: '', members: [], leaderTimeoutMs: '5s', logger: 1 }))(
     'rejects a bad %s option by name',
     (name, value) => {
-      expect(() => new World().create({ [name]: value })).toThrow(
+      expect(() => new ReplicaCluster().create({ [name]: value })).toThrow(
         expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringContaining(name) }),
       );
     },

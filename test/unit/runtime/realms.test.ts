@@ -9,8 +9,8 @@ import { isMisconfigured } from '../../../src/replicas/postgres/errors.js';
 import { show } from '../../../src/testing/contract.js';
 import { Fields } from '../../../src/wire/fields.js';
 import { cleanups } from '../../support/cleanups.js';
-import { forbidUnhandledRejections } from '../node/virtual.js';
-import { makeDirectory } from '../stores/places.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { makeDirectory } from '../../support/temp-directory.js';
 
 forbidUnhandledRejections();
 afterEach(() => void vi.unstubAllGlobals());

@@ -1,18 +1,18 @@
 import type { Member, RaftRequest, RulesName } from 'raftbeat';
 import { REGISTRY_LIMITS } from '../../../src/core/registry/limits.js';
 import type { Stored } from '../../../src/runtime/store/store.js';
-import { IN_USE, L, peer } from '../core/cluster.js';
+import { IN_USE, L, peer } from '../../support/core/cluster.js';
+import { type Command, type Filter, fits, type Mail, ScenarioCluster } from './cluster.js';
 import type { Setup } from './process.js';
 import { REGISTRY_COMMANDS } from './registry-commands.js';
 import { answerText, KINDS, stateText } from './text.js';
-import { type Command, type Filter, fits, type Mail, World } from './world.js';
 
 /** Interprets scenario commands. The first must be `peers`, which creates the cluster. */
 export class Scenario {
-  #world: World | null = null;
+  #world: ScenarioCluster | null = null;
 
   /** Null until the `peers` command has run. */
-  get world(): World | null {
+  get world(): ScenarioCluster | null {
     return this.#world;
   }
 
@@ -37,7 +37,7 @@ export class Scenario {
 
   #peers(words: readonly string[]): readonly string[] {
     const { setup, empty, down, disk } = readPeers(words);
-    const world = new World(setup);
+    const world = new ScenarioCluster(setup);
     this.#world = world;
     for (const ip of world.ips) {
       if (!down.has(ip)) world.start(ip, empty.has(ip) || setup.joiners.has(ip) ? null : disk);
@@ -189,13 +189,13 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   },
 };
 
-function ring(world: World, ip: string): void {
+function ring(world: ScenarioCluster, ip: string): void {
   const process = world.process(ip);
   world.now = process.due;
   world.step(() => process.tick());
 }
 
-function underWay(world: World, words: readonly string[]): readonly Mail[] {
+function underWay(world: ScenarioCluster, words: readonly string[]): readonly Mail[] {
   const filter = readFilter(words);
   const found = world.mail.filter((mail) => fits(filter, mail));
   if (found.length === 0) world.say(`nothing in flight: ${words.join(' ')}`);
@@ -203,7 +203,7 @@ function underWay(world: World, words: readonly string[]): readonly Mail[] {
 }
 
 /** The next message that is not held. */
-function arriving(world: World): Mail | undefined {
+function arriving(world: ScenarioCluster): Mail | undefined {
   return world.mail.find((mail) => Number.isFinite(mail.at));
 }
 
@@ -211,7 +211,7 @@ function mailText({ from, to, text, isAnswer }: Mail): string {
   return `${from} -> ${to} ${text}${isAnswer ? '' : ' (request)'}`;
 }
 
-function stopped(world: World, ip: string, ms: number, lagMs: number): void {
+function stopped(world: ScenarioCluster, ip: string, ms: number, lagMs: number): void {
   const process = world.process(ip);
   process.isStalled = true;
   world.run(ms);

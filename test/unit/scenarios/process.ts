@@ -15,10 +15,10 @@ import type { RegistryLimits } from '../../../src/core/registry/limits.js';
 import { MEMBERS_KEY } from '../../../src/core/registry/members.js';
 import { copyChanges, RegistryState } from '../../../src/runtime/store/registry-state.js';
 import type { Stored } from '../../../src/runtime/store/store.js';
-import { TIMING } from '../core/cluster.js';
+import { TIMING } from '../../support/core/cluster.js';
+import type { ScenarioCluster } from './cluster.js';
 import { changesText, savedText } from './data-text.js';
 import { ROUNDS, stateText } from './text.js';
-import type { World } from './world.js';
 
 /** The configuration shared by a scenario's nodes. */
 export interface Setup {
@@ -60,7 +60,7 @@ export class Process {
   campaigns = 0;
   /** The last result of `isLeader`. */
   leads = false;
-  readonly #world: World;
+  readonly #world: ScenarioCluster;
   /** The stored election state. `#kept` holds the stored registry data. */
   #state: StoredState | null;
   #kept: RegistryState;
@@ -72,7 +72,7 @@ export class Process {
   #events: string[] = [];
   #shown: string;
 
-  constructor(world: World, setup: Setup, ip: string, disk: Stored | null, number: number) {
+  constructor(world: ScenarioCluster, setup: Setup, ip: string, disk: Stored | null, number: number) {
     const { rules, bootstrap, strict, leaderTimeouts, registry: limits } = setup;
     const members = setup.joiners.has(ip) ? [] : setup.members;
     const peers = new RaftPeerSet({ local: ip, members, rules });

@@ -2,9 +2,9 @@ import { RaftError } from 'raftbeat';
 import type { AnswerOutput } from '../../../src/core/outputs.js';
 import type { MemberChange } from '../../../src/core/registry/members.js';
 import type { ForwardedWrite } from '../../../src/core/registry/messages.js';
+import type { Command, ScenarioCluster } from './cluster.js';
 import { heldText, resultText, writeText } from './data-text.js';
 import type { Process } from './process.js';
-import type { Command, World } from './world.js';
 
 /** The commands for a registry (protocol, section 4). */
 export const REGISTRY_COMMANDS: Readonly<Record<string, Command>> = {
@@ -41,7 +41,7 @@ export const REGISTRY_COMMANDS: Readonly<Record<string, Command>> = {
 
 type WriteWords = Omit<ForwardedWrite, 'number'>;
 
-function write(world: World, ip: string, asked: WriteWords): void {
+function write(world: ScenarioCluster, ip: string, asked: WriteWords): void {
   const process = world.process(ip);
   const { self, leader } = process.core.peers;
   const what = writeText(asked);
@@ -54,12 +54,21 @@ function write(world: World, ip: string, asked: WriteWords): void {
   give(world, process, what, (core, now) => core.write([{ ...asked, id }], now));
 }
 
-function tell(world: World, { ip }: Process, what: string): (result: AnswerOutput['result']) => void {
+function tell(
+  world: ScenarioCluster,
+  { ip }: Process,
+  what: string,
+): (result: AnswerOutput['result']) => void {
   return (result) => world.say(`${ip} completes ${what}: ${resultText(result)}`);
 }
 
 /** Calls the core and logs any rejection. */
-function give(world: World, process: Process, what: string, input: Parameters<Process['give']>[1]): void {
+function give(
+  world: ScenarioCluster,
+  process: Process,
+  what: string,
+  input: Parameters<Process['give']>[1],
+): void {
   process.give(
     `is asked: ${what}`,
     (core, now) => {
@@ -78,7 +87,7 @@ function give(world: World, process: Process, what: string, input: Parameters<Pr
 }
 
 /** An `add` change, including the joining node's store id if it has one. */
-function addition(world: World, ip: string): MemberChange {
+function addition(world: ScenarioCluster, ip: string): MemberChange {
   const { learner, rejoinId } = world.process(ip).core.getPeer(world.now);
   const id = learner ?? rejoinId;
   return id === undefined ? { action: 'add', ip } : { action: 'add', ip, learner: id };

@@ -1,9 +1,9 @@
 import type { RaftNode } from 'raftbeat';
 import { controlSchedule } from 'raftbeat/schedule';
 import { describe, expect, test } from 'vitest';
-import { forbidUnhandledRejections, gate } from '../node/virtual.js';
-import { fail, START } from './fixture.js';
-import { type Job, KINDS, Service } from './service.js';
+import { forbidUnhandledRejections, gate } from '../../support/promises.js';
+import { fail, START } from '../../support/schedules/schedule-cluster.js';
+import { type Job, KINDS, Service } from '../../support/schedules/service.js';
 
 forbidUnhandledRejections();
 

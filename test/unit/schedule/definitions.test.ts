@@ -5,14 +5,14 @@ import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
 import { Calendar } from '../../../src/schedule/calendar.js';
-import { World } from '../node/virtual.js';
-import { DAY, ScheduleLab } from './fixture.js';
+import { DAY, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
+import { World } from '../../support/virtual/time.js';
 
 describe('a definition that is probably a mistake', () => {
   const warningsFor = (options: object): string[] => {
-    const lab = new ScheduleLab();
-    void lab.add({ cron: '0 9 * * *', ...options });
-    return lab.warned('SCHEDULE_AMBIGUOUS');
+    const cluster = new ScheduleCluster();
+    void cluster.add({ cron: '0 9 * * *', ...options });
+    return cluster.warned('SCHEDULE_AMBIGUOUS');
   };
 
   test.each([

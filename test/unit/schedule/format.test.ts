@@ -1,8 +1,8 @@
 // State as release 0.3.0 stores it. Every later release must resume from it: add samples, but never edit one.
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
-import { A } from '../node/virtual.js';
-import { ScheduleLab, START } from './fixture.js';
+import { A } from '../../support/constants.js';
+import { ScheduleCluster, START } from '../../support/schedules/schedule-cluster.js';
 
 const FORMAT_1 = {
   key: 'raftbeat/schedules/report',
@@ -23,19 +23,19 @@ test.each([
   [FORMAT_1.run('"result":"running","finishedAtMs":null,"retryAtMs":null'), true],
 ])('resumes from format 1 in the registry and in a record, with the last run %s', async (run, isRetried) => {
   for (const record of [undefined, new MemoryRecord()]) {
-    const lab = new ScheduleLab();
-    const node = lab.node(A);
-    await lab.runTo(2);
+    const cluster = new ScheduleCluster();
+    const node = cluster.node(A);
+    await cluster.runTo(2);
     if (record) record.value = FORMAT_1.record(FORMAT_1.state(run));
-    else await lab.finish(node.publish(FORMAT_1.key, JSON.parse(FORMAT_1.state(run))));
+    else await cluster.finish(node.publish(FORMAT_1.key, JSON.parse(FORMAT_1.state(run))));
     const lastSuccesses: unknown[] = [];
-    void lab.add({ record, timeZone: 'Europe/Berlin', catchUp: 9 }, () =>
+    void cluster.add({ record, timeZone: 'Europe/Berlin', catchUp: 9 }, () =>
       lastSuccesses.push(node.metrics().schedules?.[0]?.lastSuccessAtMs),
     );
-    await lab.runTo(5);
-    expect(lab.ticks()).toEqual(isRetried ? [-20, -10, 0] : [-10, 0]);
-    expect(lab.attempts[0]?.attempt).toBe(isRetried ? 2 : 1);
+    await cluster.runTo(5);
+    expect(cluster.ticks()).toEqual(isRetried ? [-20, -10, 0] : [-10, 0]);
+    expect(cluster.attempts[0]?.attempt).toBe(isRetried ? 2 : 1);
     expect(lastSuccesses[0]).toBe(START - 29_900);
-    expect(lab.errorCodes).toEqual([]);
+    expect(cluster.errorCodes).toEqual([]);
   }
 });

@@ -1,8 +1,8 @@
 import { RaftHost } from 'raftbeat/host';
 import { describe, expect, test } from 'vitest';
-import { forbidUnhandledRejections, gate } from '../node/virtual.js';
-import { fail, hang, iso, START } from './fixture.js';
-import { FAILOVER_MS, type Instance, type Job, KINDS, Service } from './service.js';
+import { forbidUnhandledRejections, gate } from '../../support/promises.js';
+import { fail, hang, iso, START } from '../../support/schedules/schedule-cluster.js';
+import { FAILOVER_MS, type Instance, type Job, KINDS, Service } from '../../support/schedules/service.js';
 
 forbidUnhandledRejections();
 

@@ -1,7 +1,7 @@
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { expect, test } from 'vitest';
-import { A, B, C } from '../node/virtual.js';
-import { ScheduleLab } from './fixture.js';
+import { A, B, C } from '../../support/constants.js';
+import { ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
 
 const badOption = (text: string) => ({ code: 'BAD_OPTION', message: expect.stringContaining(text) });
 
@@ -29,7 +29,7 @@ test.each(
   }).flatMap(([option, values]) => values.map((value) => [option, value] as const)),
 )('rejects %s: %j before there is a leader', async (option, value) => {
   const options = { [option]: value } as Partial<ScheduleOptions>;
-  await expect(new ScheduleLab([A, B, C]).add(options)).rejects.toMatchObject(badOption(option));
+  await expect(new ScheduleCluster([A, B, C]).add(options)).rejects.toMatchObject(badOption(option));
 });
 
 test.each([
@@ -41,25 +41,29 @@ test.each([
   ['0 0 29 2 *', '2024-02-29T00:00Z'],
   ['@daily', '2023-11-15T00:00Z'],
 ])('reads %j in UTC', (cron, next) => {
-  const lab = new ScheduleLab();
-  void lab.add({ cron });
-  expect(lab.node(A).metrics().schedules).toMatchObject([{ nextRunAtMs: Date.parse(next), lastRun: null }]);
+  const cluster = new ScheduleCluster();
+  void cluster.add({ cron });
+  expect(cluster.node(A).metrics().schedules).toMatchObject([
+    { nextRunAtMs: Date.parse(next), lastRun: null },
+  ]);
 });
 
 test('rejects a node with neither a registry nor a record', async () => {
-  await expect(new ScheduleLab([A], { registry: false }).add()).rejects.toMatchObject(badOption('registry'));
+  await expect(new ScheduleCluster([A], { registry: false }).add()).rejects.toMatchObject(
+    badOption('registry'),
+  );
 });
 
 test('rejects a duplicate name until the first schedule has stopped', async () => {
-  const lab = new ScheduleLab();
+  const cluster = new ScheduleCluster();
   const controller = new AbortController();
-  const first = lab.add({ signal: controller.signal });
-  await expect(lab.add()).rejects.toMatchObject(badOption('"report"'));
-  await lab.runTo(11);
+  const first = cluster.add({ signal: controller.signal });
+  await expect(cluster.add()).rejects.toMatchObject(badOption('"report"'));
+  await cluster.runTo(11);
   controller.abort();
   await first;
-  expect(lab.node(A).metrics().schedules).toBeUndefined();
-  void lab.add();
-  await lab.runTo(21);
-  expect(lab.ticks()).toEqual([10, 20]);
+  expect(cluster.node(A).metrics().schedules).toBeUndefined();
+  void cluster.add();
+  await cluster.runTo(21);
+  expect(cluster.ticks()).toEqual([10, 20]);
 });

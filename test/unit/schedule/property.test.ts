@@ -1,6 +1,6 @@
 import { test } from 'vitest';
-import { forbidUnhandledRejections } from '../node/virtual.js';
-import { FaultyRun } from './property.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { FaultyRun } from '../../support/schedules/property.js';
 
 forbidUnhandledRejections();
 

@@ -1,7 +1,7 @@
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
-import { outcome } from '../node/virtual.js';
-import { KINDS, Service } from './service.js';
+import { outcome } from '../../support/promises.js';
+import { KINDS, Service } from '../../support/schedules/service.js';
 
 test.each(KINDS)(
   'on %s, schedule() resolves within 6 s of stop() although its record is silent',

@@ -1,15 +1,15 @@
 import { outsideJob } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { A } from '../node/virtual.js';
-import { ScheduleLab } from './fixture.js';
+import { A } from '../../support/constants.js';
+import { ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
 
 test('a run that stops its node through outsideJob is recorded, and not repeated', async () => {
-  const lab = new ScheduleLab();
-  void lab.add({}, (_, { node }) => void outsideJob(() => node.stop()));
-  await lab.runTo(11);
-  expect(lab.node(A).metrics().isRunning).toBe(false);
-  await lab.start();
-  void lab.add();
-  await lab.runTo(19);
-  expect([lab.ticks(), lab.errorCodes]).toEqual([[10], []]);
+  const cluster = new ScheduleCluster();
+  void cluster.add({}, (_, { node }) => void outsideJob(() => node.stop()));
+  await cluster.runTo(11);
+  expect(cluster.node(A).metrics().isRunning).toBe(false);
+  await cluster.start();
+  void cluster.add();
+  await cluster.runTo(19);
+  expect([cluster.ticks(), cluster.errorCodes]).toEqual([[10], []]);
 });

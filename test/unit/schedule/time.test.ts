@@ -1,12 +1,20 @@
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
-import { A, B, C } from '../node/virtual.js';
-import { DAY, delay, EVERY_SECOND, HOUR, iso, ScheduleLab, START } from './fixture.js';
+import { A, B, C } from '../../support/constants.js';
+import {
+  DAY,
+  delay,
+  EVERY_SECOND,
+  HOUR,
+  iso,
+  ScheduleCluster,
+  START,
+} from '../../support/schedules/schedule-cluster.js';
 
 /** A node with so few timers that days of virtual time are cheap. */
-const quietLab = (): ScheduleLab =>
-  new ScheduleLab([A], { leaderTimeoutMs: 12 * HOUR, heartbeatMs: 3 * HOUR });
+const quietLab = (): ScheduleCluster =>
+  new ScheduleCluster([A], { leaderTimeoutMs: 12 * HOUR, heartbeatMs: 3 * HOUR });
 
 describe('missed runs', () => {
   test.each([
@@ -17,86 +25,86 @@ describe('missed runs', () => {
   ] as const)(
     'applies catchUp: %s after an outage, and reports the rest',
     async (catchUp, ticks, lastSkipped) => {
-      const lab = new ScheduleLab();
-      void lab.add({ cron: '* * * * *', catchUp });
-      await lab.runTo(41);
-      await lab.restart(290_000);
-      void lab.add({ cron: '* * * * *', catchUp });
-      await lab.runTo(341);
-      expect(lab.ticks()).toEqual(ticks);
-      const ranges = lab.warned('SCHEDULE_SKIPPED').map((message) => message.match(/\S+Z/g));
+      const cluster = new ScheduleCluster();
+      void cluster.add({ cron: '* * * * *', catchUp });
+      await cluster.runTo(41);
+      await cluster.restart(290_000);
+      void cluster.add({ cron: '* * * * *', catchUp });
+      await cluster.runTo(341);
+      expect(cluster.ticks()).toEqual(ticks);
+      const ranges = cluster.warned('SCHEDULE_SKIPPED').map((message) => message.match(/\S+Z/g));
       expect(ranges).toEqual(lastSkipped === null ? [] : [[iso(100), iso(lastSkipped)]]);
     },
   );
 
   test('finds the newest ticks after a year without enumerating the others', async () => {
-    const lab = new ScheduleLab();
-    void lab.add({ cron: EVERY_SECOND, catchUp: 150 });
-    await lab.runTo(1.5);
-    lab.peer(A).host.stepWall(365 * DAY);
-    await lab.runTo(2.5);
-    expect(lab.ticks().slice(1)).toEqual(Array.from({ length: 150 }, (_, at) => 365 * 86_400 - 147 + at));
+    const cluster = new ScheduleCluster();
+    void cluster.add({ cron: EVERY_SECOND, catchUp: 150 });
+    await cluster.runTo(1.5);
+    cluster.peer(A).host.stepWall(365 * DAY);
+    await cluster.runTo(2.5);
+    expect(cluster.ticks().slice(1)).toEqual(Array.from({ length: 150 }, (_, at) => 365 * 86_400 - 147 + at));
   });
 
   test.each(['none', 'latest'] as const)(
     'runs every tick of a failover with catchUp: %s',
     async (catchUp) => {
-      const lab = new ScheduleLab([A, B, C], { leaderTimeoutMs: 3_000 });
-      void lab.add({ cron: EVERY_SECOND, catchUp });
-      await lab.runTo(4.5);
-      lab.leader.host.stall();
-      await lab.runTo(9.5);
-      expect(lab.ticks()).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9]);
+      const cluster = new ScheduleCluster([A, B, C], { leaderTimeoutMs: 3_000 });
+      void cluster.add({ cron: EVERY_SECOND, catchUp });
+      await cluster.runTo(4.5);
+      cluster.leader.host.stall();
+      await cluster.runTo(9.5);
+      expect(cluster.ticks()).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9]);
     },
   );
 
   test('treats ticks during a long run as missed instead of overlapping', async () => {
-    const lab = new ScheduleLab();
-    void lab.add({ cron: EVERY_SECOND }, (_, peer) => delay(peer, 3_100));
-    await lab.runTo(8);
-    expect(lab.ticks()).toEqual([1, 4, 7]);
-    expect(lab.warned('SCHEDULE_SKIPPED')).toHaveLength(2);
+    const cluster = new ScheduleCluster();
+    void cluster.add({ cron: EVERY_SECOND }, (_, peer) => delay(peer, 3_100));
+    await cluster.runTo(8);
+    expect(cluster.ticks()).toEqual([1, 4, 7]);
+    expect(cluster.warned('SCHEDULE_SKIPPED')).toHaveLength(2);
   });
 });
 
 describe('changed definitions', () => {
   test('has no runs from before a changed expression was deployed', async () => {
-    const lab = new ScheduleLab();
-    void lab.add({ cron: '0 3 1 1 *', catchUp: 500 });
-    await lab.runTo(12.5);
-    await lab.restart(0);
-    void lab.add({ cron: EVERY_SECOND, catchUp: 500 });
-    await lab.runTo(15);
-    expect(lab.ticks()).toEqual([13, 14, 15]);
+    const cluster = new ScheduleCluster();
+    void cluster.add({ cron: '0 3 1 1 *', catchUp: 500 });
+    await cluster.runTo(12.5);
+    await cluster.restart(0);
+    void cluster.add({ cron: EVERY_SECOND, catchUp: 500 });
+    await cluster.runTo(15);
+    expect(cluster.ticks()).toEqual([13, 14, 15]);
   });
 
   test.each([
     ['resumes an expression that returns during a deploy', 20_000, [10, 20, 30]],
     ['treats a rollback on the next day as a new expression', DAY, [10]],
   ])('%s', async (_, awayMs, ticks) => {
-    const lab = new ScheduleLab();
-    void lab.add({ catchUp: 500 });
-    await lab.runTo(11);
-    await lab.restart(0);
-    void lab.add({ cron: '0 3 1 1 *' });
-    await lab.runTo(13);
-    await lab.restart(awayMs);
-    void lab.add({ catchUp: 500 });
-    await lab.advance(2_000);
-    expect(lab.ticks()).toEqual(ticks);
+    const cluster = new ScheduleCluster();
+    void cluster.add({ catchUp: 500 });
+    await cluster.runTo(11);
+    await cluster.restart(0);
+    void cluster.add({ cron: '0 3 1 1 *' });
+    await cluster.runTo(13);
+    await cluster.restart(awayMs);
+    void cluster.add({ catchUp: 500 });
+    await cluster.advance(2_000);
+    expect(cluster.ticks()).toEqual(ticks);
   });
 
   test('never repeats a tick while old and new code take turns', async () => {
-    const lab = new ScheduleLab([A, B]);
-    const { leader, followers } = await lab.elect();
-    void lab.add({ cron: '*/2 * * * * *', catchUp: 99 }, undefined, [leader]);
-    void lab.add({ cron: '*/5 * * * * *', catchUp: 99 }, undefined, followers);
+    const cluster = new ScheduleCluster([A, B]);
+    const { leader, followers } = await cluster.elect();
+    void cluster.add({ cron: '*/2 * * * * *', catchUp: 99 }, undefined, [leader]);
+    void cluster.add({ cron: '*/5 * * * * *', catchUp: 99 }, undefined, followers);
     for (const seconds of [6.5, 10.5, 14.5, 15.5]) {
-      await lab.runTo(seconds);
-      await lab.finish(lab.leader.node.resign());
+      await cluster.runTo(seconds);
+      await cluster.finish(cluster.leader.node.resign());
     }
-    await lab.runTo(17);
-    expect(lab.ticks()).toEqual([2, 4, 6, 10, 12, 14, 15, 16]);
+    await cluster.runTo(17);
+    expect(cluster.ticks()).toEqual([2, 4, 6, 10, 12, 14, 15, 16]);
   });
 });
 
@@ -110,17 +118,17 @@ describe('clocks', () => {
     ['30 * * * *', '2024-10-27', ['00:30', '01:30', '02:30']],
   ])('runs %j across the daylight saving change of %s, live or catching up', async (cron, day, times) => {
     for (const isLive of [true, false]) {
-      const lab = quietLab();
-      const { host } = lab.peer(A);
-      await lab.elect();
+      const cluster = quietLab();
+      const { host } = cluster.peer(A);
+      await cluster.elect();
       host.stepWall(Date.parse(day) - host.wallNow());
-      void lab.add({ cron, timeZone: 'Europe/Berlin', catchUp: 9 });
-      await lab.advance(1);
+      void cluster.add({ cron, timeZone: 'Europe/Berlin', catchUp: 9 });
+      await cluster.advance(1);
       if (!isLive) host.stall();
-      await lab.advance(3 * HOUR);
+      await cluster.advance(3 * HOUR);
       host.resume();
-      await lab.advance(1);
-      expect(lab.attempts.map(({ scheduledAt }) => scheduledAt)).toEqual(
+      await cluster.advance(1);
+      expect(cluster.attempts.map(({ scheduledAt }) => scheduledAt)).toEqual(
         times.map((time) => new Date(`${day}T${time}Z`)),
       );
     }
@@ -129,77 +137,77 @@ describe('clocks', () => {
   test("waits more than 24.8 days, and ignores the host's time zone", async () => {
     vi.stubEnv('TZ', 'Asia/Tokyo');
     cleanups.push(() => vi.unstubAllEnvs());
-    const lab = quietLab();
-    const setTimer = vi.spyOn(lab.peer(A).host, 'setTimer');
-    void lab.add({ cron: '0 0 14 12 *' });
-    await lab.runTo(30 * 86_400);
-    expect(lab.attempts.map(({ at }) => START + at)).toEqual([Date.parse('2023-12-14T00:00Z')]);
+    const cluster = quietLab();
+    const setTimer = vi.spyOn(cluster.peer(A).host, 'setTimer');
+    void cluster.add({ cron: '0 0 14 12 *' });
+    await cluster.runTo(30 * 86_400);
+    expect(cluster.attempts.map(({ at }) => START + at)).toEqual([Date.parse('2023-12-14T00:00Z')]);
     expect(Math.max(...setTimer.mock.calls.map(([, ms]) => ms))).toBeLessThan(2 ** 31);
   });
 
   test('notices a forward step within an election timeout', async () => {
-    const lab = new ScheduleLab();
-    void lab.add({ cron: '0 3 * * *' });
-    await lab.runTo(2);
-    lab.peer(A).host.stepWall(5 * HOUR);
-    await lab.runTo(3);
-    expect(lab.attempts).toMatchObject([{ scheduledAt: new Date('2023-11-15T03:00Z') }]);
+    const cluster = new ScheduleCluster();
+    void cluster.add({ cron: '0 3 * * *' });
+    await cluster.runTo(2);
+    cluster.peer(A).host.stepWall(5 * HOUR);
+    await cluster.runTo(3);
+    expect(cluster.attempts).toMatchObject([{ scheduledAt: new Date('2023-11-15T03:00Z') }]);
   });
 
   test('neither repeats nor runs early after a backward step', async () => {
-    const lab = new ScheduleLab();
-    void lab.add();
-    await lab.runTo(11);
-    lab.peer(A).host.stepWall(-5_000);
-    await lab.runTo(26);
-    expect(lab.attempts.map(({ at }) => at)).toEqual([10_000, 25_000]);
-    expect(lab.ticks()).toEqual([10, 20]);
+    const cluster = new ScheduleCluster();
+    void cluster.add();
+    await cluster.runTo(11);
+    cluster.peer(A).host.stepWall(-5_000);
+    await cluster.runTo(26);
+    expect(cluster.attempts.map(({ at }) => at)).toEqual([10_000, 25_000]);
+    expect(cluster.ticks()).toEqual([10, 20]);
   });
 
   test('warns about a stored time far in the future, on this leader and the next', async () => {
-    const lab = new ScheduleLab();
-    const { host } = lab.peer(A);
+    const cluster = new ScheduleCluster();
+    const { host } = cluster.peer(A);
     host.stepWall(3_650 * DAY);
-    void lab.add();
-    await lab.runTo(11);
+    void cluster.add();
+    await cluster.runTo(11);
     host.stepWall(-3_650 * DAY);
-    await lab.runTo(21);
-    await lab.restart(0);
-    void lab.add();
-    await lab.runTo(31);
-    expect(lab.attempts).toHaveLength(1);
-    expect(lab.warned('SCHEDULE_CLOCK_SKEW')).toEqual(Array(2).fill(expect.stringContaining('2033-')));
+    await cluster.runTo(21);
+    await cluster.restart(0);
+    void cluster.add();
+    await cluster.runTo(31);
+    expect(cluster.attempts).toHaveLength(1);
+    expect(cluster.warned('SCHEDULE_CLOCK_SKEW')).toEqual(Array(2).fill(expect.stringContaining('2033-')));
   });
 
   test.each([
     ['the registry', undefined],
     ['a record', new MemoryRecord()],
   ])('keeps warning about a future time in %s, and resumes once the state is deleted', async (_, record) => {
-    const lab = new ScheduleLab();
-    const { host, node } = lab.peer(A);
-    void lab.add({ cron: '* * * * *', record });
-    await lab.runTo(2);
+    const cluster = new ScheduleCluster();
+    const { host, node } = cluster.peer(A);
+    void cluster.add({ cron: '* * * * *', record });
+    await cluster.runTo(2);
     host.stepWall(365 * DAY);
-    await lab.runTo(5);
+    await cluster.runTo(5);
     host.stepWall(-365 * DAY);
-    await lab.runTo(70);
-    expect(lab.warned('SCHEDULE_CLOCK_SKEW')).toHaveLength(2);
+    await cluster.runTo(70);
+    expect(cluster.warned('SCHEDULE_CLOCK_SKEW')).toHaveLength(2);
     if (record) record.value = null;
-    else await lab.finish(node.remove('raftbeat/schedules/report'));
-    await lab.runTo(161);
-    expect(lab.ticks().at(-1)).toBe(160);
-    expect(lab.warned('SCHEDULE_CLOCK_SKEW')).toHaveLength(2);
-    expect(lab.errorCodes).toEqual([]);
+    else await cluster.finish(node.remove('raftbeat/schedules/report'));
+    await cluster.runTo(161);
+    expect(cluster.ticks().at(-1)).toBe(160);
+    expect(cluster.warned('SCHEDULE_CLOCK_SKEW')).toHaveLength(2);
+    expect(cluster.errorCodes).toEqual([]);
   });
 
   test.each([-3, 3])('runs each tick once when the next leader is %d s off', async (skew) => {
-    const lab = new ScheduleLab([A, B]);
-    void lab.add({ cron: EVERY_SECOND, catchUp: 9 });
-    const { leader, followers } = await lab.elect();
+    const cluster = new ScheduleCluster([A, B]);
+    void cluster.add({ cron: EVERY_SECOND, catchUp: 9 });
+    const { leader, followers } = await cluster.elect();
     followers[0].host.stepWall(skew * 1_000);
-    await lab.runTo(4.5);
-    await lab.finish(leader.node.resign());
-    await lab.runTo(9.5 - skew);
-    expect(lab.ticks()).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9]);
+    await cluster.runTo(4.5);
+    await cluster.finish(leader.node.resign());
+    await cluster.runTo(9.5 - skew);
+    expect(cluster.ticks()).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9]);
   });
 });

@@ -10,8 +10,8 @@ import { LmdbStore } from '../../../src/stores/lmdb.js';
 import { check } from '../../../src/testing/contract.js';
 import type { StoreHarness, StorePlace } from '../../../src/testing/store-bench.js';
 import { storeContract } from '../../../src/testing/store-contract.js';
-import { makeDirectory } from './places.js';
-import { rejectedBy } from './rejected.js';
+import { rejectedBy } from '../../support/stores/rejected.js';
+import { makeDirectory } from '../../support/temp-directory.js';
 
 const memory: StoreHarness = {
   create: async () => ({ open: () => new MemoryStore(), dispose: async () => {} }),

@@ -6,7 +6,7 @@ import type { RaftStore, Stored } from '../../../src/runtime/store/store.js';
 import type { ContractCase } from '../../../src/testing/contract.js';
 import type { StoreHarness } from '../../../src/testing/store-bench.js';
 import { storeContract } from '../../../src/testing/store-contract.js';
-import { rejectedBy } from './rejected.js';
+import { rejectedBy } from '../../support/stores/rejected.js';
 
 const ORDER = 'reads batches back in order';
 const SEVERAL = 'one save appends several batches';

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { StoredState } from '../../../src/core/outputs.js';
 import type { Batch } from '../../../src/core/registry/datum.js';
 import { FileStore } from '../../../src/stores/file/file.js';
-import { makeDirectory } from './places.js';
+import { makeDirectory } from '../../support/temp-directory.js';
 
 interface Asked {
   failAt: number | null;

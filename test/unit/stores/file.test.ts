@@ -9,7 +9,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { RaftError, type RaftErrorCode } from '../../../src/core/errors.js';
 import type { StoredState } from '../../../src/core/outputs.js';
 import { FileStore } from '../../../src/stores/file/file.js';
-import { makeDirectory } from './places.js';
+import { makeDirectory } from '../../support/temp-directory.js';
 import { type Opener, withOpeners } from './processes.js';
 
 const IP = 'a:1';

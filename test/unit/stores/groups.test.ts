@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { StoredState } from 'raftbeat';
 import { FileGroupStore, type FileGroupStoreOptions } from 'raftbeat/file';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { makeDirectory } from './places.js';
+import { makeDirectory } from '../../support/temp-directory.js';
 
 const IP = 'a:1';
 const STATE: StoredState = { term: 7, voteFor: 'b:1', promisedMs: 0.5 };

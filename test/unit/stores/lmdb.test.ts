@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { StoredState } from '../../../src/core/outputs.js';
 import type { Batch, DataChanges } from '../../../src/core/registry/datum.js';
 import { LmdbStore } from '../../../src/stores/lmdb.js';
-import { makeDirectory } from './places.js';
+import { makeDirectory } from '../../support/temp-directory.js';
 
 const IP = 'a:1';
 const STATE: StoredState = { term: 7, voteFor: 'b:1', promisedMs: 0.5 };

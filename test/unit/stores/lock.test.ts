@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { FileLock } from '../../../src/stores/lock.js';
 import { cleanups } from '../../support/cleanups.js';
-import { makeDirectory } from './places.js';
+import { makeDirectory } from '../../support/temp-directory.js';
 
 vi.mock('node:fs/promises', async (original) => {
   const real = await original<typeof import('node:fs/promises')>();

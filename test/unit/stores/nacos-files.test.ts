@@ -5,8 +5,8 @@ import { MemoryStore, RaftNode } from 'raftbeat';
 import { NacosDatumFiles, NacosTransport } from 'raftbeat/nacos';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { PatientClock } from '../../support/patient-clock.js';
-import { BASE, send } from '../transports/nacos-kit.js';
-import { freeAddress } from '../transports/ports.js';
+import { freeAddress } from '../../support/ports.js';
+import { BASE, send } from '../../support/transports/nacos.js';
 
 const KEY = 'com.alibaba.nacos.naming.domains.meta.public##G@@a';
 const datum = { key: KEY, value: { name: 'G@@a', nested: [1, null, 'ü'] }, timestamp: 3 };

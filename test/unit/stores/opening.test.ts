@@ -3,7 +3,7 @@ import { MemoryNetwork, RaftNode, type RaftStore, type StoredDatum } from 'raftb
 import { FileStore } from 'raftbeat/file';
 import { LmdbStore } from 'raftbeat/lmdb';
 import { expect, test, vi } from 'vitest';
-import { makeDirectory } from './places.js';
+import { makeDirectory } from '../../support/temp-directory.js';
 
 const DATUMS = 60_000;
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { parseStored } from '../../../src/stores/parse-stored.js';
-import { SEED } from '../node/messages.js';
+import { SEED } from '../../support/messages.js';
 
 const unit = fc.constantFrom(
   ' ',

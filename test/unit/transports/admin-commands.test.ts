@@ -2,9 +2,9 @@ import { describe, expect, test, vi } from 'vitest';
 import type { RaftRequest } from '../../../src/core/messages.js';
 import { HttpTransport, type HttpTransportOptions } from '../../../src/transports/http/http.js';
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
-import { ask, cleanups, client, post, rejection, SECRET, send } from './http-kit.js';
-import { freeAddress } from './ports.js';
-import { peer } from './websocket-kit.js';
+import { freeAddress } from '../../support/ports.js';
+import { ask, cleanups, client, post, rejection, SECRET, send } from '../../support/transports/http.js';
+import { peer } from '../../support/transports/websocket.js';
 
 const RESIGN: RaftRequest = { type: 'resign' };
 const PROMOTE: RaftRequest = { type: 'members', action: 'promote', ip: 'c:1' };

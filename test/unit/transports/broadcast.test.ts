@@ -8,7 +8,7 @@ import { BroadcastTransport, type BroadcastTransportChannel } from '../../../src
 import type { BusMessage } from '../../../src/transports/shared/bus.js';
 import type { RaftReply } from '../../../src/wire/replies.js';
 import { PATIENCE_MS } from '../../support/patience.js';
-import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from './http-kit.js';
+import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../support/transports/http.js';
 
 /** Starts a transport and returns it with a request helper. */
 async function peer(ip: string, channel?: BroadcastTransportChannel, receive = answerPeer) {

@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { type BusListener, BusTransport } from '../../../src/transports/shared/bus.js';
 import { heapBytes } from '../../support/heap.js';
-import { answerPeer, cleanups, PEER } from './http-kit.js';
+import { answerPeer, cleanups, PEER } from '../../support/transports/http.js';
 
 /** More than two liveness check intervals. */
 const LOOK_MS = 600;

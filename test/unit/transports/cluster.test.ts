@@ -8,7 +8,7 @@ import { ClusterHub, ClusterTransport, type IpcPort } from '../../../src/transpo
 import type { BusMessage } from '../../../src/transports/shared/bus.js';
 import { compiled } from '../../support/compiled.js';
 import { PATIENCE_MS } from '../../support/patience.js';
-import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from './http-kit.js';
+import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../support/transports/http.js';
 
 /** A fake IPC channel that records sent messages. */
 class Port extends EventEmitter implements IpcPort {

@@ -17,8 +17,8 @@ import {
   rejection,
   SNAPSHOT,
   serve,
-} from './http-kit.js';
-import { peer } from './websocket-kit.js';
+} from '../../support/transports/http.js';
+import { peer } from '../../support/transports/websocket.js';
 
 /** Holds DNS lookups until the test releases them. */
 function slowLookups() {

@@ -7,7 +7,7 @@ import { ClusterTransport } from '../../../src/transports/cluster.js';
 import { HttpTransport } from '../../../src/transports/http/http.js';
 import { MemoryNetwork, type MemoryTransport } from '../../../src/transports/memory.js';
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
-import { channels, hub, overMedium, overTcp } from './harnesses.js';
+import { channels, hub, overMedium, overTcp } from '../../support/transports/harnesses.js';
 
 type Make = (network: MemoryNetwork, made: readonly Transport[]) => Transport;
 

@@ -10,6 +10,7 @@ import { RedisTransport } from 'raftbeat/redis';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
 import { WebSocketServer } from 'ws';
+import { freeAddress, freeAddresses } from '../../support/ports.js';
 import {
   answerPeer,
   ask,
@@ -21,9 +22,8 @@ import {
   SECRET,
   SNAPSHOT,
   send,
-} from './http-kit.js';
-import { freeAddress, freeAddresses } from './ports.js';
-import { dialed, peer } from './websocket-kit.js';
+} from '../../support/transports/http.js';
+import { dialed, peer } from '../../support/transports/websocket.js';
 
 /** Makes spies on Node's modules visible to ES module imports until the test ends. */
 function publishSpies(): void {

@@ -1,8 +1,18 @@
 import { networkInterfaces } from 'node:os';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test } from 'vitest';
-import { answerPeer, ask, cleanups, PEER, post, rejection, SECRET, SNAPSHOT, serve } from './http-kit.js';
-import { freeAddress } from './ports.js';
+import { freeAddress } from '../../support/ports.js';
+import {
+  answerPeer,
+  ask,
+  cleanups,
+  PEER,
+  post,
+  rejection,
+  SECRET,
+  SNAPSHOT,
+  serve,
+} from '../../support/transports/http.js';
 
 /** Starts a client with `at` as its address option. */
 async function caller(at: (ip: string) => string, options = {}): Promise<HttpTransport> {

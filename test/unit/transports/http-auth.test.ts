@@ -19,7 +19,7 @@ import {
   send,
   serve,
   TYPE,
-} from './http-kit.js';
+} from '../../support/transports/http.js';
 
 const BODY = JSON.stringify(PEER);
 

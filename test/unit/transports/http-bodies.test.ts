@@ -2,7 +2,7 @@ import { IncomingMessage } from 'node:http';
 import { Socket } from 'node:net';
 import { expect, test } from 'vitest';
 import { BodyReader } from '../../../src/transports/http/bodies.js';
-import { rejection } from './http-kit.js';
+import { rejection } from '../../support/transports/http.js';
 
 const LIMIT = 10_000;
 

@@ -4,7 +4,7 @@ import type { Socket } from 'node:net';
 import { describe, expect, test, vi } from 'vitest';
 import { ConnectionTracker } from '../../../src/transports/http/connections.js';
 import { PATIENCE_MS } from '../../support/patience.js';
-import { dial, listening, received } from './http-kit.js';
+import { dial, listening, received } from '../../support/transports/http.js';
 
 const ASK = 'GET / HTTP/1.1\r\nhost: x\r\n\r\n';
 

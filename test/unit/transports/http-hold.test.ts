@@ -5,8 +5,17 @@ import { HttpTransport } from 'raftbeat/http';
 import { describe, expect, test } from 'vitest';
 import type { Receive } from '../../../src/runtime/transport.js';
 import { PatientClock } from '../../support/patient-clock.js';
-import { ask, cleanups, client, dial, post, rejection, SNAPSHOT, serve } from './http-kit.js';
-import { freeAddresses } from './ports.js';
+import { freeAddresses } from '../../support/ports.js';
+import {
+  ask,
+  cleanups,
+  client,
+  dial,
+  post,
+  rejection,
+  SNAPSHOT,
+  serve,
+} from '../../support/transports/http.js';
 
 const HOLD: RaftRequest = { type: 'hold', ip: 'client', wait: true };
 

@@ -8,6 +8,7 @@ import { describe, expect, test, vi } from 'vitest';
 import type { Receive } from '../../../src/runtime/transport.js';
 import { HttpTransport, type HttpTransportOptions } from '../../../src/transports/http/http.js';
 import { PATIENCE_MS } from '../../support/patience.js';
+import { freeAddress } from '../../support/ports.js';
 import {
   answerPeer,
   ask,
@@ -26,8 +27,7 @@ import {
   send,
   serve,
   TYPE,
-} from './http-kit.js';
-import { freeAddress } from './ports.js';
+} from '../../support/transports/http.js';
 
 /** An application listener that responds with `name`. */
 function app(name: string): http.RequestListener {

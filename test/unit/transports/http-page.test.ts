@@ -7,7 +7,7 @@ import type { HttpTransportOptions } from '../../../src/transports/http/http.js'
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
 import type { RaftMetrics } from '../../../src/wire/metrics-reply.js';
 import { PATIENCE_MS } from '../../support/patience.js';
-import { LEADER } from '../observe/watched.js';
+import { freeAddress } from '../../support/ports.js';
 import {
   answerPeer,
   cleanups,
@@ -19,8 +19,8 @@ import {
   SECRET,
   send,
   serve,
-} from './http-kit.js';
-import { freeAddress } from './ports.js';
+} from '../../support/transports/http.js';
+import { LEADER } from '../../support/virtual/watched.js';
 
 const TOKEN = 'a token of some length';
 

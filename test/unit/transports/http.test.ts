@@ -8,6 +8,7 @@ import type { Receive } from '../../../src/runtime/transport.js';
 import { CLIENT_IDLE_MS } from '../../../src/transports/http/client.js';
 import { HttpTransport } from '../../../src/transports/http/http.js';
 import { PATIENCE_MS } from '../../support/patience.js';
+import { freeAddress } from '../../support/ports.js';
 import {
   answerPeer,
   ask,
@@ -26,8 +27,7 @@ import {
   serve,
   state,
   TYPE,
-} from './http-kit.js';
-import { freeAddress } from './ports.js';
+} from '../../support/transports/http.js';
 
 const HOLD: RaftRequest = { type: 'hold', ip: 'client', wait: true };
 

@@ -3,8 +3,8 @@ import { HttpTransport } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { expect, test } from 'vitest';
 import { PatientClock } from '../../support/patient-clock.js';
-import { cleanups, rejection } from './http-kit.js';
-import { freeAddresses } from './ports.js';
+import { freeAddresses } from '../../support/ports.js';
+import { cleanups, rejection } from '../../support/transports/http.js';
 
 /** Each character is three bytes in UTF-8. */
 const characters = (count: number): string => '\u6c49'.repeat(count);

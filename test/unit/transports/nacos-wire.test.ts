@@ -16,7 +16,7 @@ import {
   requestOf,
   SAMPLE,
   urlDecode,
-} from './nacos-kit.js';
+} from '../../support/transports/nacos.js';
 
 /** Requests with missing parts, or with a body that is not gzip. */
 const UNREADABLE = ['get-datum-err400-0', 'post-vote-err400-0', 'post-beat-err500-0'];

@@ -6,8 +6,8 @@ import { RawHttpClient } from '../../../src/transports/http/client.js';
 import { exchange, post } from '../../stress/fuzz/raw.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { PatientClock } from '../../support/patient-clock.js';
-import { type Answer, BASE, type Recording, SAMPLE, send } from './nacos-kit.js';
-import { freeAddress } from './ports.js';
+import { freeAddress } from '../../support/ports.js';
+import { type Answer, BASE, type Recording, SAMPLE, send } from '../../support/transports/nacos.js';
 
 const META = 'com.alibaba.nacos.naming.domains.meta.public##DEFAULT_GROUP@@a';
 const LIST = 'com.alibaba.nacos.naming.iplist.public##DEFAULT_GROUP@@a';

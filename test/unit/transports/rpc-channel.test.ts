@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { type Frame, RpcChannel } from '../../../src/transports/shared/rpc-channel.js';
-import { answerPeer, PEER, rejection } from './http-kit.js';
+import { answerPeer, PEER, rejection } from '../../support/transports/http.js';
 
 function conversation() {
   const sent: Frame[] = [];

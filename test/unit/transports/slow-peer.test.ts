@@ -13,8 +13,18 @@ import {
 } from '../../../src/transports/http/request-limiter.js';
 import { type BusListener, type BusMessage, BusTransport } from '../../../src/transports/shared/bus.js';
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
-import { answerPeer, ask, cleanups, client, listening, PEER, rejection, SNAPSHOT, TYPE } from './http-kit.js';
-import { peer } from './websocket-kit.js';
+import {
+  answerPeer,
+  ask,
+  cleanups,
+  client,
+  listening,
+  PEER,
+  rejection,
+  SNAPSHOT,
+  TYPE,
+} from '../../support/transports/http.js';
+import { peer } from '../../support/transports/websocket.js';
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval'] });

@@ -1,8 +1,16 @@
 import * as http from 'node:http';
 import { describe, expect, test, vi } from 'vitest';
 import { MessageSigner } from '../../../src/transports/websocket/message-signer.js';
-import { answerPeer, listening, member, PEER, rejection, SECRET, SNAPSHOT } from './http-kit.js';
-import { dialed, introduction, peer, peerViaProxy } from './websocket-kit.js';
+import {
+  answerPeer,
+  listening,
+  member,
+  PEER,
+  rejection,
+  SECRET,
+  SNAPSHOT,
+} from '../../support/transports/http.js';
+import { dialed, introduction, peer, peerViaProxy } from '../../support/transports/websocket.js';
 
 const KEY = Buffer.alloc(32, 7);
 

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { expect, test, vi } from 'vitest';
 import { MessageBudget } from '../../../src/transports/websocket/message-budget.js';
-import { cleanups, PEER, SNAPSHOT } from './http-kit.js';
-import { dialed, introduction, peer } from './websocket-kit.js';
+import { cleanups, PEER, SNAPSHOT } from '../../support/transports/http.js';
+import { dialed, introduction, peer } from '../../support/transports/websocket.js';
 
 const MIB = 1_048_576;
 const OPTIONS = { bodyLimitBytes: 70_000, pingMs: 600_000 };

@@ -2,8 +2,8 @@ import { RaftNode } from 'raftbeat';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { expect, test } from 'vitest';
 import { PatientClock } from '../../support/patient-clock.js';
-import { cleanups } from './http-kit.js';
-import { freeAddresses } from './ports.js';
+import { freeAddresses } from '../../support/ports.js';
+import { cleanups } from '../../support/transports/http.js';
 
 test('a WebSocket cluster elects a leader, replicates, transfers leadership and fails over', async () => {
   const clock = new PatientClock();

@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import * as http from 'node:http';
 import { describe, expect, test } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
-import { cleanups, listening, PEER, rejection, SNAPSHOT } from './http-kit.js';
-import { dialed, introduction, next, peer } from './websocket-kit.js';
+import { cleanups, listening, PEER, rejection, SNAPSHOT } from '../../support/transports/http.js';
+import { dialed, introduction, next, peer } from '../../support/transports/websocket.js';
 
 /** Ids that sort before and after any address. The connection dialed by the smaller id wins. */
 const LESSER = '!';

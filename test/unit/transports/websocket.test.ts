@@ -9,10 +9,19 @@ import type { Receive } from '../../../src/runtime/transport.js';
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
 import type { RaftReply } from '../../../src/wire/replies.js';
 import { PATIENCE_MS } from '../../support/patience.js';
-import { answerPeer, cleanups, listening, PEER, rejection, SNAPSHOT, send, state } from './http-kit.js';
-import { freeAddress } from './ports.js';
-import { proxyTo } from './proxy.js';
-import { dialed, introduction, next, peer, peerViaProxy } from './websocket-kit.js';
+import { freeAddress } from '../../support/ports.js';
+import {
+  answerPeer,
+  cleanups,
+  listening,
+  PEER,
+  rejection,
+  SNAPSHOT,
+  send,
+  state,
+} from '../../support/transports/http.js';
+import { proxyTo } from '../../support/transports/proxy.js';
+import { dialed, introduction, next, peer, peerViaProxy } from '../../support/transports/websocket.js';
 
 const HOLD: RaftRequest = { type: 'hold', ip: 'client', wait: true };
 

@@ -18,8 +18,8 @@ import {
   decodeVote,
 } from '../../../src/wire/decode.js';
 import { decodeNacosDatumsReply, MAX_DATUMS } from '../../../src/wire/nacos.js';
-import { type Decode, objection } from '../node/messages.js';
-import { peer } from '../node/virtual.js';
+import { type Decode, objection } from '../../support/messages.js';
+import { peer } from '../../support/virtual/requests.js';
 
 type Draft = Record<string, unknown>;
 

@@ -7,8 +7,8 @@ import {
   MAX_GROUP_REQUESTS,
   MAX_GROUPS,
 } from '../../../src/wire/groups.js';
-import { arbitraryRequest, objection, SEED } from '../node/messages.js';
-import { peer } from '../node/virtual.js';
+import { arbitraryRequest, objection, SEED } from '../../support/messages.js';
+import { peer } from '../../support/virtual/requests.js';
 
 const LED = { group: 'g', term: 3 };
 const BEATS = {

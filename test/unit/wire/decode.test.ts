@@ -12,7 +12,7 @@ import {
   decodeVoteReply,
 } from '../../../src/wire/decode.js';
 import { MAX_DATUMS } from '../../../src/wire/nacos.js';
-import { arbitraryPeer, arbitraryRequest, SEED } from '../node/messages.js';
+import { arbitraryPeer, arbitraryRequest, SEED } from '../../support/messages.js';
 
 type Decode = (raw: unknown) => unknown;
 

@@ -1,5 +1,5 @@
 // Runs 1,000 seeds outside the test runner, whose module loader slows them down, and prints the total number of leaderships.
-import { runChaos } from '../../unit/replicas/chaos.js';
+import { runChaos } from '../../support/replicas/chaos.js';
 
 let leaderships = 0;
 for (let seed = 1; seed <= 1_000; seed++)

@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { buildProgram } from '../../support/bundled.js';
 import { compiled } from '../../support/compiled.js';
-import type { RuleName } from '../../unit/replicas/rules.js';
+import type { RuleName } from '../../support/replicas/rules.js';
 
 test('1,000 simulated runs with clock drift, pauses, partitions and crashes are safe and recover', async () => {
   const program = await compiled(new URL('seeds.ts', import.meta.url));
@@ -140,7 +140,7 @@ const MUTANTS: readonly Mutant[] = [
 ];
 
 test.each(MUTANTS)('removing rule %i fails "%s"', async (rule, caughtBy, file, find, replace) => {
-  const source = new URL('../../unit/replicas/rules.ts', import.meta.url);
+  const source = new URL('../../support/replicas/rules.ts', import.meta.url);
   const built = new URL(`../../../node_modules/.cache/raftbeat/replicas/rule-${rule}.mjs`, import.meta.url);
   await buildProgram(fileURLToPath(source), fileURLToPath(built), [
     { file: `replicas/${file}.ts`, find, replace },

@@ -2,7 +2,8 @@ import { type RaftMetrics, RaftNode } from 'raftbeat';
 import { formatReport, simulate } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
 import { SimRandom } from '../../../src/testing/sim/random.js';
-import { L, Lab, type Peer } from '../../unit/node/virtual.js';
+import { L } from '../../support/constants.js';
+import { NodeCluster, type Peer } from '../../support/virtual/node-cluster.js';
 
 test('the simulator catches health that overstates the failures tolerated', async () => {
   class Optimist extends RaftNode {
@@ -24,13 +25,17 @@ test.each(Array.from({ length: 40 }, (_, seed) => seed))(
   async (seed) => {
     const random = new SimRandom(seed, 'health');
     const ips = Array.from({ length: random.pick([3, 4, 5, 7]) }, (_, at) => `n${at}:1`);
-    const lab = new Lab(ips, { registry: true, readmit: random.chance(0.5), random: () => random.next() });
-    const { followers } = await lab.elect();
-    await lab.advance(L);
+    const cluster = new NodeCluster(ips, {
+      registry: true,
+      readmit: random.chance(0.5),
+      random: () => random.next(),
+    });
+    const { followers } = await cluster.elect();
+    await cluster.advance(L);
     const failed = new Set<Peer>();
     const fail = (peer: Peer): void => {
       failed.add(peer);
-      lab.network.isolate(peer.ip);
+      cluster.network.isolate(peer.ip);
     };
     for (const peer of followers) {
       if (random.chance(0.2)) fail(peer);
@@ -40,18 +45,18 @@ test.each(Array.from({ length: 40 }, (_, seed) => seed))(
         await peer.node.start();
       }
     }
-    await lab.advance(10 * L);
+    await cluster.advance(10 * L);
 
-    const findLeader = () => lab.peers.find(({ node }) => node.isLeader());
+    const findLeader = () => cluster.peers.find(({ node }) => node.isLeader());
     for (let left = findLeader()?.node.metrics().health.failuresTolerated ?? -1; left >= 0; left--) {
       const leader = findLeader();
       expect(leader?.node.metrics().health.failuresTolerated).toBe(left);
       fail(leader as Peer);
-      await lab.advance(6 * L);
+      await cluster.advance(6 * L);
     }
 
-    expect(lab.leaders).toEqual([]);
-    const running = lab.peers.filter((peer) => !failed.has(peer));
+    expect(cluster.leaders).toEqual([]);
+    const running = cluster.peers.filter((peer) => !failed.has(peer));
     const wiped = running.filter(({ store }) => store.state === null || store.state.learner !== undefined);
     const idsOf = (peers: Iterable<Peer>) => [...peers].map(({ ip }) => ip).sort();
     for (const { node } of running) {

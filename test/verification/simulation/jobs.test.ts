@@ -2,8 +2,8 @@ import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { describe, expect, test } from 'vitest';
 import { JobRunner } from '../../../src/runtime/jobs/job-runner.js';
 import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.js';
-import { forbidUnhandledRejections } from '../../unit/node/virtual.js';
-import { PEER_CLUSTERS } from '../../unit/runtime/jobs/clusters.js';
+import { PEER_CLUSTERS } from '../../support/jobs/clusters.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
 import { type Plant, planted, wrong } from '../seeded-bugs/wrong.js';
 import { JobSimulation } from './job-simulation.js';
 

@@ -19,7 +19,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type BuildOptions, build } from 'esbuild';
 import { build as rolldown } from 'rolldown';
-import { freeAddresses } from '../../../unit/transports/ports.js';
+import { freeAddresses } from '../../../support/ports.js';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const INSTALL = ['install', '--no-audit', '--no-fund', '--silent'] as const;

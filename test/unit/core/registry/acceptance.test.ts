@@ -1,11 +1,19 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, L, peer } from '../cluster.js';
-import { refusal } from '../support.js';
-import { Bench, batch, contents, disk, put, rev, said } from './support.js';
+import { A, B, C, L, peer } from '../../../support/core/cluster.js';
+import { refusal } from '../../../support/core/helpers.js';
+import {
+  batch,
+  contents,
+  disk,
+  formatReply,
+  put,
+  RegistryFixture,
+  rev,
+} from '../../../support/core/registry.js';
 
 /** A follower whose base is at 1/2 and whose tail is 1/3 1/4. */
-function follower(): Bench {
-  const bench = new Bench({ stored: disk(1, '1/1 1/2 1/3 1/4') });
+function follower(): RegistryFixture {
+  const bench = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4') });
   bench.beat(1, '1/4', '', { committed: '1/2' });
   expect([bench.base, bench.tail]).toEqual(['1/2', '1/3 1/4']);
   return bench;
@@ -13,20 +21,20 @@ function follower(): Bench {
 
 describe('acceptance 1: the term', () => {
   test('batches of a lower term are rejected and change nothing', () => {
-    const bench = new Bench({ stored: disk(3, '1/1') });
+    const bench = new RegistryFixture({ stored: disk(3, '1/1') });
     expect(refusal(() => bench.beat(2, '1/1', '2/2')).code).toBe('OUT_OF_DATE');
     expect(bench.last).toBe('1/1');
   });
 
   test('a leader accepts batches of a higher term, and no longer leads', () => {
-    const bench = new Bench({ stored: disk(1, '1/1') });
+    const bench = new RegistryFixture({ stored: disk(1, '1/1') });
     bench.lead();
-    expect(said(bench.beat(9, '1/1', '9/2', { committed: '9/2' }))).toBe('ok 9/2, base 9/2, last 9/2');
+    expect(formatReply(bench.beat(9, '1/1', '9/2', { committed: '9/2' }))).toBe('ok 9/2, base 9/2, last 9/2');
     expect([bench.host.self.state, bench.host.self.term]).toEqual(['FOLLOWER', 9]);
   });
 
   test('the adopted term is durable before the answer leaves', () => {
-    const bench = new Bench({ stored: disk(1) });
+    const bench = new RegistryFixture({ stored: disk(1) });
     bench.beat(5, '0/0', '5/1');
     expect([bench.host.disk?.term, bench.kept]).toEqual([5, '5/1']);
   });
@@ -35,17 +43,17 @@ describe('acceptance 1: the term', () => {
 describe('acceptance 2: prev precedes the snapshot', () => {
   test('skips batches that the snapshot covers and appends the rest', () => {
     const bench = follower();
-    expect(said(bench.beat(1, '0/0', '1/1 1/2 1/3 1/4 1/5'))).toBe('ok 1/5, base 1/2, last 1/5');
+    expect(formatReply(bench.beat(1, '0/0', '1/1 1/2 1/3 1/4 1/5'))).toBe('ok 1/5, base 1/2, last 1/5');
   });
 
   test('reports the snapshot as the match if all batches are older', () => {
-    expect(said(follower().beat(1, '0/0', '1/1'))).toBe('ok 1/2, base 1/2, last 1/4');
+    expect(formatReply(follower().beat(1, '0/0', '1/1'))).toBe('ok 1/2, base 1/2, last 1/4');
   });
 
   test('accepts a prev that is no longer in the history', () => {
-    const bench = new Bench({ stored: disk(1, '1/1 1/2') });
+    const bench = new RegistryFixture({ stored: disk(1, '1/1 1/2') });
     bench.beat(1, '1/2', '', { committed: '1/2' });
-    expect(said(bench.beat(2, '0/0'))).toBe('ok 1/2, base 1/2, last 1/2');
+    expect(formatReply(bench.beat(2, '0/0'))).toBe('ok 1/2, base 1/2, last 1/2');
   });
 
   test("asserts that the batch at the snapshot's position matches it", () => {
@@ -61,30 +69,30 @@ describe('acceptance 3: prev', () => {
     { what: 'of another term at the seq of the base', prev: '2/2', batches: '2/3' },
   ])('rejects a prev $what without side effects', ({ prev, batches }) => {
     const bench = follower();
-    expect(said(bench.beat(2, prev, batches, { committed: '2/5' }))).toBe('no, base 1/2, last 1/4');
+    expect(formatReply(bench.beat(2, prev, batches, { committed: '2/5' }))).toBe('no, base 1/2, last 1/4');
     expect([bench.base, bench.tail, bench.kept]).toEqual(['1/2', '1/3 1/4', '1/3 1/4']);
   });
 
   test("accepts the snapshot's revision", () => {
-    expect(said(follower().beat(1, '1/2'))).toBe('ok 1/2, base 1/2, last 1/4');
+    expect(formatReply(follower().beat(1, '1/2'))).toBe('ok 1/2, base 1/2, last 1/4');
   });
 });
 
 describe('acceptance 4: the batches', () => {
   test('keeps matching batches and those that follow', () => {
     const bench = follower();
-    expect(said(bench.beat(1, '1/2', '1/3'))).toBe('ok 1/3, base 1/2, last 1/4');
+    expect(formatReply(bench.beat(1, '1/2', '1/3'))).toBe('ok 1/3, base 1/2, last 1/4');
     expect([bench.tail, bench.kept]).toEqual(['1/3 1/4', '1/3 1/4']);
   });
 
   test('truncates the log at a conflict', () => {
-    const bench = new Bench({ stored: disk(1, '1/1 1/2 1/3 1/4') });
-    expect(said(bench.beat(2, '1/1', '1/2 2/3'))).toBe('ok 2/3, base 0/0, last 2/3');
+    const bench = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4') });
+    expect(formatReply(bench.beat(2, '1/1', '1/2 2/3'))).toBe('ok 2/3, base 0/0, last 2/3');
     expect([bench.tail, bench.kept]).toEqual(['1/1 1/2 2/3', '1/1 1/2 2/3']);
   });
 
   test('detects conflicts by term, not by content', () => {
-    const bench = new Bench({ stored: disk(1, [batch('1/1', put('k', 'old', 1))]) });
+    const bench = new RegistryFixture({ stored: disk(1, [batch('1/1', put('k', 'old', 1))]) });
     bench.beat(2, '0/0', [batch('2/1', put('k', 'new', 1))], { committed: '2/1' });
     expect(contents(bench.host)).toEqual({ k: 'new@1' });
   });
@@ -96,7 +104,7 @@ describe('acceptance 4: the batches', () => {
   test('a delayed message truncates nothing', () => {
     const bench = follower();
     bench.beat(2, '1/4', '2/5 2/6 2/7');
-    expect(said(bench.beat(2, '1/4', '2/5'))).toBe('ok 2/5, base 1/2, last 2/7');
+    expect(formatReply(bench.beat(2, '1/4', '2/5'))).toBe('ok 2/5, base 1/2, last 2/7');
   });
 
   test('never truncates committed batches', () => {
@@ -104,7 +112,9 @@ describe('acceptance 4: the batches', () => {
   });
 
   test('truncated removals do not raise stampFloor', () => {
-    const bench = new Bench({ stored: disk(1, [batch('1/1', { key: 'k', value: null, timestamp: 40 })]) });
+    const bench = new RegistryFixture({
+      stored: disk(1, [batch('1/1', { key: 'k', value: null, timestamp: 40 })]),
+    });
     expect(bench.datums.stampFloor).toBe(40);
     bench.beat(2, '0/0', '2/1');
     expect([bench.datums.stampFloor, bench.datums.newest('k')]).toEqual([0, null]);
@@ -113,17 +123,17 @@ describe('acceptance 4: the batches', () => {
 
 describe('acceptance 5: match', () => {
   test('is the last batch of the message, not the end of the tail', () => {
-    expect(said(follower().beat(1, '1/2', '1/3'))).toContain('ok 1/3');
+    expect(formatReply(follower().beat(1, '1/2', '1/3'))).toContain('ok 1/3');
   });
 
   test('is prev when there are no batches', () => {
-    expect(said(follower().beat(1, '1/3'))).toContain('ok 1/3');
+    expect(formatReply(follower().beat(1, '1/3'))).toContain('ok 1/3');
   });
 });
 
 describe('acceptance 6: save, apply, reply', () => {
   test('saves the term, truncation and new batches together', () => {
-    const bench = new Bench({ stored: disk(1, '1/1 1/2') });
+    const bench = new RegistryFixture({ stored: disk(1, '1/1 1/2') });
     bench.beat(2, '1/1', '');
     bench.host.diskStalls = true;
     bench.beat(2, '1/1', '2/2 2/3');
@@ -133,7 +143,7 @@ describe('acceptance 6: save, apply, reply', () => {
   });
 
   test('replies only after the save is durable', () => {
-    const bench = new Bench({ stored: disk(1) });
+    const bench = new RegistryFixture({ stored: disk(1) });
     bench.cluster.loses = () => false;
     const answers: unknown[] = [];
     bench.cluster.start(B, disk(1), { registry: undefined });
@@ -160,7 +170,7 @@ describe('acceptance 6: save, apply, reply', () => {
   });
 
   test('notifies listeners and the store of a commit only after the save', () => {
-    const bench = new Bench({ stored: disk(1) });
+    const bench = new RegistryFixture({ stored: disk(1) });
     bench.host.diskStalls = true;
     bench.beat(1, '0/0', [batch('1/1', put('k', 1, 1))], { committed: '1/1' });
     expect(bench.host.stalled.map(({ type }) => type)).toEqual(['save', 'save', 'fold', 'changes']);
@@ -168,7 +178,7 @@ describe('acceptance 6: save, apply, reply', () => {
   });
 
   test('skips notifications for empty batches and unchanged commit points', () => {
-    const bench = new Bench({ stored: disk(1) });
+    const bench = new RegistryFixture({ stored: disk(1) });
     bench.host.diskStalls = true;
     for (let number = 0; number < 2; number++) bench.beat(1, '0/0', '1/1', { committed: '1/1' });
     const told = bench.host.stalled.filter(({ type }) => type !== 'save');
@@ -196,20 +206,20 @@ describe('acceptance 6: save, apply, reply', () => {
   test('a delayed message does not roll back the commit point', () => {
     const bench = follower();
     bench.beat(1, '1/4', '', { committed: '1/4' });
-    expect(said(bench.beat(1, '1/4', '', { committed: '1/2' }))).toBe('ok 1/4, base 1/4, last 1/4');
+    expect(formatReply(bench.beat(1, '1/4', '', { committed: '1/2' }))).toBe('ok 1/4, base 1/4, last 1/4');
   });
 
   test('compares commit points by seq, not by term', () => {
-    const bench = new Bench({ stored: disk(5, '1/1 1/2') });
+    const bench = new RegistryFixture({ stored: disk(5, '1/1 1/2') });
     expect(bench.beat(5, '1/2', '', { committed: '5/1' }).base).toEqual(rev('1/1'));
-    const other = new Bench({ stored: disk(5, '4/1 4/2') });
+    const other = new RegistryFixture({ stored: disk(5, '4/1 4/2') });
     expect(other.beat(6, '4/2', '6/3', { committed: '4/2' }).base).toEqual(rev('4/2'));
   });
 });
 
 describe('a restart', () => {
   test('recovers acknowledged batches that the store had not compacted', () => {
-    const bench = new Bench({ stored: disk(1) });
+    const bench = new RegistryFixture({ stored: disk(1) });
     bench.beat(1, '0/0', [batch('1/1', put('k', 'v', 1)), batch('1/2')], { committed: '1/1' });
     bench.cluster.restart(A);
     expect([bench.base, bench.tail, contents(bench.host)]).toEqual(['1/1', '1/2', { k: 'v@1' }]);
@@ -219,7 +229,7 @@ describe('a restart', () => {
     { written: 0, tail: '' },
     { written: 2, tail: '1/1' },
   ])('recovers all or none of an interrupted save: $written saves done', ({ written, tail }) => {
-    const bench = new Bench({ stored: disk(1) });
+    const bench = new RegistryFixture({ stored: disk(1) });
     bench.host.diskStalls = true;
     bench.beat(1, '0/0', '1/1');
     bench.cluster.restart(A, written);
@@ -227,10 +237,10 @@ describe('a restart', () => {
   });
 
   test('resumes replication where it stopped', () => {
-    const bench = new Bench({ stored: disk(1) });
+    const bench = new RegistryFixture({ stored: disk(1) });
     bench.beat(1, '0/0', '1/1 1/2');
     bench.cluster.restart(A);
-    expect(said(bench.beat(2, '1/2', '2/3', { from: C, committed: '1/2' }))).toBe(
+    expect(formatReply(bench.beat(2, '1/2', '2/3', { from: C, committed: '1/2' }))).toBe(
       'ok 2/3, base 1/2, last 2/3',
     );
     bench.cluster.run(L / 2);

@@ -2,34 +2,34 @@ import { RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { MEMBERS_KEY } from '../../../../src/core/registry/members.js';
 import type { KeysReply, ListedKey } from '../../../../src/core/registry/messages.js';
-import { A, B, C, Cluster, H, L, peer } from '../cluster.js';
-import { refusal } from '../support.js';
+import { A, B, C, CoreCluster, H, L, peer } from '../../../support/core/cluster.js';
+import { refusal } from '../../../support/core/helpers.js';
 import {
-  Bench,
   batch,
   contents,
   datumsOf,
   disk,
   drop,
+  formatReply,
   LIMITS,
   put,
+  RegistryFixture,
   rev,
   SMALL,
-  said,
   show,
   tailOf,
-} from './support.js';
+} from '../../../support/core/registry.js';
 
 const KEEP_LITTLE = { ...LIMITS, maxHistorySize: 1_000 };
 
 /** Returns a follower whose base is at 1/2 with `old` and `gone`, and whose tail is 1/3. */
-function follower(registry = LIMITS): Bench {
+function follower(registry = LIMITS): RegistryFixture {
   const tail = [
     batch('1/1', put('old', 'a', 1)),
     batch('1/2', put('gone', 'b', 1)),
     batch('1/3', put('x', 'c', 1)),
   ];
-  const bench = new Bench({ stored: disk(1, tail), registry });
+  const bench = new RegistryFixture({ stored: disk(1, tail), registry });
   bench.beat(1, '1/3', '', { committed: '1/2' });
   bench.host.changes.length = 0;
   bench.forget();
@@ -37,7 +37,7 @@ function follower(registry = LIMITS): Bench {
 }
 
 /** The leader reports that it is far ahead. */
-function behind(bench: Bench, catchUp = '2/9', term = 2): void {
+function behind(bench: RegistryFixture, catchUp = '2/9', term = 2): void {
   bench.beat(term, '0/0', '', { catchUp });
 }
 
@@ -49,19 +49,19 @@ const OLD: ListedKey = { key: 'old', revision: rev('1/1') };
 const NEW: ListedKey = { key: 'new', revision: rev('2/8') };
 const LIST: KeysReply = { at: rev('2/9'), stampFloor: 6, keys: [OLD, NEW], total: 2 };
 
-function list(bench: Bench, fields: Partial<KeysReply> = {}, place = 0, from = B): void {
+function list(bench: RegistryFixture, fields: Partial<KeysReply> = {}, place = 0, from = B): void {
   const reply = { ...LIST, ...fields };
   bench.give(() => bench.host.core.receivedKeys(from, place, reply, bench.cluster.now));
 }
 
 /** Replies to the latest request for values. */
-function values(bench: Bench, ...datums: readonly ReturnType<typeof datum>[]): void {
+function values(bench: RegistryFixture, ...datums: readonly ReturnType<typeof datum>[]): void {
   const asked = bench.requests('datums').at(-1)?.keys ?? [];
   const reply = { at: rev('2/9'), datums };
   bench.give(() => bench.host.core.receivedDatums(B, asked, reply, bench.cluster.now));
 }
 
-function asks(bench: Bench): readonly unknown[] {
+function asks(bench: RegistryFixture): readonly unknown[] {
   return bench.cluster.sent
     .map(({ request }) => request)
     .filter(({ type }) => type === 'keys' || type === 'datums')
@@ -112,7 +112,7 @@ describe('catching up 1: starting', () => {
   });
 
   test('the leader sends catchUp only to followers behind its history', () => {
-    const bench = new Bench({ registry: KEEP_LITTLE });
+    const bench = new RegistryFixture({ registry: KEEP_LITTLE });
     bench.lead();
     for (let number = 0; number < 40; number++) {
       bench.write({ key: 'k', value: JSON.stringify('x'.repeat(50)) });
@@ -133,8 +133,8 @@ describe('catching up 1: starting', () => {
 
 describe('catching up 2: the pinned snapshot', () => {
   /** Returns a leader with `count` keys, all committed. */
-  function leader(count: number, registry = LIMITS): Bench {
-    const bench = new Bench({ registry });
+  function leader(count: number, registry = LIMITS): RegistryFixture {
+    const bench = new RegistryFixture({ registry });
     bench.lead();
     bench.write(
       ...Array.from({ length: count }, (_, at) => ({ key: `k${at}`, value: JSON.stringify(`v${at}`) })),
@@ -143,7 +143,7 @@ describe('catching up 2: the pinned snapshot', () => {
     return bench;
   }
 
-  function keys(bench: Bench, at?: string, from = 0): KeysReply {
+  function keys(bench: RegistryFixture, at?: string, from = 0): KeysReply {
     return bench.give(() =>
       bench.host.core.listKeys(at === undefined ? undefined : rev(at), from, bench.cluster.now),
     );
@@ -183,7 +183,7 @@ describe('catching up 2: the pinned snapshot', () => {
   });
 
   test('limits each page to the message size', () => {
-    const bench = new Bench({ registry: { ...LIMITS, maxMessageSize: 3_500 } });
+    const bench = new RegistryFixture({ registry: { ...LIMITS, maxMessageSize: 3_500 } });
     bench.lead();
     bench.write(...[1, 2, 3, 4, 5].map((number) => ({ key: `${number}`.repeat(1_000), value: '1' })));
     bench.ack(B, bench.last);
@@ -340,7 +340,7 @@ describe('catching up 3: staging', () => {
     values(bench, datum('new', 'n', 1, '2/8'));
     expect([bench.base, bench.tail, bench.kept]).toEqual(['1/2', '1/3', '1/3']);
     expect([contents(bench.host), bench.host.changes]).toEqual([{ old: 'a@1', gone: 'b@1' }, []]);
-    expect(said(bench.beat(2, '1/3'))).toBe('ok 1/3, base 1/2, last 1/3');
+    expect(formatReply(bench.beat(2, '1/3'))).toBe('ok 1/3, base 1/2, last 1/3');
   });
 
   test('still votes according to its own log', () => {
@@ -562,13 +562,15 @@ describe('catching up 4: installing the snapshot', () => {
     const bench = follower();
     behind(bench);
     list(bench, { keys: [], total: 0 });
-    expect(said(bench.beat(2, '2/9', '2/10', { committed: '2/10' }))).toBe('ok 2/10, base 2/10, last 2/10');
+    expect(formatReply(bench.beat(2, '2/9', '2/10', { committed: '2/10' }))).toBe(
+      'ok 2/10, base 2/10, last 2/10',
+    );
   });
 });
 
 describe('a cluster', () => {
   test.each([3, 300])('catches up a returning node with %i keys while writes continue', (count) => {
-    const cluster = new Cluster([A, B, C], { registry: SMALL });
+    const cluster = new CoreCluster([A, B, C], { registry: SMALL });
     const first = cluster.elect();
     const last = cluster.ips.find((ip) => ip !== first) as string;
     cluster.run(H);
@@ -594,7 +596,7 @@ describe('a cluster', () => {
   });
 
   test('listeners receive the final values after a catch-up', () => {
-    const cluster = new Cluster([A, B, C], { registry: SMALL });
+    const cluster = new CoreCluster([A, B, C], { registry: SMALL });
     const first = cluster.elect();
     const last = cluster.ips.find((ip) => ip !== first) as string;
     cluster.write(first, { key: 'gone', value: '1' });

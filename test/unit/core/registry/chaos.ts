@@ -2,7 +2,7 @@ import { RaftError } from 'raftbeat';
 import type { RegistryOperation } from 'raftbeat/testing';
 import type { Base } from '../../../../src/core/registry/datum.js';
 import { REGISTRY_LIMITS } from '../../../../src/core/registry/limits.js';
-import { Cluster, type Host, L, type Result } from '../cluster.js';
+import { CoreCluster, type CoreNode, L, type Result } from '../../../support/core/cluster.js';
 
 /** Small limits, so that catch-ups and a full log are frequent. */
 const LIMITS = { ...REGISTRY_LIMITS, maxHistorySize: 800, maxMessageSize: 400, maxTailSize: 3_000 };
@@ -33,13 +33,13 @@ interface Operation {
 
 /** Injects every fault that section 4 tolerates, and checks the invariants after each event. */
 export class Chaos {
-  readonly cluster: Cluster;
+  readonly cluster: CoreCluster;
   readonly operations: Operation[] = [];
   readonly #random: () => number;
   /** The first snapshot seen at each revision. The next map records the first term seen at each seq. */
   readonly #bases = new Map<string, string>();
   readonly #terms = new Map<number, number>();
-  readonly #told = new WeakMap<Host, number>();
+  readonly #told = new WeakMap<CoreNode, number>();
   readonly #seen = new Set<string>();
   readonly #refused = new Set<string>();
   /** The newest acknowledged change of each key. */
@@ -50,7 +50,7 @@ export class Chaos {
 
   constructor(seed: number, ips: readonly string[]) {
     this.#random = randomFrom(seed);
-    this.cluster = new Cluster(ips, { registry: LIMITS, random: this.#random });
+    this.cluster = new CoreCluster(ips, { registry: LIMITS, random: this.#random });
     this.cluster.deadlineMs = L / 2;
     this.cluster.delays = () => this.#delays();
     this.cluster.watch = () => this.#check();
@@ -112,9 +112,9 @@ export class Chaos {
     else this.#read(host);
   }
 
-  #disks = new Map<string, ReturnType<Cluster['kill']>>();
+  #disks = new Map<string, ReturnType<CoreCluster['kill']>>();
 
-  #kill(host: Host): void {
+  #kill(host: CoreNode): void {
     const saves = host.stalled.filter(({ type }) => type === 'save').length;
     this.#disks.set(host.ip, this.cluster.kill(host.ip, Math.floor(this.#random() * (saves + 1))));
   }
@@ -125,13 +125,13 @@ export class Chaos {
     this.cluster.carryOut(ip);
   }
 
-  #resign(host: Host): void {
+  #resign(host: CoreNode): void {
     if (!host.core.isLeader(this.cluster.now)) return;
     host.core.resign(this.cluster.now);
     this.cluster.carryOut(host.ip);
   }
 
-  #write(host: Host): void {
+  #write(host: CoreNode): void {
     const key = this.#pick(KEYS);
     const stamp = host.core.datums?.get(key)?.timestamp ?? 0;
     const condition = this.#random() < 0.3 ? { ifTimestamp: stamp } : {};
@@ -167,7 +167,7 @@ export class Chaos {
       this.#end(operation, 'FAILED');
   }
 
-  #read(host: Host): void {
+  #read(host: CoreNode): void {
     if (host.self.state !== 'LEADER') return;
     const operation = this.#begin({ type: 'read', key: this.#pick(KEYS) }, host);
     this.cluster.read(host.ip, operation.key, (result) => {
@@ -179,7 +179,7 @@ export class Chaos {
     });
   }
 
-  #begin(what: Pick<Operation, 'type' | 'key' | 'value' | 'ifTimestamp'>, host: Host): Operation {
+  #begin(what: Pick<Operation, 'type' | 'key' | 'value' | 'ifTimestamp'>, host: CoreNode): Operation {
     const operation: Operation = { ...what, client: host.ip, call: ++this.#moment, return: null };
     this.operations.push(operation);
     return operation;
@@ -222,7 +222,7 @@ export class Chaos {
   }
 }
 
-function baseOf(host: Host): Base {
+function baseOf(host: CoreNode): Base {
   if (host.core.datums === null) throw new Error(`${host.ip} keeps no data`);
   return host.core.datums.view();
 }

@@ -1,12 +1,23 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, Cluster, D, E, H, L } from '../cluster.js';
-import { Bench, batch, contents, disk, LIMITS, put, rev, SMALL, show, tailOf } from './support.js';
+import { A, B, C, CoreCluster, D, E, H, L } from '../../../support/core/cluster.js';
+import {
+  batch,
+  contents,
+  disk,
+  LIMITS,
+  put,
+  RegistryFixture,
+  rev,
+  SMALL,
+  show,
+  tailOf,
+} from '../../../support/core/registry.js';
 
 const FIVE = [A, B, C, D, E];
 
 describe('commit', () => {
   test('needs a quorum, including the leader', () => {
-    const bench = new Bench({ members: FIVE });
+    const bench = new RegistryFixture({ members: FIVE });
     bench.lead();
     bench.ack(B, '2/1');
     expect(bench.base).toBe('0/0');
@@ -15,7 +26,7 @@ describe('commit', () => {
   });
 
   test('counts a duplicate acknowledgement once', () => {
-    const bench = new Bench({ members: FIVE });
+    const bench = new RegistryFixture({ members: FIVE });
     bench.lead();
     bench.ack(B, '2/1');
     bench.ack(B, '2/1');
@@ -23,7 +34,7 @@ describe('commit', () => {
   });
 
   test('an observer does not count', () => {
-    const cluster = new Cluster([A, B, C, { ip: D, observer: true }, { ip: E, observer: true }], {
+    const cluster = new CoreCluster([A, B, C, { ip: D, observer: true }, { ip: E, observer: true }], {
       registry: LIMITS,
     });
     const first = cluster.elect();
@@ -36,21 +47,21 @@ describe('commit', () => {
   });
 
   test("never commits an older term's batch by counting replicas", () => {
-    const bench = new Bench({ members: FIVE, stored: disk(1, '1/1 1/2') });
+    const bench = new RegistryFixture({ members: FIVE, stored: disk(1, '1/1 1/2') });
     bench.lead();
     for (const ip of [B, C, D, E]) bench.ack(ip, '1/2');
     expect(bench.base).toBe('0/0');
   });
 
   test('committing a batch from the current term commits all earlier ones', () => {
-    const bench = new Bench({ stored: disk(1, [batch('1/1', put('k', 'v', 1))]) });
+    const bench = new RegistryFixture({ stored: disk(1, [batch('1/1', put('k', 'v', 1))]) });
     bench.lead();
     bench.ack(B, '2/2');
     expect([bench.base, contents(bench.host)]).toEqual(['2/2', { k: 'v@1' }]);
   });
 
   test('only a new commit brings the next heartbeat forward, to a tenth of the interval', () => {
-    const bench = new Bench();
+    const bench = new RegistryFixture();
     bench.lead();
     const due = bench.host.core.nextDeadline();
     bench.cluster.run(H / 2);
@@ -64,7 +75,7 @@ describe('commit', () => {
   });
 
   test('the leader counts itself only for what it has saved', () => {
-    const bench = new Bench();
+    const bench = new RegistryFixture();
     bench.lead();
     bench.ack(B, '2/1');
     bench.host.diskStalls = true;
@@ -77,7 +88,7 @@ describe('commit', () => {
   });
 
   test("a quorum of followers commits without waiting for the leader's disk", () => {
-    const bench = new Bench();
+    const bench = new RegistryFixture();
     bench.lead();
     bench.host.diskStalls = true;
     bench.write({ key: 'k', value: '1' });
@@ -87,7 +98,7 @@ describe('commit', () => {
   });
 
   test('saves from before a truncation do not count for new batches', () => {
-    const bench = new Bench({ stored: disk(1, '1/1 1/2 1/3 1/4 1/5 1/6 1/7 1/8 1/9') });
+    const bench = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4 1/5 1/6 1/7 1/8 1/9') });
     bench.beat(2, '0/0', '', { catchUp: '2/4' });
     bench.give(() =>
       bench.host.core.receivedKeys(
@@ -111,7 +122,7 @@ describe('commit', () => {
   });
 
   test('notifies listeners on commit, before replying to callers', () => {
-    const bench = new Bench();
+    const bench = new RegistryFixture();
     bench.lead();
     const [id] = bench.write({ key: 'k', value: '"v"' });
     expect([bench.host.changes, contents(bench.host), bench.told(id)]).toEqual([[], {}, 'open']);
@@ -121,7 +132,7 @@ describe('commit', () => {
   });
 
   test('a single-node cluster commits what it has saved', () => {
-    const bench = new Bench({ members: [A] });
+    const bench = new RegistryFixture({ members: [A] });
     bench.host.diskStalls = true;
     const [id] = bench.write({ key: 'k', value: '1' });
     expect(bench.told(id)).toBe('open');
@@ -135,7 +146,7 @@ describe('a full log', () => {
   const value = JSON.stringify('x'.repeat(300));
 
   test('rejects writes with BUSY before saving, until there is room', () => {
-    const bench = new Bench({ registry: SMALL });
+    const bench = new RegistryFixture({ registry: SMALL });
     bench.lead();
     const ids = Array.from({ length: 12 }, (_, at) => bench.write({ key: `k${at}`, value })[0]);
     const outcomes = ids.map((id) => bench.told(id));
@@ -147,7 +158,7 @@ describe('a full log', () => {
   });
 
   test('also limits writes submitted together', () => {
-    const bench = new Bench({ registry: SMALL });
+    const bench = new RegistryFixture({ registry: SMALL });
     bench.lead();
     const ids = bench.write(...Array.from({ length: 50 }, (_, at) => ({ key: `k${at}`, value })));
     expect(ids.filter((id) => bench.told(id) === 'BUSY').length).toBeGreaterThan(40);
@@ -159,7 +170,7 @@ describe('five peers', () => {
   test("an older term's uncommitted batch can be replaced even if a quorum holds it", () => {
     // Figure 8 of the Raft paper: S1 leads term 2, S5 term 3, S1 term 4, and finally S5 wins again.
     const data = (term: number, tail: string) => disk(term, tail);
-    const cluster = new Cluster(FIVE, { registry: LIMITS }, data(3, '1/1'));
+    const cluster = new CoreCluster(FIVE, { registry: LIMITS }, data(3, '1/1'));
     cluster.loses = () => true;
     const restart = (ip: string, term: number, tail: string): void => {
       cluster.kill(ip);

@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest';
 import { accept } from '../../../../src/core/registry/acceptance.js';
 import { type Datums, sizeOf } from '../../../../src/core/registry/datums.js';
 import { MEMBERS_KEY } from '../../../../src/core/registry/members.js';
-import { refusal } from '../support.js';
-import { batch, drop, empties, holding, put, rev, seqs, show } from './support.js';
+import { refusal } from '../../../support/core/helpers.js';
+import { batch, drop, empties, holding, put, rev, seqs, show } from '../../../support/core/registry.js';
 
 function tailOf(datums: Datums): string {
   const tail = datums.after(datums.base.seq, Number.POSITIVE_INFINITY);

@@ -1,8 +1,8 @@
 import { RaftCore, RaftPeerSet, Registry } from 'raftbeat';
 import { expect, test } from 'vitest';
 import { encodeMembers, MEMBERS_KEY } from '../../../../src/core/registry/members.js';
-import { A, IN_USE } from '../cluster.js';
-import { rev } from './support.js';
+import { A, IN_USE } from '../../../support/core/cluster.js';
+import { rev } from '../../../support/core/registry.js';
 
 const MEMBERS = [{ ip: A, priority: 1, observer: false }];
 

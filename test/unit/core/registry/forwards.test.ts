@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { AnswerOutput } from '../../../../src/core/outputs.js';
 import { Forwards } from '../../../../src/core/registry/forwards.js';
-import { told } from './support.js';
+import { formatResult } from '../../../support/core/registry.js';
 
 /** The capacity of the outcome cache. */
 const MANY = 10_000;
@@ -9,7 +9,7 @@ const MANY = 10_000;
 /** The deduplicator of a leader in term 5, and its results as `id outcome`. */
 function leader() {
   const answers: string[] = [];
-  const forwards = new Forwards(({ id, result }) => answers.push(`${id} ${told(result)}`));
+  const forwards = new Forwards(({ id, result }) => answers.push(`${id} ${formatResult(result)}`));
   forwards.begin(5);
   return { forwards, answers };
 }
@@ -60,7 +60,7 @@ test.each([
 
 test('a process that never led treats every write as a possible duplicate', () => {
   const answers: string[] = [];
-  const forwards = new Forwards(({ id, result }) => answers.push(`${id} ${told(result)}`));
+  const forwards = new Forwards(({ id, result }) => answers.push(`${id} ${formatResult(result)}`));
   expect(forwards.isRepeated(1, forward(1, 1, 0))).toBe(true);
   expect(answers).toEqual(['1 OUTCOME_UNKNOWN']);
 });

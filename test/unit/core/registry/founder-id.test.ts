@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { SoleFounder } from '../../../../src/core/joining/sole-founder.js';
 import type { StoredMember } from '../../../../src/core/registry/members.js';
-import { A, B, C } from '../cluster.js';
-import { beat, refusal } from '../support.js';
-import { Bench, disk, holding, rev } from './support.js';
+import { A, B, C } from '../../../support/core/cluster.js';
+import { beat, refusal } from '../../../support/core/helpers.js';
+import { disk, holding, RegistryFixture, rev } from '../../../support/core/registry.js';
 
 const voter = (ip: string, founder?: number): StoredMember => ({
   ip,
@@ -64,7 +64,7 @@ test("yielding marks only the founder's entry", () => {
 
 test('a learner that replays a list in which it is the only voter keeps following its leader', () => {
   const log = listing([voter(A, 7)]).datums.after(0, Infinity);
-  const bench = new Bench({ stored: { ...disk(1, log), learner: 5 } as ReturnType<typeof disk> });
+  const bench = new RegistryFixture({ stored: { ...disk(1, log), learner: 5 } as ReturnType<typeof disk> });
   const data = { prev: rev('1/1'), batches: [], committed: rev('1/1'), membersRevision: rev('1/9') };
   // The leader's founder id was lost in a change that an older version made.
   const heartbeat = beat(B, 1, { data, founder: { ip: A, id: 0 } });
@@ -72,7 +72,9 @@ test('a learner that replays a list in which it is the only voter keeps followin
 });
 
 test('a member says why it rejects the leader of a second cluster', () => {
-  const bench = new Bench({ stored: disk(1, listing([voter(B, 7), voter(A)]).datums.after(0, Infinity)) });
+  const bench = new RegistryFixture({
+    stored: disk(1, listing([voter(B, 7), voter(A)]).datums.after(0, Infinity)),
+  });
   const heartbeat = beat(B, 9, { founder: { ip: B, id: 8 } });
   expect(refusal(() => bench.host.core.receivedBeat(heartbeat, bench.cluster.now))).toMatchObject({
     code: 'UNKNOWN_PEER',

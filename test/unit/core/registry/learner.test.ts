@@ -1,9 +1,9 @@
 import { RaftCore, RaftPeerSet, Registry, type StoredState } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { encodeMembers, MEMBERS_KEY, type StoredMember } from '../../../../src/core/registry/members.js';
-import { A, B, C, L, peer, TIMING } from '../cluster.js';
-import { beat, candidate, leaderOf, refusal } from '../support.js';
-import { put, rev } from './support.js';
+import { A, B, C, L, peer, TIMING } from '../../../support/core/cluster.js';
+import { beat, candidate, leaderOf, refusal } from '../../../support/core/helpers.js';
+import { put, rev } from '../../../support/core/registry.js';
 
 const voter = (ip: string): StoredMember => ({ ip, priority: 1, observer: false });
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { validateWrite } from '../../../../src/core/registry/limits.js';
-import { batch, drop, holding, LIMITS, put, rev } from './support.js';
+import { batch, drop, holding, LIMITS, put, rev } from '../../../support/core/registry.js';
 
 /** The size of a key of one character and a value whose JSON text has `length`. */
 const sizeWith = (length: number): number => 64 + 1 + length;

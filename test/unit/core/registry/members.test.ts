@@ -7,9 +7,9 @@ import {
   type MemberChange,
   type StoredMember,
 } from '../../../../src/core/registry/members.js';
-import { A, B, C, D, H, L, LEASE, peer } from '../cluster.js';
-import { beat, candidate, leaderOf, refusal } from '../support.js';
-import { ABC, Bench, disk, rev } from './support.js';
+import { A, B, C, D, H, L, LEASE, peer } from '../../../support/core/cluster.js';
+import { beat, candidate, leaderOf, refusal } from '../../../support/core/helpers.js';
+import { ABC, disk, RegistryFixture, rev } from '../../../support/core/registry.js';
 
 const voter = (ip: string): StoredMember => ({ ip, priority: 1, observer: false });
 const observer = (ip: string): StoredMember => ({ ip, priority: 1, observer: true });
@@ -17,19 +17,19 @@ const CHANGE = 77;
 const ADD_D = { action: 'add', ip: D } as const;
 
 /** A leader of term 2 whose own empty batch, 2/1, is committed. */
-function leader(members: readonly string[] = ABC): Bench {
-  const bench = new Bench({ members });
+function leader(members: readonly string[] = ABC): RegistryFixture {
+  const bench = new RegistryFixture({ members });
   bench.lead();
   for (const ip of bench.others) bench.ack(ip, '2/1');
   return bench;
 }
 
-function change(bench: Bench, what: MemberChange, term = bench.host.self.term): void {
+function change(bench: RegistryFixture, what: MemberChange, term = bench.host.self.term): void {
   bench.give(() => bench.host.core.changeMembers({ id: CHANGE, change: what, term }, bench.cluster.now));
 }
 
 /** Adds d:1 and has that committed, as batch 2/2. */
-function withD(): Bench {
+function withD(): RegistryFixture {
   const bench = leader();
   change(bench, ADD_D);
   for (const ip of [B, C]) bench.ack(ip, '2/2');
@@ -38,7 +38,7 @@ function withD(): Bench {
 }
 
 /** The learner `from` acknowledges a fresh heartbeat and the batches up to `match`. */
-function learns(bench: Bench, from: string, match: string): void {
+function learns(bench: RegistryFixture, from: string, match: string): void {
   const reply = { ...peer(from, { term: 2 }), requestTerm: 2, sentAt: bench.cluster.now, learner: 5 };
   const data = { ok: true, match: rev(match), base: rev(match), last: rev(match) };
   bench.give(() => bench.host.core.receivedBeatReply(from, { ...reply, data }, bench.cluster.now));
@@ -52,7 +52,7 @@ const listed = (members: readonly StoredMember[]) => ({
 
 /** Delivers a forwarded membership change and returns its outcome. */
 function forwarded(
-  bench: Bench,
+  bench: RegistryFixture,
   id: number,
   what: MemberChange,
   forward = { process: 7, number: 1, term: 2 },
@@ -168,14 +168,14 @@ describe('a membership change', () => {
   });
 
   test('is rejected before a batch of this leadership is committed', () => {
-    const bench = new Bench();
+    const bench = new RegistryFixture();
     bench.lead();
     expect(refusal(() => change(bench, ADD_D)).code).toBe('BUSY');
     expect(bench.host.core.peers.ips).toEqual(ABC);
   });
 
   test('is rejected by a peer that does not lead, and by the leader of another term', () => {
-    expect(refusal(() => change(new Bench(), ADD_D)).code).toBe('NOT_LEADER');
+    expect(refusal(() => change(new RegistryFixture(), ADD_D)).code).toBe('NOT_LEADER');
     expect(refusal(() => change(leader(), ADD_D, 1)).code).toBe('NOT_LEADER');
     expect(refusal(() => change(leader(), ADD_D, 3)).code).toBe('NOT_LEADER');
   });
@@ -200,7 +200,7 @@ describe('a membership change', () => {
   });
 
   test('is reverted by truncation', () => {
-    const bench = new Bench({ stored: disk(1) });
+    const bench = new RegistryFixture({ stored: disk(1) });
     bench.beat(2, '0/0', [listed([voter(A), voter(B)])]);
     expect(bench.host.core.peers.ips).toEqual([A, B]);
     bench.beat(3, '0/0', '3/1', { from: B });
@@ -208,7 +208,7 @@ describe('a membership change', () => {
   });
 
   test('survives a restart and overrides the members option', () => {
-    const bench = new Bench({ stored: disk(1) });
+    const bench = new RegistryFixture({ stored: disk(1) });
     bench.beat(2, '0/0', [listed([voter(A), voter(B), observer(D)])]);
     const again = bench.cluster.restart(A);
     again.core.tick(bench.cluster.now);
@@ -333,8 +333,8 @@ describe('a leader that removes itself', () => {
 });
 
 describe('a voter whose removal is uncommitted', () => {
-  function leaving(members = [voter(B), voter(C)]): Bench {
-    const bench = new Bench({ stored: disk(1) });
+  function leaving(members = [voter(B), voter(C)]): RegistryFixture {
+    const bench = new RegistryFixture({ stored: disk(1) });
     bench.beat(2, '0/0', [listed(members)]);
     bench.forget();
     return bench;
@@ -358,7 +358,7 @@ describe('a voter whose removal is uncommitted', () => {
   });
 
   test('stops campaigning once the removal commits', () => {
-    const bench = new Bench({ stored: disk(1) });
+    const bench = new RegistryFixture({ stored: disk(1) });
     bench.beat(2, '0/0', [listed([voter(B), voter(C)])], { committed: '2/1' });
     bench.cluster.run(10 * L);
     expect(bench.requests('vote')).toEqual([]);
@@ -367,8 +367,8 @@ describe('a voter whose removal is uncommitted', () => {
 
 describe('an observer that may have been promoted', () => {
   /** A node that lists itself as an observer, with an expired promise. */
-  function observing(): Bench {
-    const bench = new Bench({ stored: disk(1) });
+  function observing(): RegistryFixture {
+    const bench = new RegistryFixture({ stored: disk(1) });
     bench.beat(2, '0/0', [listed([observer(A), voter(B), voter(C)])], { committed: '2/1' });
     bench.cluster.run(2 * L);
     return bench;
@@ -398,7 +398,7 @@ describe('an observer that may have been promoted', () => {
 describe('a candidate known locally as an observer', () => {
   /** D, which A lists as an observer, requests A's vote with the member list revision `known`. */
   function asked(known: string | undefined, round: object): () => boolean {
-    const bench = new Bench({ stored: disk(1) });
+    const bench = new RegistryFixture({ stored: disk(1) });
     bench.beat(2, '0/0', [listed([...ABC.map(voter), observer(D)])], { committed: '2/1' });
     bench.cluster.run(2 * L);
     const news = known === undefined ? {} : { membersRevision: rev(known) };
@@ -420,7 +420,7 @@ describe('a candidate known locally as an observer', () => {
 
 describe('a peer of another cluster', () => {
   test('cannot capture a follower, even as a leader with a newer list', () => {
-    const bench = new Bench({ stored: disk(1) });
+    const bench = new RegistryFixture({ stored: disk(1) });
     bench.beat(2, '0/0', [listed(ABC.map(voter))], { committed: '2/1' });
     const { core } = bench.host;
     const data = { prev: rev('0/0'), batches: [], committed: rev('0/0'), membersRevision: rev('9/9') };
@@ -432,7 +432,7 @@ describe('a peer of another cluster', () => {
   });
 
   test('cannot depose the leader with the term in its rejection', () => {
-    const bench = new Bench();
+    const bench = new RegistryFixture();
     const term = bench.lead();
     const [request] = bench.requests('beat', B);
     const error = new RaftError('UNKNOWN_PEER', 'can not find peer', { term: 99 });
@@ -443,13 +443,13 @@ describe('a peer of another cluster', () => {
 
 describe('a peer omitted by an uncommitted member list', () => {
   /** A follower of c:1, which has begun to remove `ip`. */
-  function without(ip: string, committed = '0/0'): Bench {
-    const bench = new Bench({ stored: disk(1) });
+  function without(ip: string, committed = '0/0'): RegistryFixture {
+    const bench = new RegistryFixture({ stored: disk(1) });
     bench.beat(2, '0/0', [listed(ABC.filter((other) => other !== ip).map(voter))], { committed, from: C });
     return bench;
   }
 
-  const ask = (bench: Bench, ip: string, more: object) =>
+  const ask = (bench: RegistryFixture, ip: string, more: object) =>
     bench.give(() =>
       bench.host.core.receivedVote(
         { peer: candidate(ip, 3), revision: rev('2/2'), membersRevision: rev('0/0'), ...more },
@@ -496,7 +496,7 @@ describe('a peer omitted by an uncommitted member list', () => {
 
 describe('a leader whose removal is committed', () => {
   test('is still known to its followers, but gets no votes', () => {
-    const bench = new Bench({ stored: disk(1) });
+    const bench = new RegistryFixture({ stored: disk(1) });
     bench.beat(2, '0/0', [listed([voter(A), voter(C)])], { committed: '2/1' });
     bench.cluster.run(2 * L);
     const vote = { peer: candidate(B, 3), revision: rev('2/2'), membersRevision: rev('2/1') };
@@ -510,7 +510,7 @@ describe('an unknown peer', () => {
   const data = { prev: rev('0/0'), batches: [], committed: rev('0/0') };
 
   test('is accepted with a newer member list', () => {
-    const bench = new Bench({ stored: disk(1) });
+    const bench = new RegistryFixture({ stored: disk(1) });
     bench.give(() =>
       bench.host.core.receivedBeat(beat(D, 2, { data: { ...data, ...news } }), bench.cluster.now),
     );
@@ -518,7 +518,7 @@ describe('an unknown peer', () => {
   });
 
   test('has its state fetched and recorded as a former leader', () => {
-    const bench = new Bench({ stored: disk(1) });
+    const bench = new RegistryFixture({ stored: disk(1) });
     const { core } = bench.host;
     bench.give(() => core.receivedBeat(beat(D, 2, { data: { ...data, ...news } }), bench.cluster.now));
     bench.beat(3, '0/0');
@@ -527,20 +527,20 @@ describe('an unknown peer', () => {
   });
 
   test('receives a vote with a newer member list', () => {
-    const bench = new Bench({ stored: disk(1) });
+    const bench = new RegistryFixture({ stored: disk(1) });
     const vote = { peer: candidate(D, 2), ...news };
     expect(bench.give(() => bench.host.core.receivedVote(vote, bench.cluster.now)).granted).toBe(true);
   });
 
   test.each(['0/0', undefined])('is rejected without a newer member list: %s', (known) => {
-    const bench = new Bench({ stored: disk(1) });
+    const bench = new RegistryFixture({ stored: disk(1) });
     const vote = { peer: candidate(D, 2), ...(known === undefined ? {} : { membersRevision: rev(known) }) };
     const refused = refusal(() => bench.give(() => bench.host.core.receivedVote(vote, bench.cluster.now)));
     expect(refused.code).toBe('UNKNOWN_PEER');
   });
 
   test('cannot transfer leadership, because transfers carry no member list revision', () => {
-    const bench = new Bench({ stored: disk(1) });
+    const bench = new RegistryFixture({ stored: disk(1) });
     const order = { peer: leaderOf(D, 1) };
     const refused = refusal(() =>
       bench.give(() => bench.host.core.receivedTransfer(order, bench.cluster.now)),
@@ -551,7 +551,7 @@ describe('an unknown peer', () => {
 
 describe('a candidate', () => {
   test('sends its member list revision in pre-votes and votes', () => {
-    const bench = new Bench({ stored: disk(1, [listed([voter(A), voter(B), voter(C)])]) });
+    const bench = new RegistryFixture({ stored: disk(1, [listed([voter(A), voter(B), voter(C)])]) });
     bench.elect();
     for (const preVote of [true, undefined]) {
       const asked = bench.requests('vote').find((vote) => vote.preVote === preVote);

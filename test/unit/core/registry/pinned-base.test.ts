@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { sizeOf } from '../../../../src/core/registry/datums.js';
 import { PinnedBase } from '../../../../src/core/registry/pinned-base.js';
-import { refusal } from '../support.js';
-import { batch, empties, holding, put, rev } from './support.js';
+import { refusal } from '../../../support/core/helpers.js';
+import { batch, empties, holding, put, rev } from '../../../support/core/registry.js';
 
 describe('a pinned snapshot', () => {
   const IDLE = 100;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { Replication } from '../../../../src/core/registry/replication.js';
-import { A, B, Cluster, L } from '../cluster.js';
-import { batch, holding, LIMITS, rev, seqs, show } from './support.js';
+import { A, B, CoreCluster, L } from '../../../support/core/cluster.js';
+import { batch, holding, LIMITS, rev, seqs, show } from '../../../support/core/registry.js';
 
 describe('replication progress', () => {
   const answer = (match: string, fields = {}) => ({
@@ -38,7 +38,7 @@ describe('replication progress', () => {
   });
 
   test('is available only on the leader', () => {
-    const cluster = new Cluster([A, B], { registry: LIMITS });
+    const cluster = new CoreCluster([A, B], { registry: LIMITS });
     const leader = cluster.elect();
     cluster.run(L);
     const follower = leader === A ? B : A;

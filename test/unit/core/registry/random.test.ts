@@ -1,6 +1,6 @@
 import { checkLinearizable, type RegistryOperation } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, D, E } from '../cluster.js';
+import { A, B, C, D, E } from '../../../support/core/cluster.js';
 import { Chaos } from './chaos.js';
 
 /** Set `SEEDS` (count) and `SEED` (first) for a longer search. */

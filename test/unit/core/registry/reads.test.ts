@@ -1,15 +1,23 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, Cluster, H, L, LEASE } from '../cluster.js';
-import { refusal } from '../support.js';
-import { Bench, batch, contents, disk, LIMITS, put, told } from './support.js';
+import { A, B, C, CoreCluster, H, L, LEASE } from '../../../support/core/cluster.js';
+import { refusal } from '../../../support/core/helpers.js';
+import {
+  batch,
+  contents,
+  disk,
+  formatResult,
+  LIMITS,
+  put,
+  RegistryFixture,
+} from '../../../support/core/registry.js';
 
 describe('a linearizable read', () => {
   test('runs only on the leader', () => {
-    expect(refusal(() => new Bench().read('k')).code).toBe('NOT_LEADER');
+    expect(refusal(() => new RegistryFixture().read('k')).code).toBe('NOT_LEADER');
   });
 
   test('is answered at once within the lease', () => {
-    const bench = new Bench();
+    const bench = new RegistryFixture();
     bench.lead();
     bench.write({ key: 'k', value: '"v"' });
     bench.ack(B, bench.last);
@@ -17,7 +25,7 @@ describe('a linearizable read', () => {
   });
 
   test('does not see uncommitted writes', () => {
-    const bench = new Bench();
+    const bench = new RegistryFixture();
     bench.lead();
     bench.ack(B, '2/1');
     bench.write({ key: 'k', value: '"v"' });
@@ -25,7 +33,7 @@ describe('a linearizable read', () => {
   });
 
   test("waits until a batch from the leader's term is applied", () => {
-    const bench = new Bench({ stored: disk(1, [batch('1/1', put('k', 'v', 1))]) });
+    const bench = new RegistryFixture({ stored: disk(1, [batch('1/1', put('k', 'v', 1))]) });
     bench.lead();
     const id = bench.read('k');
     expect([bench.host.core.isLeader(bench.cluster.now), bench.told(id)]).toEqual([true, 'open']);
@@ -34,7 +42,7 @@ describe('a linearizable read', () => {
   });
 
   test('waits for the first lease', () => {
-    const bench = new Bench();
+    const bench = new RegistryFixture();
     bench.elect();
     const id = bench.read('k');
     expect(bench.told(id)).toBe('open');
@@ -43,7 +51,7 @@ describe('a linearizable read', () => {
   });
 
   test('waits for a valid lease even if a late reply commits the first batch', () => {
-    const bench = new Bench();
+    const bench = new RegistryFixture();
     bench.elect();
     const sentAt = bench.cluster.now;
     bench.cluster.run(LEASE + 20);
@@ -57,7 +65,7 @@ describe('a linearizable read', () => {
   });
 
   test('fails if leadership is lost first', () => {
-    const bench = new Bench();
+    const bench = new RegistryFixture();
     bench.lead();
     const id = bench.read('k');
     bench.beat(9, '0/0');
@@ -65,7 +73,7 @@ describe('a linearizable read', () => {
   });
 
   test('fails at the instant the lease expires', () => {
-    const bench = new Bench();
+    const bench = new RegistryFixture();
     bench.lead();
     bench.ack(B, '2/1');
     const start = bench.cluster.now;
@@ -76,7 +84,7 @@ describe('a linearizable read', () => {
   });
 
   test('fails if the lease expired during a system suspend', () => {
-    const bench = new Bench();
+    const bench = new RegistryFixture();
     bench.lead();
     bench.ack(B, '2/1');
     bench.host.core.wallClockGained(L);
@@ -84,7 +92,7 @@ describe('a linearizable read', () => {
   });
 
   test('never returns stale data from a partitioned leader', () => {
-    const cluster = new Cluster([A, B, C], { registry: LIMITS });
+    const cluster = new CoreCluster([A, B, C], { registry: LIMITS });
     const first = cluster.elect();
     cluster.write(first, { key: 'k', value: '1' });
     cluster.run(H);
@@ -98,7 +106,7 @@ describe('a linearizable read', () => {
         ...[...cluster.hosts.values()].map((host) => Number(contents(host)['k']?.split('@')[1])),
       );
       try {
-        const answer = told(cluster.host(first).answers.get(cluster.read(first, 'k')));
+        const answer = formatResult(cluster.host(first).answers.get(cluster.read(first, 'k')));
         if (answer.startsWith('read')) expect(answer.endsWith(`@${newest}`)).toBe(true);
       } catch (error) {
         expect(error).toMatchObject({ code: 'NOT_LEADER' });

@@ -9,27 +9,27 @@ import {
 import { NO_REVISION } from '../../../../src/core/revision.js';
 import { recover } from '../../../../src/runtime/store/recovery.js';
 import type { Stored } from '../../../../src/runtime/store/store.js';
-import { A, B, C, Cluster, D, E, H, IN_USE, L } from '../cluster.js';
-import { ABC, contents, datumsOf, LIMITS, told } from './support.js';
+import { A, B, C, CoreCluster, D, E, H, IN_USE, L } from '../../../support/core/cluster.js';
+import { ABC, contents, datumsOf, formatResult, LIMITS } from '../../../support/core/registry.js';
 
 const ABCDE = [A, B, C, D, E];
 /** The wall-clock time of the recovery. */
 const NOW = 1_800_000_000_000;
 
-function write(cluster: Cluster, key: string, value: string | null): void {
+function write(cluster: CoreCluster, key: string, value: string | null): void {
   const [leader = ''] = cluster.leaders;
   const id = cluster.write(leader, { key, value: value === null ? null : JSON.stringify(value) });
   cluster.runUntil(() => cluster.host(leader).answers.has(id));
-  expect(told(cluster.host(leader).answers.get(id))).toMatch(/^ok/);
+  expect(formatResult(cluster.host(leader).answers.get(id))).toMatch(/^ok/);
 }
 
-function change(cluster: Cluster, what: MemberChange): string {
+function change(cluster: CoreCluster, what: MemberChange): string {
   const [leader = ''] = cluster.leaders;
   const { core, answers, self } = cluster.host(leader);
   core.changeMembers({ id: -1, change: what, term: self.term }, cluster.now);
   cluster.carryOut(leader);
   cluster.runUntil(() => answers.has(-1));
-  const outcome = told(answers.get(-1));
+  const outcome = formatResult(answers.get(-1));
   answers.delete(-1);
   return outcome;
 }
@@ -45,9 +45,9 @@ function recovered(ip: string, stored: Stored | null): Stored {
 function without(
   members: readonly string[],
   lost: readonly string[],
-  before: (cluster: Cluster) => void,
-): Cluster {
-  const cluster = new Cluster(members, { registry: LIMITS });
+  before: (cluster: CoreCluster) => void,
+): CoreCluster {
+  const cluster = new CoreCluster(members, { registry: LIMITS });
   cluster.elect();
   before(cluster);
   for (const ip of lost) cluster.kill(ip);
@@ -96,7 +96,7 @@ describe('the survivor of a quorum loss', () => {
 
   test('becomes a voter if it was an observer', () => {
     const members = [{ ip: A, observer: true, priority: 0 }, B, C];
-    const cluster = new Cluster(members, { registry: LIMITS });
+    const cluster = new CoreCluster(members, { registry: LIMITS });
     cluster.elect();
     write(cluster, 'k', 'kept');
     cluster.run(L);

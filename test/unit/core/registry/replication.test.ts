@@ -1,11 +1,22 @@
 import { RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, Cluster, H, L } from '../cluster.js';
-import { Bench, batch, brings, contents, disk, put, rev, SMALL, show, tailOf } from './support.js';
+import { A, B, C, CoreCluster, H, L } from '../../../support/core/cluster.js';
+import {
+  batch,
+  contents,
+  disk,
+  formatBatches,
+  put,
+  RegistryFixture,
+  rev,
+  SMALL,
+  show,
+  tailOf,
+} from '../../../support/core/registry.js';
 
 /** A leader in term 2 with batches 1/1 to 1/5 and its own unacknowledged 2/6. */
-function leader(options: ConstructorParameters<typeof Bench>[0] = {}): Bench {
-  const bench = new Bench({ stored: disk(1, '1/1 1/2 1/3 1/4 1/5'), ...options });
+function leader(options: ConstructorParameters<typeof RegistryFixture>[0] = {}): RegistryFixture {
+  const bench = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4 1/5'), ...options });
   bench.lead();
   return bench;
 }
@@ -18,7 +29,7 @@ describe('a new leader', () => {
   });
 
   test('starts replicating from the previous end of its log', () => {
-    expect(brings(leader().sentTo(B))).toBe('1/5: 2/6');
+    expect(formatBatches(leader().sentTo(B))).toBe('1/5: 2/6');
   });
 });
 
@@ -46,11 +57,11 @@ describe('handling replies', () => {
     expect(bench.base).toBe('2/6');
     bench.forget();
     bench.cluster.run(H);
-    expect(brings(bench.sentTo(B))).toBe('2/6: ');
+    expect(formatBatches(bench.sentTo(B))).toBe('2/6: ');
   });
 
   test('ignores a reply from another term, even for the lease', () => {
-    const bench = new Bench({ stored: disk(1, '1/1') });
+    const bench = new RegistryFixture({ stored: disk(1, '1/1') });
     bench.elect();
     bench.ack(B, '2/2', { requestTerm: 1 });
     expect([bench.base, bench.host.core.isLeader(bench.cluster.now)]).toEqual(['0/0', false]);
@@ -98,7 +109,7 @@ describe('handling replies', () => {
     const bench = leader();
     bench.forget();
     bench.ack(B, '0/0', { ok: false, last: rev('1/3') });
-    expect(brings(bench.sentTo(B))).toBe('1/3: 1/4 1/5 2/6');
+    expect(formatBatches(bench.sentTo(B))).toBe('1/3: 1/4 1/5 2/6');
   });
 
   test.each(['9/9', '0/3', '2/5'])(
@@ -107,7 +118,7 @@ describe('handling replies', () => {
       const bench = leader();
       bench.forget();
       bench.ack(B, '0/0', { ok: false, last: rev(last), base: rev('1/2') });
-      expect(brings(bench.sentTo(B))).toBe('1/2: 1/3 1/4 1/5 2/6');
+      expect(formatBatches(bench.sentTo(B))).toBe('1/2: 1/3 1/4 1/5 2/6');
     },
   );
 
@@ -116,7 +127,7 @@ describe('handling replies', () => {
     bench.ack(B, '1/4');
     bench.forget();
     bench.ack(B, '0/0', { ok: false, last: rev('1/1') });
-    expect(brings(bench.sentTo(B))).toBe('1/4: 1/5 2/6');
+    expect(formatBatches(bench.sentTo(B))).toBe('1/4: 1/5 2/6');
     bench.ack(C, '2/6');
     expect(bench.base).toBe('2/6');
   });
@@ -127,7 +138,7 @@ describe('handling replies', () => {
     bench.forget();
     bench.ack(B, '0/0', { ok: false });
     expect(bench.sentTo(B).catchUp).toBeUndefined();
-    expect(brings(bench.sentTo(B))).toBe('0/0: 1/1 1/2 1/3 1/4 1/5 2/6');
+    expect(formatBatches(bench.sentTo(B))).toBe('0/0: 1/1 1/2 1/3 1/4 1/5 2/6');
   });
 
   test("ignores a match that is not in the leader's log", () => {
@@ -142,9 +153,9 @@ describe('handling replies', () => {
     const bench = leader({ stored: disk(1, batches), registry: SMALL });
     bench.forget();
     bench.ack(B, '0/0', { ok: false });
-    expect(brings(bench.sentTo(B))).toBe('0/0: 1/1');
+    expect(formatBatches(bench.sentTo(B))).toBe('0/0: 1/1');
     bench.ack(B, '1/1');
-    expect(brings(bench.sentTo(B))).toBe('1/1: 1/2');
+    expect(formatBatches(bench.sentTo(B))).toBe('1/1: 1/2');
   });
 
   test('the next write resends failed batches, but not those in flight', () => {
@@ -157,7 +168,7 @@ describe('handling replies', () => {
     bench.forget();
     bench.write({ key: 'k', value: '2' });
     expect(bench.requests('beat', C)).toEqual([]);
-    expect(brings(bench.sentTo(B))).toBe('1/5: 2/6 2/7 2/8');
+    expect(formatBatches(bench.sentTo(B))).toBe('1/5: 2/6 2/7 2/8');
   });
 
   test('holds back writes and membership changes while batches are in flight', () => {
@@ -176,7 +187,7 @@ describe('handling replies', () => {
   });
 
   test('a peer that does not lead sends nothing for a write', () => {
-    const bench = new Bench({ stored: disk(1, '1/1') });
+    const bench = new RegistryFixture({ stored: disk(1, '1/1') });
     bench.forget();
     const [id] = bench.write({ key: 'k', value: '1' });
     expect([bench.told(id), bench.cluster.sent]).toEqual(['NO_LEADER', []]);
@@ -186,13 +197,13 @@ describe('handling replies', () => {
     const bench = leader();
     bench.forget();
     bench.pass(2 * H);
-    expect(brings(bench.sentTo(B))).toBe('1/5: 2/6');
+    expect(formatBatches(bench.sentTo(B))).toBe('1/5: 2/6');
   });
 });
 
 describe('three peers', () => {
   test('a write is visible on every node within one heartbeat', () => {
-    const cluster = new Cluster([A, B, C], { registry: SMALL });
+    const cluster = new CoreCluster([A, B, C], { registry: SMALL });
     const first = cluster.elect();
     cluster.write(first, { key: 'k', value: '1' });
     cluster.run(H);
@@ -200,7 +211,7 @@ describe('three peers', () => {
   });
 
   test('a divergent log is truncated only from the first conflict', () => {
-    const cluster = new Cluster([A, B, C], { registry: SMALL });
+    const cluster = new CoreCluster([A, B, C], { registry: SMALL });
     const first = cluster.elect();
     cluster.run(H);
     cluster.isolate(first);

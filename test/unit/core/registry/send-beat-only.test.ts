@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, Cluster, H, Host, IN_USE, L } from '../cluster.js';
-import { Bench, brings, contents, LIMITS } from './support.js';
+import { A, B, C, CoreCluster, CoreNode, H, IN_USE, L } from '../../../support/core/cluster.js';
+import { contents, formatBatches, LIMITS, RegistryFixture } from '../../../support/core/registry.js';
 
-function quiet(): Cluster {
-  const cluster = new Cluster([A, B, C], { registry: LIMITS });
+function quiet(): CoreCluster {
+  const cluster = new CoreCluster([A, B, C], { registry: LIMITS });
   for (const ip of cluster.ips) cluster.core(ip).sendBeatOnly = true;
   return cluster;
 }
@@ -40,14 +40,14 @@ describe('sendBeatOnly', () => {
   });
 
   test('a lost write is retransmitted until it commits', () => {
-    const bench = new Bench();
+    const bench = new RegistryFixture();
     bench.host.core.sendBeatOnly = true;
     bench.lead();
     bench.ack(B, '2/1');
     bench.write({ key: 'k', value: '1' });
     bench.forget();
     bench.pass(4 * H);
-    expect(brings(bench.sentTo(B))).toBe('2/1: 2/2');
+    expect(formatBatches(bench.sentTo(B))).toBe('2/1: 2/2');
   });
 
   test('a follower that missed a write gets it with the next one', () => {
@@ -68,7 +68,7 @@ describe('sendBeatOnly', () => {
 
   test('is off by default, for both the registry and Nacos datums', () => {
     for (const options of [{ registry: LIMITS }, { rules: 'nacos' }] as const) {
-      const { core } = new Host(A, [A, B, C], IN_USE, options);
+      const { core } = new CoreNode(A, [A, B, C], IN_USE, options);
       expect(core.sendBeatOnly).toBe(false);
       core.sendBeatOnly = true;
       expect(core.sendBeatOnly).toBe(true);

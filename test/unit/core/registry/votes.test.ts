@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, Cluster, H, L, peer } from '../cluster.js';
-import { Bench, contents, disk, LIMITS, rev } from './support.js';
+import { A, B, C, CoreCluster, H, L, peer } from '../../../support/core/cluster.js';
+import { contents, disk, LIMITS, RegistryFixture, rev } from '../../../support/core/registry.js';
 
 function asked(last: string, preVote: boolean, tail = '1/1 2/2'): boolean {
-  const bench = new Bench({ stored: disk(2, tail) });
+  const bench = new RegistryFixture({ stored: disk(2, tail) });
   const vote = {
     peer: peer(B, { state: 'CANDIDATE', term: 3, voteFor: B }),
     revision: rev(last),
@@ -31,7 +31,7 @@ describe.each([
   });
 
   test('is requested with the last revision in the log', () => {
-    const bench = new Bench({ stored: disk(2, '1/1 2/2') });
+    const bench = new RegistryFixture({ stored: disk(2, '1/1 2/2') });
     bench.elect();
     const votes = bench.requests('vote').filter((vote) => (vote.preVote === true) === preVote);
     expect(votes[0]?.revision).toEqual(rev('2/2'));
@@ -40,7 +40,7 @@ describe.each([
 
 describe('elections', () => {
   test('a node that lacks an acknowledged write loses even if it campaigns first', () => {
-    const cluster = new Cluster([A, B, { ip: C, priority: 5 }], { registry: LIMITS });
+    const cluster = new CoreCluster([A, B, { ip: C, priority: 5 }], { registry: LIMITS });
     cluster.isolate(C);
     const first = cluster.elect();
     const id = cluster.write(first, { key: 'k', value: '1' });
@@ -56,7 +56,7 @@ describe('elections', () => {
   });
 
   test('an acknowledged write survives successive leader failures', () => {
-    const cluster = new Cluster([A, B, C], { registry: LIMITS });
+    const cluster = new CoreCluster([A, B, C], { registry: LIMITS });
     for (let number = 1; number <= 5; number++) {
       cluster.runUntil(() => cluster.leaders.length > 0);
       const first = cluster.leaders[0] as string;
@@ -70,7 +70,7 @@ describe('elections', () => {
   });
 
   test('resign picks the most up-to-date voter', () => {
-    const bench = new Bench();
+    const bench = new RegistryFixture();
     bench.lead();
     bench.ack(C, '2/1');
     bench.cluster.run(1);

@@ -1,22 +1,32 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, Cluster, H, L } from '../cluster.js';
-import { refusal } from '../support.js';
-import { Bench, batch, contents, disk, drop, LIMITS, put, show, tailOf } from './support.js';
+import { A, B, C, CoreCluster, H, L } from '../../../support/core/cluster.js';
+import { refusal } from '../../../support/core/helpers.js';
+import {
+  batch,
+  contents,
+  disk,
+  drop,
+  LIMITS,
+  put,
+  RegistryFixture,
+  show,
+  tailOf,
+} from '../../../support/core/registry.js';
 
 /** A leader of term 2 whose first batch is committed. */
-function leader(options: ConstructorParameters<typeof Bench>[0] = {}): Bench {
-  const bench = new Bench(options);
+function leader(options: ConstructorParameters<typeof RegistryFixture>[0] = {}): RegistryFixture {
+  const bench = new RegistryFixture(options);
   bench.lead();
   bench.ack(B, bench.last);
   return bench;
 }
 
 /** Commits all pending writes. */
-function commit(bench: Bench): void {
+function commit(bench: RegistryFixture): void {
   bench.ack(B, bench.last);
 }
 
-function step(bench: Bench): void {
+function step(bench: RegistryFixture): void {
   bench.beat(9, '0/0');
 }
 
@@ -42,7 +52,7 @@ describe('timestamps', () => {
 
   test("account for a former leader's uncommitted removal", () => {
     const stored = disk(1, [batch('1/1', put('k', 'old', 41)), batch('1/2', drop('k', 41))]);
-    const bench = new Bench({ stored });
+    const bench = new RegistryFixture({ stored });
     bench.lead();
     const [id] = bench.write({ key: 'k', value: '1' });
     commit(bench);
@@ -149,7 +159,7 @@ describe('compare-and-swap', () => {
 
   test("reports a conflict with inherited data only after this leader's first commit", () => {
     const stored = disk(1, [batch('1/1', put('k', 'v', 1))]);
-    const bench = new Bench({ stored });
+    const bench = new RegistryFixture({ stored });
     bench.beat(1, '1/1', '', { committed: '1/1' });
     bench.cluster.run(L);
     bench.lead();
@@ -178,13 +188,13 @@ describe('outcomes', () => {
   });
 
   test('a follower rejects writes', () => {
-    const bench = new Bench();
+    const bench = new RegistryFixture();
     const [id] = bench.write({ key: 'k', value: '1' });
     expect([bench.told(id), bench.last]).toEqual(['NO_LEADER', '0/0']);
   });
 
   test('a core without a registry rejects writes and reads', () => {
-    const bench = new Bench({ registry: undefined });
+    const bench = new RegistryFixture({ registry: undefined });
     expect(refusal(() => bench.write({ key: 'k', value: '1' })).code).toBe('UNSUPPORTED');
     expect(refusal(() => bench.read('k')).code).toBe('UNSUPPORTED');
   });
@@ -253,8 +263,8 @@ describe('outcomes', () => {
 
   test('an appended write gets OUTCOME_UNKNOWN if the leader resigns or loses its lease', () => {
     for (const end of [
-      (bench: Bench) => bench.give(() => bench.host.core.resign(bench.cluster.now)),
-      (bench: Bench) => bench.cluster.run(2 * L),
+      (bench: RegistryFixture) => bench.give(() => bench.host.core.resign(bench.cluster.now)),
+      (bench: RegistryFixture) => bench.cluster.run(2 * L),
     ]) {
       const bench = leader();
       const [id] = bench.write({ key: 'k', value: '1' });
@@ -264,7 +274,7 @@ describe('outcomes', () => {
   });
 
   test('the next leader may still commit a write after OUTCOME_UNKNOWN', () => {
-    const cluster = new Cluster([A, B, C], { registry: LIMITS });
+    const cluster = new CoreCluster([A, B, C], { registry: LIMITS });
     const first = cluster.elect();
     cluster.run(H);
     for (const ip of [A, B, C]) if (ip !== first) cluster.cut(ip, first);
@@ -283,7 +293,7 @@ describe('outcomes', () => {
   });
 
   test('each write is answered exactly once', () => {
-    const cluster = new Cluster([A, B, C], { registry: LIMITS });
+    const cluster = new CoreCluster([A, B, C], { registry: LIMITS });
     const first = cluster.elect();
     const counts = new Map<number, number>();
     for (let number = 0; number < 20; number++) {
@@ -337,7 +347,7 @@ describe('forwarded writes', () => {
   });
 
   test('a follower reports an unknown outcome, because an earlier process may have applied the write', () => {
-    const bench = new Bench();
+    const bench = new RegistryFixture();
     bench.beat(4, '0/0');
     expect(bench.told(bench.forward(1, 3, { key: 'k', value: '1' }))).toBe('OUTCOME_UNKNOWN');
   });

@@ -1,7 +1,8 @@
 import type { RaftError, RaftRequest } from 'raftbeat';
 import { expect, test } from 'vitest';
 import { DuplicateIdDetector } from '../../../../src/runtime/health/duplicate-id.js';
-import { settle, World } from '../../node/virtual.js';
+import { settle } from '../../../support/promises.js';
+import { World } from '../../../support/virtual/time.js';
 
 type Question = Extract<RaftRequest, { readonly type: 'peer' }>;
 

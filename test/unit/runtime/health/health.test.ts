@@ -3,17 +3,14 @@ import { describe, expect, test } from 'vitest';
 import type { HealthInput } from '../../../../src/runtime/health/cluster-view.js';
 import { healthOf } from '../../../../src/runtime/health/health.js';
 import type { MemberStatus } from '../../../../src/runtime/health/member-status.js';
+import { A, B, C, L } from '../../../support/constants.js';
+import { forbidUnhandledRejections } from '../../../support/promises.js';
 import {
-  A,
-  B,
-  C,
-  forbidUnhandledRejections,
-  L,
-  Lab,
-  type LabOptions,
+  NodeCluster,
+  type NodeClusterOptions,
   type Peer,
   smallNumbers,
-} from '../../node/virtual.js';
+} from '../../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
@@ -189,18 +186,18 @@ describe('with a registry', () => {
     await node.start();
   }
 
-  async function elected(options: LabOptions = {}) {
-    const lab = new Lab([A, B, C], { registry: true, random: smallNumbers(), ...options });
-    const roles = await lab.elect();
-    await lab.advance(L);
-    return { lab, ...roles };
+  async function elected(options: NodeClusterOptions = {}) {
+    const cluster = new NodeCluster([A, B, C], { registry: true, random: smallNumbers(), ...options });
+    const roles = await cluster.elect();
+    await cluster.advance(L);
+    return { cluster, ...roles };
   }
 
   test('a wiped voter does not count until it is readmitted', async () => {
-    const { lab, leader, followers } = await elected();
+    const { cluster, leader, followers } = await elected();
     const [victim] = followers;
     await wipe(victim);
-    await lab.until(() => victim.node.leader !== null);
+    await cluster.until(() => victim.node.leader !== null);
     expect(health(leader)).toMatchObject({
       ok: false,
       failuresTolerated: 0,
@@ -208,31 +205,31 @@ describe('with a registry', () => {
       nonVoting: [victim.ip],
     });
     expect(health(victim)).toMatchObject({ ok: false, nonVoting: [victim.ip] });
-    await lab.until(() => health(leader).failuresTolerated === 1);
+    await cluster.until(() => health(leader).failuresTolerated === 1);
     expect(victim.node.metrics().learning).toBe(false);
-    lab.network.isolate(leader.ip);
-    await lab.until(() => followers.some(({ node }) => node.isLeader()));
+    cluster.network.isolate(leader.ip);
+    await cluster.until(() => followers.some(({ node }) => node.isLeader()));
   });
 
   test('every node names the recovery command when a quorum has lost its data', async () => {
-    const { lab, followers } = await elected({ readmit: false });
+    const { cluster, followers } = await elected({ readmit: false });
     for (const follower of followers) await wipe(follower);
-    await lab.advance(6 * L);
-    for (const peer of lab.peers) {
+    await cluster.advance(6 * L);
+    for (const peer of cluster.peers) {
       expect(health(peer).nonVoting.toSorted()).toEqual(followers.map(({ ip }) => ip));
       expect(health(peer).text).toMatch(/No election can succeed.*raftbeat recover/);
     }
   });
 
   test('an observer in a new cluster has not lost its data', async () => {
-    const lab = new Lab([A, { ip: B, observer: true }], { stored: null, registry: true });
-    await lab.start();
-    await lab.until(() => lab.node(B).leader !== null, 20 * L);
-    await lab.advance(L);
-    expect([lab.node(B).metrics().learning, lab.node(A).metrics().peers[0]?.isLearner]).toEqual([
+    const cluster = new NodeCluster([A, { ip: B, observer: true }], { stored: null, registry: true });
+    await cluster.start();
+    await cluster.until(() => cluster.node(B).leader !== null, 20 * L);
+    await cluster.advance(L);
+    expect([cluster.node(B).metrics().learning, cluster.node(A).metrics().peers[0]?.isLearner]).toEqual([
       false,
       false,
     ]);
-    expect(lab.peers.map((peer) => health(peer).ok)).toEqual([true, true]);
+    expect(cluster.peers.map((peer) => health(peer).ok)).toEqual([true, true]);
   });
 });

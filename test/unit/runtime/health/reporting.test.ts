@@ -10,21 +10,12 @@ import {
 import { RaftHost } from 'raftbeat/host';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import type { RuntimeOptions } from '../../../../src/runtime/options.js';
-import { HostLab, namesOf } from '../../host/lab.js';
-import {
-  A,
-  B,
-  C,
-  forbidUnhandledRejections,
-  H,
-  L,
-  LEASE,
-  Network,
-  smallNumbers,
-  TestTransport,
-  TIMING,
-  World,
-} from '../../node/virtual.js';
+import { A, B, C, H, L, LEASE, TIMING } from '../../../support/constants.js';
+import { forbidUnhandledRejections } from '../../../support/promises.js';
+import { HostCluster, namesOf } from '../../../support/virtual/host-cluster.js';
+import { Network, TestTransport } from '../../../support/virtual/network.js';
+import { smallNumbers } from '../../../support/virtual/node-cluster.js';
+import { World } from '../../../support/virtual/time.js';
 
 forbidUnhandledRejections();
 afterEach(() => {
@@ -84,13 +75,13 @@ describe.each([
   }
 
   async function elected(options: Partial<RuntimeOptions> = {}) {
-    const lab = setUp();
+    const cluster = setUp();
     const members = [{ ip: A, priority: 2 }, B, C];
-    const add = (ip: string) => lab.add(ip, { members, ...options });
+    const add = (ip: string) => cluster.add(ip, { members, ...options });
     const [a, b, c] = await Promise.all([add(A), add(B), add(C)]);
-    await lab.world.advance(2 * L);
+    await cluster.world.advance(2 * L);
     expect(a.elector.isLeader()).toBe(true);
-    return { ...lab, add, a, b, c };
+    return { ...cluster, add, a, b, c };
   }
 
   test('reports a healthy cluster', async () => {
@@ -346,29 +337,29 @@ describe.each([
 describe('a host', () => {
   test('rate-limits log entries about groups, and counts the dropped ones', async () => {
     const { entries, logger } = recordingLogger();
-    const lab = new HostLab([A], { groups: 200, logger });
-    await lab.elect();
+    const cluster = new HostCluster([A], { groups: 200, logger });
+    await cluster.elect();
     expect(entries).toHaveLength(10);
-    await lab.advance(10_000);
-    lab.group(A, 'late');
-    await lab.advance(L);
+    await cluster.advance(10_000);
+    cluster.group(A, 'late');
+    await cluster.advance(L);
     expect(entries.slice(10)).toMatchObject([{ group: 'late', suppressed: 190 }]);
   });
 
   test('reports a group that other hosts have not opened', async () => {
-    const lab = new HostLab([A, B, C], { groups: 1 });
-    await lab.elect();
-    const { leader, others } = lab.rolesOf('g0');
-    await lab.group(others[0].ip).leave();
-    await lab.advance(L);
+    const cluster = new HostCluster([A, B, C], { groups: 1 });
+    await cluster.elect();
+    const { leader, others } = cluster.rolesOf('g0');
+    await cluster.group(others[0].ip).leave();
+    await cluster.advance(L);
     expect(leader.raft.metrics().health).toMatchObject({ failuresTolerated: 0, nonVoting: [others[0].ip] });
-    await lab.group(others[1].ip).leave();
-    await lab.advance(4 * L);
+    await cluster.group(others[1].ip).leave();
+    await cluster.advance(4 * L);
     expect(leader.raft.metrics()).toMatchObject({
       leaderless: 1,
       health: { text: expect.stringMatching(/g0.*opened/) },
     });
-    await lab.group(leader.ip).leave();
+    await cluster.group(leader.ip).leave();
     expect(leader.raft.metrics()).toMatchObject({ leaderless: 0, health: { ok: true } });
   });
 });

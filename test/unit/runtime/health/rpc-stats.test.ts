@@ -2,7 +2,7 @@ import { RaftError, type Transport } from 'raftbeat';
 import { expect, test } from 'vitest';
 import { RpcStats } from '../../../../src/runtime/health/rpc-stats.js';
 import { RpcClient } from '../../../../src/runtime/rpc-client.js';
-import { Host } from '../../node/virtual.js';
+import { VirtualProcess } from '../../../support/virtual/time.js';
 
 test('vote requests do not affect the round-trip time', () => {
   const traffic = new RpcStats();
@@ -28,7 +28,7 @@ test('counts each reply to a broadcast, and each peer that does not reply', () =
     },
   };
   const traffic = new RpcStats();
-  const requests = new RpcClient(transport, new Host(() => now), 1_000, traffic);
+  const requests = new RpcClient(transport, new VirtualProcess(() => now), 1_000, traffic);
   const beats = { type: 'beats', ip: 'a:1' } as unknown as Parameters<RpcClient['publish']>[1];
   requests.publish(
     ['b:1', 'c:1', 'd:1'],

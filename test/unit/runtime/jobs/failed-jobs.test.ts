@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { L } from '../../node/virtual.js';
-import { PEER_CLUSTERS } from './clusters.js';
-import { startCluster } from './suite.js';
+import { L } from '../../../support/constants.js';
+import { PEER_CLUSTERS } from '../../../support/jobs/clusters.js';
+import { startCluster } from '../../../support/jobs/suite.js';
 
 describe.each(PEER_CLUSTERS)('%s: a job that failed without retry', (_, create) => {
   test('is reported until the same code is registered again', async () => {

@@ -1,26 +1,17 @@
 import type { LeaderContext } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import {
-  A,
-  B,
-  C,
-  forbidUnhandledRejections,
-  H,
-  L,
-  Lab,
-  outcome,
-  type Peer,
-  settle,
-} from '../../node/virtual.js';
+import { A, B, C, H, L } from '../../../support/constants.js';
+import { forbidUnhandledRejections, outcome, settle } from '../../../support/promises.js';
+import { NodeCluster, type Peer } from '../../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
 const LONGEST = 5_000;
 
 /** Runs a job with steps of `stepMs` on every node, and records whether steps ever overlap. */
-function work(lab: Lab, stepMs: number) {
+function work(cluster: NodeCluster, stepMs: number) {
   const seen = { atWork: new Set<string>(), together: false, steps: 0, last: null as LeaderContext | null };
-  for (const { ip, node, host } of lab.peers)
+  for (const { ip, node, host } of cluster.peers)
     void node.whileLeader(async (context) => {
       seen.last = context;
       while (!context.signal.aborted) {
@@ -35,11 +26,11 @@ function work(lab: Lab, stepMs: number) {
 }
 
 async function atWork(stepMs: number, options = {}) {
-  const lab = new Lab([A, B, C], options);
-  const seen = work(lab, stepMs);
-  const { leader } = await lab.elect();
-  await lab.until(() => seen.atWork.has(leader.ip));
-  return { lab, seen, leader };
+  const cluster = new NodeCluster([A, B, C], options);
+  const seen = work(cluster, stepMs);
+  const { leader } = await cluster.elect();
+  await cluster.until(() => seen.atWork.has(leader.ip));
+  return { cluster, seen, leader };
 }
 
 describe.each([
@@ -47,107 +38,107 @@ describe.each([
   ['stop()', ({ node }: Peer) => node.stop()],
 ])('%s', (_, handOver) => {
   test('aborts the signal at once, and lets the step end before another process leads', async () => {
-    const { lab, seen, leader } = await atWork(3 * L);
+    const { cluster, seen, leader } = await atWork(3 * L);
     const { signal } = seen.last as LeaderContext;
     const done = handOver(leader);
     expect([signal.aborted, leader.node.isLeader(), leader.node.fencingToken]).toEqual([true, false, null]);
-    await lab.advance(2 * L);
-    expect([lab.leaders, [...seen.atWork]]).toEqual([[], [leader.ip]]);
-    await lab.until(() => lab.leaders.length === 1);
+    await cluster.advance(2 * L);
+    expect([cluster.leaders, [...seen.atWork]]).toEqual([[], [leader.ip]]);
+    await cluster.until(() => cluster.leaders.length === 1);
     await done;
-    await lab.until(() => seen.atWork.size === 1 && !seen.atWork.has(leader.ip));
+    await cluster.until(() => seen.atWork.size === 1 && !seen.atWork.has(leader.ip));
     expect(seen.together).toBe(false);
   });
 
   test('waits at most handoverMs for a job, and names that option in the warning', async () => {
-    const { lab, leader } = await atWork(100 * L);
+    const { cluster, leader } = await atWork(100 * L);
     const { node } = leader;
     const warnings: string[] = [];
     node.on('warning', ({ message }) => void warnings.push(message));
     const done = handOver(leader);
-    await lab.advance(LONGEST - 1);
-    expect([lab.leaders, warnings]).toEqual([[], []]);
-    await lab.until(() => lab.leaders.length === 1, H);
+    await cluster.advance(LONGEST - 1);
+    expect([cluster.leaders, warnings]).toEqual([[], []]);
+    await cluster.until(() => cluster.leaders.length === 1, H);
     await done;
     expect(warnings).toEqual([expect.stringContaining('handoverMs')]);
   });
 
   test('does not wait at all with a handoverMs of 0', async () => {
-    const { lab, leader } = await atWork(100 * L, { handoverMs: 0 });
+    const { cluster, leader } = await atWork(100 * L, { handoverMs: 0 });
     const done = handOver(leader);
-    await lab.until(() => lab.leaders.length === 1, H);
+    await cluster.until(() => cluster.leaders.length === 1, H);
     await done;
     expect(leader.events.filter((event) => event.startsWith('warning'))).toEqual([]);
   });
 
   test('from within the job does not wait for that job', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     const ended = leader.node.whileLeader(async () => {
       await settle();
       await handOver(leader);
     });
-    await lab.until(() => lab.leaders.some((ip) => ip !== leader.ip), L);
+    await cluster.until(() => cluster.leaders.some((ip) => ip !== leader.ip), L);
     expect(await outcome(handOver(leader).catch(() => {}))).not.toBe('pending');
     void ended;
   });
 });
 
 test('stop() during a handover lets the step end, too', async () => {
-  const { lab, seen, leader } = await atWork(L);
+  const { cluster, seen, leader } = await atWork(L);
   const resigned = leader.node.resign().catch(() => {});
   const stopped = leader.node.stop();
-  await lab.advance(L / 2);
-  expect([lab.leaders, leader.store.closes]).toEqual([[], 0]);
-  await lab.until(() => lab.leaders.length === 1);
+  await cluster.advance(L / 2);
+  expect([cluster.leaders, leader.store.closes]).toEqual([[], 0]);
+  await cluster.until(() => cluster.leaders.length === 1);
   await Promise.all([resigned, stopped]);
   expect(seen.together).toBe(false);
 });
 
 test('resign() rejects an impossible transfer without aborting the job', async () => {
-  const { lab, seen, leader } = await atWork(L);
+  const { cluster, seen, leader } = await atWork(L);
   await expect(leader.node.resign('nobody:1')).rejects.toMatchObject({ code: 'BAD_TARGET' });
-  expect([lab.leaders, seen.last?.signal.aborted]).toEqual([[leader.ip], false]);
+  expect([cluster.leaders, seen.last?.signal.aborted]).toEqual([[leader.ip], false]);
 });
 
 test('steps down even if the successor fails while the job is ending', async () => {
-  const { lab, leader } = await atWork(L, { registry: true });
+  const { cluster, leader } = await atWork(L, { registry: true });
   const heir = [A, B, C].find((ip) => ip !== leader.ip) ?? '';
   const resigned = leader.node.resign(heir);
   const refused = expect(resigned).rejects.toMatchObject({ code: 'BAD_TARGET' });
   void leader.node.removePeer(heir);
-  await lab.until(() => lab.leaders.length === 1);
+  await cluster.until(() => cluster.leaders.length === 1);
   await refused;
-  expect(lab.leaders).not.toContain(leader.ip);
+  expect(cluster.leaders).not.toContain(leader.ip);
 });
 
 test('a leader finishes its step before appending its own removal', async () => {
-  const { lab, seen, leader } = await atWork(4 * L, { registry: true });
-  const others = lab.peers.filter((peer) => peer !== leader);
+  const { cluster, seen, leader } = await atWork(4 * L, { registry: true });
+  const others = cluster.peers.filter((peer) => peer !== leader);
   const removed = others[0]?.node.removePeer(leader.ip);
-  await lab.until(() => seen.last?.signal.aborted === true);
-  await lab.advance(L / 2);
-  expect([lab.leaders, others[0]?.node.members.length]).toEqual([[], 3]);
-  await lab.until(() => lab.leaders.length === 1);
+  await cluster.until(() => seen.last?.signal.aborted === true);
+  await cluster.advance(L / 2);
+  expect([cluster.leaders, others[0]?.node.members.length]).toEqual([[], 3]);
+  await cluster.until(() => cluster.leaders.length === 1);
   await removed;
   expect([seen.together, others[0]?.node.members.length]).toEqual([false, 2]);
 });
 
 test('a rejected removal does not abort the job', async () => {
-  const lab = new Lab([A], { registry: true });
-  const seen = work(lab, L);
-  await lab.start();
-  await lab.until(() => seen.atWork.has(A));
-  const refused = expect(lab.node(A).removePeer(A)).rejects.toMatchObject({ code: 'BAD_TARGET' });
-  await lab.advance(1);
+  const cluster = new NodeCluster([A], { registry: true });
+  const seen = work(cluster, L);
+  await cluster.start();
+  await cluster.until(() => seen.atWork.has(A));
+  const refused = expect(cluster.node(A).removePeer(A)).rejects.toMatchObject({ code: 'BAD_TARGET' });
+  await cluster.advance(1);
   await refused;
   expect(seen.last?.signal.aborted).toBe(false);
 });
 
 describe('the signal of a job', () => {
   test("is aborted in the first statement after a pause, even when combined with a caller's signal", async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     const contexts: LeaderContext[] = [];
     const note = (context: LeaderContext): void => void contexts.push(context);
     void leader.node.whileLeader(note);
@@ -155,7 +146,7 @@ describe('the signal of a job', () => {
     contexts.push(await leader.node.elect());
     await settle();
     leader.host.stall();
-    await lab.advance(2 * L);
+    await cluster.advance(2 * L);
     // Read each signal through a different accessor first.
     expect(contexts[0]?.signal.reason).toMatchObject({ code: 'NOT_LEADER', term: 1 });
     expect(() => contexts[1]?.signal.throwIfAborted()).toThrow(
@@ -165,18 +156,18 @@ describe('the signal of a job', () => {
   });
 
   test('fires its abort event at lease expiry, even while a hung save blocks the queue', async () => {
-    const lab = new Lab([A, B, C], { registry: true });
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster([A, B, C], { registry: true });
+    const { leader } = await cluster.elect();
     const { signal } = await leader.node.elect();
     let abortedAt = 0;
     signal.addEventListener('abort', () => {
-      abortedAt = lab.now;
+      abortedAt = cluster.now;
     });
     leader.store.hangs = true;
     void leader.node.publish('key', 1).catch(() => {});
     await settle();
-    const endsAt = lab.now + leader.node.leaseLeftMs;
-    await lab.advance(2 * L);
+    const endsAt = cluster.now + leader.node.leaseLeftMs;
+    await cluster.advance(2 * L);
     expect(abortedAt).toBeGreaterThanOrEqual(endsAt);
     expect(abortedAt).toBeLessThanOrEqual(endsAt + 1);
     leader.store.release();
@@ -184,16 +175,16 @@ describe('the signal of a job', () => {
 });
 
 test('elect() does not resolve if the lease expired during a pause after the election', async () => {
-  const lab = new Lab();
+  const cluster = new NodeCluster();
   let blocked = '';
-  for (const { ip, node, host } of lab.peers)
+  for (const { ip, node, host } of cluster.peers)
     node.on('makeLeader', ({ leader }) => {
       if (leader.ip !== ip || blocked !== '') return;
       blocked = ip;
       const now = host.now.bind(host);
       host.now = () => now() + 2 * L;
     });
-  const elected = new Map(lab.peers.map(({ ip, node }) => [ip, node.elect()]));
-  await lab.until(() => blocked !== '');
+  const elected = new Map(cluster.peers.map(({ ip, node }) => [ip, node.elect()]));
+  await cluster.until(() => blocked !== '');
   expect(await outcome(elected.get(blocked) as Promise<unknown>)).toBe('pending');
 });

@@ -1,6 +1,8 @@
 import { type LeaderContext, RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, forbidUnhandledRejections, L, Lab, outcome, settle } from '../../node/virtual.js';
+import { A, L } from '../../../support/constants.js';
+import { forbidUnhandledRejections, outcome, settle } from '../../../support/promises.js';
+import { NodeCluster } from '../../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
@@ -12,8 +14,8 @@ function untilAborted({ signal }: LeaderContext): Promise<void> {
 
 describe('a job that throws on the leader', () => {
   test('fails over to another node before whileLeader rejects with its error', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
     const workers: string[] = [];
     for (const { ip, node } of followers)
       void node.whileLeader((context) => {
@@ -24,14 +26,14 @@ describe('a job that throws on the leader', () => {
       throw failure;
     });
     const rejected = expect(ended).rejects.toBe(failure);
-    await lab.until(() => workers.length > 0);
+    await cluster.until(() => workers.length > 0);
     await rejected;
     expect([leader.node.isLeader(), leader.errors]).toEqual([false, []]);
   });
 
   test("ends the node's other jobs before the next leader starts", async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     let working = true;
     void leader.node.whileLeader(async (context) => {
       await untilAborted(context);
@@ -40,15 +42,15 @@ describe('a job that throws on the leader', () => {
     });
     const ended = leader.node.whileLeader(() => Promise.reject(failure));
     void ended.catch(() => {});
-    await lab.until(() => lab.leaders.some((ip) => ip !== leader.ip));
+    await cluster.until(() => cluster.leaders.some((ip) => ip !== leader.ip));
     expect(working).toBe(false);
   });
 
   test('is reported if no other node can lead', async () => {
-    const lab = new Lab([A]);
-    const { node, errors } = lab.peer(A);
+    const cluster = new NodeCluster([A]);
+    const { node, errors } = cluster.peer(A);
     await node.start();
-    await lab.until(() => node.isLeader());
+    await cluster.until(() => node.isLeader());
     const fail = (): never => {
       throw failure;
     };
@@ -58,31 +60,31 @@ describe('a job that throws on the leader', () => {
   });
 
   test('is reported again if its node is re-elected without a job', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
     const ended = leader.node.whileLeader(() => Promise.reject(failure)).catch(() => {});
-    await lab.until(() => followers.some(({ node }) => node.isLeader()));
+    await cluster.until(() => followers.some(({ node }) => node.isLeader()));
     await ended;
-    void lab.node(lab.leaders[0] ?? '').resign(leader.ip);
-    await lab.until(() => leader.node.isLeader());
+    void cluster.node(cluster.leaders[0] ?? '').resign(leader.ip);
+    await cluster.until(() => leader.node.isLeader());
     expect(leader.errors).toMatchObject([{ code: 'JOB_FAILED', cause: failure }]);
   });
 
   test('is retried in the same term with exponential backoff if no other node can lead', async () => {
-    const lab = new Lab([A]);
-    await lab.start();
-    const { node, errors } = lab.peer(A);
+    const cluster = new NodeCluster([A]);
+    await cluster.start();
+    const { node, errors } = cluster.peer(A);
     const begun: number[] = [];
     const tokens: number[] = [];
     const ended = node.whileLeader(
       ({ fencingToken }) => {
-        begun.push(lab.now);
+        begun.push(cluster.now);
         tokens.push(fencingToken);
         throw failure;
       },
       { retry: true },
     );
-    await lab.until(() => begun.length === 6, 100 * L);
+    await cluster.until(() => begun.length === 6, 100 * L);
     const pauses = begun.slice(1).map((at, index) => Math.round((at - (begun[index] ?? 0)) / L));
     expect(pauses).toEqual([2, 4, 8, 16, 20]);
     expect(tokens).toEqual([1, 1, 1, 1, 1, 1]);
@@ -92,25 +94,25 @@ describe('a job that throws on the leader', () => {
   });
 
   test('is retried with the minimum backoff after a long successful run', async () => {
-    const lab = new Lab([A]);
-    const { node } = (await lab.elect()).leader;
+    const cluster = new NodeCluster([A]);
+    const { node } = (await cluster.elect()).leader;
     const ended: number[] = [];
     const pauses: number[] = [];
     const work = async (): Promise<never> => {
-      pauses.push(Math.round((lab.now - (ended.at(-1) ?? 0)) / L));
+      pauses.push(Math.round((cluster.now - (ended.at(-1) ?? 0)) / L));
       if (pauses.length === 4)
-        await new Promise<void>((resolve) => lab.peer(A).host.setTimer(resolve, 21 * L));
-      ended.push(lab.now);
+        await new Promise<void>((resolve) => cluster.peer(A).host.setTimer(resolve, 21 * L));
+      ended.push(cluster.now);
       throw failure;
     };
     void node.whileLeader(work, { retry: true });
-    await lab.until(() => pauses.length === 6, 100 * L);
+    await cluster.until(() => pauses.length === 6, 100 * L);
     expect(pauses.slice(1)).toEqual([2, 4, 8, 2, 4]);
   });
 
   test('is run again with `retry` under the rules of Nacos, too', async () => {
-    const lab = new Lab([A], { rules: 'nacos' });
-    const { node } = lab.peer(A);
+    const cluster = new NodeCluster([A], { rules: 'nacos' });
+    const { node } = cluster.peer(A);
     await node.start();
     let runs = 0;
     void node.whileLeader(
@@ -120,31 +122,31 @@ describe('a job that throws on the leader', () => {
       },
       { retry: true },
     );
-    await lab.until(() => runs === 3, 20 * L);
+    await cluster.until(() => runs === 3, 20 * L);
   });
 
   test('leaves its node electable with `retry`, and sits out its backoff if leadership returns', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     const startedAt: number[] = [];
     const job = (): never => {
-      startedAt.push(lab.now);
+      startedAt.push(cluster.now);
       throw failure;
     };
     void leader.node.whileLeader(job, { retry: true });
-    await lab.until(() => lab.leaders.some((ip) => ip !== leader.ip));
-    void lab.node(lab.leaders[0] ?? '').resign(leader.ip);
-    await lab.advance(L);
-    expect([lab.leaders, startedAt.length]).toEqual([[leader.ip], 1]);
+    await cluster.until(() => cluster.leaders.some((ip) => ip !== leader.ip));
+    void cluster.node(cluster.leaders[0] ?? '').resign(leader.ip);
+    await cluster.advance(L);
+    expect([cluster.leaders, startedAt.length]).toEqual([[leader.ip], 1]);
     expect(leader.events).toContain('warning JOB_NOT_RUNNING');
-    await lab.until(() => startedAt.length === 2);
+    await cluster.until(() => startedAt.length === 2);
     expect(startedAt[1]! - startedAt[0]!).toBe(2 * L);
   });
 });
 
 test('an error thrown right after a pause past the lease does not count as a job failure', async () => {
-  const lab = new Lab();
-  const { leader } = await lab.elect();
+  const cluster = new NodeCluster();
+  const { leader } = await cluster.elect();
   let wake = (): void => {};
   const ended = leader.node.whileLeader(async () => {
     await new Promise<void>((resolve) => {
@@ -154,7 +156,7 @@ test('an error thrown right after a pause past the lease does not count as a job
   });
   await settle();
   leader.host.stall();
-  await lab.advance(3 * L);
+  await cluster.advance(3 * L);
   wake();
   expect(await outcome(ended)).toBe('pending');
   expect(leader.errors).toMatchObject([{ code: 'LISTENER_FAILED', cause: failure }]);
@@ -162,59 +164,59 @@ test('an error thrown right after a pause past the lease does not count as a job
 
 describe('a node stopped by a failure', () => {
   test('rejects whileLeader after handoverMs even if its job never ends', async () => {
-    const lab = new Lab([A], { registry: true, handoverMs: L });
-    const { node, store } = (await lab.elect()).leader;
+    const cluster = new NodeCluster([A], { registry: true, handoverMs: L });
+    const { node, store } = (await cluster.elect()).leader;
     const ended = node.whileLeader(() => new Promise(() => {}));
     const rejected = expect(ended).rejects.toMatchObject({ code: 'STORE_FAILED' });
     store.saveFault = { how: 'reject', cause: new Error('full') };
     void node.publish('key', 1).catch(() => {});
-    await lab.advance(L / 2);
+    await cluster.advance(L / 2);
     expect(await outcome(ended)).toBe('pending');
-    await lab.advance(L);
+    await cluster.advance(L);
     await rejected;
   });
 
   test('does not reject a whileLeader that its caller has aborted before', async () => {
-    const lab = new Lab([A], { registry: true, handoverMs: L });
-    const { node, store } = (await lab.elect()).leader;
+    const cluster = new NodeCluster([A], { registry: true, handoverMs: L });
+    const { node, store } = (await cluster.elect()).leader;
     const aborter = new AbortController();
     const endsAfterFailure = () => new Promise((resolve) => node.once('error', resolve));
     const ended = node.whileLeader(endsAfterFailure, { signal: aborter.signal });
     const result = ended.catch((error) => error);
-    await lab.advance(1);
+    await cluster.advance(1);
     aborter.abort();
     store.saveFault = { how: 'reject', cause: new Error('full') };
     void node.publish('key', 1).catch(() => {});
-    await lab.advance(2 * L);
+    await cluster.advance(2 * L);
     expect(await result).toBeUndefined();
   });
 
   test('rejects whileLeader even if its job has already returned', async () => {
-    const lab = new Lab([A], { registry: true });
-    const { node, store } = lab.peer(A);
+    const cluster = new NodeCluster([A], { registry: true });
+    const { node, store } = cluster.peer(A);
     await node.start();
     const ended = node.whileLeader(() => {});
     const rejected = expect(ended).rejects.toMatchObject({ code: 'STORE_FAILED' });
-    await lab.until(() => node.isLeader());
+    await cluster.until(() => node.isLeader());
     store.saveFault = { how: 'reject', cause: new Error('full') };
     void node.publish('key', 1).catch(() => {});
-    await lab.advance(1);
+    await cluster.advance(1);
     await rejected;
   });
 
   test('rejects pending and later waits until it is restarted', async () => {
-    const lab = new Lab([A]);
-    const { node, store, errors } = lab.peer(A);
+    const cluster = new NodeCluster([A]);
+    const { node, store, errors } = cluster.peer(A);
     store.saveFault = { how: 'reject', cause: new Error('full') };
     const waiting = [node.whileLeader(() => {}), node.elect(), node.waitForLeader()];
     const rejected = waiting.map((call) => expect(call).rejects.toMatchObject({ code: 'STORE_FAILED' }));
-    await lab.until(() => errors.length > 0);
+    await cluster.until(() => errors.length > 0);
     await Promise.all(rejected);
     await expect(node.whileLeader(() => {})).rejects.toBe(errors[0]);
     await expect(node.waitForLeader()).rejects.toBe(errors[0]);
     store.saveFault = null;
     const elected = node.elect();
-    await lab.until(() => node.isLeader());
+    await cluster.until(() => node.isLeader());
     expect((await elected).signal.aborted).toBe(false);
   });
 });
@@ -224,8 +226,8 @@ test('an error without a listener is printed once per cause, with its code and a
   const { error } = console;
   console.error = (text: string) => void printed.push(text);
   try {
-    const lab = new Lab([A], { listens: false });
-    const { node } = lab.peer(A);
+    const cluster = new NodeCluster([A], { listens: false });
+    const { node } = cluster.peer(A);
     await node.start();
     node.emit('error', new RaftError('STORE_FAILED', 'the store could not save term 7'));
     node.emit('error', new RaftError('STORE_FAILED', 'the store could not save term 8'));

@@ -1,8 +1,15 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, forbidUnhandledRejections, gate, H, L, Lab, outcome, settle } from '../../node/virtual.js';
-import { delayTransferReplies, nodeCluster, PEER_CLUSTERS, untilAborted } from './clusters.js';
-import { jobSuite, startCluster } from './suite.js';
+import { A, B, C, H, L } from '../../../support/constants.js';
+import {
+  delayTransferReplies,
+  nodeCluster,
+  PEER_CLUSTERS,
+  untilAborted,
+} from '../../../support/jobs/clusters.js';
+import { jobSuite, startCluster } from '../../../support/jobs/suite.js';
+import { forbidUnhandledRejections, gate, outcome, settle } from '../../../support/promises.js';
+import { NodeCluster } from '../../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
@@ -45,7 +52,7 @@ test('resign() from a registry listener waits for the job that published', async
 });
 
 test('timers and messages inherit the async context of neither start() nor publish()', async () => {
-  const lab = new Lab([A, B, C], { registry: true });
+  const lab = new NodeCluster([A, B, C], { registry: true });
   const storage = new AsyncLocalStorage<string>();
   const contexts = new Set<string | undefined>();
   lab.network.onLeaving = () => contexts.add(storage.getStore());
@@ -66,7 +73,7 @@ test('timers and messages inherit the async context of neither start() nor publi
 });
 
 test('stop() from an abort listener joins the stop that aborted the signal', async () => {
-  const lab = new Lab([A]);
+  const lab = new NodeCluster([A]);
   const { node, store } = (await lab.elect()).leader;
   (await node.elect()).signal.addEventListener('abort', () => void node.stop());
   await node.stop();
@@ -75,7 +82,7 @@ test('stop() from an abort listener joins the stop that aborted the signal', asy
 });
 
 test('waitForLeader() together with start() does not get the error of the previous run', async () => {
-  const lab = new Lab([A]);
+  const lab = new NodeCluster([A]);
   const { node, store, errors } = lab.peer(A);
   store.saveFault = { how: 'reject', cause: new Error('full') };
   await node.start();
@@ -87,7 +94,7 @@ test('waitForLeader() together with start() does not get the error of the previo
 });
 
 test('a node that is elected while its transport is still starting runs its job', async () => {
-  const lab = new Lab();
+  const lab = new NodeCluster();
   const { leader, followers } = await lab.elect();
   const [{ ip, node, transport }] = followers;
   await node.stop();
@@ -107,7 +114,7 @@ test('a node that is elected while its transport is still starting runs its job'
 
 test('a failing job moves to another node under the Nacos rules, which have no transfer', async () => {
   let draws = 0;
-  const lab = new Lab([A, B, C], { rules: 'nacos', random: () => (++draws * 0.618) % 1 });
+  const lab = new NodeCluster([A, B, C], { rules: 'nacos', random: () => (++draws * 0.618) % 1 });
   const { leader } = await lab.elect();
   void leader.node.whileLeader(fail, { retry: true });
   await lab.advance(4 * L);
@@ -116,7 +123,7 @@ test('a failing job moves to another node under the Nacos rules, which have no t
 
 describe('a leader that removes itself', () => {
   async function elected() {
-    const lab = new Lab([A, B, C], { registry: true });
+    const lab = new NodeCluster([A, B, C], { registry: true });
     const { leader } = await lab.elect();
     await lab.advance(H);
     return { lab, ...leader };

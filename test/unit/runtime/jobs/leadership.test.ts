@@ -1,28 +1,16 @@
 import type { PeerSnapshot } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import {
-  A,
-  B,
-  beat,
-  C,
-  DEADLINE,
-  forbidUnhandledRejections,
-  H,
-  HOLD,
-  L,
-  LATENCY,
-  Lab,
-  LEASE,
-  LOSE,
-  outcome,
-  settle,
-} from '../../node/virtual.js';
+import { A, B, C, DEADLINE, H, L, LATENCY, LEASE } from '../../../support/constants.js';
+import { forbidUnhandledRejections, outcome, settle } from '../../../support/promises.js';
+import { HOLD, LOSE } from '../../../support/virtual/network.js';
+import { NodeCluster } from '../../../support/virtual/node-cluster.js';
+import { beat } from '../../../support/virtual/requests.js';
 
 forbidUnhandledRejections();
 
 describe('leadership', () => {
   test('there is no leader before start()', () => {
-    const { node } = new Lab().peer(A);
+    const { node } = new NodeCluster().peer(A);
     expect([node.ip, node.state, node.term, node.leader, node.fencingToken, node.isLeader()]).toEqual([
       A,
       'FOLLOWER',
@@ -35,33 +23,33 @@ describe('leadership', () => {
   });
 
   test('all nodes agree on one leader, whose fencing token is its term', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
-    expect(lab.leaders).toEqual([leader.ip]);
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
+    expect(cluster.leaders).toEqual([leader.ip]);
     expect([leader.node.state, leader.node.term, leader.node.fencingToken]).toEqual(['LEADER', 1, 1]);
     for (const { node } of followers) {
       expect([node.state, node.term, node.fencingToken]).toEqual(['FOLLOWER', 1, null]);
       expect(node.leader).toMatchObject({ ip: leader.ip, term: 1, state: 'LEADER' });
     }
     expect(leader.node.leader).toMatchObject({ ip: leader.ip, term: 1, state: 'LEADER' });
-    expect(lab.tooEarly).toEqual([]);
+    expect(cluster.tooEarly).toEqual([]);
   });
 
   test('is stable without failures', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    await lab.advance(50 * L);
-    expect(lab.leaders).toEqual([leader.ip]);
-    expect(lab.peers.map(({ node }) => node.term)).toEqual([1, 1, 1]);
-    expect(lab.peers.flatMap(({ errors }) => errors)).toEqual([]);
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    await cluster.advance(50 * L);
+    expect(cluster.leaders).toEqual([leader.ip]);
+    expect(cluster.peers.map(({ node }) => node.term)).toEqual([1, 1, 1]);
+    expect(cluster.peers.flatMap(({ errors }) => errors)).toEqual([]);
   });
 
   test('does not begin until the winner holds a lease', async () => {
-    const lab = new Lab();
-    lab.network.treat((_from, _to, { type }) => (type === 'beat' ? HOLD : null));
-    await lab.start();
-    await lab.until(() => lab.peers.some(({ node }) => node.state === 'LEADER'));
-    const winner = lab.peers.find(({ node }) => node.state === 'LEADER')!;
+    const cluster = new NodeCluster();
+    cluster.network.treat((_from, _to, { type }) => (type === 'beat' ? HOLD : null));
+    await cluster.start();
+    await cluster.until(() => cluster.peers.some(({ node }) => node.state === 'LEADER'));
+    const winner = cluster.peers.find(({ node }) => node.state === 'LEADER')!;
     expect([winner.node.isLeader(), winner.node.leader, winner.node.fencingToken]).toEqual([
       false,
       null,
@@ -69,8 +57,8 @@ describe('leadership', () => {
     ]);
     const waiting = winner.node.waitForLeader();
     expect(await outcome(waiting)).toBe('pending');
-    lab.network.release();
-    await lab.advance(2 * LATENCY);
+    cluster.network.release();
+    await cluster.advance(2 * LATENCY);
     expect([winner.node.isLeader(), winner.node.leader?.ip, winner.node.fencingToken]).toEqual([
       true,
       winner.ip,
@@ -80,21 +68,21 @@ describe('leadership', () => {
   });
 
   test('ends one lease after sending the last heartbeat that a quorum acknowledged', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    await lab.advance(5 * H);
-    lab.network.isolate(leader.ip);
-    const last = lab.answered(lab.peers.find((peer) => peer !== leader)!.ip, 'beat').at(-1)!;
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    await cluster.advance(5 * H);
+    cluster.network.isolate(leader.ip);
+    const last = cluster.answered(cluster.peers.find((peer) => peer !== leader)!.ip, 'beat').at(-1)!;
     const sentAt = last.at - LATENCY;
-    expect(leader.node.leaseLeftMs).toBeCloseTo(sentAt + LEASE - lab.now, 6);
-    await lab.advance(sentAt + Math.floor(LEASE) - lab.now);
+    expect(leader.node.leaseLeftMs).toBeCloseTo(sentAt + LEASE - cluster.now, 6);
+    await cluster.advance(sentAt + Math.floor(LEASE) - cluster.now);
     expect(leader.node.leaseLeftMs).toBeCloseTo(LEASE - Math.floor(LEASE), 6);
     expect([leader.node.isLeader(), leader.node.leader?.ip, leader.node.fencingToken]).toEqual([
       true,
       leader.ip,
       1,
     ]);
-    await lab.advance(1);
+    await cluster.advance(1);
     expect([leader.node.isLeader(), leader.node.leader, leader.node.fencingToken]).toEqual([
       false,
       null,
@@ -105,70 +93,70 @@ describe('leadership', () => {
   });
 
   test('leaseLeftMs is 0 on a follower, before start() and after stop()', async () => {
-    const lab = new Lab();
-    expect(lab.node(A).leaseLeftMs).toBe(0);
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    expect(cluster.node(A).leaseLeftMs).toBe(0);
+    const { leader, followers } = await cluster.elect();
     expect(followers.map(({ node }) => node.leaseLeftMs)).toEqual([0, 0]);
     expect(leader.node.leaseLeftMs).toBeGreaterThan(0);
     const stopped = leader.node.stop();
-    await lab.advance(L);
+    await cluster.advance(L);
     await stopped;
     expect(leader.node.leaseLeftMs).toBe(0);
   });
 
   test('never overlaps when the leader is partitioned and reconnects', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    const heal = lab.network.isolate(leader.ip);
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    const heal = cluster.network.isolate(leader.ip);
     const seen: number[] = [];
-    await lab.until(() => {
-      seen.push(lab.leaders.length);
-      return lab.leaders.length === 1 && lab.leaders[0] !== leader.ip;
+    await cluster.until(() => {
+      seen.push(cluster.leaders.length);
+      return cluster.leaders.length === 1 && cluster.leaders[0] !== leader.ip;
     });
     heal();
-    await lab.until(() => leader.node.leader !== null);
+    await cluster.until(() => leader.node.leader !== null);
     expect(Math.max(...seen)).toBe(1);
-    expect(lab.leaders).toEqual([leader.node.leader!.ip]);
-    expect(lab.tooEarly).toEqual([]);
+    expect(cluster.leaders).toEqual([leader.node.leader!.ip]);
+    expect(cluster.tooEarly).toEqual([]);
   });
 
   test('is immediate in a single-node cluster, with an unlimited lease', async () => {
-    const lab = new Lab([A]);
-    await lab.start();
-    expect(await lab.until(() => lab.node(A).isLeader())).toBe(0);
-    await lab.advance(100 * L);
-    expect(lab.node(A).isLeader()).toBe(true);
-    expect(lab.node(A).leaseLeftMs).toBe(Number.POSITIVE_INFINITY);
+    const cluster = new NodeCluster([A]);
+    await cluster.start();
+    expect(await cluster.until(() => cluster.node(A).isLeader())).toBe(0);
+    await cluster.advance(100 * L);
+    expect(cluster.node(A).isLeader()).toBe(true);
+    expect(cluster.node(A).leaseLeftMs).toBe(Number.POSITIVE_INFINITY);
   });
 
   test('depends only on the Raft state under the Nacos rules', async () => {
     let draws = 0;
-    const lab = new Lab([A, B, C], { rules: 'nacos', random: () => (++draws * 0.37) % 1 });
-    const { leader } = await lab.elect();
-    lab.network.isolate(leader.ip);
-    await lab.advance(10 * L);
+    const cluster = new NodeCluster([A, B, C], { rules: 'nacos', random: () => (++draws * 0.37) % 1 });
+    const { leader } = await cluster.elect();
+    cluster.network.isolate(leader.ip);
+    await cluster.advance(10 * L);
     expect(leader.node.isLeader()).toBe(true);
     expect(leader.node.leaseLeftMs).toBe(Number.POSITIVE_INFINITY);
-    expect(lab.leaders).toHaveLength(2);
+    expect(cluster.leaders).toHaveLength(2);
     await expect(leader.node.resign()).rejects.toMatchObject({ code: 'UNSUPPORTED' });
   });
 });
 
 test('under the Nacos rules, an unanswered candidate waits at least one election timeout to retry', async () => {
-  const lab = new Lab([A, B, C], { rules: 'nacos', random: () => 0.5 });
-  lab.network.treat(() => LOSE);
-  const { node } = lab.peer(A);
+  const cluster = new NodeCluster([A, B, C], { rules: 'nacos', random: () => 0.5 });
+  cluster.network.treat(() => LOSE);
+  const { node } = cluster.peer(A);
   await node.start();
-  await lab.until(() => node.term === 1);
-  await lab.advance(L - 1);
+  await cluster.until(() => node.term === 1);
+  await cluster.advance(L - 1);
   expect(node.term).toBe(1);
-  await lab.until(() => node.term === 2, H);
+  await cluster.until(() => node.term === 2, H);
 });
 
 describe('waitForLeader', () => {
   test('resolves at once when the leader is known', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
     for (const { node } of [leader, ...followers]) {
       const waiting = node.waitForLeader();
       expect(await outcome(waiting)).toBe('resolved');
@@ -177,17 +165,17 @@ describe('waitForLeader', () => {
   });
 
   test('resolves all pending calls, including those made before start()', async () => {
-    const lab = new Lab();
-    const { node } = lab.peer(B);
+    const cluster = new NodeCluster();
+    const { node } = cluster.peer(B);
     const waiting = [node.waitForLeader(), node.waitForLeader({ signal: new AbortController().signal })];
     expect(await outcome(Promise.race(waiting))).toBe('pending');
-    const { leader } = await lab.elect();
+    const { leader } = await cluster.elect();
     expect((await Promise.all(waiting)).map(({ ip }) => ip)).toEqual([leader.ip, leader.ip]);
   });
 
   test('rejects if the signal was aborted before, or is aborted meanwhile', async () => {
-    const lab = new Lab();
-    const { node } = lab.peer(A);
+    const cluster = new NodeCluster();
+    const { node } = cluster.peer(A);
     await node.start();
     const reason = new Error('enough');
     await expect(node.waitForLeader({ signal: AbortSignal.abort(reason) })).rejects.toMatchObject({
@@ -201,13 +189,13 @@ describe('waitForLeader', () => {
     aborter.abort(reason);
     await expect(waiting).rejects.toMatchObject({ code: 'ABORTED', cause: reason });
     expect(await outcome(other)).toBe('pending');
-    await lab.elect();
+    await cluster.elect();
     expect(await outcome(other)).toBe('resolved');
   });
 
   test('rejects when the node is stopped meanwhile', async () => {
-    const lab = new Lab();
-    const { node } = lab.peer(A);
+    const cluster = new NodeCluster();
+    const { node } = cluster.peer(A);
     await node.start();
     const waiting = node.waitForLeader();
     waiting.catch(() => {});
@@ -216,18 +204,18 @@ describe('waitForLeader', () => {
   });
 
   test('rejects with the error when the node fails meanwhile', async () => {
-    const lab = new Lab();
-    const { node, store } = lab.peer(A);
+    const cluster = new NodeCluster();
+    const { node, store } = cluster.peer(A);
     await node.start();
     const waiting = node.waitForLeader();
     waiting.catch(() => {});
     store.saveFault = { how: 'reject', cause: new Error('full') };
-    await lab.network.receive(A, beat(B, 1));
+    await cluster.network.receive(A, beat(B, 1));
     await expect(waiting).rejects.toMatchObject({ code: 'STORE_FAILED' });
   });
 
   test('removes its abort listener when it settles', async () => {
-    const lab = new Lab();
+    const cluster = new NodeCluster();
     const listening = new Set<unknown>();
     const { signal } = new AbortController();
     const add = signal.addEventListener.bind(signal);
@@ -240,9 +228,9 @@ describe('waitForLeader', () => {
       listening.delete(run);
       remove(type, run);
     };
-    const waiting = lab.node(A).waitForLeader({ signal });
+    const waiting = cluster.node(A).waitForLeader({ signal });
     expect(listening.size).toBe(1);
-    await lab.elect();
+    await cluster.elect();
     await waiting;
     expect(listening.size).toBe(0);
   });
@@ -257,9 +245,9 @@ describe('resign', () => {
   };
 
   test('resolves with the successor, which leads the next term', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    await lab.advance(2 * H);
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    await cluster.advance(2 * H);
     const resigned = leader.node.resign();
     await settle();
     expect([leader.node.isLeader(), leader.node.leader, leader.node.state]).toEqual([
@@ -267,79 +255,79 @@ describe('resign', () => {
       null,
       'FOLLOWER',
     ]);
-    await lab.until(() => lab.leaders.length === 1, H);
+    await cluster.until(() => cluster.leaders.length === 1, H);
     const target = await resigned;
-    expect(lab.leaders).toEqual([target]);
+    expect(cluster.leaders).toEqual([target]);
     expect(target).not.toBe(leader.ip);
-    expect(lab.node(target).fencingToken).toBe(2);
-    expect(lab.tooEarly).toEqual([]);
+    expect(cluster.node(target).fencingToken).toBe(2);
+    expect(cluster.tooEarly).toEqual([]);
   });
 
   test.each([0, 1])('transfers to the requested follower (%i)', async (at) => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
     const target = followers[at as 0 | 1].ip;
     const resigned = leader.node.resign(target);
-    await lab.until(() => lab.leaders.length === 1, H);
+    await cluster.until(() => cluster.leaders.length === 1, H);
     expect(await resigned).toBe(target);
-    expect(lab.leaders).toEqual([target]);
+    expect(cluster.leaders).toEqual([target]);
   });
 
   test.each([undefined, 0, 1])('works as an admin command, and returns the successor: %s', async (at) => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
-    await lab.advance(2 * H);
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
+    await cluster.advance(2 * H);
     const to = at === undefined ? {} : { to: followers[at as 0 | 1].ip };
-    const reply = lab.network.receive(leader.ip, { type: 'resign', ...to });
-    await lab.until(() => lab.leaders.some((ip) => ip !== leader.ip), H);
-    expect(await reply).toEqual({ successor: lab.leaders[0] });
-    expect({ to: lab.leaders[0] }).toMatchObject(to);
+    const reply = cluster.network.receive(leader.ip, { type: 'resign', ...to });
+    await cluster.until(() => cluster.leaders.some((ip) => ip !== leader.ip), H);
+    expect(await reply).toEqual({ successor: cluster.leaders[0] });
+    expect({ to: cluster.leaders[0] }).toMatchObject(to);
   });
 
   test('as an admin command is rejected on a follower and for an unknown target', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
     const answers = await Promise.all([
-      lab.network.receive(followers[0].ip, { type: 'resign' }),
-      lab.network.receive(leader.ip, { type: 'resign', to: 'nobody:1' }),
+      cluster.network.receive(followers[0].ip, { type: 'resign' }),
+      cluster.network.receive(leader.ip, { type: 'resign', to: 'nobody:1' }),
     ]);
     expect(answers).toMatchObject([{ code: 'NOT_LEADER' }, { code: 'BAD_TARGET' }]);
-    expect(lab.leaders).toEqual([leader.ip]);
+    expect(cluster.leaders).toEqual([leader.ip]);
   });
 
   test('rejects on a follower', async () => {
-    const lab = new Lab();
-    const { followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { followers } = await cluster.elect();
     await expect(followers[0].node.resign()).rejects.toMatchObject({ code: 'NOT_LEADER' });
   });
 
   test('rejects before start()', async () => {
-    await expect(new Lab().node(A).resign()).rejects.toMatchObject({ code: 'NOT_RUNNING' });
+    await expect(new NodeCluster().node(A).resign()).rejects.toMatchObject({ code: 'NOT_RUNNING' });
   });
 
   test('rejects in a single-node cluster, which keeps its leader', async () => {
-    const lab = new Lab([A]);
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster([A]);
+    const { leader } = await cluster.elect();
     await expect(leader.node.resign()).rejects.toMatchObject({ code: 'BAD_TARGET' });
     expect(leader.node.isLeader()).toBe(true);
   });
 
   test('rejects itself, an unknown node, an observer or priority 0 as the target, and stays the leader', async () => {
-    const lab = new Lab([
+    const cluster = new NodeCluster([
       { ip: A, priority: 9 },
       { ip: B, priority: 0 },
       { ip: C, observer: true },
       { ip: 'd:1', priority: 5 },
     ]);
-    const { leader } = await lab.elect();
+    const { leader } = await cluster.elect();
     expect(leader.ip).toBe(A);
     for (const target of [A, 'nobody:1', '', C, B]) {
       await expect(leader.node.resign(target)).rejects.toMatchObject({ code: 'BAD_TARGET' });
       expect([leader.node.isLeader(), leader.node.fencingToken]).toEqual([true, 1]);
     }
-    expect(lab.sent(A, 'transfer')).toEqual([]);
+    expect(cluster.sent(A, 'transfer')).toEqual([]);
     const resigned = leader.node.resign('d:1');
-    await lab.until(() => lab.node('d:1').isLeader(), H);
+    await cluster.until(() => cluster.node('d:1').isLeader(), H);
     expect(await resigned).toBe('d:1');
   });
 
@@ -358,55 +346,55 @@ describe('resign', () => {
       { code: 'INTERNAL', cause: broken },
     ],
   ] as const)('rejects but still steps down if the transfer request is %s', async (_, treatment, error) => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    const heal = lab.network.treat((_from, _to, { type }) => (type === 'transfer' ? treatment : null));
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    const heal = cluster.network.treat((_from, _to, { type }) => (type === 'transfer' ? treatment : null));
     const resigned = leader.node.resign();
     resigned.catch(() => {});
-    await lab.advance(DEADLINE);
+    await cluster.advance(DEADLINE);
     await expect(resigned).rejects.toMatchObject(error);
     expect(leader.node.isLeader()).toBe(false);
     heal();
-    await lab.until(() => lab.leaders.length === 1);
-    expect(lab.leaders).not.toContain(leader.ip);
+    await cluster.until(() => cluster.leaders.length === 1);
+    expect(cluster.leaders).not.toContain(leader.ip);
   });
 
   test('steps down once for two concurrent calls', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     const [first, second] = [leader.node.resign(), leader.node.resign()];
     await expect(second).rejects.toMatchObject({ code: 'NOT_LEADER' });
-    await lab.advance(H);
+    await cluster.advance(H);
     expect(await outcome(first)).toBe('resolved');
-    expect(lab.sent(leader.ip, 'transfer')).toHaveLength(1);
+    expect(cluster.sent(leader.ip, 'transfer')).toHaveLength(1);
   });
 
   test('delays a stop until its transfer has been answered or has timed out', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
-    lab.network.treat((_from, _to, { type }) => (type === 'transfer' ? LOSE : null));
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    cluster.network.treat((_from, _to, { type }) => (type === 'transfer' ? LOSE : null));
     const resigned = leader.node.resign();
     resigned.catch(() => {});
     await settle();
     const stopped = leader.node.stop();
-    await lab.advance(L / 2);
+    await cluster.advance(L / 2);
     expect(leader.transport.stops).toBe(0);
-    await lab.advance(L / 2);
+    await cluster.advance(L / 2);
     await stopped;
     await expect(resigned).rejects.toMatchObject({ code: 'TIMEOUT' });
   });
 });
 
 test('peers are returned as copies, so that a caller can change them without harm', async () => {
-  const lab = new Lab();
-  const { leader } = await lab.elect();
+  const cluster = new NodeCluster();
+  const { leader } = await cluster.elect();
   for (const known of [...leader.node.peers, leader.node.leader] as {
     -readonly [K in keyof PeerSnapshot]: PeerSnapshot[K];
   }[]) {
     known.term = 99;
     known.state = 'CANDIDATE';
   }
-  await lab.advance(2 * L);
-  expect(lab.leaders).toEqual([leader.ip]);
+  await cluster.advance(2 * L);
+  expect(cluster.leaders).toEqual([leader.ip]);
   expect(leader.node.peers.map(({ term }) => term)).toEqual([1, 1, 1]);
 });

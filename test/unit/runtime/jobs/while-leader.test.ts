@@ -1,18 +1,9 @@
 import { type LeaderContext, RaftError, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
-import {
-  A,
-  B,
-  C,
-  forbidUnhandledRejections,
-  gate,
-  H,
-  HOLD,
-  L,
-  Lab,
-  outcome,
-  settle,
-} from '../../node/virtual.js';
+import { A, B, C, H, L } from '../../../support/constants.js';
+import { forbidUnhandledRejections, gate, outcome, settle } from '../../../support/promises.js';
+import { HOLD } from '../../../support/virtual/network.js';
+import { NodeCluster } from '../../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
@@ -44,23 +35,23 @@ class Job {
 
 describe('a job', () => {
   test('runs only on the current leader, with the term as its fencing token', async () => {
-    const lab = new Lab();
-    const jobs = lab.peers.map(({ node }) => {
+    const cluster = new NodeCluster();
+    const jobs = cluster.peers.map(({ node }) => {
       const job = new Job();
       void node.whileLeader(job.run);
       return job;
     });
-    const { leader } = await lab.elect();
-    await lab.advance(5 * L);
-    const own = jobs[lab.peers.indexOf(leader)]!;
+    const { leader } = await cluster.elect();
+    await cluster.advance(5 * L);
+    const own = jobs[cluster.peers.indexOf(leader)]!;
     expect(jobs.map(({ runs }) => runs.length).toSorted()).toEqual([0, 0, 1]);
     expect(own.tokens).toEqual([leader.node.fencingToken]);
     expect(own.last.signal.aborted).toBe(false);
   });
 
   test('starts immediately if the node is already the leader', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     const job = new Job();
     void leader.node.whileLeader(job.run);
     await settle();
@@ -68,114 +59,114 @@ describe('a job', () => {
   });
 
   test('does not start if the lease expires before makeLeader is emitted', async () => {
-    const lab = new Lab();
+    const cluster = new NodeCluster();
     const job = new Job();
-    for (const { node } of lab.peers) void node.whileLeader(job.run);
+    for (const { node } of cluster.peers) void node.whileLeader(job.run);
     const { announceLeader } = RaftPeerSet.prototype;
     const announced = vi.spyOn(RaftPeerSet.prototype, 'announceLeader');
     // The process is paused between the decision of the core and the event.
     announced.mockImplementation(function (this: RaftPeerSet) {
       announceLeader.call(this);
-      const { host } = lab.peer(this.self.ip);
+      const { host } = cluster.peer(this.self.ip);
       const now = host.now.bind(host);
       if (this.self.state === 'LEADER') host.now = () => now() + 2 * L;
     });
-    await lab.start();
-    await lab.until(() => lab.peers.some(({ ip, events }) => events.includes(`makeLeader ${ip} 1`)));
+    await cluster.start();
+    await cluster.until(() => cluster.peers.some(({ ip, events }) => events.includes(`makeLeader ${ip} 1`)));
     announced.mockRestore();
     await settle();
-    expect([lab.leaders, job.runs]).toEqual([[], []]);
+    expect([cluster.leaders, job.runs]).toEqual([[], []]);
   });
 
   test('does not start on a winner before its first lease', async () => {
-    const lab = new Lab();
-    const jobs = lab.peers.map(({ node }) => {
+    const cluster = new NodeCluster();
+    const jobs = cluster.peers.map(({ node }) => {
       const job = new Job();
       void node.whileLeader(job.run);
       return job;
     });
-    lab.network.treat((_from, _to, { type }) => (type === 'beat' ? HOLD : null));
-    await lab.start();
-    await lab.until(() => lab.peers.some(({ node }) => node.state === 'LEADER'));
-    await lab.advance(H / 2);
+    cluster.network.treat((_from, _to, { type }) => (type === 'beat' ? HOLD : null));
+    await cluster.start();
+    await cluster.until(() => cluster.peers.some(({ node }) => node.state === 'LEADER'));
+    await cluster.advance(H / 2);
     expect(jobs.map(({ runs }) => runs.length)).toEqual([0, 0, 0]);
-    lab.network.release();
-    await lab.advance(H);
+    cluster.network.release();
+    await cluster.advance(H);
     expect(jobs.map(({ runs }) => runs.length).toSorted()).toEqual([0, 0, 1]);
   });
 
   test('is aborted exactly when the lease expires', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     const job = new Job();
     void leader.node.whileLeader(job.run);
     await settle();
-    lab.network.isolate(leader.ip);
+    cluster.network.isolate(leader.ip);
     while (leader.node.isLeader()) {
       expect(job.last.signal.aborted).toBe(false);
-      await lab.advance(1);
+      await cluster.advance(1);
     }
     expect(job.last.signal.aborted).toBe(true);
     expect(job.last.signal.reason).toMatchObject({ code: 'NOT_LEADER', term: 1 });
   });
 
   test('is aborted once isLeader() has returned false', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     const job = new Job();
     void leader.node.whileLeader(job.run);
     await settle();
     leader.host.stall();
-    await lab.advance(2 * L);
+    await cluster.advance(2 * L);
     expect(leader.node.isLeader()).toBe(false);
     expect(job.last.signal.aborted).toBe(true);
   });
 
   test('is aborted by resign() before the transfer request is sent', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     const job = new Job();
     void leader.node.whileLeader(job.run);
     await settle();
     let abortedFirst: boolean | null = null;
-    lab.network.treat((_from, _to, { type }) => {
+    cluster.network.treat((_from, _to, { type }) => {
       if (type === 'transfer') abortedFirst = job.last.signal.aborted;
       return null;
     });
     void leader.node.resign();
     await settle();
     expect(abortedFirst).toBe(true);
-    await lab.advance(H);
+    await cluster.advance(H);
   });
 
   test.each([1, 3])('is aborted by stop(), and whileLeader resolves, in a cluster of %i', async (size) => {
-    const lab = new Lab([A, B, C].slice(0, size));
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster([A, B, C].slice(0, size));
+    const { leader } = await cluster.elect();
     const job = new Job();
     const ended = leader.node.whileLeader(job.run);
     await settle();
     const stopped = leader.node.stop();
     await settle();
     expect(job.last.signal.aborted).toBe(true);
-    await lab.advance(H);
+    await cluster.advance(H);
     await stopped;
     expect(await outcome(ended)).toBe('resolved');
     expect(job.runs).toHaveLength(1);
   });
 
   test('is aborted immediately on a higher term, even while a save hangs', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     const job = new Job();
     void leader.node.whileLeader(job.run);
     await settle();
     leader.store.hangs = true;
-    lab.network.treat((from, _to, { type }) =>
+    cluster.network.treat((from, _to, { type }) =>
       from === leader.ip && type === 'beat'
         ? { does: 'answer', reply: { code: 'OUT_OF_DATE', message: 'over', term: 7 } }
         : null,
     );
-    await lab.until(() => leader.node.term === 7, 2 * H);
+    await cluster.until(() => leader.node.term === 7, 2 * H);
     expect(leader.store.asked.at(-1)?.term).toBe(7);
     expect(leader.store.state?.term).toBe(1);
     expect(leader.node.isLeader()).toBe(false);
@@ -187,37 +178,37 @@ describe('a job', () => {
   });
 
   test('is aborted when the node fails, and whileLeader rejects with that error', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     const job = new Job();
     const ended = leader.node.whileLeader(job.run);
     await settle();
     leader.store.saveFault = { how: 'reject', cause: new Error('full') };
-    lab.network.treat((from, _to, { type }) =>
+    cluster.network.treat((from, _to, { type }) =>
       from === leader.ip && type === 'beat'
         ? { does: 'answer', reply: { code: 'OUT_OF_DATE', message: 'over', term: 7 } }
         : null,
     );
     const failed = expect(ended).rejects.toMatchObject({ code: 'STORE_FAILED' });
-    await lab.until(() => leader.errors.length > 0, 2 * H);
+    await cluster.until(() => leader.errors.length > 0, 2 * H);
     expect(job.last.signal.aborted).toBe(true);
     await failed;
   });
 
   test('runs again, with a higher token, when leadership returns', async () => {
-    const lab = new Lab([{ ip: A, priority: 9 }, B, C]);
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster([{ ip: A, priority: 9 }, B, C]);
+    const { leader } = await cluster.elect();
     const job = new Job();
     void leader.node.whileLeader(job.run);
     await settle();
-    const heal = lab.network.isolate(leader.ip);
-    await lab.advance(3 * L);
+    const heal = cluster.network.isolate(leader.ip);
+    await cluster.advance(3 * L);
     expect(job.running).toBe(0);
     heal();
-    await lab.advance(2 * H);
-    const other = lab.peer(lab.leaders[0]!);
+    await cluster.advance(2 * H);
+    const other = cluster.peer(cluster.leaders[0]!);
     void other.node.resign(leader.ip);
-    await lab.until(() => leader.node.isLeader());
+    await cluster.until(() => leader.node.isLeader());
     expect(job.runs).toHaveLength(2);
     expect(job.tokens[1]).toBe(leader.node.fencingToken);
     expect(job.tokens[1]).toBeGreaterThan(job.tokens[0]!);
@@ -225,8 +216,8 @@ describe('a job', () => {
   });
 
   test('never runs twice at a time, even if it ignores its signal', async () => {
-    const lab = new Lab([A, B, C], { handoverMs: H });
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster([A, B, C], { handoverMs: H });
+    const { leader, followers } = await cluster.elect();
     const finish = gate();
     const tokens: number[] = [];
     void leader.node.whileLeader(async ({ fencingToken }) => {
@@ -239,8 +230,8 @@ describe('a job', () => {
       [followers[0], leader],
     ] as const) {
       void from.node.resign(to.ip);
-      await lab.until(() => to.node.isLeader());
-      await lab.advance(H);
+      await cluster.until(() => to.node.isLeader());
+      await cluster.advance(H);
     }
     expect(leader.node.fencingToken).toBe(3);
     expect(tokens).toEqual([1]);
@@ -250,56 +241,56 @@ describe('a job', () => {
   });
 
   test('that returns early is not run again in the same leadership, but in the next', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
     const tokens: number[] = [];
     void leader.node.whileLeader(({ fencingToken }) => {
       tokens.push(fencingToken);
     });
-    await lab.advance(5 * L);
+    await cluster.advance(5 * L);
     expect(tokens).toEqual([1]);
     void leader.node.resign(followers[0].ip);
-    await lab.until(() => followers[0].node.isLeader());
-    await lab.advance(L);
+    await cluster.until(() => followers[0].node.isLeader());
+    await cluster.advance(L);
     expect(tokens).toEqual([1]);
     void followers[0].node.resign(leader.ip);
-    await lab.until(() => leader.node.isLeader());
+    await cluster.until(() => leader.node.isLeader());
     expect(tokens).toEqual([1, 3]);
   });
 
   test('runs alongside the jobs of other whileLeader calls', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     const jobs = [new Job(), new Job(), new Job()];
     for (const job of jobs) void leader.node.whileLeader(job.run);
     await settle();
     expect(jobs.map(({ running }) => running)).toEqual([1, 1, 1]);
     void leader.node.resign();
-    await lab.advance(H);
+    await cluster.advance(H);
     expect(jobs.map(({ running }) => running)).toEqual([0, 0, 0]);
   });
 });
 
 describe('whileLeader', () => {
   test('may be called before the start, and again after a restart', async () => {
-    const lab = new Lab([A]);
-    const { node } = lab.peer(A);
+    const cluster = new NodeCluster([A]);
+    const { node } = cluster.peer(A);
     const first = new Job();
     const ended = node.whileLeader(first.run);
     expect(await outcome(ended)).toBe('pending');
-    await lab.elect();
+    await cluster.elect();
     expect(first.runs).toHaveLength(1);
     await node.stop();
     await node.start();
     const second = new Job();
     void node.whileLeader(second.run);
-    await lab.until(() => node.isLeader());
+    await cluster.until(() => node.isLeader());
     expect([first.tokens, second.tokens]).toEqual([[1], [2]]);
   });
 
   test('resolves on stop() even if the node was never the leader', async () => {
-    const lab = new Lab();
-    const { followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { followers } = await cluster.elect();
     const job = new Job();
     const ended = followers[0].node.whileLeader(job.run);
     expect(await outcome(ended)).toBe('pending');
@@ -309,13 +300,13 @@ describe('whileLeader', () => {
   });
 
   test('resolves after a stop as soon as a job that ignored its signal ends', async () => {
-    const lab = new Lab([A, B, C], { handoverMs: 0 });
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster([A, B, C], { handoverMs: 0 });
+    const { leader } = await cluster.elect();
     const finish = gate();
     const ended = leader.node.whileLeader(() => finish.shut);
     await settle();
     const stopped = leader.node.stop();
-    await lab.advance(H);
+    await cluster.advance(H);
     await stopped;
     expect(await outcome(ended)).toBe('pending');
     finish.open();
@@ -323,21 +314,21 @@ describe('whileLeader', () => {
   });
 
   test('that was called before a stop does not run after a restart', async () => {
-    const lab = new Lab([A]);
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster([A]);
+    const { leader } = await cluster.elect();
     const job = new Job();
     void leader.node.whileLeader(job.run);
     await settle();
     await leader.node.stop();
     await leader.node.start();
-    await lab.until(() => leader.node.isLeader());
-    await lab.advance(L);
+    await cluster.until(() => leader.node.isLeader());
+    await cluster.advance(L);
     expect(job.tokens).toEqual([1]);
   });
 
   test('can be aborted before the call, while waiting and while the job runs', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
     const before = new Job();
     await leader.node.whileLeader(before.run, { signal: AbortSignal.abort() });
     expect(before.runs).toEqual([]);
@@ -362,8 +353,8 @@ describe('whileLeader', () => {
   });
 
   test('reports an error thrown after leadership ended, and continues', async () => {
-    const lab = new Lab();
-    const { leader, followers } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
     const failure = new Error('broken pipe');
     const tokens: number[] = [];
     void leader.node.whileLeader(async ({ signal, fencingToken }) => {
@@ -373,10 +364,10 @@ describe('whileLeader', () => {
     });
     await settle();
     void leader.node.resign(followers[0].ip);
-    await lab.until(() => followers[0].node.isLeader());
+    await cluster.until(() => followers[0].node.isLeader());
     expect(leader.errors).toMatchObject([{ code: 'LISTENER_FAILED', cause: failure }]);
     void followers[0].node.resign(leader.ip);
-    await lab.until(() => leader.node.isLeader());
+    await cluster.until(() => leader.node.isLeader());
     expect(tokens).toEqual([1, 3]);
   });
 
@@ -384,29 +375,29 @@ describe('whileLeader', () => {
     ['the reason of its signal', (signal: AbortSignal) => signal.reason],
     ['an AbortError', () => new DOMException('aborted', 'AbortError')],
   ])('does not report %s', async (_, cause) => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     void leader.node.whileLeader(async ({ signal }) => {
       await new Promise((resolve) => signal.addEventListener('abort', resolve));
       throw cause(signal);
     });
     await settle();
     void leader.node.resign();
-    await lab.advance(H);
+    await cluster.advance(H);
     expect(leader.node.isLeader()).toBe(false);
     expect(leader.errors).toEqual([]);
   });
 
   test('survives a thrown value that cannot be converted to a string', async () => {
-    const lab = new Lab();
-    const { leader } = await lab.elect();
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
     const ended = leader.node.whileLeader(async ({ signal }) => {
       await new Promise((resolve) => signal.addEventListener('abort', resolve));
       throw Object.create(null);
     });
     await settle();
     void leader.node.resign();
-    await lab.advance(H);
+    await cluster.advance(H);
     expect(await outcome(ended)).toBe('pending');
     expect(leader.errors).toMatchObject([{ code: 'LISTENER_FAILED' }]);
     expect(leader.errors[0]).toBeInstanceOf(RaftError);
@@ -414,34 +405,34 @@ describe('whileLeader', () => {
 });
 
 test('a job that stops its own node ends like any other', async () => {
-  const lab = new Lab([A]);
-  const { node, store } = lab.peer(A);
+  const cluster = new NodeCluster([A]);
+  const { node, store } = cluster.peer(A);
   await node.start();
   const ended = node.whileLeader(async () => {
     await node.stop();
   });
-  await lab.until(() => store.closes > 0);
+  await cluster.until(() => store.closes > 0);
   expect(await outcome(ended)).toBe('resolved');
   expect(node.isLeader()).toBe(false);
 });
 
 test('jobs never overlap across nodes under network partitions', async () => {
-  const lab = new Lab();
+  const cluster = new NodeCluster();
   let running = 0;
   let most = 0;
-  for (const { node } of lab.peers) {
+  for (const { node } of cluster.peers) {
     void node.whileLeader(async ({ signal }) => {
       most = Math.max(most, ++running);
       signal.addEventListener('abort', () => running--);
     });
   }
-  await lab.start();
+  await cluster.start();
   for (let round = 0; round < 10; round++) {
-    await lab.until(() => lab.leaders.length === 1, 20 * L);
-    const heal = lab.network.isolate(lab.leaders[0]!);
-    await lab.advance(2.5 * L);
+    await cluster.until(() => cluster.leaders.length === 1, 20 * L);
+    const heal = cluster.network.isolate(cluster.leaders[0]!);
+    await cluster.advance(2.5 * L);
     heal();
   }
   expect(most).toBe(1);
-  expect(lab.tooEarly).toEqual([]);
+  expect(cluster.tooEarly).toEqual([]);
 });

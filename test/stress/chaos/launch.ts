@@ -1,0 +1,111 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readdirSync, readFileSync } from 'node:fs';
+import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { Patch } from '../../support/bundled.js';
+import { areInstalled } from '../../support/debian.js';
+import type { StormReport, StormSettings } from './chaos-run.js';
+import { check, type Findings, type Journals } from './check.js';
+import { run } from './commands.js';
+import { FAULTS } from './faults.js';
+import { buildPrograms } from './programs.js';
+import { readLines } from './records.js';
+import type { TransportName } from './settings.js';
+
+/** Inside node_modules, so that the programs can resolve their dependencies. */
+const PLACE = fileURLToPath(new URL('../../../node_modules/.cache/raftbeat/', import.meta.url));
+/** Required programs and their Debian packages. */
+const PROGRAMS: readonly (readonly [program: string, packageName: string])[] = [
+  ['ip', 'iproute2'],
+  ['vde_switch', 'vde2'],
+  ['wirefilter', 'vde-wirefilter'],
+  ['nft', 'nftables'],
+  ['xfs_io', 'xfsprogs'],
+  ['mkfs.ext4', 'e2fsprogs'],
+  ['faketime', 'faketime'],
+];
+/** Private mount, network and pid namespaces guarantee cleanup however the run ends. */
+const APART = ['--mount', '--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
+
+export interface StormOptions {
+  readonly seed: number;
+  readonly ms: number;
+  readonly transport: TransportName;
+  /** Seeded bugs to build into the nodes. */
+  readonly patches?: readonly Patch[];
+  /** Whether the ledger checks tokens. @default true */
+  readonly checksTokens?: boolean;
+  /** The names of the faults that may happen. @default all */
+  readonly faults?: readonly string[];
+  /** See `check`. */
+  readonly recoveryBoundMs?: number;
+}
+
+/** The records and findings of a chaos run. */
+export interface StormResult extends Findings {
+  readonly report: StormReport;
+  readonly journals: Journals;
+  /** Where the records are. They are kept only after a violation. */
+  readonly records: string | null;
+}
+
+/** Whether chaos tests can run on this machine. If not, prints why. */
+export async function isPossible(): Promise<boolean> {
+  if (process.platform === 'linux' && process.getuid?.() === 0) return areInstalled(PROGRAMS);
+  process.stderr.write('skipped: chaos tests need Linux, and root for network namespaces and file systems\n');
+  return false;
+}
+
+/** Runs a chaos test and checks its records. */
+export async function runStorm({
+  seed,
+  ms,
+  transport,
+  patches = [],
+  checksTokens = true,
+  faults = Object.keys(FAULTS),
+  recoveryBoundMs,
+}: StormOptions): Promise<StormResult> {
+  await mkdir(PLACE, { recursive: true });
+  const records = await mkdtemp(join(PLACE, 'storm-'));
+  const programs = await buildPrograms(records, patches);
+  const settings: StormSettings = {
+    seed,
+    ms,
+    transport,
+    checksTokens,
+    faults,
+    records,
+    fakeClock: await fakeClock(),
+    ...programs,
+  };
+  const [code] = await once(apart(programs.storm, settings), 'exit');
+  if (code !== 0)
+    throw new Error(`the chaos run with seed ${seed} exited with ${code}; its records are in ${records}`);
+  const report: StormReport = JSON.parse(readFileSync(join(records, 'report.json'), 'utf8'));
+  const journals = readJournals(records);
+  const findings = check(journals, report, recoveryBoundMs);
+  const isKept = findings.violations.length > 0;
+  if (!isKept) await rm(records, { recursive: true });
+  return { ...findings, report, journals, records: isKept ? records : null };
+}
+
+function apart(program: string, settings: StormSettings): ChildProcess {
+  const args = [...APART, process.execPath, program, JSON.stringify(settings)];
+  return spawn('unshare', args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
+}
+
+function readJournals(records: string): Journals {
+  const files = readdirSync(records).filter((name) => name.endsWith('.jsonl'));
+  return new Map(files.map((name) => [basename(name, '.jsonl'), readLines(join(records, name))]));
+}
+
+/** Returns the library that `faketime` preloads. */
+async function fakeClock(): Promise<string> {
+  const files = (await run('dpkg', '--listfiles', 'libfaketime')).split('\n');
+  const file = files.find((each) => basename(each) === 'libfaketimeMT.so.1');
+  if (file === undefined) throw new Error('libfaketime has no libfaketimeMT.so.1');
+  return file;
+}

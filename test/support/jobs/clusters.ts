@@ -1,0 +1,75 @@
+import type { RaftError, RaftMetrics, RaftNode, RaftWarning } from 'raftbeat';
+import { A, B, C, L } from '../constants.js';
+import { HostCluster } from '../virtual/host-cluster.js';
+import type { Network } from '../virtual/network.js';
+import { NodeCluster } from '../virtual/node-cluster.js';
+import type { World } from '../virtual/time.js';
+
+/** One process, as the job tests see it. For a node, `raft` and `service` are the same object. */
+export interface JobMember {
+  readonly raft: Pick<RaftNode, 'whileLeader' | 'isLeader' | 'waitForLeader' | 'fencingToken'> & {
+    resign(): Promise<unknown>;
+    on(name: 'error', listener: (error: RaftError) => void): unknown;
+    on(name: 'makeLeader' | 'leaderLost', listener: () => void): unknown;
+    emit(name: 'error', error: RaftError): unknown;
+  };
+  readonly service: {
+    start(): Promise<void>;
+    stop(): Promise<void>;
+    metrics(): Pick<RaftMetrics, 'health'>;
+    on(name: 'warning', listener: (warning: RaftWarning) => void): unknown;
+  };
+  readonly registry?: Pick<RaftNode, 'publish' | 'listen'>;
+}
+
+export interface JobCluster {
+  readonly world: World;
+  readonly members: readonly JobMember[];
+}
+
+export interface PeerCluster extends JobCluster {
+  readonly network: Network;
+}
+
+export const HANDOVER_MS = 3 * L;
+
+/** Creates `size` members on virtual time, not yet started, with an election timeout of `L` and `handoverMs: HANDOVER_MS`. */
+export type CreateCluster<Cluster = JobCluster> = (size: number) => Cluster;
+
+const OPTIONS = { handoverMs: HANDOVER_MS, heartbeatMs: L / 4 };
+
+export function nodeCluster(size: number): PeerCluster {
+  const { world, network, peers } = new NodeCluster([A, B, C].slice(0, size), { ...OPTIONS, registry: true });
+  return {
+    world,
+    network,
+    members: peers.map(({ node }) => ({ raft: node, service: node, registry: node })),
+  };
+}
+
+export function groupCluster(size: number): PeerCluster {
+  const { world, network, sites } = new HostCluster([A, B, C].slice(0, size), { ...OPTIONS, groups: 1 });
+  return { world, network, members: sites.map(({ raft }) => ({ raft: raft.group('g0'), service: raft })) };
+}
+
+export const PEER_CLUSTERS = [
+  ['RaftNode', nodeCluster],
+  ['RaftGroup', groupCluster],
+] as const;
+
+/** Delays the reply to each leadership transfer, so that leadership can return before it arrives. */
+export function delayTransferReplies(network: Network, delayMs: () => number): void {
+  network.treat((_from, _to, request) => {
+    const requests = request.type === 'groups' ? request.requests.map((entry) => entry.request) : [request];
+    return requests.some(({ type }) => type === 'transfer') ? { does: 'carry', replyMs: delayMs() } : null;
+  });
+}
+
+export function sleeper(world: World): (ms: number) => Promise<void> {
+  const clock = world.host();
+  return (ms) => new Promise((resolve) => void clock.setTimer(resolve, ms));
+}
+
+export async function untilAborted({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+  if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve));
+}

@@ -1,0 +1,341 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { type LeaderContext, outsideJob, RaftError } from 'raftbeat';
+import { describe, expect, test } from 'vitest';
+import { L } from '../constants.js';
+import { gate, outcome, settle } from '../promises.js';
+import {
+  type CreateCluster,
+  HANDOVER_MS,
+  type JobCluster,
+  type JobMember,
+  sleeper,
+  untilAborted,
+} from './clusters.js';
+
+const failure = new Error('the database is down');
+const fail = (): Promise<never> => Promise.reject(failure);
+const ignore = (): void => {};
+
+/** Starts the cluster, waits for a leader, and records the warnings about jobs. */
+export async function startCluster({ world, members }: JobCluster) {
+  const warnings: string[] = [];
+  for (const { raft, service } of members) {
+    raft.on('error', ignore);
+    service.on('warning', ({ code }) => void (code.includes('JOB') && warnings.push(code)));
+    void service.start();
+  }
+  const until = async (holds: () => boolean, ms = 5 * L): Promise<void> =>
+    expect(await world.until(holds, ms), `within ${ms} ms: ${holds}`).toBe(true);
+  const currentLeader = () => members.find(({ raft }) => raft.isLeader());
+  await until(() => currentLeader() !== undefined);
+  await world.advance(L / 2);
+  const leader = currentLeader() as JobMember;
+  const others = members.filter((member) => member !== leader) as [JobMember, ...JobMember[]];
+  const untilFailover = (ms?: number) => until(() => others.some(({ raft }) => raft.isLeader()), ms);
+  const sleep = sleeper(world);
+  /** Registers a job on the leader that needs `ms` to end after its signal. */
+  const slowJob = (ms: number, begin: (context: LeaderContext) => unknown = ignore) => {
+    const job = { hasEnded: false };
+    void leader.raft.whileLeader(async (context) => {
+      await begin(context);
+      await untilAborted(context);
+      await sleep(ms);
+      job.hasEnded = true;
+    });
+    return job;
+  };
+  return { world, members, leader, others, warnings, until, untilFailover, sleep, slowJob };
+}
+
+const faultsOf = ({ service }: JobMember) => service.metrics().health.jobFaults.map(({ state }) => state);
+
+const HANDOVERS = [
+  ['resign()', ({ raft }: JobMember) => raft.resign().catch(ignore)],
+  ['stop()', ({ service }: JobMember) => service.stop()],
+] as const;
+
+/** The behavior that every implementation of `whileLeader` shares. */
+export function jobSuite(name: string, create: CreateCluster): void {
+  describe.each(HANDOVERS)(`${name}: %s`, (_, handOver) => {
+    test('waits for all running jobs', async () => {
+      const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
+      const jobs = [slowJob(1), slowJob(2 * L), slowJob(L)];
+      await settle();
+      void handOver(leader);
+      expect(leader.raft.isLeader()).toBe(false);
+      await untilFailover();
+      expect([jobs.map(({ hasEnded }) => hasEnded), warnings]).toEqual([[true, true, true], []]);
+    });
+
+    test('waits for the job when called from a listener that the job triggered', async () => {
+      const { leader, slowJob, untilFailover } = await startCluster(create(3));
+      leader.raft.on('error', () => void handOver(leader));
+      const job = slowJob(L, () => leader.raft.emit('error', new RaftError('JOB_FAILED', 'a step failed')));
+      await untilFailover();
+      expect(job.hasEnded).toBe(true);
+    });
+
+    test('inside a job waits for the other jobs only, even during an outside stop()', async () => {
+      const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
+      const callsBack = (context: LeaderContext) => untilAborted(context).then(() => handOver(leader));
+      void leader.raft.whileLeader(callsBack);
+      void leader.raft.whileLeader(callsBack);
+      const other = slowJob(L);
+      await settle();
+      void leader.service.stop();
+      await untilFailover(1.6 * L);
+      expect([other.hasEnded, warnings]).toEqual([true, []]);
+    });
+
+    test('warns if it inherits the context of a job that then keeps running', async () => {
+      const { world, leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
+      const job = slowJob(2 * L, () => void settle().then(() => handOver(leader)));
+      await untilFailover();
+      await world.advance(L / 10);
+      expect([job.hasEnded, warnings]).toEqual([false, ['JOB_NOT_AWAITED']]);
+    });
+
+    test('waits for the job whose context it inherits if it is wrapped in outsideJob', async () => {
+      const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
+      const job = slowJob(2 * L, () => void settle().then(() => outsideJob(() => handOver(leader))));
+      await untilFailover();
+      expect([job.hasEnded, warnings]).toEqual([true, []]);
+    });
+
+    test('does not warn as the last step of a job', async () => {
+      const { world, leader, untilFailover, warnings } = await startCluster(create(3));
+      void leader.raft.whileLeader(() => handOver(leader));
+      await untilFailover(0.6 * L);
+      await world.advance(L);
+      expect(warnings).toEqual([]);
+    });
+
+    test('inside a nested job does not wait for the enclosing job', async () => {
+      const { leader, untilFailover } = await startCluster(create(3));
+      void leader.raft.whileLeader(({ signal }) =>
+        leader.raft.whileLeader(() => handOver(leader), { signal }),
+      );
+      await untilFailover(0.6 * L);
+    });
+
+    test('shares its deadline with a later stop(), and warns once', async () => {
+      const { world, leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
+      slowJob(100 * L);
+      await settle();
+      void handOver(leader);
+      await world.advance(HANDOVER_MS - 1);
+      const stopped = leader.service.stop();
+      expect(warnings).toEqual([]);
+      await untilFailover(0.6 * L);
+      await world.advance(L / 2);
+      expect([await outcome(stopped), warnings]).toEqual(['resolved', ['SLOW_JOB']]);
+    });
+
+    test('never lets a job start once it has begun', async () => {
+      const { leader, untilFailover } = await startCluster(create(3));
+      let hasStarted = false;
+      void leader.raft.whileLeader(() => (hasStarted = true));
+      void handOver(leader);
+      await untilFailover();
+      expect(hasStarted).toBe(false);
+    });
+  });
+
+  describe(`${name}: async context`, () => {
+    test('a job keeps the context of its whileLeader call, and listeners inherit none', async () => {
+      const { leader, others, untilFailover } = await startCluster(create(2));
+      const storage = new AsyncLocalStorage<string>();
+      const seen: Record<string, string | undefined> = {};
+      const note = (where: string) => (): void => {
+        seen[where] = storage.getStore();
+      };
+      leader.raft.on('leaderLost', note('leaderLost'));
+      void leader.raft.whileLeader(({ signal }) => signal.addEventListener('abort', note('abort')));
+      void storage.run('registration', () => others[0].raft.whileLeader(note('job')));
+      await settle();
+      void storage.run('request', () => leader.raft.resign());
+      await untilFailover();
+      storage.disable();
+      expect(seen).toStrictEqual({ abort: undefined, leaderLost: undefined, job: 'registration' });
+    });
+  });
+
+  describe(`${name}: a leader`, () => {
+    test('reports a job that hangs from an earlier term, and starts it once it has ended', async () => {
+      const { world, leader, others, until, untilFailover, warnings } = await startCluster(create(2));
+      const hang = gate();
+      let runs = 0;
+      void leader.raft.whileLeader(() => (runs++ === 0 ? hang.shut : undefined));
+      await settle();
+      void leader.raft.resign();
+      await untilFailover();
+      await world.advance(L);
+      expect(faultsOf(leader)).toEqual(['hung']);
+      void others[0].raft.resign();
+      await until(() => leader.raft.isLeader());
+      // Whatever held up the job, such as a database outage, may have ended only just now.
+      await world.advance(HANDOVER_MS - 1);
+      expect(warnings).toEqual(['SLOW_JOB']);
+      await world.advance(L);
+      expect([runs, warnings, faultsOf(leader)]).toEqual([1, ['SLOW_JOB', 'JOB_NOT_RUNNING'], ['hung']]);
+      await world.advance(60_000 + L);
+      expect(warnings).toEqual(['SLOW_JOB', 'JOB_NOT_RUNNING', 'JOB_NOT_RUNNING']);
+      expect(leader.service.metrics().health.ok).toBe(true);
+      hang.open();
+      await settle();
+      expect([runs, faultsOf(leader)]).toEqual([2, []]);
+    });
+
+    test('reports a failed job when leadership returns, and hands over again', async () => {
+      const { world, leader, others, until, untilFailover, warnings } = await startCluster(create(2));
+      const ended = leader.raft.whileLeader(fail).catch((error) => error);
+      await untilFailover();
+      await world.advance(L);
+      expect([await ended, warnings]).toEqual([failure, []]);
+      void others[0].raft.resign();
+      await until(() => leader.raft.isLeader());
+      expect([warnings, faultsOf(leader)]).toEqual([['JOB_NOT_RUNNING'], ['failed']]);
+      await untilFailover(3 * L);
+      void leader.raft.whileLeader(fail).catch(ignore);
+      expect(faultsOf(leader)).toEqual([]);
+    });
+
+    test('tells bound methods apart, and recognizes one that is bound again', async () => {
+      const { world, leader } = await startCluster(create(1));
+      const service = { isDown: true, send: () => service.isDown && fail(), warm: ignore };
+      void leader.raft.whileLeader(service.send.bind(service)).catch(ignore);
+      await world.advance(L / 2);
+      service.isDown = false;
+      void leader.raft.whileLeader(service.warm.bind(service));
+      expect(faultsOf(leader)).toEqual(['failed']);
+      void leader.raft.whileLeader(service.send.bind(service));
+      expect(faultsOf(leader)).toEqual([]);
+    });
+
+    test('does not count a job that returned or was cancelled as a fault', async () => {
+      const { world, leader, warnings } = await startCluster(create(1));
+      const cancel = new AbortController();
+      void leader.raft.whileLeader(ignore);
+      void leader.raft.whileLeader(() => gate().shut, { signal: cancel.signal });
+      await settle();
+      cancel.abort();
+      await world.advance(2 * HANDOVER_MS);
+      expect([leader.raft.isLeader(), warnings, faultsOf(leader)]).toEqual([true, [], []]);
+    });
+
+    test('serves calls that were made after a start() that had to wait for a stop()', async () => {
+      const { leader, slowJob, until } = await startCluster(create(1));
+      slowJob(L);
+      await settle();
+      void leader.service.stop();
+      void leader.service.start();
+      let hasStarted = false;
+      void leader.raft.whileLeader(() => (hasStarted = true));
+      const elected = leader.raft.waitForLeader();
+      await until(() => hasStarted);
+      expect(await outcome(elected)).toBe('resolved');
+    });
+  });
+
+  describe(`${name}: a failing job`, () => {
+    test.each([0, 1])('reaches the only node on which it works (follower %i)', async (index) => {
+      const { members, others, until } = await startCluster(create(3));
+      let works = false;
+      for (const member of members)
+        void member.raft.whileLeader(member === others[index] ? () => (works = true) : fail, { retry: true });
+      await until(() => works, 10 * L);
+    });
+
+    test('has its signal aborted before the retry, and shows in health', async () => {
+      const { leader, until } = await startCluster(create(1));
+      const signals: AbortSignal[] = [];
+      void leader.raft.whileLeader(({ signal }) => signals.push(signal) === 1 && fail(), { retry: true });
+      await settle();
+      expect(faultsOf(leader)).toEqual(['retrying']);
+      await until(() => signals.length === 2);
+      expect([signals.map(({ aborted }) => aborted), faultsOf(leader)]).toEqual([[true, false], []]);
+    });
+
+    test('lets an enclosing job handle the error and finish before the handover', async () => {
+      const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
+      const outer = slowJob(L, () => leader.raft.whileLeader(fail).catch(ignore));
+      await untilFailover();
+      expect([outer.hasEnded, warnings]).toEqual([true, []]);
+    });
+
+    test.each([1, 3])('leaves a healthy job running 90%% of the time in a cluster of %i', async (size) => {
+      const { world, members } = await startCluster(create(size));
+      let signal = AbortSignal.abort();
+      for (const { raft } of members) {
+        void raft.whileLeader((context) => (signal = context.signal));
+        void raft.whileLeader(fail, { retry: true });
+      }
+      await world.advance(20 * L);
+      let running = 0;
+      for (let sample = 0; sample < 100; sample++) {
+        await world.advance(0.3 * L);
+        if (!signal.aborted) running++;
+      }
+      expect(running).toBeGreaterThanOrEqual(90);
+    });
+  });
+
+  describe(`${name}: a job that fails everywhere`, () => {
+    /** Lets every node have its turn. The job fails after `failsAfterMs`, except on the members in `healthy`. */
+    async function failEverywhere(failsAfterMs = 0) {
+      const cluster = await startCluster(create(3));
+      const { world, members, sleep } = cluster;
+      const healthy = new Set<JobMember>();
+      const seen = { leaderships: 0, worker: null as JobMember | null, breakDown: ignore };
+      const register = (member: JobMember): void => {
+        void member.raft.whileLeader(() => seen.leaderships++);
+        const job = async (context: LeaderContext): Promise<void> => {
+          if (!healthy.has(member)) return sleep(failsAfterMs).then(fail);
+          seen.worker = member;
+          await new Promise<void>((resolve, reject) => {
+            seen.breakDown = () => reject(failure);
+            void untilAborted(context).then(resolve);
+          });
+        };
+        void member.raft.whileLeader(job, { retry: true });
+      };
+      members.forEach(register);
+      await world.advance(10 * L + 4 * failsAfterMs);
+      const leader = members.find(({ raft }) => raft.isLeader()) as JobMember;
+      const others = members.filter((member) => member !== leader);
+      return { ...cluster, leader, others, healthy, seen, register };
+    }
+
+    test.each([0, 25])(
+      'stops moving leadership once every node has failed after %i timeouts',
+      async (timeouts) => {
+        const { world, leader, seen } = await failEverywhere(timeouts * L);
+        await world.advance(220 * L);
+        expect([seen.leaderships, leader.raft.isLeader()]).toEqual([4, true]);
+      },
+    );
+
+    test.each([0, 1])('moves to a node that has restarted (follower %i)', async (index) => {
+      const { world, others, healthy, seen, register, until } = await failEverywhere();
+      const repaired = others[index] as JobMember;
+      healthy.add(repaired);
+      void repaired.service.stop();
+      void repaired.service.start();
+      register(repaired);
+      await until(() => seen.worker === repaired, 70 * L);
+      await world.advance(5 * L);
+      expect(repaired.raft.isLeader()).toBe(true);
+    });
+
+    test.each([0, 1])('gives every node another turn after it has run well (follower %i)', async (index) => {
+      const { world, leader, others, healthy, seen, until } = await failEverywhere();
+      healthy.add(leader);
+      await until(() => seen.worker === leader, 21 * L);
+      await world.advance(21 * L);
+      healthy.delete(leader);
+      healthy.add(others[index] as JobMember);
+      seen.breakDown();
+      await until(() => seen.worker === others[index], 70 * L);
+    });
+  });
+}

@@ -1,0 +1,59 @@
+import { afterAll, afterEach, beforeAll, expect } from 'vitest';
+
+const realCalls = new Set<Promise<unknown>>();
+
+/** Keeps virtual time still until a call to a real server has settled. */
+export function withoutVirtualTime<T>(call: Promise<T>): Promise<T> {
+  const settled: Promise<unknown> = Promise.allSettled([call]).then(() => realCalls.delete(settled));
+  realCalls.add(settled);
+  return call;
+}
+
+/** Runs pending callbacks until every promise that can settle has settled. */
+export function settle(): Promise<void> {
+  return new Promise((resolve) =>
+    setImmediate(() => resolve(realCalls.size === 0 ? undefined : Promise.all(realCalls).then(settle))),
+  );
+}
+
+/** Whether `promise` has settled by now, and how. */
+export async function outcome(promise: Promise<unknown>): Promise<'pending' | 'resolved' | 'rejected'> {
+  let result: 'pending' | 'resolved' | 'rejected' = 'pending';
+  promise.then(
+    () => {
+      result = 'resolved';
+    },
+    () => {
+      result = 'rejected';
+    },
+  );
+  await settle();
+  return result;
+}
+
+/** Fails the tests of a file on an unhandled rejection. */
+export function forbidUnhandledRejections(): void {
+  const unhandled: unknown[] = [];
+  const note = (cause: unknown): void => {
+    unhandled.push(cause);
+  };
+  beforeAll(() => {
+    process.on('unhandledRejection', note);
+  });
+  afterEach(async () => {
+    await settle();
+    expect(unhandled.splice(0)).toEqual([]);
+  });
+  afterAll(() => {
+    process.off('unhandledRejection', note);
+  });
+}
+
+/** Returns a gate: a promise to wait for, and `open`, which resolves it. */
+export function gate(): { readonly shut: Promise<void>; readonly open: () => void } {
+  let open = (): void => {};
+  const shut = new Promise<void>((resolve) => {
+    open = resolve;
+  });
+  return { shut, open };
+}

@@ -1,0 +1,69 @@
+import assert from 'node:assert/strict';
+import { type Fate, ReplicaCluster, type SimProcess, TIMEOUT } from '../virtual/replica-cluster.js';
+
+/**
+ * Injects 10 random faults among replicas with drifting clocks, then requires a leader that all of them know.
+ *
+ * @returns the number of leaderships
+ */
+export async function runChaos(seed: number): Promise<number> {
+  const world = new ReplicaCluster(seed);
+  const { random } = world;
+  // Deletions are safe only with equal timeouts, and keep tokens increasing only with similar wall clocks.
+  const isUniform = seed % 4 === 0;
+  const start = (): SimProcess =>
+    world.start(
+      isUniform
+        ? {}
+        : {
+            clockRate: random.pick([0.951, 1, 1.049]),
+            wallOffsetMs: random.between(-25_000, 25_000),
+            leaderTimeoutMs: random.pick([TIMEOUT, TIMEOUT, TIMEOUT / 2]),
+          },
+    );
+  const live = Array.from({ length: 1 + random.below(5) }, start);
+  const replace = (process: SimProcess): unknown => live.splice(live.indexOf(process), 1, start());
+  const flaky = (): Fate => ({
+    requestMs: random.skewed(1, 2 * TIMEOUT),
+    replyMs: random.skewed(1, TIMEOUT),
+    ...random.pick<Fate>([{}, {}, {}, { fails: 'before' }, { fails: 'after' }, { replyMs: Infinity }]),
+  });
+
+  function inject(target: SimProcess): void {
+    const fault = random.pick([
+      'pause',
+      'crash',
+      'deploy',
+      'restart',
+      'resign',
+      'partition',
+      'flaky',
+      'heal',
+      'delete',
+    ]);
+    if (fault === 'pause') target.pausedUntil = world.now + random.between(0, 2 * TIMEOUT);
+    if (fault === 'crash') target.pausedUntil = Infinity;
+    if (fault === 'deploy' || fault === 'restart') void target.replica.stop();
+    if (fault === 'crash' || fault === 'deploy') replace(target);
+    if (fault === 'restart') void target.replica.start();
+    if (fault === 'resign') target.replica.resign().catch(() => {});
+    if (fault === 'partition') target.link = () => ({ requestMs: Infinity });
+    if (fault === 'flaky') target.link = flaky;
+    if (fault === 'heal') target.link = () => ({});
+    if (fault === 'delete' && isUniform) world.record.value = null;
+  }
+
+  await world.run(TIMEOUT);
+  for (let step = 0; step < 10; step++) {
+    await world.run(random.between(0, 1.5 * TIMEOUT));
+    const leader = random.chance(0.6) ? live.find((process) => process === world.leader) : undefined;
+    inject(leader ?? (live[random.below(live.length)] as SimProcess));
+  }
+  for (const process of live) process.link = () => ({});
+  // Pauses and late requests last up to two more timeouts.
+  await world.run(4 * TIMEOUT);
+  assert.ok(world.leader !== undefined, 'no leader after the faults ended');
+  for (const { replica } of live) assert.equal(replica.leader?.ip, world.leader.replica.label);
+  for (const { replica } of world.processes) assert.deepEqual(replica.metrics().errors, {});
+  return world.tokens.length;
+}

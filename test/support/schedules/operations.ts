@@ -1,0 +1,228 @@
+import type { SharedRecord } from 'raftbeat/replicas';
+import { MemoryRecord } from 'raftbeat/testing';
+import { expect } from 'vitest';
+import { L } from '../constants.js';
+import { fail, START } from './schedule-cluster.js';
+import { FAILOVER_MS, type Instance, type Job, type Kind, Service } from './service.js';
+
+const PERIOD_MS = 12_000;
+/** The versions of a service. Both expressions match every multiple of `PERIOD_MS`, and null lacks the schedule. */
+const VERSIONS = ['*/12 * * * * *', '*/12 * * * * *', '*/6 * * * * *', null] as const;
+const OPERATIONS = [
+  'deploy',
+  'deploy',
+  'crash',
+  'pause',
+  'outage',
+  'hang',
+  'resign',
+  'runNow',
+  'delete',
+] as const;
+/** The time that a cluster without new faults has to start a due run, or to say why it does not. */
+const CALM_MS = 3 * FAILOVER_MS + 2 * L;
+
+/** The runs that a message names: one time, or a range. */
+function rangeIn(message: string): readonly [number, number] {
+  const [first = 0, last = first] = (message.match(/\S+Z/g) ?? []).map(Date.parse);
+  return [first, last];
+}
+
+/**
+ * One schedule through a seeded sequence of deploys, crashes, outages and hung jobs, on instances whose versions differ. It checks
+ * that a due run completes, or an event and health say that it did not, and that no attempt starts twice.
+ */
+export class Operations {
+  readonly #service: Service;
+  readonly #options: object;
+  /** When each instance registered the schedule, and when it stopped. */
+  readonly #lives = new Map<Instance, { from: number; until: number }>();
+  /** When each run completed. */
+  readonly #completed = new Map<number, number>();
+  /** The times at which some instance listed a fault. */
+  readonly #faultyAt: number[] = [];
+  /** Runs that an operator has asked for, and those among them that a deletion may have withdrawn. */
+  readonly #requested: number[] = [];
+  readonly #abandoned = new Set<number>();
+  readonly #hung: (() => void)[] = [];
+  #hasDeleted = false;
+  #hangsNext = false;
+  #isFaulty = true;
+
+  /** @param open creates the records for the lease and the schedules */
+  constructor(kind: Kind, seed: number, open = (): SharedRecord => new MemoryRecord()) {
+    this.#service = new Service(kind, { seed, lease: open(), record: open() as MemoryRecord });
+    const { random } = this.#service;
+    this.#options = {
+      catchUp: random.pick<string | number>(['latest', 'none', 3]),
+      maxAttempts: random.pick([undefined, undefined, 1, 2]),
+      timeoutMs: random.pick([undefined, 4_000]),
+    };
+  }
+
+  async check(): Promise<void> {
+    const service = this.#service;
+    const { random, world } = service;
+    for (const instance of service.instances) this.#register(instance);
+    await this.#advance(4 * L);
+    for (let step = 0; step < 7; step++) {
+      await this.#operate();
+      if (random.chance(0.25)) await this.#checkAfterCalm();
+      else await this.#advance(random.below(6_000));
+    }
+    const end = START + world.now;
+    this.#isFaulty = false;
+    for (const release of this.#hung) release();
+    for (const instance of service.instances) if (!this.#lives.has(instance)) this.#register(instance);
+    await this.#advance(CALM_MS + PERIOD_MS);
+    expect(this.#unaccounted(end), 'runs that were lost in silence').toEqual([]);
+    expect(service.ticks.at(-1), 'the schedule goes on').toBeGreaterThan(
+      world.now / 1_000 - PERIOD_MS / 1_000 - 1,
+    );
+    this.#checkLossesWereInHealth();
+    const attempts = service.starts.map(
+      ({ scheduledAt, attempt }) => `${scheduledAt.toISOString()} ${attempt}`,
+    );
+    expect(attempts, 'no attempt starts twice').toEqual([...new Set(attempts)]);
+    expect(service.codes).not.toContain('SCHEDULE_CONFLICT');
+  }
+
+  /** A run may still be pending, but only if an instance has warned about the delay, and lists it in its health. */
+  async #checkAfterCalm(): Promise<void> {
+    const service = this.#service;
+    const since = START + service.world.now;
+    await this.#advance(CALM_MS);
+    const isRunning = (tick: number): boolean =>
+      service.instances.some(({ status }) => status?.lastRun?.scheduledAtMs === tick);
+    const pending = this.#unaccounted(since).filter((tick) => !isRunning(tick) && this.#isWatched(tick));
+    const isReporting = (instance: Instance): boolean =>
+      instance.faults.some(({ state }) => state !== 'failed') &&
+      service.problems.some(
+        (problem) => problem.instance === instance && /OVERDUE|NOT_RUNNING/.test(problem.code),
+      );
+    if (!service.instances.some(isReporting)) expect(pending, 'runs that are late in silence').toEqual([]);
+  }
+
+  #checkLossesWereInHealth(): void {
+    const losses = this.#service.problems.filter(({ message }) => /gave up on|skipped the/.test(message));
+    for (const { at, message, instance } of losses) {
+      const hasStopped = (this.#lives.get(instance)?.until ?? 0) < START + at + 2 * L;
+      // A success clears the fault, even a former leader's that is recorded late.
+      const isCleared = [...this.#completed].some(
+        ([tick, time]) => tick >= rangeIn(message)[0] && time <= at + 2 * L,
+      );
+      const isListed = this.#faultyAt.some((time) => time >= at && time <= at + 2 * L);
+      expect(hasStopped || isCleared || isListed, message).toBe(true);
+    }
+  }
+
+  /** The runs that were due by `until`, and have neither completed nor been reported as lost. */
+  #unaccounted(until: number): number[] {
+    const lost = this.#service.problems
+      .filter(({ message }) => /gave up on|skipped the/.test(message))
+      .map(({ message }) => rangeIn(message));
+    const due = [...this.#requested];
+    for (let tick = Math.ceil(START / PERIOD_MS) * PERIOD_MS; tick <= until; tick += PERIOD_MS)
+      if (this.#isDue(tick)) due.push(tick);
+    return due.filter(
+      (tick) =>
+        !this.#completed.has(tick) &&
+        !this.#abandoned.has(tick) &&
+        !lost.some(([first, last]) => tick >= first && tick <= last),
+    );
+  }
+
+  /** A run is due once the state exists, or if an instance that had the schedule at its time is still there to notice. */
+  #isDue(tick: number): boolean {
+    const [first] = this.#service.starts;
+    return this.#isWatched(tick) || (first !== undefined && START + first.at < tick && !this.#hasDeleted);
+  }
+
+  #isWatched(tick: number): boolean {
+    return [...this.#lives.values()].some(({ from, until }) => from < tick && until === Infinity);
+  }
+
+  #register(instance: Instance): void {
+    const { random, world } = this.#service;
+    const cron = this.#isFaulty ? random.pick(VERSIONS) : VERSIONS[0];
+    if (!cron) return;
+    this.#lives.set(instance, { from: START + world.now, until: Infinity });
+    void instance.add({ ...this.#options, cron }, this.#job);
+  }
+
+  readonly #job: Job = async ({ scheduledAt, signal }, instance) => {
+    const { random } = this.#service;
+    if (this.#hangsNext && this.#isFaulty) {
+      this.#hangsNext = false;
+      await new Promise<void>((release) => this.#hung.push(release));
+    }
+    await instance.work(
+      this.#isFaulty ? 300 + random.below(3_000) : 300,
+      random.chance(0.7) ? signal : undefined,
+    );
+    if (this.#isFaulty && random.chance(0.2)) await fail();
+    this.#completed.set(scheduledAt.getTime(), this.#service.world.now);
+  };
+
+  async #operate(): Promise<void> {
+    const service = this.#service;
+    const { random } = service;
+    const target = (random.chance(0.7) && service.leader) || (service.instances[random.below(3)] as Instance);
+    const operation = random.pick(OPERATIONS);
+    if (operation === 'deploy' || operation === 'crash') return this.#replace(target, operation);
+    if (operation === 'hang') this.#hangsNext = true;
+    else if (operation === 'resign') await service.finish<unknown>(target.raft.resign()).catch(() => {});
+    else if (operation === 'pause')
+      await this.#during(
+        () => target.clock.stall(),
+        () => target.clock.resume(),
+      );
+    else if (operation === 'outage') await this.#outage();
+    else if (this.#lives.has(target)) await this.#control(target, operation).catch(() => {});
+  }
+
+  async #replace(instance: Instance, how: 'deploy' | 'crash'): Promise<void> {
+    const service = this.#service;
+    const life = this.#lives.get(instance);
+    if (life !== undefined) life.until = START + service.world.now;
+    if (how === 'deploy') await service.stop(instance);
+    else service.kill(instance);
+    await this.#advance(service.random.below(3_000));
+    this.#register(service.launch(instance.ip));
+  }
+
+  /** The record is unreachable, or the registry has no quorum. */
+  async #outage(): Promise<void> {
+    const service = this.#service;
+    const heals =
+      service.kind === 'nodes' ? service.instances.map(({ ip }) => service.network.isolate(ip)) : [];
+    service.isRecordDown = true;
+    await this.#advance(service.random.below(25_000));
+    service.isRecordDown = false;
+    for (const heal of heals) heal();
+  }
+
+  async #during(begin: () => void, end: () => void): Promise<void> {
+    begin();
+    await this.#advance(this.#service.random.below(5_000));
+    end();
+  }
+
+  async #control({ control }: Instance, operation: 'runNow' | 'delete'): Promise<void> {
+    const service = this.#service;
+    if (operation === 'runNow')
+      return void this.#requested.push((await service.finish(control.runNow())).getTime());
+    this.#hasDeleted = true;
+    await service.finish(control.deleteState()).finally(() => {
+      for (const tick of this.#requested) this.#abandoned.add(tick);
+    });
+  }
+
+  async #advance(ms: number): Promise<void> {
+    const { world } = this.#service;
+    for (const end = world.now + ms; world.now < end; ) {
+      await world.advance(Math.min(250, end - world.now));
+      if (this.#service.instances.some(({ faults }) => faults.length > 0)) this.#faultyAt.push(world.now);
+    }
+  }
+}

@@ -1,0 +1,91 @@
+import type { RaftWarning } from 'raftbeat';
+import { type ScheduleContext, type ScheduleOptions, schedule } from 'raftbeat/schedule';
+import { A } from '../constants.js';
+import { NodeCluster, type NodeClusterOptions, type Peer } from '../virtual/node-cluster.js';
+import { World } from '../virtual/time.js';
+
+/** The wall clock at virtual time 0: 2023-11-14T22:13:20Z. */
+export const START: number = new World().host().wallNow();
+export const EVERY_SECOND = '* * * * * *';
+export const HOUR = 3_600_000;
+export const DAY: number = 24 * HOUR;
+
+export interface Attempt extends ScheduleContext {
+  readonly name: string;
+  readonly ip: string;
+  /** The virtual time at which it started. */
+  readonly at: number;
+}
+
+type Job = (context: ScheduleContext, peer: Peer) => unknown;
+
+/** Nodes with a registry on virtual time. Records every attempt of their schedules. */
+export class ScheduleCluster extends NodeCluster {
+  readonly attempts: Attempt[] = [];
+  readonly warnings: RaftWarning[] = [];
+
+  constructor(members: readonly string[] = [A], options: NodeClusterOptions = {}) {
+    super(members, { registry: true, heartbeatMs: 250, ...options });
+    for (const { node } of this.peers) node.on('warning', (warning) => void this.warnings.push(warning));
+  }
+
+  /** Registers a schedule, by default `report` every ten seconds on all nodes. */
+  async add(options: Partial<ScheduleOptions> = {}, job?: Job, peers = this.peers): Promise<void> {
+    const all = { name: 'report', cron: '*/10 * * * * *', ...options };
+    await Promise.all(
+      peers.map((peer) =>
+        schedule(peer.node, all, (context) => {
+          this.attempts.push({ ...context, name: all.name, ip: peer.ip, at: this.now });
+          return job?.(context, peer);
+        }),
+      ),
+    );
+  }
+
+  /** Starts the nodes if necessary, and advances virtual time to `seconds`. */
+  async runTo(seconds: number): Promise<void> {
+    if (this.now === 0) await this.start();
+    await this.advance(seconds * 1_000 - this.now);
+  }
+
+  /** Advances virtual time until `promise` resolves. */
+  async finish(promise: Promise<unknown>): Promise<void> {
+    let isDone = false;
+    void promise.then(() => {
+      isDone = true;
+    });
+    await this.until(() => isDone, 30_000);
+  }
+
+  /** Stops a single node for `downMs`. Its schedules have to be registered again. */
+  async restart(downMs: number): Promise<void> {
+    await this.finish(this.node(A).stop());
+    await this.advance(downMs);
+    await this.start();
+  }
+
+  get leader(): Peer {
+    return this.peer(this.leaders[0] ?? 'leader');
+  }
+
+  /** The `scheduledAt` of each attempt, in seconds since `START`. */
+  ticks(name = 'report'): number[] {
+    return this.attempts
+      .filter((each) => each.name === name)
+      .map(({ scheduledAt }) => (scheduledAt.getTime() - START) / 1_000);
+  }
+
+  warned(code: RaftWarning['code']): string[] {
+    return this.warnings.filter((warning) => warning.code === code).map(({ message }) => message);
+  }
+
+  get errorCodes(): string[] {
+    return this.peers.flatMap(({ errors }) => errors.map(({ code }) => code));
+  }
+}
+
+export const delay = ({ host }: Peer, ms: number): Promise<void> =>
+  new Promise((done) => void host.setTimer(done, ms));
+export const hang = (): Promise<never> => new Promise(() => {});
+export const fail = (): Promise<never> => Promise.reject(new Error('mail server is down'));
+export const iso = (seconds: number): string => new Date(START + seconds * 1_000).toISOString();

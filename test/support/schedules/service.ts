@@ -1,0 +1,229 @@
+import { type JobFault, MemoryStore, RaftNode, type ScheduleStatus } from 'raftbeat';
+import { RaftHost } from 'raftbeat/host';
+import { Replica, type SharedRecord } from 'raftbeat/replicas';
+import {
+  controlSchedule,
+  type ScheduleContext,
+  type ScheduleOptions,
+  type ScheduleTarget,
+  schedule,
+} from 'raftbeat/schedule';
+import { MemoryRecord } from 'raftbeat/testing';
+import { MemoryGroupStore } from '../../../src/host/group-store.js';
+import { SimRandom } from '../../../src/testing/sim/random.js';
+import { A, B, C, L, TIMING } from '../constants.js';
+import { Network, TestTransport } from '../virtual/network.js';
+import { type VirtualProcess, World } from '../virtual/time.js';
+import { START } from './schedule-cluster.js';
+
+export const KINDS = ['nodes', 'groups', 'replicas'] as const;
+export type Kind = (typeof KINDS)[number];
+
+export const HANDOVER_MS = L;
+/** The longest delay that a schedule attributes to a failover. */
+export const FAILOVER_MS = HANDOVER_MS + 4 * L;
+
+export type Job = (context: ScheduleContext, instance: Instance) => unknown;
+
+export interface Problem {
+  readonly code: string;
+  readonly message: string;
+  readonly at: number;
+  readonly instance: Instance;
+}
+
+/** One process of a service. */
+export class Instance {
+  readonly ip: string;
+  readonly clock: VirtualProcess;
+  readonly process: RaftNode | RaftHost | Replica;
+  readonly raft: ScheduleTarget;
+  /** Where its schedules keep their state; the registry if undefined. */
+  readonly record: SharedRecord | undefined;
+  readonly #service: Service;
+
+  constructor(service: Service, ip: string) {
+    this.#service = service;
+    this.ip = ip;
+    this.clock = service.world.host();
+    this.process = this.#create();
+    this.raft = this.process instanceof RaftHost ? this.process.group('jobs') : this.process;
+    this.record =
+      service.kind === 'nodes' ? undefined : this.#connect(service.record, () => service.isRecordDown);
+    for (const name of ['warning', 'error'] as const)
+      (this.process as RaftNode).on(name, ({ code, message }) => {
+        service.problems.push({ code, message, at: service.world.now, instance: this });
+      });
+  }
+
+  get faults(): readonly JobFault[] {
+    return this.process.metrics().health.jobFaults;
+  }
+
+  get status(): ScheduleStatus {
+    return this.process.metrics().schedules?.[0] as ScheduleStatus;
+  }
+
+  get control() {
+    return controlSchedule(this.raft, 'report');
+  }
+
+  /** Registers `report`, by default every ten seconds. */
+  add(options: Partial<ScheduleOptions> = {}, job?: Job): Promise<void> {
+    const all = { name: 'report', cron: '*/10 * * * * *', record: this.record, ...options };
+    return schedule(this.raft, all, (context) => {
+      this.#service.starts.push({ ...context, instance: this, at: this.#service.world.now });
+      return job?.(context, this);
+    });
+  }
+
+  /** Takes `ms`, and rejects as soon as `signal` is aborted. */
+  work(ms: number, signal?: AbortSignal): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.clock.setTimer(resolve, ms);
+      signal?.addEventListener('abort', () => reject(signal.reason));
+    });
+  }
+
+  #create(): Instance['process'] {
+    const { kind, network, lease, random, stores, handoverMs } = this.#service;
+    const { ip, clock } = this;
+    const shared = { clock, random: () => random.next(), leaderTimeoutMs: L, handoverMs };
+    if (kind === 'replicas')
+      return new Replica({ ...shared, label: ip, record: this.#connect(lease, () => false) });
+    const store = stores.get(ip) ?? (kind === 'nodes' ? new MemoryStore() : new MemoryGroupStore());
+    stores.set(ip, store);
+    const options = {
+      ...TIMING,
+      ...shared,
+      heartbeatMs: L / 4,
+      ip,
+      members: [A, B, C],
+      transport: new TestTransport(network, clock),
+      store,
+    };
+    return kind === 'nodes'
+      ? new RaftNode({ ...options, registry: true } as never)
+      : new RaftHost(options as never);
+  }
+
+  /** A call and its reply each take a millisecond, and are lost during an outage. */
+  #connect(record: SharedRecord, isDown: () => boolean): SharedRecord {
+    const travel = async (): Promise<void> => {
+      await this.work(1);
+      if (isDown()) throw new Error('ECONNREFUSED');
+    };
+    const call = async <T>(apply: () => Promise<T>): Promise<T> => {
+      const result = await travel().then(apply);
+      await travel();
+      return result;
+    };
+    return {
+      read: (options) => call(() => record.read(options)),
+      swap: (expected, next, options) => call(() => record.swap(expected, next, options)),
+    };
+  }
+}
+
+/** A service of three instances on virtual time. Nodes keep schedule state in the registry, the others in a record. */
+export class Service {
+  readonly kind: Kind;
+  readonly world: World;
+  readonly network: Network;
+  readonly random: SimRandom;
+  readonly lease: SharedRecord;
+  readonly record: MemoryRecord;
+  readonly stores = new Map<string, MemoryStore | MemoryGroupStore>();
+  readonly problems: Problem[] = [];
+  readonly starts: (ScheduleContext & { readonly instance: Instance; readonly at: number })[] = [];
+  instances: Instance[] = [];
+  isRecordDown = false;
+  readonly handoverMs: number;
+
+  constructor(
+    kind: Kind,
+    {
+      seed = 1,
+      world = new World(),
+      record = new MemoryRecord(),
+      lease = new MemoryRecord() as SharedRecord,
+      handoverMs = HANDOVER_MS,
+    } = {},
+  ) {
+    this.handoverMs = handoverMs;
+    this.kind = kind;
+    this.world = world;
+    this.record = record;
+    this.lease = lease;
+    this.network = new Network(world);
+    this.random = new SimRandom(seed, 'service');
+    for (const ip of [A, B, C]) this.launch(ip);
+  }
+
+  get leader(): Instance {
+    return this.instances.find(({ raft }) => raft.isLeader()) as Instance;
+  }
+
+  get followers(): [Instance, Instance] {
+    return this.instances.filter(({ raft }) => !raft.isLeader()) as [Instance, Instance];
+  }
+
+  /** The `scheduledAt` of each start, in seconds since `START`. */
+  get ticks(): number[] {
+    return this.starts.map(({ scheduledAt }) => (scheduledAt.getTime() - START) / 1_000);
+  }
+
+  /** The codes of the events about jobs and schedules. */
+  get codes(): string[] {
+    return this.problems.map(({ code }) => code).filter((code) => /JOB|SCHEDULE/.test(code));
+  }
+
+  messages(code: string): string[] {
+    return this.problems.filter((problem) => problem.code === code).map(({ message }) => message);
+  }
+
+  launch(ip: string): Instance {
+    const instance = new Instance(this, ip);
+    this.instances.push(instance);
+    void instance.process.start();
+    return instance;
+  }
+
+  add(options?: Partial<ScheduleOptions>, job?: Job, instances: readonly Instance[] = this.instances): this {
+    for (const instance of instances) void instance.add(options, job);
+    return this;
+  }
+
+  /** Shuts down gracefully, and ends the process even if its job is still running. */
+  async stop(instance: Instance): Promise<void> {
+    await this.finish(instance.process.stop());
+    this.kill(instance);
+  }
+
+  kill(instance: Instance): void {
+    instance.clock.stall();
+    this.network.detach(instance.ip);
+    this.instances = this.instances.filter((other) => other !== instance);
+    this.world.hosts.splice(this.world.hosts.indexOf(instance.clock), 1);
+  }
+
+  /** Removes the state of `report` behind raftbeat's back. */
+  async eraseState(): Promise<void> {
+    if (this.kind !== 'nodes') this.record.value = null;
+    else await this.finish((this.leader.raft as RaftNode).remove('raftbeat/schedules/report'));
+  }
+
+  runTo(seconds: number): Promise<void> {
+    return this.world.advance(seconds * 1_000 - this.world.now);
+  }
+
+  /** Advances time until `promise` settles. */
+  async finish<T>(promise: Promise<T>): Promise<T> {
+    let isSettled = false;
+    void Promise.allSettled([promise]).then(() => {
+      isSettled = true;
+    });
+    if (!(await this.world.until(() => isSettled, 30 * L))) throw new Error('the call did not settle');
+    return promise;
+  }
+}

@@ -1,0 +1,75 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type Document, MongoClient } from 'mongodb';
+import { condaPrograms } from '../conda.js';
+import { until } from '../runs.js';
+import { Server } from './server.js';
+
+export const findMongo = (): Promise<string | null> => condaPrograms('mongodb', 'mongodb=8');
+
+/** Starts one mongod on loopback. */
+export function startMongod(bin: string, directory: string, ...args: readonly string[]): Promise<Server> {
+  const data = mkdtempSync(join(directory, 'data-'));
+  return Server.start({
+    name: join(bin, 'mongod'),
+    args: (port) => [
+      `--port=${port}`,
+      '--bind_ip=127.0.0.1',
+      '--nounixsocket',
+      `--dbpath=${data}`,
+      '--wiredTigerCacheSizeGB=0.25',
+      ...args,
+    ],
+  });
+}
+
+/** Runs an administrative command on one server, whatever its role. */
+export async function command({ address }: Server, document: Document): Promise<Document> {
+  const client = new MongoClient(`mongodb://${address}/?directConnection=true&serverSelectionTimeoutMS=2000`);
+  try {
+    return await client.db('admin').command(document);
+  } finally {
+    await client.close();
+  }
+}
+
+/** A replica set of three members. */
+export class ReplicaSet {
+  readonly directory = mkdtempSync(join(tmpdir(), 'raftbeat-mongodb-'));
+  readonly members: Server[] = [];
+
+  static async start(bin: string): Promise<ReplicaSet> {
+    const set = new ReplicaSet();
+    const args = ['--replSet=test', '--setParameter=enableTestCommands=1'];
+    for (let count = 0; count < 3; count++) set.members.push(await startMongod(bin, set.directory, ...args));
+    const members = set.members.map(({ address }, _id) => ({ _id, host: address }));
+    const settings = { electionTimeoutMillis: 3_000, heartbeatIntervalMillis: 500 };
+    await command(set.members[0]!, { replSetInitiate: { _id: 'test', members, settings } });
+    await set.primary();
+    return set;
+  }
+
+  /** Its settings are unsafe on purpose: `inMongo` has to override them. */
+  get url(): string {
+    const hosts = this.members.map(({ address }) => address);
+    return `mongodb://${hosts}/test?replicaSet=test&w=1&readPreference=secondaryPreferred`;
+  }
+
+  primary(): Promise<Server> {
+    return until(
+      async () => {
+        const replies = await Promise.all(
+          this.members.map((member) => command(member, { hello: 1 }).catch(() => null)),
+        );
+        return this.members.find((_, at) => replies[at]?.['isWritablePrimary']) ?? null;
+      },
+      () => 'a primary',
+    );
+  }
+
+  async end(): Promise<void> {
+    await Promise.all(this.members.map((member) => member.end()));
+    rmSync(this.directory, { recursive: true, force: true });
+  }
+}

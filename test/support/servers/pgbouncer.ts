@@ -1,0 +1,49 @@
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { cleanups } from '../cleanups.js';
+import { isInstalled } from '../debian.js';
+import { otherThanRoot, type Postgres } from './postgres.js';
+import { Server } from './server.js';
+
+const PGBOUNCER = '/usr/sbin/pgbouncer';
+
+export function hasPgBouncer(): Promise<boolean> {
+  return isInstalled(PGBOUNCER, 'pgbouncer');
+}
+
+/**
+ * Starts PgBouncer in transaction mode until the end of the test, and returns its port. It knows the role `postgres`, with the password
+ * `right`, which it checks only if `settings` ask for that.
+ */
+export async function startPgBouncer(
+  postgres: Pick<Postgres, 'port'>,
+  ...settings: readonly string[]
+): Promise<number> {
+  const directory = mkdtempSync(join(tmpdir(), 'raftbeat-pgbouncer-'));
+  chmodSync(directory, 0o755);
+  const [file, users] = [join(directory, 'pgbouncer.ini'), join(directory, 'users')];
+  writeFileSync(users, '"postgres" "right"\n');
+  const args = (port: string): string[] => {
+    const lines = [
+      '[databases]',
+      `postgres = host=127.0.0.1 port=${postgres.port}`,
+      `dropped = host=127.0.0.1 port=${postgres.port}`,
+      '[pgbouncer]',
+      'listen_addr = 127.0.0.1',
+      `listen_port = ${port}`,
+      'unix_socket_dir =',
+      'auth_type = trust',
+      `auth_file = ${users}`,
+      'admin_users = postgres',
+      'pool_mode = transaction',
+      'default_pool_size = 2',
+      ...settings,
+    ];
+    writeFileSync(file, lines.join('\n'));
+    return [file];
+  };
+  const bouncer = await Server.start({ name: PGBOUNCER, args, ...otherThanRoot() });
+  cleanups.push(() => bouncer.end().then(() => rmSync(directory, { recursive: true })));
+  return bouncer.port;
+}

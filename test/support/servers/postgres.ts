@@ -1,0 +1,91 @@
+import { execFile, execFileSync } from 'node:child_process';
+import { chownSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { isInstalled } from '../debian.js';
+import { Server } from './server.js';
+
+const VERSIONS = '/usr/lib/postgresql';
+const run = promisify(execFile);
+
+/** Whether PostgreSQL is available. */
+export function hasPostgres(): Promise<boolean> {
+  return isInstalled('pg_lsclusters', 'postgresql');
+}
+
+export interface Postgres {
+  readonly url: string;
+  readonly port: number;
+  /** Stops all server processes without a checkpoint, and discards unwritten WAL. */
+  crash(): Promise<void>;
+  /** Starts the server after a crash, and waits for recovery. */
+  recover(): Promise<void>;
+  /** Starts a streaming standby from a base backup. */
+  standby(): Promise<Postgres>;
+  /** Turns a standby into a primary. */
+  promote(): Promise<void>;
+  end(): Promise<void>;
+}
+
+/** Starts a temporary server on loopback, without fsync unless `settings` enable it. Only the role `postgres` needs no password. */
+export function startPostgres(...settings: readonly string[]): Promise<Postgres> {
+  return launch(['initdb', '-U', 'postgres', '-A', 'trust', '--no-sync'], settings);
+}
+
+/** @param create the command that fills the data directory */
+async function launch([program, ...args]: readonly string[], settings: readonly string[]): Promise<Postgres> {
+  const [version] = readdirSync(VERSIONS);
+  const bin = `${VERSIONS}/${version}/bin`;
+  const directory = mkdtempSync(join(tmpdir(), 'raftbeat-postgres-'));
+  const user = otherThanRoot();
+  if (user.uid !== undefined) chownSync(directory, user.uid, -1);
+  await run(`${bin}/${program}`, ['-D', directory, ...args], user);
+  writeFileSync(
+    join(directory, 'pg_hba.conf'),
+    'host all,replication postgres all trust\nhost all all all scram-sha-256\n',
+  );
+  const server = await Server.start({
+    name: `${bin}/postgres`,
+    args: (port) => [
+      '-D',
+      directory,
+      '-p',
+      port,
+      '-k',
+      '',
+      '-F',
+      ...settings.map((setting) => `--${setting}`),
+    ],
+    ...user,
+  });
+  const address = ['-h', '127.0.0.1', '-p', String(server.port)];
+  // The port opens before the server accepts queries.
+  const ready = async (): Promise<void> => {
+    while (!(await run(`${bin}/pg_isready`, address).catch(() => false))) await delay(20);
+  };
+  await ready();
+  return {
+    url: `postgres://postgres@${server.address}/postgres`,
+    port: server.port,
+    crash: async () => {
+      await run(`${bin}/pg_ctl`, ['stop', '-D', directory, '-m', 'immediate'], user);
+    },
+    recover: () => server.restart().then(ready),
+    standby: () => launch(['pg_basebackup', ...address, '-U', 'postgres', '-c', 'fast', '-N', '-R'], []),
+    promote: async () => {
+      await run(`${bin}/pg_ctl`, ['promote', '-D', directory], user);
+    },
+    end: async () => {
+      await server.end();
+      rmSync(directory, { recursive: true, force: true, maxRetries: 50, retryDelay: 20 });
+    },
+  };
+}
+
+/** PostgreSQL and PgBouncer do not run as root. */
+export function otherThanRoot(): { readonly uid?: number } {
+  if (process.getuid?.() !== 0) return {};
+  return { uid: Number(execFileSync('id', ['-u', 'postgres'], { encoding: 'utf8' })) };
+}

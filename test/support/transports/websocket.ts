@@ -1,0 +1,53 @@
+import { once } from 'node:events';
+import { WebSocket } from 'ws';
+import type { RaftRequest } from '../../../src/core/messages.js';
+import type { Receive } from '../../../src/runtime/transport.js';
+import {
+  WebSocketTransport,
+  type WebSocketTransportOptions,
+} from '../../../src/transports/websocket/websocket.js';
+import { PATIENCE_MS } from '../patience.js';
+import { freeAddress } from '../ports.js';
+import { answerPeer, cleanups, PEER } from './http.js';
+import { proxyTo } from './proxy.js';
+
+/** Starts a transport for this test. */
+export async function peer(options: WebSocketTransportOptions = {}, receive: Receive = answerPeer) {
+  const ip = await freeAddress();
+  const transport = new WebSocketTransport(options);
+  cleanups.push(() => transport.stop());
+  await transport.start(ip, receive);
+  const ask = (to: string, request: RaftRequest = PEER, signal = AbortSignal.timeout(PATIENCE_MS)) =>
+    transport.request(to, request, { signal });
+  return { ip, transport, ask };
+}
+
+/** Starts a transport that reaches `target` through a proxy. */
+export async function peerViaProxy(target: string, options: WebSocketTransportOptions = {}) {
+  const proxy = await proxyTo(target);
+  const a = await peer({ ...options, address: (ip) => (ip === target ? proxy.ip : ip) });
+  return { a, proxy };
+}
+
+/** Builds the handshake headers. */
+export function introduction(to: string, ip = 'stranger'): Record<string, string> {
+  return { 'x-raftbeat-ip': ip, 'x-raftbeat-process': '1', 'x-raftbeat-to': encodeURIComponent(to) };
+}
+
+/** Opens a raw WebSocket. Returns the HTTP status if the upgrade is rejected. */
+export async function dialed(ip: string, headers: Record<string, string>, path = '/raft/link') {
+  const socket = new WebSocket(`ws://${ip}${path}`, { headers });
+  cleanups.push(() => socket.terminate());
+  socket.on('error', () => {});
+  const refused = new Promise<number>((resolve) =>
+    socket.once('unexpected-response', (_, { statusCode = 0 }) => resolve(statusCode)),
+  );
+  const status = await Promise.race([once(socket, 'open').then(() => 101), refused]);
+  return { socket, status };
+}
+
+/** The next message of a connection. */
+export async function next(socket: WebSocket): Promise<unknown> {
+  const [data] = await once(socket, 'message');
+  return JSON.parse(String(data));
+}

@@ -1,0 +1,10 @@
+/** A failure that is repeated at each call. */
+export interface Fault {
+  readonly how: 'reject' | 'throw';
+  readonly cause: unknown;
+}
+
+export function failing(fault: Fault): Promise<never> {
+  if (fault.how === 'throw') throw fault.cause;
+  return Promise.reject(fault.cause);
+}

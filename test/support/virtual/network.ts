@@ -1,0 +1,206 @@
+import { RaftError, type RaftRequest, type Receive, type RequestOptions, type Transport } from 'raftbeat';
+import { LATENCY } from '../constants.js';
+import { type Fault, failing } from './fault.js';
+import type { VirtualProcess, World } from './time.js';
+
+/** How the network treats a request. */
+export type Treatment =
+  /** Delivers it `times` times, and passes the reply through `alter`. */
+  | {
+      readonly does: 'carry';
+      readonly times?: number;
+      readonly replyMs?: number;
+      readonly alter?: (reply: unknown) => unknown;
+    }
+  /** Drops the request. */
+  | { readonly does: 'lose' }
+  /** Delivers the request and drops the reply. */
+  | { readonly does: 'loseReply' }
+  /** It waits for `Network.release`. */
+  | { readonly does: 'hold' }
+  /** Returns `reply` without delivering the request. */
+  | { readonly does: 'answer'; readonly reply: unknown; readonly replyMs?: number }
+  | { readonly does: 'reject'; readonly cause: unknown }
+  | { readonly does: 'throw'; readonly cause: unknown };
+
+export type Treat = (from: string, to: string, request: RaftRequest) => Treatment | null;
+
+type Carry = Extract<Treatment, { does: 'carry' }>;
+
+export const CARRY: Carry = { does: 'carry' };
+export const LOSE: Treatment = { does: 'lose' };
+export const HOLD: Treatment = { does: 'hold' };
+
+export interface Sent {
+  readonly at: number;
+  readonly from: string;
+  readonly to: string;
+  readonly request: RaftRequest;
+  readonly signal: AbortSignal;
+}
+
+export interface Answered {
+  readonly at: number;
+  readonly from: string;
+  readonly to: string;
+  readonly request: RaftRequest;
+  readonly reply: unknown;
+}
+
+/** A scriptable network. By default it delivers every request unchanged. */
+export class Network {
+  readonly world: World;
+  /** Requests in the order in which nodes gave them to their transports. */
+  readonly sent: Sent[] = [];
+  /** Replies in the order in which nodes gave them. */
+  readonly answered: Answered[] = [];
+  /** Called when a request or a reply leaves `ip`. */
+  onLeaving: (ip: string, request: RaftRequest, reply: unknown) => void = () => {};
+  readonly #serving = new Map<string, { readonly host: VirtualProcess; readonly receive: Receive }>();
+  readonly #treats: Treat[] = [];
+  #held: (() => void)[] = [];
+
+  constructor(world: World) {
+    this.world = world;
+  }
+
+  /** Adds a rule that takes precedence over earlier ones. Returns a function that removes it. */
+  treat(treat: Treat): () => void {
+    this.#treats.unshift(treat);
+    return () => {
+      this.#treats.splice(this.#treats.indexOf(treat), 1);
+    };
+  }
+
+  /** Partitions `ip` from all other nodes. Returns a function that heals the partition. */
+  isolate(ip: string): () => void {
+    return this.treat((from, to) => (from === ip || to === ip ? LOSE : null));
+  }
+
+  /** Delivers all requests that were held. */
+  release(): void {
+    for (const go of this.#held.splice(0)) go();
+  }
+
+  attach(ip: string, host: VirtualProcess, receive: Receive): void {
+    this.#serving.set(ip, { host, receive });
+  }
+
+  detach(ip: string): void {
+    this.#serving.delete(ip);
+  }
+
+  serves(ip: string): boolean {
+    return this.#serving.has(ip);
+  }
+
+  /** Gives `request` to `to` as if it came from the wire. */
+  receive(to: string, request: unknown, gone?: AbortSignal): Promise<unknown> {
+    const serving = this.#serving.get(to);
+    if (serving === undefined) throw new Error(`${to} does not serve`);
+    return serving.receive(request, 'test', gone);
+  }
+
+  request(
+    from: string,
+    host: VirtualProcess,
+    to: string,
+    request: RaftRequest,
+    signal: AbortSignal,
+  ): Promise<unknown> {
+    // A node also probes its own id, to detect a duplicate.
+    if (from !== to) this.sent.push({ at: this.world.now, from, to, request, signal });
+    this.onLeaving(from, request, undefined);
+    const treatment = this.#treats.map((treat) => treat(from, to, request)).find((t) => t !== null) ?? CARRY;
+    if (treatment.does === 'throw') throw treatment.cause;
+    return new Promise((resolve, reject) => {
+      const back = (run: () => void, ms = LATENCY): void => host.post(this.world.now + ms, run);
+      if (treatment.does === 'reject') back(() => reject(treatment.cause));
+      else if (treatment.does === 'answer') back(() => resolve(treatment.reply), treatment.replyMs);
+      else if (treatment.does === 'hold')
+        this.#held.push(() => this.#carry(from, to, request, CARRY, back, resolve, reject));
+      else if (treatment.does === 'loseReply')
+        this.#carry(
+          from,
+          to,
+          request,
+          CARRY,
+          () => {},
+          () => {},
+          () => {},
+        );
+      else if (treatment.does === 'carry') this.#carry(from, to, request, treatment, back, resolve, reject);
+    });
+  }
+
+  #carry(
+    from: string,
+    to: string,
+    request: RaftRequest,
+    { times = 1, replyMs = LATENCY, alter = (reply) => reply }: Carry,
+    back: (run: () => void, ms?: number) => void,
+    resolve: (reply: unknown) => void,
+    reject: (cause: unknown) => void,
+  ): void {
+    const copy = structuredClone(request);
+    const serving = this.#serving.get(to);
+    if (serving === undefined) {
+      back(() => reject(new RaftError('UNREACHABLE', `no node is listening at ${to}`)));
+      return;
+    }
+    for (let time = 0; time < times; time++) {
+      serving.host.post(this.world.now + LATENCY, () => {
+        void serving.receive(copy, from).then((reply) => {
+          this.answered.push({ at: this.world.now, from: to, to: from, request, reply });
+          this.onLeaving(to, request, reply);
+          const answer = alter(structuredClone(reply));
+          back(() => resolve(answer), replyMs);
+        });
+      });
+    }
+  }
+}
+
+/** A transport on a `Network` that can be made to fail. */
+export class TestTransport implements Transport {
+  readonly inProcess = true;
+  startFault: Fault | null = null;
+  stopFault: Fault | null = null;
+  starts = 0;
+  stops = 0;
+  /** The receiver of inbound requests. It stays here after a stop. */
+  receive: Receive | null = null;
+  /** While set, `start` waits for it. */
+  startGate: Promise<void> | null = null;
+  readonly #network: Network;
+  readonly #host: VirtualProcess;
+  #local = '';
+
+  constructor(network: Network, host: VirtualProcess) {
+    this.#network = network;
+    this.#host = host;
+  }
+
+  get isServing(): boolean {
+    return this.#network.serves(this.#local);
+  }
+
+  start(local: string, receive: Receive): Promise<void> {
+    this.starts++;
+    if (this.startFault !== null) return failing(this.startFault);
+    this.#local = local;
+    this.receive = receive;
+    this.#network.attach(local, this.#host, receive);
+    return this.startGate ?? Promise.resolve();
+  }
+
+  request(to: string, request: RaftRequest, { signal }: RequestOptions): Promise<unknown> {
+    return this.#network.request(this.#local, this.#host, to, request, signal);
+  }
+
+  stop(): Promise<void> {
+    this.stops++;
+    this.#network.detach(this.#local);
+    return this.stopFault === null ? Promise.resolve() : failing(this.stopFault);
+  }
+}

@@ -1,0 +1,97 @@
+import type { RaftStore, StoredState } from 'raftbeat';
+import type { DataChanges } from '../../../src/core/registry/datum.js';
+import { copyChanges, RegistryState } from '../../../src/runtime/store/registry-state.js';
+import type { Stored } from '../../../src/runtime/store/store.js';
+import { IN_USE } from '../constants.js';
+import { type Fault, failing } from './fault.js';
+
+/** Saves that hang until a test decides how they end. */
+export class HangingSaves {
+  /** While true, saves hang until `release` or `fail`. */
+  hangs = false;
+  #hanging: { readonly done: () => void; readonly failed: (cause: unknown) => void }[] = [];
+
+  /** Calls `keep` at once. Resolves then, or when the hanging saves are released. */
+  protected whenLetGo(keep: () => void): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const done = (): void => {
+        keep();
+        resolve();
+      };
+      if (this.hangs) this.#hanging.push({ done, failed: reject });
+      else done();
+    });
+  }
+
+  /** Lets the hanging saves become durable. */
+  release(): void {
+    this.hangs = false;
+    for (const { done } of this.#hanging.splice(0)) done();
+  }
+
+  /** Lets the hanging saves fail. */
+  fail(cause: unknown): void {
+    this.hangs = false;
+    for (const { failed } of this.#hanging.splice(0)) failed(cause);
+  }
+}
+
+/** A store that can be made to fail or to hang. */
+export class TestStore extends HangingSaves implements RaftStore {
+  readonly durable: boolean;
+  /** The stored state. */
+  state: StoredState | null;
+  openFault: Fault | null = null;
+  saveFault: Fault | null = null;
+  closeFault: Fault | null = null;
+  /** While set, `open` or `close` waits for it. */
+  openGate: Promise<void> | null = null;
+  closeGate: Promise<void> | null = null;
+  opens = 0;
+  closes = 0;
+  isOpen = false;
+  /** All states that were to be saved, whether that succeeded or not. */
+  readonly asked: StoredState[] = [];
+  /** The stored data of the registry. */
+  kept: RegistryState | null = null;
+
+  constructor(state: StoredState | null = IN_USE, durable = false) {
+    super();
+    this.state = state;
+    this.durable = durable;
+  }
+
+  async open(): Promise<Stored | null> {
+    this.opens++;
+    if (this.openFault !== null) return failing(this.openFault);
+    await this.openGate;
+    this.isOpen = true;
+    if (this.state === null || this.kept === null) return this.state;
+    return { ...this.state, data: this.kept.copy() };
+  }
+
+  save(state: StoredState, data?: DataChanges): Promise<void> {
+    this.asked.push(state);
+    if (this.saveFault !== null) return failing(this.saveFault);
+    return this.whenLetGo(() => this.#keep(state, data));
+  }
+
+  fold(seq: number): void {
+    this.kept?.fold(seq);
+  }
+
+  #keep(state: StoredState, data: DataChanges | undefined): void {
+    this.state = state;
+    if (data === undefined) return;
+    const kept = this.kept ?? new RegistryState();
+    kept.check(data);
+    this.kept = kept.change(copyChanges(data));
+  }
+
+  async close(): Promise<void> {
+    this.closes++;
+    this.isOpen = false;
+    if (this.closeFault !== null) return failing(this.closeFault);
+    await this.closeGate;
+  }
+}

@@ -1,0 +1,151 @@
+import type { Clock } from 'raftbeat';
+import { settle } from '../promises.js';
+
+const WALL_START = 1_700_000_000_000;
+
+interface Timer {
+  readonly due: number;
+  readonly run: () => void;
+}
+
+interface Mail {
+  readonly at: number;
+  readonly run: () => void;
+}
+
+/**
+ * A virtual process with its own clocks and event loop. As in Node.js, each turn runs due timers, then I/O ("mail"),
+ * then `afterMail` callbacks.
+ */
+export class VirtualProcess implements Clock {
+  readonly #time: () => number;
+  readonly #timers = new Set<Timer>();
+  #mail: Mail[] = [];
+  #checks: (() => void)[] = [];
+  #isStalled = false;
+  #suspendedAt: number | null = null;
+  #lostMs = 0;
+  #wallAheadMs = 0;
+
+  constructor(time: () => number) {
+    this.#time = time;
+  }
+
+  now(): number {
+    return (this.#suspendedAt ?? this.#time()) - this.#lostMs;
+  }
+
+  wallNow(): number {
+    return WALL_START + this.#time() + this.#wallAheadMs;
+  }
+
+  setTimer(run: () => void, ms: number): () => void {
+    const timer: Timer = { due: this.now() + ms, run };
+    this.#timers.add(timer);
+    return () => {
+      this.#timers.delete(timer);
+    };
+  }
+
+  afterMail(run: () => void): void {
+    this.#checks.push(run);
+  }
+
+  /** How many timers are set. */
+  get timers(): number {
+    return this.#timers.size;
+  }
+
+  /** Blocks the event loop, delaying timers and I/O. */
+  stall(): void {
+    this.#isStalled = true;
+  }
+
+  /** Ends a stall or suspend. Pending work runs the next time the clock advances. */
+  resume(): void {
+    this.#isStalled = false;
+    if (this.#suspendedAt !== null) this.#lostMs += this.#time() - this.#suspendedAt;
+    this.#suspendedAt = null;
+  }
+
+  /** Suspends the host. Nothing runs, and its monotonic clock stands still while the wall clock goes on. */
+  suspend(): void {
+    this.stall();
+    this.#suspendedAt = this.#time();
+  }
+
+  /** Moves the wall clock by `ms`. */
+  stepWall(ms: number): void {
+    this.#wallAheadMs += ms;
+  }
+
+  /** Schedules `run` as I/O that arrives at `at`. */
+  post(at: number, run: () => void): void {
+    this.#mail.push({ at, run });
+  }
+
+  /** When something will happen next; infinity while it stalls. */
+  nextAt(): number {
+    if (this.#isStalled) return Number.POSITIVE_INFINITY;
+    if (this.#checks.length > 0) return Number.NEGATIVE_INFINITY;
+    const timers = [...this.#timers].map((timer) => timer.due + this.#lostMs);
+    return Math.min(Number.POSITIVE_INFINITY, ...timers, ...this.#mail.map((mail) => mail.at));
+  }
+
+  /** Runs one turn of the event loop. */
+  async turn(): Promise<void> {
+    if (this.#isStalled) return;
+    const due = [...this.#timers].filter((timer) => timer.due <= this.now());
+    for (const timer of due.toSorted((a, b) => a.due - b.due)) {
+      if (!this.#timers.delete(timer)) continue;
+      timer.run();
+      await settle();
+    }
+    const arrived = this.#mail.filter((mail) => mail.at <= this.#time());
+    this.#mail = this.#mail.filter((mail) => !arrived.includes(mail));
+    for (const mail of arrived.toSorted((a, b) => a.at - b.at)) {
+      mail.run();
+      await settle();
+    }
+    for (const check of this.#checks.splice(0)) {
+      check();
+      await settle();
+    }
+  }
+}
+
+/** The time that all hosts share. */
+export class World {
+  now = 0;
+  readonly hosts: VirtualProcess[] = [];
+
+  host(): VirtualProcess {
+    const host = new VirtualProcess(() => this.now);
+    this.hosts.push(host);
+    return host;
+  }
+
+  /** Advances time by `ms`. */
+  async advance(ms: number): Promise<void> {
+    await this.until(() => false, ms);
+  }
+
+  /** Advances time by up to `ms` until `holds` is true, and returns whether it is. */
+  async until(holds: () => boolean, ms: number): Promise<boolean> {
+    const end = this.now + ms;
+    let turns = 0;
+    await settle();
+    while (!holds()) {
+      const at = Math.min(...this.hosts.map((host) => host.nextAt()));
+      if (at > end) {
+        this.now = end;
+        return holds();
+      }
+      turns = at > this.now ? 0 : turns + 1;
+      if (turns > 1_000) throw new Error(`something goes round in circles at ${this.now} ms`);
+      this.now = Math.max(this.now, at);
+      for (const host of this.hosts) await host.turn();
+    }
+    return true;
+  }
+}

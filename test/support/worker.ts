@@ -1,0 +1,110 @@
+import { type ChildProcess, type ForkOptions, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { rmSync } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
+import { endWithParent } from './parent.js';
+
+/** How long a process may take to write its profile, in ms. */
+const PATIENCE_MS = 5_000;
+
+/** The functions of a process that its parent can call. */
+export type Calls = Readonly<Record<string, (argument: never) => Promise<unknown>>>;
+
+interface Question {
+  readonly id: number;
+  readonly name: string;
+  readonly argument: unknown;
+}
+
+interface Answer {
+  readonly id: number;
+  readonly result?: unknown;
+  readonly error?: string;
+}
+
+/** Serves calls from the parent. If the parent dies, deletes `directory` on its behalf and exits. */
+export function serve(calls: Calls, directory?: string): void {
+  const answer = async ({ id, name, argument }: Question): Promise<Answer> => {
+    try {
+      return { id, result: await calls[name]?.(argument as never) };
+    } catch (error) {
+      return { id, error: `${name}: ${error}` };
+    }
+  };
+  process.on('message', async (question: Question) => {
+    const message = await answer(question);
+    process.send?.(message, undefined, undefined, () => {});
+  });
+  endWithParent(() => {
+    if (directory !== undefined) rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
+  });
+  process.on('SIGINT', () => {}); // Ctrl+C reaches the whole process group; the parent handles it.
+}
+
+/** A process whose functions can be called. */
+export class Worker<Asked extends Calls> {
+  readonly #process: ChildProcess;
+  readonly #open = new Map<number, { resolve: (result: unknown) => void; reject: (error: Error) => void }>();
+  #lastId = 0;
+
+  constructor(
+    file: string,
+    args: readonly string[],
+    execArgv: readonly string[] = [],
+    options: Omit<ForkOptions, 'execArgv'> = {},
+  ) {
+    this.#process = fork(file, args, { ...options, execArgv: [...process.execArgv, ...execArgv] });
+    this.#process.on('message', ({ id, result, error }: Answer) => {
+      const open = this.#open.get(id);
+      this.#open.delete(id);
+      if (error === undefined) open?.resolve(result);
+      else open?.reject(new Error(error));
+    });
+    this.#process.once('exit', (code, signal) => {
+      for (const { reject } of this.#open.values()) reject(new Error(`${file} ended: ${signal ?? code}`));
+      this.#open.clear();
+    });
+  }
+
+  ask<Name extends keyof Asked & string>(
+    name: Name,
+    argument?: Parameters<Asked[Name]>[0],
+  ): Promise<Awaited<ReturnType<Asked[Name]>>> {
+    return new Promise((resolve, reject) => {
+      this.#lastId++;
+      this.#open.set(this.#lastId, { resolve: resolve as (result: unknown) => void, reject });
+      this.#process.send({ id: this.#lastId, name, argument } satisfies Question, (error) => {
+        if (error !== null) reject(error);
+      });
+    });
+  }
+
+  get pid(): number {
+    return this.#process.pid ?? Number.NaN;
+  }
+
+  /** Sends SIGKILL. */
+  kill(): void {
+    this.#process.kill('SIGKILL');
+  }
+
+  /** Sends SIGKILL; resolves when the process is dead. */
+  async killed(): Promise<void> {
+    this.kill();
+    await this.ended();
+  }
+
+  /** Requests a clean exit, so that the process can write its profile. */
+  async end(): Promise<void> {
+    if (this.#process.connected) this.#process.disconnect();
+    await Promise.race([this.ended(), delay(PATIENCE_MS, undefined, { ref: false })]);
+    this.kill();
+  }
+
+  /** Resolves with the exit code or terminating signal. */
+  async ended(): Promise<number | string | null> {
+    if (this.#process.exitCode === null && this.#process.signalCode === null)
+      await once(this.#process, 'exit');
+    return this.#process.signalCode ?? this.#process.exitCode;
+  }
+}
