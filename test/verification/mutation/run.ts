@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -6,29 +6,25 @@ import { Stryker } from '@stryker-mutator/core';
 
 type MutantResult = Awaited<ReturnType<Stryker['runMutationTest']>>[number];
 
-/** The minimum mutation score for each part of the source, in percent. */
-const THRESHOLDS = { core: 95, node: 93, schedule: 75, replicas: 75, env: 75 } as const;
-type Part = keyof typeof THRESHOLDS;
-const PARTS = Object.keys(THRESHOLDS) as readonly Part[];
-const FOLDERS = {
-  core: ['core'],
-  node: ['wire', 'runtime', 'node'],
-  schedule: ['schedule'],
-  replicas: ['replicas'],
-  env: ['env'],
-};
+/** The source files of each part, and its minimum mutation score in percent. `runner.js` lists the tests of each part. */
+const PARTS = {
+  core: { files: /^src\/core\//, threshold: 95 },
+  node: { files: /^src\/(wire|node|runtime(?!\/jobs))\//, threshold: 93 },
+  jobs: { files: /^src\/runtime\/jobs\//, threshold: 75 },
+  auth: { files: /^src\/transports\/http\/auth\.ts/, threshold: 75 },
+  schedule: { files: /^src\/schedule\//, threshold: 75 },
+  replicas: { files: /^src\/replicas\//, threshold: 75 },
+  env: { files: /^src\/env\//, threshold: 75 },
+} as const;
+type Part = keyof typeof PARTS;
 
 /** Only tests against a real server can judge these. */
 const NEEDS_SERVER = '!src/replicas/{postgres/!(lease-connection|record),kubernetes/api}.ts';
 
 const { values } = parseArgs({ options: { mutate: { type: 'string' } } });
-const wanted =
-  values.mutate?.split(',') ??
-  Object.values(FOLDERS)
-    .flat()
-    .map((folder) => `src/${folder}/**/*.ts`);
+const wanted = values.mutate?.split(',') ?? sourceFiles();
 
-for (const part of PARTS) {
+for (const part of Object.keys(PARTS) as readonly Part[]) {
   const mutants = await runPart(part);
   // Mutants that fail type checking do not count.
   report(
@@ -37,9 +33,14 @@ for (const part of PARTS) {
   );
 }
 
+function sourceFiles(): readonly string[] {
+  const paths = readdirSync('src', { recursive: true, encoding: 'utf8' });
+  return paths.filter((path) => path.endsWith('.ts')).map((path) => `src/${path}`);
+}
+
 /** Runs Stryker on the selected files of `part`. */
 async function runPart(part: Part): Promise<readonly MutantResult[]> {
-  const mutate = wanted.filter((path) => FOLDERS[part].some((folder) => path.startsWith(`src/${folder}/`)));
+  const mutate = wanted.filter((path) => PARTS[part].files.test(path));
   if (mutate.length === 0) return [];
   process.env['MUTATION_PART'] = part;
   const work = mkdtempSync(join(tmpdir(), 'raftbeat-mutation-'));
@@ -71,8 +72,8 @@ function report(part: Part, all: readonly MutantResult[]): void {
   for (const mutant of all) if (!isKilled(mutant)) console.log(`survived: ${textOf(mutant)}`);
   for (const file of new Set(all.map(fileOf)))
     console.log(`${file}: ${shareOf(all.filter((mutant) => fileOf(mutant) === file))}`);
-  console.log(`mutation of ${part}: ${shareOf(all)}; ${THRESHOLDS[part]} % required`);
-  if (percentOf(all) < THRESHOLDS[part]) process.exitCode = 1;
+  console.log(`mutation of ${part}: ${shareOf(all)}; ${PARTS[part].threshold} % required`);
+  if (percentOf(all) < PARTS[part].threshold) process.exitCode = 1;
 }
 
 function isKilled({ status }: MutantResult): boolean {

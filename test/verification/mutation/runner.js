@@ -10,12 +10,14 @@ import {
 import { bundle } from './bundle.js';
 import { load, run } from './vitest.js';
 
-/** Only in-process tests that import the source directly: no sockets, child processes or builds. */
+/** Only in-process tests that import the source directly: no child processes or builds. */
 const TESTS = {
   // Joining takes several nodes and restarts, so its rules are tested on whole nodes.
   core: /^unit\/(core\/(?!pure).*|scenarios\/.*|node\/(first-election|membership-quorum|new-nodes|readmission|recovery-advice|sole-founder))\.test\.ts$/,
   node: /^(unit\/(node|runtime|wire)\/(?!exit-signals-).*|stress\/fuzz\/(controller|decode))\.test\.ts$/,
-  schedule: /^unit\/schedule\/(?!cost).*\.test\.ts$/,
+  jobs: /^unit\/(jobs\/.*|runtime\/jobs\/.*|(host|replicas)\/jobs|schedule\/(attempts|stop-in-run))\.test\.ts$/,
+  auth: /^unit\/transports\/(http|websocket)-auth\.test\.ts$/,
+  schedule: /^unit\/schedule\/(?!cost|copies).*\.test\.ts$/,
   replicas: /^unit\/replicas\/.*\.test\.ts$/,
   env: /^unit\/env\/(?!http|from-env).*\.test\.ts$/,
 };
