@@ -45,7 +45,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     minutes: 3,
     commands: [tests('compat/frameworks')],
   },
-  commands: { about: 'the CLI and the demo', minutes: 1, commands: [tests('integration/cli')] },
+  cli: { about: 'the CLI and the demo', minutes: 1, commands: [tests('integration/cli')] },
   processes: {
     about: 'signals, exits and async context in real processes',
     minutes: 1,
@@ -116,7 +116,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     minutes: 2,
     commands: [tests('integration/operations')],
   },
-  enemies: {
+  security: {
     about: 'security and fuzz tests of the transports',
     minutes: 1,
     commands: [tests('stress/security', 'stress/fuzz')],
@@ -137,17 +137,18 @@ const PARTS: Readonly<Record<string, Part>> = {
     minutes: 2,
     commands: [tests('verification/model')],
   },
-  defects: {
+  'seeded-bugs': {
     about: 'seeded bugs that the simulator, the model checker or a scenario must detect',
     minutes: 3,
     commands: [tests('verification/seeded-bugs')],
   },
   mutation: {
-    about: 'mutation testing of the core, the node, schedules, replicas and fromEnv',
+    about:
+      'mutation testing of the core, the node, jobs, HTTP authentication, schedules, replicas and fromEnv',
     minutes: 70,
     commands: ['node --import tsx test/verification/mutation/run.ts'],
   },
-  storms: {
+  chaos: {
     about: 'chaos and soak tests with real processes',
     needs: 'Linux, root, and seven Debian packages',
     minutes: 4,
@@ -161,7 +162,14 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
 };
 
-const names = process.argv.slice(2);
+const FORMER_NAMES: Readonly<Record<string, string>> = {
+  commands: 'cli',
+  defects: 'seeded-bugs',
+  enemies: 'security',
+  storms: 'chaos',
+};
+
+const names = process.argv.slice(2).map((name) => FORMER_NAMES[name] ?? name);
 const chosen = names.includes('all') ? Object.keys(PARTS) : names;
 const unknown = chosen.filter((name) => PARTS[name] === undefined);
 if (unknown.length > 0) console.error(`unknown part: ${unknown.join(', ')}`);

@@ -11,7 +11,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [coverage, defects, mutation, nacos, storms, benchmarks]
+        part: [coverage, seeded-bugs, mutation, nacos, chaos, benchmarks]
     runs-on: ubuntu-latest
     container:
       image: node:24-bookworm
