@@ -3,7 +3,7 @@ import { parseArgs } from 'node:util';
 import { errorField } from '../runtime/errors.js';
 import type { Command } from './command.js';
 import { freeAddresses } from './demo/addresses.js';
-import { Cluster, type Member } from './demo/cluster.js';
+import { DemoCluster, type Member } from './demo/cluster.js';
 import { judge } from './demo/ledger.js';
 import { openScreen } from './demo/screen.js';
 import { EMULATES_SIGNALS } from './demo/signals.js';
@@ -22,7 +22,7 @@ Exit codes: 0: every job step started under a valid lease, and SIGTERM interrupt
 error occurred.`,
   run: async (args) => {
     parseArgs({ args: [...args], options: {} });
-    const cluster = new Cluster(await freeAddresses(3));
+    const cluster = new DemoCluster(await freeAddresses(3));
     let exitCode = 1;
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
       process.on(signal, () => {
@@ -57,7 +57,7 @@ const SCENES = [
   ['SIGSTOP', 'receives SIGSTOP (pause)'],
 ] as const;
 
-async function runScenes(cluster: Cluster): Promise<void> {
+async function runScenes(cluster: DemoCluster): Promise<void> {
   const { members, ledger } = cluster;
   const say = openScreen(cluster);
   cluster.changed = say;

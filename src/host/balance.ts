@@ -1,11 +1,11 @@
 import type { Member } from '../core/membership.js';
-import type { GroupReplica } from './group-replica.js';
+import type { GroupDriver } from './group-driver.js';
 import type { RemoteFollower } from './heartbeats/remote-follower.js';
 
 const MAX_AT_ONCE = 100;
 
 export interface PlannedTransfer {
-  readonly replica: GroupReplica;
+  readonly groupDriver: GroupDriver;
   readonly to: string;
 }
 
@@ -17,7 +17,7 @@ export interface Leaderships {
   /** The peers that have been responsive for long enough to receive groups. */
   readonly steady: readonly RemoteFollower[];
   readonly counts: ReadonlyMap<string, number>;
-  readonly led: Iterable<GroupReplica>;
+  readonly led: Iterable<GroupDriver>;
 }
 
 /**
@@ -46,21 +46,21 @@ export function planTransfers({ ip, able, steady, counts, led }: Leaderships): r
   const quotas = new Map<string, number>();
   for (const to of receivers) quotas.set(to, (quotas.get(to) ?? 0) + 1);
   const moves: PlannedTransfer[] = [];
-  for (const replica of led) {
+  for (const groupDriver of led) {
     if (moves.length === receivers.length) break;
     for (const [to, quota] of quotas) {
-      if (quota === 0 || !canReceive(followers.get(to), replica)) continue;
+      if (quota === 0 || !canReceive(followers.get(to), groupDriver)) continue;
       quotas.set(to, quota - 1);
-      moves.push({ replica, to });
+      moves.push({ groupDriver, to });
       break;
     }
   }
   return moves;
 }
 
-function canReceive(host: RemoteFollower | undefined, replica: GroupReplica): boolean {
-  if (host === undefined || replica.isSaving) return false;
+function canReceive(host: RemoteFollower | undefined, groupDriver: GroupDriver): boolean {
+  if (host === undefined || groupDriver.isSaving) return false;
   // Moving a job that fails everywhere would begin another round of handovers.
-  if (replica.hasFailedJob && host.hasFailedJob(replica.name)) return false;
-  return !host.unconfirmed.has(replica) && !host.hasJobFault(replica.name);
+  if (groupDriver.hasFailedJob && host.hasFailedJob(groupDriver.name)) return false;
+  return !host.unconfirmed.has(groupDriver) && !host.hasJobFault(groupDriver.name);
 }

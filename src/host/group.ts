@@ -5,7 +5,6 @@ import type { RaftEvents } from '../core/events.js';
 import type { PeerSnapshot, PeerState } from '../core/peer.js';
 import { detached } from '../runtime/async-context.js';
 import { notRunning } from '../runtime/errors.js';
-import { LeaderView } from '../runtime/health/leader-view.js';
 import {
   type JobOptions,
   type JobOwner,
@@ -16,9 +15,10 @@ import {
 } from '../runtime/jobs/job-runner.js';
 import type { ScheduleHost, Scheduling } from '../runtime/jobs/schedule-host.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
+import { LeaderView } from '../runtime/leader-view.js';
 import type { Waiters } from '../runtime/waiters.js';
 import type { JobFault } from '../wire/metrics-reply.js';
-import type { GroupReplica } from './group-replica.js';
+import type { GroupDriver } from './group-driver.js';
 
 export interface GroupHost {
   readonly ip: string;
@@ -46,7 +46,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
   /** @internal Whether a quorum of hosts with no stored state may start this group. */
   readonly bootstrap: boolean;
   readonly #host: GroupHost;
-  #replica: GroupReplica | null = null;
+  #groupDriver: GroupDriver | null = null;
   readonly #view: LeaderView;
   /** Created on first use. */
   #jobs: JobRunner | null = null;
@@ -77,12 +77,12 @@ export class RaftGroup extends Emitter<RaftEvents> {
    * so guard leader-only work with `isLeader()`.
    */
   get state(): PeerState {
-    return this.#replica?.core.peers.self.state ?? 'FOLLOWER';
+    return this.#groupDriver?.core.peers.self.state ?? 'FOLLOWER';
   }
 
   /** The group's current term on this host; 0 while the host is stopped. */
   get term(): number {
-    return this.#replica?.core.peers.self.term ?? 0;
+    return this.#groupDriver?.core.peers.self.term ?? 0;
   }
 
   /** The leader from the latest `makeLeader` event, or null if there is currently no known leader. */
@@ -149,12 +149,12 @@ export class RaftGroup extends Emitter<RaftEvents> {
    * changed. After any other code, such as `UNREACHABLE`, this host has stepped down and an election follows
    */
   async resign(to?: string): Promise<string> {
-    const replica = this.#replica;
-    if (replica === null) throw notRunning('host');
-    const transfer = (): Promise<string> => replica.transferLeadership(to);
+    const groupDriver = this.#groupDriver;
+    if (groupDriver === null) throw notRunning('host');
+    const transfer = (): Promise<string> => groupDriver.transferLeadership(to);
     if (this.#jobs === null) return transfer();
-    replica.core.successor(to);
-    return this.#jobs.handOver(replica, transfer);
+    groupDriver.core.successor(to);
+    return this.#jobs.handOver(groupDriver, transfer);
   }
 
   /**
@@ -169,10 +169,10 @@ export class RaftGroup extends Emitter<RaftEvents> {
     return this.#runner.exemptCaller(detached(() => this.#host.leave(this)));
   }
 
-  /** @internal Sets the running replica, or null when the host stops or leaves the group. */
-  attach(replica: GroupReplica | null): void {
-    this.#replica = replica;
-    this.#view.attach(replica);
+  /** @internal Sets the running group driver, or null when the host stops or leaves the group. */
+  attach(groupDriver: GroupDriver | null): void {
+    this.#groupDriver = groupDriver;
+    this.#view.attach(groupDriver);
   }
 
   /** @internal Called when the host starts. */
@@ -273,7 +273,7 @@ export class RaftGroup extends Emitter<RaftEvents> {
     return {
       isLeader: () => this.isLeader(),
       leaseLeftMs: () => this.leaseLeftMs,
-      mailbox: () => this.#replica,
+      mailbox: () => this.#groupDriver,
       pendingStart: () => this.#host.pendingStart(this),
       peerHasFault: (ip) => this.#host.peerHasJobFault(this, ip),
       peerHasFailedJob: (ip) => this.#host.peerHasFailedJob(this, ip),

@@ -23,7 +23,7 @@ import { planTransfers } from './balance.js';
 import { DeadlineHeap } from './deadline-heap.js';
 import { FaultyGroups } from './faulty-groups.js';
 import type { RaftGroup } from './group.js';
-import { GroupPeers, GroupReplica, type RunningHost } from './group-replica.js';
+import { GroupDriver, GroupPeers, type RunningHost } from './group-driver.js';
 import { CoalescedHeartbeats } from './heartbeats/coalesced-heartbeats.js';
 import { IdleGroups } from './heartbeats/idle-groups.js';
 import type { ResolvedHostOptions } from './host-options.js';
@@ -44,7 +44,7 @@ export class HostDriver implements RunningHost {
   readonly requests: RpcClient;
   readonly saveBatcher: SaveBatcher;
   readonly heartbeats: CoalescedHeartbeats;
-  readonly replicas: Map<string, GroupReplica> = new Map();
+  readonly groupDrivers: Map<string, GroupDriver> = new Map();
   readonly now: () => number;
   readonly lease: SharedLease;
   readonly faultyGroups: FaultyGroups = new FaultyGroups();
@@ -57,8 +57,8 @@ export class HostDriver implements RunningHost {
   readonly #failed: (error: RaftError) => void;
   readonly #outboxes: ReadonlyMap<string, Outbox>;
   /** Leaders have their own heap, because their leases must expire before any reply is processed. */
-  readonly #leases = new DeadlineHeap<GroupReplica>();
-  readonly #elections = new DeadlineHeap<GroupReplica>();
+  readonly #leases = new DeadlineHeap<GroupDriver>();
+  readonly #elections = new DeadlineHeap<GroupDriver>();
   readonly #idleGroups: IdleGroups;
   /** The leadership transfers that await a reply. */
   readonly #transfers = new Set<Promise<unknown>>();
@@ -106,20 +106,20 @@ export class HostDriver implements RunningHost {
   }
 
   /** @param stored the state in the store; null if it has none for this group */
-  open(group: RaftGroup, stored: StoredState | null): GroupReplica {
+  open(group: RaftGroup, stored: StoredState | null): GroupDriver {
     const { ip, members, random, timing, rejoin } = this.options;
     const { name, bootstrap } = group;
     const peers = new GroupPeers({ local: ip, members });
     const core = new RaftCore({ peers, random, timing, stored, bootstrap, rejoin, group: name });
-    const replica = new GroupReplica(core, this, group);
-    peers.replica = replica;
+    const groupDriver = new GroupDriver(core, this, group);
+    peers.groupDriver = groupDriver;
     // All groups must use the lease time that the host's heartbeats carry.
     core.wallClockGained(this.lease.aheadMs);
-    this.replicas.set(name, replica);
+    this.groupDrivers.set(name, groupDriver);
     this.monitor.setLeaderless(true, name);
-    this.#schedule(replica);
+    this.#schedule(groupDriver);
     this.#armTimer();
-    return replica;
+    return groupDriver;
   }
 
   /** Starts the timer. */
@@ -130,14 +130,14 @@ export class HostDriver implements RunningHost {
 
   /** Resigns if necessary and leaves a group. Returns its durable state, if any. */
   async leave(group: string): Promise<StoredState | null> {
-    const replica = this.replicas.get(group);
-    if (replica === undefined) return null;
-    replica.deliver(resignTo());
+    const groupDriver = this.groupDrivers.get(group);
+    if (groupDriver === undefined) return null;
+    groupDriver.deliver(resignTo());
     // Drain pending saves: queued inputs depend on them, and so does the group's state if it is reopened.
-    do await replica.post(nothing).catch(nothing);
-    while (replica.isSaving && replica.isRunning);
-    this.#close(replica);
-    return replica.core.stored;
+    do await groupDriver.post(nothing).catch(nothing);
+    while (groupDriver.isSaving && groupDriver.isRunning);
+    this.#close(groupDriver);
+    return groupDriver.core.stored;
   }
 
   /**
@@ -148,13 +148,13 @@ export class HostDriver implements RunningHost {
     this.#isStopping = true;
     const mayLead = (ip: string): boolean => this.#electable.some((member) => member.ip === ip);
     const able = this.heartbeats.followers.filter(({ ip, upSince }) => upSince < Infinity && mayLead(ip));
-    const replicas = [...this.heartbeats.led];
-    for (let from = 0; from < replicas.length; from += MAX_AT_ONCE) {
-      const now = replicas.slice(from, from + MAX_AT_ONCE);
-      for (const [at, replica] of now.entries()) {
-        const healthy = able.filter((host) => !host.hasJobFault(replica.name));
+    const groupDrivers = [...this.heartbeats.led];
+    for (let from = 0; from < groupDrivers.length; from += MAX_AT_ONCE) {
+      const now = groupDrivers.slice(from, from + MAX_AT_ONCE);
+      for (const [at, groupDriver] of now.entries()) {
+        const healthy = able.filter((host) => !host.hasJobFault(groupDriver.name));
         const successors = healthy.length > 0 ? healthy : able;
-        replica.deliver(resignTo(successors[at % successors.length]?.ip));
+        groupDriver.deliver(resignTo(successors[at % successors.length]?.ip));
       }
       await this.#drainOutboxes();
     }
@@ -184,27 +184,27 @@ export class HostDriver implements RunningHost {
     this.isRunning = false;
     this.#timer.stop();
     this.monitor.stop();
-    for (const replica of [...this.replicas.values()]) this.#close(replica);
+    for (const groupDriver of [...this.groupDrivers.values()]) this.#close(groupDriver);
     this.saveBatcher.stop(notRunning('host'));
     this.requests.abortAll(notRunning('host'));
     for (const outbox of this.#outboxes.values()) outbox.stop(notRunning('host'));
     for (const resolve of this.#replyWaiters.splice(0)) resolve();
   }
 
-  #close(replica: GroupReplica): void {
-    this.replicas.delete(replica.name);
-    this.monitor.setLeaderless(false, replica.name);
-    this.heartbeats.drop(replica);
-    replica.deadlines?.delete(replica);
-    replica.stop();
+  #close(groupDriver: GroupDriver): void {
+    this.groupDrivers.delete(groupDriver.name);
+    this.monitor.setLeaderless(false, groupDriver.name);
+    this.heartbeats.drop(groupDriver);
+    groupDriver.deadlines?.delete(groupDriver);
+    groupDriver.stop();
   }
 
   /** The machine was probably suspended. Applies earlier acknowledgements first, then shortens the leases. */
   #onClockJump(ms: number): void {
-    for (const replica of this.replicas.values()) {
-      if (!replica.isSaving) this.heartbeats.sync(replica);
-      replica.core.wallClockGained(ms);
-      this.#schedule(replica);
+    for (const groupDriver of this.groupDrivers.values()) {
+      if (!groupDriver.isSaving) this.heartbeats.sync(groupDriver);
+      groupDriver.core.wallClockGained(ms);
+      this.#schedule(groupDriver);
     }
     this.lease.wallClockGained(ms);
   }
@@ -238,8 +238,8 @@ export class HostDriver implements RunningHost {
 
   #answerOne(group: string, request: GroupRequest): GroupReply | Promise<GroupReply> {
     if (request.type === 'peer' && request.id !== undefined) this.monitor.onPeerRequest(request.id);
-    const replica = this.replicas.get(group);
-    if (replica !== undefined) return replica.submit(inputOf(request)).catch(errorReply);
+    const groupDriver = this.groupDrivers.get(group);
+    if (groupDriver !== undefined) return groupDriver.submit(inputOf(request)).catch(errorReply);
     return { code: 'UNKNOWN_GROUP', message: `group ${group} is not open on this host` };
   }
 
@@ -253,10 +253,10 @@ export class HostDriver implements RunningHost {
     this.#armTimer();
   }
 
-  wake(replica: GroupReplica): void {
-    if (!replica.isIdle) return;
-    this.heartbeats.sync(replica);
-    this.#schedule(replica);
+  wake(groupDriver: GroupDriver): void {
+    if (!groupDriver.isIdle) return;
+    this.heartbeats.sync(groupDriver);
+    this.#schedule(groupDriver);
   }
 
   expireLeases(now: number): void {
@@ -277,53 +277,56 @@ export class HostDriver implements RunningHost {
   }
 
   /** Sends a core's requests. Its first heartbeat adds the group to the led list. */
-  send(replica: GroupReplica, output: Output): void {
+  send(groupDriver: GroupDriver, output: Output): void {
     if (output.type === 'fetchPeer') {
       const { from, id } = output;
       this.#outboxes
         .get(from)
-        ?.put(replica, id === undefined ? { type: 'peer' } : { type: 'peer', id, sender: this.options.ip });
+        ?.put(
+          groupDriver,
+          id === undefined ? { type: 'peer' } : { type: 'peer', id, sender: this.options.ip },
+        );
     } else if (output.type === 'send') {
       const { request, to } = output;
       if (request.type === 'beat' && this.heartbeats.led.size === 0)
         this.leadingSince = this.options.clock.now();
-      if (request.type === 'beat') this.heartbeats.addLed(replica);
-      else if (request.type === 'transfer') for (const ip of to) this.#sendTransfer(replica, ip, request);
-      else for (const ip of to) this.#outboxes.get(ip)?.put(replica, request as GroupRequest);
+      if (request.type === 'beat') this.heartbeats.addLed(groupDriver);
+      else if (request.type === 'transfer') for (const ip of to) this.#sendTransfer(groupDriver, ip, request);
+      else for (const ip of to) this.#outboxes.get(ip)?.put(groupDriver, request as GroupRequest);
     }
   }
 
-  #sendTransfer(replica: GroupReplica, to: string, request: GroupRequest): void {
+  #sendTransfer(groupDriver: GroupDriver, to: string, request: GroupRequest): void {
     const outcome = new Promise<RaftError | null>((settle) =>
-      this.#outboxes.get(to)?.put(replica, request, settle),
+      this.#outboxes.get(to)?.put(groupDriver, request, settle),
     );
-    replica.transfer = { to, outcome, wasElected: false };
+    groupDriver.transfer = { to, outcome, wasElected: false };
     this.#transfers.add(outcome);
     void outcome.then(() => this.#transfers.delete(outcome));
   }
 
-  changed(replica: GroupReplica): void {
+  changed(groupDriver: GroupDriver): void {
     // A lone host sends no heartbeats, which would otherwise add the group to the led list.
-    if (this.heartbeats.followers.length === 0) this.heartbeats.addLed(replica);
-    this.heartbeats.changed(replica);
-    this.#schedule(replica);
-    if (replica.heapIndex === 0 && replica.due < this.#timer.at) this.#armTimer();
+    if (this.heartbeats.followers.length === 0) this.heartbeats.addLed(groupDriver);
+    this.heartbeats.changed(groupDriver);
+    this.#schedule(groupDriver);
+    if (groupDriver.heapIndex === 0 && groupDriver.due < this.#timer.at) this.#armTimer();
   }
 
   /** Schedules the core's next deadline. A group that is saving is rescheduled when the save completes. */
-  #schedule(replica: GroupReplica): void {
-    const deadlines = replica.core.peers.self.state === 'LEADER' ? this.#leases : this.#elections;
-    if (replica.deadlines !== deadlines) replica.deadlines?.delete(replica);
-    replica.deadlines = deadlines;
-    replica.isIdle = false;
-    const due = replica.core.nextDeadline();
-    if (replica.isSaving || due === Infinity) deadlines.delete(replica);
-    else deadlines.set(replica, due + this.#replyGraceMs(replica));
+  #schedule(groupDriver: GroupDriver): void {
+    const deadlines = groupDriver.core.peers.self.state === 'LEADER' ? this.#leases : this.#elections;
+    if (groupDriver.deadlines !== deadlines) groupDriver.deadlines?.delete(groupDriver);
+    groupDriver.deadlines = deadlines;
+    groupDriver.isIdle = false;
+    const due = groupDriver.core.nextDeadline();
+    if (groupDriver.isSaving || due === Infinity) deadlines.delete(groupDriver);
+    else deadlines.set(groupDriver, due + this.#replyGraceMs(groupDriver));
   }
 
   /** How long a due group waits for outstanding replies, which never arrive if the other host is down. */
-  #replyGraceMs(replica: GroupReplica): number {
-    const waits = replica.pendingRequests > 0 && replica.deadlines === this.#elections;
+  #replyGraceMs(groupDriver: GroupDriver): number {
+    const waits = groupDriver.pendingRequests > 0 && groupDriver.deadlines === this.#elections;
     return waits ? this.options.timing.leaderTimeoutMs : 0;
   }
 
@@ -357,20 +360,20 @@ export class HostDriver implements RunningHost {
   }
 
   /** Processes up to `max` due groups. Returns whether more are due. */
-  #processDue(deadlines: DeadlineHeap<GroupReplica>, now: number, max: number = Infinity): boolean {
+  #processDue(deadlines: DeadlineHeap<GroupDriver>, now: number, max: number = Infinity): boolean {
     for (let count = 0; count < max; count++) {
-      const replica = deadlines.take(now);
-      if (replica === null) return false;
-      this.#processReplica(replica, now);
+      const groupDriver = deadlines.take(now);
+      if (groupDriver === null) return false;
+      this.#processReplica(groupDriver, now);
     }
     return deadlines.first <= now;
   }
 
   /** Syncs first, because skipped heartbeats or replies may postpone the deadline. */
-  #processReplica(replica: GroupReplica, now: number): void {
-    this.heartbeats.sync(replica);
-    if (!replica.isSaving && replica.core.nextDeadline() <= now) replica.deliver(tick);
-    else if (!this.#idleGroups.tryAdd(replica, now)) this.#schedule(replica);
+  #processReplica(groupDriver: GroupDriver, now: number): void {
+    this.heartbeats.sync(groupDriver);
+    if (!groupDriver.isSaving && groupDriver.core.nextDeadline() <= now) groupDriver.deliver(tick);
+    else if (!this.#idleGroups.tryAdd(groupDriver, now)) this.#schedule(groupDriver);
   }
 
   // ---- Balance
@@ -385,9 +388,9 @@ export class HostDriver implements RunningHost {
     const steady = this.heartbeats.followers.filter((host) => host.isStable(now, timing.leaderTimeoutMs));
     const moves = planTransfers({ ip, able: this.#electable, steady, counts, led: this.heartbeats.led });
     if (moves.length > 0) this.#balanceDue = now + timing.heartbeatMs;
-    for (const { replica, to } of moves) {
-      debug('rebalancing %s to %s', replica.name, to);
-      replica.rebalanceTo(to);
+    for (const { groupDriver, to } of moves) {
+      debug('rebalancing %s to %s', groupDriver.name, to);
+      groupDriver.rebalanceTo(to);
     }
   }
 
@@ -398,7 +401,7 @@ export class HostDriver implements RunningHost {
 
   #leaderships(): ReadonlyMap<string, number> {
     const counts = new Map<string, number>();
-    for (const { core } of this.replicas.values()) {
+    for (const { core } of this.groupDrivers.values()) {
       const leader = core.peers.leader?.ip;
       if (leader !== undefined) counts.set(leader, (counts.get(leader) ?? 0) + 1);
     }

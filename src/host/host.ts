@@ -266,7 +266,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
 
   #onGroupEvent(group: RaftGroup, name: keyof RaftEvents, event: unknown): void {
     this.#counters.onEvent(name, event);
-    if ((name === 'makeLeader' || name === 'leaderLost') && this.#driver?.replicas.has(group.name))
+    if ((name === 'makeLeader' || name === 'leaderLost') && this.#driver?.groupDrivers.has(group.name))
       this.#driver.monitor.setLeaderless(name === 'leaderLost', group.name);
     const hasErrorListener = group.listenerCount('error') + this.listenerCount('error') > 0;
     this.#reporter.report(name, event, hasErrorListener, group.name);

@@ -7,14 +7,14 @@ import type { NoVoteReason } from '../runtime/health/member-status.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
 import type { Health, HostMetrics, JobFault, LinkMetrics } from '../wire/metrics-reply.js';
 import type { HostStateReply } from '../wire/replies.js';
-import type { RunningHost } from './group-replica.js';
+import type { RunningHost } from './group-driver.js';
 import type { CoalescedHeartbeats } from './heartbeats/coalesced-heartbeats.js';
 import type { ResolvedHostOptions } from './host-options.js';
 
 const MAX_NAMED_GROUPS = 3;
 
 /** The part of `HostDriver` that metrics read. */
-export interface DriverState extends Pick<RunningHost, 'options' | 'replicas'> {
+export interface DriverState extends Pick<RunningHost, 'options' | 'groupDrivers'> {
   readonly heartbeats: CoalescedHeartbeats;
   readonly monitor: HealthMonitor;
   readonly leadingSince: number;
@@ -52,17 +52,17 @@ export function hostHealthOf(state: HostState): Health {
 
 export function hostStateReplyOf({
   options,
-  replicas,
+  groupDrivers,
   heartbeats,
   monitor,
 }: DriverState): Required<HostStateReply> {
   const leaderless = monitor.leaderlessGroups;
   return {
     ip: options.ip,
-    groups: replicas.size,
+    groups: groupDrivers.size,
     leads: heartbeats.led.size,
     leaderless: leaderless.length,
-    rejoining: leaderless.some((name) => replicas.get(name)?.core.rejoining),
+    rejoining: leaderless.some((name) => groupDrivers.get(name)?.core.rejoining),
     startupWaitMs: monitor.startupWaitMs,
     members: options.members.members,
     health: monitor.health(),
@@ -70,8 +70,8 @@ export function hostStateReplyOf({
 }
 
 /** The voters that hold up the first election of the group that has been without a leader for longest. */
-export function awaitedVotersOf({ replicas, monitor }: DriverState): readonly AwaitedVoter[] {
-  return replicas.get(monitor.leaderlessGroups[0] ?? '')?.core.awaitedVoters ?? [];
+export function awaitedVotersOf({ groupDrivers, monitor }: DriverState): readonly AwaitedVoter[] {
+  return groupDrivers.get(monitor.leaderlessGroups[0] ?? '')?.core.awaitedVoters ?? [];
 }
 
 function linksOf({ options: { ip, members, clock }, counts }: HostState): readonly LinkMetrics[] {
@@ -79,26 +79,26 @@ function linksOf({ options: { ip, members, clock }, counts }: HostState): readon
 }
 
 function shortestLeaseMs({ heartbeats }: DriverState): number | null {
-  const leases = [...heartbeats.led].map((replica) => replica.leaseLeftMs()).filter((ms) => ms > 0);
+  const leases = [...heartbeats.led].map((groupDriver) => groupDriver.leaseLeftMs()).filter((ms) => ms > 0);
   const shortest = leases.reduce((a, b) => Math.min(a, b), leases[0] ?? 0);
   return shortest === Infinity ? null : shortest;
 }
 
 function viewOf(driver: DriverState, state: HostState): ClusterView {
-  const { options, heartbeats, replicas, monitor } = driver;
+  const { options, heartbeats, groupDrivers, monitor } = driver;
   const { ip, members, clock } = options;
   const member = (id: string): Required<Member> => members.member(id) as Required<Member>;
   const leaderless = monitor.leaderlessGroups;
   const leads = heartbeats.led.size;
-  const isRejoining = replicas.get(leaderless[0] ?? '')?.core.rejoining === true;
+  const isRejoining = groupDrivers.get(leaderless[0] ?? '')?.core.rejoining === true;
   const named =
     leaderless.slice(0, MAX_NAMED_GROUPS).join(', ') + (leaderless.length > MAX_NAMED_GROUPS ? ', ...' : '');
   return {
     role: leaderless.length > 0 ? 'leaderless' : leads > 0 ? 'leader' : 'follower',
     headline:
       leaderless.length > 0
-        ? `There is no leader in ${leaderless.length} of ${replicas.size} groups (${named})`
-        : `Every group has a leader, and ${ip} leads ${leads} of ${replicas.size}`,
+        ? `There is no leader in ${leaderless.length} of ${groupDrivers.size} groups (${named})`
+        : `Every group has a leader, and ${ip} leads ${leads} of ${groupDrivers.size}`,
     isHost: true,
     jobFaults: state.jobFaults,
     self: { ...member(ip), silentMs: 0, problem: null, noVote: isRejoining ? 'emptyStore' : null },

@@ -4,10 +4,10 @@ import { leaseMs } from '../core/timing.js';
 import { inputOf } from '../runtime/dispatcher.js';
 import type { Input } from '../runtime/mailbox.js';
 import { decodeGroupReplies } from '../wire/groups.js';
-import type { GroupReplica, RunningHost } from './group-replica.js';
+import type { GroupDriver, RunningHost } from './group-driver.js';
 
 interface QueuedRequest {
-  readonly replica: GroupReplica;
+  readonly groupDriver: GroupDriver;
   readonly request: GroupRequest;
   /** Whether it counts in the group's `pendingRequests`, which delay its next election step. */
   readonly isAwaited: boolean;
@@ -51,7 +51,7 @@ export class Outbox {
   /** When the oldest queued request was held back, or null if none was. */
   #heldSince: number | null = null;
   /** Requests from groups recovering from an empty store. They are not urgent and use only spare capacity. */
-  readonly #rejoinRequests = new Map<GroupReplica, QueuedRequest>();
+  readonly #rejoinRequests = new Map<GroupDriver, QueuedRequest>();
   #isFlushing = false;
   /** Messages in flight and reachability since the last heartbeat. Older messages must not block new ones. */
   #recent = { messages: 0, isUnreachable: false };
@@ -84,23 +84,23 @@ export class Outbox {
   }
 
   /** Queues a group's request for the end of this turn, or for the next message allowed. */
-  put(replica: GroupReplica, request: GroupRequest, onSettled?: QueuedRequest['onSettled']): void {
+  put(groupDriver: GroupDriver, request: GroupRequest, onSettled?: QueuedRequest['onSettled']): void {
     // Drop it silently: the candidate times out anyway, and reporting failures would cost thousands of inputs after a crash.
     if (request.type === 'vote' && (this.#recent.isUnreachable || this.#host.heartbeats.isDown(this.#to)))
       return;
     const isQuery = request.type === 'peer' && request.id !== undefined;
     // With `bootstrap`, a group does not need a host that is missing, and may not learn for a whole timeout that it is.
-    const isAwaited = !(isQuery && replica.bootstrap && !this.#hasReplied);
-    const entry = { replica, request, isAwaited, onSettled };
+    const isAwaited = !(isQuery && groupDriver.bootstrap && !this.#hasReplied);
+    const entry = { groupDriver, request, isAwaited, onSettled };
     if (isQuery) {
       // A recovering group retries until it gets a reply.
-      if (this.#rejoinRequests.has(replica)) return;
-      this.#rejoinRequests.set(replica, entry);
+      if (this.#rejoinRequests.has(groupDriver)) return;
+      this.#rejoinRequests.set(groupDriver, entry);
     } else {
       if (this.#recent.messages >= MAX_MESSAGES) this.#heldSince ??= this.#host.options.clock.now();
       this.#waiting.push(entry);
     }
-    if (isAwaited) replica.pendingRequests++;
+    if (isAwaited) groupDriver.pendingRequests++;
     this.#flushLater();
   }
 
@@ -138,7 +138,7 @@ export class Outbox {
     this.#heldSince = null;
     const capacity = Math.floor(this.capacityAt(now));
     const rejoining = [...this.#rejoinRequests.values()].slice(0, Math.max(0, capacity - opening.length));
-    for (const { replica } of rejoining) this.#rejoinRequests.delete(replica);
+    for (const { groupDriver } of rejoining) this.#rejoinRequests.delete(groupDriver);
     const sent = [
       ...entries.filter((entry) => !isOpening(entry)),
       ...opening.slice(0, capacity),
@@ -153,7 +153,7 @@ export class Outbox {
   }
 
   #send(entries: readonly QueuedRequest[], leftMs: number): void {
-    const requests = entries.map(({ replica, request }) => ({ group: replica.name, request }));
+    const requests = entries.map(({ groupDriver, request }) => ({ group: groupDriver.name, request }));
     const recent = this.#recent;
     recent.messages++;
     const onSettled = (error?: RaftError): void => {
@@ -189,7 +189,7 @@ export class Outbox {
   }
 
   #deliver(entry: QueuedRequest, reply: unknown): void {
-    const { replica, request, isAwaited, onSettled } = entry;
+    const { groupDriver, request, isAwaited, onSettled } = entry;
     let input: Input<void>;
     try {
       input = inputOf(this.#to, request, reply);
@@ -197,14 +197,14 @@ export class Outbox {
       this.#reject(entry, error as RaftError);
       return;
     }
-    if (isAwaited) replica.pendingRequests--;
-    replica.deliver(input);
+    if (isAwaited) groupDriver.pendingRequests--;
+    groupDriver.deliver(input);
     onSettled?.(null);
   }
 
-  #reject({ replica, request, isAwaited, onSettled }: QueuedRequest, error: RaftError): void {
-    if (isAwaited) replica.pendingRequests--;
-    replica.deliver((core, now) => core.requestFailed(this.#to, request, error, now));
+  #reject({ groupDriver, request, isAwaited, onSettled }: QueuedRequest, error: RaftError): void {
+    if (isAwaited) groupDriver.pendingRequests--;
+    groupDriver.deliver((core, now) => core.requestFailed(this.#to, request, error, now));
     onSettled?.(error);
   }
 }
@@ -215,10 +215,10 @@ function isOpening({ request }: QueuedRequest): boolean {
 }
 
 /** Whether the request's round or term ended while it was queued. */
-function isOutdated({ replica, request }: QueuedRequest): boolean {
+function isOutdated({ groupDriver, request }: QueuedRequest): boolean {
   if (request.type === 'peer') return false;
-  const { self, state } = replica.core;
+  const { self, state } = groupDriver.core;
   if (request.type === 'transfer') return request.peer.term !== self.term;
-  if (!replica.isRunning || request.round !== state.round?.number) return true;
+  if (!groupDriver.isRunning || request.round !== state.round?.number) return true;
   return request.preVote !== true && (self.state !== 'CANDIDATE' || request.peer.term !== self.term);
 }

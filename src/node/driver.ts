@@ -51,7 +51,7 @@ export interface DriverHooks {
  * - follower: `HttpHandler.serve`, `RaftController.receive`, `Mailbox.submit`, `RaftCore.receivedBeat`
  * - leader: `RpcClient`, `Dispatcher`, `Mailbox.deliver`, `RaftCore.receivedBeatReply`
  */
-export class Driver extends Mailbox {
+export class NodeDriver extends Mailbox {
   /** Handles writes under the Nacos rules. */
   readonly nacos: NacosRegistry;
   protected override readonly now: () => number;

@@ -8,14 +8,14 @@ import type { Counters } from '../runtime/health/counters.js';
 import { stoppedHealth } from '../runtime/health/health.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
 import type { JobFault, PeerMetrics, RaftMetrics } from '../wire/metrics-reply.js';
-import type { Driver } from './driver.js';
+import type { NodeDriver } from './driver.js';
 import type { ResolvedOptions } from './options.js';
 
 export interface NodeState {
   readonly options: ResolvedOptions;
   readonly counts: Counters;
   readonly peers: RaftPeerSet;
-  readonly driver: Driver | null;
+  readonly driver: NodeDriver | null;
   readonly monitor: HealthMonitor | null;
   readonly jobFaults: readonly JobFault[];
   readonly datums: Datums | null;

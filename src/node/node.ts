@@ -16,7 +16,6 @@ import { notRunning } from '../runtime/errors.js';
 import { ExitSignals } from '../runtime/exit-signals.js';
 import { Counters } from '../runtime/health/counters.js';
 import { redactJobErrors } from '../runtime/health/health.js';
-import { LeaderView } from '../runtime/health/leader-view.js';
 import type { WithAnyLogger } from '../runtime/health/logger.js';
 import { HealthMonitor } from '../runtime/health/monitor.js';
 import { Reporter } from '../runtime/health/reporter.js';
@@ -39,13 +38,14 @@ import {
   type WaitOptions,
 } from '../runtime/jobs/job-runner.js';
 import { SCHEDULING, ScheduleHost, type Scheduling } from '../runtime/jobs/schedule-host.js';
+import { LeaderView } from '../runtime/leader-view.js';
 import { closeAll, Lifecycle } from '../runtime/lifecycle.js';
 import { copyIncrementally } from '../runtime/store/registry-state.js';
 import type { Stored } from '../runtime/store/store.js';
 import type { Receive } from '../runtime/transport.js';
 import type { RaftMetrics } from '../wire/metrics-reply.js';
 import { RaftController, type Watch } from './controller.js';
-import { Driver, type DriverHooks } from './driver.js';
+import { type DriverHooks, NodeDriver } from './driver.js';
 import { metricsOf } from './metrics.js';
 import { type NacosChange, NacosData } from './nacos/data.js';
 import { type RaftNodeOptions, type ResolvedOptions, resolveOptions } from './options.js';
@@ -90,7 +90,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
   readonly #reporter: Reporter;
   #peers: RaftPeerSet;
   readonly #watchers = new Watchers((error) => this.emit('error', error));
-  #driver: Driver | null = null;
+  #driver: NodeDriver | null = null;
   #registry: RegistryClient | null = null;
   #monitor: HealthMonitor | null = null;
   /** The local registry data, which stays readable after a stop. */
@@ -431,7 +431,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
         nacosDatums: rules === 'nacos' ? (host) => new NacosDatums(host, keptDatums) : undefined,
       });
       core.sendBeatOnly = this.#sendBeatOnly;
-      const driver = new Driver(core, this.#options, this.#newHooks(), this.#counters);
+      const driver = new NodeDriver(core, this.#options, this.#newHooks(), this.#counters);
       stopDriver = () => driver.stop();
       // Attach before the transport starts, so that listeners receive the stored data before any newer change.
       this.#datums = core.datums;

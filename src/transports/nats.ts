@@ -2,7 +2,7 @@
 
 import { checkOption, RaftError } from '../core/errors.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
-import { parsed } from '../wire/parse-json.js';
+import { tryParseJson } from '../wire/parse-json.js';
 import { soleRecipient, subscribeWithTimeout, wellFormed } from './shared/broker.js';
 import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
 
@@ -83,7 +83,7 @@ class NatsBus implements Bus {
   async open(local: string, { onMessage, onUndeliverable, failed }: BusListener): Promise<void> {
     this.#local = tokenOf(local);
     this.#onUndeliverable = onUndeliverable;
-    const deliver = (message: NatsTransportMessage): void => onMessage(parsed(message.string()));
+    const deliver = (message: NatsTransportMessage): void => onMessage(tryParseJson(message.string()));
     const errors: Error[] = [];
     const listenTo = (subject: string, listen: typeof deliver): { unsubscribe(): void } =>
       this.#connection.subscribe(`${this.#subject}.${subject}`, {

@@ -5,7 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { checkOption, RaftError } from '../core/errors.js';
 import { reasonOf } from '../runtime/reason.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
-import { parsed } from '../wire/parse-json.js';
+import { tryParseJson } from '../wire/parse-json.js';
 import { soleRecipient, subscribeWithTimeout, wellFormed, withTimeout } from './shared/broker.js';
 import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
 
@@ -132,7 +132,7 @@ class RedisBus implements Bus {
     this.#channels = [this.#channelOf(local), `${this.#channel}:all`];
     this.#listen = (channel, message) => {
       if (message === this.#echo) this.#isEchoed = true;
-      else if (this.#channels.includes(channel)) onMessage(parsed(message));
+      else if (this.#channels.includes(channel)) onMessage(tryParseJson(message));
     };
     this.#subscriber.on('message', this.#listen);
     await subscribeWithTimeout(

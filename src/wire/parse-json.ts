@@ -17,7 +17,7 @@ export function parseJson(text: string): unknown {
   return readLongJson(text, Infinity).next().value;
 }
 
-export function parsed(text: string): unknown {
+export function tryParseJson(text: string): unknown {
   try {
     return parseJson(text);
   } catch {

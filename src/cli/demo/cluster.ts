@@ -42,7 +42,7 @@ interface Target {
 }
 
 /** Manages the demo's child processes, their data directory and the ledger they write to. */
-export class Cluster {
+export class DemoCluster {
   readonly members: readonly Member[];
   readonly ledger: Ledger = new Ledger();
   /** Called after each change. */

@@ -1,5 +1,5 @@
 import { styleText } from 'node:util';
-import type { Cluster, Member } from './cluster.js';
+import type { DemoCluster, Member } from './cluster.js';
 import type { Step } from './ledger.js';
 
 const HEAD = `${'ip'.padEnd(17)}${'state'.padEnd(11)}steps: ■ done, □ running, × killed or rejected`;
@@ -10,7 +10,7 @@ const MARKS = { begun: '□', done: '■', refused: '×', cut: '×' } as const;
  * Returns a function that prints a log line. On a TTY, each call also redraws the table of members
  * and steps below the log.
  */
-export function openScreen({ members, ledger }: Cluster): (line?: string) => void {
+export function openScreen({ members, ledger }: DemoCluster): (line?: string) => void {
   let rowsDrawn = 0;
   return (line) => {
     const time = (performance.now() / 1000).toFixed(2).padStart(6);

@@ -2,7 +2,7 @@ import { RaftError, textOf } from '../../core/errors.js';
 import type { Beats } from '../../core/messages.js';
 import { decodeBeatsReply } from '../../wire/groups.js';
 import type { BeatsReply, RefusedBeat } from '../../wire/replies.js';
-import type { GroupReplica, RunningHost } from '../group-replica.js';
+import type { GroupDriver, RunningHost } from '../group-driver.js';
 import { RemoteFollower } from './remote-follower.js';
 import { RemoteLeader } from './remote-leader.js';
 
@@ -29,7 +29,7 @@ const DOWN_AFTER_FAILURES = 3;
  */
 export class CoalescedHeartbeats {
   /** The groups that this host leads, in the order of their `ledVersion`. */
-  readonly led: Set<GroupReplica> = new Set();
+  readonly led: Set<GroupDriver> = new Set();
   readonly followers: readonly RemoteFollower[];
   readonly #leaders: ReadonlyMap<string, RemoteLeader>;
   readonly #host: RunningHost;
@@ -48,29 +48,29 @@ export class CoalescedHeartbeats {
   }
 
   /** Applies the latest heartbeat or replies to a core. If the core rejects them, that is a bug and stops the host. */
-  sync(replica: GroupReplica): void {
+  sync(groupDriver: GroupDriver): void {
     try {
-      this.#sync(replica);
+      this.#sync(groupDriver);
     } catch (cause) {
-      const message = `internal error: group ${replica.name} rejected a coalesced heartbeat or reply: ${textOf(cause)}`;
+      const message = `internal error: group ${groupDriver.name} rejected a coalesced heartbeat or reply: ${textOf(cause)}`;
       this.#host.fail(new RaftError('INTERNAL', message, { cause }));
     }
   }
 
-  #sync(replica: GroupReplica): void {
-    const { core, follows, syncedSequence } = replica;
+  #sync(groupDriver: GroupDriver): void {
+    const { core, follows, syncedSequence } = groupDriver;
     if (follows !== null) {
       if (follows.sequence > syncedSequence)
-        core.receivedBeat(follows.heartbeatFor(replica.name), follows.receivedAt);
-    } else if (replica.ledVersion > 0) {
+        core.receivedBeat(follows.heartbeatFor(groupDriver.name), follows.receivedAt);
+    } else if (groupDriver.ledVersion > 0) {
       // An idle group has skipped replies for longer than a lease. Given only the latest ones, its core would step down.
-      if (replica.isIdle && syncedSequence < this.#sequence) core.extendLease(this.#host.lease);
+      if (groupDriver.isIdle && syncedSequence < this.#sequence) core.extendLease(this.#host.lease);
       for (const follower of this.followers) {
-        if (follower.sequence <= syncedSequence || follower.unconfirmed.has(replica)) continue;
+        if (follower.sequence <= syncedSequence || follower.unconfirmed.has(groupDriver)) continue;
         core.receivedBeatReply(follower.ip, follower.replyFor(core.peers.self.term), follower.repliedAt);
       }
     }
-    replica.syncedSequence = this.#sequence;
+    groupDriver.syncedSequence = this.#sequence;
   }
 
   /** Whether several heartbeats to `ip` have failed. Always false while this host leads no group, since it then sends none. */
@@ -86,13 +86,13 @@ export class CoalescedHeartbeats {
   }
 
   /** Updates which host the group follows, or whether it leads, after an input of its core. */
-  changed(replica: GroupReplica): void {
-    const { self } = replica.core.peers;
-    if (replica.follows !== null && !isFollowing(replica, replica.follows)) {
-      replica.follows.unconfirmed.add(replica.name);
-      replica.follows = null;
+  changed(groupDriver: GroupDriver): void {
+    const { self } = groupDriver.core.peers;
+    if (groupDriver.follows !== null && !isFollowing(groupDriver, groupDriver.follows)) {
+      groupDriver.follows.unconfirmed.add(groupDriver.name);
+      groupDriver.follows = null;
     }
-    if (replica.ledVersion > 0 && self.state !== 'LEADER') this.removeLed(replica);
+    if (groupDriver.ledVersion > 0 && self.state !== 'LEADER') this.removeLed(groupDriver);
   }
 
   /**
@@ -100,13 +100,13 @@ export class CoalescedHeartbeats {
    * unacknowledged changes, thousands after a crash, so this extra one skips hosts that are failing or still processing a large
    * one.
    */
-  addLed(replica: GroupReplica): void {
-    if (replica.ledVersion > 0 || replica.core.peers.self.state !== 'LEADER') return;
+  addLed(groupDriver: GroupDriver): void {
+    if (groupDriver.ledVersion > 0 || groupDriver.core.peers.self.state !== 'LEADER') return;
     // Failure counts are stale if no heartbeats were being sent.
     if (this.led.size === 0) for (const follower of this.followers) follower.failures = 0;
-    this.led.add(replica);
-    replica.ledVersion = this.#changeList(replica);
-    for (const { unconfirmed } of this.followers) unconfirmed.add(replica);
+    this.led.add(groupDriver);
+    groupDriver.ledVersion = this.#changeList(groupDriver);
+    for (const { unconfirmed } of this.followers) unconfirmed.add(groupDriver);
     if (this.#isFlushing) return;
     this.#isFlushing = true;
     queueMicrotask(() => {
@@ -115,23 +115,23 @@ export class CoalescedHeartbeats {
     });
   }
 
-  removeLed(replica: GroupReplica): void {
-    this.led.delete(replica);
-    replica.ledVersion = 0;
-    this.#changeList(replica);
-    for (const { unconfirmed } of this.followers) unconfirmed.delete(replica);
+  removeLed(groupDriver: GroupDriver): void {
+    this.led.delete(groupDriver);
+    groupDriver.ledVersion = 0;
+    this.#changeList(groupDriver);
+    for (const { unconfirmed } of this.followers) unconfirmed.delete(groupDriver);
   }
 
-  #changeList({ name }: GroupReplica): number {
+  #changeList({ name }: GroupDriver): number {
     this.#version++;
     for (const follower of this.followers) follower.changed(name, this.#version);
     return this.#version;
   }
 
-  drop(replica: GroupReplica): void {
-    if (replica.ledVersion > 0) this.removeLed(replica);
-    replica.follows?.unconfirmed.add(replica.name);
-    replica.follows = null;
+  drop(groupDriver: GroupDriver): void {
+    if (groupDriver.ledVersion > 0) this.removeLed(groupDriver);
+    groupDriver.follows?.unconfirmed.add(groupDriver.name);
+    groupDriver.follows = null;
   }
 
   beat(to: readonly RemoteFollower[] = this.followers): void {
@@ -177,11 +177,11 @@ export class CoalescedHeartbeats {
 
   /** Applies the heartbeats received so far to `group`, and excludes it from later ones. */
   #detach(leader: RemoteLeader, group: string): void {
-    const replica = this.#host.replicas.get(group);
-    if (replica?.follows !== leader) return;
-    this.sync(replica);
-    this.#host.wake(replica);
-    replica.follows = null;
+    const groupDriver = this.#host.groupDrivers.get(group);
+    if (groupDriver?.follows !== leader) return;
+    this.sync(groupDriver);
+    this.#host.wake(groupDriver);
+    groupDriver.follows = null;
   }
 
   /** Delivers the heartbeat to each unconfirmed group, and returns the rejections. */
@@ -200,28 +200,28 @@ export class CoalescedHeartbeats {
 
   /** Delivers the heartbeat to one unconfirmed group. */
   #deliver(leader: RemoteLeader, group: string, refused: RefusedBeat[]): Promise<void> | null {
-    const replica = this.#host.replicas.get(group);
+    const groupDriver = this.#host.groupDrivers.get(group);
     // Avoid creating errors here: a list can name thousands of unknown groups.
-    if (replica === undefined || replica.isSaving) {
-      refused.push({ group, code: replica === undefined ? 'UNKNOWN_GROUP' : 'BUSY' });
+    if (groupDriver === undefined || groupDriver.isSaving) {
+      refused.push({ group, code: groupDriver === undefined ? 'UNKNOWN_GROUP' : 'BUSY' });
       return null;
     }
     const beat = leader.heartbeatFor(group);
-    return replica
+    return groupDriver
       .submit((core, now) => core.receivedBeat(beat, now))
       .then(
-        () => this.#attach(leader, replica),
+        () => this.#attach(leader, groupDriver),
         ({ code, term }: RaftError) =>
           void refused.push(term === undefined ? { group, code } : { group, code, term }),
       );
   }
 
   /** The core has accepted a heartbeat, so later ones cover this group. */
-  #attach(leader: RemoteLeader, replica: GroupReplica): void {
+  #attach(leader: RemoteLeader, groupDriver: GroupDriver): void {
     // The host may have left it during the save.
-    if (this.#host.replicas.get(replica.name) !== replica) return;
-    if (!isFollowing(replica, leader) || !leader.unconfirmed.delete(replica.name)) return;
-    replica.follows = leader;
+    if (this.#host.groupDrivers.get(groupDriver.name) !== groupDriver) return;
+    if (!isFollowing(groupDriver, leader) || !leader.unconfirmed.delete(groupDriver.name)) return;
+    groupDriver.follows = leader;
   }
 
   /** @param now when leases were last checked for expiry; the heartbeat must not carry a later time */
@@ -252,8 +252,8 @@ export class CoalescedHeartbeats {
 
   /** The term in which a group is led here, or null. */
   readonly #termOf = (group: string): number | null => {
-    const replica = this.#host.replicas.get(group);
-    return replica !== undefined && replica.ledVersion > 0 ? replica.core.peers.self.term : null;
+    const groupDriver = this.#host.groupDrivers.get(group);
+    return groupDriver !== undefined && groupDriver.ledVersion > 0 ? groupDriver.core.peers.self.term : null;
   };
 
   /** @param isPart whether more of the list will follow */
@@ -279,9 +279,9 @@ export class CoalescedHeartbeats {
   /** Resends the whole list. That host's replies do not cover a group until the group is in its new copy. */
   #resendList(follower: RemoteFollower): void {
     follower.resetList();
-    for (const replica of this.led) {
-      this.#markUnconfirmed(follower, replica);
-      follower.changed(replica.name, replica.ledVersion);
+    for (const groupDriver of this.led) {
+      this.#markUnconfirmed(follower, groupDriver);
+      follower.changed(groupDriver.name, groupDriver.ledVersion);
     }
   }
 
@@ -289,38 +289,40 @@ export class CoalescedHeartbeats {
     follower.rejections = reply.refused;
     const refused = new Set(reply.refused.map(({ group }) => group));
     for (const group of refused) {
-      const replica = this.#host.replicas.get(group);
-      if (replica !== undefined && isListed(sent, replica)) this.#markUnconfirmed(follower, replica);
+      const groupDriver = this.#host.groupDrivers.get(group);
+      if (groupDriver !== undefined && isListed(sent, groupDriver))
+        this.#markUnconfirmed(follower, groupDriver);
     }
     this.#sequence++;
     this.#host.lease.acknowledged(follower.ip, sent.sentAt, now);
     follower.record(sent.sentAt, now, this.#sequence);
-    for (const replica of [...follower.unconfirmed]) {
-      if (!isListed(sent, replica) || refused.has(replica.name)) continue;
-      follower.unconfirmed.delete(replica);
+    for (const groupDriver of [...follower.unconfirmed]) {
+      if (!isListed(sent, groupDriver) || refused.has(groupDriver.name)) continue;
+      follower.unconfirmed.delete(groupDriver);
       // The core must receive this reply before any other input.
-      replica.deliver(nothing);
+      groupDriver.deliver(nothing);
       // Keep delivering replies individually until the group has its first lease.
-      if (replica.ledVersion > 0 && !replica.core.isLeader(now)) follower.unconfirmed.add(replica);
+      if (groupDriver.ledVersion > 0 && !groupDriver.core.isLeader(now))
+        follower.unconfirmed.add(groupDriver);
     }
     for (const refusal of reply.refused) this.#onRejection(follower.ip, sent, refusal);
   }
 
   /** Excludes a group from this host's future acknowledgements. */
-  #markUnconfirmed({ unconfirmed }: RemoteFollower, replica: GroupReplica): void {
-    if (unconfirmed.has(replica)) return;
-    this.sync(replica);
+  #markUnconfirmed({ unconfirmed }: RemoteFollower, groupDriver: GroupDriver): void {
+    if (unconfirmed.has(groupDriver)) return;
+    this.sync(groupDriver);
     // An idle group takes its lease from the shared one, which counts even a reply that rejects this group.
-    this.#host.wake(replica);
-    unconfirmed.add(replica);
+    this.#host.wake(groupDriver);
+    unconfirmed.add(groupDriver);
   }
 
   #onRejection(by: string, sent: Beats, { group, code, term }: RefusedBeat): void {
-    const replica = this.#host.replicas.get(group);
-    if (replica === undefined || !isListed(sent, replica)) return;
+    const groupDriver = this.#host.groupDrivers.get(group);
+    if (groupDriver === undefined || !isListed(sent, groupDriver)) return;
     const error = new RaftError(code, `${by} rejected the heartbeat for group ${group}`, { ip: by, term });
-    const beat = { type: 'beat', peer: replica.core.peers.self.snapshot(), datums: [] } as const;
-    replica.deliver((core, now) => core.requestFailed(by, beat, error, now));
+    const beat = { type: 'beat', peer: groupDriver.core.peers.self.snapshot(), datums: [] } as const;
+    groupDriver.deliver((core, now) => core.requestFailed(by, beat, error, now));
   }
 }
 
@@ -329,12 +331,12 @@ function isLarge(beats: Beats | null): boolean {
 }
 
 /** Whether the group was on the list when this heartbeat was sent. */
-function isListed({ version }: Beats, { ledVersion }: GroupReplica): boolean {
+function isListed({ version }: Beats, { ledVersion }: GroupDriver): boolean {
   return ledVersion > 0 && ledVersion <= version;
 }
 
 /** Whether the core follows that host in the term of its list. */
-function isFollowing({ name, core }: GroupReplica, host: RemoteLeader): boolean {
+function isFollowing({ name, core }: GroupDriver, host: RemoteLeader): boolean {
   const { self, leader } = core.peers;
   const isLeader = leader?.ip === host.ip && leader.term === self.term;
   return isLeader && self.state === 'FOLLOWER' && self.term === host.termOf(name);

@@ -1,5 +1,5 @@
 import { promiseMs } from '../../core/promise.js';
-import type { GroupReplica, RunningHost } from '../group-replica.js';
+import type { GroupDriver, RunningHost } from '../group-driver.js';
 import type { RemoteFollower } from './remote-follower.js';
 import type { RemoteLeader } from './remote-leader.js';
 
@@ -24,14 +24,14 @@ export class IdleGroups {
   }
 
   /** Marks a group idle until its next input, if it qualifies. Its core must be synced first. */
-  tryAdd(replica: GroupReplica, now: number): boolean {
+  tryAdd(groupDriver: GroupDriver, now: number): boolean {
     const isConfirmed =
-      replica.ledVersion > 0 && !this.#followers.some(({ unconfirmed }) => unconfirmed.has(replica));
-    if (replica.follows === null && !isConfirmed) return false;
-    const due = this.#dueOf(replica.follows);
-    replica.isIdle = now < due && due <= replica.core.nextDeadline();
-    if (replica.isIdle) this.#leaders.add(replica.follows);
-    return replica.isIdle;
+      groupDriver.ledVersion > 0 && !this.#followers.some(({ unconfirmed }) => unconfirmed.has(groupDriver));
+    if (groupDriver.follows === null && !isConfirmed) return false;
+    const due = this.#dueOf(groupDriver.follows);
+    groupDriver.isIdle = now < due && due <= groupDriver.core.nextDeadline();
+    if (groupDriver.isIdle) this.#leaders.add(groupDriver.follows);
+    return groupDriver.isIdle;
   }
 
   /** Wakes the groups whose shared deadline has passed. */
@@ -39,8 +39,8 @@ export class IdleGroups {
     for (const leader of this.#leaders) {
       if (this.#dueOf(leader) > now) continue;
       this.#leaders.delete(leader);
-      for (const replica of this.#host.replicas.values())
-        if (replica.follows === leader) this.#host.wake(replica);
+      for (const groupDriver of this.#host.groupDrivers.values())
+        if (groupDriver.follows === leader) this.#host.wake(groupDriver);
     }
   }
 

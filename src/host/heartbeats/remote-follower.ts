@@ -1,7 +1,7 @@
 import type { BeatReply, Beats, LedGroup } from '../../core/messages.js';
 import { MAX_FAULTY_GROUPS } from '../../wire/groups.js';
 import type { BeatsReply, RefusedBeat } from '../../wire/replies.js';
-import type { GroupReplica } from '../group-replica.js';
+import type { GroupDriver } from '../group-driver.js';
 
 /** The limit on list changes per heartbeat, in UTF-16 code units. For any text, this stays below the 1 MiB message limit. */
 const MAX_TEXT = 2 ** 18;
@@ -12,7 +12,7 @@ const ENTRY_TEXT = 32;
 export class RemoteFollower {
   readonly ip: string;
   /** Groups led here that its acknowledgements do not cover yet. */
-  readonly unconfirmed: Set<GroupReplica> = new Set();
+  readonly unconfirmed: Set<GroupDriver> = new Set();
   /** The list version it holds, or 0 for none. */
   version = 0;
   /** How often its copy of the list was reset. */

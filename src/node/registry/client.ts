@@ -9,8 +9,8 @@ import { checkUnknownOptions } from '../../runtime/unknown-options.js';
 import { decodeReadReply, isUserKey, USER_KEY } from '../../wire/data.js';
 import { decodePeerReply } from '../../wire/decode.js';
 import { MESSAGE_FRAME_BYTES } from '../../wire/limits.js';
-import { isShort, parsed } from '../../wire/parse-json.js';
-import type { Driver } from '../driver.js';
+import { isShort, tryParseJson } from '../../wire/parse-json.js';
+import type { NodeDriver } from '../driver.js';
 import { Forwarder, otherLeader } from './forwarder.js';
 import { type Datum, toDatum } from './watchers.js';
 
@@ -42,11 +42,11 @@ export interface Published {
 
 /** Routes writes and linearizable reads to the leader, which may be this node. Created on each start. */
 export class RegistryClient {
-  readonly #driver: Driver;
+  readonly #driver: NodeDriver;
   readonly #limits: RegistryLimits;
   readonly #forwarder: Forwarder;
 
-  constructor(driver: Driver, limits: RegistryLimits) {
+  constructor(driver: NodeDriver, limits: RegistryLimits) {
     this.#driver = driver;
     this.#limits = limits;
     this.#forwarder = new Forwarder(driver, limits.maxMessageSize);
@@ -134,7 +134,7 @@ export class RegistryClient {
       throw tooLarge(`value is ${text.length} characters long as JSON; the limit is ${maxValueLength}`);
     this.#checkBytes(key + text);
     // Apply the limits for forwarded writes everywhere, so that the result does not depend on which node is the leader.
-    if (isShort(text) || parsed(text) !== null) return text;
+    if (isShort(text) || tryParseJson(text) !== null) return text;
     throw tooLarge(
       'value is too complex: it is nested too deeply, or has too many property names, arrays, objects or short strings',
     );

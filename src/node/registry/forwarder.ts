@@ -8,7 +8,7 @@ import { noLeader } from '../../core/registry/writes.js';
 import { notRunning } from '../../runtime/errors.js';
 import { decodeWriteReply, decodeWritesReply } from '../../wire/data.js';
 import { MAX_FORWARDED } from '../../wire/limits.js';
-import type { Driver } from '../driver.js';
+import type { NodeDriver } from '../driver.js';
 
 /** Two requests are pipelined, so one can be sent while the other's reply is in transit. */
 const MAX_IN_FLIGHT = 2;
@@ -51,7 +51,7 @@ export function otherLeader({ self, leader }: RaftPeerSet): Leader | null {
  * most once, to whichever node is the leader when it leaves the queue.
  */
 export class Forwarder {
-  readonly #driver: Driver;
+  readonly #driver: NodeDriver;
   readonly #maxSize: number;
   /** A random process id, which the leader uses with the write's number to detect duplicates. */
   readonly #process: number;
@@ -60,7 +60,7 @@ export class Forwarder {
   #number = 0;
 
   /** @param maxMessageSize the registry's message size limit, in characters */
-  constructor(driver: Driver, maxMessageSize: number) {
+  constructor(driver: NodeDriver, maxMessageSize: number) {
     this.#driver = driver;
     this.#maxSize = Math.min(MAX_CHARACTERS, maxMessageSize);
     this.#process = Math.floor(driver.options.random() * 2 ** 48);

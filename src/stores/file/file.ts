@@ -7,7 +7,7 @@ import type { StoredState } from '../../core/outputs.js';
 import type { DataChanges } from '../../core/registry/datum.js';
 import { RegistryState } from '../../runtime/store/registry-state.js';
 import type { RaftStore, Stored } from '../../runtime/store/store.js';
-import { parsed } from '../../wire/parse-json.js';
+import { tryParseJson } from '../../wire/parse-json.js';
 import { LockedPath } from '../locked-path.js';
 import { checkOwner, isStoredState, stateOf } from '../stored-state.js';
 import { DataFiles, type DataOptions } from './data.js';
@@ -166,7 +166,7 @@ function decode(text: string, path: string): Content {
   if (payload === undefined)
     throw corrupt(path, text === '' ? 'it is empty' : 'it is truncated or malformed');
   if (sha256(payload) !== checksum) throw corrupt(path, 'checksum mismatch');
-  const content = (parsed(payload) ?? {}) as Partial<Content>;
+  const content = (tryParseJson(payload) ?? {}) as Partial<Content>;
   checkFormat(path, content.format, FORMATS.withData);
   if (typeof content.ip !== 'string' || !isStoredState(content))
     throw corrupt(path, 'a field has an invalid value');

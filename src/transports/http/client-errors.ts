@@ -2,7 +2,7 @@
 import type { IncomingMessage } from 'node:http';
 import { RaftError } from '../../core/errors.js';
 import { reasonOf } from '../../runtime/reason.js';
-import { parsed } from '../../wire/parse-json.js';
+import { tryParseJson } from '../../wire/parse-json.js';
 import { mediaType } from './wire.js';
 
 /** The statuses with which a proxy reports that its backend is down. */
@@ -32,7 +32,7 @@ export function foreignReply(to: string, response: IncomingMessage): RaftError {
  * verifying it. The body only selects the diagnosis: it is unauthenticated, so it never reaches the protocol as a reply.
  */
 export function unsignedReply(to: string, status: number, body: Buffer): RaftError {
-  const { code, message } = Object(parsed(body.toString()));
+  const { code, message } = Object(tryParseJson(body.toString()));
   const detail = typeof message === 'string' ? JSON.stringify(message.slice(0, 200)) : 'no message';
   const rejected = `${to} rejected the request with status ${status}: ${detail}`;
   if (code === 'NOT_RUNNING' || code === 'BUSY') return new RaftError('UNREACHABLE', rejected, { ip: to });

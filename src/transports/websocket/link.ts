@@ -4,7 +4,7 @@ import type { RawData, WebSocket } from 'ws';
 import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import type { Receive } from '../../runtime/transport.js';
-import { isShort, parsed, parseJsonIncrementally } from '../../wire/parse-json.js';
+import { isShort, parseJsonIncrementally, tryParseJson } from '../../wire/parse-json.js';
 import { unreachable } from '../http/client-errors.js';
 import { type Frame, RpcChannel } from '../shared/rpc-channel.js';
 import type { MessageBudget } from './message-budget.js';
@@ -207,7 +207,7 @@ export class Link extends RpcChannel {
     const { signer } = this.#options;
     const text = signer === null ? data.toString() : signer.verify(data.toString());
     if (text === null || isBinary) this.#socket.close(PROTOCOL_ERROR);
-    else if (isShort(text)) this.#handleFrame(parsed(text));
+    else if (isShort(text)) this.#handleFrame(tryParseJson(text));
     else this.#enqueueLong(text);
   }
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type PlannedTransfer, planTransfers } from '../../../src/host/balance.js';
-import type { GroupReplica } from '../../../src/host/group-replica.js';
+import type { GroupDriver } from '../../../src/host/group-driver.js';
 import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { SEED } from '../../support/messages.js';
@@ -28,7 +28,7 @@ function moves(hosts: readonly Known[], at: number): readonly PlannedTransfer[] 
     able: able.filter(({ priority }) => priority > 0),
     steady: steady.map(({ ip }) => new RemoteFollower(ip)),
     counts: new Map(hosts.map(({ count }, host) => [IPS[host]!, count])),
-    led: Array.from({ length: hosts[at]!.count }, () => ({ isSaving: false }) as unknown as GroupReplica),
+    led: Array.from({ length: hosts[at]!.count }, () => ({ isSaving: false }) as unknown as GroupDriver),
   });
 }
 
@@ -117,7 +117,7 @@ describe('planned transfers', () => {
 
   test('skip groups that are saving, or that the receiver has not confirmed', () => {
     const steady = [new RemoteFollower(B)];
-    const led = Array.from({ length: 4 }, (_, at) => ({ isSaving: at === 0 }) as unknown as GroupReplica);
+    const led = Array.from({ length: 4 }, (_, at) => ({ isSaving: at === 0 }) as unknown as GroupDriver);
     steady[0]!.unconfirmed.add(led[1]!);
     const able = [A, B].map((ip) => ({ ip, priority: 1, observer: false }));
     const made = planTransfers({ ip: A, able, steady, counts: new Map([[A, 4]]), led });

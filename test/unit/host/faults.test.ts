@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { RaftCore } from '../../../src/core/core.js';
 import { resolveTiming } from '../../../src/core/timing.js';
 import type { RaftGroup } from '../../../src/host/group.js';
-import { GroupReplica } from '../../../src/host/group-replica.js';
+import { GroupDriver } from '../../../src/host/group-driver.js';
 import { CoalescedHeartbeats } from '../../../src/host/heartbeats/coalesced-heartbeats.js';
 import { RemoteLeader } from '../../../src/host/heartbeats/remote-leader.js';
 import type { HostDriver } from '../../../src/host/host-driver.js';
@@ -14,9 +14,9 @@ import { forbidUnhandledRejections, settle } from '../../support/promises.js';
 forbidUnhandledRejections();
 
 /** A standalone replica with a stub host. */
-function replicaOf(core: object, driver: object = {}): GroupReplica {
+function replicaOf(core: object, driver: object = {}): GroupDriver {
   const group = { name: 'g' } as unknown as RaftGroup;
-  return new GroupReplica(
+  return new GroupDriver(
     core as RaftCore,
     { now: () => 1, changed: () => {}, ...driver } as unknown as HostDriver,
     group,
@@ -61,7 +61,7 @@ describe('a core that rejects a coalesced heartbeat', () => {
   });
 
   test('receives no further input', async () => {
-    const host: { replica: GroupReplica | null } = { replica: null };
+    const host: { replica: GroupDriver | null } = { replica: null };
     let inputs = 0;
     host.replica = replicaOf({ takeOutputs: () => [] }, { heartbeats: { sync: () => host.replica?.stop() } });
     await expect(host.replica.submit(() => inputs++)).rejects.toMatchObject({ code: 'NOT_RUNNING' });

@@ -2,7 +2,7 @@ import { RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import type { Beats, GroupRequests } from '../../../src/core/messages.js';
 import { resolveTiming } from '../../../src/core/timing.js';
-import type { GroupReplica, RunningHost } from '../../../src/host/group-replica.js';
+import type { GroupDriver, RunningHost } from '../../../src/host/group-driver.js';
 import { Outbox } from '../../../src/host/outbox.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { settle } from '../../support/promises.js';
@@ -34,7 +34,7 @@ async function busy(isAnyDown = false) {
       isRunning: true,
       pendingRequests: 0,
       deliver: () => {},
-    } as unknown as GroupReplica;
+    } as unknown as GroupDriver;
     outbox.put(replica, { type: 'vote', peer: peer(A) });
     await settle();
     return replica;

@@ -1,7 +1,7 @@
-import type { RaftCore } from '../../core/core.js';
-import type { MakeLeaderEvent, RaftEvents } from '../../core/events.js';
-import type { PeerSnapshot } from '../../core/peer.js';
-import type { JobRunner } from '../jobs/job-runner.js';
+import type { RaftCore } from '../core/core.js';
+import type { MakeLeaderEvent, RaftEvents } from '../core/events.js';
+import type { PeerSnapshot } from '../core/peer.js';
+import type { JobRunner } from './jobs/job-runner.js';
 
 /** A running core, whose lease is read from the clock at each call. */
 export interface LeaseSource {

@@ -12,31 +12,31 @@ import type { RemoteLeader } from './heartbeats/remote-leader.js';
 import type { ResolvedHostOptions } from './host-options.js';
 import type { SaveBatcher } from './save-batcher.js';
 
-/** A group's peer set. It passes events directly to the replica, which saves registering listeners for thousands of groups. */
+/** A group's peer set. It passes events directly to the group driver, which saves registering listeners for thousands of groups. */
 export class GroupPeers extends RaftPeerSet {
-  replica: GroupReplica | null = null;
+  groupDriver: GroupDriver | null = null;
 
   override emit(name: keyof RaftEvents, ...[event]: readonly unknown[]): boolean {
-    this.replica?.queueEvent(name, event);
+    this.groupDriver?.queueEvent(name, event);
     return true;
   }
 
   /** Skips fetching a former leader that is known to be down, which thousands of groups would otherwise do after a crash. */
   override output(output: Output): void {
     const isForFormerLeader = output.type === 'fetchPeer' && output.id === undefined;
-    if (isForFormerLeader && this.replica?.isDown(output.from) === true) this.fetchFailed(output.from);
+    if (isForFormerLeader && this.groupDriver?.isDown(output.from) === true) this.fetchFailed(output.from);
     else super.output(output);
   }
 }
 
-/** The running host, as its replicas, outboxes and heartbeats see it. */
+/** The running host, as its group drivers, outboxes and heartbeats see it. */
 export interface RunningHost {
   readonly options: ResolvedHostOptions;
   readonly requests: RpcClient;
   readonly saveBatcher: SaveBatcher;
-  readonly replicas: ReadonlyMap<string, GroupReplica>;
+  readonly groupDrivers: ReadonlyMap<string, GroupDriver>;
   readonly heartbeats: {
-    sync(replica: GroupReplica): void;
+    sync(groupDriver: GroupDriver): void;
     isDown(ip: string): boolean;
     readonly isAnyDown: boolean;
   };
@@ -45,11 +45,11 @@ export interface RunningHost {
   readonly lease: SharedLease;
   now(): number;
   /** Sends a core's requests. */
-  send(replica: GroupReplica, output: Output): void;
+  send(groupDriver: GroupDriver, output: Output): void;
   /** Called after each input of a core, and after each save. */
-  changed(replica: GroupReplica): void;
+  changed(groupDriver: GroupDriver): void;
   /** Syncs an idle group and gives it its own deadline again. */
-  wake(replica: GroupReplica): void;
+  wake(groupDriver: GroupDriver): void;
   /** Makes every group whose lease has expired step down. */
   expireLeases(now: number): void;
   /** Called when requests complete, which may free outbox capacity. */
@@ -58,8 +58,8 @@ export interface RunningHost {
   fail(cause: unknown): void;
 }
 
-/** The group that a replica belongs to. */
-export interface ReplicaOwner {
+/** The group that a group driver belongs to. */
+export interface GroupCallbacks {
   readonly name: string;
   readonly bootstrap: boolean;
   readonly hasFailedJob: boolean;
@@ -76,12 +76,12 @@ interface Transfer {
 }
 
 /** Runs one group's core on this host, until the host stops or leaves the group. */
-export class GroupReplica extends Mailbox implements HeapItem {
+export class GroupDriver extends Mailbox implements HeapItem {
   readonly name: string;
   due: number = Infinity;
   heapIndex = -1;
   /** The heap that contains its deadline. */
-  deadlines: DeadlineHeap<GroupReplica> | null = null;
+  deadlines: DeadlineHeap<GroupDriver> | null = null;
   /** Whether it shares a deadline instead of being in a heap; see `IdleGroups`. */
   isIdle = false;
   /** The host whose coalesced heartbeats cover this group, if any. */
@@ -94,9 +94,9 @@ export class GroupReplica extends Mailbox implements HeapItem {
   /** Its latest transfer request; set by the host. */
   transfer: Transfer | null = null;
   readonly #host: RunningHost;
-  readonly #group: ReplicaOwner;
+  readonly #group: GroupCallbacks;
 
-  constructor(core: RaftCore, host: RunningHost, group: ReplicaOwner) {
+  constructor(core: RaftCore, host: RunningHost, group: GroupCallbacks) {
     super(core);
     this.name = group.name;
     this.#host = host;
