@@ -31,7 +31,7 @@ export function started(members: Membership, voteFor: string | null, timing: Tim
 export function follower(members: Membership): RaftCore {
   const core = started(members, null);
   core.receivedBeat({ peer: snapshot(members.ips[1] as string, 'LEADER'), datums: [], sentAt: 1 }, READY_AT);
-  carryOut(core);
+  runOutputs(core);
   return core;
 }
 
@@ -47,12 +47,12 @@ export function leader(members: Membership, timing: Timing = TIMING): RaftCore {
   if (round === undefined) throw new Error('no pre-vote request was sent');
   for (const ip of others)
     core.receivedVoteReply(ip, { ...snapshot(ip, 'FOLLOWER'), granted: true, round }, READY_AT);
-  carryOut(core);
+  runOutputs(core);
   const { ip: voteFor } = core.peers.self;
   for (const ip of others)
     core.receivedVoteReply(ip, { ...snapshot(ip, 'FOLLOWER', TERM + 1), voteFor, granted: true }, READY_AT);
   for (const ip of others) core.receivedBeatReply(ip, acknowledgement(ip, READY_AT), READY_AT);
-  carryOut(core);
+  runOutputs(core);
   if (!core.isLeader(READY_AT)) throw new Error('the node did not become the leader');
   return core;
 }
@@ -63,6 +63,6 @@ export function acknowledgement(ip: string, sentAt: number): BeatReply {
 }
 
 /** Completes pending saves and discards other outputs. */
-function carryOut(core: RaftCore): void {
+function runOutputs(core: RaftCore): void {
   for (const output of core.takeOutputs()) if (output.type === 'save') core.saved(output.state, READY_AT);
 }

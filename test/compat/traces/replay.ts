@@ -217,7 +217,7 @@ class Replay {
       if (!(error instanceof RaftError) || error.code === 'INTERNAL') throw error;
       return { error: errorText(error.message) };
     } finally {
-      this.#carryOut();
+      this.#runOutputs();
     }
   }
 
@@ -281,9 +281,9 @@ class Replay {
     if ('forwardTo' in write) {
       return this.#forward(write.forwardTo, 'publish', { key, value: markOf(key, value) }, proxyReply);
     }
-    this.#carryOut();
+    this.#runOutputs();
     this.#datums.expire(this.#now + PUBLISH_TIMEOUT_MS);
-    this.#carryOut();
+    this.#runOutputs();
     if (this.#written?.write !== write.write) throw new Error('the publish did not end');
     if (this.#written.error !== null) throw this.#written.error;
     return null;
@@ -327,7 +327,7 @@ class Replay {
       state[standing] = Number.POSITIVE_INFINITY;
       this.#core.tick(this.#now);
       if (state[standing] === Number.POSITIVE_INFINITY) state[standing] = due + TICK_MS;
-      this.#carryOut();
+      this.#runOutputs();
     }
     return null;
   }
@@ -405,7 +405,7 @@ class Replay {
   // ---- Core outputs
 
   /** Saves complete immediately, as do the request failures in the recording. */
-  #carryOut(): void {
+  #runOutputs(): void {
     for (let outputs = this.#core.takeOutputs(); outputs.length > 0; outputs = this.#core.takeOutputs()) {
       for (const output of outputs) this.#do(output);
     }

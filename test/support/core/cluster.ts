@@ -235,7 +235,7 @@ export class CoreCluster {
   write(ip: string, write: Omit<Write, 'id'>, answered: (result: Result) => void = () => {}): number {
     const id = this.#call(ip, answered);
     this.core(ip).write([{ ...write, id }], this.now);
-    this.carryOut(ip);
+    this.runOutputs(ip);
     return id;
   }
 
@@ -245,7 +245,7 @@ export class CoreCluster {
     try {
       this.core(ip).read(id, key, this.now);
     } finally {
-      this.carryOut(ip);
+      this.runOutputs(ip);
     }
     return id;
   }
@@ -309,7 +309,7 @@ export class CoreCluster {
   }
 
   /** Executes a node's outputs. Call it after passing an input directly to its core. */
-  carryOut(ip: string): void {
+  runOutputs(ip: string): void {
     const host = this.host(ip);
     host.stalled.push(...host.core.takeOutputs());
     while (host.stalled.length > 0) {
@@ -356,7 +356,7 @@ export class CoreCluster {
       to: host.ip,
       deliver: () => {
         host.core.tick(this.now);
-        this.carryOut(host.ip);
+        this.runOutputs(host.ip);
       },
     }));
     const next = [...this.#mail, ...due].reduce<Mail | null>(
@@ -376,14 +376,14 @@ export class CoreCluster {
       isOpen = false;
       if (answer instanceof RaftError) sender.core.requestFailed(to, request, answer, this.now);
       else answer(sender.core, this.now, to);
-      this.carryOut(from);
+      this.runOutputs(from);
     });
     if (this.deadlineMs === Number.POSITIVE_INFINITY) return;
     const at = this.now + this.deadlineMs;
     const deliver = (): void => {
       if (!isOpen || this.hosts.get(from) !== sender) return;
       sender.core.requestFailed(to, request, new RaftError('TIMEOUT', 'no answer'), this.now);
-      this.carryOut(from);
+      this.runOutputs(from);
     };
     this.#mail.push({ at, from, to, deliver });
   }
@@ -417,7 +417,7 @@ export class CoreCluster {
     const what = this.#input(to, request);
     const host = this.host(to);
     host.stalled.push(...host.core.takeOutputs(), { type: 'reply', leave: () => answer(what) });
-    this.carryOut(to);
+    this.runOutputs(to);
   }
 
   #receiveCall(

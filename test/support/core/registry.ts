@@ -195,7 +195,7 @@ export class RegistryFixture {
     try {
       return input();
     } finally {
-      this.cluster.carryOut(A);
+      this.cluster.runOutputs(A);
     }
   }
 

@@ -27,16 +27,16 @@ function elect(untilMs: number): string {
   const step = (ip: string, input: (core: RaftCore) => void): void => {
     const core = cores.get(ip) as RaftCore;
     input(core);
-    carryOut(ip, core, core.takeOutputs());
+    runOutputs(ip, core, core.takeOutputs());
   };
   /** Later outputs and the reply wait for a save to complete. */
-  const carryOut = (ip: string, core: RaftCore, outputs: readonly Output[], reply?: () => void): void => {
+  const runOutputs = (ip: string, core: RaftCore, outputs: readonly Output[], reply?: () => void): void => {
     const [output, ...rest] = outputs;
     if (output === undefined) {
       reply?.();
       return;
     }
-    const go = (): void => carryOut(ip, core, [...rest], reply);
+    const go = (): void => runOutputs(ip, core, [...rest], reply);
     if (output.type === 'save') {
       const { term, voteFor } = output.state;
       say(ip, `saves term ${term}, vote for ${voteFor ?? 'nobody'}`);
@@ -54,13 +54,13 @@ function elect(untilMs: number): string {
     const core = cores.get(to) as RaftCore;
     if (request.type === 'vote') {
       const answer = core.receivedVote(request, now);
-      carryOut(to, core, core.takeOutputs(), () => {
+      runOutputs(to, core, core.takeOutputs(), () => {
         say(to, answer.granted ? `grants the request from ${from}` : `denies the request from ${from}`);
         later(() => step(from, (asker) => asker.receivedVoteReply(to, answer, now)));
       });
     } else if (request.type === 'beat') {
       const answer = core.receivedBeat(request, now);
-      carryOut(to, core, core.takeOutputs(), () =>
+      runOutputs(to, core, core.takeOutputs(), () =>
         later(() => step(from, (leader) => leader.receivedBeatReply(to, answer, now))),
       );
     }

@@ -275,7 +275,7 @@ describe('empty store', () => {
     cluster.cut(A, C);
     cluster.cut(C, A);
     cluster.core(B).resign(cluster.now, A);
-    cluster.carryOut(B);
+    cluster.runOutputs(B);
     expect(cluster.elect()).toBe(A);
     cluster.kill(B);
     cluster.start(B, null);

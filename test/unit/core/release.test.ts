@@ -32,7 +32,7 @@ function led(options: { releaseOnDisconnect?: boolean } = RELEASE) {
 
 function disconnect(cluster: CoreCluster, ip: string, from: string): void {
   cluster.core(ip).disconnected(from, cluster.now);
-  cluster.carryOut(ip);
+  cluster.runOutputs(ip);
 }
 
 describe('a disconnect on a follower (D17)', () => {
@@ -244,7 +244,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
       ({ host, cluster }) => {
         const asked = { id: 77, change: { action: 'remove', ip: 'x:1' }, term: host.self.term } as const;
         host.core.changeMembers(asked, cluster.now);
-        cluster.carryOut(host.ip);
+        cluster.runOutputs(host.ip);
         return 77;
       },
     ],

@@ -34,7 +34,7 @@ describe('transfer and resign', () => {
     const { cluster, leader, core } = ledCluster();
     const target = core.resign(cluster.now);
     expect(core.isLeader(cluster.now)).toBe(false);
-    cluster.carryOut(leader);
+    cluster.runOutputs(leader);
     expect(cluster.runUntil(() => cluster.leaders.length === 1)).toBeLessThanOrEqual(6 * LATENCY);
     expect(cluster.leaders).toEqual([target]);
     expect(cluster.host(target).self.term).toBe(2);
@@ -63,7 +63,7 @@ describe('transfer and resign', () => {
     const { cluster, leader, core } = ledCluster();
     for (const ip of cluster.ips) cluster.isolate(ip);
     core.resign(cluster.now);
-    cluster.carryOut(leader);
+    cluster.runOutputs(leader);
     const resigned = cluster.now;
     cluster.sent.length = 0;
     cluster.run(4 * L);
@@ -121,7 +121,7 @@ describe('transfer and resign', () => {
     const { cluster, leader, core, others } = ledCluster();
     cluster.loses = (from, _to, request) => from === others[0] && request.type === 'vote';
     core.resign(cluster.now, others[0]);
-    cluster.carryOut(leader);
+    cluster.runOutputs(leader);
     cluster.run(LATENCY);
     cluster.loses = () => false;
     cluster.kill(leader);

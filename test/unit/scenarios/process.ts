@@ -183,14 +183,14 @@ export class Process {
   #takeOutputs(): readonly Step[] {
     const steps = this.core.takeOutputs().map((output) => ({
       isSave: output.type === 'save',
-      run: () => this.#carryOut(output),
+      run: () => this.#runOutputs(output),
     }));
     if (this.isDiskStalled && steps.some(({ isSave }) => isSave))
       this.#world.say(`${this.ip} waits for its disk`);
     return steps;
   }
 
-  #carryOut(output: Output): void {
+  #runOutputs(output: Output): void {
     if (output.type === 'save') this.#save(output);
     else if (output.type === 'fetchPeer') {
       const { id } = output;

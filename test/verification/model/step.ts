@@ -151,7 +151,7 @@ class Run {
 
   take(input: number): void {
     const reply = this.#attempt(() => this.#give(input));
-    this.#attempt(() => this.#carryOut(this.#core.takeOutputs()));
+    this.#attempt(() => this.#runOutputs(this.#core.takeOutputs()));
     if (reply !== undefined) this.#leave(reply);
     if (input === SAVED) for (const code of this.#local.held) this.#leave(code);
   }
@@ -249,13 +249,13 @@ class Run {
     this.#core.extendLease(shared);
   }
 
-  #carryOut(outputs: readonly Output[]): void {
+  #runOutputs(outputs: readonly Output[]): void {
     for (const output of outputs) {
       if (output.type === 'save') {
         if (this.#lateSaves) this.#waits = true;
         else {
           this.#core.saved(output.state, NOW);
-          this.#carryOut(this.#core.takeOutputs());
+          this.#runOutputs(this.#core.takeOutputs());
         }
       } else if (output.type === 'send') this.#leave(this.#coded(output.request, output.to));
       else if (output.type !== 'fetchPeer')

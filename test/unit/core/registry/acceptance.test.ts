@@ -164,7 +164,7 @@ describe('acceptance 6: save, apply, reply', () => {
     bench.cluster.run(50);
     expect([bench.tail, bench.kept, answers]).toEqual(['1/1', '', []]);
     bench.host.diskStalls = false;
-    bench.cluster.carryOut(A);
+    bench.cluster.runOutputs(A);
     bench.cluster.run(50);
     expect([bench.kept, answers]).toEqual(['1/1', [expect.any(Function)]]);
   });

@@ -474,7 +474,7 @@ describe('catching up 4: installing the snapshot', () => {
     expect(bench.host.stalled.map(({ type }) => type)).toEqual(['save', 'changes']);
     expect(bench.host.changes).toEqual([]);
     bench.host.diskStalls = false;
-    bench.cluster.carryOut(A);
+    bench.cluster.runOutputs(A);
     expect([bench.base, bench.last, bench.tail, bench.kept]).toEqual(['2/9', '2/9', '', '']);
     expect(contents(bench.host)).toEqual({ old: 'a@1', new: 'n@7' });
     expect(bench.host.changes.map(({ key, datum: now }) => `${key} ${now?.value}`)).toEqual([

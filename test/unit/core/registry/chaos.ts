@@ -122,13 +122,13 @@ export class Chaos {
   #mend(ip: string): void {
     const host = this.cluster.hosts.get(ip) ?? this.cluster.start(ip, this.#disks.get(ip) ?? null);
     host.diskStalls = false;
-    this.cluster.carryOut(ip);
+    this.cluster.runOutputs(ip);
   }
 
   #resign(host: CoreNode): void {
     if (!host.core.isLeader(this.cluster.now)) return;
     host.core.resign(this.cluster.now);
-    this.cluster.carryOut(host.ip);
+    this.cluster.runOutputs(host.ip);
   }
 
   #write(host: CoreNode): void {

@@ -83,7 +83,7 @@ describe('commit', () => {
     bench.ack(B, '2/2');
     expect([bench.base, bench.told(id)]).toEqual(['2/1', 'open']);
     bench.host.diskStalls = false;
-    bench.cluster.carryOut(A);
+    bench.cluster.runOutputs(A);
     expect([bench.base, bench.told(id)]).toEqual(['2/2', 'ok 1']);
   });
 
@@ -117,7 +117,7 @@ describe('commit', () => {
     bench.ack(B, '3/5');
     expect([bench.base, bench.last]).toEqual(['2/4', '3/5']);
     bench.host.diskStalls = false;
-    bench.cluster.carryOut(A);
+    bench.cluster.runOutputs(A);
     expect(bench.base).toBe('3/5');
   });
 
@@ -137,7 +137,7 @@ describe('commit', () => {
     const [id] = bench.write({ key: 'k', value: '1' });
     expect(bench.told(id)).toBe('open');
     bench.host.diskStalls = false;
-    bench.cluster.carryOut(A);
+    bench.cluster.runOutputs(A);
     expect([bench.told(id), contents(bench.host)]).toEqual(['ok 1', { k: '1@1' }]);
   });
 });
@@ -199,9 +199,9 @@ describe('five peers', () => {
       if (ip === first) continue;
       const beat = { peer: self.snapshot(), datums: [], leaderTimeoutMs: L, sentAt: cluster.now, data: old };
       const reply = cluster.core(ip).receivedBeat(beat, cluster.now);
-      cluster.carryOut(ip);
+      cluster.runOutputs(ip);
       cluster.core(first).receivedBeatReply(ip, reply, cluster.now);
-      cluster.carryOut(first);
+      cluster.runOutputs(first);
     }
     expect([A, B, C].map((ip) => tailOf(cluster.host(ip)).startsWith('1/1 2/2'))).toEqual([true, true, true]);
     expect(show(cluster.core(first).datums?.base ?? rev('9/9'))).toBe('0/0');

@@ -27,7 +27,7 @@ function change(cluster: CoreCluster, what: MemberChange): string {
   const [leader = ''] = cluster.leaders;
   const { core, answers, self } = cluster.host(leader);
   core.changeMembers({ id: -1, change: what, term: self.term }, cluster.now);
-  cluster.carryOut(leader);
+  cluster.runOutputs(leader);
   cluster.runUntil(() => answers.has(-1));
   const outcome = formatResult(answers.get(-1));
   answers.delete(-1);

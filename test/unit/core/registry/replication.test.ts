@@ -80,7 +80,7 @@ describe('handling replies', () => {
       bench.cluster.now += 2 * L;
       if (last === 'an answer') bench.ack(B, '2/7');
       bench.host.diskStalls = false;
-      bench.cluster.carryOut(A);
+      bench.cluster.runOutputs(A);
       expect([bench.host.self.state, bench.told(id)]).toEqual(['FOLLOWER', 'OUTCOME_UNKNOWN']);
     },
   );

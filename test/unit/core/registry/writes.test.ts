@@ -281,7 +281,7 @@ describe('outcomes', () => {
     const ids = [901, 902];
     const writes = ids.map((id) => ({ id, key: id === 901 ? 'a' : 'b', value: '1' }));
     cluster.core(first).write(writes, cluster.now);
-    cluster.carryOut(first);
+    cluster.runOutputs(first);
     cluster.run(3 * L);
     expect(ids.map((id) => cluster.host(first).answers.get(id))).toMatchObject([
       { code: 'OUTCOME_UNKNOWN' },

@@ -138,7 +138,7 @@ class Run {
 
   take(input: number, message: Message | null): void {
     const reply = this.#attempt(() => this.#give(input, message));
-    this.#attempt(() => this.#carryOutAll());
+    this.#attempt(() => this.#runOutputsAll());
     if (this.#core.peers.self.state === 'LEADER') this.#answerReads();
     if (reply !== undefined && message !== null && !this.hasCrashed) this.#leave(message.from, reply);
   }
@@ -147,7 +147,7 @@ class Run {
   #answerReads(): void {
     const registry = registryOf(this.#core);
     registry.answerReads(Number.POSITIVE_INFINITY);
-    if (!this.hasCrashed) for (const output of registry.takeAfterSave()) this.#carryOut(output);
+    if (!this.hasCrashed) for (const output of registry.takeAfterSave()) this.#runOutputs(output);
   }
 
   /**
@@ -161,7 +161,7 @@ class Run {
     state.pinned = null;
     this.#core.tick(NOW);
     state.pinned = pinned;
-    this.#attempt(() => this.#carryOutAll());
+    this.#attempt(() => this.#runOutputsAll());
   }
 
   /** Returns the peer as it is now. If no keeper can describe it, that is a violation, too. */
@@ -330,15 +330,15 @@ class Run {
     return [...(catchUp?.open ?? [])].find((open) => JSON.stringify(open) === text) ?? keys;
   }
 
-  #carryOutAll(): void {
+  #runOutputsAll(): void {
     for (let outputs = this.#core.takeOutputs(); outputs.length > 0; outputs = this.#core.takeOutputs())
       for (const output of outputs) {
         if (this.hasCrashed) return;
-        this.#carryOut(output);
+        this.#runOutputs(output);
       }
   }
 
-  #carryOut(output: Output): void {
+  #runOutputs(output: Output): void {
     switch (output.type) {
       case 'save':
         this.#save(output);
