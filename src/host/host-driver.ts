@@ -364,13 +364,13 @@ export class HostDriver implements RunningHost {
     for (let count = 0; count < max; count++) {
       const groupDriver = deadlines.take(now);
       if (groupDriver === null) return false;
-      this.#processReplica(groupDriver, now);
+      this.#processGroup(groupDriver, now);
     }
     return deadlines.first <= now;
   }
 
   /** Syncs first, because skipped heartbeats or replies may postpone the deadline. */
-  #processReplica(groupDriver: GroupDriver, now: number): void {
+  #processGroup(groupDriver: GroupDriver, now: number): void {
     this.heartbeats.sync(groupDriver);
     if (!groupDriver.isSaving && groupDriver.core.nextDeadline() <= now) groupDriver.deliver(tick);
     else if (!this.#idleGroups.tryAdd(groupDriver, now)) this.#schedule(groupDriver);

@@ -122,8 +122,8 @@ describe('planned transfers', () => {
     const able = [A, B].map((ip) => ({ ip, priority: 1, observer: false }));
     const made = planTransfers({ ip: A, able, steady, counts: new Map([[A, 4]]), led });
     expect(made).toEqual([
-      { replica: led[2], to: B },
-      { replica: led[3], to: B },
+      { groupDriver: led[2], to: B },
+      { groupDriver: led[3], to: B },
     ]);
   });
 });

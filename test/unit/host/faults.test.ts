@@ -13,8 +13,8 @@ import { forbidUnhandledRejections, settle } from '../../support/promises.js';
 
 forbidUnhandledRejections();
 
-/** A standalone replica with a stub host. */
-function replicaOf(core: object, driver: object = {}): GroupDriver {
+/** A standalone group driver with a stub host. */
+function driverOf(core: object, driver: object = {}): GroupDriver {
   const group = { name: 'g' } as unknown as RaftGroup;
   return new GroupDriver(
     core as RaftCore,
@@ -53,18 +53,21 @@ describe('a core that rejects a coalesced heartbeat', () => {
       },
       isLeader: () => true,
     };
-    const replica = replicaOf(core, { heartbeats });
-    replica.follows = new RemoteLeader('b:1');
-    replica.follows.sequence = 1;
-    expect(() => replica.isLeader()).not.toThrow();
+    const groupDriver = driverOf(core, { heartbeats });
+    groupDriver.follows = new RemoteLeader('b:1');
+    groupDriver.follows.sequence = 1;
+    expect(() => groupDriver.isLeader()).not.toThrow();
     expect(failures).toMatchObject([{ code: 'INTERNAL', cause: { code: 'OUT_OF_DATE' } }]);
   });
 
   test('receives no further input', async () => {
-    const host: { replica: GroupDriver | null } = { replica: null };
+    const host: { groupDriver: GroupDriver | null } = { groupDriver: null };
     let inputs = 0;
-    host.replica = replicaOf({ takeOutputs: () => [] }, { heartbeats: { sync: () => host.replica?.stop() } });
-    await expect(host.replica.submit(() => inputs++)).rejects.toMatchObject({ code: 'NOT_RUNNING' });
+    host.groupDriver = driverOf(
+      { takeOutputs: () => [] },
+      { heartbeats: { sync: () => host.groupDriver?.stop() } },
+    );
+    await expect(host.groupDriver.submit(() => inputs++)).rejects.toMatchObject({ code: 'NOT_RUNNING' });
     expect(inputs).toBe(0);
   });
 });
@@ -80,10 +83,10 @@ describe('queued requests', () => {
       onReplies: () => {},
     };
     const outbox = new Outbox('b:1', driver as unknown as HostDriver);
-    for (const id of [1, 2]) outbox.put(replicaOf({}), { type: 'peer', id });
+    for (const id of [1, 2]) outbox.put(driverOf({}), { type: 'peer', id });
     await settle();
     expect(begun.map(({ request }) => request.type === 'groups' && request.requests.length)).toEqual([2]);
-    outbox.put(replicaOf({}), { type: 'peer' });
+    outbox.put(driverOf({}), { type: 'peer' });
     driver.isRunning = false;
     await settle();
     expect(begun).toHaveLength(1);
