@@ -1,0 +1,12 @@
+import { expect } from 'vitest';
+
+/**
+ * Runs a check that throws its own errors, such as a case of a contract suite, and counts it as the test's
+ * assertion. A concurrent test must pass the `expect` of its context.
+ */
+export async function expectToPass(
+  check: () => Promise<unknown>,
+  assert: typeof expect = expect,
+): Promise<void> {
+  await assert(check().then(() => 'passed')).resolves.toBe('passed');
+}
