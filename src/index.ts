@@ -116,6 +116,7 @@ export type { RaftNodeOptions } from './node/options.js';
 export type { AddPeerOptions, Published, WriteOptions } from './node/registry/client.js';
 export type { Datum, DatumListener, KeyPattern } from './node/registry/watchers.js';
 export type { Clock } from './runtime/clock.js';
+export type { Elector, ListenerMethod } from './runtime/elector.js';
 export type { LogFields, Logger, MessageLogger, WithAnyLogger } from './runtime/health/logger.js';
 export type { RaftWarning } from './runtime/health/warnings.js';
 export type { JobOptions, LeaderContext, WaitOptions } from './runtime/jobs/job-runner.js';

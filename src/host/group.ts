@@ -4,6 +4,7 @@ import type { RaftError } from '../core/errors.js';
 import type { RaftEvents } from '../core/events.js';
 import type { PeerSnapshot, PeerState } from '../core/peer.js';
 import { detached } from '../runtime/async-context.js';
+import type { Elector } from '../runtime/elector.js';
 import { notRunning } from '../runtime/errors.js';
 import {
   type JobOptions,
@@ -40,7 +41,7 @@ export interface GroupHost {
 }
 
 /** One election group on a `RaftHost`. At most one host leads it at a time, with the same guarantees as `RaftNode`. */
-export class RaftGroup extends Emitter<RaftEvents> {
+export class RaftGroup extends Emitter<RaftEvents> implements Elector {
   /** The name that identifies this group on every host. */
   readonly name: string;
   /** @internal Whether a quorum of hosts with no stored state may start this group. */
@@ -85,55 +86,30 @@ export class RaftGroup extends Emitter<RaftEvents> {
     return this.#groupDriver?.core.peers.self.term ?? 0;
   }
 
-  /** The leader from the latest `makeLeader` event, or null if there is currently no known leader. */
   get leader(): PeerSnapshot | null {
     return this.#view.leader;
   }
 
-  /**
-   * The current term while `isLeader()` is true, otherwise null. Send it with each external write, so that the receiver
-   * can reject writes from an earlier leader. Each leadership gets a higher token, unless all stores are lost.
-   */
   get fencingToken(): number | null {
     return this.isLeader() ? this.term : null;
   }
 
-  /** Whether this host leads the group and holds a valid lease. See `RaftNode.isLeader`. */
   isLeader(): boolean {
     return this.#view.isLeader();
   }
 
-  /** How long this host remains the leader if no more heartbeats are acknowledged: 0 on a follower, infinity for a single voter. */
   get leaseLeftMs(): number {
     return this.#view.leaseLeftMs;
   }
 
-  /**
-   * Resolves with the leader as soon as one is known.
-   *
-   * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the host stops or leaves the group first
-   */
   async waitForLeader({ signal }: WaitOptions = {}): Promise<PeerSnapshot> {
     return this.leader ?? this.#runner.nextLeader(signal);
   }
 
-  /**
-   * Runs `job` each time this host becomes the group's leader, and aborts the job's signal when leadership ends. A new
-   * run never starts before the previous one has ended. Resolves when the host stops or leaves the group, or when
-   * `options.signal` is aborted.
-   *
-   * @throws the same errors as `RaftNode.whileLeader`
-   */
   async whileLeader(job: (context: LeaderContext) => unknown, options: JobOptions = {}): Promise<void> {
     return this.#runner.whileLeader(job, options);
   }
 
-  /**
-   * Resolves once this host leads the group: `const { signal, fencingToken } = await group.elect()`. The returned
-   * signal is aborted when that leadership ends; call `elect` again to wait for the next one.
-   *
-   * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the host stops or leaves the group first
-   */
   async elect({ signal }: WaitOptions = {}): Promise<LeaderContext> {
     return this.#runner.elect(signal);
   }

@@ -12,6 +12,7 @@ import type { Datums } from '../core/registry/datums.js';
 import { Registry } from '../core/registry/registry.js';
 import { detached } from '../runtime/async-context.js';
 import { createDebug } from '../runtime/debug/debug.js';
+import type { Elector } from '../runtime/elector.js';
 import { notRunning } from '../runtime/errors.js';
 import { ExitSignals } from '../runtime/exit-signals.js';
 import { Counters } from '../runtime/health/counters.js';
@@ -78,7 +79,7 @@ export interface RaftNodeEvents extends RaftEvents {
  * `isLeader()` is never true on two nodes at once, provided that every clock runs within `clockDrift` of real time
  * (protocol, section 3, lease).
  */
-export class RaftNode extends Emitter<RaftNodeEvents> {
+export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   /** The data shared with Nacos servers. Requires `rules: 'nacos'`. */
   readonly nacos: NacosData = new NacosData(() => {
     if (this.#driver === null) throw notRunning('node');
@@ -137,17 +138,14 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     return this.#options.ip;
   }
 
-  /** This node's Raft state. `LEADER` does not imply a valid lease, so guard leader-only work with `isLeader()`. */
   get state(): PeerState {
     return this.#peers.self.state;
   }
 
-  /** This node's current term. */
   get term(): number {
     return this.#peers.self.term;
   }
 
-  /** The leader from the latest `makeLeader` event, or null if there is currently no known leader. */
   get leader(): PeerSnapshot | null {
     return this.#view.leader;
   }
@@ -162,27 +160,14 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     return this.#peers.members;
   }
 
-  /**
-   * The current term while `isLeader()` is true, otherwise null. Send it with each external write, so that the receiver
-   * can reject writes from an earlier leader. Each leadership gets a higher token, unless all stores are lost.
-   */
   get fencingToken(): number | null {
     return this.isLeader() ? this.term : null;
   }
 
-  /**
-   * Whether this node is the leader and holds a valid lease. Each call checks the clock, so the result is correct even
-   * right after a process pause; an expired lease also aborts the jobs' signals. Returns false as soon as a handover
-   * begins. It is cheap enough to call before every leader-only step.
-   */
   isLeader(): boolean {
     return this.#view.isLeader();
   }
 
-  /**
-   * The time left on the lease, in ms. Each heartbeat that a quorum acknowledges renews it. It is 0 unless this node is
-   * the leader, and Infinity for a single voter or under the Nacos rules.
-   */
   get leaseLeftMs(): number {
     return this.#view.leaseLeftMs;
   }
@@ -217,22 +202,10 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     return this.stop();
   }
 
-  /**
-   * Resolves with the leader as soon as one is known.
-   *
-   * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the node stops first
-   */
   async waitForLeader({ signal }: WaitOptions = {}): Promise<PeerSnapshot> {
     return this.leader ?? this.#jobs.nextLeader(signal);
   }
 
-  /**
-   * Starts the node if necessary, and resolves once it is the leader:
-   * `const { signal, fencingToken } = await raft.elect()`. The returned signal is aborted when that leadership ends;
-   * call `elect` again to wait for the next one. Use `resign` or `stop` to step down.
-   *
-   * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the node stops first, or an error from `start`
-   */
   async elect({ signal }: WaitOptions = {}): Promise<LeaderContext> {
     await this.start();
     return this.#jobs.elect(signal);
@@ -369,16 +342,6 @@ export class RaftNode extends Emitter<RaftNodeEvents> {
     );
   }
 
-  /**
-   * Runs `job` each time this node becomes the leader, and aborts the job's signal when leadership ends. A new run
-   * never starts before the previous one has ended. Resolves when the node stops or `options.signal` is aborted.
-   *
-   * If the job throws, the node hands over leadership and this call rejects. With `retry`, the node emits `error`
-   * instead and runs the job again. An error thrown after the signal was aborted is only emitted, and abort errors are
-   * ignored.
-   *
-   * @throws the job's error, or RaftError `STORE_FAILED` or `INTERNAL` if a failure stops the node
-   */
   async whileLeader(job: (context: LeaderContext) => unknown, options: JobOptions = {}): Promise<void> {
     return this.#jobs.whileLeader(job, options);
   }

@@ -11,6 +11,7 @@ import {
 import type { PeerSnapshot, PeerState } from '../core/peer.js';
 import { RaftNode } from '../node/node.js';
 import { detached } from '../runtime/async-context.js';
+import type { Elector } from '../runtime/elector.js';
 import { notRunning } from '../runtime/errors.js';
 import { Counters } from '../runtime/health/counters.js';
 import type { WithAnyLogger } from '../runtime/health/logger.js';
@@ -51,7 +52,7 @@ const NO_STORE: RaftStore = {
  * At most one replica is the leader at any time, provided that the database never loses an acknowledged write and clocks run within
  * `clockDrift` of real time. There is no leader while the database is down.
  */
-export class Replica extends Emitter<ReplicaEvents> {
+export class Replica extends Emitter<ReplicaEvents> implements Elector {
   /** How other replicas, logs and metrics refer to this process. */
   readonly label: string;
   readonly #node: RaftNode;
@@ -104,7 +105,6 @@ export class Replica extends Emitter<ReplicaEvents> {
     return this.label;
   }
 
-  /** This replica's role. Use `isLeader()` to decide whether it may act as the leader. */
   get state(): PeerState {
     return this.#node.state;
   }
@@ -124,12 +124,10 @@ export class Replica extends Emitter<ReplicaEvents> {
     return this.#node.fencingToken;
   }
 
-  /** The time until the lease ends unless it is renewed, in ms; 0 if this replica is not the leader. */
   get leaseLeftMs(): number {
     return this.#node.leaseLeftMs;
   }
 
-  /** Whether this replica is the leader. It checks the local lease without a query, so it is correct even right after a pause. */
   isLeader(): boolean {
     return this.#node.isLeader();
   }
@@ -155,11 +153,6 @@ export class Replica extends Emitter<ReplicaEvents> {
     return this.stop();
   }
 
-  /**
-   * Resolves with the leader as soon as one is known.
-   *
-   * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the replica stops first
-   */
   async waitForLeader(options: WaitOptions = {}): Promise<PeerSnapshot> {
     // The node carries the wait across a restart. It resolves early when the arbiter begins an election.
     if (this.leader === null) await this.#node.waitForLeader(options);
@@ -167,12 +160,10 @@ export class Replica extends Emitter<ReplicaEvents> {
     return this.leader ?? this.#leaderWaiters.next(options.signal);
   }
 
-  /** Starts the replica if necessary, and resolves when it is the leader. See `RaftNode.elect`. */
   elect(options?: WaitOptions): Promise<LeaderContext> {
     return this.#node.elect(options);
   }
 
-  /** Runs `job` each time this replica becomes the leader. See `RaftNode.whileLeader`. */
   whileLeader(job: (context: LeaderContext) => unknown, options?: JobOptions): Promise<void> {
     return this.#node.whileLeader(job, options);
   }

@@ -1,0 +1,107 @@
+import type { RaftEvents } from '../core/events.js';
+import type { PeerSnapshot, PeerState } from '../core/peer.js';
+import type { JobOptions, LeaderContext, WaitOptions } from './jobs/types.js';
+
+/**
+ * Anything that takes part in an election: a `RaftNode`, a `RaftGroup` or a `Replica`. Use it as the type of
+ * a parameter that accepts all three.
+ *
+ * `isLeader()` is never true in two processes at once, provided that every clock runs within `clockDrift` of
+ * real time, and that the stores or the shared record lose no acknowledged write.
+ *
+ * The implementations differ in three ways:
+ * - `elect()` starts a node or a replica, but does not start the host of a group.
+ * - `resign()` rejects if a node or a group has no successor. On a lone replica, it resolves.
+ * - Only a node keeps its `term` after a stop. A stopped group or replica reports 0.
+ *
+ * @category Everyday use
+ */
+export interface Elector {
+  /** The local Raft state. `LEADER` does not imply a valid lease, so guard leader-only work with `isLeader()`. */
+  readonly state: PeerState;
+
+  /** The latest term that this process knows of. */
+  readonly term: number;
+
+  /** The leader from the latest `makeLeader` event, or null if there is currently no known leader. */
+  readonly leader: PeerSnapshot | null;
+
+  /**
+   * The current term while `isLeader()` is true, otherwise null. Send it with each external write, so that the
+   * receiver can reject writes from an earlier leader. Each leadership gets a higher token, unless all stores
+   * are lost.
+   */
+  readonly fencingToken: number | null;
+
+  /**
+   * The time until the lease ends unless it is renewed, in ms. It is 0 unless this process is the leader, and
+   * Infinity for a single voter or under the Nacos rules.
+   */
+  readonly leaseLeftMs: number;
+
+  /**
+   * Whether this process is the leader and holds a valid lease. Each call checks the clock, so the result is
+   * correct even right after a process pause; an expired lease also aborts the jobs' signals. Returns false as
+   * soon as a handover begins. It performs no I/O, so you can call it before every leader-only step.
+   */
+  isLeader(): boolean;
+
+  /**
+   * Resolves with the leader as soon as one is known.
+   *
+   * @throws RaftError `ABORTED` if `signal` is aborted, or `NOT_RUNNING` if the elector stops or the host
+   *   leaves the group first
+   */
+  waitForLeader(options?: WaitOptions): Promise<PeerSnapshot>;
+
+  /**
+   * Resolves once this process is the leader: `const { signal, fencingToken } = await raft.elect()`. The
+   * returned signal is aborted when that leadership ends; call `elect` again to wait for the next one. A node
+   * or a replica is started first if necessary.
+   *
+   * @throws RaftError like `waitForLeader`, or an error from `start`
+   */
+  elect(options?: WaitOptions): Promise<LeaderContext>;
+
+  /**
+   * Runs `job` each time this process becomes the leader, and aborts the job's signal when leadership ends. A
+   * new run never starts before the previous one has ended. Resolves when the elector stops, the host leaves
+   * the group, or `options.signal` is aborted.
+   *
+   * If the job throws, leadership is handed over and this call rejects. With `retry`, the elector emits `error`
+   * instead and runs the job again. An error thrown after the signal was aborted is only emitted, and abort
+   * errors are ignored.
+   *
+   * @throws the job's error, or RaftError `STORE_FAILED` or `INTERNAL` if a failure stops the elector
+   */
+  whileLeader(job: (context: LeaderContext) => unknown, options?: JobOptions): Promise<void>;
+
+  /**
+   * Gives up leadership. The jobs' signals are aborted immediately, and leadership moves when the jobs have
+   * ended, or after `handoverMs`. The handover does not wait for a job that makes this call, awaited or not, so
+   * make it the job's last step.
+   *
+   * @returns the id of the successor for a node or a group, and nothing for a replica
+   * @throws RaftError `NOT_LEADER`, `NOT_RUNNING`, `BAD_TARGET` (no successor) or `UNSUPPORTED` (Nacos rules)
+   *   if nothing has changed. After any other code, leadership has ended and an election follows
+   */
+  resign(): Promise<unknown>;
+
+  /** Adds a listener for one of the events that all electors emit. */
+  readonly on: ListenerMethod<this>;
+
+  /** Adds a listener that is removed after its first call. */
+  readonly once: ListenerMethod<this>;
+
+  /** Removes a listener. */
+  readonly off: ListenerMethod<this>;
+}
+
+/** The signature of `on`, `once` and `off` on an {@link Elector}. {@link RaftEvents} describes each event. */
+export interface ListenerMethod<Self> {
+  (name: 'makeLeader', listener: RaftEvents['makeLeader']): Self;
+  (name: 'leaderLost', listener: RaftEvents['leaderLost']): Self;
+  (name: 'leaderElectFinished', listener: RaftEvents['leaderElectFinished']): Self;
+  (name: 'stateChange', listener: RaftEvents['stateChange']): Self;
+  (name: 'error', listener: RaftEvents['error']): Self;
+}
