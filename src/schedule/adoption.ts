@@ -3,16 +3,16 @@ import type { Registration } from './registration.js';
 import { runsOf } from './reports.js';
 import type { State } from './state.js';
 
-/** Bounds the search for passed-over ticks, which runs in one turn of the event loop. */
+/** Limits how many ticks of a new definition are compared with the old one, because the comparison blocks the event loop. */
 const MAX_COMPARED_TICKS = 100;
 
 /**
- * Reports the runs that were due by this node's definition before any leader had it, and that the leader will not catch up on. Only a
- * node that had the definition in time can know of them. It waits until a leader adopts it, because an outdated one never is.
+ * Reports runs that are lost when a follower gets a new or changed schedule before the leader does. Only that follower knows that
+ * the runs were due. It reports them once a leader adopts its definition, so a node with an outdated definition reports nothing.
  */
 export class AdoptionWatch {
   readonly #schedule: Registration;
-  /** The last state seen with another definition or none, and the first tick that this node expected after it. */
+  /** The last state seen before a leader adopted this node's definition, and the next tick that this node expected at that time. */
   #before: { readonly state: State; readonly nextDueMs: number } | null = null;
 
   constructor(schedule: Registration) {
@@ -39,14 +39,14 @@ export class AdoptionWatch {
     );
   }
 
-  /** A leader counts a new definition from its own registration, which may be later than this node's. Returns the first and last tick. */
+  /** Returns the first and last tick that were due before the leader registered the definition. A leader ignores such ticks, even if this node registered it earlier. */
   #tooEarly(firstMs: number, countedFromMs: number): readonly number[] {
     if (firstMs > countedFromMs) return [];
     const [lastMs = firstMs] = this.#schedule.calendar.backwards(firstMs, countedFromMs);
     return [firstMs, lastMs];
   }
 
-  /** The ticks that the previous definition lacks, and that lie before a run of it. No leader goes back behind a recorded run. */
+  /** Returns the ticks that only this node's definition has, and that precede a run of the previous definition. They are lost, because a leader never starts a tick older than a recorded run. */
   #passedOver({ definitions, cursorMs }: State): readonly number[] {
     const { calendar, history } = this.#schedule;
     const previous = Calendar.fromId(definitions[0]?.id);

@@ -16,9 +16,9 @@ export interface AttemptOptions {
 
 /** One call of the job function, from its claim until it has settled and its result is recorded. */
 export class Attempt {
-  /** What the stored state should say about this attempt, until it does. */
+  /** The latest update to this attempt that still has to be stored, or null if there is none. */
   unsaved: Run | null = null;
-  /** Whether the function has ended, which can be long after its timeout. */
+  /** Whether the job function has returned or thrown, which can happen long after its timeout. */
   isSettled = false;
   #run: Run;
   readonly #options: AttemptOptions;
@@ -37,12 +37,12 @@ export class Attempt {
     return !this.isSettled && this.msUntilHung <= 0 ? (this.#hang?.fault ?? null) : null;
   }
 
-  /** Infinity until the signal is aborted. */
+  /** The time left until the attempt counts as hung. It is Infinity while the signal has not been aborted. */
   get msUntilHung(): number {
     return (this.#hang?.from ?? Infinity) - this.#options.hooks.options.clock.now();
   }
 
-  /** The run as it stands, if `leader` started this attempt. */
+  /** Returns the current state of the run if `leader` started this attempt, and null otherwise. */
   runUnder(leader: LeaderContext): Run | null {
     return this.#leader === leader ? this.#run : null;
   }
@@ -55,7 +55,7 @@ export class Attempt {
     if (timeoutMs < Infinity)
       this.#cancelTimeout = hooks.options.clock.setTimer(() => this.#timeOut(), timeoutMs);
     const { signal } = this.#controller;
-    // The result is set inside the tracked call, so that a handover cannot slip in before the runner has it to record.
+    // Set the result inside the call that a handover waits for. Otherwise the handover could finish before the runner has a result to record.
     void hooks.running.run(async () => {
       try {
         await job({
@@ -71,7 +71,7 @@ export class Attempt {
     });
   }
 
-  /** Gives the attempt back without calling the function, so that it does not count. */
+  /** Releases the claim without calling the job function. The attempt does not count toward `maxAttempts`. */
   cancel(): void {
     const run = this.#run;
     this.isSettled = true;
@@ -84,14 +84,14 @@ export class Attempt {
     if (signal?.aborted === true) this.interrupt(signal.reason, this.#options.hooks.isHandingOver());
   }
 
-  /** A handover is recorded at once, because the process may exit before the function has ended. */
+  /** Aborts the job's signal. A handover is recorded immediately, because the process may exit before the job function ends. */
   interrupt(reason: unknown, isHandover: boolean): void {
     if (this.isSettled || this.#hang !== null) return;
     if (isHandover) this.#record({ ...this.#run, term: null, handovers: (this.#run.handovers ?? 0) + 1 });
     this.#abort(reason);
   }
 
-  /** Gives up on the run if it needs a retry, because the state that would hold it is gone. */
+  /** Called after the stored state was deleted. If the run needs a retry, this reports it as lost, because the retry cannot be stored. */
   onStateDeleted(): void {
     const { history, reports } = this.#options.schedule;
     const run = this.unsaved;

@@ -4,12 +4,12 @@ import type { Calendar } from './calendar.js';
 /** How many ticks to compute per turn of the event loop, so that a long backlog does not delay heartbeats. */
 const TICKS_PER_TURN = 100;
 
-/** The newest `limit` overdue ticks. The cost depends on `limit`, not on the length of an outage. */
+/** Finds the newest `limit` overdue ticks. The cost depends on `limit`, not on the length of an outage. */
 export class Backlog {
   readonly #calendar: Calendar;
   readonly #limit: number;
   readonly #clock: Clock;
-  /** Oldest first. Reused between calls, or draining a backlog would compute each tick once per run. */
+  /** The ticks found by the last call, oldest first. Without this cache, every run in a backlog would compute all the remaining ticks again. */
   #ticks: readonly number[] = [];
 
   constructor(calendar: Calendar, limit: number, clock: Clock) {
@@ -18,7 +18,7 @@ export class Backlog {
     this.#clock = clock;
   }
 
-  /** Returns the oldest tick within the limit, given that all ticks from `first` to `now` are overdue. */
+  /** Returns the oldest tick that is still to run, out of the newest `limit` ticks between `first` and `now`. */
   async oldest(first: number, now: number): Promise<number> {
     if (this.#calendar.next(first) > now) return first;
     const isReusable = this.#ticks.includes(first) && this.#ticks.every((tick) => tick <= now);

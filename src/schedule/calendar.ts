@@ -3,13 +3,13 @@ import { checkOption, RaftError, shortText } from '../core/errors.js';
 import { reasonOf } from '../runtime/reason.js';
 import { hasFixedLateTime, midnightGapTick } from './midnight-gap.js';
 
-/** Thousands of schedules can share a definition, and each tick costs a parse. These are the latest results, for all of them. */
+/** Caches recently computed ticks for all calendars. Computing a tick parses the expression, and thousands of schedules can share one expression. */
 const knownTicks = new Map<string, number>();
 const MAX_KNOWN_TICKS = 10_000;
 
 const validZones = new Set<unknown>();
 
-/** The ticks of a cron expression in a time zone, in ms since the epoch. */
+/** Computes the ticks of a cron expression in a time zone. A tick is a time that matches the expression, in ms since the epoch. */
 export class Calendar {
   readonly cron: string;
   readonly timeZone: string;
@@ -38,7 +38,7 @@ export class Calendar {
     checkOption('cron', this.#cronerTick(0) < Infinity, 'an expression that matches an existing date', cron);
   }
 
-  /** Returns the calendar of a stored definition, or null if there is none that this version can read. */
+  /** Returns the calendar of a stored definition, or null if `id` is missing or this version cannot parse it. */
   static fromId(id: string | undefined): Calendar | null {
     const [, cron = '', timeZone = ''] = /^(.+) (\S+)$/.exec(id ?? '') ?? [];
     try {
@@ -91,7 +91,7 @@ export class Calendar {
     return midnightGapTick(this.timeZone, after, (localMs) => this.#cronerTick(localMs, 'UTC'));
   }
 
-  /** The result is not retained, because each one holds a table of 10,000 years. */
+  /** Parses the expression again on every call. Keeping the `Cron` object would waste memory, because each holds a table of 10,000 years. */
   #parse(timeZone: string = this.timeZone): Cron {
     try {
       return new Cron(this.cron, {
@@ -110,7 +110,7 @@ export class Calendar {
   }
 }
 
-/** Ticks fall on whole seconds, so a key needs no finer time. */
+/** Returns the cached tick for `key`, or computes and caches it. Times in keys are rounded to seconds, because ticks fall on whole seconds. */
 function remembered(key: string, compute: () => number): number {
   const tick = knownTicks.get(key) ?? compute();
   if (knownTicks.size >= MAX_KNOWN_TICKS) knownTicks.clear();
@@ -118,7 +118,7 @@ function remembered(key: string, compute: () => number): number {
   return tick;
 }
 
-/** The peer range accepts any version, or npm would refuse to install raftbeat in applications that use an older croner themselves. */
+/** Checks croner's version at run time. The peer dependency has to accept any version, or npm would refuse to install raftbeat in applications that use an older croner. */
 function checkCronerVersion(): void {
   if (new Cron('* * * * *').options.fixedTimeRule === undefined)
     throw new RaftError(
@@ -128,7 +128,7 @@ function checkCronerVersion(): void {
 }
 
 function isTimeZone(zone: unknown): boolean {
-  // croner reads an empty zone as the host's.
+  // croner would treat an empty string as the host's time zone.
   if (typeof zone !== 'string' || zone === '') return false;
   try {
     return new Cron('* * * * *', zoneOption(zone)).nextRun(new Date(0)) !== null;
@@ -137,7 +137,7 @@ function isTimeZone(zone: unknown): boolean {
   }
 }
 
-/** A fixed offset avoids `Intl`, which dominates the cost of computing a tick. */
+/** Passes UTC to croner as a fixed offset. That avoids `Intl`, which accounts for most of the cost of computing a tick. */
 function zoneOption(timezone: string): { utcOffset: number } | { timezone: string } {
   return timezone === 'UTC' ? { utcOffset: 0 } : { timezone };
 }

@@ -6,25 +6,25 @@ import { findRegistration, type Registration, type ScheduleTarget } from './regi
 import { iso } from './reports.js';
 import { decodeState, type State } from './state.js';
 
-/** A leader that is catching up writes continuously, so a change can need many tries. */
+/** How often a control retries its compare-and-swap. The limit is high because a leader writes continuously while it catches up. */
 const MAX_CONFLICTS = 50;
 
 /** Options of {@link ScheduleControl.runNow}. */
 export interface RunNowOptions {
-  /** The `scheduledAt` that the job receives. Pass that of a lost run to redo it. It must not be in the future. @default now */
+  /** The `scheduledAt` that the job receives. To redo a lost run, pass the time at which it was due. It must not be in the future. @default now */
   readonly scheduledAt?: Date | undefined;
 }
 
 /**
  * An operator's controls for one schedule. They change its stored state, so they work on any instance and survive restarts.
  *
- * Each method resolves once the change is stored, and rejects with the error of the registry or record if it cannot be. With
- * `OUTCOME_UNKNOWN` or a record's own error, the change may still take effect.
+ * Each method resolves once the change is stored. If the write fails, it rejects with the error of the registry or record. After
+ * `OUTCOME_UNKNOWN` or an error from the record itself, the change may still take effect.
  */
 export interface ScheduleControl {
   /**
-   * Asks the leader for an extra run, even during a pause. It starts once any current run has finished, and leaves the regular times as
-   * they are.
+   * Asks the leader for an extra run, even during a pause. The run starts once any current run has finished. It does not affect the
+   * times of regular runs.
    *
    * @returns the run's `scheduledAt`, without waiting for the run
    * @throws RaftError `BUSY` if an earlier request has not started yet
@@ -35,8 +35,8 @@ export interface ScheduleControl {
   /** Ends a pause. `catchUp` decides which of the missed runs are made up. Idempotent. */
   resume(): Promise<void>;
   /**
-   * Deletes the stored state, including a pause. A run that is waiting for a retry is reported as lost, and no run is repeated. A leader that still has the schedule
-   * stores a fresh state, so to remove it for good, abort the schedule on every instance first.
+   * Deletes the stored state, which also ends a pause. A run that is waiting for a retry is reported as lost, and no run is repeated. A leader that still has the schedule
+   * stores a fresh state, so to remove the state permanently, abort the schedule on every instance first.
    */
   deleteState(): Promise<void>;
 }
@@ -87,7 +87,7 @@ async function runNow(schedule: Registration, options: RunNowOptions): Promise<D
   const now = Math.floor(schedule.clock.wallNow());
   const isPast = scheduledAt === undefined || scheduledAt?.getTime?.() <= now;
   checkOption('scheduledAt', isPast, 'a Date that is not in the future', scheduledAt);
-  // Regular runs fall on whole seconds. A job that deduplicates by `scheduledAt` must not mistake this run for one of them.
+  // Keep the default time off whole seconds, where regular runs fall. Otherwise a job that deduplicates by `scheduledAt` could mistake this run for a regular run.
   const requestedRunAtMs = scheduledAt?.getTime() ?? (now % 1_000 === 0 ? now + 1 : now);
   await update(schedule, (value) => {
     const state = decodeState(value);

@@ -3,27 +3,27 @@ import type { Calendar } from './calendar.js';
 import { INITIAL, isUnfinished, resumeAfter, type State } from './state.js';
 
 /**
- * What this process has seen of a schedule's state. It decides where to count from when the stored state cannot: for a new or
+ * Remembers what this process has seen of a schedule's state. It decides which tick is next when the stored state cannot: for a new or
  * changed schedule, and after the state was deleted or restored from a backup.
  */
 export class History {
   /** The state that was seen last. */
   state: State = INITIAL;
-  /** Set while the stored state has lost runs that were recorded. No tick up to this time may run. */
+  /** Set while recorded runs are missing from the stored state, after a deletion or a restore. No tick up to this time may run. */
   resetAtMs: number | null = null;
-  /** The last state seen before it was lost. */
+  /** The last state seen before the deletion or restore. */
   beforeReset: State = INITIAL;
-  /** The `scheduledAt` of a run that had yet to finish when the state was lost, and that nobody has reported. */
+  /** The `scheduledAt` of a run that was unfinished when the state was lost. It is cleared once the run has been reported. */
   unfinishedMs: number | null = null;
-  /** The highest cursor seen; null until a leader has written the state. */
+  /** The cursor of the last intact state seen. It is null until a leader has written the state. */
   #cursorMs: number | null = null;
   readonly #calendar: Calendar;
   readonly #clock: Clock;
   readonly #maxSkewMs: number;
-  /** On the monotonic clock, in case the wall clock is corrected after the start. */
+  /** When `schedule` was called. This uses the monotonic clock, in case the wall clock is corrected later. */
   readonly #registeredAt: number;
 
-  /** @param maxSkewMs a stored time that is further ahead than this is wrong, and deleting the state forgets it */
+  /** @param maxSkewMs how far in the future a stored time may be. A later time counts as a clock error, and is forgotten when the state is deleted */
   constructor(calendar: Calendar, clock: Clock, maxSkewMs: number) {
     this.#calendar = calendar;
     this.#clock = clock;
@@ -31,7 +31,7 @@ export class History {
     this.#registeredAt = clock.now();
   }
 
-  /** When `schedule` was called, on today's wall clock. */
+  /** When `schedule` was called, converted to the current wall clock. */
   get registeredAtMs(): number {
     return Math.round(this.#clock.wallNow() - (this.#clock.now() - this.#registeredAt));
   }
@@ -49,7 +49,7 @@ export class History {
     return this.#calendar.next(Math.max(after, this.resetAtMs ?? 0));
   }
 
-  /** @param hasSeenAll whether no run can have been recorded unseen, because this node has led since it last read the state */
+  /** @param hasSeenAll true if this node has been the leader since it last read the state, and therefore knows of every recorded run */
   observe(state: State, hasSeenAll: boolean): void {
     const previous = this.state;
     this.state = state;

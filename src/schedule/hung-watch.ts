@@ -2,7 +2,7 @@ import { REPEAT_MS } from '../runtime/jobs/idle-warnings.js';
 import type { Attempt } from './attempt.js';
 import type { Registration } from './registration.js';
 
-/** Warns about an attempt that hangs on a follower. On the leader, `IdleWarnings` does. */
+/** Warns about an attempt that still hangs after its node has become a follower. On the leader, `IdleWarnings` emits that warning. */
 export class HungWatch {
   readonly #schedule: Registration;
   readonly #graceMs: number;
@@ -14,11 +14,11 @@ export class HungWatch {
     this.#graceMs = graceMs;
   }
 
-  /** Returns how long until it has to be called again. */
+  /** Emits the warning if it is due, and returns the number of ms until the next check. */
   check(attempt: Attempt | null, isLeader: boolean): number {
     const { clock, leaderTerm, reports } = this.#schedule;
     const fault = attempt?.fault ?? null;
-    // Whatever delays a job's last step, such as a database outage, often ends with the election.
+    // Do not warn while there is no leader. The same outage, such as a database failure, may be delaying both the election and the job.
     if (fault === null || isLeader || leaderTerm() === null) {
       this.#due = null;
       const msUntilHung = attempt?.msUntilHung ?? 0;

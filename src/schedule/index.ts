@@ -46,7 +46,7 @@ export async function schedule(
   }
 }
 
-/** Shows when the schedule will run, because a mistake in an expression or time zone causes no error. */
+/** Logs the next run, and warns about likely mistakes. A valid but unintended expression or time zone would otherwise go unnoticed. */
 function announce(raft: ScheduleTarget, { name, calendar, clock, reports }: Registration): void {
   const upcoming = (count: number): string => calendar.upcoming(clock.wallNow(), count).map(iso).join(', ');
   for (const misread of findMisreads(calendar))

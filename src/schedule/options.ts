@@ -13,18 +13,18 @@ export interface ScheduleOptions {
   /** The IANA time zone of `cron`. @default 'UTC' */
   readonly timeZone?: string | undefined;
   /**
-   * Where to keep the state. Required unless the node has a registry. Up to 500 schedules of one service may share a record, but not
+   * Where to keep the state. Required unless the node has a registry. Up to 500 schedules of one service may share a record. Do not share it
    * with a replica's lease or another service. @default the registry
    */
   readonly record?: SharedRecord | undefined;
   /**
    * How many times a run may start, across all nodes. 1 means at most once.
    *
-   * @default 3, not counting attempts that a graceful handover cut short, until the next run is due
+   * @default 3. Until the next run is due, attempts that a graceful handover interrupted do not count
    */
   readonly maxAttempts?: number | undefined;
   /**
-   * Which missed runs to make up: the latest, none, or up to this many of the newest, oldest first. A run that is late only because of
+   * Which missed runs to make up: the latest, none, or up to this many of the most recent, which run in order. A run that is late only because of
    * a failover does not count as missed. @default 'latest'
    */
   readonly catchUp?: 'latest' | 'none' | number | undefined;
@@ -38,7 +38,7 @@ export interface ScheduleOptions {
 export interface ScheduleContext {
   /** When the run was due, or was requested with `runNow`. It is the same for every attempt, so use it as the idempotency key. */
   readonly scheduledAt: Date;
-  /** Counts from 1, across all nodes. */
+  /** The number of this attempt. It starts at 1, and includes attempts on other nodes. */
   readonly attempt: number;
   /** Aborted when leadership ends, the schedule stops, or `timeoutMs` elapses. A job that quits early must throw to be retried. */
   readonly signal: AbortSignal;
@@ -74,7 +74,7 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
     signal,
     ...unknown
   } = options;
-  // node-cron and croner spell it `timezone`, which would silently mean UTC here.
+  // Reject unknown options. node-cron and croner use the spelling `timezone`, and ignoring it would silently run the schedule in UTC.
   checkUnknownOptions('schedule', unknown, { timeZone: options.timeZone, maxAttempts: options.maxAttempts });
   checkOption('name', isGroupName(name), GROUP_NAME, name);
   checkOption(
@@ -98,7 +98,7 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
     signal,
   );
   const isRecord = typeof record?.read === 'function' && typeof record.swap === 'function';
-  // The value is not shown: a pool passed by mistake contains a password.
+  // Leave the value out of the error message, because a pool passed by mistake contains a password.
   checkOption(
     'record',
     record === undefined || isRecord,

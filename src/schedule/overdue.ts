@@ -3,13 +3,13 @@ import type { Registration } from './registration.js';
 import { iso } from './reports.js';
 import type { State } from './state.js';
 
-/** A run that some leader should start, and from when. */
+/** A run that the leader should start at `fromMs` or later. */
 interface Due {
   readonly scheduledAtMs: number;
   readonly fromMs: number;
 }
 
-/** A due run that one leader has not started since `since`, on the monotonic clock. */
+/** A due run that the leader of `term` has not started. `since` is when this node first noticed, on the monotonic clock. */
 interface Suspicion {
   readonly scheduledAtMs: number;
   readonly attempt: number | undefined;
@@ -19,8 +19,8 @@ interface Suspicion {
 }
 
 /**
- * Reports a due run that does not start, on a node that cannot start it: a follower, or a leader whose previous run has not ended.
- * Only a follower can notice that the leader lacks the schedule. Without a leader it stays silent, because `NO_LEADER` says it all.
+ * Reports a due run that does not start. It runs on the nodes that cannot start the run: followers, and a leader whose previous run has not ended.
+ * Only a follower can notice that the leader lacks the schedule. Nothing is reported while there is no leader, because `NO_LEADER` covers that case.
  */
 export class OverdueWatch {
   readonly #schedule: Registration;
@@ -64,7 +64,7 @@ export class OverdueWatch {
     return nextMs;
   }
 
-  /** Returns when to look again. */
+  /** Updates which run is suspected of being overdue, and returns the wall-clock time of the next check. */
   #updateSuspicion(isBlocked: boolean): number {
     const { clock, failoverMs, history, leaderTerm } = this.#schedule;
     const now = clock.wallNow();
@@ -72,7 +72,7 @@ export class OverdueWatch {
     const due = this.#due(history.state, term, isBlocked);
     const known = this.#suspicion;
     this.#suspicion = null;
-    // The margin spares followers a wakeup for a run that starts on time.
+    // Check slightly after the due time, so that a run that starts on time causes no extra wakeup on followers.
     if (due !== null && now < due.fromMs + failoverMs / 4) return due.fromMs + failoverMs / 4;
     if (due === null || term === null) return now + failoverMs;
     const { scheduledAtMs } = due;
@@ -85,7 +85,7 @@ export class OverdueWatch {
     return now + (leftMs > 0 ? Math.ceil(leftMs) : failoverMs);
   }
 
-  /** Null while the current leader is running an attempt. It reports its own delays. */
+  /** Returns the next run that the leader should start. Returns null on a follower while the leader is running an attempt, because that leader reports its own delays. */
   #due({ run, requestedRunAtMs }: State, term: number | null, isBlocked: boolean): Due | null {
     if (run?.result === 'running' && !isBlocked) {
       const isAbandoned = run.term !== undefined && run.term !== term;

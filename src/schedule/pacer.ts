@@ -3,7 +3,7 @@ import type { Clock } from '../runtime/clock.js';
 /** How long schedules may use the event loop before heartbeats and requests get their turn. */
 const SLICE_MS = 5;
 
-/** Spreads the steps of a node's schedules over turns of the event loop. Thousands can be due at once, which would cost the lease. */
+/** Spreads the work of a node's schedules over turns of the event loop. Thousands can be due at once, and running them in one turn would let the lease expire. */
 export class Pacer {
   readonly #clock: Clock;
   readonly #waiting: (() => void)[] = [];
@@ -14,12 +14,12 @@ export class Pacer {
     this.#clock = clock;
   }
 
-  /** Resolves when the caller may take one step. Callers go in order. */
+  /** Resolves when the caller may take one step. Callers are served in order. */
   turn(): Promise<void> {
     return new Promise((resolve) => this.enqueue(resolve));
   }
 
-  /** Like `turn`, with a callback. It is never called synchronously. */
+  /** Like `turn`, but takes a callback. The callback is never called synchronously. */
   enqueue(resume: () => void): void {
     this.#waiting.push(resume);
     if (!this.#isReleasing) void this.#release();
@@ -29,7 +29,7 @@ export class Pacer {
     this.#isReleasing = true;
     while (this.#waiting.length > 0) {
       for (const resume of this.#waiting.splice(0)) {
-        // Waiting lets the previous caller run, so that its time is counted.
+        // Let the previous caller run first, so that its time counts toward the slice.
         await null;
         if (this.#clock.now() >= this.#sliceEnd) await this.#nextSlice();
         resume();

@@ -18,11 +18,11 @@ import {
 /** How often a schedule whose stored time is in the future repeats its warning. */
 const SKEW_CHECK_MS = 60_000;
 
-/** A compare-and-swap, and what must wait until it is known to have taken effect. */
+/** A state to store by compare-and-swap. `report` and `claim` are acted on only after the write is known to have succeeded. */
 export interface Write {
   readonly state: State;
   readonly report?: () => void;
-  /** The attempt that it claims. */
+  /** The attempt that this write claims. */
   readonly claim?: Run;
 }
 
@@ -31,18 +31,18 @@ export interface Wait {
   readonly untilMs: number;
 }
 
-/** Chooses the next transition of one schedule during one leadership, while none of its attempts is running here. */
+/** Chooses the next state transition of one schedule while this node is not running its job. Each leadership gets a new planner. */
 export class Planner {
   readonly leader: LeaderContext;
   readonly #schedule: Registration;
   readonly #clock: Clock;
   readonly #backlog: Backlog;
-  /** Begins the id of every attempt that this leadership claims. */
+  /** The prefix of the id of every attempt that this planner claims. */
   readonly #id: string = crypto.randomUUID();
   #claims = 0;
-  /** The state when this leadership first read it. */
+  /** The stored cursor when this leadership first read the state, and the time of that read. */
   #inherited: { readonly cursorMs: number; readonly atMs: number } | null = null;
-  /** The wall-clock interval in which this node may have been waiting for this leadership. */
+  /** The wall-clock interval that the failover to this leadership may have taken. Ticks in it do not count as missed. */
   #failover: { readonly from: number; readonly until: number } | null = null;
   /** The latest time at which the backoff after an attempt ends, on the monotonic clock. */
   #backoff: { readonly attemptId: string; readonly until: number } | null = null;
@@ -55,12 +55,12 @@ export class Planner {
     this.#backlog = new Backlog(schedule.calendar, Math.max(1, schedule.maxCatchUp), schedule.clock);
   }
 
-  /** Whether every run since this leadership's first read was its own. */
+  /** Whether this node has been the leader ever since its first read, so that no other node of the cluster can have started a run. */
   get hasSeenAll(): boolean {
     return this.#inherited !== null && !this.leader.signal.aborted;
   }
 
-  /** Must be called with each state that is read. No former leader starts a new run during this lease, but another service would. */
+  /** Reports a run by another service that shares the record. No former leader starts a new run during this lease, so any such run comes from outside the cluster. Call it with every state that is read. */
   onRead({ cursorMs, run }: State): void {
     this.#inherited ??= { cursorMs, atMs: this.#clock.wallNow() };
     if (run === null || cursorMs <= this.#inherited.cursorMs || run.startedAtMs < this.#inherited.atMs)
@@ -92,7 +92,7 @@ export class Planner {
     return state.pausedAtMs === undefined ? this.#nextTick(state, after, now) : { untilMs: Infinity };
   }
 
-  /** Adopts this node's definition. The previous one may have had runs due before that begins. */
+  /** Stores this node's definition as the current one. Runs that were still due under the previous definition are reported as skipped. */
   #redefine(state: State, now: number): Write {
     const { calendar, history } = this.#schedule;
     const write = { state: withDefinition(state, calendar.id, history.registeredAtMs, now) };
@@ -108,7 +108,7 @@ export class Planner {
     );
   }
 
-  /** Like `next` after the state was lost, while this leadership is in the middle of `run`. A successor must find it. */
+  /** Rebuilds a state that was lost while this leader was executing `run`. The new state includes `run`, so that a successor can retry it. */
   restoreDuring(state: State, cursorMs: number, run: Run): Write {
     return { state: withRun(this.#restored(state, cursorMs), run) };
   }
@@ -124,7 +124,7 @@ export class Planner {
     );
   }
 
-  /** Puts back what a deletion or a restore has lost, so that no leader repeats a run or forgets one that was already due. */
+  /** Rebuilds the state after a deletion or a restore from backup, so that no leader repeats a run or forgets a run that was already due. */
   #restored(state: State, cursorMs: number): State {
     const { calendar, history } = this.#schedule;
     const now = Math.floor(this.#clock.wallNow());
@@ -132,13 +132,13 @@ export class Planner {
     return {
       ...withDefinition(state, calendar.id, this.#countsFromMs, now),
       cursorMs,
-      // A restored run has long since ended.
+      // Drop any run that came from a backup, because it ended long ago.
       run: null,
       resumedAtMs: pausedAtMs === undefined ? resumedAtMs : now,
     };
   }
 
-  /** When this node's definition began, by the state that was lost or else by its registration. */
+  /** When this node's definition took effect: its first-seen time in the lost state, or this node's registration if that is earlier. */
   get #countsFromMs(): number {
     const { calendar, history } = this.#schedule;
     const [current] = history.beforeReset.definitions;
@@ -155,9 +155,9 @@ export class Planner {
     });
     if (run.retryAtMs === null)
       return end(failedRun(run, 'interrupted', limit, now), 'has no recorded result');
-    // The limit may have fallen since the retry was planned.
+    // Give up if the attempt limit has been lowered since the retry was planned.
     if (run.attempt >= limit) return end({ ...run, retryAtMs: null }, 'did not succeed');
-    // The cap keeps another node's fast clock from stretching the backoff.
+    // Also measure the backoff on this node's clock. `retryAtMs` is too late if the node that stored it had a fast clock.
     if (this.#backoff?.attemptId !== run.attemptId)
       this.#backoff = { attemptId: run.attemptId, until: this.#clock.now() + retryDelayMs(run) };
     const waitMs = Math.min(run.retryAtMs - now, this.#backoff.until - this.#clock.now());
@@ -190,7 +190,7 @@ export class Planner {
     return maxCatchUp === 0 && (tick <= resumedAtMs || now - couldStartAt > failoverMs);
   }
 
-  /** Adds to `write` that the ticks from `first` up to `until`, if any, will not run. */
+  /** Extends `write` to record and report that the ticks from `first` to `until` are skipped. Returns it unchanged if there are none. */
   #skip(
     write: Write,
     first: number,
@@ -216,7 +216,7 @@ export class Planner {
     };
   }
 
-  /** Only an operator can tell which clock was wrong. If it is this node's, moving the cursor back would repeat finished runs. */
+  /** Warns that the stored time is in the future, and waits. Only an operator can tell which clock was wrong: if this node's clock is slow, moving the cursor back would repeat finished runs. */
   #waitOutSkew(storedMs: number, now: number): Wait {
     const { reports, failoverMs } = this.#schedule;
     reports.delayed(
@@ -226,7 +226,7 @@ export class Planner {
     return { untilMs: Math.min(storedMs - failoverMs, now + SKEW_CHECK_MS) };
   }
 
-  /** Claims the attempt after `previous`. */
+  /** Returns the write that claims the attempt following `previous`. */
   #claim(state: State, previous: Pick<Run, 'scheduledAtMs' | 'attempt' | 'handovers' | 'isManual'>): Write {
     const claim: Run = {
       ...previous,

@@ -8,10 +8,10 @@ import type { StateStore } from './store.js';
 
 const CALL_TIMEOUT_MS = 10_000;
 
-/** Each write replaces the whole record, which is about 250 kB at this many schedules. */
+/** A record with more schedules than this causes a warning. Each write replaces the whole record, which is about 250 kB at this size. */
 const MAX_SCHEDULES = 500;
 
-/** A record is polled at the base interval up to this many characters, and proportionally less often above. */
+/** A record of up to this many characters is polled at the base interval. A larger record is polled proportionally less often. */
 const POLL_SIZE = 100_000;
 const MIN_POLL_MS = 1_000;
 const MAX_POLL_MS = 60_000;
@@ -35,7 +35,7 @@ interface Batch {
 }
 
 /**
- * The states of all schedules that share a record, as one JSON document. One call runs at a time, and concurrent requests are
+ * Stores the states of all schedules that share a record as one JSON document. One call runs at a time, and concurrent requests are
  * batched, so any number of schedules occupies at most one pooled connection.
  */
 export class RecordStore {
@@ -88,7 +88,7 @@ export class RecordStore {
     };
   }
 
-  /** Brings an operator's requests to the leader, and the status to followers. After a failure they stay stale: the leader reports outages. */
+  /** Reads the record periodically, so that the leader sees an operator's requests and followers see the status. Failed reads are ignored, because the leader reports outages when it next writes. */
   #poll(): void {
     const intervalMs = this.#pollMs * Math.max(1, (this.#text?.length ?? 0) / POLL_SIZE);
     this.#cancelPoll = this.#clock.setTimer(() => this.#poll(), Math.min(intervalMs, MAX_POLL_MS));
@@ -127,13 +127,13 @@ export class RecordStore {
         this.#update(text, states);
         return new Set(valid);
       }
-      // The leader of another group may have changed only its own schedules, which is not a conflict for these.
+      // Reload and retry. The leader of another group may have changed only its own schedules, which does not conflict with these writes.
       await this.#load();
       if (this.#text === before) return new Set();
     }
   }
 
-  /** A leader and an operator in this process can write the same state in one batch. Only the first swap succeeds. */
+  /** Returns the writes whose expected value is still current. If the runner and a control write the same schedule in one batch, only the first write is valid. */
   #validWrites(writes: readonly Write[]): readonly Write[] {
     const valid = new Map<string, Write>();
     for (const write of writes)
@@ -161,7 +161,7 @@ export class RecordStore {
     });
   }
 
-  /** The task waits for the end of the turn, so that the schedules that are due together share one call. */
+  /** Runs `task` after the earlier tasks, at the end of a turn of the event loop. The delay lets schedules that are due together share one call. */
   #enqueue<T>(task: () => Promise<T>): Promise<T> {
     const result = this.#tail
       .then(() => new Promise<void>((resume) => this.#clock.afterMail(resume)))
@@ -170,7 +170,7 @@ export class RecordStore {
     return result;
   }
 
-  /** Bounds a call even if the record ignores its signal. */
+  /** Calls the record with a timeout, which applies even if the record ignores its signal. */
   async #call<T>(call: (options: RecordCallOptions) => Promise<T>): Promise<T> {
     const closed = (): RaftError =>
       new RaftError('NOT_RUNNING', 'all schedules that use this record have stopped');

@@ -27,7 +27,7 @@ export interface Shared {
   readonly records: WeakMap<SharedRecord, RecordStore>;
   /** The latest registration of each name, until its `schedule` call has settled. */
   readonly registrations: Map<string, Registration>;
-  /** The one runner that may call the job of each name. It can belong to an earlier registration. */
+  /** For each name, the only runner that may call the job. It can belong to an earlier registration whose job has not ended. */
   readonly runners: Map<string, { readonly hungFault: JobFault | null }>;
 }
 
@@ -51,7 +51,7 @@ export interface Registration extends ResolvedSchedule {
   isOver: boolean;
 }
 
-/** Every node applies a commit in one turn of its event loop, so this bounds that turn. */
+/** The limit on concurrent registry writes. It keeps commits small, because every node applies a whole commit in one turn of its event loop. */
 const MAX_REGISTRY_WRITES = 200;
 
 const sharedByHost = new WeakMap<ScheduleHost, Shared>();

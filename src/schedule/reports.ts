@@ -11,11 +11,11 @@ export interface ReportSinks {
   readonly onError: (error: RaftError) => void;
 }
 
-/** Tells the application about one schedule's late and lost runs, by events and in health. */
+/** Reports one schedule's late and lost runs to the application, as events and as health faults. */
 export class Reports {
   readonly #name: string;
   readonly #sinks: ReportSinks;
-  /** Why the next run is late, while it is. */
+  /** Why the next run is late, or null if it is on time. */
   #delay: string | null = null;
   /** A loss that only this node knows of. */
   #localLoss: { readonly text: string; readonly isCleared: (state: State) => boolean } | null = null;
@@ -52,7 +52,7 @@ export class Reports {
     const condition = result === 'timedOut' && retryAtMs !== null ? ' once the job has returned' : '';
     const summary = `${action} the run for ${iso(scheduledAtMs)}${condition}`;
     const text = `${summary}; attempt ${attempt} of ${Math.max(attempt, limit)} ${what}`;
-    // Health must not depend on the loss being stored, because the same outage may have caused it.
+    // Also keep the loss in memory for `health`. The outage that failed the run may prevent the loss from being stored.
     const isCleared = (state: State): boolean =>
       state.loss !== undefined || (state.lastSuccessAtMs ?? 0) > startedAtMs;
     if (retryAtMs === null) this.#localLoss ??= { text: summary, isCleared };
@@ -64,19 +64,19 @@ export class Reports {
     this.warn('SCHEDULE_SKIPPED', `skipped the missed ${runsOf(loss)}; ${reason}`);
   }
 
-  /** Reports a loss that is not in the stored state. It stays in health until `isCleared` holds. */
+  /** Reports a loss that is not in the stored state. It remains a health fault until `isCleared` returns true. */
   lostLocally(code: RaftWarning['code'], text: string, isCleared: (state: State) => boolean): void {
     this.#localLoss = { text, isCleared };
     this.warn(code, text);
   }
 
-  /** Warns, and lists the delay in health until `onTime` is called. */
+  /** Emits a warning, and lists the delay as a health fault until `onTime` is called. */
   delayed(code: RaftWarning['code'], text: string): void {
     this.#delay = text;
     this.warn(code, text);
   }
 
-  /** Like `delayed`, for a leader that cannot use the state. */
+  /** Emits an error because the leader cannot read or write the state, and lists a health fault until `onTime` is called. */
   stateUnavailable(cause: unknown): void {
     this.#delay = `is paused until its state can be read and written: ${reasonOf(cause)}`;
     this.#stateError(this.#delay, cause);

@@ -6,7 +6,7 @@
 //
 // An attempt that was recorded but never started, because leadership ended in between, becomes `pending` and does not count.
 //
-// A due run completes, or an event and health say that it did not:
+// Every due run either completes, or is reported by an event and a health fault:
 // - The leader reports failed and skipped runs, and stores the loss for every node's health (`Planner`, `Attempt`).
 // - Any node reports a run that does not start (`OverdueWatch`, `AdoptionWatch`), and its own attempt that hangs (`HungWatch`).
 import { RaftError, type RaftErrorCode } from '../core/errors.js';
@@ -21,17 +21,17 @@ import type { Registration } from './registration.js';
 import { decodeState, INITIAL, isSameWrite, isState, type Run, type State, withOutcome } from './state.js';
 import { Sleeper } from './timers.js';
 
-/** Conflicts are normal around a failover, when the former leader records its result. This many in a row are not. */
+/** This many conflicts in a row are reported as an error. Fewer are normal around a failover, when the former leader records its result. */
 const MAX_QUIET_CONFLICTS = 3;
 
 const PREDECESSOR_POLL_MS = 100;
 
-/** How long a step may wait for a silent record once the node has stopped. Meanwhile the process cannot exit. */
+/** How long a step may wait for an unresponsive record after the node has stopped. The process cannot exit during that wait. */
 const STOPPED_STEP_MS = 5_000;
 
 const storeDelayMs = (failures: number): number => Math.min(50 * 2 ** (failures - 1), 5_000);
 
-/** One `schedule` call. It is a single loop, which keeps the async context of that call. */
+/** Executes one `schedule` call. All work happens in a single loop, so the job runs in the async context of that call. */
 export class Runner implements Task {
   readonly #schedule: Registration;
   readonly #hooks: TaskHooks;
@@ -42,9 +42,9 @@ export class Runner implements Task {
   /** Null unless this node is the leader. */
   #planner: Planner | null = null;
   #attempt: Attempt | null = null;
-  /** The version that the next write is based on; null if it has to be read again. */
+  /** The state that the next write is based on, or null if it has to be read again. */
   #state: State | null = null;
-  /** The version that the store announced last. */
+  /** The state that the store last passed to `#onChange`. */
   #announced: State | null = null;
   /** False while an earlier registration of the name may still be running its job. */
   #hasTurn = false;
@@ -53,7 +53,7 @@ export class Runner implements Task {
   #inDoubt: Write | null = null;
   /** How many steps in a row have failed, and since when. */
   #failures: { count: number; readonly since: number } | null = null;
-  /** Set when a former leader has stopped trying to record its attempt. It tries again as the leader. */
+  /** Set when a former leader has stopped trying to record its attempt. If it becomes the leader again, it resumes trying. */
   #hasGivenUp = false;
   #releaseHandover: (() => void) | null = null;
   #isInStep = false;
@@ -68,7 +68,7 @@ export class Runner implements Task {
     this.#hung = new HungWatch(schedule, hooks.options.handoverMs);
   }
 
-  /** It never rejects, because that would end the `schedule` call. */
+  /** Runs the schedule until it is closed. Errors are reported instead of thrown, because a rejection would end the `schedule` call. */
   async run(): Promise<void> {
     const { name, signal, shared, store } = this.#schedule;
     // Listen on a derived signal: Node warns about more than ten listeners, and many schedules may share one signal.
@@ -77,7 +77,7 @@ export class Runner implements Task {
     if (signal?.aborted === true) return;
     cancelled?.addEventListener('abort', close);
     store.watch((value) => this.#onChange(value));
-    // An aborted schedule of the same name may still be running its job.
+    // Wait for any aborted schedule of the same name, because its job may still be running.
     while (!this.#isClosed && shared.runners.has(name)) {
       this.#sleeper.reset();
       await this.#sleep({ forMs: PREDECESSOR_POLL_MS });
@@ -105,9 +105,9 @@ export class Runner implements Task {
     this.#limitStep();
   }
 
-  /** The job that blocks this schedule may belong to an earlier registration. Only the latest one lists it. */
+  /** Returns the fault of a hung job that blocks this schedule, even if an earlier registration started the job. Only the latest registration of a name returns it. */
   fault(): JobFault | null {
-    // Every heartbeat asks this of thousands of schedules.
+    // Return early in the common case, because every heartbeat calls this for what may be thousands of schedules.
     if (this.#hasTurn && this.#attempt === null) return null;
     const { name, shared } = this.#schedule;
     const fault = shared.runners.get(name)?.hungFault ?? null;
@@ -131,7 +131,7 @@ export class Runner implements Task {
     return this.#isClosed ? null : this.#hooks.leadership();
   }
 
-  /** Whether there is something to record even after leadership has ended, so that the next leader does not repeat a finished run. */
+  /** Whether a result still has to be recorded. It is recorded even after leadership ends, so that the next leader does not repeat a finished run. */
   get #hasUnsaved(): boolean {
     return !this.#hasGivenUp && (this.#inDoubt !== null || (this.#attempt?.unsaved ?? null) !== null);
   }
@@ -152,7 +152,7 @@ export class Runner implements Task {
     }
   }
 
-  /** Closing the store makes its calls reject with `NOT_RUNNING`. */
+  /** After the node has stopped, limits how long the current step may wait. Closing the store makes its pending calls reject with `NOT_RUNNING`. */
   #limitStep(): void {
     const { clock, store } = this.#schedule;
     if (this.#isInStep && this.#isClosed && !this.#hooks.isRunning())
@@ -179,7 +179,7 @@ export class Runner implements Task {
     if (this.#attempt !== null) return this.#watch(true);
     this.#overdue.reset();
     if (this.#failures === null) this.#schedule.reports.onTime();
-    // The history may have seen another version meanwhile, but the plan must be consistent with the one that it replaces.
+    // Show `state` to the history again. The history may have seen another version since, and the plan must match the version that it will replace.
     this.#observe(state);
     this.#adoption.check();
     const next = await planner.next(state);
@@ -198,7 +198,7 @@ export class Runner implements Task {
     return this.#planner;
   }
 
-  /** Stores the current attempt again if the state was deleted under it. Returns whether it did. */
+  /** Stores the current attempt again if the state was deleted while it ran. Returns whether it wrote anything. */
   async #restoreAttempt(planner: Planner, state: State): Promise<boolean> {
     const run = this.#attempt?.runUnder(planner.leader) ?? null;
     if (run === null) return false;
@@ -208,7 +208,7 @@ export class Runner implements Task {
     return resetAtMs !== null;
   }
 
-  /** Completes a write that was in doubt, or stores the news of the attempt. Returns whether it did either. */
+  /** Completes a write whose reply was lost, or stores the latest update to the attempt. Returns whether it did either. */
   async #recordAttempt(state: State): Promise<boolean> {
     const attempt = this.#attempt;
     if (this.#inDoubt?.state.writeId === state.writeId) {
@@ -226,7 +226,7 @@ export class Runner implements Task {
   async #watch(isBlocked: boolean): Promise<number | null> {
     const { clock } = this.#schedule;
     if (this.#isClosed && this.#attempt?.isSettled !== false) return null;
-    // A timer would keep the process alive if the node never starts, or has stopped.
+    // Set no timer unless the node is running, because a timer would keep the process alive.
     if (!this.#hooks.isRunning()) return Infinity;
     if (!this.#isClosed) this.#adoption.check();
     const untilMs = this.#isClosed ? Infinity : await this.#overdue.check(isBlocked, () => this.#read());
@@ -239,9 +239,9 @@ export class Runner implements Task {
     const state = decodeState(await this.#schedule.store.read());
     this.#observe(state);
     this.#planner?.onRead(state);
-    // A version that was announced during the read may be the newer one.
+    // Do not cache the result if the store announced a different version during the read, because that version may be newer.
     if (isSameWrite(this.#announced ?? state, state)) this.#state = state;
-    // Thousands of reads can be answered at once.
+    // Yield to the pacer, because thousands of reads can complete at once.
     await this.#schedule.shared.pacer.turn();
     return state;
   }
@@ -252,7 +252,7 @@ export class Runner implements Task {
 
   async #write(next: Write): Promise<void> {
     const write = { ...next, state: { ...next.state, writeId: crypto.randomUUID() } };
-    // Set beforehand, so that `#onChange` recognizes this write, and clears it if another one follows.
+    // Set `#state` before writing, so that `#onChange` recognizes this write. If someone else's write follows, `#onChange` clears it.
     this.#state = write.state;
     this.#isWriting = true;
     this.#holdHandover();
@@ -276,7 +276,7 @@ export class Runner implements Task {
 
   async #start(claim: Run): Promise<void> {
     const schedule = this.#schedule;
-    // Thousands of claims can be committed at once.
+    // Yield to the pacer, because thousands of claims can be committed at once.
     await schedule.shared.pacer.turn();
     const leader = this.#leader;
     const onChange = (): void => {
@@ -289,7 +289,7 @@ export class Runner implements Task {
     else this.#attempt.cancel();
   }
 
-  /** Wakes the loop for a version that this runner has neither read nor written, such as an operator's. */
+  /** Wakes the loop if someone else, such as an operator, has changed the state. */
   #onChange(value: unknown): void {
     const state = value === undefined ? INITIAL : value;
     if (isState(state)) {
@@ -317,7 +317,7 @@ export class Runner implements Task {
     if (!this.#hasGivenUp) await this.#sleep({ forMs });
   }
 
-  /** Makes a handover wait while there is something to record. It waits for the job function in any case. */
+  /** Makes a handover wait while there is something to record. A handover already waits for the job function itself. */
   #holdHandover(): void {
     if (this.#isWriting || this.#hasUnsaved) this.#releaseHandover ??= this.#hooks.running.hold();
     else {

@@ -4,12 +4,12 @@ import type { ScheduleRunStatus } from '../wire/metrics-reply.js';
 
 export const FORMAT_VERSION = 1;
 
-/** How long a replaced definition is remembered. If it were kept forever, a rollback would catch up on all the time in between. */
+/** How long a replaced definition is remembered. If it were kept forever, a rollback would catch up on every run since its replacement. */
 const DEPLOY_WINDOW_MS = 3_600_000;
 
 export interface State {
   readonly version: typeof FORMAT_VERSION;
-  /** Unique per write of a leader, so that it can recognize its own write after losing the reply. An operator's writes keep it. */
+  /** Identifies a leader's write, so that the leader can recognize it if the reply is lost. An operator's writes leave it unchanged. */
   readonly writeId: string;
   /** Every tick up to this time has been claimed or skipped, under any definition. Never decreases. */
   readonly cursorMs: number;
@@ -25,12 +25,12 @@ export interface State {
   readonly loss?: Loss | undefined;
 }
 
-/** The latest runs that will not complete. It is kept in the state, so that every node's health shows it, even after a deploy. */
+/** The most recent runs that will never complete. They are stored in the state, so that every node's health shows them, even after a deploy. */
 export interface Loss {
   readonly cause: 'failed' | 'skipped';
   readonly firstMs: number;
   readonly lastMs: number;
-  /** A success clears it if that run is manual, or was due at or after this time. */
+  /** A successful run clears the loss if it was due at or after this time, or was started manually. */
   readonly clearedFromMs: number;
 }
 
@@ -98,7 +98,7 @@ export function resumeAfter({ definitions: [current], cursorMs }: State, id: str
   return current?.id === id ? Math.max(cursorMs, current.firstSeenAtMs) : null;
 }
 
-/** Makes `id` the current definition. One that was current recently keeps its first-seen time. */
+/** Makes `id` the current definition. If it was replaced only recently, it keeps its original first-seen time. */
 export function withDefinition(state: State, id: string, seenAtMs: number, now: number): State {
   const recent = state.definitions
     .map((definition) => ({ ...definition, replacedAtMs: definition.replacedAtMs ?? now }))
@@ -108,7 +108,7 @@ export function withDefinition(state: State, id: string, seenAtMs: number, now: 
   return { ...state, definitions: [{ id, firstSeenAtMs, replacedAtMs: null }, ...others] };
 }
 
-/** Whether a run has an attempt in progress, or another one ahead. */
+/** Whether a run has an attempt in progress or a retry planned. */
 export function isUnfinished(run: Run | null): run is Run {
   return run !== null && (run.result === 'running' || run.retryAtMs !== null);
 }
@@ -132,7 +132,7 @@ export function withRun(state: State, run: Run): State {
   return { ...state, run, loss: { cause: 'failed', ...times } };
 }
 
-/** Applies the outcome of an attempt, or its handover. Returns null if that is already recorded or has been superseded. */
+/** Returns the state with an attempt's outcome or handover applied, or null if the update is already recorded or has been superseded. */
 export function withOutcome(state: State, outcome: Run): State | null {
   const { run } = state;
   if (run?.scheduledAtMs !== outcome.scheduledAtMs || run.isManual !== outcome.isManual) return null;
@@ -140,7 +140,7 @@ export function withOutcome(state: State, outcome: Run): State | null {
   // A success counts even after a successor has begun a retry: it prevents further retries.
   if (outcome.result === 'succeeded') return withRun(state, outcome);
   if (run.attemptId !== outcome.attemptId || (outcome.result === 'running' && run.term === null)) return null;
-  // A successor cannot know that an attempt never started, and records it as interrupted.
+  // Let `pending` replace `interrupted`. A successor records an attempt as interrupted because it cannot know that the job never started.
   const isOpen = run.result === 'running' || (run.result === 'interrupted' && outcome.result === 'pending');
   return isOpen ? withRun(state, outcome) : null;
 }

@@ -3,13 +3,13 @@ import type { DatumListener } from '../node/registry/watchers.js';
 import type { CallLimit } from '../replicas/call-limit.js';
 import type { State } from './state.js';
 
-/** One user's access to the state of one schedule. A value is undefined while no state exists. */
+/** A handle on the stored state of one schedule, used by a runner or a control. The value is undefined while no state exists. */
 export interface StateStore {
-  /** Calls `listener` with the value that this process knows, if any, and with later ones. It may skip or repeat a value. */
+  /** Calls `listener` with the value that this process already knows, if any, and then with each change. Values may be skipped or repeated. */
   watch(listener: (value: unknown) => void): void;
   read(): Promise<unknown>;
   /**
-   * Compare-and-swap against the value that this store last read or wrote. Writing undefined deletes the state.
+   * Writes `state` if the stored value is still the one that this handle last read or wrote. Writing undefined deletes the state.
    *
    * @throws RaftError `CONFLICT` if nothing was written. After any other error the outcome is unknown
    */

@@ -3,14 +3,14 @@ import type { Pacer } from './pacer.js';
 
 /**
  * Lets one loop sleep until a time or an event. An event that arrives while the loop is busy ends its next sleep. One event can wake
- * thousands of loops, so each resumes in its turn.
+ * thousands of loops, so they resume through the pacer.
  */
 export class Sleeper {
   readonly #clock: Clock;
   readonly #timer: WallTimer;
   readonly #pacer: Pacer;
   #isWoken = false;
-  /** Ends the current sleep; null unless the loop sleeps and has not been woken. */
+  /** Ends the current sleep. It is null while the loop is awake, or has already been woken. */
   #resume: (() => void) | null = null;
 
   constructor(clock: Clock, timer: WallTimer, pacer: Pacer) {
@@ -25,7 +25,7 @@ export class Sleeper {
     this.#resume = null;
   };
 
-  /** Like `wake`, without waiting for a turn. */
+  /** Like `wake`, but bypasses the pacer. */
   wakeNow(): void {
     const resume = this.#resume;
     this.#resume = null;
@@ -33,7 +33,7 @@ export class Sleeper {
     resume?.();
   }
 
-  /** Forgets earlier events, because the loop is about to look at their effects. */
+  /** Discards earlier wakeups. The loop calls this before a step, which handles whatever caused them. */
   reset(): void {
     this.#isWoken = false;
   }
