@@ -9,7 +9,7 @@ import type { LogEntry } from './instance.js';
 
 const program = await compiled(new URL('instance.ts', import.meta.url));
 
-/** Runs three instances through restarts, kill -9 and a pause: replicas on the server at `databaseUrl`, or nodes if it is empty. */
+/** Puts three instances through restarts, SIGKILL and SIGSTOP. They are replicas that use `databaseUrl`, or nodes if it is empty. */
 export async function checkUnderFaults(databaseUrl: string): Promise<void> {
   const fleet: Fleet = new Fleet(
     await freeAddresses(3),
@@ -37,7 +37,9 @@ export async function checkUnderFaults(databaseUrl: string): Promise<void> {
     const { instance, tick } = await fleet.until(() => logged(fault)[0]);
     await caughtUp();
     const finisher = logged('finished').find((entry) => entry.tick === tick)?.instance;
-    expect(finisher === instance, `the run hit by ${fault} finishes in place`).toBe(fault === 'SIGTERM');
+    expect(finisher === instance, `the run hit by ${fault} finishes on the same instance`).toBe(
+      fault === 'SIGTERM',
+    );
     if (fault === 'SIGSTOP') fleet.process(instance).signal('SIGCONT');
     else {
       await fleet.process(instance).ends();

@@ -11,7 +11,7 @@ import { Fleet } from './fleet.js';
 const program = await compiled(new URL('long-run.ts', import.meta.url));
 
 const INSTANCES = [0, 1, 2];
-/** More than the default number of attempts. */
+/** How often the run is handed over. This exceeds the default of three attempts. */
 const HANDOVERS = 4;
 
 test('three nodes complete a long run through a rolling deploy', () => checkDeploy(''));
@@ -22,7 +22,7 @@ test.runIf(await hasPostgres())('three replicas complete a long run through a ro
   await checkDeploy(postgres.url);
 });
 
-/** The deploy takes the worst order: it always restarts the instance that is running the job. */
+/** Runs a rolling deploy in the worst order, which always restarts the instance that is running the job. */
 async function checkDeploy(databaseUrl: string): Promise<void> {
   const due = new Date(Date.now() + 10_000);
   const daily = `${due.getUTCSeconds()} ${due.getUTCMinutes()} ${due.getUTCHours()} * * *`;

@@ -8,12 +8,13 @@ forbidUnhandledRejections();
 const SEEDS = Array.from({ length: Number(process.env['SCHEDULE_SEEDS'] ?? 30) }, (_, at) => 1 + at);
 
 test.each([371, 389, 742])(
-  'an old attempt that ends after a deletion does not hide the loss of a later run (seed %d)',
+  'a lost run is reported even if an older attempt ends after the state was deleted (seed %d)',
   (seed) => new Operations('nodes', seed).check(),
 );
 
-describe.each(KINDS)('on %s', (kind) => {
-  test.each(SEEDS)('a due run completes or is reported under the operations of seed %d', (seed) =>
-    new Operations(kind, seed).check(),
+describe.each(KINDS)('on %s,', (kind) => {
+  test.each(SEEDS)(
+    'every due run completes or is reported during random deploys and faults (seed %d)',
+    (seed) => new Operations(kind, seed).check(),
   );
 });

@@ -5,6 +5,6 @@ import { FaultyRun } from '../../support/schedules/property.js';
 forbidUnhandledRejections();
 
 test.each(Array.from({ length: 120 }, (_, at) => 3 + at))(
-  'loses no tick and repeats no recorded success under the faults of seed %d',
+  'a schedule loses no run and repeats no recorded success under random faults (seed %d)',
   (seed) => new FaultyRun(seed).check(),
 );

@@ -6,7 +6,7 @@ import { fail, START } from './schedule-cluster.js';
 import { FAILOVER_MS, type Instance, type Job, type Kind, Service } from './service.js';
 
 const PERIOD_MS = 12_000;
-/** The versions of a service. Both expressions match every multiple of `PERIOD_MS`, and null lacks the schedule. */
+/** The cron expression in each version of the service. All match every multiple of `PERIOD_MS`. Null is a version without the schedule. */
 const VERSIONS = ['*/12 * * * * *', '*/12 * * * * *', '*/6 * * * * *', null] as const;
 const OPERATIONS = [
   'deploy',
@@ -19,18 +19,18 @@ const OPERATIONS = [
   'runNow',
   'delete',
 ] as const;
-/** The time that a cluster without new faults has to start a due run, or to say why it does not. */
+/** How long a cluster without new faults may take to start a due run, or to report why it has not. */
 const CALM_MS = 3 * FAILOVER_MS + 2 * L;
 
-/** The runs that a message names: one time, or a range. */
+/** Returns the first and last run time that a message mentions. They are equal if it mentions only one. */
 function rangeIn(message: string): readonly [number, number] {
   const [first = 0, last = first] = (message.match(/\S+Z/g) ?? []).map(Date.parse);
   return [first, last];
 }
 
 /**
- * One schedule through a seeded sequence of deploys, crashes, outages and hung jobs, on instances whose versions differ. It checks
- * that a due run completes, or an event and health say that it did not, and that no attempt starts twice.
+ * Puts one schedule through a seeded sequence of deploys, crashes, outages and hung jobs, on instances with different versions. It checks
+ * that every due run either completes or is reported by an event and a health fault, and that no attempt starts twice.
  */
 export class Operations {
   readonly #service: Service;
@@ -41,8 +41,9 @@ export class Operations {
   readonly #completed = new Map<number, number>();
   /** The times at which some instance listed a fault. */
   readonly #faultyAt: number[] = [];
-  /** Runs that an operator has asked for, and those among them that a deletion may have withdrawn. */
+  /** The runs that an operator has requested with `runNow`. */
   readonly #requested: number[] = [];
+  /** The requested runs that a deletion of the state may have cancelled. */
   readonly #abandoned = new Set<number>();
   readonly #hung: (() => void)[] = [];
   #hasDeleted = false;
@@ -75,8 +76,8 @@ export class Operations {
     for (const release of this.#hung) release();
     for (const instance of service.instances) if (!this.#lives.has(instance)) this.#register(instance);
     await this.#advance(CALM_MS + PERIOD_MS);
-    expect(this.#unaccounted(end), 'runs that were lost in silence').toEqual([]);
-    expect(service.ticks.at(-1), 'the schedule goes on').toBeGreaterThan(
+    expect(this.#unaccounted(end), 'runs that were lost without a report').toEqual([]);
+    expect(service.ticks.at(-1), 'the schedule is still running').toBeGreaterThan(
       world.now / 1_000 - PERIOD_MS / 1_000 - 1,
     );
     this.#checkLossesWereInHealth();
@@ -87,7 +88,7 @@ export class Operations {
     expect(service.codes).not.toContain('SCHEDULE_CONFLICT');
   }
 
-  /** A run may still be pending, but only if an instance has warned about the delay, and lists it in its health. */
+  /** Waits without injecting faults. After that, a run may only be pending if an instance has warned about the delay and lists it in its health. */
   async #checkAfterCalm(): Promise<void> {
     const service = this.#service;
     const since = START + service.world.now;
@@ -100,14 +101,15 @@ export class Operations {
       service.problems.some(
         (problem) => problem.instance === instance && /OVERDUE|NOT_RUNNING/.test(problem.code),
       );
-    if (!service.instances.some(isReporting)) expect(pending, 'runs that are late in silence').toEqual([]);
+    if (!service.instances.some(isReporting))
+      expect(pending, 'runs that are late without a report').toEqual([]);
   }
 
   #checkLossesWereInHealth(): void {
     const losses = this.#service.problems.filter(({ message }) => /gave up on|skipped the/.test(message));
     for (const { at, message, instance } of losses) {
       const hasStopped = (this.#lives.get(instance)?.until ?? 0) < START + at + 2 * L;
-      // A success clears the fault, even a former leader's that is recorded late.
+      // The fault need not be listed if a success has cleared it. That includes a success that a former leader recorded late.
       const isCleared = [...this.#completed].some(
         ([tick, time]) => tick >= rangeIn(message)[0] && time <= at + 2 * L,
       );
@@ -132,7 +134,7 @@ export class Operations {
     );
   }
 
-  /** A run is due once the state exists, or if an instance that had the schedule at its time is still there to notice. */
+  /** Whether the run at `tick` must be accounted for. It must if the state already existed then, or if an instance that had the schedule then is still running. */
   #isDue(tick: number): boolean {
     const [first] = this.#service.starts;
     return this.#isWatched(tick) || (first !== undefined && START + first.at < tick && !this.#hasDeleted);
@@ -191,7 +193,7 @@ export class Operations {
     this.#register(service.launch(instance.ip));
   }
 
-  /** The record is unreachable, or the registry has no quorum. */
+  /** Makes the record unreachable for a while or, on nodes, partitions the network so that the registry has no quorum. */
   async #outage(): Promise<void> {
     const service = this.#service;
     const heals =

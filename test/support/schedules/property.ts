@@ -10,7 +10,7 @@ import { delay, fail, ScheduleCluster, START } from './schedule-cluster.js';
 
 const NAMES = ['first', 'second'];
 
-/** Two schedules under seeded faults. Even seeds keep their state in the registry, odd seeds in an unreliable record. */
+/** Runs two schedules under seeded faults. Even seeds keep their state in the registry, and odd seeds in an unreliable record. */
 export class FaultyRun {
   readonly #cluster = new ScheduleCluster([A, B, C], { handoverMs: 1_000 });
   readonly #random: SimRandom;
@@ -115,7 +115,7 @@ export class FaultyRun {
     this.#succeeded.add(label);
   }
 
-  /** Calls are slow, and fail before or after they take effect. */
+  /** Returns a record whose calls are randomly slow, and can fail before or after they take effect. */
   #recordFor(peer: Peer): SharedRecord {
     const travel = async (): Promise<void> => {
       await delay(peer, this.#chance(0.3) ? this.#random.below(300) : 1);

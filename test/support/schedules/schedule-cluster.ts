@@ -13,7 +13,7 @@ export const DAY: number = 24 * HOUR;
 export interface Attempt extends ScheduleContext {
   readonly name: string;
   readonly ip: string;
-  /** The virtual time at which it started. */
+  /** The virtual time at which the attempt started. */
   readonly at: number;
 }
 
@@ -57,7 +57,7 @@ export class ScheduleCluster extends NodeCluster {
     await this.until(() => isDone, 30_000);
   }
 
-  /** Stops a single node for `downMs`. Its schedules have to be registered again. */
+  /** Stops the node of a one-node cluster for `downMs`, and starts it again. The test must then register its schedules again. */
   async restart(downMs: number): Promise<void> {
     await this.finish(this.node(A).stop());
     await this.advance(downMs);

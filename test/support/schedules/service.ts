@@ -38,7 +38,7 @@ export class Instance {
   readonly clock: VirtualProcess;
   readonly process: RaftNode | RaftHost | Replica;
   readonly raft: ScheduleTarget;
-  /** Where its schedules keep their state; the registry if undefined. */
+  /** The record that holds the state of this instance's schedules, or undefined if they use the registry. */
   readonly record: SharedRecord | undefined;
   readonly #service: Service;
 
@@ -68,7 +68,7 @@ export class Instance {
     return controlSchedule(this.raft, 'report');
   }
 
-  /** Registers `report`, by default every ten seconds. */
+  /** Registers a schedule, by default `report` every ten seconds. */
   add(options: Partial<ScheduleOptions> = {}, job?: Job): Promise<void> {
     const all = { name: 'report', cron: '*/10 * * * * *', record: this.record, ...options };
     return schedule(this.raft, all, (context) => {
@@ -77,7 +77,7 @@ export class Instance {
     });
   }
 
-  /** Takes `ms`, and rejects as soon as `signal` is aborted. */
+  /** Simulates a job that takes `ms`. It rejects as soon as `signal` is aborted. */
   work(ms: number, signal?: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       this.clock.setTimer(resolve, ms);
@@ -107,7 +107,7 @@ export class Instance {
       : new RaftHost(options as never);
   }
 
-  /** A call and its reply each take a millisecond, and are lost during an outage. */
+  /** Wraps `record` in a simulated connection. A request and its reply each take a millisecond, and fail during an outage. */
   #connect(record: SharedRecord, isDown: () => boolean): SharedRecord {
     const travel = async (): Promise<void> => {
       await this.work(1);
@@ -125,7 +125,7 @@ export class Instance {
   }
 }
 
-/** A service of three instances on virtual time. Nodes keep schedule state in the registry, the others in a record. */
+/** A service of three instances on virtual time. Nodes keep schedule state in the registry; groups and replicas keep it in a record. */
 export class Service {
   readonly kind: Kind;
   readonly world: World;
@@ -207,7 +207,7 @@ export class Service {
     this.world.hosts.splice(this.world.hosts.indexOf(instance.clock), 1);
   }
 
-  /** Removes the state of `report` behind raftbeat's back. */
+  /** Removes the state of `report` directly from the registry or record, without using `deleteState`. */
   async eraseState(): Promise<void> {
     if (this.kind !== 'nodes') this.record.value = null;
     else await this.finish((this.leader.raft as RaftNode).remove('raftbeat/schedules/report'));

@@ -13,7 +13,7 @@ import {
 
 forbidUnhandledRejections();
 
-describe.each(['the registry', 'a record'])('with state in %s', (place) => {
+describe.each(['the registry', 'a record'])('a schedule with its state in %s', (place) => {
   const setUp = () => ({
     cluster: new ScheduleCluster([A, B, C]),
     record: place === 'a record' ? new MemoryRecord() : undefined,
@@ -50,9 +50,9 @@ describe.each(['the registry', 'a record'])('with state in %s', (place) => {
   });
 
   test.each([
-    [1, [10, 20], ['JOB_FAILED']],
-    [3, [10, 10, 20], []],
-  ])('handles a crash in mid-run with maxAttempts: %d', async (maxAttempts, ticks, errors) => {
+    ['gives up on', 1, [10, 20], ['JOB_FAILED']],
+    ['retries', 3, [10, 10, 20], []],
+  ])('%s a run whose leader crashes, if maxAttempts is %d', async (_, maxAttempts, ticks, errors) => {
     const { cluster, record } = setUp();
     void cluster.add({ record, maxAttempts }, (_, { host }) => {
       if (cluster.attempts.length > 1) return;
@@ -65,7 +65,7 @@ describe.each(['the registry', 'a record'])('with state in %s', (place) => {
     expect(cluster.warned('SCHEDULE_INTERRUPTED')).toHaveLength(ticks.length - 2);
   });
 
-  test('bounds the repeats of a job that blocks the event loop beyond the lease', async () => {
+  test('repeats a job only once if it blocks the event loop until the lease expires', async () => {
     const { cluster, record } = setUp();
     const outside = cluster.world.host();
     void cluster.add({ record, cron: '25 * * * * *' }, (_, peer) => {
@@ -79,7 +79,7 @@ describe.each(['the registry', 'a record'])('with state in %s', (place) => {
   });
 });
 
-test('retries with exponential backoff, reports each failure, then moves on', async () => {
+test('retries a failing run with exponential backoff, reports each failure, and then starts the next run', async () => {
   const cluster = new ScheduleCluster();
   void cluster.add({}, fail);
   await cluster.runTo(20);
@@ -119,7 +119,7 @@ test('reports a timeout immediately, and retries only after the attempt has sett
   expect(cluster.attempts[1]?.signal.aborted).toBe(false);
 });
 
-test('aborts the signal in the first statement after a pause', async () => {
+test('a job sees its signal as aborted immediately after a process pause that outlasts the lease', async () => {
   const cluster = new ScheduleCluster([A, B, C]);
   void cluster.add({ cron: EVERY_SECOND }, hang);
   await cluster.runTo(3);
@@ -128,13 +128,13 @@ test('aborts the signal in the first statement after a pause', async () => {
   expect(cluster.attempts[0]?.signal.aborted).toBe(true);
 });
 
-test('keeps leadership and other schedules going beside failing and hanging schedules', async () => {
+test('failing and hanging schedules affect neither leadership nor other schedules', async () => {
   const cluster = new ScheduleCluster([A, B, C], { handoverMs: 200 });
   void cluster.add({ name: 'fails', cron: EVERY_SECOND }, fail);
   void cluster.add({ name: 'hangs', cron: EVERY_SECOND }, hang);
   void cluster.add({ cron: '*/2 * * * * *' });
   await cluster.runTo(4.5);
-  // The run still hangs when its node becomes the leader again.
+  // Move leadership away and back, so that the node becomes the leader while its old run still hangs.
   const { node } = cluster.leader;
   await cluster.finish(node.resign());
   await cluster.advance(100);
@@ -147,7 +147,7 @@ test('keeps leadership and other schedules going beside failing and hanging sche
   expect(cluster.ticks('hangs')).toHaveLength(1);
 });
 
-test('sends the abort event only to the current attempt, and retries it if it throws', async () => {
+test('a shutdown aborts only the current attempt, which is retried if it throws', async () => {
   const cluster = new ScheduleCluster();
   const aborted: number[] = [];
   void cluster.add({}, ({ signal }) => {

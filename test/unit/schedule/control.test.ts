@@ -7,8 +7,8 @@ import { type Job, KINDS, Service } from '../../support/schedules/service.js';
 
 forbidUnhandledRejections();
 
-describe.each(KINDS)('on %s', (kind) => {
-  /** A service with a schedule for every ten seconds, and the controls on one of its followers. */
+describe.each(KINDS)('on %s,', (kind) => {
+  /** Starts a service whose schedule runs every ten seconds, and returns it with the controls of one follower. */
   async function running(options = {}, job?: Job) {
     const service = new Service(kind).add(options, job);
     await service.runTo(5);
@@ -16,7 +16,7 @@ describe.each(KINDS)('on %s', (kind) => {
   }
 
   describe('runNow', () => {
-    test('runs on the leader with its token, and leaves the regular times alone', async () => {
+    test('runs the job on the leader with its fencing token, and does not move the regular runs', async () => {
       const { service, control } = await running();
       await service.runTo(12.5);
       const scheduledAt = await service.finish(control.runNow());
@@ -35,7 +35,7 @@ describe.each(KINDS)('on %s', (kind) => {
       expect([service.ticks, service.codes]).toEqual([[10, 12.5, 20], []]);
     });
 
-    test('never takes the scheduledAt of a regular run', async () => {
+    test('does not reuse the scheduledAt of a regular run that is due at the same moment', async () => {
       const { service, control } = await running();
       await service.runTo(10);
       await service.finish(control.runNow());
@@ -80,7 +80,7 @@ describe.each(KINDS)('on %s', (kind) => {
   });
 
   describe('pause', () => {
-    test('shows on every instance, survives a full restart, and allows a manual run', async () => {
+    test('is visible on every instance, survives a full restart, and allows a manual run', async () => {
       const { service, control } = await running();
       await service.finish(control.pause());
       await service.finish(control.pause());
@@ -94,7 +94,7 @@ describe.each(KINDS)('on %s', (kind) => {
       expect([service.ticks, service.codes]).toEqual([[30.5], []]);
     });
 
-    test('holds for a run that is due right afterwards, and lets a run that has begun finish', async () => {
+    test('lets a started run finish its retries, and stops a run that is due 20 ms later', async () => {
       const { service, control } = await running({}, ({ attempt }) => attempt === 1 && fail());
       await service.runTo(10.5);
       await service.finish(control.pause());
@@ -110,7 +110,7 @@ describe.each(KINDS)('on %s', (kind) => {
       ['none', [40]],
       ['latest', [30, 40]],
       [9, [10, 20, 30, 40]],
-    ])('applies catchUp: %s on resume', async (catchUp, ticks) => {
+    ])('is followed on resume by the missed runs that catchUp: %s allows', async (catchUp, ticks) => {
       const { service, control } = await running({ catchUp });
       await service.finish(control.pause());
       await service.runTo(30.5);
@@ -123,7 +123,7 @@ describe.each(KINDS)('on %s', (kind) => {
   });
 
   describe('deleteState', () => {
-    test('ends a pause and repeats nothing', async () => {
+    test('ends a pause without repeating any run', async () => {
       const { service, control } = await running({ catchUp: 9 });
       await service.runTo(11);
       await service.finish(control.pause());
@@ -134,7 +134,7 @@ describe.each(KINDS)('on %s', (kind) => {
       expect([service.ticks, service.codes]).toEqual([[10, 20], []]);
     });
 
-    test('removes the state of an aborted schedule for good', async () => {
+    test('permanently removes the state of an aborted schedule', async () => {
       const aborter = new AbortController();
       const { service, control } = await running({ signal: aborter.signal });
       await service.runTo(11);
@@ -152,7 +152,7 @@ describe.each(KINDS)('on %s', (kind) => {
   });
 
   describe('a schedule that is aborted and registered again at once', () => {
-    test('uses its new definition, and waits for the job of the old one', async () => {
+    test('uses its new definition, and waits for the previous job to end', async () => {
       const aborter = new AbortController();
       const step = gate();
       const { service } = await running({ signal: aborter.signal }, () => step.shut);
@@ -195,7 +195,7 @@ test('deleteState resets a state that cannot be read', async () => {
   expect(service.ticks).toEqual([10]);
 });
 
-test('a control rejects with the error of the record', async () => {
+test("pause rejects with the record's error if the record is unreachable", async () => {
   const service = new Service('replicas').add();
   service.isRecordDown = true;
   await expect(service.finish(service.instances[0]!.control.pause())).rejects.toThrow('ECONNREFUSED');
@@ -212,7 +212,7 @@ test.each<readonly [string, (raft: never) => unknown]>([
         (raft: never) => controlSchedule(raft, 'report').runNow({ scheduledAt } as never),
       ] as const,
   ),
-])('rejects an invalid %s', async (name, call) => {
+])('the controls reject an invalid %s argument', async (name, call) => {
   const { raft } = new Service('nodes').add().instances[0]!;
   await expect((async () => call(raft as never))()).rejects.toMatchObject({
     code: 'BAD_OPTION',

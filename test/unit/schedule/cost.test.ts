@@ -21,7 +21,7 @@ test('spreads the runs that are due together over turns of the event loop', asyn
   const now = host.now.bind(host);
   const afterMail = vi.spyOn(host, 'afterMail');
   const startsPerTurn = new Map<number, number>();
-  // Each job takes a millisecond of this host's time.
+  // Advance the host's clock by a millisecond per job, to simulate CPU time.
   host.now = () => now() + cluster.attempts.length;
   for (let at = 0; at < 100; at++)
     void cluster.add({ name: `tenant ${at}` }, () => {

@@ -8,7 +8,7 @@ import { Calendar } from '../../../src/schedule/calendar.js';
 import { DAY, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
 import { World } from '../../support/virtual/time.js';
 
-describe('a definition that is probably a mistake', () => {
+describe('the check for likely mistakes', () => {
   const warningsFor = (options: object): string[] => {
     const cluster = new ScheduleCluster();
     void cluster.add({ cron: '0 9 * * *', ...options });
@@ -27,7 +27,7 @@ describe('a definition that is probably a mistake', () => {
     ],
     [{ timeZone: 'BST' }, /"BST".*Asia\/Dhaka.*2023-11-15T03:00:00.000Z/],
     [{ timeZone: 'ist' }, /Asia\/(Calcutta|Kolkata)/],
-  ])('%j gets a warning with the next three runs', (options, expected) => {
+  ])('warns about %j, and lists the next three runs', (options, expected) => {
     expect(warningsFor(options)).toEqual([expect.stringMatching(expected)]);
   });
 
@@ -40,7 +40,7 @@ describe('a definition that is probably a mistake', () => {
     { timeZone: 'utc' },
     { timeZone: 'CET' },
     { timeZone: 'Europe/London' },
-  ])('%j gets none', (options) => {
+  ])('does not warn about %j', (options) => {
     expect(warningsFor(options)).toEqual([]);
   });
 });
@@ -66,7 +66,7 @@ test.each([
   ]);
 });
 
-describe('in a daylight saving gap that ends at midnight', () => {
+describe('when daylight saving time skips the hour before midnight,', () => {
   test.each([
     ['30 23 * * *', ['03-29T01:30', '03-30T01:00', '03-31T00:30']],
     ['0 23 * * *', ['03-29T01:00', '03-30T01:00', '03-31T00:00']],
@@ -74,7 +74,7 @@ describe('in a daylight saving gap that ends at midnight', () => {
     ['0 0,23 29,30 3 *', ['03-29T02:00', '03-30T01:00', '03-31T00:00']],
     ['30 22-23 29 3 *', ['03-30T00:30', '03-30T01:00']],
     ['*/30 23 29 3 *', []],
-  ])('%j runs a fixed time once, when the gap ends', (cron, times) => {
+  ])('%j makes up a skipped time at midnight only if it is a fixed time', (cron, times) => {
     const calendar = new Calendar(cron, 'America/Nuuk');
     const [from, until] = [Date.parse('2025-03-29T00:00Z'), Date.parse('2025-03-31T00:40Z')];
     const expected = times.map((time) => Date.parse(`2025-${time}Z`));
@@ -83,7 +83,7 @@ describe('in a daylight saving gap that ends at midnight', () => {
   });
 
   test.each(['America/Nuuk', 'America/Santiago', 'Atlantic/Azores', 'Africa/Cairo', 'Australia/Lord_Howe'])(
-    'a daily time runs once on every day of a year in %s',
+    'a daily schedule still runs 365 times a year in %s',
     (timeZone) => {
       const from = Date.parse('2025-01-01T06:00Z');
       const calendar = new Calendar('30 23 * * *', timeZone);
@@ -91,7 +91,7 @@ describe('in a daylight saving gap that ends at midnight', () => {
     },
   );
 
-  test('a yearly time is found from the previous summer', () => {
+  test('a yearly run in that hour is found from as early as the previous summer', () => {
     expect(new Calendar('30 23 29 3 *', 'America/Nuuk').next(Date.parse('2024-07-01'))).toBe(
       Date.parse('2025-03-30T01:00Z'),
     );

@@ -1,4 +1,4 @@
-// State as release 0.3.0 stores it. Every later release must resume from it: add samples, but never edit one.
+// These samples are the state as release 0.3.0 stores it. Every later release must be able to resume from them, so add samples but never edit them.
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
 import { A } from '../../support/constants.js';
@@ -21,7 +21,7 @@ test.each([
   [FORMAT_1.run('"result":"interrupted","finishedAtMs":1699999980100,"retryAtMs":1699999981100'), true],
   [FORMAT_1.run('"result":"pending","finishedAtMs":null,"retryAtMs":1699999980005'), true],
   [FORMAT_1.run('"result":"running","finishedAtMs":null,"retryAtMs":null'), true],
-])('resumes from format 1 in the registry and in a record, with the last run %s', async (run, isRetried) => {
+])('resumes from a state in format 1 whose last run is %s', async (run, isRetried) => {
   for (const record of [undefined, new MemoryRecord()]) {
     const cluster = new ScheduleCluster();
     const node = cluster.node(A);

@@ -6,13 +6,13 @@ import { FAILOVER_MS, type Instance, type Job, KINDS, Service } from '../../supp
 
 forbidUnhandledRejections();
 
-/** Due at 40, 100 and 160 s. */
+/** This schedule is due at 40, 100 and 160 seconds of virtual time. */
 const EVERY_MINUTE = { cron: '* * * * *' };
 const fault = (state: string, text: string) => [
   { state, schedule: expect.stringContaining('report'), message: expect.stringContaining(text) },
 ];
 
-describe.each(KINDS)('on %s', (kind) => {
+describe.each(KINDS)('on %s,', (kind) => {
   async function elected(options = {}): Promise<Service> {
     const service = new Service(kind, options);
     await service.runTo(5);
@@ -20,7 +20,7 @@ describe.each(KINDS)('on %s', (kind) => {
   }
 
   describe('a new schedule', () => {
-    test('is reported by the followers while the leader lacks it, and catches up after a handover', async () => {
+    test('is reported as overdue by the followers while the leader lacks it, and catches up after a handover', async () => {
       const service = await elected();
       const { leader, followers } = service;
       service.add({ catchUp: 2 }, undefined, followers);
@@ -41,7 +41,7 @@ describe.each(KINDS)('on %s', (kind) => {
       expect(followers.flatMap(({ faults }) => faults)).toEqual([]);
     });
 
-    test('is reported as skipped if the leader gets it only after its first time', async () => {
+    test('reports its first run as skipped if the leader registers the schedule after that run was due', async () => {
       const service = await elected();
       const { leader, followers } = service;
       service.add(EVERY_MINUTE, undefined, [followers[0]]);
@@ -54,7 +54,7 @@ describe.each(KINDS)('on %s', (kind) => {
       expect([service.ticks, followers[0].faults]).toEqual([[100], []]);
     });
 
-    test('is silent without a leader, and keeps no timer unless its node runs', async () => {
+    test('reports nothing while there is no leader, and sets no timer on a stopped node', async () => {
       const service = await elected();
       const { leader, followers } = service.add();
       await service.finish(followers[1].process.stop());
@@ -70,22 +70,25 @@ describe.each(KINDS)('on %s', (kind) => {
   test.each([
     ['7,9 * * * * *', [expect.stringContaining(`run for ${iso(47)};`)]],
     ['9,13 * * * * *', []],
-  ])('a change to %s reports the added times that the old leader has passed', async (cron, expected) => {
-    const service = await elected();
-    const { leader, followers } = service;
-    void leader.add({ cron: '9 * * * * *' });
-    service.add({ cron, catchUp: 10 }, undefined, followers);
-    await service.runTo(50.5);
-    await service.stop(leader);
-    await service.runTo(52.9);
-    expect(service.ticks).toEqual([49]);
-    expect(service.messages('SCHEDULE_SKIPPED')).toEqual([...expected, ...expected]);
-    for (const { faults } of followers) expect(faults).toHaveLength(expected.length);
-    await service.runTo(115);
-    expect(followers.flatMap(({ faults }) => faults)).toEqual([]);
-  });
+  ])(
+    'changing the expression to %s reports an added run as skipped only if it precedes the last run',
+    async (cron, expected) => {
+      const service = await elected();
+      const { leader, followers } = service;
+      void leader.add({ cron: '9 * * * * *' });
+      service.add({ cron, catchUp: 10 }, undefined, followers);
+      await service.runTo(50.5);
+      await service.stop(leader);
+      await service.runTo(52.9);
+      expect(service.ticks).toEqual([49]);
+      expect(service.messages('SCHEDULE_SKIPPED')).toEqual([...expected, ...expected]);
+      for (const { faults } of followers) expect(faults).toHaveLength(expected.length);
+      await service.runTo(115);
+      expect(followers.flatMap(({ faults }) => faults)).toEqual([]);
+    },
+  );
 
-  test('a definition that changes during a pause reports the runs that the pause held back', async () => {
+  test('changing the expression during a pause reports the runs that were missed during the pause', async () => {
     const service = await elected();
     const { leader } = service;
     const cancel = new AbortController();
@@ -100,7 +103,7 @@ describe.each(KINDS)('on %s', (kind) => {
     expect(leader.faults).toEqual([]);
   });
 
-  test('can be registered again while its node or group is still stopping, but only once', async () => {
+  test('a schedule can be registered again, but only once, while its node or group is still stopping', async () => {
     const service = await elected();
     const { leader } = service;
     const { process } = leader;
@@ -121,7 +124,7 @@ describe.each(KINDS)('on %s', (kind) => {
     expect(service.ticks.at(-1)).toBe(40);
   });
 
-  test('a changed definition reports the runs that the previous one was still due', async () => {
+  test('changing the expression after an outage reports the missed runs of the old expression', async () => {
     const service = await elected();
     service.add();
     await service.runTo(11);
@@ -135,7 +138,7 @@ describe.each(KINDS)('on %s', (kind) => {
   });
 
   describe('a run that fails', () => {
-    test('stays in the health of every node, through a failover, until a later run succeeds', async () => {
+    test('is a health fault on every node until a later run succeeds, even after a failover', async () => {
       const service = await elected();
       service.add(EVERY_MINUTE, ({ scheduledAt }) => scheduledAt.getTime() === START + 40_000 && fail());
       await service.runTo(42);
@@ -152,7 +155,7 @@ describe.each(KINDS)('on %s', (kind) => {
   });
 
   describe('an attempt that does not end', () => {
-    test('after its timeout is listed as hung and warned about every minute', async () => {
+    test('is listed as hung after its timeout, and causes a warning every minute', async () => {
       const service = await elected();
       const stuck = gate();
       service.add({ ...EVERY_MINUTE, timeoutMs: 500 }, () => service.starts.length === 1 && stuck.shut);
@@ -169,7 +172,7 @@ describe.each(KINDS)('on %s', (kind) => {
     });
 
     test.each(['resigns', 'aborts the schedule'])(
-      'is still listed and warned about after its node %s',
+      'remains a health fault and keeps causing warnings after its node %s',
       async (how) => {
         const service = await elected();
         const { leader } = service;
@@ -187,7 +190,7 @@ describe.each(KINDS)('on %s', (kind) => {
       },
     );
 
-    test('without a timeout is reported by the leader once the next run is overdue', async () => {
+    test('is reported by the leader once the next run is overdue, even without a timeout', async () => {
       const service = await elected();
       service.add({}, hang);
       await service.runTo(24);
@@ -199,7 +202,7 @@ describe.each(KINDS)('on %s', (kind) => {
       expect(service.leader.faults).toMatchObject(fault('retrying', iso(20)));
     });
 
-    test('is reported by a follower if it has passed to a leader that lacks the schedule', async () => {
+    test('is reported by a follower after a failover to a leader that lacks the schedule', async () => {
       const service = await elected();
       const { leader } = service;
       void leader.add(EVERY_MINUTE, hang);
@@ -212,7 +215,7 @@ describe.each(KINDS)('on %s', (kind) => {
     });
   });
 
-  describe('during a rolling deploy', () => {
+  describe('during a rolling deploy,', () => {
     /** Replaces the leader `count` times, four seconds apart, during a run of ten seconds. */
     async function deploy(count: number, options = {}, obeysSignal = true, serviceOptions = {}) {
       const service = await elected(serviceOptions);
@@ -267,13 +270,13 @@ describe.each(KINDS)('on %s', (kind) => {
       );
     });
 
-    test('an explicit maxAttempts limits the starts', async () => {
+    test('handovers count toward an explicit maxAttempts', async () => {
       const { service, attempts } = await deploy(5, { maxAttempts: 3 });
       expect(attempts).toEqual([1, 2, 3]);
       expect(service.messages('JOB_FAILED')).toEqual([expect.stringContaining('gave up')]);
     });
 
-    test('handovers count once the next run is due', async () => {
+    test('handovers use up attempts once the next run is due', async () => {
       const { service, attempts } = await deploy(17);
       expect(attempts).toHaveLength(16);
       expect(service.messages('JOB_FAILED')).toEqual([
@@ -282,7 +285,7 @@ describe.each(KINDS)('on %s', (kind) => {
       expect(service.ticks).toContain(100);
     });
 
-    test('crashes still count', async () => {
+    test('crashes use up attempts', async () => {
       const service = await elected();
       service.add(EVERY_MINUTE, hang);
       for (const seconds of [41, 49, 57]) {
@@ -297,7 +300,7 @@ describe.each(KINDS)('on %s', (kind) => {
   });
 
   describe('deleting the state', () => {
-    test('under a leader neither repeats nor loses a run', async () => {
+    test('neither repeats nor loses a run while the leader stays up', async () => {
       const service = await elected();
       service.add({ catchUp: 99 });
       for (const seconds of [10.1, 29.9]) {
@@ -314,7 +317,7 @@ describe.each(KINDS)('on %s', (kind) => {
       await service.world.advance(1_500);
     };
 
-    test('reports a run whose planned retry it drops', async () => {
+    test('reports a run that was waiting for a retry as skipped', async () => {
       const service = await elected();
       service.add(EVERY_MINUTE, (_, instance) => instance.work(3_000).then(fail));
       await service.runTo(43.5);
@@ -326,7 +329,7 @@ describe.each(KINDS)('on %s', (kind) => {
       expect([service.ticks, service.leader.faults.length]).toEqual([[40], 1]);
     });
 
-    test('reports a run that fails after its schedule was removed for good', async () => {
+    test('of an aborted schedule reports its last run as lost if that run then fails', async () => {
       const service = await elected();
       const cancel = new AbortController();
       service.add({ ...EVERY_MINUTE, signal: cancel.signal }, (_, instance) =>
@@ -341,7 +344,7 @@ describe.each(KINDS)('on %s', (kind) => {
     });
 
     test.each(['stop', 'kill'] as const)(
-      'keeps a run in progress, even for a restarted successor after a %s',
+      'during a run still lets a restarted node retry the run after a %s of the leader',
       async (end) => {
         const service = await elected();
         const job: Job = ({ signal }, instance) => instance.work(12_000, signal);
@@ -356,7 +359,7 @@ describe.each(KINDS)('on %s', (kind) => {
       },
     );
 
-    test('ends a pause like resume, even for runs from before the processes started', async () => {
+    test('ends a pause and catches up as resume does, even if every process has restarted since', async () => {
       const service = await elected();
       service.add();
       await service.runTo(11);
@@ -384,8 +387,8 @@ describe.each(KINDS)('on %s', (kind) => {
   });
 });
 
-describe.each(['groups', 'replicas'] as const)('on %s with a record', (kind) => {
-  test('a new schedule counts from its registration if the database is down', async () => {
+describe.each(['groups', 'replicas'] as const)('on %s with a record,', (kind) => {
+  test('a schedule registered during a database outage catches up from the time of its registration', async () => {
     const service = new Service(kind);
     service.isRecordDown = true;
     await service.add({ catchUp: 9 }).runTo(35);
@@ -409,7 +412,7 @@ describe.each(['groups', 'replicas'] as const)('on %s with a record', (kind) => 
   });
 
   test.each([0, 3_000])(
-    'two services that share it report each run that they lose (a run takes %i ms)',
+    'a service reports the runs that it loses to another service using the same record (a run takes %i ms)',
     async (ms) => {
       const billing = new Service(kind);
       const shipping = new Service(kind, { seed: 2, world: billing.world, record: billing.record });

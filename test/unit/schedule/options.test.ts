@@ -27,7 +27,7 @@ test.each(
     record: [{}, null],
     signal: [new AbortController()],
   }).flatMap(([option, values]) => values.map((value) => [option, value] as const)),
-)('rejects %s: %j before there is a leader', async (option, value) => {
+)('rejects the option %s: %j without waiting for a leader', async (option, value) => {
   const options = { [option]: value } as Partial<ScheduleOptions>;
   await expect(new ScheduleCluster([A, B, C]).add(options)).rejects.toMatchObject(badOption(option));
 });
@@ -40,7 +40,7 @@ test.each([
   ['0 0 L * *', '2023-11-30T00:00Z'],
   ['0 0 29 2 *', '2024-02-29T00:00Z'],
   ['@daily', '2023-11-15T00:00Z'],
-])('reads %j in UTC', (cron, next) => {
+])('computes the next run of %j in UTC by default', (cron, next) => {
   const cluster = new ScheduleCluster();
   void cluster.add({ cron });
   expect(cluster.node(A).metrics().schedules).toMatchObject([

@@ -4,6 +4,7 @@ import { FaultyRun } from '../../support/schedules/property.js';
 
 forbidUnhandledRejections();
 
-test.each([1, 2])('loses no tick and repeats no recorded success under the faults of seed %d', (seed) =>
-  new FaultyRun(seed).check(),
+test.each([1, 2])(
+  'a schedule loses no run and repeats no recorded success under random faults (seed %d)',
+  (seed) => new FaultyRun(seed).check(),
 );

@@ -10,7 +10,7 @@ import { World } from '../../support/virtual/time.js';
 
 forbidUnhandledRejections();
 
-/** A schedule with one attempt per run, a second before its first tick. */
+/** Registers a schedule with one attempt per run, and advances to one second before its first tick. */
 async function setUp(members = [A]) {
   const cluster = new ScheduleCluster(members, { registry: false });
   const record = new MemoryRecord();
@@ -24,7 +24,7 @@ test.each([
   ['is rejected', async () => false],
   ['fails', fail],
   ['hangs', hang],
-])('pauses, reports and recovers when every write %s', async (_, fault) => {
+])('starts no run and reports an error while every write %s, and then recovers', async (_, fault) => {
   const { cluster, swap } = await setUp();
   swap.mockImplementation(fault);
   await cluster.runTo(21);
@@ -54,7 +54,7 @@ test('does not count an attempt that a shutdown kept from starting', async () =>
   expect(cluster.attempts).toMatchObject([{ ip: cluster.leader.ip, attempt: 1 }]);
 });
 
-test('keeps recording after the stores were lost and fencing tokens fell', async () => {
+test('keeps running after the nodes lose their stores and restart with lower fencing tokens', async () => {
   const record = new MemoryRecord();
   const before = new ScheduleCluster([A], { stored: { term: 50, voteFor: null, promisedMs: 0 } });
   void before.add({ record, catchUp: 9 });
@@ -76,7 +76,7 @@ test.each([
   ['{"version":2,"schedules":{}}', 'STORE_TOO_NEW'],
   ['{"version":1,"schedules":{"report":{"version":2}}}', 'STORE_TOO_NEW'],
   ['{"version":1,"schedules":{"report":{"version":1,"cursorMs":"soon"}}}', 'STORE_CORRUPT'],
-])('reports and preserves a record that holds %s', async (value, code) => {
+])('reports an error and does not overwrite a record that contains: %s', async (value, code) => {
   const { cluster, record } = await setUp();
   record.value = value;
   await cluster.runTo(11);
@@ -123,7 +123,7 @@ test('lets groups with different leaders share a record and a schedule name', as
   });
 });
 
-test('runs on replicas, but not in the record that holds their lease', async () => {
+test('runs on replicas, but refuses to keep its state in the record that holds their lease', async () => {
   const world = new World();
   const lease = new MemoryRecord();
   const options = { name: 'report', cron: '*/20 * * * * *', record: new MemoryRecord() };

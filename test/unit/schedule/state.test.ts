@@ -55,7 +55,7 @@ test.each([
   );
 });
 
-test("tells a leader's write from an operator's change to it", () => {
+test('isSameWrite detects another write id, a pause and a changed run request', () => {
   const changes = [{}, { writeId: 'other' }, { pausedAtMs: 1 }, { requestedRunAtMs: undefined }];
   expect(changes.map((change) => isSameWrite(STATE, { ...STATE, ...change }))).toEqual([
     true,
@@ -68,13 +68,16 @@ test("tells a leader's write from an operator's change to it", () => {
 test.each([
   [3_599_999, 10],
   [3_600_000, 99],
-])('a definition that returns after %d ms counts from %d', (ms, firstSeenAtMs) => {
-  const replaced = withDefinition(STATE, 'new', 50, 2_000);
-  expect(withDefinition(replaced, 'old', 99, 2_000 + ms).definitions).toEqual([
-    { id: 'old', firstSeenAtMs, replacedAtMs: null },
-    { id: 'new', firstSeenAtMs: 50, replacedAtMs: 2_000 + ms },
-  ]);
-});
+])(
+  'a definition that is restored %d ms after its replacement has the first-seen time %d',
+  (ms, firstSeenAtMs) => {
+    const replaced = withDefinition(STATE, 'new', 50, 2_000);
+    expect(withDefinition(replaced, 'old', 99, 2_000 + ms).definitions).toEqual([
+      { id: 'old', firstSeenAtMs, replacedAtMs: null },
+      { id: 'new', firstSeenAtMs: 50, replacedAtMs: 2_000 + ms },
+    ]);
+  },
+);
 
 test.each([
   [{ result: 'succeeded' }, undefined],
@@ -83,7 +86,7 @@ test.each([
   [{ result: 'running' }, LOSS],
   [{ result: 'failed', retryAtMs: 2_000 }, LOSS],
   [{ result: 'failed' }, { ...LOSS, firstMs: 1_000, lastMs: 1_000 }],
-] as const)('a run with %j leaves the loss %j', (change, loss) => {
+] as const)('after a run with %j, the stored loss is %j', (change, loss) => {
   expect(withRun(STATE, { ...RUN, ...change }).loss).toEqual(loss);
 });
 
@@ -96,8 +99,18 @@ describe('the outcome of an attempt', () => {
     ['does not replace a later attempt', { attemptId: 'second' }, { result: 'failed' }, false],
     ['replaces a later attempt if it is a success', { attemptId: 'second' }, { result: 'succeeded' }, true],
     ['does not replace a manual run for the same time', { isManual: true }, { result: 'succeeded' }, false],
-    ['does not replace the verdict of a successor', { result: 'interrupted' }, { result: 'failed' }, false],
-    ['gives back an attempt that never started', { result: 'interrupted' }, { result: 'pending' }, true],
+    [
+      'does not replace the result that a successor has stored',
+      { result: 'interrupted' },
+      { result: 'failed' },
+      false,
+    ],
+    [
+      'replaces "interrupted" if the attempt never started',
+      { result: 'interrupted' },
+      { result: 'pending' },
+      true,
+    ],
   ])('%s', (_name, stored, change, isStored) => {
     const outcome = { ...RUN, ...change };
     expect(withOutcome({ ...STATE, run: { ...RUN, ...stored } }, outcome)?.run).toBe(

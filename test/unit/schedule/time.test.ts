@@ -12,18 +12,18 @@ import {
   START,
 } from '../../support/schedules/schedule-cluster.js';
 
-/** A node with so few timers that days of virtual time are cheap. */
-const quietLab = (): ScheduleCluster =>
+/** Returns a one-node cluster with very long timeouts, so that days of virtual time pass quickly. */
+const quietCluster = (): ScheduleCluster =>
   new ScheduleCluster([A], { leaderTimeoutMs: 12 * HOUR, heartbeatMs: 3 * HOUR });
 
-describe('missed runs', () => {
+describe('a schedule that misses runs', () => {
   test.each([
     [undefined, [40, 280, 340], 220],
     ['none', [40, 340], 280],
     [2, [40, 220, 280, 340], 160],
     [9, [40, 100, 160, 220, 280, 340], null],
   ] as const)(
-    'applies catchUp: %s after an outage, and reports the rest',
+    'makes up the runs that catchUp: %s allows after an outage, and reports the rest',
     async (catchUp, ticks, lastSkipped) => {
       const cluster = new ScheduleCluster();
       void cluster.add({ cron: '* * * * *', catchUp });
@@ -47,7 +47,7 @@ describe('missed runs', () => {
   });
 
   test.each(['none', 'latest'] as const)(
-    'runs every tick of a failover with catchUp: %s',
+    'makes up every run that was due during a failover, even with catchUp: %s',
     async (catchUp) => {
       const cluster = new ScheduleCluster([A, B, C], { leaderTimeoutMs: 3_000 });
       void cluster.add({ cron: EVERY_SECOND, catchUp });
@@ -58,7 +58,7 @@ describe('missed runs', () => {
     },
   );
 
-  test('treats ticks during a long run as missed instead of overlapping', async () => {
+  test('during a long run applies catchUp to them instead of overlapping', async () => {
     const cluster = new ScheduleCluster();
     void cluster.add({ cron: EVERY_SECOND }, (_, peer) => delay(peer, 3_100));
     await cluster.runTo(8);
@@ -67,8 +67,8 @@ describe('missed runs', () => {
   });
 });
 
-describe('changed definitions', () => {
-  test('has no runs from before a changed expression was deployed', async () => {
+describe('a schedule whose expression changes', () => {
+  test('does not catch up on times before the new expression was deployed', async () => {
     const cluster = new ScheduleCluster();
     void cluster.add({ cron: '0 3 1 1 *', catchUp: 500 });
     await cluster.runTo(12.5);
@@ -79,7 +79,7 @@ describe('changed definitions', () => {
   });
 
   test.each([
-    ['resumes an expression that returns during a deploy', 20_000, [10, 20, 30]],
+    ['catches up on the old expression if it is restored during the deploy', 20_000, [10, 20, 30]],
     ['treats a rollback on the next day as a new expression', DAY, [10]],
   ])('%s', async (_, awayMs, ticks) => {
     const cluster = new ScheduleCluster();
@@ -94,7 +94,7 @@ describe('changed definitions', () => {
     expect(cluster.ticks()).toEqual(ticks);
   });
 
-  test('never repeats a tick while old and new code take turns', async () => {
+  test('never repeats a run while leadership alternates between the old and new versions', async () => {
     const cluster = new ScheduleCluster([A, B]);
     const { leader, followers } = await cluster.elect();
     void cluster.add({ cron: '*/2 * * * * *', catchUp: 99 }, undefined, [leader]);
@@ -108,7 +108,7 @@ describe('changed definitions', () => {
   });
 });
 
-describe('clocks', () => {
+describe('a schedule', () => {
   test.each([
     ['30 2 * * *', '2024-03-31', ['01:00']],
     ['30 2 * * *', '2024-10-27', ['00:30']],
@@ -116,28 +116,31 @@ describe('clocks', () => {
     ['30 2,14 * * *', '2024-10-27', ['00:30']],
     ['30 * * * *', '2024-03-31', ['00:30', '01:30', '02:30']],
     ['30 * * * *', '2024-10-27', ['00:30', '01:30', '02:30']],
-  ])('runs %j across the daylight saving change of %s, live or catching up', async (cron, day, times) => {
-    for (const isLive of [true, false]) {
-      const cluster = quietLab();
-      const { host } = cluster.peer(A);
-      await cluster.elect();
-      host.stepWall(Date.parse(day) - host.wallNow());
-      void cluster.add({ cron, timeZone: 'Europe/Berlin', catchUp: 9 });
-      await cluster.advance(1);
-      if (!isLive) host.stall();
-      await cluster.advance(3 * HOUR);
-      host.resume();
-      await cluster.advance(1);
-      expect(cluster.attempts.map(({ scheduledAt }) => scheduledAt)).toEqual(
-        times.map((time) => new Date(`${day}T${time}Z`)),
-      );
-    }
-  });
+  ])(
+    'runs %j at the right times across the daylight saving change of %s, even when catching up',
+    async (cron, day, times) => {
+      for (const isLive of [true, false]) {
+        const cluster = quietCluster();
+        const { host } = cluster.peer(A);
+        await cluster.elect();
+        host.stepWall(Date.parse(day) - host.wallNow());
+        void cluster.add({ cron, timeZone: 'Europe/Berlin', catchUp: 9 });
+        await cluster.advance(1);
+        if (!isLive) host.stall();
+        await cluster.advance(3 * HOUR);
+        host.resume();
+        await cluster.advance(1);
+        expect(cluster.attempts.map(({ scheduledAt }) => scheduledAt)).toEqual(
+          times.map((time) => new Date(`${day}T${time}Z`)),
+        );
+      }
+    },
+  );
 
-  test("waits more than 24.8 days, and ignores the host's time zone", async () => {
+  test("can wait longer than the 24.8-day limit of setTimeout, and ignores the host's time zone", async () => {
     vi.stubEnv('TZ', 'Asia/Tokyo');
     cleanups.push(() => vi.unstubAllEnvs());
-    const cluster = quietLab();
+    const cluster = quietCluster();
     const setTimer = vi.spyOn(cluster.peer(A).host, 'setTimer');
     void cluster.add({ cron: '0 0 14 12 *' });
     await cluster.runTo(30 * 86_400);
@@ -145,7 +148,7 @@ describe('clocks', () => {
     expect(Math.max(...setTimer.mock.calls.map(([, ms]) => ms))).toBeLessThan(2 ** 31);
   });
 
-  test('notices a forward step within an election timeout', async () => {
+  test('notices within an election timeout that the clock has jumped forward', async () => {
     const cluster = new ScheduleCluster();
     void cluster.add({ cron: '0 3 * * *' });
     await cluster.runTo(2);
@@ -154,7 +157,7 @@ describe('clocks', () => {
     expect(cluster.attempts).toMatchObject([{ scheduledAt: new Date('2023-11-15T03:00Z') }]);
   });
 
-  test('neither repeats nor runs early after a backward step', async () => {
+  test('neither repeats a run nor runs early after the clock jumps back', async () => {
     const cluster = new ScheduleCluster();
     void cluster.add();
     await cluster.runTo(11);
@@ -200,7 +203,7 @@ describe('clocks', () => {
     expect(cluster.errorCodes).toEqual([]);
   });
 
-  test.each([-3, 3])('runs each tick once when the next leader is %d s off', async (skew) => {
+  test.each([-3, 3])('runs each tick once when the next leader has a clock offset of %d s', async (skew) => {
     const cluster = new ScheduleCluster([A, B]);
     void cluster.add({ cron: EVERY_SECOND, catchUp: 9 });
     const { leader, followers } = await cluster.elect();
