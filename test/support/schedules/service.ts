@@ -9,6 +9,7 @@ import {
   schedule,
 } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
+import { expect } from 'vitest';
 import { MemoryGroupStore } from '../../../src/host/group-store.js';
 import { SimRandom } from '../../../src/testing/sim/random.js';
 import { A, B, C, L, TIMING } from '../constants.js';
@@ -227,3 +228,18 @@ export class Service {
     return promise;
   }
 }
+
+/** Returns a service after five seconds of virtual time, when it has a leader. */
+export async function elected(kind: Kind, options = {}): Promise<Service> {
+  const service = new Service(kind, options);
+  await service.runTo(5);
+  return service;
+}
+
+/** This schedule is due at 40, 100 and 160 seconds of virtual time. */
+export const EVERY_MINUTE = { cron: '* * * * *' };
+
+/** Matches a list of health faults whose only entry is about `report` and contains `text`. */
+export const fault = (state: string, text: string) => [
+  { state, schedule: expect.stringContaining('report'), message: expect.stringContaining(text) },
+];

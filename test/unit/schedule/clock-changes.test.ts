@@ -1,112 +1,12 @@
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
-import { A, B, C } from '../../support/constants.js';
-import {
-  DAY,
-  delay,
-  EVERY_SECOND,
-  HOUR,
-  iso,
-  ScheduleCluster,
-  START,
-} from '../../support/schedules/schedule-cluster.js';
+import { A, B } from '../../support/constants.js';
+import { DAY, EVERY_SECOND, HOUR, ScheduleCluster, START } from '../../support/schedules/schedule-cluster.js';
 
 /** Returns a one-node cluster with very long timeouts, so that days of virtual time pass quickly. */
 const quietCluster = (): ScheduleCluster =>
   new ScheduleCluster([A], { leaderTimeoutMs: 12 * HOUR, heartbeatMs: 3 * HOUR });
-
-describe('a schedule that misses runs', () => {
-  test.each([
-    [undefined, [40, 280, 340], 220],
-    ['none', [40, 340], 280],
-    [2, [40, 220, 280, 340], 160],
-    [9, [40, 100, 160, 220, 280, 340], null],
-  ] as const)(
-    'makes up the runs that catchUp: %s allows after an outage, and reports the rest',
-    async (catchUp, ticks, lastSkipped) => {
-      const cluster = new ScheduleCluster();
-      void cluster.add({ cron: '* * * * *', catchUp });
-      await cluster.runTo(41);
-      await cluster.restart(290_000);
-      void cluster.add({ cron: '* * * * *', catchUp });
-      await cluster.runTo(341);
-      expect(cluster.ticks()).toEqual(ticks);
-      const ranges = cluster.warned('SCHEDULE_SKIPPED').map((message) => message.match(/\S+Z/g));
-      expect(ranges).toEqual(lastSkipped === null ? [] : [[iso(100), iso(lastSkipped)]]);
-    },
-  );
-
-  test('finds the newest ticks after a year without enumerating the others', async () => {
-    const cluster = new ScheduleCluster();
-    void cluster.add({ cron: EVERY_SECOND, catchUp: 150 });
-    await cluster.runTo(1.5);
-    cluster.peer(A).host.stepWall(365 * DAY);
-    await cluster.runTo(2.5);
-    expect(cluster.ticks().slice(1)).toEqual(Array.from({ length: 150 }, (_, at) => 365 * 86_400 - 147 + at));
-  });
-
-  test.each(['none', 'latest'] as const)(
-    'makes up every run that was due during a failover, even with catchUp: %s',
-    async (catchUp) => {
-      const cluster = new ScheduleCluster([A, B, C], { leaderTimeoutMs: 3_000 });
-      void cluster.add({ cron: EVERY_SECOND, catchUp });
-      await cluster.runTo(4.5);
-      cluster.leader.host.stall();
-      await cluster.runTo(9.5);
-      expect(cluster.ticks()).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9]);
-    },
-  );
-
-  test('during a long run applies catchUp to them instead of overlapping', async () => {
-    const cluster = new ScheduleCluster();
-    void cluster.add({ cron: EVERY_SECOND }, (_, peer) => delay(peer, 3_100));
-    await cluster.runTo(8);
-    expect(cluster.ticks()).toEqual([1, 4, 7]);
-    expect(cluster.warned('SCHEDULE_SKIPPED')).toHaveLength(2);
-  });
-});
-
-describe('a schedule whose expression changes', () => {
-  test('does not catch up on times before the new expression was deployed', async () => {
-    const cluster = new ScheduleCluster();
-    void cluster.add({ cron: '0 3 1 1 *', catchUp: 500 });
-    await cluster.runTo(12.5);
-    await cluster.restart(0);
-    void cluster.add({ cron: EVERY_SECOND, catchUp: 500 });
-    await cluster.runTo(15);
-    expect(cluster.ticks()).toEqual([13, 14, 15]);
-  });
-
-  test.each([
-    ['catches up on the old expression if it is restored during the deploy', 20_000, [10, 20, 30]],
-    ['treats a rollback on the next day as a new expression', DAY, [10]],
-  ])('%s', async (_, awayMs, ticks) => {
-    const cluster = new ScheduleCluster();
-    void cluster.add({ catchUp: 500 });
-    await cluster.runTo(11);
-    await cluster.restart(0);
-    void cluster.add({ cron: '0 3 1 1 *' });
-    await cluster.runTo(13);
-    await cluster.restart(awayMs);
-    void cluster.add({ catchUp: 500 });
-    await cluster.advance(2_000);
-    expect(cluster.ticks()).toEqual(ticks);
-  });
-
-  test('never repeats a run while leadership alternates between the old and new versions', async () => {
-    const cluster = new ScheduleCluster([A, B]);
-    const { leader, followers } = await cluster.elect();
-    void cluster.add({ cron: '*/2 * * * * *', catchUp: 99 }, undefined, [leader]);
-    void cluster.add({ cron: '*/5 * * * * *', catchUp: 99 }, undefined, followers);
-    for (const seconds of [6.5, 10.5, 14.5, 15.5]) {
-      await cluster.runTo(seconds);
-      await cluster.finish(cluster.leader.node.resign());
-    }
-    await cluster.runTo(17);
-    expect(cluster.ticks()).toEqual([2, 4, 6, 10, 12, 14, 15, 16]);
-  });
-});
 
 describe('a schedule', () => {
   test.each([

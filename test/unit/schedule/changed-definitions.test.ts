@@ -1,0 +1,147 @@
+import { describe, expect, test } from 'vitest';
+import { A, B } from '../../support/constants.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { DAY, EVERY_SECOND, iso, ScheduleCluster, START } from '../../support/schedules/schedule-cluster.js';
+import { EVERY_MINUTE, elected, FAILOVER_MS, fault, KINDS } from '../../support/schedules/service.js';
+
+forbidUnhandledRejections();
+
+describe.each(KINDS)('on %s,', (kind) => {
+  describe('a new schedule', () => {
+    test('is reported as overdue by the followers while the leader lacks it, and catches up after a handover', async () => {
+      const service = await elected(kind);
+      const { leader, followers } = service;
+      service.add({ catchUp: 2 }, undefined, followers);
+      await service.runTo(10 + FAILOVER_MS / 1_000);
+      expect(service.codes).toEqual([]);
+      await service.runTo(35);
+      expect(service.codes).toEqual(['SCHEDULE_OVERDUE', 'SCHEDULE_OVERDUE']);
+      expect(followers[0].faults).toMatchObject(
+        fault('retrying', `${iso(10)}; the leader lacks this schedule`),
+      );
+      expect(followers[0].status.nextRunAtMs).toBe(START + 10_000);
+      await service.stop(leader);
+      await service.runTo(39);
+      expect(service.ticks).toEqual([20, 30]);
+      for (const { faults } of followers)
+        expect(faults).toMatchObject(fault('failed', `skipped the run for ${iso(10)}`));
+      await service.runTo(42);
+      expect(followers.flatMap(({ faults }) => faults)).toEqual([]);
+    });
+
+    test('reports its first run as skipped if the leader registers the schedule after that run was due', async () => {
+      const service = await elected(kind);
+      const { leader, followers } = service;
+      service.add(EVERY_MINUTE, undefined, [followers[0]]);
+      await service.runTo(41);
+      service.add(EVERY_MINUTE, undefined, [leader]);
+      await service.runTo(60);
+      expect(service.messages('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining(`run for ${iso(40)};`)]);
+      expect(followers[0].faults).toMatchObject(fault('failed', iso(40)));
+      await service.runTo(102);
+      expect([service.ticks, followers[0].faults]).toEqual([[100], []]);
+    });
+
+    test('reports nothing while there is no leader, and sets no timer on a stopped node', async () => {
+      const service = await elected(kind);
+      const { leader, followers } = service.add();
+      await service.finish(followers[1].process.stop());
+      void followers[1].add({ record: undefined }).catch(() => {});
+      await service.runTo(6);
+      expect(followers[1].clock.timers).toBe(0);
+      service.kill(leader);
+      await service.runTo(30);
+      expect(service.codes).toEqual([]);
+    });
+  });
+
+  test.each([
+    ['7,9 * * * * *', [expect.stringContaining(`run for ${iso(47)};`)]],
+    ['9,13 * * * * *', []],
+  ])(
+    'changing the expression to %s reports an added run as skipped only if it precedes the last run',
+    async (cron, expected) => {
+      const service = await elected(kind);
+      const { leader, followers } = service;
+      void leader.add({ cron: '9 * * * * *' });
+      service.add({ cron, catchUp: 10 }, undefined, followers);
+      await service.runTo(50.5);
+      await service.stop(leader);
+      await service.runTo(52.9);
+      expect(service.ticks).toEqual([49]);
+      expect(service.messages('SCHEDULE_SKIPPED')).toEqual([...expected, ...expected]);
+      for (const { faults } of followers) expect(faults).toHaveLength(expected.length);
+      await service.runTo(115);
+      expect(followers.flatMap(({ faults }) => faults)).toEqual([]);
+    },
+  );
+
+  test('changing the expression during a pause reports the runs that were missed during the pause', async () => {
+    const service = await elected(kind);
+    const { leader } = service;
+    const cancel = new AbortController();
+    void leader.add({ ...EVERY_MINUTE, signal: cancel.signal });
+    await service.runTo(20);
+    await service.finish(leader.control.pause());
+    await service.runTo(50);
+    cancel.abort();
+    void leader.add({ cron: '0 0 1 1 *' });
+    await service.runTo(55);
+    expect(service.messages('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining(iso(40))]);
+    expect(leader.faults).toEqual([]);
+  });
+
+  test('changing the expression after an outage reports the missed runs of the old expression', async () => {
+    const service = await elected(kind);
+    service.add();
+    await service.runTo(11);
+    for (const instance of service.instances) service.kill(instance);
+    await service.runTo(31);
+    for (const ip of ['a:1', 'b:1', 'c:1']) void service.launch(ip).add(EVERY_MINUTE);
+    await service.runTo(39);
+    expect(service.messages('SCHEDULE_SKIPPED')).toEqual([
+      expect.stringContaining(`${iso(20)} through ${iso(30)}`),
+    ]);
+  });
+});
+
+describe('a schedule whose expression changes', () => {
+  test('does not catch up on times before the new expression was deployed', async () => {
+    const cluster = new ScheduleCluster();
+    void cluster.add({ cron: '0 3 1 1 *', catchUp: 500 });
+    await cluster.runTo(12.5);
+    await cluster.restart(0);
+    void cluster.add({ cron: EVERY_SECOND, catchUp: 500 });
+    await cluster.runTo(15);
+    expect(cluster.ticks()).toEqual([13, 14, 15]);
+  });
+
+  test.each([
+    ['catches up on the old expression if it is restored during the deploy', 20_000, [10, 20, 30]],
+    ['treats a rollback on the next day as a new expression', DAY, [10]],
+  ])('%s', async (_, awayMs, ticks) => {
+    const cluster = new ScheduleCluster();
+    void cluster.add({ catchUp: 500 });
+    await cluster.runTo(11);
+    await cluster.restart(0);
+    void cluster.add({ cron: '0 3 1 1 *' });
+    await cluster.runTo(13);
+    await cluster.restart(awayMs);
+    void cluster.add({ catchUp: 500 });
+    await cluster.advance(2_000);
+    expect(cluster.ticks()).toEqual(ticks);
+  });
+
+  test('never repeats a run while leadership alternates between the old and new versions', async () => {
+    const cluster = new ScheduleCluster([A, B]);
+    const { leader, followers } = await cluster.elect();
+    void cluster.add({ cron: '*/2 * * * * *', catchUp: 99 }, undefined, [leader]);
+    void cluster.add({ cron: '*/5 * * * * *', catchUp: 99 }, undefined, followers);
+    for (const seconds of [6.5, 10.5, 14.5, 15.5]) {
+      await cluster.runTo(seconds);
+      await cluster.finish(cluster.leader.node.resign());
+    }
+    await cluster.runTo(17);
+    expect(cluster.ticks()).toEqual([2, 4, 6, 10, 12, 14, 15, 16]);
+  });
+});
