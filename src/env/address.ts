@@ -13,7 +13,7 @@ export function withoutScheme(address: string): string {
 
 /** @throws RaftError `BAD_OPTION` naming `name` */
 export function toEndpoint(name: string, address: string): Endpoint {
-  // An unexpanded $VARIABLE or etcd's name=host:port would otherwise pass as a host that never resolves.
+  // Reject `$` and `=`. An unexpanded $VARIABLE or etcd's name=host:port syntax would otherwise pass as a host that never resolves.
   const endpoint = /[$=]/.test(address) ? null : parseEndpoint(address);
   checkOption(name, endpoint !== null, 'host:port, such as billing-0:7001', address);
   return endpoint as Endpoint;
@@ -60,7 +60,7 @@ function onThisMachine(members: readonly string[], env: Environment): readonly s
   return members.filter((member) => isLoopback(hostOf(member)) || ips.includes(hostOf(member)));
 }
 
-/** Either name may be fully qualified: the pod `billing-1` is the member `billing-1.billing:7001`, but not `billing-10:7001`. */
+/** Returns the members on the host `name`. Either `name` or a member's host may be fully qualified: the pod `billing-1` is the member `billing-1.billing:7001`, but not `billing-10:7001`. */
 function onHost(members: readonly string[], name: string): readonly string[] {
   const own = `${nodeIdKey(name)}.`;
   return members.filter((member) => {

@@ -19,7 +19,7 @@ export class EnvNode extends RaftNode {
   readonly #warnings: RaftWarning[];
   readonly #clock: Clock;
   readonly #wait: Wait | null;
-  /** Lets a waiting `start` notice that `stop` was called. */
+  /** Counts the calls of `stop`, so that a waiting `start` can notice them. */
   #stops = 0;
 
   constructor({ options, warnings }: Settings, wait: Wait | null) {

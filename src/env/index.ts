@@ -39,7 +39,7 @@ export function fromEnv(options: EnvOptions = {}): RaftNode {
     return new EnvNode({ ...settings, warnings: [...ignored, ...settings.warnings] }, wait);
   } catch (error) {
     if (!(error instanceof RaftError) || ignored.length === 0) throw error;
-    // An ignored variable is the likely cause, and there is no node to emit its warning.
+    // Add the warnings to the error, because an ignored variable is the likely cause and there is no node to emit them.
     const notes = ignored.map(({ message }) => message).join('; ');
     throw new RaftError(error.code, `${error.message}. Note: ${notes}`, { cause: error.cause });
   }

@@ -1,4 +1,4 @@
-// Detects values that an env file passed on more literally than their author meant. They are still used as written: correcting a secret
+// Detects common mistakes in env files, such as leftover quotes and unexpanded variables. The values are still used as written: correcting a secret
 // would split a cluster during its upgrade, and correcting a path would orphan the store.
 import { resolve, sep } from 'node:path';
 import type { RaftWarning } from '../runtime/health/warnings.js';
@@ -49,7 +49,7 @@ export function secretWarnings(name: string, secrets: readonly string[]): readon
 export function dataDirectoryWarnings(directory: string): readonly RaftWarning[] {
   const path = resolve(directory);
   const cause = findMistake(PATH_MISTAKES, directory);
-  // The standalone server of Next.js changes into its build output.
+  // The standalone server of Next.js changes its working directory to `.next`, so a relative path ends up in the build output.
   if (cause === undefined && !path.split(sep).includes('.next')) return [];
   const problem =
     cause === undefined

@@ -23,9 +23,9 @@ export function unquote(text: string): string {
  * @throws RaftError `BAD_OPTION`
  */
 export function parseMembers(name: string, text: string): readonly (string | Member)[] {
-  // Most env files do not interpret escapes such as \n.
+  // Treat a literal \n, \r or \t as a separator, because most env files do not interpret escapes.
   const list = unquote(text).replace(/\\[nrt]/g, ' ');
-  // An IPv6 address also starts with a bracket, but ends with its port.
+  // Strip the brackets of an array. An IPv6 address also starts with a bracket, but does not match because it ends with its port.
   if (!list.includes('{')) return list.replace(/^\[(.*)\],?$/s, '$1').match(/[^\s,;"'“”‘’\\]+/g) ?? [];
   const members = parseJson(list.replace(/,(?=\s*(?:[\]}]|$))/g, ''));
   const expected = 'a comma-separated list or a JSON array';
@@ -50,7 +50,7 @@ export function idOf(member: string | Member): string {
  */
 export function parseDuration(name: string, text: string, minMs: number): number {
   const plain = unquote(text).replace(/[_, ](?=\d{3}(?!\d))/g, '');
-  // In many locales, 10.000 means ten thousand.
+  // Reject a value such as 10.000, which means ten thousand in many locales.
   checkOption(
     name,
     !/^\d{1,3}\.\d{3}\s*(ms)?$/i.test(plain),

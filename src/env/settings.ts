@@ -31,7 +31,7 @@ const SINGLE_NODE: RaftWarning = {
   message: 'RAFTBEAT_MEMBERS is not set; running as a single node, which is always the leader',
 };
 
-/** A variable is not read if an option overrides it. @throws RaftError `BAD_OPTION` naming the variable */
+/** Combines the environment with the options. A variable is not read if an option overrides it. @throws RaftError `BAD_OPTION` naming the variable */
 export function readSettings(env: Environment, envOptions: EnvOptions): Settings {
   const { http, ...given } = envOptions;
   const members = given.members ?? readMembers(env, Boolean(given.registry));

@@ -48,7 +48,11 @@ export function newTransport(
   return { transport, warnings };
 }
 
-/** @param endpoints where the members are, or null if only `address` knows */
+/**
+ * Throws if the node may be reachable beyond loopback without a secret or mutual TLS.
+ *
+ * @param endpoints the members' addresses, or null if `http.address` resolves them
+ */
 function requireAuthentication(
   { secret, tls, server, bind }: HttpTransportOptions,
   endpoints: readonly Endpoint[] | null,
@@ -67,7 +71,7 @@ function requireAuthentication(
   );
 }
 
-/** A rotation sets `RAFTBEAT_SECRETS`, which an application that builds its own transport probably does not read. */
+/** Warns if `RAFTBEAT_SECRETS` is set although the application created its own transport, which would probably miss the secret rotation. */
 export function ownTransportWarnings(env: Environment): readonly RaftWarning[] {
   if (!secretVariables(env).includes('RAFTBEAT_SECRETS')) return [];
   const message =

@@ -21,7 +21,7 @@ export function readVariable(
   env: Environment,
   name: `RAFTBEAT_${(typeof NAMES)[number]}`,
 ): string | undefined {
-  // Without its members every node would lead. Honoring another marked variable could move the store or change the secret.
+  // Only RAFTBEAT_MEMBERS is read despite a byte order mark, because every node would be a leader without it. Doing so for other variables could move the store or change the secret.
   const marked = name === 'RAFTBEAT_MEMBERS' ? markedVariables(env).get(name) : undefined;
   return unquote((marked ?? env[name] ?? '').replace(/,\s*$/, '')) || undefined;
 }

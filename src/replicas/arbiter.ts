@@ -23,8 +23,8 @@ interface Write {
 }
 
 /**
- * Plays the second member of a replica's two-node cluster, from a start to the next stop. Every quorum includes it, and it answers from
- * the shared record, so the quorums of all replicas intersect.
+ * Acts as the second member of a replica's two-node cluster. Each `start()` of the replica creates a new arbiter. Every quorum includes
+ * the arbiter, and every arbiter answers from the same shared record, so the quorums of all replicas intersect.
  *
  * ```text
  * node -> arbiter                          arbiter -> node
@@ -37,12 +37,12 @@ export class Arbiter {
   readonly lease: RecordLease;
   readonly #options: ArbiterOptions;
   readonly #receive: Receive;
-  /** Only the newest write waits, so a slow database cannot build up a queue. */
+  /** The next write to make. A newer write replaces it, so that a slow database cannot build up a queue. */
   #waiting: Write | null = null;
   #failure: { readonly reason: string; readonly isWrite: boolean } | null = null;
   #forwarded: LeaseEntry | null = null;
   #heartbeatTerm = -1;
-  /** The term of a vote request, until its first heartbeat is acknowledged. No job has started in that term. */
+  /** The term that the node asked to acquire, until the first heartbeat of that term is acknowledged. No job has started in that term. */
   #unusedTerm: number | null = null;
   #isStopped = false;
   #loop: Promise<void> = Promise.resolve();
@@ -74,7 +74,7 @@ export class Arbiter {
     if (request.type !== 'vote' && request.type !== 'beat' && request.type !== 'transfer') return reply;
     const { ip, term } = request.peer;
     if (request.type === 'vote') {
-      // The node's own timer starts no election: only the arbiter knows when the entry expires.
+      // Denying every pre-vote keeps the node's own timer from starting an election. Only the arbiter knows when the entry expires.
       if (request.preVote === true) return { ...reply, granted: false, round: request.round };
       const granted = await this.#enqueue('acquire', term, signal);
       return { ...reply, term, granted, voteFor: granted ? ip : null };
@@ -82,7 +82,8 @@ export class Arbiter {
     if (!(await this.#enqueue(request.type === 'beat' ? 'renew' : 'release', term, signal)))
       throw new RaftError('UNREACHABLE', this.problem ?? 'the shared record was not updated');
     if (request.type !== 'beat') return reply;
-    // The arbiter stands for all other replicas, so their job counts as failed until one of them asks for a turn.
+    // The arbiter replies on behalf of all other replicas. It reports their jobs as failed until one of them asks to take over,
+    // so that a leader whose job is failing does not hand over to a replica that would fail too.
     return {
       ...reply,
       term,
@@ -99,7 +100,7 @@ export class Arbiter {
     this.#wake();
     const term = this.#unusedTerm;
     if (term !== null) {
-      // The node does not know that it has won, so it sends no transfer. The other replicas would wait for a full timeout.
+      // The node may hold the entry without knowing it, and then sends no transfer. Release the entry here, or the other replicas would wait for a full timeout.
       await this.#loop;
       await this.lease.release(term).catch(() => {});
     }
@@ -117,14 +118,14 @@ export class Arbiter {
   /** Makes all calls to the record, one at a time. */
   async #run(): Promise<void> {
     const { clock, timing } = this.#options;
-    // A released lease is taken at once.
+    // If the lease is already free, poll without delay, which starts an election.
     let calledAt = this.lease.isExpired ? -Infinity : clock.now();
     // Let `start()` resolve before the first event.
     await this.#sleep(0);
     while (!this.#isStopped) {
       this.#forwardChange();
       const { entry, expiresAt, ownTerm } = this.lease;
-      // A candidate renews as soon as it knows that it has won.
+      // Poll faster while the entry is a candidate's, because the candidate will renew it as soon as it learns that it has won.
       const intervalMs = timing.heartbeatMs / (entry?.candidate === true && expiresAt > calledAt ? 5 : 1);
       // A holder does not poll, because its renewals already reveal any change.
       const pollMs = ownTerm !== null && expiresAt > calledAt ? Infinity : intervalMs;
@@ -147,15 +148,16 @@ export class Arbiter {
     } catch (error) {
       return this.#onFailure(error, false);
     }
-    // A read-only standby answers reads, so a failed write counts until some replica has written in time.
+    // A successful read does not clear a write failure, because a read-only standby also answers reads. The failure is cleared once
+    // the read shows a new entry that is not merely a candidate's.
     const { entry } = this.lease;
     if (this.#failure?.isWrite === false || (entry !== this.#forwarded && entry?.candidate !== true))
       this.#failure = null;
     if (this.#isStopped) return;
-    // A failed request is repeated after the next read.
+    // If the request for a turn fails, the next poll repeats it.
     if (!this.lease.isExpired) return this.lease.requestTurn().catch(() => {});
     this.#forwardChange();
-    // The time of day keeps fencing tokens increasing if the record is lost.
+    // The term is raised to the Unix time, so that fencing tokens keep increasing even if the record is lost.
     const peer = this.#sendHeartbeat(Math.floor(this.#options.clock.wallNow()));
     await this.#receive({ type: 'transfer', peer }, ARBITER_ID);
   }
@@ -182,7 +184,7 @@ export class Arbiter {
     this.#watchExpiry();
   }
 
-  /** Uses a separate timer, because the loop may be stuck in a call when the entry expires. */
+  /** Calls `onChange` now, and again when the other holder's entry expires. This needs its own timer, because the loop may be stuck in a call at that time. */
   #watchExpiry(): void {
     const { clock, onChange } = this.#options;
     this.#cancelExpiry();
@@ -193,7 +195,7 @@ export class Arbiter {
     onChange();
   }
 
-  /** Makes the node a follower. It would reject a term below its own, or one in which it was the leader. */
+  /** Makes the node a follower. The heartbeat's term is chosen so that the node accepts it: the node rejects a lower term, and a term in which it was the leader. */
   #sendHeartbeat(minTerm = 0): PeerSnapshot {
     const nodeTerm = this.#options.node().term;
     const acceptable = nodeTerm > this.#heartbeatTerm ? nodeTerm + 1 : this.#heartbeatTerm;
@@ -203,7 +205,7 @@ export class Arbiter {
     return peer;
   }
 
-  /** Warns once per outage. `NO_LEADER` repeats the latest reason while it lasts. */
+  /** Warns once per outage. While the outage lasts, the `NO_LEADER` warning reports the latest reason. */
   #onFailure(error: unknown, isWrite: boolean): void {
     const isNew = this.#failure === null && !this.#isStopped;
     this.#failure = { reason: reasonOf(error), isWrite };

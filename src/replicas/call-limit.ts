@@ -1,4 +1,4 @@
-/** Bounds the number of calls in flight. The others wait in order. */
+/** Limits the number of concurrent calls. Further calls wait in a first-in, first-out queue. */
 export class CallLimit {
   #free: number;
   readonly #waiting = new Set<() => void>();

@@ -1,7 +1,7 @@
 import { describeDelay, describeJobFaults, stoppedHealth } from '../runtime/health/health.js';
 import type { Health, RaftMetrics } from '../wire/metrics-reply.js';
 
-/** Restates the node's health in terms of the record. `problem` is why the record cannot be used, if there is a reason. */
+/** Restates the node's health in terms of the record. `problem` says why the record cannot be used, and is null while the record works. */
 export function replicaHealth(
   { ip, isRunning, leader, health }: RaftMetrics,
   problem: string | null,
@@ -14,6 +14,6 @@ export function replicaHealth(
     ...describeDelay([{ ip, ...health }]),
     ...describeJobFaults(health.jobFaults),
   ].join('. ');
-  // Replicas do not know each other, so there are no votes to count.
+  // The quorum fields are empty, because replicas do not know about each other.
   return { ...health, ok: detail === null, text, failuresTolerated: null, missing: [], nonVoting: [] };
 }

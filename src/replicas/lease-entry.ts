@@ -1,15 +1,15 @@
 import { RaftError, shortText } from '../core/errors.js';
 import { MAX_MS } from '../core/timing.js';
 
-/** Readers ignore unknown fields, so this changes only when older replicas must not take part. */
+/** The version of the entry's format. Readers ignore unknown fields, so raise it only to lock older replicas out of the election. */
 const FORMAT = 1;
 const KIND = 'raftbeat-lease';
 
 /** The content of a record that replicas use for their election. */
 export interface LeaseEntry {
-  /** `vacant` replaces a missing record, whose holder is unknown. */
+  /** A replica writes `vacant` when it finds the record missing, because an unknown replica may still hold the lease. */
   readonly state: 'held' | 'released' | 'vacant';
-  /** A random id that the writer drew at its start. */
+  /** A random id that the writing replica generated when it started. */
   readonly writer: string;
   /** Counts the writer's swaps, so that no value is written twice. */
   readonly sequence: number;
@@ -17,9 +17,9 @@ export interface LeaseEntry {
   readonly term: number;
   /** How long the entry must stay unchanged before another replica may replace it. */
   readonly timeoutMs: number;
-  /** Set on the write that acquires the lease. Its writer leads only once it has renewed. */
+  /** Set on the write that acquires the lease. The writer becomes the leader only after it has renewed the entry. */
   readonly candidate?: true;
-  /** `offered`: the holder's job keeps failing. `requested`: a replica on which it has not failed asks for a turn. */
+  /** The holder writes `offered` while its job keeps failing. A replica on which the job has not failed writes `requested` to take over. */
   readonly turn?: 'offered' | 'requested';
 }
 
@@ -27,7 +27,7 @@ export function encodeEntry(entry: LeaseEntry): string {
   return JSON.stringify({ kind: KIND, format: FORMAT, ...entry });
 }
 
-/** @throws RaftError `STORE_MISMATCH`, `STORE_TOO_NEW` or `STORE_CORRUPT`. Such a value is never overwritten */
+/** @throws RaftError `STORE_MISMATCH`, `STORE_TOO_NEW` or `STORE_CORRUPT`. A replica never overwrites a value that it cannot decode */
 export function decodeEntry(value: string): LeaseEntry {
   const { kind, format, ...entry } = parse(value);
   if (kind !== KIND)

@@ -26,16 +26,16 @@ interface ServerError {
   readonly keyPattern?: object;
 }
 
-// These override the settings of the client and the collection.
-/** A failover can undo a write that fewer members have. */
+// The following options override the settings of the client and the collection.
+/** A failover can undo a write that has not reached a majority of the replica set. */
 const MAJORITY_WRITE = { writeConcern: { w: 'majority' } };
 const PRIMARY_READ = { readPreference: 'primary', readConcern: { level: 'majority' } };
-/** A collection's own collation may treat different values as equal. */
+/** Compares values byte by byte. A collection's own collation may treat different values as equal. */
 const EXACT_MATCH = { collation: { locale: 'simple' } };
 const PLAIN_REPLY = { raw: false, promoteValues: true };
 
 const DUPLICATE_KEY = 11_000;
-/** Unauthorized, AuthenticationFailed, DocumentValidationFailure, and a duplicate in an index other than `_id`. */
+/** The error codes that retrying cannot fix: Unauthorized, AuthenticationFailed, DocumentValidationFailure, and a duplicate key in an index other than `_id`. */
 const MISCONFIGURED: readonly unknown[] = [13, 18, 121, DUPLICATE_KEY];
 
 const CLIENT_CLOSED =
@@ -48,13 +48,13 @@ const NOT_A_COLLECTION =
 
 /**
  * Returns a record stored in the document `{ _id: name, value }`, which is created on first use. Writes wait for a majority, and reads go
- * to the primary, whatever the client's settings. Calls use the client's connection pool, so a full pool can depose the leader.
+ * to the primary, whatever the client's settings. Calls use the client's connection pool, so the leader can lose its lease if the pool is exhausted.
  *
- * @param name each election needs its own name, and so do the schedules of each service
+ * @param name the document's `_id`. Each election needs its own name, and so do the schedules of each service
  * @throws RaftError `BAD_OPTION`
  */
 export function inMongo(collection: MongoCollection, name: string): SharedRecord {
-  // A Mongoose model has these methods too, but is a function. The value is not shown, because it contains the password.
+  // The `typeof` check rejects a Mongoose model, which has the same methods but is a function. The error omits the value, which may contain the password.
   if (typeof collection !== 'object' || !hasMethods(collection, 'findOne', 'insertOne', 'updateOne'))
     throw new RaftError('BAD_OPTION', NOT_A_COLLECTION);
   checkOption('name', typeof name === 'string' && name !== '', 'a non-empty string', name);
@@ -72,14 +72,14 @@ export function inMongo(collection: MongoCollection, name: string): SharedRecord
 }
 
 /**
- * The driver cannot set a connection aside, but a replica's first read can check that it may update. Otherwise it would find out only when
- * it tries to lead.
+ * Wraps the record so that its first read also checks the privilege to update. Otherwise a replica would notice a missing privilege only
+ * when it tries to become the leader. The wrapper has no connection of its own, because the driver cannot reserve one.
  */
 function checkingAccess(record: SharedRecord): DedicatedRecord {
   let isChecked = false;
   return {
     async read(options) {
-      // This changes nothing, whatever the value is.
+      // This swap needs the privilege to update, but never changes the document.
       if (!isChecked) await record.swap('', '', options);
       isChecked = true;
       return record.read(options);
@@ -89,7 +89,7 @@ function checkingAccess(record: SharedRecord): DedicatedRecord {
   };
 }
 
-/** It uses the collection's collation, which is that of the `_id` index, to find a document that would block the insert. */
+/** Reads with the collection's own collation, as the `_id` index does, so that it also finds a differently spelled `_id` that would block the insert. */
 async function read(documents: Collection, _id: string, common: object): Promise<string | null> {
   const document = await documents.findOne({ _id }, { ...common, ...PRIMARY_READ });
   if (document === null) return null;
@@ -128,8 +128,8 @@ async function update(
 }
 
 /**
- * The driver cannot abort a write, so the limits make the server give up and the driver close a silent connection. `timeoutMS` would do
- * both, but can crash the process in drivers 6.11 to 6.14.
+ * Runs one driver call with time limits, because the driver cannot abort a write. `maxTimeMS` makes the server give up, and `socketTimeoutMS`
+ * makes the driver close an unresponsive connection. `timeoutMS` would do both, but can crash the process in drivers 6.11 to 6.14.
  */
 async function call<T>(
   { signal, timeoutMs }: RecordCallOptions,

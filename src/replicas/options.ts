@@ -36,7 +36,7 @@ const KEYS: readonly string[] = [
 
 const MAX_LABEL_LENGTH = 1_000;
 
-/** Validates the options that a node does not have, and applies the default label. @throws RaftError `BAD_OPTION` */
+/** Validates the options that are specific to a replica, and applies the default label. @throws RaftError `BAD_OPTION` */
 export function resolveReplicaOptions(
   options: WithAnyLogger<ReplicaOptions>,
 ): WithAnyLogger<ReplicaOptions> & { readonly label: string } {

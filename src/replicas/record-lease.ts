@@ -12,32 +12,32 @@ export interface LeaseOptions {
   readonly timing: Timing;
   readonly clock: Clock;
   readonly warn: (warning: RaftWarning) => void;
-  /** Whether a job with `retry` has failed on this replica, and has not run well since. */
+  /** Whether a job with `retry` has failed on this replica and has not recovered yet. */
   readonly hasFailedJob: () => boolean;
 }
 
 type Change = Pick<LeaseEntry, 'state' | 'term' | 'candidate'>;
 
 /**
- * One replica's view of the record from a start to the next stop, and the rules for changing it (protocol, section 6). Calls must not
- * overlap. A call that rejects leaves the view as it was; if its swap took effect, the next mismatch reveals that.
+ * Holds a running replica's view of the record, and implements the rules for changing the record (protocol, section 6). Calls must not
+ * overlap. A call that rejects leaves the view unchanged. If its swap took effect anyway, the next swap fails and the record is read again.
  */
 export class RecordLease {
   /** The last entry read or written. */
   entry: LeaseEntry | null = null;
-  /** When that entry may be replaced, on the local monotonic clock. */
+  /** When `entry` may be replaced, on the local monotonic clock. */
   expiresAt: number = Infinity;
-  /** The highest term seen. It exceeds the entry's term after a restore. */
+  /** The highest term seen. It can exceed the entry's term after the database is restored from a backup. */
   highestTerm = 0;
-  /** Not derived from the label: two workers with one label would each treat the other's entry as their own. */
+  /** The id is random. If it were derived from the label, two workers with the same label would each treat the other's entry as their own. */
   readonly #id: string = crypto.randomUUID();
   readonly #options: LeaseOptions;
   readonly #dedicated: DedicatedRecord | undefined;
   #value: string | null = null;
-  /** The term of the last entry seen whose holder is known to have led. */
+  /** The term of the last entry that showed an actual leader, as opposed to a candidate or a vacancy. */
   #ledTerm: number | null = null;
   #sequence = 0;
-  /** The latest term in which another replica asked this one for a turn. */
+  /** The latest term in which another replica asked to take over from this replica. */
   #requestedTerm: number | null = null;
   #currentCall: AbortController | null = null;
   #isClosed = false;
@@ -56,7 +56,7 @@ export class RecordLease {
     return this.entry?.state === 'held' && this.entry.writer === this.#id ? this.entry.term : null;
   }
 
-  /** The unexpired entry of another replica, or null. A candidate may never learn that its write succeeded, so it does not count. */
+  /** The unexpired entry of another replica, or null. A candidate's entry does not count, because the candidate may never learn that its write succeeded. */
   get otherHolder(): LeaseEntry | null {
     const isLeading = this.entry?.state === 'held' && this.entry.candidate !== true;
     return isLeading && this.ownTerm === null && !this.isExpired ? this.entry : null;
@@ -67,7 +67,7 @@ export class RecordLease {
     return this.#requestedTerm !== null && this.#requestedTerm === this.ownTerm;
   }
 
-  /** Accepts the offer of a holder whose job keeps failing. The entry stays the holder's, which only has to repeat one swap. */
+  /** Asks to take over from a holder whose job keeps failing. The holder keeps the lease, and merely has to retry its next swap. */
   async requestTurn(): Promise<void> {
     const holder = this.otherHolder;
     if (holder?.turn === 'offered' && !this.#options.hasFailedJob())
@@ -77,8 +77,8 @@ export class RecordLease {
   /** Reads the record, and creates it if it is missing. */
   async refresh(): Promise<void> {
     if (await this.#read()) return;
-    // The record may have been deleted under a leader. Waiting on the missing value would not prove that its lease has ended:
-    // a record can be created and deleted again between two reads. A unique value cannot come back.
+    // The record may have been deleted while a leader held the lease, so write a unique `vacant` entry and wait for that to expire.
+    // Seeing no record for a whole timeout would prove nothing: a record can be created and deleted again between two reads.
     const timeoutMs = Math.max(this.#options.timing.leaderTimeoutMs, this.entry?.timeoutMs ?? 0);
     if (!(await this.#swap(null, { state: 'vacant', term: this.highestTerm, timeoutMs }))) await this.#read();
   }
@@ -95,7 +95,7 @@ export class RecordLease {
     return this.#writeIf(() => this.ownTerm === term, { state: 'held', term });
   }
 
-  /** Keeps the term in the record, which a deletion would lose. */
+  /** Marks the entry as released. Deleting the record instead would lose the term. */
   release(term: number): Promise<boolean> {
     return this.#writeIf(() => this.ownTerm === term, { state: 'released', term });
   }
@@ -132,14 +132,14 @@ export class RecordLease {
   async #store(expected: string | null, entry: LeaseEntry): Promise<boolean> {
     const next = encodeEntry(entry);
     const isStored = await this.#call((record, options) => record.swap(expected, next, options));
-    // A driver's result object is truthy even when no row matched, which would make every replica the leader.
+    // A custom record might return its driver's result object. That is truthy even when no row matched, so every replica would become the leader.
     if (typeof isStored !== 'boolean')
       throw new RaftError('BAD_REPLY', `record.swap() must return a boolean, got ${typeof isStored}`);
     if (isStored) this.#observe(next);
     return isStored;
   }
 
-  /** The wait starts when a value arrives. A slow read can return a renewal that was written after the read began. */
+  /** Takes note of a value. Its timeout counts from now, and not from the start of the read, because a slow read can return a renewal that was written after the read began. */
   #observe(value: string): void {
     if (value === this.#value) return;
     const entry = decodeEntry(value);
@@ -152,18 +152,21 @@ export class RecordLease {
     if (entry.turn === 'requested') this.#requestedTerm = entry.term;
   }
 
-  /** A replica with a failed job lets the others, which read the record once per heartbeat, take a released lease first. */
+  /** How long to wait before taking a released lease. A replica with a failed job waits, so that the others, which poll once per heartbeat, take it first. */
   get #deferralMs(): number {
     const { hasFailedJob, timing } = this.#options;
     return hasFailedJob() ? 2 * timing.heartbeatMs : 0;
   }
 
-  /** The writer itself waits, so that another replica wins. A release below a known term comes from a backup, and a later leader may be active. */
+  /**
+   * Whether the entry is a release that lets this replica skip the timeout. The replica that released the lease must wait, so that another
+   * replica wins. So must a replica that has seen a higher term: the release then comes from a backup, and a later leader may be active.
+   */
   #isHandover({ state, writer, term }: LeaseEntry): boolean {
     return state === 'released' && writer !== this.#id && term >= this.highestTerm;
   }
 
-  /** Losing the write of a candidate does no harm, because no job has run in its term. */
+  /** Warns if the record was deleted or its term went back. A lost write of a candidate is ignored, because no job has run in its term. */
   #warnIfRolledBack({ state, term, candidate }: LeaseEntry): void {
     const ledTerm = this.#ledTerm;
     const isLost = state === 'vacant' ? this.entry !== null : term < (ledTerm ?? 0);
@@ -178,7 +181,7 @@ export class RecordLease {
     });
   }
 
-  /** The time limit leaves a leader time to reconnect and renew before its lease ends. */
+  /** Calls the record with a limit of half the election timeout, which leaves a leader time to reconnect and renew before its lease ends. */
   async #call<T>(run: (record: SharedRecord, options: RecordCallOptions) => Promise<T>): Promise<T> {
     const { clock, timing, record } = this.#options;
     const call = new AbortController();
@@ -186,7 +189,7 @@ export class RecordLease {
     if (this.#isClosed) call.abort();
     const limitMs = timing.leaderTimeoutMs / 2;
     const timeOut = (): void => call.abort(new RaftError('TIMEOUT', `no response within ${limitMs} ms`));
-    // After the event loop was blocked, the response may already be waiting in the socket.
+    // Process pending I/O before timing out: if the event loop was blocked, the response may already be waiting in the socket.
     const cancelTimer = clock.setTimer(() => clock.afterMail(timeOut), limitMs);
     try {
       const options = { signal: call.signal, timeoutMs: limitMs };

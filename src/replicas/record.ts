@@ -24,7 +24,7 @@ export interface SharedRecord {
    * Returns the same record on a connection that the application's queries cannot delay. A `Replica` calls it at each `start()`, makes
    * one call at a time, and closes it at `stop()`. Omit it if the record does not share a connection pool.
    *
-   * @param warn makes the replica emit a warning
+   * @param warn a callback that makes the replica emit a warning
    */
   dedicated?(warn?: (warning: RaftWarning) => void): DedicatedRecord;
 }

@@ -33,7 +33,7 @@ export class LeaseApi {
     return this.#send('GET', '', undefined, signal);
   }
 
-  /** Also creates the Lease, because RBAC cannot grant a POST by name. */
+  /** Updates the Lease, or creates it if it is missing. POST is not used, because RBAC cannot restrict a POST to one resource name. */
   put(
     lease: object,
     signal: AbortSignal,
@@ -70,7 +70,7 @@ export class LeaseApi {
       agent: this.#agent,
       signal,
     };
-    // Packages such as global-agent patch `https.request` to replace the agent with a proxy's.
+    // Use `ClientRequest` directly, because packages such as global-agent patch `https.request` to replace the agent with a proxy's.
     const { ClientRequest } = process.getBuiltinModule('node:http');
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       new ClientRequest(options, resolve).on('error', reject).end(body);
@@ -82,7 +82,7 @@ export class LeaseApi {
   }
 }
 
-/** An overloaded server or a proxy answers in plain text. */
+/** Parses JSON, and treats anything else as an error message. An overloaded server or a proxy answers in plain text. */
 function parseBody(text: string): ApiReply['body'] {
   try {
     return Object(JSON.parse(text));

@@ -9,11 +9,11 @@ export function isDenied({ status }: ApiReply): boolean {
   return status === 401 || status === 403;
 }
 
-/** Returns a `RaftError` if retrying cannot help, which fails `start()`, and a plain error for an outage. */
+/** Converts a reply to an error. If retrying cannot help, the result is a `RaftError`, which fails `start()`. An outage gives a plain `Error`. */
 export function errorOf(reply: ApiReply, address: LeaseAddress): Error {
   const { status, body } = reply;
   const problem = `the API server answered ${status} for the Lease ${address.namespace}/${address.name}: ${body.message ?? 'no reason given'}`;
-  // An update of a missing Lease creates it, so this means that the namespace is missing.
+  // An update of a missing Lease creates it, so `NotFound` means that the namespace is missing.
   const isMissing = status === 404 && body.reason === 'NotFound';
   if (!isDenied(reply) && !isMissing) return new Error(problem);
   const [, namespace, name] = RBAC_DENIAL.exec(body.message ?? '') ?? [];
@@ -36,7 +36,7 @@ export function foreignHolderWarning(
   return { code: 'STRANGER', message };
 }
 
-/** Names are quoted, because YAML would read one such as `1` or `on` as another type. */
+/** Returns the YAML of a Role and its binding. Names are quoted, because YAML would read a name such as `1` or `on` as a number or a boolean. */
 function roleFor(
   { namespace, name }: LeaseAddress,
   account: Pick<LeaseAddress, 'namespace' | 'name'>,

@@ -6,7 +6,7 @@ import { decodeEntry, encodeEntry, type LeaseEntry } from '../lease-entry.js';
 const ANNOTATION = 'raftbeat/record';
 /** The API server's limit for all annotations of an object. */
 const MAX_ANNOTATION_BYTES = 256 * 1_024;
-/** The default of client-go's users, for a holder that states no duration. */
+/** The duration assumed for a holder that does not state one. Programs that use client-go usually default to this value. */
 const DEFAULT_DURATION_SECONDS = 15;
 const MAX_INT32 = 2 ** 31 - 1;
 
@@ -14,7 +14,7 @@ const MAX_INT32 = 2 ** 31 - 1;
 export interface Lease {
   readonly metadata: {
     readonly name: string;
-    /** Without it, an update would recreate a deleted Lease. */
+    /** An update must include the `uid`, or it would recreate a deleted Lease. */
     readonly uid?: string;
     readonly resourceVersion?: string;
     readonly annotations?: Readonly<Record<string, string>>;
@@ -38,7 +38,10 @@ export function readValue(lease: Lease): string | null {
   return foreign === null ? annotationOf(lease) : encodeEntry(foreign);
 }
 
-/** Other electors, such as client-go, ignore the annotation. Their holder therefore overrides it, as an entry that each renewal changes. */
+/**
+ * Returns an entry for a holder that is not a raftbeat replica, or null if there is no such holder. Other electors, such as client-go, ignore
+ * the annotation, so their `holderIdentity` takes precedence over it. The entry changes with each of their renewals.
+ */
 export function foreignEntry(lease: Lease): LeaseEntry | null {
   const { metadata, spec: { holderIdentity, leaseDurationSeconds } = {} } = lease;
   const value = annotationOf(lease);
@@ -78,7 +81,7 @@ export function withValue(lease: Lease, value: string): Lease {
   };
 }
 
-/** Mirrors the holder for kubectl and client-go. */
+/** Copies the entry's holder to the Lease's `spec`, where kubectl and client-go look for it. */
 function withHolder(spec: NonNullable<Lease['spec']>, entry: LeaseEntry): NonNullable<Lease['spec']> {
   const holderIdentity = identityOf(entry);
   // The API requires microseconds.
@@ -88,19 +91,19 @@ function withHolder(spec: NonNullable<Lease['spec']>, entry: LeaseEntry): NonNul
   return {
     ...spec,
     holderIdentity,
-    // client-go notices a renewal only when its time changes by a whole second.
+    // Add a second, because client-go notices a renewal only when its time changes by a whole second.
     leaseDurationSeconds: Math.ceil(entry.timeoutMs / 1_000) + 1,
     renewTime: now,
     ...(isAcquired && { acquireTime: now, leaseTransitions }),
   };
 }
 
-/** Only a release frees the Lease. A `vacant` entry stands for a holder that may still be active. */
+/** Returns the `holderIdentity` for an entry, which is empty only after a release. A `vacant` entry must look held, because the previous holder may still be active. */
 function identityOf({ state, label, writer }: LeaseEntry): string {
   return state === 'released' ? '' : `${label}_${writer.slice(0, 8)}`;
 }
 
-/** Returns null for any other value, such as the state of schedules. */
+/** Decodes a lease entry. Returns null for any other value, such as the state of schedules. */
 function entryOf(value: string | null): LeaseEntry | null {
   try {
     return value === null ? null : decodeEntry(value);

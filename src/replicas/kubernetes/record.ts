@@ -23,7 +23,7 @@ const DNS_LABEL = /^[a-z\d](?:[a-z\d-]*[a-z\d])?$/;
  * `get`, `update` and `create` on it.
  *
  * @param name the Lease's name. Each election needs its own, and so do the schedules of each service
- * @throws RaftError `BAD_OPTION`, also outside a pod
+ * @throws RaftError `BAD_OPTION` for an invalid argument, or if the process is not running in a pod
  */
 export function inKubernetes(name: string, options: KubernetesOptions = {}): SharedRecord {
   const isName =
@@ -42,7 +42,7 @@ export function inKubernetes(name: string, options: KubernetesOptions = {}): Sha
   checkUnknownOptions('inKubernetes', unknown, { namespace: given });
   checkOption('directory', typeof directory === 'string', 'a path', directory);
   const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = process.env;
-  // Falling back to a local election would make every process a leader.
+  // There is no fallback to a local election, because that would make every process a leader.
   if (!host)
     throw new RaftError(
       'BAD_OPTION',

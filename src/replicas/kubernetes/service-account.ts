@@ -12,7 +12,7 @@ export class ServiceAccount {
     this.read('ca.crt');
   }
 
-  /** Synchronous, because the files are on a tmpfs and a busy thread pool must not delay a renewal. */
+  /** Reads synchronously, so that a busy thread pool cannot delay a renewal. That is fast, because the files are on a tmpfs. */
   read(file: 'token' | 'ca.crt' | 'namespace'): string {
     try {
       return process.getBuiltinModule('node:fs').readFileSync(`${this.#directory}/${file}`, 'utf8').trim();

@@ -9,7 +9,7 @@ const LOGIN_TIMEOUT_MS = 30_000;
 /** How long the server gets to confirm a graceful close. */
 const CLOSE_TIMEOUT_MS = 1_000;
 
-/** A login of `pg-native` cannot be canceled, and occupies one of the four threads that the process needs for files and DNS. */
+/** Allows one `pg-native` login at a time. Such a login cannot be canceled, and occupies one of the four threads that the process needs for files and DNS. */
 const nativeLogins = new CallLimit(1);
 
 /** How long opening a connection may take, including the pool's hooks. */
@@ -26,7 +26,7 @@ export class Connection {
   #login: Promise<unknown> = Promise.resolve();
   #isAnnounced = false;
 
-  /** Logs in, and runs the hooks that the pool runs before `verify`. Aborting `signal` closes the connection, even later. */
+  /** Logs in, and runs the pool's `onConnect` hook and `connect` listeners, but not `verify`. Aborting `signal` closes the connection, even after it has opened. */
   static async open(pool: Pool, signal: AbortSignal): Promise<Connection> {
     signal.throwIfAborted();
     const connection = new Connection(pool);
@@ -60,13 +60,13 @@ export class Connection {
     });
   }
 
-  /** Calls must not overlap. */
+  /** Runs one query. Calls must not overlap. */
   readonly query = async (text: string, signal: AbortSignal): Promise<Rows> => {
     const run = async (): Promise<unknown> => this.#query(text);
     return rowsOf(await abortable(signal, () => abortable(this.#closed.signal, run)));
   };
 
-  /** Closes gracefully, which keeps the server's log clean. It does not keep the process alive if the server is unreachable. */
+  /** Closes gracefully, which keeps the server's log clean. If the server is unreachable, the closing socket does not keep the process alive. */
   close(): void {
     if (!this.#end(new Error('the connection was closed'))) return;
     const stream = this.#client.connection?.stream;
@@ -78,14 +78,14 @@ export class Connection {
     if (this.#end(reason)) this.#client.connection?.stream.destroy();
   }
 
-  /** Returns whether the connection was still open. */
+  /** Ends the client, and returns whether the connection was still open. */
   #end(reason: unknown): boolean {
     if (this.isClosed) return false;
     this.#closed.abort(reason);
     const client = this.#client;
     const end = (): Promise<void> => client.end();
     const ended = client.connection === undefined ? this.#login.then(end, end) : end();
-    // Applications that track clients in a `connect` listener forget them here.
+    // Emit `remove` as the pool would, so that an application that tracks clients in a `connect` listener can forget this client.
     ended.then(() => this.#isAnnounced && this.#pool.emit('remove', client)).catch(() => {});
     return true;
   }
@@ -113,8 +113,8 @@ export class Connection {
   }
 
   /**
-   * Runs a query of the application's hooks, which never settles if the connection fails. A hook often handles no errors, and closing
-   * a connection that the application does not even use must not crash its process.
+   * Runs a query on behalf of one of the application's hooks. If the connection fails, the query never settles. Hooks often lack error
+   * handling, so a rejection would crash the process over a connection that the application does not even use.
    */
   #queryForHook(args: readonly unknown[]): unknown {
     const isMuted = (error: unknown): boolean => {
@@ -131,7 +131,7 @@ export class Connection {
   }
 }
 
-/** Read at each login, because applications rotate credentials in place. The password is not enumerable, so a spread would lose it. */
+/** Copies the pool's settings. This is done for each login, because applications rotate credentials in place. A spread would lose the password, which is not enumerable. */
 function settingsOf({ options }: Pool): object {
   const connectionTimeoutMillis = options.connectionTimeoutMillis || LOGIN_TIMEOUT_MS;
   const copy: object = Object.create(

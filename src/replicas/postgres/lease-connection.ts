@@ -5,7 +5,7 @@ import { type Connection, loginTimeoutMs } from './connection.js';
 import type { Pool, Rows } from './driver.js';
 import { isContention } from './errors.js';
 
-/** Leaves time for the login, so that a connection is replaced within a minute. */
+/** The age at which a connection is replaced. It is under a minute, so that the replacement can log in before the minute is over. */
 const MAX_LIFETIME_MS = 50_000;
 const MAX_RETRY_MS = 5_000;
 
@@ -17,15 +17,15 @@ interface Attempt {
 }
 
 /**
- * The connection of one lease. It opens on demand, and is replaced after an error and at the end of its lifetime, which makes it follow
- * the database's address. At most two are open at a time: the current one and its replacement, or two attempts.
+ * The dedicated connection of one lease. It opens on demand, and is replaced after an error and at the end of its lifetime, so that it follows
+ * the database to a new address. At most two connections are open at a time: the current connection and its replacement, or two that are still logging in.
  */
 export class LeaseConnection {
   readonly #pool: Pool;
   readonly #open: (signal: AbortSignal) => Promise<Connection>;
   readonly #warn: (warning: RaftWarning) => void;
   #current: Connection | null = null;
-  /** The oldest first. */
+  /** The pending connection attempts, oldest first. */
   readonly #attempts = new Set<Attempt>();
   /** Resolves when the latest query has ended. */
   #idle: Promise<unknown> = Promise.resolve();
@@ -33,7 +33,7 @@ export class LeaseConnection {
   #hasWarned = false;
   #isClosed = false;
 
-  /** @param open must close the connection when its signal is aborted */
+  /** @param open opens a connection, and must close it when `signal` is aborted */
   constructor(
     pool: Pool,
     open: (signal: AbortSignal) => Promise<Connection>,
@@ -44,13 +44,13 @@ export class LeaseConnection {
     this.#warn = warn;
   }
 
-  /** Calls must not overlap. */
+  /** Runs one query, and connects first if necessary. Calls must not overlap. */
   readonly query = async (text: string, signal: AbortSignal): Promise<Rows> => {
     signal.throwIfAborted();
     if (this.#current?.isClosed !== false) await abortable(signal, () => this.#connect());
     const connection = this.#current as Connection;
     const result = connection.query(text, signal).catch((error: unknown) => {
-      // Even after an SQL error: the server may have become a read-only standby, and its name may now point to the new primary.
+      // Drop the connection even after an SQL error: the server may have become a read-only standby, and its name may now point to the new primary.
       if (!isContention(error)) connection.destroy(error);
       throw error;
     });
@@ -65,7 +65,7 @@ export class LeaseConnection {
     this.#current?.close();
   }
 
-  /** The oldest attempt outlives its call, because a login can be slow. Each call also starts a new one, because a login can hang. */
+  /** Races a new connection attempt against the oldest pending attempt. The oldest is kept because its login may only be slow, and a new attempt is started because that login may hang. */
   async #connect(): Promise<void> {
     if (this.#isClosed) throw new Error('the connection was closed');
     const [, ...newer] = this.#attempts;
@@ -122,7 +122,7 @@ export class LeaseConnection {
     if (!this.#isClosed) this.#timer = setTimeout(() => void this.#replace(), ms).unref();
   }
 
-  /** The current connection stays in use until its replacement has answered a query. A pooler can accept a login and then queue it. */
+  /** Opens a replacement, but keeps using the current connection until the replacement has answered a query. A pooler can accept a login and then queue its queries. */
   async #replace(): Promise<void> {
     const current = this.#current;
     if (current?.isClosed !== false) return;

@@ -6,18 +6,18 @@ import { LeaseConnection } from './lease-connection.js';
 import { bounded } from './sql.js';
 import { Table } from './table.js';
 
-/** Bounds the wait for a lock while a connection is being opened. Each further attempt would otherwise leave a backend behind. */
+/** Bounds the wait for a lock while a connection is being opened. Without it, each abandoned connection attempt would leave a waiting backend on the server. */
 const LOOKUP_TIMEOUT_MS = 1_000;
 
 /**
- * A row that holds a lease, and the connections to it. Version 0.3.0 skipped the pool's `verify` hook. If the hook leads away from a lease
- * that such a replica may still use, it is skipped here too: moving the lease would elect a second leader.
+ * A row that holds a lease, and the connections to it. Version 0.3.0 did not run the pool's `verify` hook, which can select another schema or role.
+ * If the hook hides an existing lease, which a 0.3.0 replica may still use, the hook is skipped here too: moving the lease would elect a second leader.
  */
 export class LeaseRow {
   readonly #pool: Pool;
   readonly #name: string;
   readonly #table: Table;
-  /** The schema of a lease that only an unverified connection finds. */
+  /** The schema of an existing lease that a connection can find only if it skips the `verify` hook. */
   #unverifiedSchema: string | null = null;
 
   constructor(pool: Pool, name: string, table: Table) {
@@ -26,7 +26,7 @@ export class LeaseRow {
     this.#table = table;
   }
 
-  /** Where a connection that is prepared like the pool's has found the table, if one has. */
+  /** The schema in which the lease's connection found the table. It is null until then, and if that connection skips the `verify` hook. */
   get schema(): string | null {
     return this.#unverifiedSchema === null ? this.#table.schema : null;
   }

@@ -4,23 +4,23 @@ import { Connection } from './connection.js';
 import { type Pool, type PooledClient, type Rows, rowsOf, untilIdle } from './driver.js';
 import { isContention } from './errors.js';
 
-/** The limit on requests that wait for the pool, and on connections outside it. Many records can be due at once. */
+/** Limits both the pending requests to the pool and the connections outside it, because many records can be queried at the same moment. */
 const MAX_AT_ONCE = 2;
 
-/** How long the pool is left alone after it has failed, counted from when the server is known to work. */
-const REST_MS = 10_000;
+/** How long the pool is bypassed after it has failed to connect. The time counts from the first successful connection outside the pool. */
+const BYPASS_MS = 10_000;
 
 /**
- * Runs queries on connections that it borrows from the application's pool. If the pool is full, stuck or failing, it opens its own.
- * Asking the pool again would do harm: it cannot cancel a request, and it leaks a socket whenever a password function throws.
+ * Runs queries on connections that it borrows from the application's pool. If the pool is full, stuck or failing, it opens its own connections.
+ * Asking the pool again would do harm: the pool cannot cancel a request, and leaks a socket whenever a password function throws.
  */
 export class PoolBorrower {
   readonly #pool: Pool;
   readonly #requests = new CallLimit(MAX_AT_ONCE);
   readonly #ownConnections = new CallLimit(MAX_AT_ONCE);
-  /** Requests for a connection whose callers have given up. */
+  /** The number of pending requests to the pool whose callers have given up. */
   #abandoned = 0;
-  #restsUntil = 0;
+  #bypassUntil = 0;
 
   constructor(pool: Pool) {
     this.#pool = pool;
@@ -29,7 +29,7 @@ export class PoolBorrower {
   readonly query = async (text: string, signal: AbortSignal): Promise<Rows> => {
     const pool = this.#pool;
     if (pool.ending === true) throw new Error('cannot use a pool after calling end() on it');
-    // The query leaves an idle connection behind. If the server closes it, the pool discards it and emits `error`.
+    // The query leaves an idle connection in the pool. If the server closes that connection, the pool emits `error`, which would crash the process without a listener.
     if (pool.listenerCount('error') === 0) pool.on('error', () => {});
     return abortable(signal, async () => {
       const client = await this.#requests.run(() => this.#borrow(signal));
@@ -39,17 +39,17 @@ export class PoolBorrower {
     });
   };
 
-  /** Returns null if the pool cannot help. */
+  /** Borrows a client from the pool. Returns null if the pool is being bypassed or fails to connect. */
   async #borrow(signal: AbortSignal): Promise<PooledClient | null> {
     signal.throwIfAborted();
     const pool = this.#pool;
-    if (pool.connect === undefined || this.#abandoned > 0 || performance.now() < this.#restsUntil)
+    if (pool.connect === undefined || this.#abandoned > 0 || performance.now() < this.#bypassUntil)
       return null;
     const borrowed = pool
       .connect()
       .then(prepare)
       .catch(() => {
-        this.#restsUntil = Infinity;
+        this.#bypassUntil = Infinity;
         return null;
       });
     try {
@@ -68,7 +68,7 @@ export class PoolBorrower {
     const connection = await Connection.open(this.#pool, signal);
     try {
       await connection.verify();
-      this.#restsUntil = Math.min(this.#restsUntil, performance.now() + REST_MS);
+      this.#bypassUntil = Math.min(this.#bypassUntil, performance.now() + BYPASS_MS);
       return await connection.query(text, signal);
     } finally {
       connection.close();
@@ -81,7 +81,7 @@ async function queryAndGiveBack(client: PooledClient, text: string, signal: Abor
   try {
     return rowsOf(await abortable(signal, async () => client.query(text)));
   } catch (error) {
-    // After a timeout, the connection may never answer again.
+    // Discard the connection unless the error is contention. After a timeout it may never answer again, and after an SQL error its server may have become a read-only standby.
     isBroken = !isContention(error);
     throw error;
   } finally {
@@ -89,7 +89,7 @@ async function queryAndGiveBack(client: PooledClient, text: string, signal: Abor
   }
 }
 
-/** Destroying a connection would also fail the queries of `connect` listeners, which can crash the process. So they must end first. */
+/** Waits for the queries of the pool's `connect` listeners to end. If the connection were destroyed after a timeout while they are pending, they would fail, which can crash the process. */
 async function prepare(client: PooledClient): Promise<PooledClient> {
   client.on('error', ignore);
   try {
@@ -106,5 +106,5 @@ function giveBack(client: PooledClient, isBroken: boolean): void {
   client.off('error', ignore);
 }
 
-/** The pool does not listen on a borrowed client. The query fails with the same error. */
+/** The `error` listener of a borrowed client, from which the pool has removed its own. It can ignore the error, because the query rejects with it too. */
 function ignore(): void {}

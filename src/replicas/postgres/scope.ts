@@ -5,8 +5,9 @@ import { PoolBorrower } from './pool-borrower.js';
 import { Table } from './table.js';
 
 /**
- * The records that one pool reaches with one `schema` option. They follow the schema of the first lease, whose connection the application
- * cannot have changed. The exception is a hook that can put them elsewhere on purpose, where version 0.3.0 may have left their rows.
+ * The records that share one pool and one `schema` option. They all use the schema in which the first lease found the table, because the
+ * application cannot have changed the search path of a lease's connection. The exception is a pool with an `acquire` listener or a `verify`
+ * hook. These can select another schema on purpose, and version 0.3.0 may have stored rows there.
  */
 export class Scope {
   readonly #pool: Pool;
@@ -14,7 +15,7 @@ export class Scope {
   readonly #pooledTable: Table;
   readonly #borrower: PoolBorrower;
   readonly #leases = new Set<LeaseRow>();
-  /** One object per row. Schedules rely on its identity to batch their writes, and to stay out of a replica's lease. */
+  /** One object per row. Schedules compare these objects to batch their writes, and to reject the row that holds a replica's lease. */
   readonly #records = new Map<string, SharedRecord>();
 
   constructor(pool: Pool, schema: string | undefined) {
