@@ -4,35 +4,28 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { inKubernetes, type Replica } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { nowMs } from '../../bench/failover/watch.js';
 import { cleanups } from '../../support/cleanups.js';
 import { Run } from '../../support/runs.js';
-import { type Account, ALL_VERBS, findKubernetes, Kubernetes } from '../../support/servers/kubernetes.js';
+import { ALL_VERBS } from '../../support/servers/kubernetes.js';
 import { expectFailover, Fleet, TIMEOUT } from '../replicas/fleet.js';
 import { FaultyProxy } from '../replicas/proxy.js';
+import { describeOnKubernetes } from './cluster.js';
 import { connected, newReplica } from './suite.js';
 
-const bin = await findKubernetes();
 const LONG_TIMEOUT = 5_000;
 
-describe.skipIf(bin === null)('replicas on a Kubernetes API server', () => {
-  let cluster: Kubernetes;
-  let account: Account;
-  beforeAll(async () => {
-    cluster = await Kubernetes.start(bin!);
-    account = await cluster.account();
-  });
-  afterAll(() => cluster.end());
-
+describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account }) => {
   const newName = () => `lease-${crypto.randomUUID()}`;
   const bareLease = (name: string) =>
     JSON.stringify({ apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: { name } });
-  const holderOf = (name: string) => cluster.kubectl(`get lease ${name} -o jsonpath={.spec.holderIdentity}`);
-  const replicaOn = (name: string, url = account.url, timeoutMs = TIMEOUT) =>
+  const holderOf = (name: string) =>
+    cluster().kubectl(`get lease ${name} -o jsonpath={.spec.holderIdentity}`);
+  const replicaOn = (name: string, url = account().url, timeoutMs = TIMEOUT) =>
     newReplica(connected(url).open(name), timeoutMs);
 
-  /** Requires that a leader keeps its lease through `disturb`, and for a whole timeout afterwards. */
+  /** Asserts that a leader keeps its lease during `disturb`, and for a whole timeout afterwards. */
   async function expectSameTerm(leader: Replica, disturb: () => Promise<unknown>): Promise<void> {
     const { signal } = await leader.elect();
     await disturb();
@@ -40,21 +33,21 @@ describe.skipIf(bin === null)('replicas on a Kubernetes API server', () => {
     expect(signal.aborted).toBe(false);
   }
 
-  test('kubectl names the leader, also after the Lease is replaced and the server restarts', async () => {
-    await using fleet = new Fleet(account.url);
+  test('kubectl shows the leader, even after the Lease is replaced and the server restarts', async () => {
+    await using fleet = new Fleet(account().url);
     const { name } = fleet.settings;
     const pids = await fleet.start(3);
     const expectNamed = async (pid: number) =>
-      expect(await cluster.kubectl(`get lease ${name}`)).toMatch(new RegExp(` ${pid}_[\\da-f]{8} `));
+      expect(await cluster().kubectl(`get lease ${name}`)).toMatch(new RegExp(` ${pid}_[\\da-f]{8} `));
     await expectNamed((await fleet.nextLeader()).pid);
     const replacedAt = nowMs();
-    await cluster.kubectl('replace --force -f -', bareLease(name));
+    await cluster().kubectl('replace --force -f -', bareLease(name));
     await expectNamed(await expectFailover(fleet, replacedAt));
-    await cluster.restart();
+    await cluster().restart();
     const readyAt = nowMs();
     let { pid: leader } = await fleet.find('leading', ({ at }) => at > readyAt);
     await expectNamed(leader);
-    // Every process is still competing.
+    // Stop each leader in turn, to show that every process still takes part in the election.
     for (const _ of pids.slice(1)) {
       const stoppedAt = nowMs();
       await fleet.signal([leader], 'SIGTERM');
@@ -64,36 +57,36 @@ describe.skipIf(bin === null)('replicas on a Kubernetes API server', () => {
     expect(await holderOf(name)).toBe('');
   });
 
-  test('label edits and reapplying a bare Lease keep the term, and the labels', async () => {
+  test('the leader keeps its term and preserves the labels when the Lease is relabeled or reapplied', async () => {
     const name = newName();
-    await cluster.kubectl('apply -f -', bareLease(name));
+    await cluster().kubectl('apply -f -', bareLease(name));
     await expectSameTerm(replicaOn(name), async () => {
       for (let edit = 0; edit < 10; edit++)
-        await cluster.kubectl(`label lease ${name} --overwrite edit=${edit}`);
-      await cluster.kubectl('apply -f -', bareLease(name));
-      await cluster.kubectl('apply --server-side -f -', bareLease(name));
+        await cluster().kubectl(`label lease ${name} --overwrite edit=${edit}`);
+      await cluster().kubectl('apply -f -', bareLease(name));
+      await cluster().kubectl('apply --server-side -f -', bareLease(name));
     });
-    expect(await cluster.kubectl(`get lease ${name} --show-labels`)).toContain('edit=9');
+    expect(await cluster().kubectl(`get lease ${name} --show-labels`)).toContain('edit=9');
   });
 
   test('the leader keeps its term while its token is rotated and the old one revoked', async () => {
-    const own = await cluster.account();
-    const revoke = await cluster.rotateToken(own);
+    const own = await cluster().account();
+    const revoke = await cluster().rotateToken(own);
     const old = readFileSync(join(own.directory, 'token'), 'utf8');
     await expectSameTerm(replicaOn(newName(), own.url), async () => {
-      await cluster.rotateToken(own);
+      await cluster().rotateToken(own);
       await revoke();
       // The server caches a valid token for ten seconds.
-      const useOldToken = () => cluster.kubectl(`--token=${old} auth whoami`).catch(String);
+      const useOldToken = () => cluster().kubectl(`--token=${old} auth whoami`).catch(String);
       await expect.poll(useOldToken, { interval: 1_000 }).toMatch(/Unauthorized|logged in/);
     });
   });
 
   test('the leader keeps its term when its connection goes silent', async () => {
-    using proxy = await FaultyProxy.start(cluster.port);
+    using proxy = await FaultyProxy.start(cluster().port);
     const leader = replicaOn(
       newName(),
-      account.url.replace(`:${cluster.port}`, `:${proxy.port}`),
+      account().url.replace(`:${cluster().port}`, `:${proxy.port}`),
       LONG_TIMEOUT,
     );
     await expectSameTerm(leader, async () => proxy.silence());
@@ -102,7 +95,7 @@ describe.skipIf(bin === null)('replicas on a Kubernetes API server', () => {
   });
 
   test('the leader keeps its term through 2 s of 429 replies', async () => {
-    const own = await cluster.account();
+    const own = await cluster().account();
     const type = { apiVersion: 'flowcontrol.apiserver.k8s.io/v1', metadata: { name: own.name } };
     const limited = {
       nominalConcurrencyShares: 0,
@@ -118,12 +111,12 @@ describe.skipIf(bin === null)('replicas on a Kubernetes API server', () => {
       { ...type, kind: 'PriorityLevelConfiguration', spec: { type: 'Limited', limited } },
       { ...type, kind: 'FlowSchema', spec },
     ];
-    await cluster.kubectl('apply -f -', JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
+    await cluster().kubectl('apply -f -', JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
     const leader = replicaOn(newName(), own.url, LONG_TIMEOUT);
     await expectSameTerm(leader, async () => {
-      // Unfinished uploads occupy the priority level's only seat. The first may itself be rejected, if it meets a renewal.
+      // Unfinished uploads occupy the priority level's only seat. There are two, because the first is rejected if it coincides with a renewal.
       const [token, ca] = ['token', 'ca.crt'].map((file) => readFileSync(join(own.directory, file), 'utf8'));
-      const url = `https://127.0.0.1:${cluster.port}/apis/coordination.k8s.io/v1/namespaces/default/leases/slow`;
+      const url = `https://127.0.0.1:${cluster().port}/apis/coordination.k8s.io/v1/namespaces/default/leases/slow`;
       const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
       const uploads = [];
       for (const _ of [1, 2]) {
@@ -142,31 +135,34 @@ describe.skipIf(bin === null)('replicas on a Kubernetes API server', () => {
     ['get', ['update', 'create']],
     ['update', ['get', 'create']],
     ['create', ['get', 'update']],
-  ])('without %s, start() fails with a Role that fixes it', async (missing, verbs) => {
-    const name = newName();
-    if (missing !== 'create') await replicaOn(name).elect();
-    const replica = replicaOn(name, (await cluster.account(verbs, name)).url);
-    const error = await replica.start().catch((error) => error);
-    expect(error).toMatchObject({
-      code: 'STORE_FAILED',
-      message: expect.stringContaining('Apply this Role:'),
-    });
-    await cluster.kubectl('apply -f -', error.message.split('Apply this Role:\n')[1]);
-    await replica.start();
-    await replica.waitForLeader();
-    expect(replica.warnings).toEqual([]);
-  });
+  ])(
+    'if the account lacks %s, start() fails with an error that includes a working Role',
+    async (missing, verbs) => {
+      const name = newName();
+      if (missing !== 'create') await replicaOn(name).elect();
+      const replica = replicaOn(name, (await cluster().account(verbs, name)).url);
+      const error = await replica.start().catch((error) => error);
+      expect(error).toMatchObject({
+        code: 'STORE_FAILED',
+        message: expect.stringContaining('Apply this Role:'),
+      });
+      await cluster().kubectl('apply -f -', error.message.split('Apply this Role:\n')[1]);
+      await replica.start();
+      await replica.waitForLeader();
+      expect(replica.warnings).toEqual([]);
+    },
+  );
 
-  test('an existing Lease needs no permission to create it', async () => {
+  test('a replica does not need the create permission if the Lease exists', async () => {
     const name = newName();
-    await cluster.kubectl('apply -f -', bareLease(name));
-    const replica = replicaOn(name, (await cluster.account(['get', 'update'], name)).url);
+    await cluster().kubectl('apply -f -', bareLease(name));
+    const replica = replicaOn(name, (await cluster().account(['get', 'update'], name)).url);
     expect((await replica.elect()).signal.aborted).toBe(false);
   });
 
-  test('a missing namespace fails start()', async () => {
-    const own = await cluster.account([]);
-    await cluster.kubectl(
+  test('start() fails if the namespace does not exist', async () => {
+    const own = await cluster().account([]);
+    await cluster().kubectl(
       `create clusterrolebinding ${own.name} --clusterrole=cluster-admin --serviceaccount=default:${own.name}`,
     );
     connected(own.url).open('billing');
@@ -175,22 +171,27 @@ describe.skipIf(bin === null)('replicas on a Kubernetes API server', () => {
   });
 
   test('revoking the permissions ends leadership, and restoring them resumes it', async () => {
-    const own = await cluster.account();
+    const own = await cluster().account();
     const replica = replicaOn(newName(), own.url);
     const { fencingToken } = await replica.elect();
-    await cluster.kubectl(`delete role,rolebinding ${own.name}`);
+    await cluster().kubectl(`delete role,rolebinding ${own.name}`);
     await expect.poll(() => replica.metrics().health.text).toMatch(/no leader.*403.*kind: Role/s);
     expect(replica.isLeader()).toBe(false);
-    await cluster.grant(own, ALL_VERBS);
+    await cluster().grant(own, ALL_VERBS);
     expect((await replica.elect()).fencingToken).toBeGreaterThan(fencingToken);
   });
 
-  test('a client-go elector and a replica wait for each other', async () => {
+  test('a client-go elector and a replica each wait while the other holds the Lease', async () => {
     const name = newName();
     const replica = replicaOn(name);
     const first = await replica.elect();
-    const args = `--kubeconfig=${cluster.config} --secure-port=0 --leader-elect-resource-name=${name} --leader-elect-resource-namespace=default --leader-elect-lease-duration=6s --leader-elect-renew-deadline=4s --leader-elect-retry-period=500ms`;
-    const scheduler = new Run(args.split(' '), {}, cluster.directory, join(cluster.bin, 'kube-scheduler'));
+    const args = `--kubeconfig=${cluster().config} --secure-port=0 --leader-elect-resource-name=${name} --leader-elect-resource-namespace=default --leader-elect-lease-duration=6s --leader-elect-renew-deadline=4s --leader-elect-retry-period=500ms`;
+    const scheduler = new Run(
+      args.split(' '),
+      {},
+      cluster().directory,
+      join(cluster().bin, 'kube-scheduler'),
+    );
     cleanups.push(() => scheduler[Symbol.asyncDispose]());
     const acquired = /successfully acquired lease/i;
     await scheduler.says(/attempting to acquire/i);
@@ -206,13 +207,13 @@ describe.skipIf(bin === null)('replicas on a Kubernetes API server', () => {
     scheduler.signal('SIGKILL');
     const killedAt = nowMs();
     expect((await replica.elect()).fencingToken).toBeGreaterThan(first.fencingToken);
-    // Its lease of 6 s, less the time since its last renewal.
+    // The replica must wait for the scheduler's lease of 6 s, less the time since the scheduler last renewed it.
     expect(nowMs() - killedAt).toBeGreaterThan(5_000);
   });
 
-  test('200 schedules fit into a second Lease, and too many get a clear error', async () => {
-    const replica = replicaOn(newName(), account.url, LONG_TIMEOUT);
-    const record = connected(account.url).open(newName());
+  test('a Lease holds the state of 200 schedules, and exceeding its size limit causes a clear error', async () => {
+    const replica = replicaOn(newName(), account().url, LONG_TIMEOUT);
+    const record = connected(account().url).open(newName());
     const [errors, ran] = [[] as string[], new Set<string>()];
     replica.on('error', ({ code, message }) => errors.push(`${code}: ${message}`));
     await replica.elect();

@@ -1,39 +1,32 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { snippetsOfKind } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { Run } from '../../support/runs.js';
-import { findKubernetes, Kubernetes } from '../../support/servers/kubernetes.js';
+import { describeOnKubernetes } from './cluster.js';
 import { connected } from './suite.js';
 
-const bin = await findKubernetes();
-
-describe.skipIf(bin === null)('in a namespace that enforces the restricted Pod Security level', () => {
-  let cluster: Kubernetes;
+describeOnKubernetes('in a namespace that enforces the restricted Pod Security level', ({ cluster }) => {
   let controllers: Run;
-  beforeAll(async () => {
-    cluster = await Kubernetes.start(bin!);
-    const args = `--kubeconfig=${cluster.config} --secure-port=0 --leader-elect=false --controllers=deployment,replicaset,statefulset,serviceaccount`;
+  beforeAll(() => {
+    const args = `--kubeconfig=${cluster().config} --secure-port=0 --leader-elect=false --controllers=deployment,replicaset,statefulset,serviceaccount`;
     controllers = new Run(
       args.split(' '),
       {},
-      cluster.directory,
-      join(cluster.bin, 'kube-controller-manager'),
+      cluster().directory,
+      join(cluster().bin, 'kube-controller-manager'),
     );
   });
-  afterAll(async () => {
-    await controllers[Symbol.asyncDispose]();
-    await cluster.end();
-  });
+  afterAll(() => controllers[Symbol.asyncDispose]());
 
   async function apply(manifest: string): Promise<string> {
     const namespace = `test-${crypto.randomUUID()}`;
-    await cluster.kubectl(`create namespace ${namespace}`);
+    await cluster().kubectl(`create namespace ${namespace}`);
     const labels = ['enforce', 'warn'].map((mode) => `pod-security.kubernetes.io/${mode}=restricted`);
-    await cluster.kubectl(`label namespace ${namespace} ${labels.join(' ')}`);
+    await cluster().kubectl(`label namespace ${namespace} ${labels.join(' ')}`);
     const text = readFileSync(new URL(`../../../examples/deployment/${manifest}`, import.meta.url), 'utf8');
-    await cluster.kubectl(`apply --warnings-as-errors -n ${namespace} -f -`, text);
+    await cluster().kubectl(`apply --warnings-as-errors -n ${namespace} -f -`, text);
     return namespace;
   }
 
@@ -45,24 +38,24 @@ describe.skipIf(bin === null)('in a namespace that enforces the restricted Pod S
   ])('%s creates %d pods, and has a disruption budget for them', async (manifest, count) => {
     const namespace = await apply(manifest);
     const list = async (what: string) =>
-      JSON.parse(await cluster.kubectl(`get ${what} -n ${namespace} -o json`)).items;
+      JSON.parse(await cluster().kubectl(`get ${what} -n ${namespace} -o json`)).items;
     await expect.poll(() => list('pods'), { interval: 500 }).toHaveLength(count);
     const [budget] = await list('poddisruptionbudgets');
     for (const pod of await list('pods'))
       expect(pod.metadata.labels).toMatchObject(budget.spec.selector.matchLabels);
   });
 
-  test("the manual's program runs with the Role in kubernetes-lease.yaml, and nothing more is allowed", async () => {
+  test("the manual's program runs with the Role in kubernetes-lease.yaml, which grants no access to other Leases", async () => {
     const namespace = await apply('kubernetes-lease.yaml');
     const path = '{.spec.template.spec.serviceAccountName}';
-    const name = await cluster.kubectl(`get deployment billing -n ${namespace} -o jsonpath=${path}`);
-    const { directory, url } = await cluster.mount(namespace, name);
+    const name = await cluster().kubectl(`get deployment billing -n ${namespace} -o jsonpath=${path}`);
+    const { directory, url } = await cluster().mount(namespace, name);
     const snippet = snippetsOfKind('pod')[0]!;
     const code = snippet.code
       .replaceAll(/(?<=inKubernetes\('[\w-]+')/g, `, ${JSON.stringify({ directory })}`)
       .replace('0 3 * * *', '* * * * * *');
     await using workspace = await Workspace.create();
-    const env = { KUBERNETES_SERVICE_HOST: '127.0.0.1', KUBERNETES_SERVICE_PORT: `${cluster.port}` };
+    const env = { KUBERNETES_SERVICE_HOST: '127.0.0.1', KUBERNETES_SERVICE_PORT: `${cluster().port}` };
     const run = workspace.run([workspace.add({ ...snippet, code })], env);
     await run.says(/sending the report/);
     expect(run.stderr).toBe('');
