@@ -71,7 +71,7 @@ describe.skipIf(bin === null)('a record in a MongoDB replica set', () => {
     },
   );
 
-  test('health says what to do if the client has given up on its first connection', async () => {
+  test('the health text advises calling connect() if the client has given up on its first connection', async () => {
     const url = `mongodb://${await freeAddress()}/test?serverSelectionTimeoutMS=100`;
     const replica = newReplica(connected(url).open('billing'));
     await replica.start();

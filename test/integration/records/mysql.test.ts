@@ -98,7 +98,7 @@ describe.each([
     await leader.stop();
   });
 
-  test('replicas behind a locked row leave no waiting connections behind', async () => {
+  test('waiting connections do not pile up while the row is locked', async () => {
     const replica = newReplica(connected(url()).open('locked'), 1_000);
     await replica.elect();
     const locker = await createConnection(url());

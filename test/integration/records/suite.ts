@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { nowMs } from '../../bench/failover/watch.js';
 import { cleanups } from '../../support/cleanups.js';
 import { L } from '../../support/constants.js';
+import { expectToPass } from '../../support/expect-to-pass.js';
 import { HANDOVER_MS } from '../../support/jobs/clusters.js';
 import { jobSuite } from '../../support/jobs/suite.js';
 import { withoutVirtualTime } from '../../support/promises.js';
@@ -29,7 +30,7 @@ export function connected(url: string): Records {
   return records;
 }
 
-/** Starts a replica in this process, for the duration of the test. */
+/** Creates a replica in this process, which is stopped when the test ends. */
 export function newReplica(record: SharedRecord, leaderTimeoutMs = TIMEOUT) {
   const warnings: string[] = [];
   const replica = new Replica({ record, leaderTimeoutMs, label: `replica-${crypto.randomUUID()}` });
@@ -38,7 +39,7 @@ export function newReplica(record: SharedRecord, leaderTimeoutMs = TIMEOUT) {
   return Object.assign(replica, { warnings });
 }
 
-/** A new record whose calls take no virtual time. */
+/** Opens a new record. Virtual time stands still during its calls. */
 function onVirtualTime(records: Records): SharedRecord {
   const record = records.open(crypto.randomUUID());
   return {
@@ -47,17 +48,17 @@ function onVirtualTime(records: Records): SharedRecord {
   };
 }
 
-/** The behavior that every kind of record shares. */
+/** Defines the tests that every kind of record must pass. */
 export function recordSuite(
   { url, remove, toName = (name) => name }: RecordServer,
   runs = { onVirtualTime: true },
 ): void {
   const open = (name: string) => connected(url()).open(toName(name));
   const cases = recordContract({ open, openSeparately: open, remove: (name) => remove(toName(name)) });
-  test.each(cases)('contract: $name', ({ run }) => run());
+  test.each(cases)('contract: $name', ({ run }) => expectToPass(run));
 
   describe('with real processes', () => {
-    test('kill -9, a pause, SIGTERM and a deletion each end with one leader, despite skewed clocks', async () => {
+    test('one new leader is elected after kill -9, a pause, SIGTERM and a deleted record, despite skewed clocks', async () => {
       await using fleet = new Fleet(url());
       for (const wallOffsetMs of [-3_600_000, 0, 3_600_000, 0])
         await fleet.start(1, { wallOffsetMs, cleanupMs: 300 });
@@ -73,7 +74,7 @@ export function recordSuite(
         if (ended && signal === 'SIGTERM')
           expect((await fleet.nextLeader(faultAt)).at).toBeGreaterThan(ended.at);
       }
-      // Otherwise the survivor may know neither the last term nor a later time of day, and repeat the token.
+      // Wait until the follower has seen the current term. With its skewed clock, it could otherwise repeat a token after the deletion.
       await fleet.find('makeLeader', ({ pid, text }) => pid !== leader && text === String(leader));
       const deletedAt = nowMs();
       await remove(fleet.settings.name);
@@ -96,7 +97,7 @@ export function recordSuite(
       return { world, members: replicas.map((replica) => ({ raft: replica, service: replica })) };
     });
 
-    test.each([1, 2])('a due run completes or is reported under the operations of seed %d', (seed) => {
+    test.each([1, 2])('every due run completes or is reported during random operations (seed %d)', (seed) => {
       const records = connected(url());
       return new Operations('replicas', seed, () => onVirtualTime(records)).check();
     });

@@ -1,3 +1,4 @@
+import { ifError } from 'node:assert';
 import { Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import pg from 'pg';
@@ -11,15 +12,15 @@ import { backends, call, dedicated, messages, newReplica, poolOn, proxyTo, share
 const hasPooler = await hasPgBouncer();
 const within = (timeoutMs: number) => ({ signal: AbortSignal.timeout(timeoutMs), timeoutMs });
 
-/** Like an instrumentation library, which tags each statement. */
+/** Prefixes each statement with a comment, as instrumentation libraries do. */
 class CommentingClient extends pg.Client {
   override query(...[text, ...rest]: unknown[]): never {
     return Reflect.apply(super.query, this, [`/* service=billing */ ${text}`, ...rest]) as never;
   }
 }
 
-// Vitest fails the run on an unhandled rejection, which is what would crash a service.
-describe.skipIf(!(await hasPostgres()))('connections', () => {
+// These tests also check that nothing would crash a service, because Vitest fails the run on an unhandled rejection.
+describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
   const server = sharedServer();
   const newPool = (config?: pg.PoolConfig) => poolOn(server.port, config);
   const KINDS = [
@@ -29,7 +30,7 @@ describe.skipIf(!(await hasPostgres()))('connections', () => {
 
   describe.each(KINDS)('of %s', (_name, open) => {
     describe.each(['SELECT FROM raftbeat_records FOR UPDATE', 'LOCK raftbeat_records'])(
-      'behind %s',
+      'that are blocked by %s',
       (lock) => {
         test.each(hasPooler ? ['PostgreSQL', 'PgBouncer'] : ['PostgreSQL'])(
           'leave no backend waiting on %s',
@@ -59,20 +60,23 @@ describe.skipIf(!(await hasPostgres()))('connections', () => {
     test.skipIf(!hasPooler).each<[string, (client: pg.ClientBase) => unknown]>([
       ['an unawaited query', (client) => void client.query('SELECT 1')],
       ['an async function', async (client) => void (await client.query('SELECT 1'))],
-      ['a callback that throws', (client) => client.query('SELECT 1', (error) => expect(error).toBeNull())],
-    ])('survive a timeout while the connect listener is %s', async (_kind, listener) => {
-      const port = await startPgBouncer(server);
-      const control = poolOn(port, { database: 'pgbouncer' });
-      await poolOn(port).query('SELECT 1');
-      const record = open(poolOn(port).on('connect', listener), 'row');
-      await control.query('PAUSE');
-      for (let round = 0; round < 4; round++)
-        await expect(record.read(within(200))).rejects.toMatchObject({ name: 'TimeoutError' });
-      await control.query('RESUME');
-      expect(await record.read(call())).toBeNull();
-    });
+      ['a callback that throws', (client) => client.query('SELECT 1', (error) => ifError(error))],
+    ])(
+      "time out without crashing the process when the pool's connect listener uses %s",
+      async (_kind, listener) => {
+        const port = await startPgBouncer(server);
+        const control = poolOn(port, { database: 'pgbouncer' });
+        await poolOn(port).query('SELECT 1');
+        const record = open(poolOn(port).on('connect', listener), 'row');
+        await control.query('PAUSE');
+        for (let round = 0; round < 4; round++)
+          await expect(record.read(within(200))).rejects.toMatchObject({ name: 'TimeoutError' });
+        await control.query('RESUME');
+        expect(await record.read(call())).toBeNull();
+      },
+    );
 
-    test('work again after the open ones go silent', async () => {
+    test('are replaced after they stop responding', async () => {
       const proxy = await proxyTo(server.port);
       const pool = poolOn(proxy.port, { idleTimeoutMillis: 0 });
       await Promise.all([1, 2, 3].map(() => pool.query('SELECT pg_sleep(0.1)')));
@@ -85,7 +89,7 @@ describe.skipIf(!(await hasPostgres()))('connections', () => {
       expect(pool.totalCount).toBe(pool.idleCount);
     });
 
-    test('work again after logins that never end, and leave at most one in the pool', async () => {
+    test('recover from logins that hang, and leave at most one client in the pool', async () => {
       const proxy = await proxyTo(server.port);
       const pool = poolOn(proxy.port);
       const record = open(pool, 'row');
@@ -115,7 +119,7 @@ describe.skipIf(!(await hasPostgres()))('connections', () => {
     expect(await readAll()).toMatchObject(Array(12).fill({ value: null }));
   });
 
-  test('pooled records work beside a full pool that times out, with at most two connections of their own', async () => {
+  test('pooled records open at most two connections of their own when the pool is full and times out', async () => {
     let [open, most] = [0, 0];
     const pool = newPool({ max: 1, connectionTimeoutMillis: 1_000 });
     const held = await pool.connect();
@@ -147,13 +151,13 @@ describe.skipIf(!(await hasPostgres()))('connections', () => {
     expect(codes).toEqual(['22012']);
   });
 
-  test('a login that takes longer than a call still elects', async () => {
+  test('a replica is elected even if its login takes longer than the time limit of a call', async () => {
     const password = () => delay(1_200, 'right');
     const replica = newReplica(newPool({ user: 'app', password }), 'lease', 2_000);
     await expect(replica.elect()).resolves.toHaveProperty('fencingToken');
   });
 
-  test("a leader follows the pool's lifetime without losing its lease, with at most two connections", async () => {
+  test("a leader reconnects after the pool's maxLifetimeSeconds, keeps its lease, and has at most two connections", async () => {
     const [admin, pool] = [newPool(), newPool({ application_name: 'lease', maxLifetimeSeconds: 0.2 })];
     const clients = new Set<unknown>();
     pool.on('connect', (client) => clients.add(client)).on('remove', (client) => clients.delete(client));
@@ -170,7 +174,7 @@ describe.skipIf(!(await hasPostgres()))('connections', () => {
     await expect.poll(() => clients.size).toBe(0);
   });
 
-  test('a leader that cannot reconnect keeps its lease and warns, until the password is rotated in place', async () => {
+  test('a leader that cannot reconnect keeps its lease, warns once, and reconnects when the pool gets the new password', async () => {
     const [admin, pool] = [newPool(), newPool({ user: 'app', password: 'right', maxLifetimeSeconds: 0.2 })];
     const replica = newReplica(pool, 'lease', 3_000);
     const { signal } = await replica.elect();
@@ -210,7 +214,7 @@ describe.skipIf(!(await hasPostgres()))('connections', () => {
       await expect(replica.start()).rejects.toMatchObject({ code: 'STORE_FAILED' });
     });
 
-    test('only warns if the password function throws', async () => {
+    test('resolves with a warning if the password function throws', async () => {
       const replica = await startThrough({
         password: () => Promise.reject(new Error('vault: authentication failed')),
       });
@@ -218,9 +222,9 @@ describe.skipIf(!(await hasPostgres()))('connections', () => {
       expect(messages(replica, 'RECORD_UNAVAILABLE')).toEqual([expect.stringContaining('vault')]);
     });
 
-    test('only warns if PgBouncer has no room', async () => {
+    test('resolves with a warning if PgBouncer has reached its connection limit', async () => {
       const port = await startPgBouncer(server, 'max_client_conn = 1');
-      // The probe that waited for the port may still hold the only place.
+      // The probe that waited for the port may still occupy PgBouncer's only client slot, so retry until the slot is free.
       const holder = poolOn(port);
       await expect.poll(() => holder.query('SELECT 1')).toBeDefined();
       const replica = newReplica(poolOn(port), 'lease', 60_000);

@@ -13,8 +13,8 @@ async function started(server: Promise<Postgres>): Promise<Postgres> {
 
 const leadersOf = (replicas: readonly WatchedReplica[]) => replicas.filter((replica) => replica.isLeader());
 
-describe.skipIf(!(await hasPostgres()))('with a standby', () => {
-  test('the leader follows the address although the old primary stays writable', async () => {
+describe.skipIf(!(await hasPostgres()))('with a PostgreSQL standby', () => {
+  test('the leader reconnects when the address moves to the new primary, even if the old primary stays writable', async () => {
     const primary = await started(startPostgres());
     const address = await proxyTo(primary.port);
     const first = newReplica(poolOn(address.port, { maxLifetimeSeconds: 1 }), 'lease', TIMEOUT);
@@ -30,7 +30,7 @@ describe.skipIf(!(await hasPostgres()))('with a standby', () => {
     expect(leadersOf([first, second])).toEqual([second]);
   });
 
-  test('replicas on a read-only standby say so, and elect a leader after its promotion', async () => {
+  test('replicas report that the standby is read-only, and elect a leader after its promotion', async () => {
     const primary = await started(startPostgres());
     const standby = await started(primary.standby());
     await poolOn(primary.port).query(`ALTER SYSTEM SET synchronous_standby_names = '*'`);
@@ -52,7 +52,7 @@ describe.skipIf(!(await hasPostgres()))('with a standby', () => {
     expect(replicas.flatMap((replica) => messages(replica, 'RECORD_ROLLED_BACK'))).toEqual([]);
   });
 
-  test('while a synchronous standby stalls, health is not ok, and its promotion rolls back no term', async () => {
+  test('replicas are unhealthy while a synchronous standby is down, and lose no term when it is promoted', async () => {
     const primary = await started(startPostgres());
     const standby = await started(primary.standby());
     const admin = poolOn(primary.port);

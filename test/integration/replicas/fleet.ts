@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect } from 'vitest';
+import { type ExpectStatic, expect as globalExpect } from 'vitest';
 import { nowMs } from '../../bench/failover/watch.js';
 import { compiled } from '../../support/compiled.js';
 import { until } from '../../support/runs.js';
@@ -13,14 +13,17 @@ import type { Entry, Settings } from './program.js';
 export const TIMEOUT = 2_500;
 export const PROGRAM = await compiled(new URL('program.ts', import.meta.url));
 
-/** Processes that share one record. Disposing of it kills them and asserts that the whole run was safe. */
+/** Replica processes that share one record. Disposing of the fleet kills them, and asserts that leaderships never overlapped and tokens only increased. */
 export class Fleet implements AsyncDisposable {
   readonly directory = mkdtempSync(join(tmpdir(), 'raftbeat-replicas-'));
   readonly settings: Settings;
+  readonly expect: ExpectStatic;
   readonly #children = new Map<number, ChildProcess>();
   readonly #entries: Entry[] = [];
 
-  constructor(url: string) {
+  /** A concurrent test must pass the `expect` of its context. */
+  constructor(url: string, expect: ExpectStatic = globalExpect) {
+    this.expect = expect;
     const logFile = join(this.directory, 'log');
     writeFileSync(logFile, '');
     this.settings = { url, name: crypto.randomUUID(), logFile, leaderTimeoutMs: TIMEOUT };
@@ -60,7 +63,7 @@ export class Fleet implements AsyncDisposable {
     return Promise.all(Array.from({ length: count }, startOne));
   }
 
-  /** Waits for the processes to exit if the signal ends them. */
+  /** Sends a signal to the processes. After SIGTERM or SIGKILL, it waits for them to exit. */
   async signal(pids: readonly number[], signal: NodeJS.Signals): Promise<void> {
     const children = pids.flatMap((pid) => this.#children.get(pid) ?? []);
     for (const child of children) child.kill(signal);
@@ -72,20 +75,20 @@ export class Fleet implements AsyncDisposable {
     await this.signal([...this.#children.keys()], 'SIGKILL');
     const [samples, errors] = [this.entries('leading'), this.entries('error')];
     rmSync(this.directory, { recursive: true, force: true });
-    expect(errors).toEqual([]);
-    // Both an overlap and a repeated or falling token appear as a sample that follows another process's equal or higher token.
+    this.expect(errors).toEqual([]);
+    // A sample is stale if an earlier sample has a higher token, or the same token from another process. This detects both split brain and a reused token.
     const isStale = ({ pid, since = 0, token = 0 }: Entry): boolean =>
       samples.some(
         (other) =>
           other.at < since && (other.token === token ? other.pid !== pid : Number(other.token) > token),
       );
-    expect(samples.filter(isStale)).toEqual([]);
+    this.expect(samples.filter(isStale)).toEqual([]);
   }
 }
 
-/** Requires a new leader after `faultAt`, within two timeouts of `readyAt`. */
+/** Asserts that a new leader is elected after `faultAt` and within two timeouts of `readyAt`, and returns its pid. */
 export async function expectFailover(fleet: Fleet, faultAt: number, readyAt = nowMs()): Promise<number> {
   const { at, pid } = await fleet.nextLeader(faultAt);
-  expect(at - readyAt).toBeLessThan(2 * TIMEOUT);
+  fleet.expect(at - readyAt).toBeLessThan(2 * TIMEOUT);
   return pid;
 }

@@ -3,6 +3,7 @@ import { inPostgres } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { recordContract } from 'raftbeat/testing';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { expectToPass } from '../../support/expect-to-pass.js';
 import { hasPgBouncer, startPgBouncer } from '../../support/servers/pgbouncer.js';
 import { hasPostgres, type Postgres, startPostgres } from '../../support/servers/postgres.js';
 import { backends, call, dedicated, newReplica, poolOn } from './support.js';
@@ -25,7 +26,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     ['on a dedicated connection', (name: string) => dedicated(newPool(), name)],
     ['with serializable transactions', (name: string) => inPostgres(newPool(serializable), name)],
   ])('%s', (_, open) => {
-    test.each(recordContract({ open }))('$name', ({ run }) => run());
+    test.each(recordContract({ open }))('$name', ({ run }) => expectToPass(run));
   });
 
   test('batches the queries of schedules that each call inPostgres with the same name', async () => {
@@ -86,7 +87,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     },
   );
 
-  test('20 connections create the table at the same moment', async () => {
+  test('exactly one swap succeeds when 20 connections create the table at the same moment', async () => {
     const pool = newPool({ max: 20 });
     for (let round = 0; round < 3; round++) {
       await pool.query('DROP TABLE IF EXISTS raftbeat_records');
@@ -145,15 +146,17 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     },
   );
 
-  test('a replica that starts after a clean stop leads within a tenth of its timeout', async () => {
+  test('after a graceful shutdown, a new replica leads within a tenth of its timeout', async () => {
     const pool = newPool();
     const first = newReplica(pool, 'deploy');
     await first.elect();
     await first.stop();
-    await newReplica(pool, 'deploy', 60_000).elect({ signal: AbortSignal.timeout(6_000) });
+    const second = newReplica(pool, 'deploy', 60_000);
+    await second.elect({ signal: AbortSignal.timeout(6_000) });
+    expect(second.isLeader()).toBe(true);
   });
 
-  test('a replica opens one connection outside the pool, and closes it at stop', async () => {
+  test('a replica opens one connection outside the pool, and closes it when it stops', async () => {
     const [admin, pool] = [newPool(), newPool({ application_name: 'lease', max: 1 })];
     const replica = newReplica(pool, 'connections');
     await replica.elect();

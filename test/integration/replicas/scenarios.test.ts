@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import pg from 'pg';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { nowMs } from '../../bench/failover/watch.js';
 import { hasPm2, PM2, pm2Env } from '../../support/pm2.js';
 import { freeAddresses } from '../../support/ports.js';
@@ -14,8 +14,9 @@ import { FaultyProxy } from './proxy.js';
 
 const isPm2Installed = await hasPm2();
 
-/** Requires that jobs never overlap, and that each starts within half a timeout of the previous one's end. */
+/** Asserts that jobs never overlap, and that each job starts within half a timeout after the previous job ends. */
 function expectHandovers(fleet: Fleet): void {
+  const { expect } = fleet;
   const [starts, ends] = [fleet.entries('jobStart').slice(1), fleet.entries('jobEnd')];
   expect(starts).not.toEqual([]);
   for (const [index, { at }] of starts.entries()) {
@@ -25,26 +26,29 @@ function expectHandovers(fleet: Fleet): void {
   }
 }
 
-describe.skipIf(!(await hasPostgres()))('replica processes on PostgreSQL', () => {
+describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on PostgreSQL', () => {
   let postgres: Postgres;
   beforeAll(async () => {
     postgres = await startPostgres();
   });
   afterAll(() => postgres.end());
 
-  async function startTogether(count: number): Promise<void> {
-    await using fleet = new Fleet(postgres.url);
+  async function startTogether(count: number, { expect }: TestContext): Promise<void> {
+    await using fleet = new Fleet(postgres.url, expect);
     const pids = await fleet.start(count);
     const leader = await expectFailover(fleet, 0);
     for (const each of pids)
       await fleet.find('makeLeader', ({ pid, text }) => pid === each && text === String(leader));
   }
 
-  // First and alone: the table does not exist yet, and 20 starting processes would starve the other tests.
-  test('20 replicas that start together create the table and agree on a leader', () => startTogether(20));
+  // This test runs first, while the table does not exist yet. It runs alone, because 20 starting processes would starve other tests of CPU.
+  test('20 replicas that start together create the table and agree on a leader', (context) =>
+    startTogether(20, context));
 
-  test('hands over quickly in rolling and blue/green deploys, and when scaling 3, 10, 2, 1', async () => {
-    await using fleet = new Fleet(postgres.url);
+  test('hands over quickly in rolling and blue/green deploys, and when scaling to 3, 10, 2 and 1 replicas', async ({
+    expect,
+  }) => {
+    await using fleet = new Fleet(postgres.url, expect);
     let pids = await fleet.start(1);
     await fleet.nextLeader();
     /** Adds replicas, then stops the leader and the oldest followers. */
@@ -65,13 +69,14 @@ describe.skipIf(!(await hasPostgres()))('replica processes on PostgreSQL', () =>
     expectHandovers(fleet);
   });
 
-  describe.concurrent('faults and deploys', () => {
-    test('has no leader while the database is down, warns with its error, and recovers', async ({
+  describe.concurrent('during faults and deploys', () => {
+    test('has no leader while the database is down, warns with the connection error, and recovers', async ({
+      expect,
       onTestFinished,
     }) => {
       const own = await startPostgres();
       onTestFinished(() => own.end());
-      await using fleet = new Fleet(own.url);
+      await using fleet = new Fleet(own.url, expect);
       const pids = await fleet.start(2);
       await fleet.nextLeader();
       await own.crash();
@@ -85,9 +90,11 @@ describe.skipIf(!(await hasPostgres()))('replica processes on PostgreSQL', () =>
       await expectFailover(fleet, crashedAt);
     });
 
-    test('keeps its leader on a slow link, and survives hung, late and unacknowledged calls', async () => {
+    test('keeps its leader on a slow link, and survives hung, late and unacknowledged calls', async ({
+      expect,
+    }) => {
       using proxy = await FaultyProxy.start(postgres.port);
-      await using fleet = new Fleet(proxy.url);
+      await using fleet = new Fleet(proxy.url, expect);
       await fleet.start(2);
       await fleet.nextLeader();
       proxy.roundTripMs = TIMEOUT / 5;
@@ -106,35 +113,38 @@ describe.skipIf(!(await hasPostgres()))('replica processes on PostgreSQL', () =>
       }
     });
 
-    test.skipIf(!isPm2Installed)('waits for a slow job during pm2 reload in cluster mode', async () => {
-      await using fleet = new Fleet(postgres.url);
-      const SETTINGS = JSON.stringify({ ...fleet.settings, cleanupMs: 2.5 * TIMEOUT });
-      const env = { ...pm2Env(join(fleet.directory, 'pm2')), SETTINGS };
-      const pm2 = (...args: string[]) => promisify(execFile)(process.execPath, [PM2, ...args], { env });
-      try {
-        await pm2(
-          'start',
-          PROGRAM,
-          '-i',
-          '2',
-          '--wait-ready',
-          '--listen-timeout',
-          '60000',
-          '--kill-timeout',
-          '60000',
-        );
-        await fleet.nextLeader();
-        const old = fleet.entries('started').map(({ pid }) => pid);
-        await pm2('reload', 'all');
-        await fleet.find('jobStart', ({ pid }) => !old.includes(pid));
-        expectHandovers(fleet);
-      } finally {
-        await pm2('kill');
-      }
-    });
+    test.skipIf(!isPm2Installed)(
+      'delays the handover for a slow job during pm2 reload in cluster mode',
+      async ({ expect }) => {
+        await using fleet = new Fleet(postgres.url, expect);
+        const SETTINGS = JSON.stringify({ ...fleet.settings, cleanupMs: 2.5 * TIMEOUT });
+        const env = { ...pm2Env(join(fleet.directory, 'pm2')), SETTINGS };
+        const pm2 = (...args: string[]) => promisify(execFile)(process.execPath, [PM2, ...args], { env });
+        try {
+          await pm2(
+            'start',
+            PROGRAM,
+            '-i',
+            '2',
+            '--wait-ready',
+            '--listen-timeout',
+            '60000',
+            '--kill-timeout',
+            '60000',
+          );
+          await fleet.nextLeader();
+          const old = fleet.entries('started').map(({ pid }) => pid);
+          await pm2('reload', 'all');
+          await fleet.find('jobStart', ({ pid }) => !old.includes(pid));
+          expectHandovers(fleet);
+        } finally {
+          await pm2('kill');
+        }
+      },
+    );
 
-    test('waits for a job that needs 2.5 timeouts to end', async () => {
-      await using fleet = new Fleet(postgres.url);
+    test('delays the handover for a job that needs 2.5 timeouts to end', async ({ expect }) => {
+      await using fleet = new Fleet(postgres.url, expect);
       await fleet.start(2, { cleanupMs: 2.5 * TIMEOUT });
       const { pid, at } = await fleet.nextLeader();
       await fleet.signal([pid], 'SIGTERM');
@@ -142,10 +152,10 @@ describe.skipIf(!(await hasPostgres()))('replica processes on PostgreSQL', () =>
       expectHandovers(fleet);
     });
 
-    test.each(['SIGKILL', 'SIGSTOP'] as const)(
-      'fails over after %s of the leader, a majority, and all',
-      async (signal) => {
-        await using fleet = new Fleet(postgres.url);
+    test.for(['SIGKILL', 'SIGSTOP'] as const)(
+      'fails over after %s of the leader, then of most replicas, then of all',
+      async (signal, { expect }) => {
+        await using fleet = new Fleet(postgres.url, expect);
         let pids = await fleet.start(4);
         let leader = await expectFailover(fleet, 0);
         const victims: number[] = [];
@@ -163,9 +173,11 @@ describe.skipIf(!(await hasPostgres()))('replica processes on PostgreSQL', () =>
       },
     );
 
-    test('new replicas take over from partitioned ones that keep running', async () => {
+    test('fails over to new replicas while the old replicas keep running without access to the database', async ({
+      expect,
+    }) => {
       using proxy = await FaultyProxy.start(postgres.port);
-      await using fleet = new Fleet(postgres.url);
+      await using fleet = new Fleet(postgres.url, expect);
       const old = await fleet.start(2, { url: proxy.url });
       const { at } = await fleet.nextLeader();
       proxy.isPartitioned = true;
@@ -177,11 +189,11 @@ describe.skipIf(!(await hasPostgres()))('replica processes on PostgreSQL', () =>
         await fleet.find('makeLeader', ({ pid, text }) => pid === each && text === String(leader));
     });
 
-    test.each([{ wallOffsetMs: -25_000 }, { leaderTimeoutMs: TIMEOUT / 3 }])(
-      'replacements with %o wait for the old lease and get a higher token',
-      async (settings) => {
+    test.for([{ wallOffsetMs: -25_000 }, { leaderTimeoutMs: TIMEOUT / 3 }])(
+      'waits for the old lease and issues a higher token when the new replicas have %o',
+      async (settings, { expect }) => {
         using proxy = await FaultyProxy.start(postgres.port);
-        await using fleet = new Fleet(postgres.url);
+        await using fleet = new Fleet(postgres.url, expect);
         await fleet.start(1, { url: proxy.url });
         const { at } = await fleet.nextLeader();
         await fleet.start(2, settings);
@@ -192,16 +204,16 @@ describe.skipIf(!(await hasPostgres()))('replica processes on PostgreSQL', () =>
       },
     );
 
-    test("keeps its leader while the application's pool is full", async () => {
-      await using fleet = new Fleet(postgres.url);
+    test("keeps its leader while the application's pool is full", async ({ expect }) => {
+      await using fleet = new Fleet(postgres.url, expect);
       await fleet.start(2, { fillsPool: true });
       const first = await fleet.nextLeader();
       await fleet.find('leading', ({ at }) => at > first.at + 3 * TIMEOUT);
       expect(fleet.entries('jobStart', 'jobEnd')).toEqual([first]);
     });
 
-    test('warns and elects again without overlap after the record is deleted', async () => {
-      await using fleet = new Fleet(postgres.url);
+    test('warns and elects again without overlap after the record is deleted', async ({ expect }) => {
+      await using fleet = new Fleet(postgres.url, expect);
       const pids = await fleet.start(2);
       const { at } = await fleet.nextLeader();
       const pool = new pg.Pool({ connectionString: postgres.url });
@@ -215,7 +227,7 @@ describe.skipIf(!(await hasPostgres()))('replica processes on PostgreSQL', () =>
         );
     });
 
-    test('the example forwards requests to the leader, and hands over at SIGTERM', async () => {
+    test('the example forwards requests to the leader, and hands over at SIGTERM', async ({ expect }) => {
       const [a = '', b = ''] = await freeAddresses(2);
       const start = (address: string) =>
         runExample('deployment/replica.ts', [], { DATABASE_URL: postgres.url, PORT: address.split(':')[1] });
@@ -231,6 +243,6 @@ describe.skipIf(!(await hasPostgres()))('replica processes on PostgreSQL', () =>
       expect(await post()).toBe(`closed by http://${b}`);
     });
 
-    test.each([1, 2, 3])('%i replicas that start together agree on a leader', startTogether);
+    test.for([1, 2, 3])('%i replicas that start together agree on a leader', startTogether);
   });
 });

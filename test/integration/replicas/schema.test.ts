@@ -7,7 +7,7 @@ import { call, dedicated, messages, newReplica, poolOn, schemas, sharedServer } 
 
 const hasPooler = await hasPgBouncer();
 
-describe.skipIf(!(await hasPostgres()))('the schema of the table', () => {
+describe.skipIf(!(await hasPostgres()))('schema selection', () => {
   const server = sharedServer();
   const newPool = (config?: pg.PoolConfig) => poolOn(server.port, config);
 
@@ -59,7 +59,7 @@ describe.skipIf(!(await hasPostgres()))('the schema of the table', () => {
     });
 
     test.each(['Billing', 'a.b', `it's "quoted"; --`])(
-      'takes the option %s as an identifier',
+      'treats the schema option %s as a literal name',
       async (schema) => {
         const pool = newPool();
         const record = open(pool, 'row', { schema });
@@ -83,7 +83,7 @@ describe.skipIf(!(await hasPostgres()))('the schema of the table', () => {
   });
 
   test.each(['an acquire listener', 'a verify hook'])(
-    'a pooled record stays where %s puts it, apart from its lease',
+    'a pooled record uses the schema that %s selects, while the lease stays in its own schema',
     async (hook) => {
       await newPool().query('CREATE SCHEMA tenant');
       await dedicated(newPool(), 'lease').swap(null, 'a', call());
@@ -102,7 +102,7 @@ describe.skipIf(!(await hasPostgres()))('the schema of the table', () => {
     const verifying = (sql: string, config?: pg.PoolConfig) =>
       newPool({ ...config, verify: (client, done) => client.query(sql, (error) => done(error)) });
 
-    test('each environment has its own leader, even beside a table with other rows', async () => {
+    test('each environment elects a leader in its own schema, even if the default schema has a table with other rows', async () => {
       await dedicated(newPool(), 'other').swap(null, 'a', call());
       await newPool().query('CREATE SCHEMA staging; CREATE SCHEMA production');
       const replicas = ['staging', 'production'].map((schema) =>
@@ -132,7 +132,7 @@ describe.skipIf(!(await hasPostgres()))('the schema of the table', () => {
 
     test.each([
       ['the hook leaves the schema alone', "SET timezone = 'UTC'", undefined, 'a'],
-      ['the schema option decides', 'SET search_path = tenant', 'tenant', null],
+      ['the schema option is set', 'SET search_path = tenant', 'tenant', null],
     ])('there is no warning if %s', async (_name, sql, schema, value) => {
       await newPool().query('CREATE SCHEMA tenant');
       await dedicated(newPool(), 'row').swap(null, 'a', call());

@@ -16,7 +16,7 @@ export type WatchedReplica = Replica & { readonly warnings: readonly RaftWarning
 
 export const call = (): RecordCallOptions => ({ signal: new AbortController().signal });
 
-/** One server for a file's tests. Each test finds only an empty schema `public`, and a role `app` with the password `right`. */
+/** Starts one server for all tests of a suite. Each test begins with only an empty schema `public`, and a role `app` with the password `right`. */
 export function sharedServer(): { readonly port: number } {
   let postgres: Postgres;
   beforeAll(async () => {
@@ -40,7 +40,7 @@ export function sharedServer(): { readonly port: number } {
 
 export function poolOn(port: number, config: pg.PoolConfig = {}): pg.Pool {
   const pool = new pg.Pool({ host: '127.0.0.1', port, user: 'postgres', database: 'postgres', ...config });
-  // A client that a test has left silent would never be given back.
+  // Do not wait for `end()`, which never resolves if the test has left a client hanging.
   cleanups.push(() => void pool.end());
   return pool.on('error', () => {});
 }

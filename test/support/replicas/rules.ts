@@ -1,10 +1,10 @@
-// One counterexample for each rule in section 6 of the protocol. They use no test runner, so that they can also run against builds
-// in which the rule is removed. `World` asserts safety throughout.
+// One scenario for each rule in section 6 of the protocol, which fails if that rule is broken. The scenarios do not use Vitest, so that
+// they can also run against builds in which a rule is removed. `ReplicaCluster` asserts safety throughout.
 import assert from 'node:assert/strict';
 import { ReplicaCluster, TIMEOUT } from '../virtual/replica-cluster.js';
 
 const RULES = {
-  async 'replicas with the same label and random source are distinct'(world) {
+  async 'two replicas with the same label and random numbers do not share the lease'(world) {
     const [leader, follower] = await world.pair({ label: 'worker', random: () => 0.5 });
     assert.equal(follower.replica.leader?.ip, 'worker');
     void leader.replica.stop();
@@ -30,7 +30,7 @@ const RULES = {
     await world.run(2 * TIMEOUT);
     assert.equal(world.tokens.length, 1);
   },
-  async 'a slow read does not shorten the wait'(world) {
+  async 'a slow read does not shorten the wait for the lease to expire'(world) {
     const [leader, follower] = await world.pair();
     follower.once({ requestMs: 0.45 * TIMEOUT });
     await world.run(TIMEOUT / 2);
@@ -50,7 +50,7 @@ const RULES = {
     await world.run(3 * TIMEOUT);
     assert.equal(world.tokens.length, 1);
   },
-  async 'the leader renews until its job has ended, then releases'(world) {
+  async 'a stopping leader renews the lease until its job has ended, then releases it'(world) {
     const [leader, follower] = await world.pair();
     void leader.replica.whileLeader(() => world.sleep(2.5 * TIMEOUT));
     await world.run(10);
@@ -71,7 +71,9 @@ const RULES = {
     await world.run(TIMEOUT);
     assert.equal(world.tokens.length, 2);
   },
-  async 'a restored release does not end the wait of a replica that has seen a later term'(world) {
+  async 'a replica that has seen a later term waits a full timeout for a released lease from a backup'(
+    world,
+  ) {
     const [first, second] = await world.pair();
     void first.replica.stop();
     await world.run(5);
@@ -89,7 +91,7 @@ const RULES = {
       ['RECORD_ROLLED_BACK'],
     );
   },
-  async 'a replica that starts after a clean stop leads within a tenth of a timeout'(world) {
+  async 'after a graceful shutdown, a new replica leads within a tenth of a timeout'(world) {
     const first = world.start();
     await world.run(1.5 * TIMEOUT);
     void first.replica.stop();
@@ -98,14 +100,14 @@ const RULES = {
     await world.run(0.1 * TIMEOUT);
     assert.ok(world.leader === second);
   },
-  async 'a replica that resigns leaves the lease to another'(world) {
+  async 'a leader that resigns leaves the lease to another replica'(world) {
     const [leader, follower] = await world.pair();
     follower.pausedUntil = world.now + 0.8 * TIMEOUT;
     void leader.replica.resign();
     await world.run(0.9 * TIMEOUT);
     assert.ok(world.leader === follower);
   },
-  async 'no replica reports a leader while writes commit too late'(world) {
+  async 'no replica reports a leader while writes commit but their replies are lost'(world) {
     const pair = await world.pair();
     for (const process of pair) process.link = (call) => (call === 'swap' ? { replyMs: Infinity } : {});
     pair[0].pausedUntil = world.now + 2 * TIMEOUT;
@@ -131,7 +133,7 @@ const RULES = {
     assert.ok(world.leader === leader);
     assert.equal(world.tokens.length, 1);
   },
-  async 'a slow database gets one call at a time, for the newest heartbeat'(world) {
+  async 'a leader sends a slow database one call at a time, and skips outdated heartbeats'(world) {
     const [leader] = await world.pair({ heartbeatMs: TIMEOUT / 20 });
     leader.link = () => ({ requestMs: 0.2 * TIMEOUT, replyMs: 0.2 * TIMEOUT });
     leader.calls = 0;
@@ -151,7 +153,7 @@ const RULES = {
     assert.equal(loser.replica.leader?.ip, winner.replica.label);
     assert.equal(loser.replica.term, winner.replica.fencingToken);
   },
-  async 'the lease uses a dedicated connection, and closes it at stop'(world) {
+  async 'a replica uses the record through a dedicated connection, and closes it when it stops'(world) {
     let open = 0;
     const hang = (): Promise<never> => new Promise(() => {});
     const { record } = world;

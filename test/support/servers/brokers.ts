@@ -6,7 +6,7 @@ import { RedisTransport } from '../../../src/transports/redis.js';
 import { isInstalled } from '../debian.js';
 import { NATS, type Program, REDIS } from './server.js';
 
-/** The transport of one peer, and its connection to the broker. */
+/** The transport of one node, and its connection to the broker. */
 export interface Client {
   readonly transport: Transport;
   close(): Promise<void>;

@@ -8,10 +8,10 @@ const FLAGS = [
   ...['--disable-background-networking', '--disable-component-update', '--disable-sync'],
 ];
 
-/** Only catches hangs, so that a slow machine cannot fail a test. */
+/** The timeout of browser operations. It is long enough that only a hang reaches it, even on a slow machine. */
 export const PATIENCE_MS = 120_000;
 
-/** Resolves with null if Chromium is unavailable. */
+/** The shared browser, once it has been launched. It resolves with null if Chromium is unavailable. */
 let browser: Promise<Browser | null> | null = null;
 
 /**

@@ -17,7 +17,7 @@ export const ALL_VERBS = ['get', 'update', 'create'];
 export interface Account {
   readonly name: string;
   readonly directory: string;
-  /** For `connect`. */
+  /** The URL to pass to `connect` in `integration/records/open.ts`. */
   readonly url: string;
 }
 
@@ -43,7 +43,7 @@ export class Kubernetes {
     return this.#api.port;
   }
 
-  /** Runs kubectl as an administrator. @param args separated by spaces */
+  /** Runs kubectl as an administrator. @param args the arguments, separated by spaces */
   kubectl(args: string, input = ''): Promise<string> {
     const all = [
       '--kubeconfig',
@@ -61,7 +61,7 @@ export class Kubernetes {
     });
   }
 
-  /** Creates a service account that may use `verbs` on the Lease `lease`, or on all. */
+  /** Creates a service account that may use `verbs` on the Lease named `lease`, or by default on all Leases. */
   async account(verbs: readonly string[] = ALL_VERBS, lease?: string): Promise<Account> {
     const name = `account-${crypto.randomUUID()}`;
     await this.kubectl(`create serviceaccount ${name}`);
@@ -70,7 +70,7 @@ export class Kubernetes {
     return account;
   }
 
-  /** Writes the files of an existing service account. */
+  /** Writes the token, CA and namespace files that a pod with this service account would have. */
   async mount(namespace: string, name: string): Promise<Account> {
     const directory = mkdtempSync(join(this.directory, 'account-'));
     writeFileSync(join(directory, 'namespace'), namespace);
@@ -97,7 +97,7 @@ export class Kubernetes {
     return () => this.kubectl(`delete secret ${secret}`);
   }
 
-  /** Kills the API server, and waits until its successor is ready. */
+  /** Kills and restarts the API server, and waits until it is ready. */
   async restart(): Promise<void> {
     await this.#api.restart();
     await this.#ready();

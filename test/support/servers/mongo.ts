@@ -24,7 +24,7 @@ export function startMongod(bin: string, directory: string, ...args: readonly st
   });
 }
 
-/** Runs an administrative command on one server, whatever its role. */
+/** Runs an administrative command on one server, whether it is the primary or a secondary. */
 export async function command({ address }: Server, document: Document): Promise<Document> {
   const client = new MongoClient(`mongodb://${address}/?directConnection=true&serverSelectionTimeoutMS=2000`);
   try {
@@ -50,7 +50,7 @@ export class ReplicaSet {
     return set;
   }
 
-  /** Its settings are unsafe on purpose: `inMongo` has to override them. */
+  /** The connection string. Its write concern and read preference are unsafe on purpose, to test that `inMongo` overrides them. */
   get url(): string {
     const hosts = this.members.map(({ address }) => address);
     return `mongodb://${hosts}/test?replicaSet=test&w=1&readPreference=secondaryPreferred`;

@@ -13,8 +13,8 @@ export function hasPgBouncer(): Promise<boolean> {
 }
 
 /**
- * Starts PgBouncer in transaction mode until the end of the test, and returns its port. It knows the role `postgres`, with the password
- * `right`, which it checks only if `settings` ask for that.
+ * Starts PgBouncer in transaction mode until the end of the test, and returns its port. Its only user is `postgres`, with the password
+ * `right`. The password is checked only if `settings` include an `auth_type`.
  */
 export async function startPgBouncer(
   postgres: Pick<Postgres, 'port'>,

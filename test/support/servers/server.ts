@@ -38,7 +38,7 @@ export class Server {
   /** Resolves once the server accepts connections. */
   static async start(program: Program): Promise<Server> {
     const server = new Server(await freeAddress(), program);
-    await server.#listens();
+    await server.#waitForPort();
     return server;
   }
 
@@ -50,7 +50,7 @@ export class Server {
   async restart(): Promise<void> {
     await this.end();
     this.#process = this.#spawn();
-    await this.#listens();
+    await this.#waitForPort();
   }
 
   async end(): Promise<void> {
@@ -65,12 +65,12 @@ export class Server {
     return spawn(name, args(String(this.port)), { stdio: 'ignore', ...(uid === undefined ? {} : { uid }) });
   }
 
-  async #listens(): Promise<void> {
-    while (!(await takesConnections(this.port))) await delay(20);
+  async #waitForPort(): Promise<void> {
+    while (!(await acceptsConnections(this.port))) await delay(20);
   }
 }
 
-function takesConnections(port: number): Promise<boolean> {
+function acceptsConnections(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1');
     socket.once('error', () => resolve(false));

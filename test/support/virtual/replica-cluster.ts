@@ -28,7 +28,7 @@ export class SimProcess {
   readonly warnings: RaftWarning[] = [];
   link: (call: 'read' | 'swap') => Fate = () => ({});
   calls = 0;
-  /** Infinity after a crash. */
+  /** The virtual time at which the process resumes. Infinity simulates a crash. */
   pausedUntil = 0;
   readonly #world: ReplicaCluster;
 
@@ -92,7 +92,7 @@ export class ReplicaCluster {
   readonly record = new MemoryRecord();
   readonly processes: SimProcess[] = [];
   readonly random: SimRandom;
-  /** One entry for each leadership so far. */
+  /** The fencing token of each leadership so far. */
   readonly tokens: number[] = [];
   #lastLeader: SimProcess | undefined;
 
@@ -104,7 +104,7 @@ export class ReplicaCluster {
     return this.scheduler.now;
   }
 
-  /** Includes paused and crashed processes, which must be safe to resume at any moment. */
+  /** The process that holds a valid lease. Paused and crashed processes count too, because it must be safe to resume them at any moment. */
   get leader(): SimProcess | undefined {
     const leaders = this.processes.filter(({ replica }) => replica.leaseLeftMs > 0);
     assert.ok(leaders.length <= 1, `split brain at ${this.now} ms`);

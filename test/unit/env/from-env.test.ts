@@ -25,7 +25,7 @@ beforeEach(() => {
   };
 });
 
-test('runs as a single node without members, and logs that along with misspelled variables', async () => {
+test('runs as a single node without members, and logs warnings about the missing members and a misspelled variable', async () => {
   vi.stubEnv('RAFTBEAT_MEMBER', 'a:1');
   const codes: string[] = [];
   const logger = { info() {}, error() {}, warn: ({ code }: { code: string }) => codes.push(code) };
@@ -68,7 +68,7 @@ describe.each([
     await expect(create(options()).start()).rejects.toMatchObject({ code });
   });
 
-  test('waits for it under pm2, and then runs a job that was registered meanwhile', async () => {
+  test('waits for that process under pm2, and then runs a job that was registered meanwhile', async () => {
     const { node, outcome } = await waitingWorker();
     const ran = new Promise((resolve) => node.whileLeader(resolve));
     await old.stop();
@@ -76,7 +76,7 @@ describe.each([
     expect(await ran).toHaveProperty('fencingToken');
   });
 
-  test('says once what it is waiting for', async () => {
+  test('warns once about what it is waiting for', async () => {
     const { node, clock, warnings } = await waitingWorker();
     await expect.poll(() => clock.setTimer.mock.calls.length).toBeGreaterThan(1);
     const message = `^waiting up to 60 s for another process that runs as ${node.ip} to stop.*NODE_APP_INSTANCE \\(0\\)`;

@@ -60,7 +60,7 @@ test('http.server shares a port, and RAFTBEAT_BIND is then reported as ignored',
   expect(warnings).toEqual(["ignoring RAFTBEAT_BIND because the node shares the application's server"]);
 });
 
-test('without members, the node runs alone whatever the http option says', async () => {
+test('without members, the node runs alone even if http.address is set', async () => {
   const { node } = create({}, { http: { address: () => 'billing-0:7001' } });
   expect(await node.elect()).toMatchObject({ fencingToken: 1 });
 });
@@ -93,6 +93,6 @@ test.each([
   [{ http: { path: 'raft' } }, /^path: /],
   [{ tls: MUTUAL_TLS }, /^tls: .*http: \{ tls }/],
   [{ server: null }, /^server: .*http: \{ server }/],
-])('rejects the options %#', (options, message) => {
+])('names the invalid or misplaced HTTP option in its error (case %#)', (options, message) => {
   expect(() => create({ ...REMOTE, SECRET: NEW }, options as never)).toThrow(message);
 });

@@ -10,11 +10,11 @@ import { makeDirectory } from '../../support/temp-directory.js';
 
 const SECRET = '3f9c1a7be2d84056a1b2';
 const NODE = { RAFTBEAT_MEMBERS: '127.0.0.1:1' };
-/** The text of an unexpanded variable. */
+/** Returns `${name}` as literal text, like a variable that was not expanded. */
 const braced = (name: string) => `\${${name}}`;
 const warningsOf = (env: object, given = {}) => readSettings({ ...NODE, ...env }, given).warnings;
 
-/** The variable names that `node --env-file` makes of a first line that follows a byte order mark. */
+/** Returns the names that `node --env-file` can give to the first variable of a file that starts with a byte order mark. */
 const markedNames = (name: string) =>
   ['', 'export ', '  ', '# billing\n', '\n# billing\n\n'].map((before) => `\uFEFF${before}${name}`);
 
@@ -56,7 +56,7 @@ describe('a byte order mark', () => {
   });
 
   test.each(['\uFEFF# RAFTBEAT_MEMBERS', '\uFEFF#RAFTBEAT_MEMBERS'])(
-    'does not revive the comment %j',
+    'does not turn the comment %j into a variable',
     (name) => {
       expect(readSettings({ [name]: 'a:1' }, {}).options.members).toEqual(['local']);
       expect(ignoredVariables({ [name]: 'a:1' })).toEqual([]);
@@ -90,10 +90,10 @@ describe.each([
   test('is used as written, with a warning', () =>
     expectWarning({ RAFTBEAT_SECRET: secret }, 'RAFTBEAT_SECRET'));
 
-  test('is reported in a list', () =>
+  test('causes a warning when it is in RAFTBEAT_SECRETS', () =>
     expectWarning({ RAFTBEAT_SECRETS: JSON.stringify([SECRET, secret]) }, 'RAFTBEAT_SECRETS\\[1]'));
 
-  test('is reported in a file', async () => {
+  test('causes a warning when it is in RAFTBEAT_SECRET_FILE', async () => {
     const [directory, remove] = await makeDirectory();
     cleanups.push(remove);
     writeFileSync(join(directory, 'secret'), `${secret}\n`);
@@ -150,13 +150,13 @@ test('a variable that an option overrides is not checked', () => {
 describe('with RAFTBEAT_SECRETS and RAFTBEAT_SECRET', () => {
   const env = { RAFTBEAT_SECRETS: JSON.stringify([SECRET]), RAFTBEAT_SECRET: SECRET };
 
-  test('the list is used', () => {
+  test('RAFTBEAT_SECRET is ignored with a warning', () => {
     expect(warningsOf(env)).toEqual([
       { code: 'UNKNOWN_OPTION', message: 'ignoring RAFTBEAT_SECRET because RAFTBEAT_SECRETS is also set' },
     ]);
   });
 
-  test("the warning says that neither reaches the application's own transport", () => {
+  test('a warning says that the secrets do not reach a transport that the application created', () => {
     expect(warningsOf(env, { transport: new MemoryNetwork().transport() })).toEqual([
       {
         code: 'UNKNOWN_OPTION',

@@ -80,7 +80,7 @@ test.each([
   ['a:1,b:1', { HOSTNAME: 'b', NODE_APP_INSTANCE: '0' }, 'b:1'],
   ['a:1,b:1', { HOSTNAME: 'a', RAFTBEAT_ADDRESS: 'b' }, 'b:1'],
   ['http://a:1/,http://b:1', { RAFTBEAT_ADDRESS: '"http://B:1/",' }, 'b:1'],
-])('finds itself in %s given %j', (RAFTBEAT_MEMBERS, env, ip) => {
+])('finds its own address in the members %s given %j', (RAFTBEAT_MEMBERS, env, ip) => {
   expect(read({ RAFTBEAT_MEMBERS, RAFTBEAT_SECRET, ...env }).ip).toBe(ip);
 });
 

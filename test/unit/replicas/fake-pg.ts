@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 
-/** A client of `pg` without a server. Its table is always found, and always empty. */
+/** A fake `pg` client that needs no server. It answers as if the table of records exists and is empty. */
 export class FakeClient extends EventEmitter {
   readonly queries: string[] = [];
   readonly connection: { stream: { destroy(): void } } | undefined;

@@ -1,4 +1,4 @@
-// Leases as release 0.3.0 stores them. Every later release must honor them: add samples, but never edit one.
+// These samples are leases as release 0.3.0 stores them. Every later release must honor them: add samples, but never edit one.
 import { expect, test } from 'vitest';
 import { ReplicaCluster } from '../../support/virtual/replica-cluster.js';
 
@@ -19,7 +19,7 @@ test.each([
   expect(replica.fencingToken).toBeGreaterThan(4_000_000_000_000);
 });
 
-test('continues after the term of a released lease in format 1', async () => {
+test('takes a higher term than that of a released lease in format 1', async () => {
   const world = new ReplicaCluster();
   world.record.value = format1('released');
   const { replica } = world.start();

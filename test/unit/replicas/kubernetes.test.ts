@@ -1,4 +1,4 @@
-// The integration tests use a real API server. These use a fake with the same update rules.
+// The integration tests use a real API server. These tests use a fake server with the same update rules.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -69,7 +69,7 @@ describe('the stored Lease', () => {
     spec: { holderIdentity: 'scheduler', ...spec },
   });
 
-  // Every later release must read this: add samples, but never edit one.
+  // Every later release must be able to read this Lease: add samples, but never edit one.
   test('has the value in an annotation, and the holder in its spec', () => {
     const value = encodeEntry(ENTRY);
     const time = expect.stringMatching(/^\d{4}-.*T.*\.\d{6}Z$/);
@@ -89,7 +89,7 @@ describe('the stored Lease', () => {
     expect(readValue(sample)).toBe(value);
   });
 
-  test('counts a transition for each new holder, and is empty only after a release', () => {
+  test('counts a transition for each new holder, and has no holder only after a release', () => {
     let lease = newLease('billing');
     const steps = [{ state: 'vacant' }, {}, { state: 'released' }, { writer: 'another' }, {}] as const;
     const specs = steps.map((step) => {
@@ -113,21 +113,24 @@ describe('the stored Lease', () => {
     [{ leaseDurationSeconds: 20 }, 20_000],
     [{ leaseDurationSeconds: 2 ** 31 - 1 }, 2 ** 31 - 1],
     [{}, 15_000],
-  ])('with a foreign holder and %j is held for %d ms from each change', (spec, timeoutMs) => {
-    const released = written(newLease('billing'), { state: 'released' });
-    const value = readValue(heldBy(released, spec));
-    expect(decodeEntry(value!)).toMatchObject({ state: 'held', label: 'scheduler', term: 4e12, timeoutMs });
-    expect(readValue(heldBy(released, spec, '2'))).not.toBe(value);
-  });
+  ])(
+    'with a non-raftbeat holder and the spec %j counts as held for %d ms after each change',
+    (spec, timeoutMs) => {
+      const released = written(newLease('billing'), { state: 'released' });
+      const value = readValue(heldBy(released, spec));
+      expect(decodeEntry(value!)).toMatchObject({ state: 'held', label: 'scheduler', term: 4e12, timeoutMs });
+      expect(readValue(heldBy(released, spec, '2'))).not.toBe(value);
+    },
+  );
 
-  test('is held by a foreign holder although no replica has written to it', () => {
+  test('counts as held by a non-raftbeat holder even if no replica has ever written to it', () => {
     expect(decodeEntry(readValue(heldBy(newLease('billing'), {}))!)).toMatchObject({
       state: 'held',
       term: 0,
     });
   });
 
-  test('keeps other annotations, and has no holder for any other value', () => {
+  test('keeps other annotations, and gets no holder when the value is not a lease entry', () => {
     const lease = withValue({ metadata: { name: 'billing', annotations: { team: 'a' } } }, '{"version":1}');
     expect(lease).toEqual({
       metadata: { name: 'billing', annotations: { team: 'a', 'raftbeat/record': '{"version":1}' } },
@@ -146,7 +149,7 @@ describe('the stored Lease', () => {
 
 describe('inKubernetes', () => {
   test.each([false, true])(
-    'the contract notices whether an update recreates a deleted Lease (%s)',
+    'fails the record contract only if the server lets an update recreate a deleted Lease (server does: %s)',
     async (ignoresUid) => {
       const server = fakeServer({ ignoresUid });
       const remove = () => Object.assign(server, { lease: null });
@@ -162,7 +165,7 @@ describe('inKubernetes', () => {
     },
   );
 
-  test('a renewal takes one request, and a stale handle reads before it gives up', async () => {
+  test('a renewal takes one request, and a record with an outdated cache reads the Lease again before it reports a mismatch', async () => {
     const server = fakeServer();
     const [record, other] = [server.open(), server.open()];
     expect([await record.swap(null, 'a', call), await record.swap('a', 'b', call)]).toEqual([true, true]);
@@ -171,7 +174,7 @@ describe('inKubernetes', () => {
     expect([await record.swap('c', 'd', call), await other.swap('c', 'e', call)]).toEqual([true, false]);
   });
 
-  test('a swap is repeated after a conflict that left the value unchanged, but not forever', async () => {
+  test('a swap is repeated after a conflict that left the value unchanged, up to five attempts', async () => {
     const server = fakeServer();
     server.put.mockResolvedValueOnce(reply(409));
     expect(await server.open().swap(null, 'a', call)).toBe(true);
@@ -205,18 +208,21 @@ describe('inKubernetes', () => {
     [reply(422, { message: 'invalid label' }), undefined, 'invalid label'],
     [reply(200, { message: '<html>' }), undefined, 'answered 200'],
     [reply(500), undefined, 'no reason given'],
-  ])('classifies the reply %#', async (answer, code, message) => {
-    const server = fakeServer();
-    server.put.mockResolvedValueOnce(answer);
-    const error = await server
-      .open()
-      .swap(null, 'a', call)
-      .catch((error) => error);
-    expect(error.code).toBe(code);
-    expect(error.message).toMatch(message);
-  });
+  ])(
+    'turns a failed reply into the right error code and message (case %#)',
+    async (answer, code, message) => {
+      const server = fakeServer();
+      server.put.mockResolvedValueOnce(answer);
+      const error = await server
+        .open()
+        .swap(null, 'a', call)
+        .catch((error) => error);
+      expect(error.code).toBe(code);
+      expect(error.message).toMatch(message);
+    },
+  );
 
-  test('warns once about each foreign holder', async () => {
+  test('warns once about each holder that is not a raftbeat replica', async () => {
     const server = fakeServer();
     const warn = vi.fn();
     const dedicated = server.open().dedicated!(warn);
@@ -232,13 +238,13 @@ describe('inKubernetes', () => {
     );
   });
 
-  test("a proxy's 404 is not a missing Lease", async () => {
+  test("does not mistake a proxy's 404 for a missing Lease", async () => {
     const server = fakeServer();
     server.get.mockResolvedValue(reply(404));
     await expect(server.open().read(call)).rejects.toThrow('answered 404');
   });
 
-  test('a dedicated connection checks its permissions once, with a dry run, and outlasts a brief denial', async () => {
+  test('a dedicated connection checks its permissions once, with a dry run, and retries after a brief denial', async () => {
     const server = fakeServer();
     const dedicated = server.open().dedicated!();
     server.put.mockResolvedValueOnce(DENIED);
@@ -248,7 +254,7 @@ describe('inKubernetes', () => {
   });
 
   test.each(['get', 'put'] as const)(
-    'a lasting denial of %s fails the first read within its time limit',
+    'a persistent denial of %s fails the first read within its time limit',
     async (verb) => {
       const server = fakeServer();
       server[verb].mockResolvedValue(DENIED);

@@ -1,4 +1,4 @@
-// The integration tests use a real replica set. These check what is sent, and how replies are read.
+// The integration tests use a real replica set. These tests use a fake collection to check the requests and the handling of replies.
 import { inMongo } from 'raftbeat/replicas';
 import { expect, test, vi } from 'vitest';
 
@@ -9,7 +9,7 @@ function fake() {
   return { ...collection, record: inMongo(collection, 'billing') };
 }
 
-// Every later release must read this document.
+// Every later release must be able to read a document of this shape.
 test('stores { _id, value } with majority writes, primary reads and exact matches', async () => {
   const { record, findOne, insertOne, updateOne } = fake();
   findOne.mockResolvedValueOnce(null).mockResolvedValue({ _id: 'billing', value: 'a' });
@@ -44,25 +44,25 @@ test.each([
   [{ code: 121 }, 'STORE_FAILED'],
   [{ name: 'MongoTopologyClosedError' }, 'STORE_FAILED'],
   [{ code: 189 }, 189],
-])('an insert that fails with %j gives %s', async (error, outcome) => {
+])('if the insert fails with %j, the outcome of the swap is %s', async (error, outcome) => {
   const { record, insertOne } = fake();
   insertOne.mockRejectedValue(error);
   expect(await record.swap(null, 'a', call).catch(({ code }) => code)).toBe(outcome);
 });
 
-test('a document without a string value is never taken for a missing one', async () => {
+test('read() rejects a document whose value is not a string', async () => {
   const { record, findOne } = fake();
   findOne.mockResolvedValue({ _id: 'billing', value: 7 });
   await expect(record.read(call)).rejects.toMatchObject({ code: 'STORE_MISMATCH' });
 });
 
-test("another name's document is never taken for this one", async () => {
+test("read() rejects a document whose _id matches only under the collection's collation", async () => {
   const { record, findOne } = fake();
   findOne.mockResolvedValue({ _id: 'Billing', value: 'a' });
   await expect(record.read(call)).rejects.toThrow(/"billing" has the same _id as "Billing"/);
 });
 
-test("a replica's reads check the privilege to update until that has worked once", async () => {
+test("a replica's reads check the update privilege until the check has passed once", async () => {
   const { record, findOne, updateOne } = fake();
   findOne.mockResolvedValue(null);
   updateOne.mockRejectedValueOnce({ code: 13 }).mockResolvedValue({ matchedCount: 0 });
@@ -86,7 +86,7 @@ test.each([
   ['a database', { collection() {} }],
   ['a Mongoose model', Object.assign(() => {}, fake())],
   ['null', null],
-])('rejects %s without showing it', (_, collection) => {
+])('rejects %s as the collection, and omits it from the error', (_, collection) => {
   expect(() => inMongo(collection as never, 'billing')).toThrow(
     /^collection must be a Collection(?!.*password)/,
   );

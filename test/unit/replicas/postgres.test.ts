@@ -1,4 +1,4 @@
-// What takes too long against a real server, or needs `pg-native`. The rest is in `integration/replicas`.
+// These tests use a fake `pg` driver. The tests against a real server are in `integration/replicas`.
 import type { RaftWarning } from 'raftbeat';
 import { type DedicatedRecord, inPostgres } from 'raftbeat/replicas';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
@@ -14,7 +14,7 @@ function leaseOn(pool: FakePool, name = 'lease') {
   const warnings: RaftWarning[] = [];
   const record = inPostgres(pool, name).dedicated?.((warning) => warnings.push(warning)) as DedicatedRecord;
   cleanups.push(() => record.close());
-  /** Makes one call with a limit of a second, lets that second pass, and returns `ok` or the error's message. */
+  /** Makes one call with a time limit of one second, advances the clock by that second, and returns `ok` or the error's message. */
   const read = async (): Promise<string> => {
     const call = new AbortController();
     const outcome = record.read(call).then(
@@ -51,7 +51,7 @@ describe('the connection of a lease', () => {
     expect(pool.clients[0]?.isDestroyed).toBe(true);
   });
 
-  test('is closed only after its query has ended', async () => {
+  test('finishes its running query before it is closed and replaced', async () => {
     const pool = new FakePool({ maxLifetimeSeconds: 1.5 });
     const lease = leaseOn(pool);
     await lease.read();
@@ -77,7 +77,7 @@ describe('the connection of a lease', () => {
   test.each([
     ['55P03', 1],
     ['25006', 2],
-  ])('after the error %s, makes %d connections', async (code, count) => {
+  ])('after the error %s, has connected %d times in total', async (code, count) => {
     const pool = new FakePool();
     const lease = leaseOn(pool);
     pool.answer = failing(code);
@@ -102,7 +102,7 @@ describe('the connection of a lease', () => {
     expect((await leaseOn(pool).readFor(35)).at(-1)).toBe('ok');
   });
 
-  test('with pg-native, attempts one login at a time in the whole process, and lets libpq end it', async () => {
+  test('with pg-native, attempts one login at a time in the whole process, and passes libpq a login timeout', async () => {
     const pool = Object.assign(new FakePool(), { isNative: true });
     const leases = ['a', 'b', 'c'].map((name) => leaseOn(pool, name));
     pool.logIn = () => sleep(30_000).then(failing('timeout expired'));
@@ -114,7 +114,7 @@ describe('the connection of a lease', () => {
   });
 
   test.each(Array.from({ length: 20 }, (_, at) => at + 1))(
-    'never has more than two connections, recovers and leaves none behind with seed %d',
+    'recovers from random faults with at most two open connections, and leaks none (seed %d)',
     async (seed) => {
       const random = new SimRandom(seed, 'connections');
       const pool = new FakePool({ maxLifetimeSeconds: random.pick([0.3, 2, 5]) });
@@ -164,7 +164,7 @@ describe('inPostgres', () => {
     expect([inPostgres(pool, 'a'), inPostgres(pool, 'b', { schema: 'x' })]).not.toContain(record);
   });
 
-  test('works with a wrapper of a pool that lends no connections', async () => {
+  test('works with a pool wrapper that has no connect method', async () => {
     const pool = new FakePool();
     expect(await inPostgres(pool, 'a').read(new AbortController())).toBeNull();
     expect(pool.open).toEqual([]);

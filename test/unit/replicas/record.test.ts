@@ -1,6 +1,7 @@
 import type { SharedRecord } from 'raftbeat/replicas';
 import { type ContractCase, MemoryRecord, recordContract } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
+import { expectToPass } from '../../support/expect-to-pass.js';
 
 type Fault = (record: MemoryRecord) => Partial<SharedRecord>;
 
@@ -15,7 +16,7 @@ function contractWith(fault: Fault): readonly ContractCase[] {
   });
 }
 
-test.each(contractWith(() => ({})))('MemoryRecord: $name', ({ run }) => run());
+test.each(contractWith(() => ({})))('MemoryRecord: $name', ({ run }) => expectToPass(run));
 
 test.each(
   Object.entries<Fault>({
@@ -40,7 +41,7 @@ test.each(
 });
 
 test.each(['writes', 'reads'])(
-  'a separate connection reveals a record that leaves its %s in a transaction',
+  'the contract uses a second connection to detect a record that keeps its %s in an open transaction',
   async (what) => {
     const committed = new Map<string, MemoryRecord>();
     const stored = (name: string) =>

@@ -8,6 +8,7 @@ import { exportToPrometheus } from 'raftbeat/prometheus';
 import { inPostgres } from 'raftbeat/replicas';
 import { describe, expect, test, vi } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
+import { expectToPass } from '../../support/expect-to-pass.js';
 import { runChaos } from '../../support/replicas/chaos.js';
 import { checkRule, RULE_NAMES } from '../../support/replicas/rules.js';
 import { ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.js';
@@ -23,8 +24,8 @@ const FORMAT_1 = {
   timeoutMs: TIMEOUT,
 };
 
-describe('elections', () => {
-  test.each(RULE_NAMES)('%s', (name) => checkRule(name));
+describe('replica election', () => {
+  test.each(RULE_NAMES)('%s', (name) => expectToPass(() => checkRule(name)));
 
   test.each([1, 2, 3, 4])('survives random faults with seed %i', async (seed) => {
     expect(await runChaos(seed)).toBeGreaterThan(1);
@@ -38,7 +39,7 @@ describe('elections', () => {
     expect(pair.map(({ calls }) => calls)).toEqual([20, 20]);
   });
 
-  test('elects one stable leader with a round trip of a fifth of the timeout', async () => {
+  test('keeps one leader when a database round trip takes a fifth of the election timeout', async () => {
     const world = new ReplicaCluster();
     for (let count = 0; count < 3; count++) world.start().link = () => ({ requestMs: 100, replyMs: 100 });
     await world.run(8 * TIMEOUT);
@@ -46,7 +47,7 @@ describe('elections', () => {
   });
 
   test.each(['stateChange', 'leaderElectFinished', 'makeLeader'] as const)(
-    'hands over again without a timeout when the successor stops at %s',
+    'hands over to a third replica without waiting for a timeout if the successor stops in its %s listener',
     async (event) => {
       const world = new ReplicaCluster();
       const [leader, successor] = await world.pair();
@@ -82,7 +83,7 @@ describe('elections', () => {
   });
 });
 
-describe('observability', () => {
+describe('replica monitoring', () => {
   test('events, logs and metrics name each leader by its label', async () => {
     const world = new ReplicaCluster();
     const [first] = await world.pair();
@@ -136,9 +137,9 @@ describe('observability', () => {
   );
 
   test.each([
-    ['says nothing if only the writes of candidates are lost', 1, []],
-    ['names the last term that led', 0, [expect.stringContaining('after term LED;')]],
-  ])('after a restore, %s', async (_name, backupIndex, expected) => {
+    ['there is no warning if only the writes of candidates are lost', 1, []],
+    ['the warning names the last term that had a leader', 0, [expect.stringContaining('after term LED;')]],
+  ])('after a database restore, %s', async (_name, backupIndex, expected) => {
     const world = new ReplicaCluster();
     const [first, second] = await world.pair();
     const backups = [world.record.value];
@@ -161,7 +162,7 @@ describe('observability', () => {
     expect(warnings.map(({ message }) => message.replace(led, 'LED'))).toEqual(expected);
   });
 
-  test('a follower learns of a new leader soon after it has read the write of the candidate', async () => {
+  test('a follower that has read the entry of a candidate learns of the new leader sooner than at its next regular poll', async () => {
     const world = new ReplicaCluster();
     const candidate = world.start();
     candidate.link = () => ({ requestMs: 20 });
@@ -199,8 +200,8 @@ describe('observability', () => {
   });
 });
 
-describe('input', () => {
-  test('reads format 1 with unknown fields, and continues after its term', async () => {
+describe('replica input validation', () => {
+  test('reads format 1 with unknown fields, and takes the next term', async () => {
     const world = new ReplicaCluster();
     world.record.value = JSON.stringify({ ...FORMAT_1, addedLater: true });
     const leader = world.start().replica.waitForLeader();
@@ -215,14 +216,17 @@ describe('input', () => {
     ['STORE_MISMATCH', '{"format":1}'],
     ['STORE_TOO_NEW', JSON.stringify({ ...FORMAT_1, format: 2 })],
     ['STORE_CORRUPT', JSON.stringify({ ...FORMAT_1, timeoutMs: '5' })],
-  ])('start rejects with %s, and running replicas leave the value alone', async (code, value) => {
-    const world = new ReplicaCluster();
-    await world.pair();
-    world.record.value = value;
-    await expect(world.create({ record: world.record }).replica.start()).rejects.toMatchObject({ code });
-    await world.run(3 * TIMEOUT);
-    expect([world.record.value, world.leader]).toEqual([value, undefined]);
-  });
+  ])(
+    'start() rejects an unusable record with %s, and running replicas do not overwrite it',
+    async (code, value) => {
+      const world = new ReplicaCluster();
+      await world.pair();
+      world.record.value = value;
+      await expect(world.create({ record: world.record }).replica.start()).rejects.toMatchObject({ code });
+      await world.run(3 * TIMEOUT);
+      expect([world.record.value, world.leader]).toEqual([value, undefined]);
+    },
+  );
 
   test('rejects a record whose swap does not return a boolean', async () => {
     const record = { read: async () => null, swap: async () => ({ rowCount: 0 }) as never };
@@ -232,7 +236,7 @@ describe('input', () => {
   });
 
   test.each(Object.entries({ record: {}, label: '', members: [], leaderTimeoutMs: '5s', logger: 1 }))(
-    'rejects a bad %s option by name',
+    'names the option in the error for an invalid %s',
     (name, value) => {
       expect(() => new ReplicaCluster().create({ [name]: value })).toThrow(
         expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringContaining(name) }),

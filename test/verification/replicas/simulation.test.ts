@@ -18,7 +18,7 @@ type Mutant = readonly [rule: number, caughtBy: RuleName, file: string, find: st
 const MUTANTS: readonly Mutant[] = [
   [
     1,
-    'replicas with the same label and random source are distinct',
+    'two replicas with the same label and random numbers do not share the lease',
     'record-lease',
     'crypto.randomUUID()',
     "'worker'",
@@ -40,7 +40,7 @@ const MUTANTS: readonly Mutant[] = [
   ],
   [
     4,
-    'a slow read does not shorten the wait',
+    'a slow read does not shorten the wait for the lease to expire',
     'record-lease',
     'async #read(): Promise<boolean> {',
     `async #read() {
@@ -61,14 +61,14 @@ const MUTANTS: readonly Mutant[] = [
   [5, 'a lost reply does not depose the leader', 'record-lease', 'await this.refresh();', ''],
   [
     6,
-    'the leader renews until its job has ended, then releases',
+    'a stopping leader renews the lease until its job has ended, then releases it',
     'replica',
     'store: NO_STORE',
     'store: NO_STORE, handoverMs: 0',
   ],
   [
     6,
-    'the leader renews until its job has ended, then releases',
+    'a stopping leader renews the lease until its job has ended, then releases it',
     'record-lease',
     "state: 'released', term",
     "state: 'held', term",
@@ -82,15 +82,21 @@ const MUTANTS: readonly Mutant[] = [
   ],
   [
     8,
-    'a restored release does not end the wait of a replica that has seen a later term',
+    'a replica that has seen a later term waits a full timeout for a released lease from a backup',
     'record-lease',
     'term >= this.highestTerm',
     'true',
   ],
-  [8, 'a replica that resigns leaves the lease to another', 'record-lease', 'writer !== this.#id', 'true'],
   [
     8,
-    'a replica that starts after a clean stop leads within a tenth of a timeout',
+    'a leader that resigns leaves the lease to another replica',
+    'record-lease',
+    'writer !== this.#id',
+    'true',
+  ],
+  [
+    8,
+    'after a graceful shutdown, a new replica leads within a tenth of a timeout',
     'record-lease',
     'this.#isHandover(entry)',
     'false',
@@ -111,7 +117,7 @@ const MUTANTS: readonly Mutant[] = [
   ],
   [
     10,
-    'a slow database gets one call at a time, for the newest heartbeat',
+    'a leader sends a slow database one call at a time, and skips outdated heartbeats',
     'arbiter',
     'this.#waiting?.settle(false);\n      this.#waiting =',
     'this.#waiting ??=',
@@ -125,28 +131,31 @@ const MUTANTS: readonly Mutant[] = [
   ],
   [
     12,
-    'the lease uses a dedicated connection, and closes it at stop',
+    'a replica uses the record through a dedicated connection, and closes it when it stops',
     'record-lease',
     'this.#dedicated ?? record',
     'record',
   ],
   [
     13,
-    'no replica reports a leader while writes commit too late',
+    'no replica reports a leader while writes commit but their replies are lost',
     'record-lease',
     'candidate: true',
     'candidate: false',
   ],
 ];
 
-test.each(MUTANTS)('removing rule %i fails "%s"', async (rule, caughtBy, file, find, replace) => {
-  const source = new URL('../../support/replicas/rules.ts', import.meta.url);
-  const built = new URL(`../../../node_modules/.cache/raftbeat/replicas/rule-${rule}.mjs`, import.meta.url);
-  await buildProgram(fileURLToPath(source), fileURLToPath(built), [
-    { file: `replicas/${file}.ts`, find, replace },
-  ]);
-  const script = 'import(process.argv[1]).then(({ checkRule }) => checkRule(process.argv[2]))';
-  await expect(promisify(execFile)(process.execPath, ['-e', script, built.href, caughtBy])).rejects.toThrow(
-    'ERR_ASSERTION',
-  );
-});
+test.each(MUTANTS)(
+  'a build without replica rule %i of the protocol fails the scenario "%s"',
+  async (rule, caughtBy, file, find, replace) => {
+    const source = new URL('../../support/replicas/rules.ts', import.meta.url);
+    const built = new URL(`../../../node_modules/.cache/raftbeat/replicas/rule-${rule}.mjs`, import.meta.url);
+    await buildProgram(fileURLToPath(source), fileURLToPath(built), [
+      { file: `replicas/${file}.ts`, find, replace },
+    ]);
+    const script = 'import(process.argv[1]).then(({ checkRule }) => checkRule(process.argv[2]))';
+    await expect(promisify(execFile)(process.execPath, ['-e', script, built.href, caughtBy])).rejects.toThrow(
+      'ERR_ASSERTION',
+    );
+  },
+);
