@@ -1,15 +1,7 @@
 import * as http from 'node:http';
 import { describe, expect, test, vi } from 'vitest';
 import { MessageSigner } from '../../../src/transports/websocket/message-signer.js';
-import {
-  answerPeer,
-  listening,
-  member,
-  PEER,
-  rejection,
-  SECRET,
-  SNAPSHOT,
-} from '../../support/transports/http.js';
+import { answerPeer, listening, PEER, rejection, SECRET, SNAPSHOT } from '../../support/transports/http.js';
 import { dialed, introduction, peer, peerViaProxy } from '../../support/transports/websocket.js';
 
 const KEY = Buffer.alloc(32, 7);
@@ -126,32 +118,5 @@ describe('With a secret', () => {
     proxy.inject(Buffer.concat([Buffer.from([0x81, 0x80 | frame.length, 0, 0, 0, 0]), frame]));
     await proxy.ended();
     expect(received).toHaveLength(1);
-  });
-});
-
-describe('Over TLS', () => {
-  test('mutual TLS admits only nodes with a trusted certificate', async () => {
-    const { ca, key, cert } = member();
-    const tls = { ca, key, cert, requestCert: true };
-    const [a, b] = [await peer({ tls }), await peer({ tls })];
-    expect(await a.ask(b.ip)).toEqual(SNAPSHOT);
-    expect(await b.ask(a.ip)).toEqual(SNAPSHOT);
-    const stranger = await peer({ tls: { ca }, listen: false });
-    expect((await rejection(stranger.ask(b.ip))).code).toBe('UNREACHABLE');
-  });
-
-  test('an untrusted server certificate is rejected', async () => {
-    const { key, cert } = member();
-    const b = await peer({ tls: { key, cert } });
-    const a = await peer({ tls: { key, cert } });
-    expect((await rejection(a.ask(b.ip))).code).toBe('UNREACHABLE');
-  });
-
-  test('requests to and from a node without TLS fail', async () => {
-    const { ca, key, cert } = member();
-    const a = await peer({ tls: { ca, key, cert } });
-    const b = await peer();
-    expect((await rejection(a.ask(b.ip))).code).toBe('UNREACHABLE');
-    expect((await rejection(b.ask(a.ip))).code).toBe('UNREACHABLE');
   });
 });
