@@ -2,6 +2,7 @@ import { createHmac } from 'node:crypto';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { describe, expect, test, vi } from 'vitest';
 import {
+  type Answer,
   answerPeer,
   ask,
   client,
@@ -17,6 +18,13 @@ import {
 } from '../../support/transports/http.js';
 
 const BODY = JSON.stringify(PEER);
+const NEW_SECRET = 'the secret that replaces it';
+
+/** Several checks answer with status 401. Only the message shows that the replay cache rejected a request. */
+const REJECTED_AS_REPLAY = {
+  status: 401,
+  body: { code: 'UNAUTHORIZED', message: expect.stringContaining('is a replay') },
+};
 
 interface Parts {
   readonly secret: string;
@@ -28,8 +36,8 @@ interface Parts {
   readonly body: string;
 }
 
-/** Makes every transport appear to have started an hour ago. */
-function runsForLong(): void {
+/** Makes every transport appear to have started an hour ago, so that no request seems to predate its startup. */
+function fakeLongUptime(): void {
   vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 3_600_000);
 }
 
@@ -137,27 +145,26 @@ describe('With a secret', () => {
     const { ip } = await serve({ secret: SECRET }, receive);
     const headers = sign(ip);
     expect((await post(ip, 'peer', PEER, headers)).status).toBe(200);
-    expect(await post(ip, 'peer', PEER, headers)).toMatchObject({
-      status: 401,
-      body: { code: 'UNAUTHORIZED' },
-    });
+    expect(await post(ip, 'peer', PEER, headers)).toMatchObject(REJECTED_AS_REPLAY);
     expect(receive).toHaveBeenCalledTimes(1);
   });
 
-  test('a future-dated request cannot be replayed while its timestamp is valid', async () => {
+  test('a request cannot be replayed while its timestamp is valid, even after the replay cache rotates', async () => {
     const { ip } = await serve({ secret: SECRET, authWindowMs: 1_000 });
+    fakeLongUptime();
     const start = Date.now();
     const clock = vi.spyOn(Date, 'now');
-    const at = async (ms: number, headers: OutgoingHttpHeaders): Promise<number> => {
+    const at = (ms: number, headers: OutgoingHttpHeaders): Promise<Answer> => {
       clock.mockReturnValue(start + ms);
-      return (await post(ip, 'peer', PEER, headers)).status;
+      return post(ip, 'peer', PEER, headers);
     };
-    expect(await at(0, sign(ip, { time: start }))).toBe(200);
-    const early = sign(ip, { time: start + 1_900 });
-    expect(await at(900, early)).toBe(200);
+    // The first request starts a generation of the cache, which rotates after two windows.
+    expect((await at(0, sign(ip, { time: start }))).status).toBe(200);
+    const futureDated = sign(ip, { time: start + 1_900 });
+    expect((await at(900, futureDated)).status).toBe(200);
     for (const ms of [901, 1_001, 1_500, 2_002, 2_500, 2_900]) {
-      expect(await at(ms, sign(ip, { time: start + ms })), `another at ${ms}`).toBe(200);
-      expect(await at(ms, early), `again at ${ms}`).toBe(401);
+      expect((await at(ms, sign(ip, { time: start + ms }))).status, `a new request at ${ms} ms`).toBe(200);
+      expect(await at(ms, futureDated), `the replay at ${ms} ms`).toMatchObject(REJECTED_AS_REPLAY);
     }
   });
 
@@ -168,7 +175,7 @@ describe('With a secret', () => {
     [1_001, 401],
   ])('a clock skew of %i ms gets status %i with a 1000 ms window', async (ms, status) => {
     const { ip } = await serve({ secret: SECRET, authWindowMs: 1_000 });
-    runsForLong();
+    fakeLongUptime();
     const now = Date.now();
     vi.spyOn(Date, 'now').mockReturnValue(now);
     expect((await post(ip, 'peer', PEER, sign(ip, { time: now + ms }))).status).toBe(status);
@@ -176,7 +183,7 @@ describe('With a secret', () => {
 
   test('the window defaults to 30 s', async () => {
     const { ip } = await serve({ secret: SECRET });
-    runsForLong();
+    fakeLongUptime();
     const now = Date.now();
     vi.spyOn(Date, 'now').mockReturnValue(now);
     expect((await post(ip, 'peer', PEER, sign(ip, { time: now - 30_000 }))).status).toBe(200);
@@ -192,7 +199,7 @@ describe('With a secret', () => {
       status: 401,
       body: { message: expect.stringContaining('signed before') },
     });
-    runsForLong();
+    fakeLongUptime();
     expect((await post(ip, 'peer', PEER, early)).status).toBe(200);
   });
 
@@ -257,5 +264,25 @@ describe('With a secret', () => {
   test('GET endpoints need no signature', async () => {
     const { ip } = await serve({ secret: SECRET });
     expect((await send(ip, '/raft/peer')).status).toBe(200);
+  });
+});
+
+describe('During a secret rotation over HTTP', () => {
+  test.each([
+    ['the first', [SECRET], [SECRET, NEW_SECRET]],
+    ['the second', [SECRET, NEW_SECRET], [NEW_SECRET, SECRET]],
+    ['the third', [NEW_SECRET, SECRET], [NEW_SECRET]],
+  ])('nodes before and after %s deploy communicate in both directions', async (_, before, after) => {
+    const [a, b] = [await serve({ secret: before }), await serve({ secret: after })];
+    expect(await ask(a.transport, b.ip)).toEqual(SNAPSHOT);
+    expect(await ask(b.transport, a.ip)).toEqual(SNAPSHOT);
+  });
+
+  test('a replay is rejected even if a request signed with the other secret arrived in between', async () => {
+    const { ip } = await serve({ secret: [NEW_SECRET, SECRET] });
+    const requests = [sign(ip), sign(ip, { secret: NEW_SECRET })];
+    for (const headers of requests) expect((await post(ip, 'peer', PEER, headers)).status).toBe(200);
+    for (const headers of requests)
+      expect(await post(ip, 'peer', PEER, headers)).toMatchObject(REJECTED_AS_REPLAY);
   });
 });

@@ -5,14 +5,31 @@ import { answerPeer, listening, PEER, rejection, SECRET, SNAPSHOT } from '../../
 import { dialed, introduction, peer, peerViaProxy } from '../../support/transports/websocket.js';
 
 const KEY = Buffer.alloc(32, 7);
+const NEW_SECRET = 'the secret that replaces it';
 
-function seals() {
+function signers() {
   return { dialer: new MessageSigner(KEY, 'dialer'), taker: new MessageSigner(KEY, 'taker') };
+}
+
+/** Returns the headers of a signed handshake that is addressed to `to` but was never delivered. */
+async function captureHandshake(to: string): Promise<Record<string, string>> {
+  const calls: http.IncomingHttpHeaders[] = [];
+  const spy = await listening(
+    http.createServer().on('upgrade', ({ headers }, socket) => {
+      calls.push(headers);
+      socket.destroy();
+    }),
+  );
+  const dialer = await peer({ secret: SECRET, address: (ip) => (ip === to ? spy : ip) });
+  await rejection(dialer.ask(to));
+  const headers = introduction(to, encodeURIComponent(dialer.ip));
+  for (const name of ['x-raftbeat-process', 'x-raftbeat-auth']) headers[name] = String(calls[0]?.[name]);
+  return headers;
 }
 
 describe('A message signature', () => {
   test('verifies in sending order, in both directions', () => {
-    const { dialer, taker } = seals();
+    const { dialer, taker } = signers();
     const texts = ['{"q":1}', '', 'ü🙂'];
     expect(texts.map((text) => taker.verify(dialer.sign(text)))).toEqual(texts);
     expect(texts.map((text) => dialer.verify(taker.sign(text)))).toEqual(texts);
@@ -24,12 +41,12 @@ describe('A message signature', () => {
     ['is out of order', ([, second = '']) => second],
     ['is empty', () => ''],
   ])('is rejected if the message %s', (_, change) => {
-    const { dialer, taker } = seals();
+    const { dialer, taker } = signers();
     expect(taker.verify(change([dialer.sign('one'), dialer.sign('two')]))).toBeNull();
   });
 
   test('is rejected if replayed, reflected to its sender, or checked with another key', () => {
-    const { dialer, taker } = seals();
+    const { dialer, taker } = signers();
     const sent = dialer.sign('one');
     expect(new MessageSigner(KEY, 'dialer').verify(sent)).toBeNull();
     expect(new MessageSigner(Buffer.alloc(32, 8), 'taker').verify(sent)).toBeNull();
@@ -59,20 +76,49 @@ describe('With a secret', () => {
 
   test('a replayed handshake is rejected', async () => {
     const b = await peer({ secret: SECRET });
-    const calls: http.IncomingHttpHeaders[] = [];
-    const spy = await listening(
-      http.createServer().on('upgrade', ({ headers }, socket) => {
-        calls.push(headers);
-        socket.destroy();
-      }),
-    );
-    const a = await peer({ secret: SECRET, address: (ip) => (ip === b.ip ? spy : ip) });
-    await rejection(a.ask(b.ip));
-    const headers = { ...introduction(b.ip, encodeURIComponent(a.ip)) };
-    for (const name of ['x-raftbeat-process', 'x-raftbeat-auth']) headers[name] = String(calls[0]?.[name]);
+    const headers = await captureHandshake(b.ip);
     expect((await dialed(b.ip, headers)).status).toBe(101);
     expect((await dialed(b.ip, headers)).status).toBe(401);
   });
+
+  test('a handshake cannot be replayed while its timestamp is valid, even after the replay cache rotates', async () => {
+    const b = await peer({ secret: SECRET, authWindowMs: 1_000 });
+    // Without a long uptime, the replay would be rejected for predating startup instead.
+    vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 3_600_000);
+    const start = Date.now();
+    const clock = vi.spyOn(Date, 'now');
+    const signedAt = (ms: number): Promise<Record<string, string>> => {
+      clock.mockReturnValue(start + ms);
+      return captureHandshake(b.ip);
+    };
+    const statusAt = async (ms: number, headers: Record<string, string>): Promise<number> => {
+      clock.mockReturnValue(start + ms);
+      return (await dialed(b.ip, headers)).status;
+    };
+    // The first handshake starts a generation of the cache, which rotates after two windows.
+    expect(await statusAt(0, await signedAt(0))).toBe(101);
+    const [used, unused] = [await signedAt(1_900), await signedAt(1_900)];
+    expect(await statusAt(1_900, used)).toBe(101);
+    expect(await statusAt(2_500, unused), 'a new handshake with the same timestamp').toBe(101);
+    expect(await statusAt(2_500, used), 'the replay').toBe(401);
+  });
+
+  test.each([
+    ['the first', [SECRET], [SECRET, NEW_SECRET]],
+    ['the second', [SECRET, NEW_SECRET], [NEW_SECRET, SECRET]],
+    ['the third', [NEW_SECRET, SECRET], [NEW_SECRET]],
+  ])(
+    'nodes before and after %s deploy of a secret rotation can dial each other',
+    async (_, before, after) => {
+      for (const [dialing, accepting] of [
+        [before, after],
+        [after, before],
+      ] as const) {
+        const [a, b] = [await peer({ secret: dialing }), await peer({ secret: accepting })];
+        expect(await a.ask(b.ip)).toEqual(SNAPSHOT);
+      }
+    },
+  );
 
   test('a handshake replayed after a restart never receives requests', async () => {
     const b = await peer({ secret: SECRET });

@@ -1,6 +1,10 @@
 import { readFileSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { Script } from 'node:vm';
 import { build } from 'esbuild';
+
+/** Every bundle also exports a loader for this module, so that the runner can clean up after a test. */
+export const CLEANUPS = resolve('test/support/cleanups.ts');
 
 /**
  * Bundles test files into a function of `exports`, `require` and `mutation` that exports a loader for each.
@@ -15,7 +19,7 @@ export async function bundle(paths, mutated) {
     contents: withMutants(readFileSync(path, 'utf8'), path, mutated),
   });
   const { outputFiles } = await build({
-    stdin: { contents: paths.map(exported).join('\n'), resolveDir: process.cwd() },
+    stdin: { contents: [...paths, CLEANUPS].map(exported).join('\n'), resolveDir: process.cwd() },
     bundle: true,
     write: false,
     format: 'cjs',

@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { collectTests, getFn, startTests } from '@vitest/runner';
 import * as vitest from 'vitest';
+import { CLEANUPS } from './bundle.js';
 
 const CONFIG = {
   root: process.cwd(),
@@ -27,7 +28,12 @@ export async function load(bundle, paths, mutation) {
   const exports = {};
   mutation.meta = { url: pathToFileURL(filename), filename };
   bundle(exports, (id) => (id === 'vitest' ? vitest : require(id)), mutation);
-  const files = await collectTests(paths, { config: CONFIG, importFile: (path) => exports[path]() });
+  const importFile = (path) => {
+    // The transport tests rely on `test/support/setup.ts` to close their sockets and restore the clocks.
+    if (path.includes('/unit/transports/')) vitest.afterEach(() => cleanUp(exports[CLEANUPS]().cleanups));
+    return exports[path]();
+  };
+  const files = await collectTests(paths, { config: CONFIG, importFile });
   for (const { result } of files) if (result?.state === 'fail') throw new Error(result.errors[0].message);
   return files.flatMap(testsOf);
 }
@@ -53,6 +59,11 @@ export async function run(tests, done) {
   vitest.vi.unstubAllGlobals();
   vitest.vi.unstubAllEnvs();
   return isOver;
+}
+
+async function cleanUp(cleanups) {
+  vitest.vi.restoreAllMocks();
+  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 }
 
 function testsOf(task) {
