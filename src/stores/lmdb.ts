@@ -102,7 +102,7 @@ export class LmdbStore implements RaftStore {
       if (opened.failure !== null) throw earlierWriteFailed(this.path, opened.failure);
       if (changes !== null) checkChanges(changes, opened.committedSeq, opened.lastSeq);
       try {
-        // lmdb rolls back on an exception only in a child transaction.
+        // Use a child transaction, because lmdb does not roll back any other kind when the callback throws.
         await committed(opened.root.childTransaction(() => write(opened, kept, changes)));
       } catch (cause) {
         opened.failure = cause;
@@ -134,7 +134,7 @@ export class LmdbStore implements RaftStore {
       noSubdir: true,
       encoding: 'string',
       overlappingSync: false,
-      // Batching creates a promise that we cannot reach, so a failed commit would be an unhandled rejection.
+      // With batching, lmdb creates an internal promise, and a failed commit would become an unhandled rejection.
       eventTurnBatching: false,
     });
     try {
@@ -152,7 +152,7 @@ export class LmdbStore implements RaftStore {
   }
 
   async #read(opened: Opened, head: Head): Promise<Stored> {
-    // A killed process's last commit may be readable but not durable. Another commit syncs it.
+    // A killed process's last commit may be readable but not durable. Commit again to sync it.
     await committed(opened.root.put(HEAD, JSON.stringify(head)));
     if (head.base === null) return stateOf(head);
     const data = await readData(opened, head.base, this.path);
@@ -183,7 +183,7 @@ async function committed(commit: Promise<unknown>): Promise<void> {
   }
 }
 
-/** LMDB crashes the process when it opens an unrelated or truncated file. */
+/** Rejects an unrelated or truncated file, because LMDB would crash the process when it opened the file. */
 async function checkMagicNumber(path: string): Promise<void> {
   const beginning = await readFileOrNull(path, MAGIC.at + MAGIC.bytes.length);
   if (beginning === null || beginning.subarray(MAGIC.at).equals(MAGIC.bytes)) return;
@@ -233,7 +233,7 @@ async function readData(
   return { base: { ...base, datums: map }, tail: batches };
 }
 
-/** Must run inside a transaction. If the transaction fails, `opened` is no longer valid. */
+/** Writes the state and the changes. Must run inside a transaction. If the transaction fails, `opened` is no longer valid. */
 function write(opened: Opened, state: StoredState, changes: OwnChanges | null): void {
   const { ip, root, tail } = opened;
   const { base, cutFrom = Infinity, append = [] } = changes ?? {};
@@ -273,7 +273,7 @@ function replace(opened: Opened, { revision, stampFloor, datums }: Base): void {
   opened.lastSeq = revision.seq;
 }
 
-/** LMDB keys must be short and valid UTF-8, which registry keys need not be. */
+/** Hashes a registry key for use as an LMDB key, which must be short and valid UTF-8. */
 function hashOf(key: string): string {
   return createHash('sha256').update(JSON.stringify(key)).digest('base64url');
 }

@@ -4,7 +4,7 @@ import { RaftError } from '../core/errors.js';
 import { retryWhileBusy, rm } from './file/files.js';
 import { isRunning, type LockOwner, newOwner, parseOwner, TOUCH_INTERVAL_MS } from './lock-owner.js';
 
-/** A lock whose process is not visible from here is stale after this many missed touches. */
+/** If the owner's process cannot be checked, its lock is stale after this many missed touches. */
 const MISSED_TOUCHES = 5;
 const GUARD_ABANDONED_MS = 10_000;
 const ACQUIRE_TIMEOUT_MS = 2 * GUARD_ABANDONED_MS;
@@ -18,7 +18,7 @@ const releasedTokens = new Set<string>();
 
 /**
  * An exclusive lock file that can be taken over once its owner has died. On the same host and in the same pid namespace, the
- * pid shows whether the owner is running. Everyone else watches the file, which the owner touches once a second.
+ * pid shows whether the owner is running. Other processes watch the modification time of the file, which the owner touches once a second.
  *
  * The file is written under another name and then hard-linked, so readers never see it half-written. A malformed file can only
  * result from a power failure, and counts as stale.
@@ -30,7 +30,7 @@ export class FileLock {
   readonly #token: string;
   readonly #fileId: string;
   readonly #timer: NodeJS.Timeout;
-  /** When the last read that found our token began. */
+  /** The start time of the last read that found our token in the file. */
   #verifiedAt = -Infinity;
   #isTouching = false;
   #isReleased = false;
@@ -88,7 +88,7 @@ export class FileLock {
     try {
       if (await retryWhileBusy(() => this.#verifyToken())) await rm(this.#path, { force: true });
     } catch (error) {
-      // Any earlier, and another store in this process could take over, only to have its lock removed above.
+      // Record the token only now. If it were recorded before the removal, another store in this process could take over the lock, and the removal would delete its file.
       releasedTokens.add(this.#token);
       throw error;
     }
@@ -102,7 +102,7 @@ export class FileLock {
   }
 
   async #touch(onLost: () => void): Promise<void> {
-    // On a stalled volume, overlapping touches would occupy the whole thread pool, which the application needs too.
+    // Run one touch at a time. On a stalled volume, overlapping touches would occupy the whole thread pool, which the application needs too.
     if (this.#isTouching) return;
     this.#isTouching = true;
     try {
@@ -169,8 +169,7 @@ class Takeover {
    * Removes the lock if it still contains `staleText`. A guard directory makes the check and the removal exclusive. Without it,
    * two processes could both find the lock stale, and the slower one would remove the faster one's new lock.
    *
-   * Removing an abandoned guard would be the same race, so it stays until the stale lock is gone, and the contenders compete
-   * for the guard of the next level instead.
+   * Removing an abandoned guard would cause the same race. It therefore stays until the stale lock is gone, and the contenders compete for a second guard, at `level + 1`, instead.
    */
   async #remove(staleText: string, level: number): Promise<boolean> {
     const guard = `${this.#path}.takeover${level === 0 ? '' : `.${level}`}`;
@@ -190,7 +189,7 @@ class Takeover {
 
 async function isAbandoned(guard: string): Promise<boolean> {
   const stats = await ifExists(stat(guard));
-  // The time is in the future if the clock was set back.
+  // Use the absolute difference, because the modification time is in the future if the clock was set back.
   return stats !== null && Math.abs(Date.now() - stats.mtimeMs) > GUARD_ABANDONED_MS;
 }
 
@@ -198,7 +197,7 @@ function readLock(path: string): Promise<string | null> {
   return ifExists(readFile(path, 'utf8'));
 }
 
-/** Identifies a file. The inode number alone does not, because file systems reuse it. */
+/** Returns an id for a file. The inode number alone is not enough, because file systems reuse it. */
 async function fileIdOf(path: string): Promise<string> {
   const { ino, birthtimeNs, size } = await stat(path, { bigint: true });
   return `${ino} ${birthtimeNs} ${size}`;

@@ -1,4 +1,4 @@
-/** Matches the start of a key or value that has at most ten characters, or whose leading space would look like padding. */
+/** Matches the start of a key or value that needs padding: one of at most ten characters, or one that starts with a space and would be mistaken for a padded string. */
 const TO_PAD = /"(?:key|value)":"(?= |(?:[^"\\]|\\.){0,10}")/g;
 const PADDING = ' '.repeat(11);
 

@@ -7,8 +7,7 @@ export interface Step {
   readonly op: RegistryOperation;
   readonly by: number;
   /**
-   * Sort key for results with a timestamp: twice the timestamp, plus 1 for a read, because a write precedes
-   * the reads of its value. Null if the result has no timestamp.
+   * Orders the results that have a timestamp. It is twice the timestamp for a write, and one more for a read, so that a write precedes the reads of its value. Null if the result has no timestamp.
    */
   readonly rank: number | null;
 }
@@ -60,7 +59,7 @@ export function groupBy<T, K>(items: readonly T[], keyOf: (item: T) => K): Map<K
   return groups;
 }
 
-/** A read saw a value with `timestamp`, so it was published no later than `by`. */
+/** The first read of a value: the value had `timestamp`, and was published no later than the time `by`. */
 interface Sight {
   readonly timestamp: number;
   readonly by: number;

@@ -5,7 +5,7 @@ import { afterAnswer, afterEffect, type KeyState, type RegistryOperation, UNUSED
 interface Position {
   readonly state: KeyState;
   readonly from: number;
-  /** Bit i: step `from + i` is done, too. */
+  /** All steps before `from` are linearized. Bit i is set if step `from + i` is linearized too. */
   readonly ahead: bigint;
   readonly ranked: number;
   readonly used: readonly number[];
@@ -39,7 +39,7 @@ export function search(problem: Problem, budget: number): Order | null | 'unknow
 }
 
 /**
- * Prunes a position if an earlier one has the same remaining steps and state, and has used no more writes
+ * Returns false if an earlier position has the same remaining steps and state, and has used no more writes
  * from any pool. A compare-and-swap on a past timestamp can never succeed, so its pool is ignored.
  */
 function isNew(position: Position, { pools }: Problem, known: Map<string, number[][]>): boolean {
@@ -104,8 +104,7 @@ function positionAfterWrite(
 }
 
 /**
- * Whether `op` was already valid before the preceding write with an unknown outcome, which can then be
- * deferred or dropped. A conflict qualifies only if it would not have narrowed the possible timestamps.
+ * Whether the preceding write with an unknown outcome is unnecessary, because `op` was already valid before it. The search can then defer or drop that write. If `op` is a conflict, it must also leave the possible timestamps unchanged.
  */
 function isNeedless({ unwritten }: Position, op: RegistryOperation): boolean {
   const after = unwritten === null ? undefined : afterAnswer(unwritten, op);

@@ -249,7 +249,7 @@ function expectData(read: Stored | null, expected: Base, tail: readonly Batch[],
   check(came === wanted, `expected ${short(wanted)} ${when}, read ${short(came)}`);
 }
 
-/** A store may apply commits lazily, so this applies any that are outstanding. */
+/** Applies the log to the snapshot up to `seq`, because a store may apply committed batches lazily. */
 function folded({ base, tail }: StoredData, seq: number): StoredData {
   const held = new HeldData({ base, tail });
   held.fold(seq);

@@ -50,7 +50,7 @@ export function transportContract(
   return Object.entries(rules).map(([name, rule]) => ({ name, run: () => runRule(harness, rule, strict) }));
 }
 
-/** The first two are started. */
+/** The three peers of a case. The first two are already started. */
 type Peers = readonly [Peer, Peer, Peer];
 
 type Rule = (peers: Peers) => Promise<void>;
@@ -189,7 +189,7 @@ const RULES: Rules = {
       a.transport.broadcast?.([b.ip, c.ip], peerRequest(1), { signal, answered });
     });
     await within(all, 'the replies to a broadcast');
-    // The extra round trip gives any duplicate time to arrive.
+    // Ask each peer once more, so that a duplicate of the broadcast has time to arrive.
     for (const peer of [b, c]) {
       checkSame(answers.get(peer.ip), { ...snapshot(peer.ip), id: 1 }, `the reply from ${peer.ip}`);
       await a.ask(peer, peerRequest(2));
@@ -331,7 +331,7 @@ async function runRule(harness: TransportHarness, rule: Rule, isStrict: boolean)
     await b.start();
     await rule([a, b, c]);
   } finally {
-    // Other cases test stop(). An error here would mask the original failure.
+    // Ignore errors from stop(), which has its own cases. An error here would mask the original failure.
     await Promise.allSettled(peers.map((peer) => peer.stop()));
     await dispose();
   }

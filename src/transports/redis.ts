@@ -137,7 +137,7 @@ class RedisBus implements Bus {
     this.#subscriber.on('message', this.#listen);
     await subscribeWithTimeout(
       async (timeout) => {
-        // ioredis would send SUBSCRIBE ahead of its ready check, which then fails and drops the subscription.
+        // Wait for the ready check of ioredis. If SUBSCRIBE were sent first, the check would fail and ioredis would drop the subscription.
         while (this.#subscriber.status === 'connect') await delay(10, undefined, { signal: timeout });
         await this.#subscriber.subscribe(...this.#channels);
         await this.#verifyDelivery();
@@ -191,7 +191,7 @@ class RedisBus implements Bus {
   }
 
   /**
-   * Reconnects a subscriber that misses its probes. It only reads, so a half-open connection could
+   * Reconnects a subscriber that misses its probes. A subscriber only reads, so a half-open connection could
    * go unnoticed for hours.
    */
   async #checkSubscription(): Promise<void> {

@@ -35,7 +35,7 @@ export class Fields {
     throw new RaftError(code, `${this.#path}: expected an object, got ${shortText(source)}`);
   }
 
-  /** Null counts as absent, as in Nacos JSON. */
+  /** Whether the field is present. Null counts as absent, as in Nacos JSON. */
   has(name: string): boolean {
     return this.#value(name) !== undefined;
   }
@@ -116,7 +116,7 @@ export class Fields {
   list<T>(name: string, maxLength: number, read: (fields: Fields) => T): readonly T[] {
     const items = this.items(name, maxLength);
     const all: T[] = [];
-    // `map` would skip the holes of a sparse array.
+    // Use a loop, because `map` would skip the holes of a sparse array.
     for (let at = 0; at < items.length; at++)
       all.push(read(new Fields(items[at], name, this.#code, this, at)));
     return all;
@@ -146,7 +146,7 @@ export class Fields {
     return (this.#source as Record<string, unknown>)[name] ?? undefined;
   }
 
-  /** Computed lazily, because only errors need it. */
+  /** The path of this object within the message. It is computed lazily, because only errors need it. */
   get #path(): string {
     const path = this.#parent === null ? this.#name : `${this.#parent.#path}.${this.#name}`;
     return this.#item === null ? path : `${path}[${this.#item}]`;
@@ -175,7 +175,7 @@ function isJsonObject(value: unknown): value is NacosValue {
   return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
-/** Avoids allocation and defers the `hasOwn` check, because a value may contain hundreds of thousands of objects. */
+/** Whether `value` is JSON nested at most `depth` levels deep. It avoids allocations and calls `hasOwn` only for an invalid property, because a value may contain hundreds of thousands of objects. */
 function isJson(value: unknown, depth: number): boolean {
   if (typeof value === 'number') return Number.isFinite(value);
   if (value === null || typeof value === 'string' || typeof value === 'boolean') return true;

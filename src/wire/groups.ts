@@ -10,7 +10,7 @@ export const MAX_GROUPS = 100_000;
 
 export const MAX_GROUP_REQUESTS = 1_000;
 
-/** How many groups with a job fault a host lists. A full list stands for all of its groups. */
+/** The maximum number of groups that a host lists as having a job fault. A list of this length means that all of the host's groups count as faulty. */
 export const MAX_FAULTY_GROUPS = 100;
 
 export function readBeats(fields: Fields): Beats {

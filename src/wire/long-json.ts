@@ -1,8 +1,8 @@
-/** Allows 100 levels for a datum's value, plus the enclosing message. */
+/** The nesting limit. It allows 100 levels for a datum's value, plus the enclosing message. */
 const MAX_DEPTH = 110;
-/** The minimum average number of characters per object or array. Even an array of number pairs has more. */
+/** The input must have at least this many characters for each object or array in it. Even an array of number pairs has more. */
 const MIN_LENGTH = 5;
-/** Limits on distinct property names (approximate) and their length. A new name costs far more than a value. */
+/** Limits on distinct property names (approximate) and their length. Parsing a new name costs far more than parsing a value. */
 const MAX_NAMES = 20_000;
 const MAX_NAME_LENGTH = 65_536;
 /**

@@ -144,7 +144,7 @@ export interface RaftMetrics extends CommonMetrics {
   /** Whether the node started with an empty store and is waiting to hear from its peers before it votes. */
   readonly rejoining: boolean;
   /**
-   * Whether this voter joined a cluster that holds data with an empty store. It receives the data, but cannot vote
+   * Whether this voter had an empty store when it joined a cluster that holds data. It receives the data, but cannot vote
    * until it is readmitted; see the `readmit` option.
    */
   readonly learning: boolean;
@@ -171,11 +171,11 @@ export interface HostMetrics extends CommonMetrics {
   /** The number of open groups; `leads` counts those that this host leads. */
   readonly groups: number;
   readonly leads: number;
-  /** How many of its groups have no leader. */
+  /** How many of this host's groups have no leader. */
   readonly leaderless: number;
-  /** The shortest remaining lease of the groups it leads: 0 if it leads none, null if it is the only voter. */
+  /** The shortest remaining lease of the groups that this host leads: 0 if it leads none, null if it is the only voter. */
   readonly leaseLeftMs: number | null;
-  /** The state of all its groups. */
+  /** The health of all of this host's groups. */
   readonly health: Health;
   /** The other hosts. */
   readonly peers: readonly LinkMetrics[];
@@ -192,7 +192,7 @@ export interface ScheduleStatus {
   readonly lastSuccessAtMs: number | null;
   /** When the next run is due. It is in the past while the schedule is behind, and null during a pause. */
   readonly nextRunAtMs: number | null;
-  /** When the schedule was paused; absent unless it is. */
+  /** When the schedule was paused. Absent if it is not paused. */
   readonly pausedAtMs?: number;
   /** The `scheduledAt` of a manual run that has not started yet. */
   readonly requestedRunAtMs?: number;
@@ -213,12 +213,12 @@ export interface ScheduleRunStatus {
   readonly isManual?: boolean;
 }
 
-/** A `whileLeader` job that a node would not be running as the leader, or a schedule with a late or lost run. */
+/** A `whileLeader` job that would not run even if its node were the leader, or a schedule with a late or lost run. */
 export interface JobFault {
   /**
    * - `failed`: a job threw without `retry`, or a schedule has lost a run.
    * - `retrying`: a job threw and will be retried, or a scheduled run is late.
-   * - `hung`: it did not end on its signal.
+   * - `hung`: a job did not end after its signal was aborted.
    */
   readonly state: 'failed' | 'retrying' | 'hung';
   /** The cause and what to do about it. */

@@ -35,7 +35,7 @@ export interface BeatsReply {
   readonly refused: readonly RefusedBeat[];
   /** The groups whose job has failed or hangs on the receiver, if any. A hint for balancing. */
   readonly faulty?: readonly string[];
-  /** The groups in which a job with `retry` has failed on the receiver, and has not run well there since. */
+  /** The groups in which a job with `retry` has failed on the receiver, and has not recovered there since. */
   readonly failed?: readonly string[];
 }
 
@@ -50,7 +50,7 @@ export interface HostStateReply {
   /** The number of open groups; `leads` counts those that this host leads. */
   readonly groups: number;
   readonly leads: number;
-  /** How many of its groups have no leader. Older versions send neither this nor the following fields. */
+  /** How many of this host's groups have no leader. Older versions send neither this nor the following fields. */
   readonly leaderless?: number;
   /** Whether any group is recovering from an empty store. */
   readonly rejoining?: boolean;

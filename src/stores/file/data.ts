@@ -33,7 +33,7 @@ export class DataFiles {
   #nextSequence: number;
   #log: AppendOnlyFile;
   #snapshotBytes = 0;
-  /** The size of the logs found at startup; reset by the next generation. */
+  /** The size of the logs found at startup. It is reset to 0 when a new generation begins. */
   #loadedBytes = 0;
   /** The background write of a snapshot, if one is running. */
   #compaction: Promise<void> | null = null;
@@ -68,7 +68,7 @@ export class DataFiles {
     const { path, ip } = options;
     const { data, nextSequence, snapshotBytes, first, tails } = await readData(path, ip);
     await checkLock();
-    // Delete first, because an unfinished snapshot may have filled the disk.
+    // Delete obsolete files before rewriting the logs, because an unfinished snapshot may have filled the disk.
     await removeObsolete(path, first);
     for (const [at, lines] of tails.slice(0, -1).entries())
       await replaceFile(logPath(path, first + at), [lines], checkLock);
@@ -136,7 +136,7 @@ export class DataFiles {
     await this.#writeSnapshot();
   }
 
-  /** Creates the next log. It precedes its snapshot, so that a snapshot never exists without a log. */
+  /** Creates the next log. The log is created before its snapshot, so that a snapshot never exists without a log. */
   async #beginGeneration(): Promise<void> {
     const former = this.#log;
     this.#log = await createLog(this.#options, this.#generation + 1);

@@ -24,7 +24,7 @@ import {
 } from './files.js';
 import { removeUnused } from './generations.js';
 
-/** State file formats. Format 2 means that data files exist, so versions that would ignore them reject the store. */
+/** State file formats. Format 2 means that data files exist. An older version, which would ignore those files, rejects that format. */
 const FORMATS = { withoutData: 1, withData: 2 };
 const LAYOUT = /^\{"checksum":"([0-9a-f]{64})","content":(\{.*\})\}\n$/s;
 
@@ -143,7 +143,7 @@ async function load(path: string, ip: string): Promise<Content | null> {
   const bytes = await readFileOrNull(path);
   const content = bytes === null ? null : decode(bytes.toString(), path);
   if (content !== null) checkOwner(path, content.ip, ip);
-  // A process killed between rename and sync leaves a state that is readable but not durable. Peers are about to rely on it.
+  // If a process was killed between rename and sync, its state is readable but not durable. Sync it before peers rely on it.
   await syncDirectory(dirname(path));
   return content;
 }
@@ -160,7 +160,7 @@ function encode(content: Content): string {
 
 function decode(text: string, path: string): Content {
   const [, checksum, payload] = LAYOUT.exec(text) ?? [];
-  // Leading zeros indicate crash damage rather than an unrelated file.
+  // A file that starts with a zero byte was damaged by a crash, so it is not reported as an unrelated file.
   if (/^(?!\{"checksum":)[^\0]/.test(text))
     throw new RaftError('STORE_CORRUPT', `${path} is not a raftbeat store`);
   if (payload === undefined)

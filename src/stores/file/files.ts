@@ -5,7 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { checkOption, RaftError, textOf } from '../../core/errors.js';
 import { errorField } from '../../runtime/errors.js';
 
-/** Windows reports these while another program, such as a virus scanner, has the file open. */
+/** Windows reports these error codes while another program, such as a virus scanner, has the file open. */
 const IN_USE: readonly unknown[] = ['EACCES', 'EBUSY', 'EPERM'];
 const BUSY_TIMEOUT_MS = 5_000;
 const RETRY_MS = 20;
@@ -98,7 +98,7 @@ export async function replaceFile(
 }
 
 /**
- * Like `replaceFile`, in four event-loop turns instead of eight. An election waits for this write, and one turn of a saturated
+ * Does the same as `replaceFile`, but takes four event-loop turns instead of eight. An election waits for this write, and one turn of a saturated
  * service can take hundreds of milliseconds.
  */
 export async function replaceSmallFile(path: string, text: string): Promise<void> {
@@ -111,7 +111,7 @@ export async function replaceSmallFile(path: string, text: string): Promise<void
     open(tempPath(path), O_WRONLY | O_CREAT | O_TRUNC | O_SYNC),
     open(dirname(path), O_RDONLY),
   ] as const;
-  // If one fails, the other must not still be truncating the file during the next save.
+  // Wait for both opens even if one fails. Otherwise the other could still be truncating the file during the next save.
   const opened = await Promise.allSettled(handles);
   try {
     const [file, parent] = await Promise.all(handles);
@@ -171,7 +171,7 @@ export function corrupt(path: string, reason: string, cause?: unknown): RaftErro
  * Checks a file's format number. Files use the lowest format that can hold their contents, so a downgrade works until a newer
  * feature is used. A field that older versions may ignore and drop needs no new format.
  *
- * All formats share the same framing, which distinguishes a newer file from a corrupt one.
+ * All formats share the same framing, so that a file in a newer format can be told apart from a corrupt file.
  *
  * @param newest the newest format that this version supports
  * @throws RaftError `STORE_TOO_NEW`; `STORE_CORRUPT` if the number is missing or invalid

@@ -93,7 +93,7 @@ interface LogOptions {
 /** The open log. It is compacted when the appended saves outgrow the current states. */
 class GroupLog {
   readonly #options: LogOptions;
-  /** Each group's latest entry. Votes wait during compaction, so there is no time to reread the log. */
+  /** Each group's latest entry. It is kept in memory because votes wait for a compaction, and rereading the log would delay them. */
   readonly #newest = new Map<string, Entry>();
   #file: AppendOnlyFile | null = null;
   #nextSequence = 1;
@@ -124,7 +124,7 @@ class GroupLog {
     this.#file = await AppendOnlyFile.create(path, linesOf(ip, this.#newest, this.#nextSequence), checkLock);
   }
 
-  /** Always rejects after a failure, because a retried sync can succeed even though the data was lost. */
+  /** Appends one save. After a failed write it always rejects, because a retried sync can succeed even though the data was lost. */
   async append(entries: readonly Entry[]): Promise<void> {
     if (this.#failure !== null) throw earlierWriteFailed(this.#options.path, this.#failure);
     try {

@@ -88,7 +88,7 @@ export class HttpAuth {
           `${this.#windowMs}); synchronize the clocks`,
       );
     }
-    // Allow 1 ms, because both wall-clock times are truncated.
+    // Reject a request that is older than this instance. Allow 1 ms more, because both wall-clock times are truncated.
     if (now - verified.timeMs > performance.now() - this.#createdAt + 1)
       throw new RaftError('UNAUTHORIZED', 'request was signed before this node started');
     this.#rotateCache(now);
@@ -144,7 +144,7 @@ function hmac(secret: string, head: readonly unknown[], body: Buffer | string): 
   return createHmac('sha256', secret).update(line).update(body).digest('hex');
 }
 
-/** Copies 16 bytes of the digest. A substring would keep the whole header in memory. */
+/** Returns a copy of the digest's first 16 bytes. A substring would keep the whole header in memory. */
 function cacheKeyOf(digest: string): string {
   return Buffer.from(digest.slice(0, 32), 'hex').toString('latin1');
 }

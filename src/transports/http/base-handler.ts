@@ -58,7 +58,7 @@ export abstract class BaseHandler {
     if (!this.#lastResponses.has(socket)) socket.once('close', () => this.#lastResponses.delete(socket));
     this.#lastResponses.set(socket, res);
     try {
-      // Browsers always send Origin on these methods. Rejecting it stops a page that appears to be
+      // Browsers send Origin with every method except GET and HEAD. Rejecting such requests stops a page that appears to be
       // same-origin (DNS rebinding) from acting as a peer.
       if (req.headers.origin !== undefined && req.method !== 'GET' && req.method !== 'HEAD')
         throw new RaftError('UNAUTHORIZED', 'requests with an Origin header must use GET or HEAD');
@@ -77,8 +77,7 @@ export abstract class BaseHandler {
     const failPending = (): void => {
       for (const [, res] of open) this.#sendError(res, stopped);
     };
-    // Even the error response can stall, if the client does not read or an earlier response is
-    // pending.
+    // Destroy the socket as a last resort. Even the error response can stall, if the client does not read or an earlier response is pending.
     const destroyStalled = (): void => {
       for (const [socket, res] of open) if (!res.writableFinished) socket.destroy();
     };
@@ -107,7 +106,7 @@ export function send(res: ServerResponse, { status, type, body }: HttpReply, sig
     'content-length': Buffer.byteLength(body),
   };
   if (sign !== undefined) headers[AUTH_HEADER] = sign(status, body);
-  // Reusing the connection would require reading the rest of the body first.
+  // Close the connection, because reusing it would require reading the rest of the request body first.
   if (!res.req.complete && hasBody(res.req)) headers.connection = 'close';
   res.writeHead(status, headers).end(body);
 }

@@ -5,8 +5,7 @@ import { RaftError } from '../../core/errors.js';
 import { isShort, parseJsonIncrementally } from '../../wire/parse-json.js';
 
 /**
- * The memory budget, as a multiple of the body limit. Reading and the parse queue each get this
- * much.
+ * The memory budget, as a multiple of the body limit. It applies separately to the bodies being read and to those queued for parsing.
  */
 const BUDGET_BODIES = 8;
 /** A body may arrive in this many chunks, plus one for every `MIN_CHUNK_BYTES` of its length. */
@@ -30,7 +29,7 @@ interface Body {
 /** Reads and parses HTTP bodies within a per-body limit and a shared memory budget. */
 export class BodyReader {
   readonly #limitBytes: number;
-  /** Oldest first, which is also the eviction order. */
+  /** The bodies being read, oldest first. They are evicted in this order. */
   readonly #reading = new Set<Body>();
   #heldBytes = 0;
   /** The total length of the bodies queued for parsing. */

@@ -41,7 +41,7 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
   protected readonly options: Options;
   readonly #agent: PeerAgent;
   readonly #bodies: BodyReader;
-  /** One callback per in-flight request, which fails it. */
+  /** For each in-flight request, the callback that fails it. */
   readonly #outstanding = new Set<(reason: RaftError) => void>();
   readonly #limiters = new Map<string, RequestLimiter>();
   #isClosed = false;
@@ -114,7 +114,7 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
       const onAbort = (): void => {
         const error = aborted(to, signal.reason);
         reject(error);
-        // Without a socket nothing was sent, and the agent passes the connection attempt on to the next request.
+        // A request without a socket has sent nothing, so it can be closed. The agent passes its connection attempt on to the next request.
         if (closeOnAbort || request.socket === null) fail(error);
         else permit.markOverdue(() => fail(error));
       };
@@ -151,7 +151,7 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
       agent: this.#agent,
       requestSignal: signal,
     };
-    // Packages such as global-agent patch `http.request` to force their own agent. Ours provides the TLS, so that would send clear text.
+    // With TLS, bypass `http.request`. Packages such as global-agent patch it to replace our agent, which provides the TLS, so the request would be sent in clear text.
     const request = this.options.tls === null ? http.request(options) : new http.ClientRequest(options);
     return request.end(body);
   }

@@ -13,7 +13,7 @@ export function exposedAddressOfServer(server: Server): string | null {
   return requestCert && rejectUnauthorized ? null : unlessLoopback(bound.address, bound.port);
 }
 
-/** The same for one connection, where the transport is mounted as a handler and does not know its server. */
+/** Like `exposedAddressOfServer`, but for one connection. A transport that is mounted as a handler does not know its server. */
 export function exposedAddressOfSocket(socket: Socket): string | null {
   const { localAddress, localPort, authorized } = socket as Partial<TLSSocket>;
   if (authorized || localAddress === undefined || localPort === undefined) return null;

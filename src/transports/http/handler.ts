@@ -74,8 +74,7 @@ export class HttpHandler extends BaseHandler {
   }
 
   /**
-   * A newer peer may send an unknown request type. Verify it anyway, because the peer trusts only a
-   * signed 404.
+   * A newer peer may send an unknown request type. Verify its signature anyway, because only then can the 404 be signed, and the peer trusts only signed replies.
    */
   async #rejectUnknown(req: IncomingMessage, res: ServerResponse, type: string): Promise<HttpReply> {
     const { auth, path } = this.#options;
@@ -83,7 +82,7 @@ export class HttpHandler extends BaseHandler {
     return jsonResponse({ code: 'UNSUPPORTED', message: `no such endpoint: ${path}/${type}` }, 404);
   }
 
-  /** Needs no secret, so it reveals only one bit. It reads the metrics because, unlike `state`, they never wait behind a slow disk write. */
+  /** Answers the load balancer check. The check needs no secret, so it reveals only whether this node is the leader. It uses a `metrics` request, which, unlike `state`, never waits behind a slow disk write. */
   async #checkLeader(req: IncomingMessage): Promise<HttpReply> {
     const reply = await this.#options.receive({ type: 'metrics' }, remoteAddressOf(req.socket));
     const isLeader = 'isLeader' in reply && reply.isLeader;

@@ -2,7 +2,7 @@ import { aborted, stopped } from '../shared/rpc-channel.js';
 
 /** With this many overdue requests, a peer is throttled: new requests wait for one of its connections instead of opening another. */
 export const THROTTLE_AT = 4;
-/** How often a throttled peer still gets a new connection, in ms. All existing ones may be dead. */
+/** How often a throttled peer still gets a new connection, in ms. It needs one because all of its existing connections may be dead. */
 export const PROBE_MS = 1_000;
 /** How long an overdue request stays open before its connection is presumed dead, in ms. */
 export const OVERDUE_MS = 10_000;
@@ -29,7 +29,7 @@ interface Waiter {
  * late heartbeat caused a reconnect, the accept queue would grow until vote requests waited in it for tens of seconds. So an overdue request
  * keeps its connection until the reply arrives.
  *
- * Throttled requests wait instead of failing, because `releaseOnDisconnect` would take a failure for the death of the peer.
+ * Throttled requests wait instead of failing, because `releaseOnDisconnect` would mistake a failed request for a crash of the peer.
  */
 export class RequestLimiter {
   readonly #peer: string;
@@ -71,7 +71,7 @@ export class RequestLimiter {
     });
   }
 
-  /** Rejects the waiting requests. The holders of permits release them. */
+  /** Rejects the waiting requests. Open requests must release their own permits. */
   close(): void {
     for (const waiter of this.#waiting) waiter.reject(stopped());
   }

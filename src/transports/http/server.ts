@@ -9,8 +9,7 @@ import type { HttpTransportOptions } from './options.js';
 import { checkEndpoint, type Endpoint, parseEndpoint } from './wire.js';
 
 /**
- * The timeout for receiving a request or completing a TLS handshake, in ms. A heartbeat is only a
- * few hundred bytes.
+ * The timeout for receiving a request or completing a TLS handshake, in ms. It can be short because a heartbeat is only a few hundred bytes.
  */
 const SLOW_CLIENT_MS = 5_000;
 

@@ -11,8 +11,7 @@ import type { RaftRequest } from '../../core/messages.js';
 export const CONTENT_TYPE = 'application/vnd.raftbeat+json';
 
 /**
- * The intended recipient. If its address has been reassigned to another node, that node's vote must
- * not count twice.
+ * The intended recipient. If the recipient's address now belongs to another node, that node rejects the request, so that its vote is not counted twice.
  */
 export const TO_HEADER = 'x-raftbeat-to';
 
@@ -23,7 +22,7 @@ export function encodeHeader(ip: string): string {
   return encodeURIComponent(Buffer.from(ip).toString());
 }
 
-/** Decodes a header that `asHeader` wrote. Returns null if it is missing or malformed. */
+/** Decodes a header that `encodeHeader` wrote. Returns null if it is missing or malformed. */
 export function decodeHeader(headers: IncomingHttpHeaders, name: string): string | null {
   const header = headers[name];
   if (typeof header !== 'string' || header === '') return null;

@@ -11,7 +11,7 @@ import { writeRequest } from './requests.js';
 
 export { NacosDatumFiles } from '../../stores/nacos-files.js';
 
-/** The limit that Nacos's startup script sets. A server fetches 50 keys in one URL, however long they are. */
+/** The limit on URL plus headers, as Nacos's startup script sets it. A Nacos server fetches 50 keys in one URL, however long they are. */
 const MAX_HEADER_BYTES = 512 * 1024;
 
 /** Options for {@link NacosTransport}: the `HttpTransport` options that work with Nacos servers. */

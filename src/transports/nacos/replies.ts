@@ -25,7 +25,7 @@ export function writeReply(type: RaftRequest['type'], reply: RaftReply): HttpRep
       return jsonReply({ leader: leader === null ? 'null' : JSON.stringify(wirePeer(leader)) });
     }
     case 'state':
-      // raftbeat stores datums but does not run a naming service.
+      // `services` is always 0, because raftbeat stores datums but does not run a naming service.
       return jsonReply({ services: 0, peers: (reply as StateReply).peers.map(wirePeer) });
     case 'nacosGet':
       return jsonReply((reply as NacosDatumsReply).datums);
@@ -86,7 +86,7 @@ export function readReply(request: RaftRequest, answer: NacosResponse): unknown 
       return { datums: parse(body) };
     case 'nacosPublish':
     case 'nacosRemove':
-      // Nacos always sends a charset, and also rejects a response without one.
+      // Reject a response without a charset, as Nacos does. A Nacos server always sends one.
       if (!/charset=/i.test(type))
         throw new RaftError('BAD_REPLY', `not a Nacos response: content type '${type}'`);
       return { done: true };

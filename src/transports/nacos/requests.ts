@@ -135,7 +135,7 @@ function urlEncode(text: string): string {
   return encodeURIComponent(text.replaceAll(/\p{Surrogate}/gu, '?'));
 }
 
-/** Nacos repeats the key in a header but reads it from the body, so characters that headers cannot carry are safe to escape. */
+/** Escapes the characters that a header cannot carry. This is safe because Nacos repeats the key in a header, but reads it from the body. */
 function keyHeader(key: string): string {
   return key.replaceAll(/[^ -~]+/g, urlEncode);
 }

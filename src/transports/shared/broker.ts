@@ -20,8 +20,7 @@ export function wellFormed(ip: string): string {
 }
 
 /**
- * Runs `task` with a signal that aborts after `ms`. A blocked event loop counts as a single tick, because the broker's
- * reply may have arrived meanwhile and not been read yet. Services often block while they start.
+ * Runs `task` with a signal that aborts after `ms`. Time is counted in ticks, and a period in which the event loop is blocked counts as only one. Services often block while they start, and the broker's reply may then be waiting to be read.
  */
 export async function withTimeout<T>(ms: number, task: (timeout: AbortSignal) => Promise<T>): Promise<T> {
   const timeout = new AbortController();

@@ -7,7 +7,7 @@ import { type Frame, RpcChannel, stopped } from './rpc-channel.js';
 /** How often to check the liveness of peers with pending requests, in ms. */
 const LIVENESS_CHECK_MS = 250;
 /**
- * Requests fail after this many silent checks. A peer known to be running may just be busy, so it
+ * Requests to a peer fail after this many liveness checks without a message from it. A peer known to be running may just be busy, so it
  * gets ten seconds.
  */
 const MAX_SILENT_CHECKS = 2;
@@ -222,7 +222,7 @@ export class BusTransport implements Transport {
   }
 
   /**
-   * Also evicts idle peers. Sender ids are unauthenticated, so the map could otherwise grow without
+   * Checks the peers with pending requests, and evicts idle peers. Sender ids are unauthenticated, so the map could otherwise grow without
    * bound.
    */
   #checkLiveness(): void {
@@ -236,7 +236,7 @@ export class BusTransport implements Transport {
   }
 }
 
-/** Tracks only peers that this node has sent requests to, because anyone on the bus can use any name. */
+/** Records the sender's spelling of its id, and whether it is running. Only peers that this node has sent requests to are tracked, because anyone on the bus can use any name. */
 function trackSender({ names, alive }: Running, { from, frame }: BusMessage): void {
   const key = nodeIdKey(from);
   if (!names.has(key)) return;

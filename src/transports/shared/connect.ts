@@ -6,7 +6,7 @@ import { addressesOf } from './dns.js';
 
 /** Timeout of a TCP connection attempt, in ms. It is short because a new attempt succeeds sooner than an old one when a partition heals. */
 const CONNECT_MS = 1_000;
-/** Timeout of a TLS or WebSocket handshake, in ms. Unlike the TCP handshake, these take several event loop turns of a peer that may be busy. */
+/** Timeout of a TLS or WebSocket handshake, in ms. It is longer than the TCP timeout because these handshakes need several turns of the peer's event loop, which may be busy. */
 export const HANDSHAKE_MS = 5_000;
 
 /**
@@ -21,8 +21,7 @@ export async function connect(
 ): Promise<net.Socket> {
   const addresses = await addressesOf(host);
   signal.throwIfAborted();
-  // The callback must be asynchronous. Without a route, connecting fails at once, and `tls.connect` would then throw before returning the
-  // socket, whose error would have no listener and crash the process.
+  // The callback must be asynchronous. Otherwise, if there is no route to the host, `tls.connect` throws before it returns the socket. The socket's error would then have no listener, and would crash the process.
   const lookup: net.LookupFunction = (_host, { all }, done) => {
     if (all) process.nextTick(done, null, [...addresses]);
     else process.nextTick(done, null, addresses[0]?.address ?? '', addresses[0]?.family);
@@ -30,7 +29,7 @@ export async function connect(
   const to = { host, port, lookup, noDelay: true, keepAlive: true };
   const servername = net.isIP(host) === 0 ? host : '';
   const socket = secure === null ? net.connect(to) : tls.connect({ servername, ...secure, ...to });
-  // Never removed: an error on an idle socket must not crash the process.
+  // This listener is never removed, because an error on an idle socket must not crash the process.
   socket.on('error', () => {});
   let cancelTimeout = destroyAfter(socket, CONNECT_MS);
   const restartTimeout = (ms: number): void => {
@@ -50,7 +49,7 @@ export async function connect(
   }
 }
 
-/** Starts a timeout and returns a function that cancels it. Pending I/O is handled first, in case this process was the one that was blocked. */
+/** Starts a timeout and returns a function that cancels it. Pending I/O is handled before the socket is destroyed, because the delay may be due to this process's own blocked event loop. */
 function destroyAfter(socket: net.Socket, ms: number): () => void {
   let immediate: NodeJS.Immediate | undefined;
   const timer = setTimeout(() => {

@@ -155,7 +155,7 @@ export class Link extends RpcChannel {
     this.#options.budget.remove(this);
   }
 
-  /** Charges the budget for the incomplete message that `ws` is buffering: the bytes since the last message, less control frames. */
+  /** Charges the budget for the incomplete message that `ws` is buffering. Its size is the number of bytes received since the last message, minus control frames. */
   #meterIncoming(): void {
     const { stream, budget, isDialed } = this.#options;
     // Frames from the dialing end carry a four-byte mask.
@@ -201,7 +201,7 @@ export class Link extends RpcChannel {
   }
 
   #onMessage(data: RawData, isBinary: boolean): void {
-    // A closing connection cannot reply, and after a protocol error the stream may have a gap.
+    // Ignore messages while closing: no reply can be sent, and after a protocol error the stream may have a gap.
     if (!this.isOpen) return;
     this.#silentChecks = 0;
     const { signer } = this.#options;
@@ -256,7 +256,7 @@ export class Link extends RpcChannel {
     else this.#sendReply(message);
   }
 
-  /** Any client can cause replies, so they count against the budget. Requests go only to members, and the limit per connection suffices. */
+  /** Sends a reply and charges it to the shared budget, because any client can cause replies. Requests are not charged: they go only to members, so the limit per connection is enough. */
   #sendReply(message: string): void {
     const { budget } = this.#options;
     const bytes = heapBytesOf(message);
@@ -264,9 +264,9 @@ export class Link extends RpcChannel {
     budget.charge(this, bytes);
   }
 
-  /** Pings the peer after two silent checks, and terminates the connection after three. */
+  /** Pings the peer after two checks without a message from it, and terminates the connection after three. */
   checkLiveness(): void {
-    // A paused connection cannot receive a pong.
+    // Skip the check while reading is paused, because no pong could be received.
     if (this.#unparsed.length > 0) return;
     this.#silentChecks++;
     if (this.#silentChecks > 2) this.terminate();

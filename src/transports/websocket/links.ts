@@ -7,7 +7,7 @@ import type { Link } from './link.js';
 const MIN_BACKOFF_MS = 20;
 const MAX_BACKOFF_MS = 250;
 
-/** More than any cluster needs. Without a secret, any client can open connections. */
+/** The connection limit, which is more than any cluster needs. Without a secret, any client can open connections. */
 const MAX_LINKS = 2_000;
 
 export type Dial = (to: string, signal: AbortSignal) => Promise<Link>;
@@ -27,7 +27,7 @@ export class Links {
   readonly #dial: Dial;
   readonly #open = new Map<string, Link>();
   readonly #dialStates = new Map<string, DialState>();
-  /** Includes superseded and not yet authenticated connections. */
+  /** All connections, including those that are superseded or not yet authenticated. */
   readonly #all = new Set<Link>();
   readonly #stopped = new AbortController();
   readonly #pingMs: number;
@@ -149,9 +149,7 @@ export class Links {
 }
 
 /**
- * Whether this end is responsible for closing `other`. Between the same two processes, the dialer
- * of `better` is, because it can tell when both ends have switched. Otherwise the dialer of `other`
- * is.
+ * Whether this end is responsible for closing `other`. If both connections join the same two processes, the end that dialed `better` closes it, because that end can tell when both have switched. Otherwise the end that dialed `other` closes it.
  */
 function shouldClose(better: Link, other: Link): boolean {
   return better.peer.process === other.peer.process ? better.isDialed : other.isDialed;

@@ -40,7 +40,7 @@ export class MessageBudget {
     this.#held.set(holder, held + bytes);
     this.#totalBytes += bytes;
     if (this.#totalBytes <= this.#limitBytes) return;
-    // One is enough: the largest share is at least as large as this charge.
+    // Terminating one connection is enough, because the largest share is at least as large as this charge.
     const [largest] = [...this.#held].reduce((most, each) => (each[1] > most[1] ? each : most));
     this.remove(largest);
     largest.terminate();

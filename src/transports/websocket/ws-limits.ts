@@ -1,12 +1,12 @@
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { WebSocketServer } from '../ws.js';
 
-/** Each fragment and each packet takes memory, however small it is. Peers send a message as one frame, which the network splits into packets. */
+/** Limits on the fragments and packets of one message, because each takes memory, however small it is. Peers send a message as one frame, which the network splits into packets. */
 const MAX_FRAGMENTS = 1_024;
 const MAX_PACKETS = 16_384;
 const MIN_PACKET_BYTES = 256;
 
-/** The limits that older versions of `ws` lack. For the last one, the default is used. */
+/** The limits that older versions of `ws` lack. `wsLimits` sets the first two, and leaves `maxPendingAutoPongs` at its default. */
 const REQUIRED_LIMITS = ['maxFragments', 'maxBufferedChunks', 'maxPendingAutoPongs'];
 
 interface WsLimits {
