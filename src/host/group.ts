@@ -4,6 +4,7 @@ import type { RaftError } from '../core/errors.js';
 import type { RaftEvents } from '../core/events.js';
 import type { PeerSnapshot, PeerState } from '../core/peer.js';
 import { detached } from '../runtime/async-context.js';
+import { CoreElection } from '../runtime/core-election.js';
 import type { Elector } from '../runtime/elector.js';
 import { notRunning } from '../runtime/errors.js';
 import {
@@ -130,7 +131,7 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
     const transfer = (): Promise<string> => groupDriver.transferLeadership(to);
     if (this.#jobs === null) return transfer();
     groupDriver.core.successor(to);
-    return this.#jobs.handOver(groupDriver, transfer);
+    return this.#jobs.handOver(new CoreElection(groupDriver), transfer);
   }
 
   /**
@@ -249,7 +250,7 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
     return {
       isLeader: () => this.isLeader(),
       leaseLeftMs: () => this.leaseLeftMs,
-      mailbox: () => this.#groupDriver,
+      election: () => this.#groupDriver && new CoreElection(this.#groupDriver),
       pendingStart: () => this.#host.pendingStart(this),
       peerHasFault: (ip) => this.#host.peerHasJobFault(this, ip),
       peerHasFailedJob: (ip) => this.#host.peerHasFailedJob(this, ip),

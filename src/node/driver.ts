@@ -9,12 +9,14 @@ import type { MembersWrite, Write } from '../core/registry/writes.js';
 import { leaseMs } from '../core/timing.js';
 import { detached } from '../runtime/async-context.js';
 import { suspendAwareNow } from '../runtime/clock.js';
+import { CoreElection } from '../runtime/core-election.js';
 import { DeadlineTimer } from '../runtime/deadline-timer.js';
 import { createDebug } from '../runtime/debug/debug.js';
 import { Dispatcher } from '../runtime/dispatcher.js';
 import { notRunning, stored, toRaftError } from '../runtime/errors.js';
 import type { Counters } from '../runtime/health/counters.js';
 import type { JobRunner } from '../runtime/jobs/job-runner.js';
+import type { Election } from '../runtime/jobs/types.js';
 import { type DurableOutput, Mailbox } from '../runtime/mailbox.js';
 import { RpcClient } from '../runtime/rpc-client.js';
 import type { HoldReply } from '../wire/replies.js';
@@ -52,6 +54,7 @@ export interface DriverHooks {
  * - leader: `RpcClient`, `Dispatcher`, `Mailbox.deliver`, `RaftCore.receivedBeatReply`
  */
 export class NodeDriver extends Mailbox {
+  readonly election: Election = new CoreElection(this);
   /** Handles writes under the Nacos rules. */
   readonly nacos: NacosRegistry;
   protected override readonly now: () => number;
@@ -171,7 +174,7 @@ export class NodeDriver extends Mailbox {
         resolve(await this.calls.changeMembers(asked));
         await this.transferSettled();
       };
-      this.#hooks.jobs.handOver(this, transfer).catch(reject);
+      this.#hooks.jobs.handOver(this.election, transfer).catch(reject);
     });
   }
 
@@ -210,7 +213,7 @@ export class NodeDriver extends Mailbox {
    */
   async resign(to?: string): Promise<string> {
     this.core.successor(to);
-    return this.#hooks.jobs.handOver(this, () => this.transferLeadership(to));
+    return this.#hooks.jobs.handOver(this.election, () => this.transferLeadership(to));
   }
 
   /**

@@ -580,7 +580,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     return {
       isLeader: () => this.isLeader(),
       leaseLeftMs: () => this.leaseLeftMs,
-      mailbox: () => this.#driver,
+      election: () => this.#driver?.election ?? null,
       pendingStart: () => this.#lifecycle.pendingStart,
       peerHasFailedJob: (ip) => this.#driver?.peerHasFailedJob(ip) === true,
       emitError: (error) => this.emit('error', error),

@@ -1,6 +1,5 @@
-import type { Mailbox } from '../mailbox.js';
 import { Turns } from './turns.js';
-import type { JobOwner, JobRunnerOptions } from './types.js';
+import type { Election, JobOwner, JobRunnerOptions } from './types.js';
 
 /** A failover that interrupted the other jobs for some time is not repeated for this many times as long. */
 const COOLDOWN_FACTOR = 40;
@@ -50,17 +49,17 @@ export class JobFailover {
   }
 
   /** Whether to hand over now for a job with `retry` that has just failed. If so, the caller must. */
-  tryBegin(mailbox: Mailbox): boolean {
-    return successorsOf(mailbox).some((ip) => this.#deservesTurn(ip)) && this.#begin();
+  tryBegin(election: Election): boolean {
+    return election.liveSuccessors().some((ip) => this.#deservesTurn(ip)) && this.#begin();
   }
 
   /** Like `tryBegin`, when leadership has returned to a node whose job is not retried. */
-  tryRepeat(mailbox: Mailbox): boolean {
+  tryRepeat(election: Election): boolean {
     const { clock, timing } = this.#options;
     const now = clock.now();
     // The delay lets the application register the job again, and every live peer acknowledge a heartbeat.
     const dueAt = Math.max(this.#leaderSince + timing.leaderTimeoutMs, this.#nextRepeatAt);
-    if (now < dueAt || successorsOf(mailbox).length === 0 || !this.#begin()) return false;
+    if (now < dueAt || election.liveSuccessors().length === 0 || !this.#begin()) return false;
     this.#nextRepeatAt = now + FIRST_REPEAT * 2 ** this.#repeats++ * timing.leaderTimeoutMs;
     return true;
   }
@@ -70,13 +69,11 @@ export class JobFailover {
     this.#nextRepeatAt = -Infinity;
   }
 
-  /** Gives up leadership. The Nacos protocol has no transfer, so there the node sits out one election. */
-  transfer(mailbox: Mailbox): Promise<unknown> {
-    if (mailbox.core.peers.isNacos)
-      return mailbox.post((core, now) => core.standBack(2 * core.timing.leaderTimeoutMs, now));
-    const successor = this.#successor(mailbox);
+  /** Transfers leadership to the peer that is next in turn. */
+  transfer(election: Election): Promise<unknown> {
+    const successor = this.#successor(election);
     if (successor !== undefined) this.#noteTurn(successor);
-    return mailbox.transferLeadership(successor);
+    return election.transfer(successor);
   }
 
   #begin(): boolean {
@@ -92,11 +89,11 @@ export class JobFailover {
   }
 
   /** The live peer whose turn was longest ago. The default successor could bounce between two broken nodes and skip a healthy third. */
-  #successor({ core }: Mailbox): string | undefined {
+  #successor(election: Election): string | undefined {
     const rank = (ip: string): number =>
       this.#recentLeaders.indexOf(ip) +
       (this.#owner.peerHasFault?.(ip) === true ? MAX_RECENT_LEADERS + 1 : 0);
-    const live = core.liveSuccessors().toSorted((a, b) => rank(a) - rank(b));
+    const live = election.liveSuccessors().toSorted((a, b) => rank(a) - rank(b));
     return live.find((ip) => this.#deservesTurn(ip)) ?? live[0];
   }
 
@@ -105,8 +102,4 @@ export class JobFailover {
       -MAX_RECENT_LEADERS,
     );
   }
-}
-
-function successorsOf({ core }: Mailbox): readonly string[] {
-  return core.peers.isNacos ? core.peers.otherVoters : core.liveSuccessors();
 }

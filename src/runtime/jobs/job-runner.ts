@@ -33,7 +33,6 @@ import type { PeerSnapshot } from '../../core/peer.js';
 import type { JobFault } from '../../wire/metrics-reply.js';
 import { detached } from '../async-context.js';
 import { notRunning } from '../errors.js';
-import type { Mailbox } from '../mailbox.js';
 import { Waiters } from '../waiters.js';
 import { FailedJobs } from './failed-jobs.js';
 import { Handover } from './handover.js';
@@ -43,6 +42,7 @@ import { JobFailover } from './job-failover.js';
 import { Leadership } from './lease-signal.js';
 import { RunningJobs } from './running-jobs.js';
 import type {
+  Election,
   JobFunction,
   JobOptions,
   JobOwner,
@@ -155,13 +155,13 @@ export class JobRunner {
   }
 
   /** Aborts the jobs at once, waits for them, and calls `transfer`. The core gives up leadership even if `transfer` fails. */
-  handOver<T>(mailbox: Mailbox, transfer: () => Promise<T>): Promise<T> {
-    return this.exemptCaller(detached(() => this.#handOver(mailbox, transfer)));
+  handOver<T>(election: Election, transfer: () => Promise<T>): Promise<T> {
+    return this.exemptCaller(detached(() => this.#handOver(election, transfer)));
   }
 
   /** Whether a stop would wait for the jobs, because the owner holds the lease or is already handing it over. */
   get drainsOnStop(): boolean {
-    return this.#handover !== null || this.#owner.mailbox()?.isLeader() === true;
+    return this.#handover !== null || this.#owner.election()?.holdsLease() === true;
   }
 
   /** Aborts the jobs at once. Resolves when the owner may give up its lease and close its transport. */
@@ -206,18 +206,18 @@ export class JobRunner {
     this.#supervise();
   }
 
-  async #handOver<T>(mailbox: Mailbox, transfer: () => Promise<T>): Promise<T> {
+  async #handOver<T>(election: Election, transfer: () => Promise<T>): Promise<T> {
     const handover = this.#handover ?? this.#newHandover();
     const isCurrent = (): boolean => this.#handover === handover && this.#state.name !== 'stopping';
     handover.beginTransfer();
     if (this.#state.name !== 'stopping') this.#enter({ name: 'draining', handover });
     await handover.drained;
-    if (isCurrent()) this.#enter({ name: 'transferring', handover, term: mailbox.core.peers.self.term });
+    if (isCurrent()) this.#enter({ name: 'transferring', handover, term: election.term });
     try {
       return await transfer();
     } finally {
       // The jobs have been aborted, so a core that still leads would be idle. Only the last call decides, as an earlier one may succeed.
-      if (isCurrent() && handover.transfers === 1) await stepDown(mailbox, isCurrent);
+      if (isCurrent() && handover.transfers === 1) await election.stepDown(isCurrent);
       handover.endTransfer();
       if (isCurrent() && handover.transfers === 0) this.#enter({ name: 'following' });
     }
@@ -306,7 +306,7 @@ export class JobRunner {
       options: this.#options,
       running: this.#running,
       leadership: () => this.#leadership(),
-      isRunning: () => this.#owner.mailbox() !== null,
+      isRunning: () => this.#owner.election() !== null,
       isHandingOver: () => this.isHandingOver,
       onFault: () => this.#owner.onFault?.(),
     });
@@ -358,15 +358,15 @@ export class JobRunner {
 
   /** Checks the lease and the jobs of a leader. It has its own timer, so that no save or message can delay the end of the lease. */
   #supervise(): void {
-    const mailbox = this.#owner.mailbox();
-    if (mailbox === null || !this.#owner.isLeader() || this.#state.name !== 'leading') return;
+    const election = this.#owner.election();
+    if (election === null || !this.#owner.isLeader() || this.#state.name !== 'leading') return;
     const { leadership, warnings } = this.#state;
     const hasJustFailed = [...this.#jobs].some((job) => job.hasFailedIn(leadership));
     const handsOver = hasJustFailed
-      ? this.#failover.tryBegin(mailbox)
-      : this.#failed.needsFailover && this.#failover.tryRepeat(mailbox);
+      ? this.#failover.tryBegin(election)
+      : this.#failed.needsFailover && this.#failover.tryRepeat(election);
     if (handsOver) {
-      void this.#failOver(mailbox);
+      void this.#failOver(election);
       return;
     }
     const { clock, timing } = this.#options;
@@ -387,33 +387,15 @@ export class JobRunner {
   async #onFailure(work: JobFunction, { signal }: JobOptions, cause: unknown): Promise<void> {
     this.#failed.add(work, signal, cause);
     this.#failover.resetRepeats();
-    const mailbox = this.#owner.mailbox();
-    const handedOver = mailbox !== null && canTransfer(mailbox) ? this.#failOver(mailbox) : null;
+    const election = this.#owner.election();
+    const handedOver = election !== null && election.canTransfer() ? this.#failOver(election) : null;
     this.#onFault();
     // The handover waits for an enclosing job, which may in turn be waiting for this `whileLeader` call.
     if (!this.#running.includesCaller) await handedOver;
   }
 
   /** A failed transfer needs no handling: the core has stepped down, and an election follows. */
-  async #failOver(mailbox: Mailbox): Promise<void> {
-    await detached(() => this.#handOver(mailbox, () => this.#failover.transfer(mailbox))).catch(() => {});
+  async #failOver(election: Election): Promise<void> {
+    await detached(() => this.#handOver(election, () => this.#failover.transfer(election))).catch(() => {});
   }
-}
-
-function canTransfer({ core }: Mailbox): boolean {
-  try {
-    core.successor();
-    return true;
-  } catch {
-    return false;
-  }
-}
-
-/** Makes a core that still leads step down, provided that `isWanted` holds when the input reaches it. */
-async function stepDown(mailbox: Mailbox, isWanted: () => boolean): Promise<void> {
-  if (mailbox.core.peers.self.state !== 'LEADER') return;
-  mailbox.deliver((core, now) => {
-    if (isWanted()) core.standBack(0, now);
-  });
-  await mailbox.transferSettled();
 }

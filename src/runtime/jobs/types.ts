@@ -1,6 +1,5 @@
 import type { RaftError } from '../../core/errors.js';
 import type { JobFault } from '../../wire/metrics-reply.js';
-import type { Mailbox } from '../mailbox.js';
 import type { ResolvedRuntimeOptions } from '../options.js';
 import type { Waiters } from '../waiters.js';
 import type { RunningJobs } from './running-jobs.js';
@@ -38,10 +37,25 @@ export type JobFunction = (context: LeaderContext) => unknown;
 
 export type JobRunnerOptions = Pick<ResolvedRuntimeOptions, 'ip' | 'clock' | 'handoverMs' | 'timing'>;
 
+/** The running election, as far as a `JobRunner` needs it. */
+export interface Election {
+  readonly term: number;
+  /** Whether the lease is valid right now. Unlike `JobOwner.isLeader`, it stays true during a handover. */
+  holdsLease(): boolean;
+  /** Whether this node is the leader and has a voter that it could transfer leadership to. */
+  canTransfer(): boolean;
+  /** The voters that could take over and are responding, best first. */
+  liveSuccessors(): readonly string[];
+  /** Gives up leadership without waiting for jobs, preferably to `to`. */
+  transfer(to?: string): Promise<unknown>;
+  /** Steps down if this node still leads. `isWanted` is checked just before, because a save can delay the call. */
+  stepDown(isWanted: () => boolean): Promise<void>;
+}
+
 /** The node or group that a `JobRunner` belongs to. */
 export interface JobOwner {
-  /** Its core and input queue, or null while it is stopped. */
-  mailbox(): Mailbox | null;
+  /** Returns null while the owner is stopped. */
+  election(): Election | null;
   /** Whether it may act as the leader right now. If not, it calls `JobRunner.onLeadershipLost`. */
   isLeader(): boolean;
   leaseLeftMs(): number;

@@ -1,0 +1,48 @@
+import type { Election } from './jobs/types.js';
+import type { Mailbox } from './mailbox.js';
+
+/** Presents a running core to the job runner, and hides the differences of the Nacos rules from it. */
+export class CoreElection implements Election {
+  readonly #mailbox: Mailbox;
+
+  constructor(mailbox: Mailbox) {
+    this.#mailbox = mailbox;
+  }
+
+  get term(): number {
+    return this.#mailbox.core.peers.self.term;
+  }
+
+  holdsLease(): boolean {
+    return this.#mailbox.isLeader();
+  }
+
+  canTransfer(): boolean {
+    try {
+      this.#mailbox.core.successor();
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /** A Nacos leader does not track acknowledgements, so every other voter counts as live. */
+  liveSuccessors(): readonly string[] {
+    const { core } = this.#mailbox;
+    return core.peers.isNacos ? core.peers.otherVoters : core.liveSuccessors();
+  }
+
+  /** The Nacos protocol has no leadership transfer, so a Nacos leader steps down and sits out one election. */
+  transfer(to?: string): Promise<unknown> {
+    if (!this.#mailbox.core.peers.isNacos) return this.#mailbox.transferLeadership(to);
+    return this.#mailbox.post((core, now) => core.standBack(2 * core.timing.leaderTimeoutMs, now));
+  }
+
+  async stepDown(isWanted: () => boolean): Promise<void> {
+    if (this.#mailbox.core.peers.self.state !== 'LEADER') return;
+    this.#mailbox.deliver((core, now) => {
+      if (isWanted()) core.standBack(0, now);
+    });
+    await this.#mailbox.transferSettled();
+  }
+}
