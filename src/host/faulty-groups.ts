@@ -1,17 +1,17 @@
 import { MAX_FAULTY_GROUPS } from '../wire/groups.js';
 import type { JobFault } from '../wire/metrics-reply.js';
 import type { BeatsReply } from '../wire/replies.js';
-import type { RaftGroup } from './group.js';
+import type { HostedGroup } from './hosted-group.js';
 
 /** The groups of a host that have a job fault, tracked so that no heartbeat has to scan thousands of healthy groups. */
 export class FaultyGroups {
-  readonly #groups = new Set<RaftGroup>();
+  readonly #groups = new Set<HostedGroup>();
 
-  add(group: RaftGroup): void {
+  add(group: HostedGroup): void {
     this.#groups.add(group);
   }
 
-  delete(group: RaftGroup): void {
+  delete(group: HostedGroup): void {
     this.#groups.delete(group);
   }
 
@@ -34,8 +34,8 @@ export class FaultyGroups {
   }
 
   /** Returns the first `MAX_FAULTY_GROUPS` groups that match, and forgets those that have recovered. */
-  #select(matches: (group: RaftGroup) => boolean): readonly RaftGroup[] {
-    const selected: RaftGroup[] = [];
+  #select(matches: (group: HostedGroup) => boolean): readonly HostedGroup[] {
+    const selected: HostedGroup[] = [];
     for (const group of this.#groups) {
       if (selected.length === MAX_FAULTY_GROUPS) break;
       if (matches(group)) selected.push(group);

@@ -22,11 +22,11 @@ import type { BeatsReply, GroupReplies, RaftReply } from '../wire/replies.js';
 import { planTransfers } from './balance.js';
 import { DeadlineHeap } from './deadline-heap.js';
 import { FaultyGroups } from './faulty-groups.js';
-import type { RaftGroup } from './group.js';
 import { GroupDriver, GroupPeers, type RunningHost } from './group-driver.js';
 import { CoalescedHeartbeats } from './heartbeats/coalesced-heartbeats.js';
 import { IdleGroups } from './heartbeats/idle-groups.js';
 import type { ResolvedHostOptions } from './host-options.js';
+import type { HostedGroup } from './hosted-group.js';
 import { hostStateReplyOf } from './metrics.js';
 import { Outbox } from './outbox.js';
 import { SaveBatcher } from './save-batcher.js';
@@ -106,7 +106,7 @@ export class HostDriver implements RunningHost {
   }
 
   /** @param stored the state in the store; null if it has none for this group */
-  open(group: RaftGroup, stored: StoredState | null): GroupDriver {
+  open(group: HostedGroup, stored: StoredState | null): GroupDriver {
     const { ip, members, random, timing, rejoin } = this.options;
     const { name, bootstrap } = group;
     const peers = new GroupPeers({ local: ip, members });

@@ -19,10 +19,11 @@ import type { Receive } from '../runtime/transport.js';
 import { Waiters } from '../runtime/waiters.js';
 import { GROUP_NAME, isGroupName } from '../wire/limits.js';
 import type { HostMetrics } from '../wire/metrics-reply.js';
-import { type GroupHost, RaftGroup } from './group.js';
+import type { RaftGroup } from './group.js';
 import type { RemoteFollower } from './heartbeats/remote-follower.js';
 import { HostDriver } from './host-driver.js';
 import { type RaftHostOptions, type ResolvedHostOptions, resolveHostOptions } from './host-options.js';
+import { type GroupHost, HostedGroup } from './hosted-group.js';
 import { awaitedVotersOf, type HostState, hostHealthOf, hostMetricsOf } from './metrics.js';
 
 export type { RaftGroup } from './group.js';
@@ -69,8 +70,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   readonly #options: ResolvedHostOptions;
   readonly #counters: Counters;
   readonly #groupHost: GroupHost;
-  readonly #groups = new Map<string, RaftGroup>();
-  readonly #departures = new Map<RaftGroup, Departure>();
+  readonly #groups = new Map<string, HostedGroup>();
+  readonly #departures = new Map<HostedGroup, Departure>();
   /** Stored states of groups that were not opened yet, or that this host has left. */
   #stored = new Map<string, StoredState>();
   #driver: HostDriver | null = null;
@@ -120,7 +121,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
 
   /** The groups that are open on this host. */
   get groups(): readonly RaftGroup[] {
-    return [...this.#groups.values()];
+    return [...this.#groups.values()].map(({ facade }) => facade);
   }
 
   /**
@@ -137,15 +138,15 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       if (departure !== undefined) departure.wasLookedUp = true;
       // A job that loops on `host.group(name).isLeader()` must not undo the `leave()` that ends it.
       if (!known.includesCaller) this.#rejoinIfLookedUp(known);
-      return known;
+      return known.facade;
     }
     checkOption('name', isGroupName(name), GROUP_NAME, name);
     const { bootstrap = this.#options.bootstrap } = options;
     checkOption('bootstrap', typeof bootstrap === 'boolean', 'true or false', bootstrap);
-    const group = new RaftGroup(name, bootstrap, this.#groupHost);
+    const group = new HostedGroup(name, bootstrap, this.#groupHost);
     this.#groups.set(name, group);
     if (this.#driver !== null) this.#open(this.#driver, group);
-    return group;
+    return group.facade;
   }
 
   /**
@@ -170,7 +171,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
    */
   stop(): Promise<void> {
     const stopped = this.#lifecycle.stop((started) => this.#stop(started));
-    return this.groups.reduce((call, group) => group.exemptCaller(call), stopped);
+    return [...this.#groups.values()].reduce((call, group) => group.exemptCaller(call), stopped);
   }
 
   /** Stops the host at the end of an `await using` block. */
@@ -208,13 +209,13 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     return this.#driver?.heartbeats.followers.find((host) => host.ip === ip);
   }
 
-  #open(driver: HostDriver, group: RaftGroup): void {
+  #open(driver: HostDriver, group: HostedGroup): void {
     const stored = this.#stored.get(group.name) ?? null;
     this.#stored.delete(group.name);
     group.attach(driver.open(group, stored));
   }
 
-  async #leave(group: RaftGroup): Promise<void> {
+  async #leave(group: HostedGroup): Promise<void> {
     if (this.#groups.get(group.name) !== group) return;
     const departure = this.#departures.get(group) ?? {
       left: new Waiters<void>(),
@@ -231,14 +232,14 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   /** Schedules the rejoin of a leaving group that was opened again, and returns the waiters for it. */
-  #rejoinIfLookedUp(group: RaftGroup): Waiters<void> | null {
+  #rejoinIfLookedUp(group: HostedGroup): Waiters<void> | null {
     const departure = this.#departures.get(group);
     if (departure?.wasLookedUp !== true) return null;
     departure.rejoined ??= new Waiters();
     return departure.rejoined;
   }
 
-  async #depart(group: RaftGroup, departure: Departure): Promise<void> {
+  async #depart(group: HostedGroup, departure: Departure): Promise<void> {
     this.#departures.set(group, departure);
     // A shutdown completes all departures itself.
     const isPending = (): boolean => this.#departures.get(group) === departure;
@@ -253,7 +254,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     this.#completeDeparture(group, departure);
   }
 
-  #completeDeparture(group: RaftGroup, { left, rejoined }: Departure): void {
+  #completeDeparture(group: HostedGroup, { left, rejoined }: Departure): void {
     this.#departures.delete(group);
     this.#driver?.faultyGroups.delete(group);
     if (rejoined === null) this.#groups.delete(group.name);
@@ -264,14 +265,14 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     left.resolveAll();
   }
 
-  #onGroupEvent(group: RaftGroup, name: keyof RaftEvents, event: unknown): void {
+  #onGroupEvent(group: HostedGroup, name: keyof RaftEvents, event: unknown): void {
     this.#counters.onEvent(name, event);
     if ((name === 'makeLeader' || name === 'leaderLost') && this.#driver?.groupDrivers.has(group.name))
       this.#driver.monitor.setLeaderless(name === 'leaderLost', group.name);
-    const hasErrorListener = group.listenerCount('error') + this.listenerCount('error') > 0;
+    const hasErrorListener = group.facade.listenerCount('error') + this.listenerCount('error') > 0;
     this.#reporter.report(name, event, hasErrorListener, group.name);
-    if (name === 'makeLeader') this.emit('makeLeader', group, event as MakeLeaderEvent);
-    else if (name === 'leaderLost') this.emit('leaderLost', group, event as LeaderLostEvent);
+    if (name === 'makeLeader') this.emit('makeLeader', group.facade, event as MakeLeaderEvent);
+    else if (name === 'leaderLost') this.emit('leaderLost', group.facade, event as LeaderLostEvent);
     else if (name === 'error') super.emit('error', event as RaftError);
   }
 
@@ -335,8 +336,9 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   async #stopJobs(): Promise<void> {
     this.#isStopping = true;
     // While one group drains, the host can win another whose job from an earlier term is still running. So all of them drain.
-    const drains = this.groups.some((group) => group.drainsOnStop);
-    await Promise.all(this.groups.map((group) => group.beginStop(drains)));
+    const groups = [...this.#groups.values()];
+    const drains = groups.some((group) => group.drainsOnStop);
+    await Promise.all(groups.map((group) => group.beginStop(drains)));
   }
 
   /** Shuts down immediately, without a handover. `error` is the failure that caused the shutdown, if any. */

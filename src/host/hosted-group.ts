@@ -1,0 +1,202 @@
+import type { RaftError } from '../core/errors.js';
+import type { RaftEvents } from '../core/events.js';
+import { detached } from '../runtime/async-context.js';
+import { CoreElection } from '../runtime/core-election.js';
+import { notRunning } from '../runtime/errors.js';
+import { type JobOwner, JobRunner, type JobRunnerOptions } from '../runtime/jobs/job-runner.js';
+import type { ScheduleHost, Scheduling } from '../runtime/jobs/schedule-host.js';
+import { LeaderView } from '../runtime/leader-view.js';
+import type { Waiters } from '../runtime/waiters.js';
+import type { JobFault } from '../wire/metrics-reply.js';
+import { type GroupBackend, RaftGroup } from './group.js';
+import type { GroupCallbacks, GroupDriver } from './group-driver.js';
+
+/** What a group needs from its `RaftHost`. */
+export interface GroupHost {
+  readonly ip: string;
+  readonly options: JobRunnerOptions;
+  /** Whether the host is shutting down and handing over its groups. */
+  readonly isStopping: () => boolean;
+  /** The failure that stopped the host, until the next start. */
+  readonly failure: () => RaftError | null;
+  readonly schedules: ScheduleHost;
+  readonly scheduleLog: Scheduling['log'];
+  readonly pendingStart: (group: HostedGroup) => Waiters<void> | null;
+  readonly onJobFault: (group: HostedGroup) => void;
+  readonly peerHasJobFault: (group: HostedGroup, ip: string) => boolean;
+  readonly peerHasFailedJob: (group: HostedGroup, ip: string) => boolean;
+  readonly leave: (group: HostedGroup) => Promise<void>;
+  /** Called with each event, before the listeners of the group. */
+  readonly onEvent: (group: HostedGroup, name: keyof RaftEvents, event: unknown) => void;
+  readonly warn: JobOwner['warn'];
+}
+
+/**
+ * The host's side of one open group: its driver, its jobs and its leader. It lasts across restarts of the host.
+ * The application gets only `facade`.
+ */
+export class HostedGroup implements GroupBackend, GroupCallbacks {
+  readonly name: string;
+  /** Whether a quorum of hosts with no stored state may start this group. */
+  readonly bootstrap: boolean;
+  readonly facade: RaftGroup;
+  readonly view: LeaderView;
+  readonly #host: GroupHost;
+  #driver: GroupDriver | null = null;
+  /** Null until the group has a job or a waiter, because most groups of a large host never do. */
+  #jobs: JobRunner | null = null;
+  #listenerDepth = 0;
+
+  constructor(name: string, bootstrap: boolean, host: GroupHost) {
+    this.name = name;
+    this.bootstrap = bootstrap;
+    this.#host = host;
+    this.view = new LeaderView(host.ip, host.isStopping);
+    this.facade = new RaftGroup(this);
+  }
+
+  // ---- Called by the facade
+
+  get driver(): GroupDriver | null {
+    return this.#driver;
+  }
+
+  get runner(): JobRunner {
+    if (this.#jobs !== null) return this.#jobs;
+    this.#jobs = new JobRunner(this.#newJobOwner(), this.#host.options);
+    this.view.jobs = this.#jobs;
+    const failure = this.#host.failure();
+    if (failure !== null) this.#jobs.onStopped(failure);
+    // The group may have been elected before the runner existed.
+    const { leader } = this.view;
+    if (leader?.ip === this.#host.ip) this.#jobs.onLeader(leader);
+    return this.#jobs;
+  }
+
+  scheduling(): Scheduling {
+    return {
+      host: this.#host.schedules,
+      runTask: (signal, create) => this.runner.runTask(signal, create),
+      generation: () => this.runner.generation,
+      log: this.#host.scheduleLog,
+      namePrefix: `${this.name}/`,
+    };
+  }
+
+  resign(to?: string): Promise<string> {
+    const driver = this.#driver;
+    if (driver === null) throw notRunning('host');
+    const transfer = (): Promise<string> => driver.transferLeadership(to);
+    if (this.#jobs === null) return transfer();
+    // This throws for an invalid target, before any job is aborted.
+    driver.core.successor(to);
+    return this.#jobs.handOver(new CoreElection(driver), transfer);
+  }
+
+  leave(): Promise<void> {
+    this.runner.cancelPending();
+    return this.runner.exemptCaller(detached(() => this.#host.leave(this)));
+  }
+
+  deliverEvent(name: keyof RaftEvents, event: unknown, callListeners: () => boolean): boolean {
+    return this.#callListeners(() => {
+      this.#host.onEvent(this, name, event);
+      return callListeners();
+    });
+  }
+
+  // ---- Called by the host
+
+  /** @param driver null when the host stops or leaves the group */
+  attach(driver: GroupDriver | null): void {
+    this.#driver = driver;
+    this.view.attach(driver);
+  }
+
+  /** Called when the host starts. */
+  started(): void {
+    this.#jobs?.onStarted();
+  }
+
+  /** See `JobRunner.drainsOnStop`. */
+  get drainsOnStop(): boolean {
+    return this.#jobs?.drainsOnStop === true;
+  }
+
+  /** See `JobRunner.beginStop`. */
+  async beginStop(drains?: boolean): Promise<void> {
+    await this.#callListeners(() => this.#jobs?.beginStop(drains));
+  }
+
+  /** See `JobRunner.exemptCaller`. */
+  exemptCaller(call: Promise<void>): Promise<void> {
+    return this.#jobs?.exemptCaller(call) ?? call;
+  }
+
+  /** See `JobRunner.faults`. */
+  jobFaults(): readonly JobFault[] {
+    return this.#jobs?.faults() ?? [];
+  }
+
+  /** See `JobRunner.shouldAvoidLeadership`. */
+  get shouldAvoidLeadership(): boolean {
+    return this.#jobs?.shouldAvoidLeadership === true;
+  }
+
+  /** See `JobRunner.hasFailedJob`. */
+  get hasFailedJob(): boolean {
+    return this.#jobs?.hasFailedJob === true;
+  }
+
+  /** Whether the calling code is one of this group's jobs or listeners. */
+  get includesCaller(): boolean {
+    return this.#listenerDepth > 0 || this.#jobs?.includesCaller === true;
+  }
+
+  /** Settles pending calls when the host stops or leaves the group. `error` is the cause, if any. */
+  stopped(error: RaftError | null = null): void {
+    this.#jobs?.onStopped(error);
+  }
+
+  // ---- Called by the driver
+
+  /** Called as soon as the core steps down, without waiting for a save. */
+  onLeaderLost(): void {
+    this.#jobs?.onLeadershipLost();
+  }
+
+  /** Transfers leadership for load balancing, unless a handover is already in progress. */
+  rebalanceTo(to: string): void {
+    if (this.view.isLeader()) this.facade.resign(to).catch(() => {});
+  }
+
+  /** Emits an event of the core. The driver calls this once everything that the event depends on is saved and sent. */
+  dispatch(name: keyof RaftEvents, event: unknown): void {
+    this.view.onEvent(name, event);
+    (this.facade.emit as (name: string, event: unknown) => boolean).call(this.facade, name, event);
+  }
+
+  /** Runs `work`, which calls event or abort listeners. */
+  #callListeners<T>(work: () => T): T {
+    this.#listenerDepth++;
+    try {
+      return detached(work);
+    } finally {
+      this.#listenerDepth--;
+    }
+  }
+
+  #newJobOwner(): JobOwner {
+    return {
+      isLeader: () => this.view.isLeader(),
+      leaseLeftMs: () => this.view.leaseLeftMs,
+      election: () => this.#driver && new CoreElection(this.#driver),
+      pendingStart: () => this.#host.pendingStart(this),
+      peerHasFault: (ip) => this.#host.peerHasJobFault(this, ip),
+      peerHasFailedJob: (ip) => this.#host.peerHasFailedJob(this, ip),
+      onFault: () => this.#host.onJobFault(this),
+      emitError: (error) => this.facade.emit('error', error),
+      warn: (code, message) => this.#host.warn(code, `${this.name}: ${message}`),
+    };
+  }
+}
