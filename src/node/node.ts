@@ -1,35 +1,22 @@
 import type { EventEmitter } from 'eventemitter3';
-import { RaftCore } from '../core/core.js';
+import type { RaftCore } from '../core/core.js';
 import { Emitter } from '../core/emitter.js';
 import { RaftError } from '../core/errors.js';
 import type { RaftEvents } from '../core/events.js';
-import { type Member, Membership } from '../core/membership.js';
-import { NacosDatums } from '../core/nacos/datums.js';
+import type { Member } from '../core/membership.js';
+import type { StoredState } from '../core/outputs.js';
 import type { PeerSnapshot, PeerState } from '../core/peer.js';
-import { RaftPeerSet } from '../core/peer-set.js';
-import type { Dues } from '../core/peer-table.js';
+import type { RaftPeerSet } from '../core/peer-set.js';
 import type { Datums } from '../core/registry/datums.js';
-import { Registry } from '../core/registry/registry.js';
 import { detached } from '../runtime/async-context.js';
-import { createDebug } from '../runtime/debug/debug.js';
 import type { Elector } from '../runtime/elector.js';
 import { notRunning } from '../runtime/errors.js';
 import { ExitSignals } from '../runtime/exit-signals.js';
 import { Counters } from '../runtime/health/counters.js';
-import { redactJobErrors } from '../runtime/health/health.js';
 import type { WithAnyLogger } from '../runtime/health/logger.js';
 import { HealthMonitor } from '../runtime/health/monitor.js';
 import { Reporter } from '../runtime/health/reporter.js';
-import {
-  emptyStoreText,
-  largeRegistryText,
-  learningText,
-  NACOS_RULES,
-  noMembersText,
-  type RaftWarning,
-  staleObserverText,
-  supersededText,
-} from '../runtime/health/warnings.js';
+import type { RaftWarning } from '../runtime/health/warnings.js';
 import { HAS_FAILED_JOB } from '../runtime/jobs/failed-jobs.js';
 import {
   type JobOptions,
@@ -41,17 +28,15 @@ import {
 import { SCHEDULING, ScheduleHost, type Scheduling } from '../runtime/jobs/schedule-host.js';
 import { LeaderView } from '../runtime/leader-view.js';
 import { closeAll, Lifecycle } from '../runtime/lifecycle.js';
-import { copyIncrementally } from '../runtime/store/registry-state.js';
-import type { Stored } from '../runtime/store/store.js';
-import type { Receive } from '../runtime/transport.js';
 import type { RaftMetrics } from '../wire/metrics-reply.js';
-import { RaftController, type Watch } from './controller.js';
+import { createCore, createPeers } from './create-core.js';
 import { type DriverHooks, NodeDriver } from './driver.js';
+import { createReceive } from './inbound.js';
 import { metricsOf } from './metrics.js';
 import { type NacosChange, NacosData } from './nacos/data.js';
 import { type RaftNodeOptions, type ResolvedOptions, resolveOptions } from './options.js';
 import { type AddPeerOptions, type Published, RegistryClient, type WriteOptions } from './registry/client.js';
-import { ignoredMembersWarning, unelectableWarning, volatileRegistryWarning } from './registry/warnings.js';
+import { unelectableWarning } from './registry/warnings.js';
 import {
   type Datum,
   type DatumListener,
@@ -60,11 +45,7 @@ import {
   toDatum,
   Watchers,
 } from './registry/watchers.js';
-
-const debug = createDebug('raftbeat:node');
-
-/** A registry of this many characters needs over 1 GiB of memory, which deserves a warning whatever the limit. */
-const LARGE_DATA_SIZE = 2 ** 29;
+import { NodeWarnings } from './warnings.js';
 
 /** The events of a `RaftNode`. See `RaftEvents` for their order. */
 export interface RaftNodeEvents extends RaftEvents {
@@ -89,6 +70,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   readonly #counters: Counters;
   readonly #jobs: JobRunner;
   readonly #reporter: Reporter;
+  readonly #warnings: NodeWarnings;
   #peers: RaftPeerSet;
   readonly #watchers = new Watchers((error) => this.emit('error', error));
   #driver: NodeDriver | null = null;
@@ -96,10 +78,6 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   #monitor: HealthMonitor | null = null;
   /** The local registry data, which stays readable after a stop. */
   #datums: Datums | null = null;
-  /** The registry size at the last `LARGE_REGISTRY` warning. */
-  #warnedSize = 0;
-  #hasComparedMembers = false;
-  #isDataStale = false;
   #sendBeatOnly: boolean;
   readonly #view: LeaderView;
   readonly #lifecycle: Lifecycle;
@@ -110,6 +88,11 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     this.#options = resolveOptions(options);
     this.#counters = new Counters(this.#options.ip, this.#options.clock);
     this.#reporter = new Reporter(this.#options);
+    this.#warnings = new NodeWarnings(this.#options, {
+      core: () => this.#driver?.core ?? null,
+      datums: () => this.#datums,
+      emit: (warning) => this.emit('warning', warning),
+    });
     const scheduling: Scheduling = {
       host: new ScheduleHost(this.#options, (warning) => this.emit('warning', warning)),
       runTask: (signal, create) => this.#jobs.runTask(signal, create),
@@ -120,7 +103,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     SCHEDULING.define(this, () => scheduling);
     HAS_FAILED_JOB.define(this, () => this.#jobs.hasFailedJob);
     this.#sendBeatOnly = this.#options.sendBeatOnly;
-    this.#peers = this.#newPeers();
+    this.#peers = createPeers(this.#options);
     this.#jobs = new JobRunner(this.#newJobOwner(), this.#options);
     this.#view = new LeaderView(this.#options.ip);
     this.#view.jobs = this.#jobs;
@@ -373,111 +356,65 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   async #start(): Promise<void> {
-    const { ip, store, transport, clock, rules, registry, readmit, requireElectable } = this.#options;
+    const { ip, store } = this.#options;
     this.#jobs.onStarted();
     const opened = await store.open(ip, (error) => this.#failed(error));
-    // Split off the data, or the core would retain a second copy along with the stored state.
-    const { data, ...state } = opened ?? ({} as Stored);
-    const stored = opened === null ? null : state;
-    let stopDriver = (): void => {};
+    let stored: StoredState | null;
+    let driver: NodeDriver | undefined;
     try {
-      const own =
-        data && (await copyIncrementally(data, () => new Promise<void>((run) => clock.afterMail(run))));
-      this.#peers = this.#newPeers();
-      const keptDatums = (await this.#options.nacosDatums?.open()) ?? [];
-      const core = new RaftCore({
-        ...this.#options,
-        peers: this.#peers,
-        stored,
-        registry:
-          registry && ((host) => new Registry(host, { ...own, limits: registry, readmit, requireElectable })),
-        nacosDatums: rules === 'nacos' ? (host) => new NacosDatums(host, keptDatums) : undefined,
-      });
-      core.sendBeatOnly = this.#sendBeatOnly;
-      const driver = new NodeDriver(core, this.#options, this.#newHooks(), this.#counters);
-      stopDriver = () => driver.stop();
-      // Attach before the transport starts, so that listeners receive the stored data before any newer change.
-      this.#datums = core.datums;
-      this.#watchers.attach(core.datums, () => stored === null && !core.isLearner);
-      const client = registry === undefined ? null : new RegistryClient(driver, registry);
-      const monitor = this.#newMonitor();
-      const { rpcStats } = this.#counters;
-      const watch: Watch = {
-        received: (type, isRefused) => {
-          rpcStats.received(type, isRefused);
-          this.#warnIfDataIsStale(core.followsWithoutData);
-        },
-        metrics: () => redactJobErrors(this.metrics()),
-        isUnknown: (raw, request) => {
-          if (core.supersededBy === undefined) monitor.checkSender(request, raw);
-        },
-        asked: (id, sender) => {
-          monitor.onPeerRequest(id);
-          if (id !== undefined && sender !== undefined) driver.onQuery(sender, id);
-        },
-        startupWaitMs: () => monitor.startupWaitMs,
-        hasFailedJob: () => rules !== 'nacos' && this.#jobs.hasFailedJob,
-      };
-      const submit = driver.submit.bind(driver);
-      const controller = new RaftController(submit, driver, driver.nacos, watch, client);
-      const receive: Receive = (request, from, gone) => {
-        debug('request from %s', from);
-        return detached(() => controller.receive(request, gone));
-      };
-      await transport.start(
-        ip,
-        receive,
-        (error) => this.emit('error', error),
-        (warning) => this.emit('warning', warning),
-      );
-      if (!driver.isRunning) throw notRunning('node');
-      this.#driver = driver;
-      this.#view.attach(driver);
-      this.#registry = client;
-      driver.start();
-      // A transport may carry a whole election before its `start` resolves.
-      const { leader } = this;
-      if (leader?.ip === ip) this.#jobs.onLeader(leader);
-      this.#monitor = monitor;
-      monitor.setLeaderless(this.leader === null);
-      monitor.start(stored?.promisedMs ?? 0);
+      const created = await createCore(this.#options, opened);
+      stored = created.stored;
+      driver = this.#attach(created.core, stored);
+      await this.#run(driver, stored);
     } catch (error) {
-      stopDriver();
+      driver?.stop();
       await this.#close().catch(() => {});
       throw error;
     }
-    if (stored === null && store.durable)
-      this.#warn('EMPTY_STORE', emptyStoreText(ip, registry !== undefined && !this.#options.readmit));
-    if (this.#driver?.core.isLearner && stored?.learner !== undefined) this.#warnLearner();
-    this.#warnIfSuperseded();
-    if (rules === 'nacos') this.#warn('NACOS_RULES', NACOS_RULES);
-    this.#checkSize();
-    const volatile = volatileRegistryWarning(this.#options);
-    if (volatile !== null) this.emit('warning', volatile);
-    this.#hasComparedMembers = false;
-    this.#compareMembers();
-    for (const warning of this.#options.warnings) this.emit('warning', warning);
-    const isAlone = this.#options.isMemberListMissing && (this.#datums?.members ?? null) === null;
-    if (isAlone) this.#warn('NO_MEMBERS', noMembersText(ip));
+    this.#warnings.onStarted(stored);
   }
 
-  /** Compares the `members` option with the stored list once per start. A learner waits, because it replays outdated lists. */
-  #compareMembers(): void {
-    const core = this.#driver?.core;
-    if (this.#hasComparedMembers || !core?.datums?.members || core.isLearner) return;
-    this.#hasComparedMembers = true;
-    const warning = ignoredMembersWarning(this.#options, core.datums.memberList);
-    if (warning !== null) this.emit('warning', warning);
+  /** Makes `core` the node's core. This precedes the transport's start, so that listeners get the stored data before any change. */
+  #attach(core: RaftCore, stored: StoredState | null): NodeDriver {
+    core.sendBeatOnly = this.#sendBeatOnly;
+    const driver = new NodeDriver(core, this.#options, this.#newHooks(), this.#counters);
+    this.#peers = core.peers;
+    this.#datums = core.datums;
+    this.#watchers.attach(core.datums, () => stored === null && !core.isLearner);
+    return driver;
   }
 
-  /** Warns at half the size limit, and again each time the size doubles. */
-  #checkSize(): void {
-    const { maxDataSize = Number.MAX_SAFE_INTEGER } = this.#options.registry ?? {};
-    const size = this.#datums?.size ?? 0;
-    const large = 2 * this.#warnedSize || Math.min(maxDataSize, LARGE_DATA_SIZE) / 2;
-    if (size === 0 || size < large) return;
-    this.#warnedSize = size;
-    this.#warn('LARGE_REGISTRY', largeRegistryText(size, maxDataSize));
+  /** Starts the transport, and then the driver and the health monitor. */
+  async #run(driver: NodeDriver, stored: StoredState | null): Promise<void> {
+    const { ip, transport, registry: limits } = this.#options;
+    const registry = limits === undefined ? null : new RegistryClient(driver, limits);
+    const monitor = this.#newMonitor();
+    const receive = createReceive({
+      driver,
+      registry,
+      monitor,
+      counters: this.#counters,
+      warnings: this.#warnings,
+      jobs: this.#jobs,
+      metrics: () => this.metrics(),
+    });
+    await transport.start(
+      ip,
+      receive,
+      (error) => this.emit('error', error),
+      (warning) => this.emit('warning', warning),
+    );
+    if (!driver.isRunning) throw notRunning('node');
+    this.#driver = driver;
+    this.#view.attach(driver);
+    this.#registry = registry;
+    driver.start();
+    // This node may already be the leader, because a transport can carry a whole election before its `start` resolves.
+    const { leader } = this;
+    if (leader?.ip === ip) this.#jobs.onLeader(leader);
+    this.#monitor = monitor;
+    monitor.setLeaderless(this.leader === null);
+    monitor.start(stored?.promisedMs ?? 0);
   }
 
   async #stop(started: Promise<void> | null): Promise<void> {
@@ -523,25 +460,6 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     (this.emit as (name: Name, event: unknown) => boolean).call(this, name, event);
   }
 
-  /** Joining nodes and observers are not expected to vote, so they do not warn. */
-  #warnLearner(): void {
-    const { ip, members, readmit } = this.#options;
-    if (Membership.of(members).member(ip)?.observer === false)
-      this.#warn('LEARNING', learningText(ip, readmit));
-  }
-
-  /** Yielding is the last change to a superseded node's data, so this warns once per start. */
-  #warnIfSuperseded(): void {
-    const leader = this.#driver?.core.supersededBy;
-    if (leader !== undefined) this.#warn('SECOND_CLUSTER', supersededText(this.ip, leader));
-  }
-
-  #warnIfDataIsStale(voter: string | undefined): void {
-    if (voter !== undefined && !this.#isDataStale)
-      this.#warn('SECOND_CLUSTER', staleObserverText(this.ip, voter));
-    this.#isDataStale = voter !== undefined;
-  }
-
   #warn(code: RaftWarning['code'], message: string): void {
     this.emit('warning', { code, message });
   }
@@ -563,14 +481,11 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
       emit: (name, event) => this.#onCoreEvent(name, event),
       changed: (changes) => {
         this.#watchers.changed(changes);
-        this.#checkSize();
-        this.#warnIfSuperseded();
-        // Until it votes, a node that started empty sees lists from before or during its own admission.
-        if (this.#driver?.core.votes) this.#compareMembers();
+        this.#warnings.onDataChanged();
       },
       nacosChanged: (change) => this.emit('nacosDatum', change),
       nacosLacks: (message) => this.#warn('NACOS_LACKS', message),
-      becameLearner: () => this.#warnLearner(),
+      becameLearner: () => this.#warnings.onLearner(),
       jobs: this.#jobs,
       failed: (error) => this.#failed(error),
     };
@@ -586,15 +501,5 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
       emitError: (error) => this.emit('error', error),
       warn: (code, message) => this.#warn(code, message),
     };
-  }
-
-  #newPeers(): RaftPeerSet {
-    const { ip, members, rules, random, timing } = this.#options;
-    if (rules === 'raftbeat') return new RaftPeerSet({ local: ip, members, rules });
-    const freshDues = (): Dues => ({
-      leaderDueMs: random() * timing.leaderTimeoutMs,
-      heartbeatDueMs: random() * timing.heartbeatMs,
-    });
-    return new RaftPeerSet({ local: ip, members, rules, freshDues });
   }
 }

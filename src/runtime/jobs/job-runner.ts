@@ -388,7 +388,7 @@ export class JobRunner {
     this.#failed.add(work, signal, cause);
     this.#failover.resetRepeats();
     const election = this.#owner.election();
-    const handedOver = election !== null && election.canTransfer() ? this.#failOver(election) : null;
+    const handedOver = election?.canTransfer() ? this.#failOver(election) : null;
     this.#onFault();
     // The handover waits for an enclosing job, which may in turn be waiting for this `whileLeader` call.
     if (!this.#running.includesCaller) await handedOver;

@@ -1,0 +1,56 @@
+import { detached } from '../runtime/async-context.js';
+import { createDebug } from '../runtime/debug/debug.js';
+import type { Counters } from '../runtime/health/counters.js';
+import { redactJobErrors } from '../runtime/health/health.js';
+import type { HealthMonitor } from '../runtime/health/monitor.js';
+import type { JobRunner } from '../runtime/jobs/job-runner.js';
+import type { Receive } from '../runtime/transport.js';
+import type { RaftMetrics } from '../wire/metrics-reply.js';
+import { RaftController, type Watch } from './controller.js';
+import type { NodeDriver } from './driver.js';
+import type { RegistryClient } from './registry/client.js';
+import type { NodeWarnings } from './warnings.js';
+
+const debug = createDebug('raftbeat:node');
+
+/** The parts of a running node that inbound requests reach. */
+export interface InboundParts {
+  readonly driver: NodeDriver;
+  readonly registry: RegistryClient | null;
+  readonly monitor: HealthMonitor;
+  readonly counters: Counters;
+  readonly warnings: NodeWarnings;
+  readonly jobs: JobRunner;
+  readonly metrics: () => RaftMetrics;
+}
+
+/** Returns the function that the transport calls with each request. */
+export function createReceive(parts: InboundParts): Receive {
+  const { driver, registry } = parts;
+  const submit = driver.submit.bind(driver);
+  const controller = new RaftController(submit, driver, driver.nacos, createWatch(parts), registry);
+  return (request, from, gone) => {
+    debug('request from %s', from);
+    return detached(() => controller.receive(request, gone));
+  };
+}
+
+function createWatch({ driver, monitor, counters, warnings, jobs, metrics }: InboundParts): Watch {
+  const { core } = driver;
+  return {
+    received: (type, isRefused) => {
+      counters.rpcStats.received(type, isRefused);
+      warnings.checkStaleData(core.followsWithoutData);
+    },
+    metrics: () => redactJobErrors(metrics()),
+    isUnknown: (raw, request) => {
+      if (core.supersededBy === undefined) monitor.checkSender(request, raw);
+    },
+    asked: (id, sender) => {
+      monitor.onPeerRequest(id);
+      if (id !== undefined && sender !== undefined) driver.onQuery(sender, id);
+    },
+    startupWaitMs: () => monitor.startupWaitMs,
+    hasFailedJob: () => !core.peers.isNacos && jobs.hasFailedJob,
+  };
+}

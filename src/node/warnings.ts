@@ -1,0 +1,110 @@
+import type { RaftCore } from '../core/core.js';
+import { Membership } from '../core/membership.js';
+import type { StoredState } from '../core/outputs.js';
+import type { Datums } from '../core/registry/datums.js';
+import {
+  emptyStoreText,
+  largeRegistryText,
+  learningText,
+  NACOS_RULES,
+  noMembersText,
+  type RaftWarning,
+  staleObserverText,
+  supersededText,
+} from '../runtime/health/warnings.js';
+import type { ResolvedOptions } from './options.js';
+import { ignoredMembersWarning, volatileRegistryWarning } from './registry/warnings.js';
+
+/** A registry of this many characters needs over 1 GiB of memory, which deserves a warning whatever the limit. */
+const LARGE_DATA_SIZE = 2 ** 29;
+
+/** What `NodeWarnings` reads from its node. A listener can stop the node between two warnings. */
+export interface WarningSource {
+  /** Returns null while the node is not running. */
+  core(): RaftCore | null;
+  datums(): Datums | null;
+  emit(warning: RaftWarning): void;
+}
+
+/** Warns about a node's options, store and registry data, and keeps each warning from repeating. */
+export class NodeWarnings {
+  readonly #options: ResolvedOptions;
+  readonly #node: WarningSource;
+  /** The registry size at the last `LARGE_REGISTRY` warning. */
+  #warnedSize = 0;
+  #hasComparedMembers = false;
+  #isDataStale = false;
+
+  constructor(options: ResolvedOptions, node: WarningSource) {
+    this.#options = options;
+    this.#node = node;
+  }
+
+  /** @param stored the state that the node started with, or null if its store was empty */
+  onStarted(stored: StoredState | null): void {
+    const { ip, store, rules, registry, readmit, warnings, isMemberListMissing } = this.#options;
+    if (stored === null && store.durable)
+      this.#warn('EMPTY_STORE', emptyStoreText(ip, registry !== undefined && !readmit));
+    if (this.#node.core()?.isLearner && stored?.learner !== undefined) this.onLearner();
+    this.#checkSuperseded();
+    if (rules === 'nacos') this.#warn('NACOS_RULES', NACOS_RULES);
+    this.#checkSize();
+    const volatile = volatileRegistryWarning(this.#options);
+    if (volatile !== null) this.#node.emit(volatile);
+    this.#hasComparedMembers = false;
+    this.#compareMembers();
+    for (const warning of warnings) this.#node.emit(warning);
+    const isAlone = isMemberListMissing && (this.#node.datums()?.members ?? null) === null;
+    if (isAlone) this.#warn('NO_MEMBERS', noMembersText(ip));
+  }
+
+  onDataChanged(): void {
+    this.#checkSize();
+    this.#checkSuperseded();
+    // Skip the comparison until the node votes. A node that started empty first sees outdated member lists.
+    if (this.#node.core()?.votes) this.#compareMembers();
+  }
+
+  /** Warns that a voter cannot vote. Joining nodes and observers are not expected to vote, so they do not warn. */
+  onLearner(): void {
+    const { ip, members, readmit } = this.#options;
+    if (Membership.of(members).member(ip)?.observer === false)
+      this.#warn('LEARNING', learningText(ip, readmit));
+  }
+
+  /** @param voter see `RaftCore.followsWithoutData` */
+  checkStaleData(voter: string | undefined): void {
+    if (voter !== undefined && !this.#isDataStale)
+      this.#warn('SECOND_CLUSTER', staleObserverText(this.#options.ip, voter));
+    this.#isDataStale = voter !== undefined;
+  }
+
+  /** Compares the `members` option with the stored list once per start. A learner waits, because it replays outdated lists. */
+  #compareMembers(): void {
+    const core = this.#node.core();
+    if (this.#hasComparedMembers || !core?.datums?.members || core.isLearner) return;
+    this.#hasComparedMembers = true;
+    const warning = ignoredMembersWarning(this.#options, core.datums.memberList);
+    if (warning !== null) this.#node.emit(warning);
+  }
+
+  /** Warns at half the size limit, and again each time the size doubles. */
+  #checkSize(): void {
+    const { maxDataSize = Number.MAX_SAFE_INTEGER } = this.#options.registry ?? {};
+    const size = this.#node.datums()?.size ?? 0;
+    const large = 2 * this.#warnedSize || Math.min(maxDataSize, LARGE_DATA_SIZE) / 2;
+    if (size === 0 || size < large) return;
+    this.#warnedSize = size;
+    this.#warn('LARGE_REGISTRY', largeRegistryText(size, maxDataSize));
+  }
+
+  /** This warns only once per start, because the data of a superseded node never changes again. */
+  #checkSuperseded(): void {
+    const leader = this.#node.core()?.supersededBy;
+    if (leader !== undefined) this.#warn('SECOND_CLUSTER', supersededText(this.#options.ip, leader));
+  }
+
+  #warn(code: RaftWarning['code'], message: string): void {
+    this.#node.emit({ code, message });
+  }
+}
