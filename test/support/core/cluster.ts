@@ -1,26 +1,22 @@
 import {
   type Member,
-  type NacosDatum,
-  NacosDatums,
   type Output,
-  RaftCore,
-  type RaftCoreOptions,
+  type PeerSnapshot,
+  type RaftCore,
   RaftError,
   RaftPeerSet,
+  type RaftReply,
   type RaftRequest,
-  Registry,
-  type RegistryLimits,
-  type RulesName,
   type StoredState,
 } from 'raftbeat';
-import type { AnswerOutput, SaveOutput } from '../../../src/core/outputs.js';
 import { NO_DATA, type StoredData } from '../../../src/core/registry/datum.js';
 import type { DatumChange } from '../../../src/core/registry/datums.js';
 import { encodeMembers, MEMBERS_KEY } from '../../../src/core/registry/members.js';
 import type { Write } from '../../../src/core/registry/writes.js';
 import { NO_REVISION } from '../../../src/core/revision.js';
-import { copyChanges, RegistryState } from '../../../src/runtime/store/registry-state.js';
 import type { Stored } from '../../../src/runtime/store/store.js';
+import { type CoreOptions, CoreWithDisk, type Result } from './core-with-disk.js';
+import { catchRejection, deliverReply, deliverRequest, forwardedWrites, requestOf } from './delivery.js';
 
 /** The election timeout in milliseconds, chosen so that derived times are integers. */
 export const L = 1_000;
@@ -48,35 +44,16 @@ export const E = 'e:1';
 /** An intact store at term 0, which does not trigger empty-store recovery. */
 export const IN_USE: StoredState = { term: 0, voteFor: null, promisedMs: 0 };
 
-export interface CoreNodeOptions
-  extends Partial<Omit<RaftCoreOptions, 'peers' | 'registry' | 'nacosDatums'>> {
-  readonly rules?: RulesName;
-  /** The limits of the registry. @default none: there is no registry */
-  readonly registry?: Partial<RegistryLimits> | undefined;
-  /** The stored datums under the Nacos rules. */
-  readonly nacosDatums?: readonly NacosDatum[];
-}
-
-/** The outcome of a write or a read. */
-export type Result = AnswerOutput['result'];
-
 /** A reply queued behind the outputs it depends on. */
 interface LateReply {
   readonly type: 'reply';
-  readonly leave: () => void;
+  readonly send: () => void;
 }
 
-/** One peer: a core, its disk, and everything that it reported. */
-export class CoreNode {
-  readonly ip: string;
-  readonly core: RaftCore;
-  disk: StoredState | null;
-  /** The registry's data on the disk; null without a registry. */
-  kept: RegistryState | null;
+/** A core with a disk that records its events and outcomes. Its registry, if any, starts with a member list. */
+export class CoreNode extends CoreWithDisk {
   /** The outcomes of the writes and reads that were made here. */
   readonly answers = new Map<number, Result>();
-  /** The callers that wait for such an outcome. */
-  readonly callers = new Map<number, (result: Result) => void>();
   /** The changes that listeners would have received, in order. */
   readonly changes: DatumChange[] = [];
   /** Events in their order: `makeLeader b:1 2`. */
@@ -90,23 +67,11 @@ export class CoreNode {
     ip: string,
     members: readonly (string | Member)[],
     stored: Stored | null,
-    options: CoreNodeOptions,
+    options: CoreOptions,
   ) {
-    const { rules = 'raftbeat', registry: limits, nacosDatums, ...rest } = options;
-    const peers = new RaftPeerSet({ local: ip, members, rules });
-    const { data, ...disk } = stored ?? {};
-    this.ip = ip;
-    this.disk = stored === null ? null : (disk as StoredState);
-    this.kept = limits === undefined ? null : keep(knowing(peers.members, data));
-    this.core = new RaftCore({
-      random: () => 0,
-      timing: TIMING,
-      ...rest,
-      peers,
-      stored: this.disk,
-      registry: limits && ((host) => new Registry(host, { stored: this.kept?.copy(), limits })),
-      nacosDatums: rules === 'nacos' ? (host) => new NacosDatums(host, nacosDatums) : undefined,
-    });
+    const data = options.registry && { data: withMemberList(ip, members, stored?.data) };
+    super(ip, members, stored, { timing: TIMING, ...data, ...options });
+    const { peers } = this.core;
     peers.on('makeLeader', ({ leader, term }) => this.events.push(`makeLeader ${leader.ip} ${term}`));
     peers.on('leaderLost', ({ leader, term }) => this.events.push(`leaderLost ${leader.ip} ${term}`));
     peers.on('leaderElectFinished', ({ term }) => this.events.push(`leaderElectFinished ${term}`));
@@ -120,36 +85,21 @@ export class CoreNode {
   get leader(): string | null {
     return this.core.peers.leader?.ip ?? null;
   }
-
-  /** Makes a save durable. */
-  write({ state, data }: SaveOutput): void {
-    this.disk = state;
-    if (data === undefined || this.kept === null) return;
-    this.kept.check(data);
-    this.kept = this.kept.change(copyChanges(data));
-  }
-
-  /** The store's contents, as a restart would load them. */
-  get stored(): Stored | null {
-    if (this.disk === null || this.kept === null) return this.disk;
-    return { ...this.disk, data: this.kept.copy() };
-  }
 }
 
-/** Registry data that already contains a member list. */
-function knowing(members: readonly Required<Member>[], { base, tail }: StoredData = NO_DATA): StoredData {
+/** Adds a committed member list to the registry data, unless the data already has one. */
+function withMemberList(
+  local: string,
+  listed: readonly (string | Member)[],
+  { base, tail }: StoredData = NO_DATA,
+): StoredData {
+  const { members } = new RaftPeerSet({ local, members: listed });
   const list = { key: MEMBERS_KEY, value: encodeMembers(members), timestamp: 1, revision: NO_REVISION };
   return { base: { ...base, datums: new Map([[MEMBERS_KEY, list], ...base.datums]) }, tail };
 }
 
-function keep({ base, tail }: StoredData): RegistryState {
-  return new RegistryState({ ...base, datums: new Map(base.datums) }).change({ append: [...tail] });
-}
-
-/** A rejection, or a function that delivers the reply to a core. Writes and reads also carry their result. */
-export type Answer =
-  | RaftError
-  | (((core: RaftCore, now: number, from: string) => void) & { readonly result?: Result });
+/** A rejection, or a function that delivers its `reply` to the sender's core. */
+export type Answer = RaftError | (((core: RaftCore, now: number) => void) & { readonly reply: RaftReply });
 
 interface Mail {
   readonly at: number;
@@ -178,15 +128,14 @@ export class CoreCluster {
   deadlineMs = Number.POSITIVE_INFINITY;
   /** Called after each event. */
   watch: () => void = () => {};
-  #lastCall = 0;
-  readonly #options: CoreNodeOptions;
+  readonly #options: CoreOptions;
   readonly #cuts = new Set<string>();
   #mail: Mail[] = [];
 
   /** Starts all nodes at time 0, by default with intact stores at term 0. */
   constructor(
     members: readonly (string | Member)[],
-    options: CoreNodeOptions = {},
+    options: CoreOptions = {},
     disk: Stored | null = IN_USE,
   ) {
     this.members = members;
@@ -208,7 +157,7 @@ export class CoreCluster {
     return this.host(ip).core;
   }
 
-  start(ip: string, disk: Stored | null, options: CoreNodeOptions = {}): CoreNode {
+  start(ip: string, disk: Stored | null, options: CoreOptions = {}): CoreNode {
     const host = new CoreNode(ip, this.members, disk, { ...this.#options, ...options });
     this.hosts.set(ip, host);
     return host;
@@ -233,7 +182,7 @@ export class CoreCluster {
 
   /** Makes a write at `ip`; returns its id. */
   write(ip: string, write: Omit<Write, 'id'>, answered: (result: Result) => void = () => {}): number {
-    const id = this.#call(ip, answered);
+    const id = this.host(ip).newCall(answered);
     this.core(ip).write([{ ...write, id }], this.now);
     this.runOutputs(ip);
     return id;
@@ -241,19 +190,13 @@ export class CoreCluster {
 
   /** Reads at `ip`; returns the id of the call. @throws as `RaftCore.read` */
   read(ip: string, key: string, answered: (result: Result) => void = () => {}): number {
-    const id = this.#call(ip, answered);
+    const id = this.host(ip).newCall(answered);
     try {
       this.core(ip).read(id, key, this.now);
     } finally {
       this.runOutputs(ip);
     }
     return id;
-  }
-
-  #call(ip: string, answered: (result: Result) => void): number {
-    this.#lastCall++;
-    this.host(ip).callers.set(this.#lastCall, answered);
-    return this.#lastCall;
   }
 
   /** Blocks messages from `from` to `to`. */
@@ -321,30 +264,27 @@ export class CoreCluster {
   #do(host: CoreNode, output: Output | LateReply): void {
     switch (output.type) {
       case 'save':
-        host.write(output);
-        host.core.saved(output.state, this.now, output.data);
+        host.completeSave(output, this.now);
         host.stalled.push(...host.core.takeOutputs());
         break;
       case 'send':
-        for (const to of output.to) this.#send(host.ip, to, output.request);
-        break;
       case 'fetchPeer': {
-        const { from, id } = output;
-        this.#send(host.ip, from, id === undefined ? { type: 'peer' } : { type: 'peer', id });
+        const { to, request } = requestOf(output);
+        for (const ip of to) this.#send(host.ip, ip, request);
         break;
       }
       case 'fold':
-        host.kept?.fold(output.seq);
+        host.diskData?.fold(output.seq);
         break;
       case 'answer':
         host.answers.set(output.id, output.result);
-        host.callers.get(output.id)?.(output.result);
+        host.completeCall(output);
         break;
       case 'changes':
         host.changes.push(...output.changes);
         break;
       case 'reply':
-        output.leave();
+        output.send();
         break;
     }
   }
@@ -375,7 +315,7 @@ export class CoreCluster {
     this.ask(from, to, request, (answer) => {
       isOpen = false;
       if (answer instanceof RaftError) sender.core.requestFailed(to, request, answer, this.now);
-      else answer(sender.core, this.now, to);
+      else answer(sender.core, this.now);
       this.runOutputs(from);
     });
     if (this.deadlineMs === Number.POSITIVE_INFINITY) return;
@@ -391,9 +331,11 @@ export class CoreCluster {
   /** Sends a request. `answered` receives the reply unless the sender has restarted in the meantime. */
   ask(from: string, to: string, request: RaftRequest, answered: (answer: Answer) => void): void {
     const sender = this.host(from);
-    const answer = (what: Answer): void => {
+    const answer = (reply: RaftReply | RaftError): void => {
+      const deliver = (core: RaftCore, now: number): void => deliverReply(core, to, request, reply, now);
       this.#post(to, from, request, () => {
-        if (this.hosts.get(from) === sender) answered(what);
+        if (this.hosts.get(from) !== sender) return;
+        answered(reply instanceof RaftError ? reply : Object.assign(deliver, { reply }));
       });
     };
     this.#post(from, to, request, () => {
@@ -409,78 +351,22 @@ export class CoreCluster {
   }
 
   /** Handles a request, and calls `answer` once its outputs have run. */
-  #receive(to: string, request: RaftRequest, answer: (what: Answer) => void): void {
-    if (request.type === 'writes' || request.type === 'read') {
-      this.#receiveCall(to, request, answer);
-      return;
-    }
-    const what = this.#input(to, request);
-    const host = this.host(to);
-    host.stalled.push(...host.core.takeOutputs(), { type: 'reply', leave: () => answer(what) });
-    this.runOutputs(to);
-  }
-
-  #receiveCall(
-    to: string,
-    request: Extract<RaftRequest, { type: 'writes' | 'read' }>,
-    answer: (what: Answer) => void,
-  ): void {
-    const answered = (result: Result): void =>
-      answer(result instanceof RaftError ? result : Object.assign(() => {}, { result }));
+  #receive(to: string, request: RaftRequest, answer: (reply: RaftReply | RaftError) => void): void {
     if (request.type === 'writes') {
-      const { process, term, writes } = request;
-      for (const { number, ...write } of writes)
-        this.write(to, { ...write, forward: { process, number, term } }, answered);
-      return;
-    }
-    try {
-      this.read(to, request.key, answered);
-    } catch (error) {
-      answered(error as RaftError);
-    }
-  }
-
-  #input(to: string, request: Exclude<RaftRequest, { type: 'writes' | 'read' }>): Answer {
-    const { core } = this.host(to);
-    const { now } = this;
-    try {
-      switch (request.type) {
-        case 'vote': {
-          const reply = core.receivedVote(request, now);
-          return (sender, at, from) => sender.receivedVoteReply(from, reply, at);
-        }
-        case 'beat': {
-          const reply = core.receivedBeat(request, now);
-          return (sender, at, from) => sender.receivedBeatReply(from, reply, at);
-        }
-        case 'transfer': {
-          const reply = core.receivedTransfer(request, now);
-          return (sender, at, from) => sender.receivedPeer(from, reply, at);
-        }
-        case 'keys': {
-          const reply = core.listKeys(request.at, request.from, now);
-          return (sender, at, from) => sender.receivedKeys(from, request.from, reply, at);
-        }
-        case 'datums': {
-          const reply = core.listDatums(request.at, request.keys, now);
-          return (sender, at, from) => sender.receivedDatums(from, request.keys, reply, at);
-        }
-        default: {
-          const reply = core.getPeer(now, request.type === 'peer' ? request.id : undefined);
-          return (sender, at, from) => sender.receivedPeer(from, reply, at);
-        }
-      }
-    } catch (error) {
-      if (error instanceof RaftError && error.code !== 'INTERNAL') return error;
-      throw error;
+      for (const write of forwardedWrites(request)) this.write(to, write, answer);
+    } else if (request.type === 'read') {
+      const outcome = catchRejection(() => this.read(to, request.key, answer));
+      if (outcome instanceof RaftError) answer(outcome);
+    } else {
+      const host = this.host(to);
+      const reply = deliverRequest(host.core, request, this.now);
+      host.stalled.push(...host.core.takeOutputs(), { type: 'reply', send: () => answer(reply) });
+      this.runOutputs(to);
     }
   }
 }
 
 /** Builds a peer snapshot. */
-export function peer(
-  ip: string,
-  fields: Partial<import('raftbeat').PeerSnapshot> = {},
-): import('raftbeat').PeerSnapshot {
+export function peer(ip: string, fields: Partial<PeerSnapshot> = {}): PeerSnapshot {
   return { ip, state: 'FOLLOWER', term: 0, voteFor: null, leaderDueMs: L, heartbeatDueMs: H, ...fields };
 }

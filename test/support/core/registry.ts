@@ -11,17 +11,8 @@ import type {
   WriteReply,
 } from '../../../src/core/registry/messages.js';
 import type { Write } from '../../../src/core/registry/writes.js';
-import {
-  A,
-  B,
-  C,
-  CoreCluster,
-  type CoreNode,
-  type CoreNodeOptions,
-  L,
-  peer,
-  type Result,
-} from './cluster.js';
+import { A, B, C, CoreCluster, type CoreNode, L, peer } from './cluster.js';
+import type { CoreOptions, Result } from './core-with-disk.js';
 
 export const LIMITS = REGISTRY_LIMITS;
 /** Limits of a small registry. */
@@ -111,7 +102,7 @@ export class RegistryFixture {
     members = ABC,
     stored = disk(1),
     ...options
-  }: CoreNodeOptions & { members?: readonly string[]; stored?: ReturnType<typeof disk> } = {}) {
+  }: CoreOptions & { members?: readonly string[]; stored?: ReturnType<typeof disk> } = {}) {
     this.#members = members;
     this.cluster = new CoreCluster(members, { registry: LIMITS, ...options }, stored);
     for (const ip of members) if (ip !== A) this.cluster.kill(ip);
@@ -146,7 +137,7 @@ export class RegistryFixture {
   /** The batches on its disk, after the base. */
   get kept(): string {
     return (
-      this.host.kept
+      this.host.diskData
         ?.copy()
         .tail.map(({ revision }) => show(revision))
         .join(' ') ?? ''

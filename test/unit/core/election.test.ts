@@ -1,73 +1,60 @@
 import { readFileSync } from 'node:fs';
-import { type Output, RaftCore, RaftPeerSet, type RaftRequest } from 'raftbeat';
+import type { Output, RaftCore, RaftRequest } from 'raftbeat';
 import { expect, test } from 'vitest';
+import { CoreWithDisk } from '../../support/core/core-with-disk.js';
+import { deliverReply, deliverRequest } from '../../support/core/delivery.js';
 
+/** The default election timeout in milliseconds. */
 const L = 500;
 const IPS = ['a', 'b', 'c'] as const;
 
 /** Traces an election among three cores that start at term 1. Each message and save takes 1 ms of virtual time. */
 function elect(untilMs: number): string {
   const lines: string[] = [];
-  const due: { readonly at: number; readonly act: () => void }[] = [];
+  const dueNextMs: (() => void)[] = [];
   let now = 0;
-  const say = (who: string, what: string): void =>
-    void lines.push(`${`${now}`.padStart(4)}  ${who}  ${what}`);
-  const later = (act: () => void): void => void due.push({ at: now + 1, act });
-  const cores = new Map(
-    IPS.map((ip) => {
-      const peers = new RaftPeerSet({ local: ip, members: IPS });
-      peers.on('stateChange', ({ to, term }) => say(ip, `is ${to} in term ${term}`));
-      peers.on('makeLeader', ({ leader, term }) =>
-        say(ip, `emits makeLeader: ${leader.ip} leads in term ${term}`),
-      );
-      const stored = { term: 1, voteFor: null, promisedMs: L };
-      return [ip as string, new RaftCore({ peers, random: () => 0, stored })];
-    }),
-  );
-  const step = (ip: string, input: (core: RaftCore) => void): void => {
-    const core = cores.get(ip) as RaftCore;
-    input(core);
-    runOutputs(ip, core, core.takeOutputs());
+  const log = ({ ip }: CoreWithDisk, text: string): void =>
+    void lines.push(`${`${now}`.padStart(4)}  ${ip}  ${text}`);
+  const nodes = IPS.map((ip) => new CoreWithDisk(ip, IPS, { term: 1, voteFor: null, promisedMs: L }, {}));
+  for (const node of nodes) {
+    node.core.peers.on('stateChange', ({ to, term }) => log(node, `is ${to} in term ${term}`));
+    node.core.peers.on('makeLeader', ({ leader, term }) =>
+      log(node, `emits makeLeader: ${leader.ip} leads in term ${term}`),
+    );
+  }
+  const step = (node: CoreWithDisk, input: (core: RaftCore) => void): void => {
+    input(node.core);
+    runOutputs(node, node.core.takeOutputs());
   };
-  /** Later outputs and the reply wait for a save to complete. */
-  const runOutputs = (ip: string, core: RaftCore, outputs: readonly Output[], reply?: () => void): void => {
-    const [output, ...rest] = outputs;
-    if (output === undefined) {
-      reply?.();
-      return;
-    }
-    const go = (): void => runOutputs(ip, core, [...rest], reply);
-    if (output.type === 'save') {
-      const { term, voteFor } = output.state;
-      say(ip, `saves term ${term}, vote for ${voteFor ?? 'nobody'}`);
-      later(() => {
-        step(ip, () => core.saved(output.state, now));
-        go();
+  /** Runs the outputs in order, and then `done`. Whatever follows a save waits until the save completes. */
+  const runOutputs = (node: CoreWithDisk, [output, ...rest]: readonly Output[], done?: () => void): void => {
+    if (output === undefined) done?.();
+    else if (output.type === 'save') {
+      log(node, `saves term ${output.state.term}, vote for ${output.state.voteFor ?? 'nobody'}`);
+      dueNextMs.push(() => {
+        step(node, () => node.completeSave(output, now));
+        runOutputs(node, rest, done);
       });
-      return;
+    } else {
+      if (output.type === 'send') send(node, output.to, output.request);
+      runOutputs(node, rest, done);
     }
-    if (output.type === 'send') for (const to of output.to) later(() => deliver(ip, to, output.request));
-    if (output.type === 'send') say(ip, `${asks(output.request)} ${output.to.join(' and ')}`);
-    go();
   };
-  const deliver = (from: string, to: string, request: RaftRequest): void => {
-    const core = cores.get(to) as RaftCore;
-    if (request.type === 'vote') {
-      const answer = core.receivedVote(request, now);
-      runOutputs(to, core, core.takeOutputs(), () => {
-        say(to, answer.granted ? `grants the request from ${from}` : `denies the request from ${from}`);
-        later(() => step(from, (asker) => asker.receivedVoteReply(to, answer, now)));
-      });
-    } else if (request.type === 'beat') {
-      const answer = core.receivedBeat(request, now);
-      runOutputs(to, core, core.takeOutputs(), () =>
-        later(() => step(from, (leader) => leader.receivedBeatReply(to, answer, now))),
-      );
-    }
+  const send = (sender: CoreWithDisk, to: readonly string[], request: RaftRequest): void => {
+    log(sender, `${asks(request)} ${to.join(' and ')}`);
+    for (const node of nodes) if (to.includes(node.ip)) dueNextMs.push(() => receive(node, sender, request));
+  };
+  const receive = (node: CoreWithDisk, sender: CoreWithDisk, request: RaftRequest): void => {
+    const reply = deliverRequest(node.core, request, now);
+    runOutputs(node, node.core.takeOutputs(), () => {
+      if ('granted' in reply)
+        log(node, `${reply.granted ? 'grants' : 'denies'} the request from ${sender.ip}`);
+      dueNextMs.push(() => step(sender, (core) => deliverReply(core, node.ip, request, reply, now)));
+    });
   };
   for (; now <= untilMs; now++) {
-    for (const { act } of due.splice(0).sort((a, b) => a.at - b.at)) act();
-    for (const [ip, core] of cores) if (core.nextDeadline() <= now) step(ip, (it) => it.tick(now));
+    for (const act of dueNextMs.splice(0)) act();
+    for (const node of nodes) if (node.core.nextDeadline() <= now) step(node, (core) => core.tick(now));
   }
   return lines.join('\n');
 }

@@ -1,7 +1,7 @@
-import { type RaftCore, RaftError, type RaftReply, type RaftRequest } from 'raftbeat';
-import type { DatumsReply } from '../../../src/core/registry/messages.js';
+import { RaftError, type RaftReply, type RaftRequest } from 'raftbeat';
 import type { Stored } from '../../../src/runtime/store/store.js';
 import { L, LATENCY } from '../../support/core/cluster.js';
+import { deliverReply, deliverRequest, forwardedWrites } from '../../support/core/delivery.js';
 import { Log } from './log.js';
 import { Process, type Setup } from './process.js';
 import { answerText, type Kind, kindOf, msText, requestText } from './text.js';
@@ -175,13 +175,9 @@ export class ScenarioCluster {
     };
     const head = `<- ${from} ${text}`;
     if (request.type === 'writes') {
-      const writes = request.writes.map(({ number, ...write }) => ({
-        ...write,
-        id: process.call(answered),
-        forward: { process: request.process, number, term: request.term },
-      }));
+      const writes = forwardedWrites(request).map((write) => ({ ...write, id: process.newCall(answered) }));
       process.give(head, (core, now) => core.write(writes, now));
-    } else process.give(head, (core, now) => answerOf(core, request, now), answered);
+    } else process.give(head, (core, now) => deliverRequest(core, request, now), answered);
   }
 
   #answer(sender: Process, from: string, request: RaftRequest, answer: RaftReply | RaftError): void {
@@ -195,7 +191,7 @@ export class ScenarioCluster {
       if (request.type === 'beat' && !(answer instanceof RaftError)) {
         this.log.beat(sender.ip, requestText(request), 'answered', [from]);
       }
-      sender.give(`<- ${from} ${text}`, (core, now) => takeAnswer(core, from, request, answer, now));
+      sender.give(`<- ${from} ${text}`, (core, now) => deliverReply(core, from, request, answer, now));
     };
     this.post({ from, to: sender.ip, kind: kindOf(request), isAnswer: true, text, deliver });
   }
@@ -254,42 +250,3 @@ export class ScenarioCluster {
 const MAX_STEPS = 10_000;
 
 const NEVER = { at: Number.POSITIVE_INFINITY, happen: () => {} };
-
-function answerOf(core: RaftCore, request: RaftRequest, now: number): RaftReply | RaftError {
-  try {
-    switch (request.type) {
-      case 'vote':
-        return core.receivedVote(request, now);
-      case 'beat':
-        return core.receivedBeat(request, now);
-      case 'transfer':
-        return core.receivedTransfer(request, now);
-      case 'keys':
-        return core.listKeys(request.at, request.from, now);
-      case 'datums':
-        return core.listDatums(request.at, request.keys, now);
-      default:
-        return core.getPeer(now, request.type === 'peer' ? request.id : undefined);
-    }
-  } catch (error) {
-    if (error instanceof RaftError && error.code !== 'INTERNAL') return error;
-    throw error;
-  }
-}
-
-function takeAnswer(
-  core: RaftCore,
-  from: string,
-  request: RaftRequest,
-  answer: RaftReply | RaftError,
-  now: number,
-): void {
-  if (request.type === 'writes') return;
-  if (answer instanceof RaftError) core.requestFailed(from, request, answer, now);
-  else if ('keys' in answer && request.type === 'keys') core.receivedKeys(from, request.from, answer, now);
-  else if ('datums' in answer && request.type === 'datums')
-    core.receivedDatums(from, request.keys, answer as DatumsReply, now);
-  else if ('granted' in answer) core.receivedVoteReply(from, answer, now);
-  else if ('requestTerm' in answer) core.receivedBeatReply(from, answer, now);
-  else if ('heartbeatDueMs' in answer) core.receivedPeer(from, answer, now);
-}

@@ -134,9 +134,9 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   },
   /** `restart a [wiped] [term 3] [vote b]`: restarts a, optionally modifying its store. */
   restart: (world, [ip = '', ...words]) => {
-    const { disk } = world.process(ip);
+    const { stored } = world.process(ip);
     world.processes.delete(ip);
-    const altered = alter(disk, words);
+    const altered = alter(stored, words);
     const what =
       altered === null ? 'with an empty store' : `at t${altered.term} vote ${altered.voteFor ?? '-'}`;
     world.say(`${ip} starts ${what}`);

@@ -1,21 +1,12 @@
-import {
-  type Member,
-  NacosDatums,
-  type Output,
-  RaftCore,
-  type RaftError,
-  RaftPeerSet,
-  Registry,
-  type RulesName,
-  type StoredState,
-} from 'raftbeat';
-import type { AnswerOutput, SaveOutput } from '../../../src/core/outputs.js';
+import type { Member, Output, RaftCore, RaftError, RulesName } from 'raftbeat';
+import type { SaveOutput } from '../../../src/core/outputs.js';
 import type { DatumChange } from '../../../src/core/registry/datums.js';
 import type { RegistryLimits } from '../../../src/core/registry/limits.js';
 import { MEMBERS_KEY } from '../../../src/core/registry/members.js';
-import { copyChanges, RegistryState } from '../../../src/runtime/store/registry-state.js';
 import type { Stored } from '../../../src/runtime/store/store.js';
 import { TIMING } from '../../support/core/cluster.js';
+import { CoreWithDisk } from '../../support/core/core-with-disk.js';
+import { requestOf } from '../../support/core/delivery.js';
 import type { ScenarioCluster } from './cluster.js';
 import { changesText, savedText } from './data-text.js';
 import { ROUNDS, stateText } from './text.js';
@@ -44,11 +35,9 @@ interface Step {
  * One process lifetime of a node, driving the real core. Each input is followed by its outputs, its reply and its
  * events, in that order. A stalled save blocks these and all later inputs.
  */
-export class Process {
-  readonly ip: string;
+export class Process extends CoreWithDisk {
   /** Distinguishes this run from all others. */
   readonly number: number;
-  readonly core: RaftCore;
   isDiskStalled = false;
   /** Whether to handle messages during a stalled save, which the core permits. */
   takesMail = false;
@@ -61,11 +50,6 @@ export class Process {
   /** The last result of `isLeader`. */
   leads = false;
   readonly #world: ScenarioCluster;
-  /** The stored election state. `#kept` holds the stored registry data. */
-  #state: StoredState | null;
-  #kept: RegistryState;
-  readonly #calls = new Map<number, (result: AnswerOutput['result']) => void>();
-  #lastCall = 0;
   #lastForward = 0;
   readonly #mailbox: (() => void)[] = [];
   #steps: Step[] = [];
@@ -73,25 +57,18 @@ export class Process {
   #shown: string;
 
   constructor(world: ScenarioCluster, setup: Setup, ip: string, disk: Stored | null, number: number) {
-    const { rules, bootstrap, strict, leaderTimeouts, registry: limits } = setup;
-    const members = setup.joiners.has(ip) ? [] : setup.members;
-    const peers = new RaftPeerSet({ local: ip, members, rules });
-    const leaderTimeoutMs = leaderTimeouts.get(ip) ?? TIMING.leaderTimeoutMs;
+    const { rules, bootstrap, strict, leaderTimeouts, registry } = setup;
+    super(ip, setup.joiners.has(ip) ? [] : setup.members, disk, {
+      rules,
+      bootstrap,
+      registry,
+      random: rules === 'nacos' ? () => number / 10 : numbersThenZero(number, disk === null ? 2 : 1),
+      timing: { ...TIMING, leaderTimeoutMs: leaderTimeouts.get(ip) ?? TIMING.leaderTimeoutMs },
+      rejoin: strict ? 'strict' : 'majority',
+    });
+    const { peers } = this.core;
     this.#world = world;
     this.number = number;
-    this.ip = ip;
-    this.#state = disk;
-    this.#kept = kept(disk);
-    this.core = new RaftCore({
-      peers,
-      random: rules === 'nacos' ? () => number / 10 : numbersThenZero(number, disk === null ? 2 : 1),
-      timing: { ...TIMING, leaderTimeoutMs },
-      stored: disk,
-      bootstrap,
-      rejoin: strict ? 'strict' : 'majority',
-      registry: limits && ((host) => new Registry(host, { stored: disk?.data, limits })),
-      nacosDatums: rules === 'nacos' ? (host) => new NacosDatums(host) : undefined,
-    });
     this.#shown = stateText(peers.self);
     peers.on('leaderLost', ({ leader, term }) => this.#events.push(`leaderLost ${leader.ip} t${term}`));
     peers.on('leaderElectFinished', ({ term }) => {
@@ -105,12 +82,6 @@ export class Process {
   /** The time of its monotonic clock. */
   get now(): number {
     return this.#world.now - this.lagMs;
-  }
-
-  /** The state on its disk, which it finds when it starts again. */
-  get disk(): Stored | null {
-    if (this.#state === null || this.core.datums === null) return this.#state;
-    return { ...this.#state, data: this.#kept.copy() };
   }
 
   /** The next deadline in scenario time, or Infinity while blocked. */
@@ -150,13 +121,6 @@ export class Process {
     return this.#lastForward;
   }
 
-  /** Returns the id for a new call, whose outcome goes to `then`. */
-  call(then: (result: AnswerOutput['result']) => void): number {
-    this.#lastCall++;
-    this.#calls.set(this.#lastCall, then);
-    return this.#lastCall;
-  }
-
   /** Runs queued steps until a save blocks, or else handles the next message. */
   pump(): void {
     for (let step = this.#steps[0]; step !== undefined; step = this.#steps[0]) {
@@ -192,25 +156,18 @@ export class Process {
 
   #runOutputs(output: Output): void {
     if (output.type === 'save') this.#save(output);
-    else if (output.type === 'fetchPeer') {
-      const { id } = output;
-      this.#world.send(this, [output.from], id === undefined ? { type: 'peer' } : { type: 'peer', id });
-    } else if (output.type === 'send') {
-      if (output.request.type === 'vote') this.campaigns++;
-      this.#world.send(this, output.to, output.request);
+    else if (output.type === 'send' || output.type === 'fetchPeer') {
+      const { to, request } = requestOf(output);
+      if (request.type === 'vote') this.campaigns++;
+      this.#world.send(this, to, request);
     } else if (output.type === 'fold') this.#fold(output.seq);
     else if (output.type === 'changes') this.#show(output.changes);
-    else if (output.type === 'answer') this.#answered(output);
-  }
-
-  #answered({ id, result }: AnswerOutput): void {
-    this.#calls.get(id)?.(result);
-    this.#calls.delete(id);
+    else if (output.type === 'answer') this.completeCall(output);
   }
 
   #fold(seq: number): void {
     this.#world.say(`${this.ip} applies up to ${seq}`);
-    this.#kept.fold(seq);
+    this.diskData?.fold(seq);
   }
 
   #show(changes: readonly DatumChange[]): void {
@@ -218,14 +175,12 @@ export class Process {
     if (shown.length > 0) this.#world.say(`${this.ip} shows ${changesText(shown)}`);
   }
 
-  #save({ state, data }: SaveOutput): void {
-    const longer =
-      state.promisedMs > (this.#state?.promisedMs ?? 0) ? `, promised ${state.promisedMs} ms` : '';
+  #save(save: SaveOutput): void {
+    const { state, data } = save;
+    const longer = state.promisedMs > (this.disk?.promisedMs ?? 0) ? `, promised ${state.promisedMs} ms` : '';
     const batches = data === undefined ? '' : `, ${savedText(data)}`;
     this.#world.say(`${this.ip} saves t${state.term} vote ${state.voteFor ?? '-'}${longer}${batches}`);
-    this.#state = state;
-    if (data !== undefined) this.#kept = this.#kept.change(copyChanges(data));
-    this.core.saved(state, this.now, data);
+    this.completeSave(save, this.now);
     this.#showState();
     this.#steps = [...this.#takeOutputs(), ...this.#steps];
   }
@@ -241,12 +196,6 @@ export class Process {
     if (this.core.peers.self.state === 'CANDIDATE') this.campaigns++;
     this.#world.say(`${this.ip} is ${state}`);
   }
-}
-
-function kept(disk: Stored | null): RegistryState {
-  if (disk?.data === undefined) return new RegistryState();
-  const { base, tail } = disk.data;
-  return new RegistryState({ ...base, datums: new Map(base.datums) }).change({ append: [...tail] });
 }
 
 /** The first random numbers identify the process. All others are 0, so that times are whole numbers. */

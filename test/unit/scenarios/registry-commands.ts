@@ -2,6 +2,7 @@ import { RaftError } from 'raftbeat';
 import type { AnswerOutput } from '../../../src/core/outputs.js';
 import type { MemberChange } from '../../../src/core/registry/members.js';
 import type { ForwardedWrite } from '../../../src/core/registry/messages.js';
+import { catchRejection } from '../../support/core/delivery.js';
 import type { Command, ScenarioCluster } from './cluster.js';
 import { heldText, resultText, writeText } from './data-text.js';
 import type { Process } from './process.js';
@@ -18,14 +19,14 @@ export const REGISTRY_COMMANDS: Readonly<Record<string, Command>> = {
   /** `read a k`: performs a linearizable read on the leader a. */
   read: (world, [ip = '', key = '']) => {
     const process = world.process(ip);
-    const id = process.call(tell(world, process, `read ${key}`));
+    const id = process.newCall(tell(world, process, `read ${key}`));
     give(world, process, `read ${key}`, (core, now) => core.read(id, key, now));
   },
   /** `member a add|promote|remove d`: changes the membership on the leader a. */
   member: (world, [ip = '', action, other = '']) => {
     const process = world.process(ip);
     const what = `${action} ${other}`;
-    const id = process.call(tell(world, process, what));
+    const id = process.newCall(tell(world, process, what));
     const { term } = process.core.peers.self;
     const change = action === 'add' ? addition(world, other) : ({ action, ip: other } as MemberChange);
     give(world, process, what, (core, now) => core.changeMembers({ id, change, term }, now));
@@ -50,7 +51,7 @@ function write(world: ScenarioCluster, ip: string, asked: WriteWords): void {
     world.send(process, [leader.ip], { type: 'writes', process: process.number, term: leader.term, writes });
     return;
   }
-  const id = process.call(tell(world, process, what));
+  const id = process.newCall(tell(world, process, what));
   give(world, process, what, (core, now) => core.write([{ ...asked, id }], now));
 }
 
@@ -71,17 +72,9 @@ function give(
 ): void {
   process.give(
     `is asked: ${what}`,
-    (core, now) => {
-      try {
-        input(core, now);
-        return null;
-      } catch (error) {
-        if (error instanceof RaftError && error.code !== 'INTERNAL') return error;
-        throw error;
-      }
-    },
-    (error) => {
-      if (error !== null) tell(world, process, what)(error);
+    (core, now) => catchRejection(() => input(core, now)),
+    (outcome) => {
+      if (outcome instanceof RaftError) tell(world, process, what)(outcome);
     },
   );
 }

@@ -518,7 +518,7 @@ describe('catching up 4: installing the snapshot', () => {
     list(bench);
     values(bench, datum('new', 'n', 7, '2/8'));
     expect(bench.datums.stampFloor).toBe(6);
-    expect(bench.host.kept?.copy().base.stampFloor).toBe(6);
+    expect(bench.host.diskData?.copy().base.stampFloor).toBe(6);
   });
 
   test.each([

@@ -2,7 +2,8 @@ import { RaftError } from 'raftbeat';
 import type { RegistryOperation } from 'raftbeat/testing';
 import type { Base } from '../../../../src/core/registry/datum.js';
 import { REGISTRY_LIMITS } from '../../../../src/core/registry/limits.js';
-import { CoreCluster, type CoreNode, L, type Result } from '../../../support/core/cluster.js';
+import { CoreCluster, type CoreNode, L } from '../../../support/core/cluster.js';
+import type { Result } from '../../../support/core/core-with-disk.js';
 
 /** Small limits, so that catch-ups and a full log are frequent. */
 const LIMITS = { ...REGISTRY_LIMITS, maxHistorySize: 800, maxMessageSize: 400, maxTailSize: 3_000 };
@@ -150,7 +151,7 @@ export class Chaos {
         leader.ip,
         { type: 'writes', process: 1, term: leader.term, writes },
         (answer) => {
-          done(answer instanceof RaftError ? answer : (answer.result as Result));
+          done(answer instanceof RaftError ? answer : (answer.reply as Result));
         },
       );
     }
@@ -200,7 +201,7 @@ export class Chaos {
       if (before !== undefined && before > seq) throw new Error(`the base of ${host.ip} went back to ${seq}`);
       this.#told.set(host, seq);
       this.#checkBase(host.ip, baseOf(host));
-      if (host.kept !== null) this.#checkBase(`the disk of ${host.ip}`, host.kept.copy().base);
+      if (host.diskData !== null) this.#checkBase(`the disk of ${host.ip}`, host.diskData.copy().base);
     }
   }
 
