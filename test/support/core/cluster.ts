@@ -112,7 +112,7 @@ interface Mail {
 export class CoreCluster {
   now = 0;
   readonly members: readonly (string | Member)[];
-  readonly hosts = new Map<string, CoreNode>();
+  readonly nodes = new Map<string, CoreNode>();
   /** All requests that were sent, the oldest first. Tests look at them, or deliver them again. */
   readonly sent: {
     readonly at: number;
@@ -121,7 +121,7 @@ export class CoreCluster {
     readonly request: RaftRequest;
   }[] = [];
   /** Return true to drop a request or reply. */
-  loses: (from: string, to: string, request: RaftRequest) => boolean = () => false;
+  drops: (from: string, to: string, request: RaftRequest) => boolean = () => false;
   /** Returns a message's delays in milliseconds. Multiple values duplicate the message. */
   delays: (from: string, to: string, request: RaftRequest) => readonly number[] = () => [LATENCY];
   /** The request timeout in milliseconds. */
@@ -147,20 +147,20 @@ export class CoreCluster {
     return this.members.map((member) => (typeof member === 'string' ? member : member.ip));
   }
 
-  host(ip: string): CoreNode {
-    const host = this.hosts.get(ip);
-    if (host === undefined) throw new Error(`${ip} does not run`);
-    return host;
+  node(ip: string): CoreNode {
+    const node = this.nodes.get(ip);
+    if (node === undefined) throw new Error(`${ip} does not run`);
+    return node;
   }
 
   core(ip: string): RaftCore {
-    return this.host(ip).core;
+    return this.node(ip).core;
   }
 
   start(ip: string, disk: Stored | null, options: CoreOptions = {}): CoreNode {
-    const host = new CoreNode(ip, this.members, disk, { ...this.#options, ...options });
-    this.hosts.set(ip, host);
-    return host;
+    const node = new CoreNode(ip, this.members, disk, { ...this.#options, ...options });
+    this.nodes.set(ip, node);
+    return node;
   }
 
   /**
@@ -169,11 +169,11 @@ export class CoreCluster {
    * @param written how many of the hanging saves had reached the disk
    */
   kill(ip: string, written = 0): Stored | null {
-    const host = this.host(ip);
-    const saves = host.stalled.filter((output) => output.type === 'save');
-    for (const save of saves.slice(0, written)) host.write(save);
-    this.hosts.delete(ip);
-    return host.stored;
+    const node = this.node(ip);
+    const saves = node.stalled.filter((output) => output.type === 'save');
+    for (const save of saves.slice(0, written)) node.write(save);
+    this.nodes.delete(ip);
+    return node.stored;
   }
 
   restart(ip: string, written = 0): CoreNode {
@@ -182,7 +182,7 @@ export class CoreCluster {
 
   /** Makes a write at `ip`; returns its id. */
   write(ip: string, write: Omit<Write, 'id'>, answered: (result: Result) => void = () => {}): number {
-    const id = this.host(ip).newCall(answered);
+    const id = this.node(ip).newCall(answered);
     this.core(ip).write([{ ...write, id }], this.now);
     this.runOutputs(ip);
     return id;
@@ -190,7 +190,7 @@ export class CoreCluster {
 
   /** Reads at `ip`; returns the id of the call. @throws as `RaftCore.read` */
   read(ip: string, key: string, answered: (result: Result) => void = () => {}): number {
-    const id = this.host(ip).newCall(answered);
+    const id = this.node(ip).newCall(answered);
     try {
       this.core(ip).read(id, key, this.now);
     } finally {
@@ -248,40 +248,40 @@ export class CoreCluster {
 
   /** The peers that lead now. There must never be more than one. */
   get leaders(): readonly string[] {
-    return [...this.hosts.values()].filter((host) => host.core.isLeader(this.now)).map((host) => host.ip);
+    return [...this.nodes.values()].filter((node) => node.core.isLeader(this.now)).map((node) => node.ip);
   }
 
   /** Executes a node's outputs. Call it after passing an input directly to its core. */
   runOutputs(ip: string): void {
-    const host = this.host(ip);
-    host.stalled.push(...host.core.takeOutputs());
-    while (host.stalled.length > 0) {
-      if (host.diskStalls && host.stalled[0]?.type === 'save') return;
-      this.#do(host, host.stalled.shift() as Output | LateReply);
+    const node = this.node(ip);
+    node.stalled.push(...node.core.takeOutputs());
+    while (node.stalled.length > 0) {
+      if (node.diskStalls && node.stalled[0]?.type === 'save') return;
+      this.#do(node, node.stalled.shift() as Output | LateReply);
     }
   }
 
-  #do(host: CoreNode, output: Output | LateReply): void {
+  #do(node: CoreNode, output: Output | LateReply): void {
     switch (output.type) {
       case 'save':
-        host.completeSave(output, this.now);
-        host.stalled.push(...host.core.takeOutputs());
+        node.completeSave(output, this.now);
+        node.stalled.push(...node.core.takeOutputs());
         break;
       case 'send':
       case 'fetchPeer': {
         const { to, request } = requestOf(output);
-        for (const ip of to) this.#send(host.ip, ip, request);
+        for (const ip of to) this.#send(node.ip, ip, request);
         break;
       }
       case 'fold':
-        host.diskData?.fold(output.seq);
+        node.diskData?.fold(output.seq);
         break;
       case 'answer':
-        host.answers.set(output.id, output.result);
-        host.completeCall(output);
+        node.answers.set(output.id, output.result);
+        node.completeCall(output);
         break;
       case 'changes':
-        host.changes.push(...output.changes);
+        node.changes.push(...output.changes);
         break;
       case 'reply':
         output.send();
@@ -290,13 +290,13 @@ export class CoreCluster {
   }
 
   #next(end: number): Mail | null {
-    const due = [...this.hosts.values()].map((host) => ({
-      at: Math.max(this.now, host.core.nextDeadline()),
-      from: host.ip,
-      to: host.ip,
+    const due = [...this.nodes.values()].map((node) => ({
+      at: Math.max(this.now, node.core.nextDeadline()),
+      from: node.ip,
+      to: node.ip,
       deliver: () => {
-        host.core.tick(this.now);
-        this.runOutputs(host.ip);
+        node.core.tick(this.now);
+        this.runOutputs(node.ip);
       },
     }));
     const next = [...this.#mail, ...due].reduce<Mail | null>(
@@ -310,7 +310,7 @@ export class CoreCluster {
 
   #send(from: string, to: string, request: RaftRequest): void {
     this.sent.push({ at: this.now, from, to, request });
-    const sender = this.host(from);
+    const sender = this.node(from);
     let isOpen = true;
     this.ask(from, to, request, (answer) => {
       isOpen = false;
@@ -321,7 +321,7 @@ export class CoreCluster {
     if (this.deadlineMs === Number.POSITIVE_INFINITY) return;
     const at = this.now + this.deadlineMs;
     const deliver = (): void => {
-      if (!isOpen || this.hosts.get(from) !== sender) return;
+      if (!isOpen || this.nodes.get(from) !== sender) return;
       sender.core.requestFailed(to, request, new RaftError('TIMEOUT', 'no answer'), this.now);
       this.runOutputs(from);
     };
@@ -330,22 +330,22 @@ export class CoreCluster {
 
   /** Sends a request. `answered` receives the reply unless the sender has restarted in the meantime. */
   ask(from: string, to: string, request: RaftRequest, answered: (answer: Answer) => void): void {
-    const sender = this.host(from);
+    const sender = this.node(from);
     const answer = (reply: RaftReply | RaftError): void => {
       const deliver = (core: RaftCore, now: number): void => deliverReply(core, to, request, reply, now);
       this.#post(to, from, request, () => {
-        if (this.hosts.get(from) !== sender) return;
+        if (this.nodes.get(from) !== sender) return;
         answered(reply instanceof RaftError ? reply : Object.assign(deliver, { reply }));
       });
     };
     this.#post(from, to, request, () => {
-      if (this.hosts.has(to)) this.#receive(to, request, answer);
+      if (this.nodes.has(to)) this.#receive(to, request, answer);
       else answer(new RaftError('UNREACHABLE', `${to} is down`));
     });
   }
 
   #post(from: string, to: string, request: RaftRequest, deliver: () => void): void {
-    if (this.#cuts.has(`${from} ${to}`) || this.loses(from, to, request)) return;
+    if (this.#cuts.has(`${from} ${to}`) || this.drops(from, to, request)) return;
     for (const ms of this.delays(from, to, request))
       this.#mail.push({ at: this.now + ms, from, to, deliver });
   }
@@ -358,9 +358,9 @@ export class CoreCluster {
       const outcome = catchRejection(() => this.read(to, request.key, answer));
       if (outcome instanceof RaftError) answer(outcome);
     } else {
-      const host = this.host(to);
-      const reply = deliverRequest(host.core, request, this.now);
-      host.stalled.push(...host.core.takeOutputs(), { type: 'reply', send: () => answer(reply) });
+      const node = this.node(to);
+      const reply = deliverRequest(node.core, request, this.now);
+      node.stalled.push(...node.core.takeOutputs(), { type: 'reply', send: () => answer(reply) });
       this.runOutputs(to);
     }
   }

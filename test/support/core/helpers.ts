@@ -14,18 +14,18 @@ export const beat = (ip: string, term: number, more = {}) => ({
 });
 
 /** One peer of three, at term 5, started at 0. */
-export function one(
+export function startNode(
   options: ConstructorParameters<typeof CoreNode>[3] = {},
   stored: StoredState | null = { ...IN_USE, term: 5 },
   members: ConstructorParameters<typeof CoreNode>[1] = [A, B, C],
 ): CoreNode {
-  const host = new CoreNode(A, members, stored, options);
-  host.core.tick(0);
-  return host;
+  const node = new CoreNode(A, members, stored, options);
+  node.core.tick(0);
+  return node;
 }
 
 /** What `call` throws. */
-export function refusal(call: () => unknown): RaftError {
+export function thrownBy(call: () => unknown): RaftError {
   try {
     call();
   } catch (error) {
@@ -41,8 +41,8 @@ export function save({ core }: CoreNode, now: number): void {
 }
 
 /** The requests that `host` has queued. */
-export const requests = (host: CoreNode) =>
-  host.core.takeOutputs().flatMap((output) => (output.type === 'send' ? [output.request] : []));
+export const requests = (node: CoreNode) =>
+  node.core.takeOutputs().flatMap((output) => (output.type === 'send' ? [output.request] : []));
 
 /** The winner of term 6, elected at `at`, before it has a lease. */
 export function winner(
@@ -50,13 +50,13 @@ export function winner(
   members: ConstructorParameters<typeof CoreNode>[1] = [A, B, C],
   options: ConstructorParameters<typeof CoreNode>[3] = {},
 ): CoreNode {
-  const host = one(options, { ...IN_USE, term: 5 }, members);
-  host.core.receivedTransfer({ peer: leaderOf(B, 5) }, at);
-  host.core.saved({ ...IN_USE, term: 6, voteFor: A }, at);
+  const node = startNode(options, { ...IN_USE, term: 5 }, members);
+  node.core.receivedTransfer({ peer: leaderOf(B, 5) }, at);
+  node.core.saved({ ...IN_USE, term: 6, voteFor: A }, at);
   for (const ip of [B, C])
-    host.core.receivedVoteReply(ip, { ...peer(ip, { term: 6, voteFor: A }), granted: true }, at);
-  expect(host.self).toMatchObject({ state: 'LEADER', term: 6 });
-  return host;
+    node.core.receivedVoteReply(ip, { ...peer(ip, { term: 6, voteFor: A }), granted: true }, at);
+  expect(node.self).toMatchObject({ state: 'LEADER', term: 6 });
+  return node;
 }
 /** B's acknowledgement of a heartbeat. */
 export const ack = (sentAt: number, term = 6) => ({ ...peer(B, { term }), requestTerm: term, sentAt });

@@ -59,8 +59,8 @@ export function disk(term: number, tail: string | readonly Batch[] = '', voteFor
 }
 
 /** Returns all revisions after the base, in order. */
-export function tailOf(host: CoreNode): string {
-  const datums = datumsOf(host);
+export function tailOf(node: CoreNode): string {
+  const datums = datumsOf(node);
   return datums
     .after(datums.base.seq, Number.POSITIVE_INFINITY)
     .map(({ revision }) => show(revision))
@@ -73,9 +73,9 @@ export function datumsOf({ ip, core }: CoreNode): Datums {
 }
 
 /** Returns the committed data of a peer: `{ key: 'value@timestamp' }`. */
-export function contents(host: CoreNode): Readonly<Record<string, string>> {
+export function contents(node: CoreNode): Readonly<Record<string, string>> {
   return Object.fromEntries(
-    [...datumsOf(host).all().values()]
+    [...datumsOf(node).all().values()]
       .filter(({ key }) => key !== MEMBERS_KEY)
       .map(({ key, value, timestamp }) => [key, `${JSON.parse(value)}@${timestamp}`]),
   );
@@ -106,16 +106,16 @@ export class RegistryFixture {
     this.#members = members;
     this.cluster = new CoreCluster(members, { registry: LIMITS, ...options }, stored);
     for (const ip of members) if (ip !== A) this.cluster.kill(ip);
-    this.cluster.loses = () => true;
+    this.cluster.drops = () => true;
     this.cluster.run(L);
   }
 
-  get host(): CoreNode {
-    return this.cluster.host(A);
+  get node(): CoreNode {
+    return this.cluster.node(A);
   }
 
   get datums(): Datums {
-    return datumsOf(this.host);
+    return datumsOf(this.node);
   }
 
   get base(): string {
@@ -127,7 +127,7 @@ export class RegistryFixture {
   }
 
   get tail(): string {
-    return tailOf(this.host);
+    return tailOf(this.node);
   }
 
   get others(): readonly string[] {
@@ -135,9 +135,9 @@ export class RegistryFixture {
   }
 
   /** The batches on its disk, after the base. */
-  get kept(): string {
+  get savedTail(): string {
     return (
-      this.host.diskData
+      this.node.diskData
         ?.copy()
         .tail.map(({ revision }) => show(revision))
         .join(' ') ?? ''
@@ -150,7 +150,7 @@ export class RegistryFixture {
       .map(({ request }) => request as RequestOf<Type>);
   }
 
-  forget(): void {
+  clearSent(): void {
     this.cluster.sent.length = 0;
   }
 
@@ -170,8 +170,8 @@ export class RegistryFixture {
       membersRevision: rev('0/0'),
       ...(catchUp === undefined ? {} : { catchUp: rev(catchUp) }),
     };
-    const reply = this.give(() =>
-      this.host.core.receivedBeat(this.#beatOf(from, term, data), this.cluster.now),
+    const reply = this.input(() =>
+      this.node.core.receivedBeat(this.#beatOf(from, term, data), this.cluster.now),
     );
     if (reply.data === undefined) throw new Error('the heartbeat reply has no data field');
     return reply.data;
@@ -182,7 +182,7 @@ export class RegistryFixture {
     return { peer: leader, datums: [], leaderTimeoutMs: L, sentAt: ++this.#beats, data };
   }
 
-  give<T>(input: () => T): T {
+  input<T>(input: () => T): T {
     try {
       return input();
     } finally {
@@ -196,21 +196,21 @@ export class RegistryFixture {
   lead(): number {
     this.elect();
     for (const other of this.others) this.ack(other);
-    return this.host.self.term;
+    return this.node.self.term;
   }
 
   /** Lets it win an election by the votes of all others. */
   elect(): void {
     this.cluster.runUntil(() => this.requests('vote').some(({ preVote }) => preVote === true));
     const round = this.requests('vote').findLast(({ preVote }) => preVote === true)?.round ?? 0;
-    const { term } = this.host.self;
+    const { term } = this.node.self;
     for (const other of this.others) this.#vote(other, { granted: true, round, ...peer(other, { term }) });
     const next = { term: term + 1, voteFor: A };
     for (const other of this.others) this.#vote(other, { granted: true, ...peer(other, next) });
   }
 
   #vote(from: string, reply: PeerSnapshot & { granted: boolean; round?: number }): void {
-    this.give(() => this.host.core.receivedVoteReply(from, reply, this.cluster.now));
+    this.input(() => this.node.core.receivedVoteReply(from, reply, this.cluster.now));
   }
 
   /** `from` acknowledges a heartbeat that is sent now. With `match`, it reports that it holds everything up to there. */
@@ -219,12 +219,12 @@ export class RegistryFixture {
     match?: string,
     fields: Partial<BeatDataReply & { requestTerm: number; sentAt: number }> = {},
   ): void {
-    const { term } = this.host.self;
+    const { term } = this.node.self;
     const { requestTerm = term, sentAt = this.cluster.now, ...others } = fields;
     const at = rev(match ?? '0/0');
     const data = match === undefined ? {} : { data: { ok: true, match: at, base: at, last: at, ...others } };
     const reply: BeatReply = { ...peer(from, { term }), requestTerm, sentAt, ...data };
-    this.give(() => this.host.core.receivedBeatReply(from, reply, this.cluster.now));
+    this.input(() => this.node.core.receivedBeatReply(from, reply, this.cluster.now));
   }
 
   /** Lets time pass while all others acknowledge heartbeats without data. */
@@ -246,7 +246,7 @@ export class RegistryFixture {
   write(...writes: readonly Omit<Write, 'id'>[]): readonly number[] {
     const numbered = writes.map((write, at) => ({ ...write, id: this.#ids + at + 1 }));
     this.#ids += writes.length;
-    this.give(() => this.host.core.write(numbered, this.cluster.now));
+    this.input(() => this.node.core.write(numbered, this.cluster.now));
     return numbered.map(({ id }) => id);
   }
 
@@ -261,8 +261,8 @@ export class RegistryFixture {
     return this.cluster.read(A, key);
   }
 
-  told(id: number | undefined): string {
-    return formatResult(id === undefined ? undefined : this.host.answers.get(id));
+  outcome(id: number | undefined): string {
+    return formatResult(id === undefined ? undefined : this.node.answers.get(id));
   }
 }
 

@@ -1,17 +1,17 @@
 import { Membership, type Output, RaftCore, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { A, B, C, L, peer } from '../../support/core/cluster.js';
-import { candidate, leaderOf, refusal, winner } from '../../support/core/helpers.js';
+import { candidate, leaderOf, thrownBy, winner } from '../../support/core/helpers.js';
 
 describe('RaftPeerSet and RaftCore without a driver', () => {
   test("makeLeader emits an event and fetches the former leader's state", () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
-    const told: string[] = [];
-    peers.on('makeLeader', ({ leader }) => told.push(leader.ip));
+    const seen: string[] = [];
+    peers.on('makeLeader', ({ leader }) => seen.push(leader.ip));
     expect(peers.makeLeader(leaderOf(B, 1))).toBe(peers.get(B));
     peers.makeLeader(leaderOf(B, 1));
     peers.makeLeader(leaderOf(C, 2));
-    expect(told).toEqual([B, C]);
+    expect(seen).toEqual([B, C]);
     expect(peers.isLeader(C)).toBe(true);
     expect(peers.takeOutputs()).toEqual([{ type: 'fetchPeer', from: B }]);
     expect(peers.takeOutputs()).toEqual([]);
@@ -74,7 +74,7 @@ describe('RaftPeerSet and RaftCore without a driver', () => {
     ['members', { members: B }],
     ['rules', { members: [A], rules: 'raft' }],
   ])('names the invalid option: %s', (name, options) => {
-    const { message } = refusal(() => new RaftPeerSet({ local: A, ...options } as never));
+    const { message } = thrownBy(() => new RaftPeerSet({ local: A, ...options } as never));
     expect(message.split(': ')[0]).toBe(name);
   });
 
@@ -93,10 +93,10 @@ describe('RaftPeerSet and RaftCore without a driver', () => {
     expect(new RaftPeerSet({ local: A, members: [A] }).rules.leases).toBe(true);
     expect(new RaftPeerSet({ local: A, members: [A], rules: 'nacos' }).rules.leases).toBe(false);
     for (const rules of ['zookeeper', 'toString'])
-      expect(refusal(() => new RaftPeerSet({ local: A, members: [A], rules: rules as 'nacos' })).code).toBe(
+      expect(thrownBy(() => new RaftPeerSet({ local: A, members: [A], rules: rules as 'nacos' })).code).toBe(
         'BAD_OPTION',
       );
-    expect(refusal(() => new RaftPeerSet({ local: '', members: [''] })).message).toContain('local');
+    expect(thrownBy(() => new RaftPeerSet({ local: '', members: [''] })).message).toContain('local');
   });
 
   test('reports the members, the voters and the leader', () => {
@@ -139,7 +139,7 @@ describe('RaftPeerSet and RaftCore without a driver', () => {
     const core = new RaftCore({ peers, random: () => 0 });
     peers.changePeers([A, B, C]);
     core.tick(0);
-    expect(refusal(() => peers.changePeers([A, B])).code).toBe('UNSUPPORTED');
+    expect(thrownBy(() => peers.changePeers([A, B])).code).toBe('UNSUPPORTED');
     expect(peers.ips).toEqual([A, B, C]);
   });
 
@@ -168,7 +168,7 @@ describe('RaftPeerSet and RaftCore without a driver', () => {
   test('update ignores the local node and rejects an unknown peer by name', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B] });
     expect(peers.update(peer(A, { term: 9, state: 'LEADER' }))).toMatchObject({ term: 0, state: 'FOLLOWER' });
-    expect(refusal(() => peers.update(peer('x:1', { term: 9 })))).toMatchObject({
+    expect(thrownBy(() => peers.update(peer('x:1', { term: 9 })))).toMatchObject({
       code: 'UNKNOWN_PEER',
       ip: 'x:1',
     });
@@ -233,13 +233,13 @@ describe('RaftPeerSet and RaftCore without a driver', () => {
 
   test('emits stateChange with both roles and the term, only on a change', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B] });
-    const told: unknown[] = [];
-    peers.on('stateChange', ({ from, to, term }) => told.push([from, to, term]));
+    const seen: unknown[] = [];
+    peers.on('stateChange', ({ from, to, term }) => seen.push([from, to, term]));
     peers.become('FOLLOWER');
     peers.campaign();
     peers.campaign();
     peers.adopt(9);
-    expect(told).toEqual([
+    expect(seen).toEqual([
       ['FOLLOWER', 'CANDIDATE', 1],
       ['CANDIDATE', 'CANDIDATE', 2],
       ['CANDIDATE', 'FOLLOWER', 9],
@@ -282,17 +282,17 @@ describe('RaftPeerSet and RaftCore without a driver', () => {
 
   test('listeners see consistent state, and the events they cause are emitted last', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
-    const told: string[] = [];
+    const seen: string[] = [];
     peers.on('makeLeader', ({ leader }) => {
-      told.push(`first ${leader.ip} ${peers.get(leader.ip)?.state}`);
+      seen.push(`first ${leader.ip} ${peers.get(leader.ip)?.state}`);
       if (leader.ip === B) peers.makeLeader(leaderOf(C, 2));
       throw new Error('broken');
     });
-    peers.on('makeLeader', ({ leader }) => told.push(`second ${leader.ip}`));
-    peers.on('leaderLost', ({ leader }) => told.push(`lost ${leader.ip}`));
-    peers.on('error', ({ code }) => told.push(code));
+    peers.on('makeLeader', ({ leader }) => seen.push(`second ${leader.ip}`));
+    peers.on('leaderLost', ({ leader }) => seen.push(`lost ${leader.ip}`));
+    peers.on('error', ({ code }) => seen.push(code));
     peers.makeLeader(leaderOf(B, 1));
-    expect(told).toEqual([
+    expect(seen).toEqual([
       'first b:1 LEADER',
       'LISTENER_FAILED',
       'second b:1',
@@ -380,12 +380,12 @@ describe('RaftPeerSet and RaftCore without a driver', () => {
     const core = new RaftCore({ peers, random: () => 0, stored: { term: 5, voteFor: B, promisedMs: 0 } });
     core.tick(0);
     peers.self.term = 4;
-    expect(refusal(() => core.tick(1)).code).toBe('INTERNAL');
+    expect(thrownBy(() => core.tick(1)).code).toBe('INTERNAL');
   });
 
   test("asserts that a leader's term is durable", () => {
     const { core } = winner(2 * L);
-    expect(refusal(() => core.saved({ term: 5, voteFor: B, promisedMs: 0 }, 2 * L)).code).toBe('INTERNAL');
+    expect(thrownBy(() => core.saved({ term: 5, voteFor: B, promisedMs: 0 }, 2 * L)).code).toBe('INTERNAL');
   });
 
   test('asserts that a saved vote never changes within its term', () => {
@@ -393,6 +393,6 @@ describe('RaftPeerSet and RaftCore without a driver', () => {
     const core = new RaftCore({ peers, random: () => 0, stored: { term: 5, voteFor: B, promisedMs: 0 } });
     core.tick(0);
     peers.self.voteFor = C;
-    expect(refusal(() => core.tick(1)).code).toBe('INTERNAL');
+    expect(thrownBy(() => core.tick(1)).code).toBe('INTERNAL');
   });
 });

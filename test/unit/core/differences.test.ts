@@ -15,16 +15,16 @@ import {
   peer,
   TIMING,
 } from '../../support/core/cluster.js';
-import { candidate, leaderOf, refusal, save } from '../../support/core/helpers.js';
+import { candidate, leaderOf, save, thrownBy } from '../../support/core/helpers.js';
 
 /** A follower at term 5 in a three-node cluster, past its start-up wait. */
 function follower(
   options: ConstructorParameters<typeof CoreNode>[3] = {},
   stored = { ...IN_USE, term: 5 },
 ): CoreNode {
-  const host = new CoreNode(A, [A, B, C], stored, options);
-  host.core.tick(0);
-  return host;
+  const node = new CoreNode(A, [A, B, C], stored, options);
+  node.core.tick(0);
+  return node;
 }
 const AFTER_START = L;
 
@@ -45,7 +45,7 @@ describe('D1: higher terms', () => {
     'a higher term in a reply to a %s makes a leader step down',
     (kind) => {
       const cluster = new CoreCluster([A, B, C]);
-      const leader = cluster.host(cluster.elect());
+      const leader = cluster.node(cluster.elect());
       const other = cluster.ips.find((ip) => ip !== leader.ip) as string;
       const reply = peer(other, { term: 9 });
       if (kind === 'vote') leader.core.receivedVoteReply(other, { ...reply, granted: false }, cluster.now);
@@ -59,10 +59,10 @@ describe('D1: higher terms', () => {
 
   test("adopts a higher term from a member's error, but not from an unknown peer's", () => {
     const cluster = new CoreCluster([A, B, C]);
-    const leader = cluster.host(cluster.elect());
+    const leader = cluster.node(cluster.elect());
     const other = cluster.ips.find((ip) => ip !== leader.ip) as string;
     const request = { type: 'state' } as const;
-    const refused = refusal(() =>
+    const refused = thrownBy(() =>
       new CoreNode(B, [A, B, C], { ...IN_USE, term: 9 }, {}).core.receivedBeat(
         { peer: leaderOf(A, 1), datums: [] },
         0,
@@ -97,21 +97,21 @@ describe('D1: higher terms', () => {
 describe('D2: vote counting', () => {
   /** A candidate at term 6 in a five-node cluster, whose own vote is durable. */
   function candidateOfFive(): CoreNode {
-    const host = new CoreNode(A, [A, B, C, D, E], { ...IN_USE, term: 5 }, {});
-    host.core.tick(0);
-    host.core.tick(AFTER_START + 5 * TIMING.staggerMs);
-    const round = host.core.takeOutputs().find((output) => output.type === 'send');
+    const node = new CoreNode(A, [A, B, C, D, E], { ...IN_USE, term: 5 }, {});
+    node.core.tick(0);
+    node.core.tick(AFTER_START + 5 * TIMING.staggerMs);
+    const round = node.core.takeOutputs().find((output) => output.type === 'send');
     const number = round?.type === 'send' && round.request.type === 'vote' ? round.request.round : -1;
     for (const ip of [B, C]) {
-      host.core.receivedVoteReply(
+      node.core.receivedVoteReply(
         ip,
         { ...peer(ip, { term: 5 }), granted: true, round: number as number },
         2_000,
       );
     }
-    expect(host.self).toMatchObject({ state: 'CANDIDATE', term: 6, voteFor: A });
-    host.core.saved({ ...IN_USE, term: 6, voteFor: A }, 2_000);
-    return host;
+    expect(node.self).toMatchObject({ state: 'CANDIDATE', term: 6, voteFor: A });
+    node.core.saved({ ...IN_USE, term: 6, voteFor: A }, 2_000);
+    return node;
   }
   const grant = (ip: string, term = 6, voteFor = A) => ({ ...peer(ip, { term, voteFor }), granted: true });
 
@@ -172,7 +172,7 @@ describe('D2: vote counting', () => {
 describe('D3: leases', () => {
   test('a partitioned leader steps down', () => {
     const cluster = new CoreCluster([A, B, C]);
-    const leader = cluster.host(cluster.elect());
+    const leader = cluster.node(cluster.elect());
     cluster.isolate(leader.ip);
     cluster.run(L);
     expect(leader.self.state).toBe('FOLLOWER');
@@ -235,12 +235,12 @@ describe('D5: one vote and one leader per term', () => {
   });
 
   test('rejects and reports a second leader in the same term', () => {
-    const host = follower();
-    const { core, self, errors } = host;
+    const node = follower();
+    const { core, self, errors } = node;
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
-    save(host, 1);
+    save(node, 1);
     const before = self.snapshot();
-    const error = refusal(() => core.receivedBeat({ peer: leaderOf(C, 5), datums: [] }, 2));
+    const error = thrownBy(() => core.receivedBeat({ peer: leaderOf(C, 5), datums: [] }, 2));
     expect(error).toMatchObject({ code: 'CONFLICTING_LEADER', term: 5 });
     expect(errors).toEqual([error]);
     expect({ ...self.snapshot(), leaderDueMs: 0 }).toEqual({ ...before, leaderDueMs: 0 });
@@ -253,20 +253,20 @@ describe('D5: one vote and one leader per term', () => {
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     core.tick(1 + L);
     expect(core.peers.leader).toBeNull();
-    expect(refusal(() => core.receivedBeat({ peer: leaderOf(C, 5), datums: [] }, 2 + L)).code).toBe(
+    expect(thrownBy(() => core.receivedBeat({ peer: leaderOf(C, 5), datums: [] }, 2 + L)).code).toBe(
       'CONFLICTING_LEADER',
     );
     const cluster = new CoreCluster([A, B, C]);
-    const leader = cluster.host(cluster.elect());
+    const leader = cluster.node(cluster.elect());
     const other = cluster.ips.find((ip) => ip !== leader.ip) as string;
     const claim = () => leader.core.receivedBeat({ peer: leaderOf(other, 1), datums: [] }, cluster.now);
-    expect(refusal(claim).code).toBe('CONFLICTING_LEADER');
+    expect(thrownBy(claim).code).toBe('CONFLICTING_LEADER');
   });
 
   test('a leader reports a conflict when it learns of it', () => {
     const cluster = new CoreCluster([A, B, C]);
-    const leader = cluster.host(cluster.elect());
-    const error = refusal(() =>
+    const leader = cluster.node(cluster.elect());
+    const error = thrownBy(() =>
       leader.core.receivedBeat({ peer: leaderOf(leader.ip === A ? B : A, 1), datums: [] }, cluster.now),
     );
     leader.errors.length = 0;
@@ -279,59 +279,59 @@ describe('D6: members only', () => {
   const stranger = 'x:1';
 
   test.each([
-    ['vote', (host: CoreNode) => host.core.receivedVote({ peer: candidate(stranger, 9) }, AFTER_START)],
+    ['vote', (node: CoreNode) => node.core.receivedVote({ peer: candidate(stranger, 9) }, AFTER_START)],
     [
       'beat',
-      (host: CoreNode) => host.core.receivedBeat({ peer: leaderOf(stranger, 9), datums: [] }, AFTER_START),
+      (node: CoreNode) => node.core.receivedBeat({ peer: leaderOf(stranger, 9), datums: [] }, AFTER_START),
     ],
     [
       'transfer',
-      (host: CoreNode) => host.core.receivedTransfer({ peer: leaderOf(stranger, 5) }, AFTER_START),
+      (node: CoreNode) => node.core.receivedTransfer({ peer: leaderOf(stranger, 5) }, AFTER_START),
     ],
-    ['makeLeader', (host: CoreNode) => host.core.peers.makeLeader(leaderOf(stranger, 9))],
-    ['update', (host: CoreNode) => host.core.peers.update(leaderOf(stranger, 9))],
+    ['makeLeader', (node: CoreNode) => node.core.peers.makeLeader(leaderOf(stranger, 9))],
+    ['update', (node: CoreNode) => node.core.peers.update(leaderOf(stranger, 9))],
   ])('rejects a %s from an unknown peer without side effects', (_name, call) => {
-    const host = follower();
-    expect(refusal(() => call(host))).toMatchObject({
+    const node = follower();
+    expect(thrownBy(() => call(node))).toMatchObject({
       code: 'UNKNOWN_PEER',
       message: `can not find peer: ${stranger}`,
     });
-    expect(host.self).toMatchObject({ state: 'FOLLOWER', term: 5, voteFor: null });
-    expect(host.leader).toBeNull();
-    expect(host.core.peers.ips).toEqual([A, B, C]);
-    expect(host.core.peers.majorityCount()).toBe(2);
+    expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 5, voteFor: null });
+    expect(node.leader).toBeNull();
+    expect(node.core.peers.ips).toEqual([A, B, C]);
+    expect(node.core.peers.majorityCount()).toBe(2);
   });
 
   test('ignores replies from unknown peers', () => {
-    const host = follower();
-    host.core.receivedVoteReply(stranger, { ...peer(stranger, { term: 9 }), granted: true }, 1);
-    host.core.receivedBeatReply(stranger, { ...peer(stranger, { term: 9 }), requestTerm: 5 }, 1);
-    host.core.receivedPeer(stranger, peer(stranger, { term: 9 }), 1);
-    expect(host.self.term).toBe(5);
-    expect(host.core.peers.contains(stranger)).toBe(false);
+    const node = follower();
+    node.core.receivedVoteReply(stranger, { ...peer(stranger, { term: 9 }), granted: true }, 1);
+    node.core.receivedBeatReply(stranger, { ...peer(stranger, { term: 9 }), requestTerm: 5 }, 1);
+    node.core.receivedPeer(stranger, peer(stranger, { term: 9 }), 1);
+    expect(node.self.term).toBe(5);
+    expect(node.core.peers.contains(stranger)).toBe(false);
   });
 
   test('attributes a reply to the peer that was asked, whichever id it names', () => {
-    const host = follower();
-    host.core.receivedTransfer({ peer: leaderOf(B, 5) }, 1);
-    host.core.saved({ ...IN_USE, term: 6, voteFor: A }, 1);
-    host.core.receivedVoteReply(B, { ...peer(stranger, { term: 6, voteFor: A }), granted: true }, 1);
-    expect(host.self.state).toBe('LEADER');
-    host.core.receivedBeatReply(C, { ...peer(B, { term: 6, voteFor: A }), requestTerm: 6, sentAt: 1 }, 1);
-    expect(host.core.peers.get(C)).toMatchObject({ ip: C, term: 6 });
-    expect(host.core.isLeader(1)).toBe(true);
+    const node = follower();
+    node.core.receivedTransfer({ peer: leaderOf(B, 5) }, 1);
+    node.core.saved({ ...IN_USE, term: 6, voteFor: A }, 1);
+    node.core.receivedVoteReply(B, { ...peer(stranger, { term: 6, voteFor: A }), granted: true }, 1);
+    expect(node.self.state).toBe('LEADER');
+    node.core.receivedBeatReply(C, { ...peer(B, { term: 6, voteFor: A }), requestTerm: 6, sentAt: 1 }, 1);
+    expect(node.core.peers.get(C)).toMatchObject({ ip: C, term: 6 });
+    expect(node.core.isLeader(1)).toBe(true);
   });
 
   test('rejects and reports a sender with the local node id', () => {
-    const host = follower();
-    expect(refusal(() => host.core.receivedVote({ peer: candidate(A, 9) }, AFTER_START)).code).toBe(
+    const node = follower();
+    expect(thrownBy(() => node.core.receivedVote({ peer: candidate(A, 9) }, AFTER_START)).code).toBe(
       'DUPLICATE_PEER',
     );
     expect(
-      refusal(() => host.core.receivedBeat({ peer: leaderOf(A, 9), datums: [] }, AFTER_START)).code,
+      thrownBy(() => node.core.receivedBeat({ peer: leaderOf(A, 9), datums: [] }, AFTER_START)).code,
     ).toBe('DUPLICATE_PEER');
-    expect(host.errors.map((error) => error.code)).toEqual(['DUPLICATE_PEER', 'DUPLICATE_PEER']);
-    expect(host.self.term).toBe(5);
+    expect(node.errors.map((error) => error.code)).toEqual(['DUPLICATE_PEER', 'DUPLICATE_PEER']);
+    expect(node.self.term).toBe(5);
   });
 });
 
@@ -355,15 +355,15 @@ describe('D7: votes in an equal term', () => {
   });
 
   test('a denial changes nothing and reports the higher term', () => {
-    const host = follower();
-    const { core, self } = host;
+    const node = follower();
+    const { core, self } = node;
     expect(core.receivedVote({ peer: candidate(B, 4) }, AFTER_START)).toMatchObject({
       granted: false,
       term: 5,
       voteFor: null,
     });
     core.receivedVote({ peer: candidate(B, 5) }, AFTER_START);
-    save(host, AFTER_START);
+    save(node, AFTER_START);
     expect(core.receivedVote({ peer: candidate(C, 5) }, AFTER_START)).toMatchObject({
       granted: false,
       term: 5,
@@ -377,14 +377,14 @@ describe('D7: votes in an equal term', () => {
 describe('D8: makeLeader on every peer', () => {
   test('a winner announces itself with its first lease, not at its win', () => {
     const cluster = new CoreCluster([A, B, C]);
-    cluster.loses = (_from, _to, request) => request.type === 'beat';
-    cluster.runUntil(() => cluster.ips.some((ip) => cluster.host(ip).self.state === 'LEADER'));
+    cluster.drops = (_from, _to, request) => request.type === 'beat';
+    cluster.runUntil(() => cluster.ips.some((ip) => cluster.node(ip).self.state === 'LEADER'));
     const winner = cluster.ips
-      .map((ip) => cluster.host(ip))
-      .find((host) => host.self.state === 'LEADER') as CoreNode;
+      .map((ip) => cluster.node(ip))
+      .find((node) => node.self.state === 'LEADER') as CoreNode;
     expect(winner.events).toEqual(['leaderElectFinished 1']);
     expect(winner.core.isLeader(cluster.now)).toBe(false);
-    cluster.loses = () => false;
+    cluster.drops = () => false;
     cluster.run(H + 2 * LATENCY);
     expect(winner.events).toEqual(['leaderElectFinished 1', `makeLeader ${winner.ip} 1`]);
     expect(winner.core.isLeader(cluster.now)).toBe(true);
@@ -434,9 +434,9 @@ describe('D9: leaderLost', () => {
 
   test('is not emitted for an unannounced leader', () => {
     const cluster = new CoreCluster([A, B, C]);
-    cluster.loses = (_from, _to, request) => request.type === 'beat';
+    cluster.drops = (_from, _to, request) => request.type === 'beat';
     cluster.run(2 * L + 500);
-    const events = cluster.ips.flatMap((ip) => cluster.host(ip).events);
+    const events = cluster.ips.flatMap((ip) => cluster.node(ip).events);
     expect(events.filter((event) => event.startsWith('leaderElectFinished')).length).toBeGreaterThan(0);
     expect(events.filter((event) => event.startsWith('leaderLost'))).toEqual([]);
   });
@@ -450,7 +450,7 @@ describe('D10: a flapping peer does not unseat a leader', () => {
     cluster.cut(leader, deaf);
     cluster.run(50 * L);
     expect(cluster.leaders).toEqual([leader]);
-    expect(cluster.host(deaf).self.term).toBe(1);
+    expect(cluster.node(deaf).self.term).toBe(1);
     cluster.cut(deaf, leader);
     cluster.cut(deaf, other);
     cluster.cut(other, deaf);
@@ -458,89 +458,89 @@ describe('D10: a flapping peer does not unseat a leader', () => {
     cluster.heal();
     cluster.run(5 * L);
     expect(cluster.leaders).toEqual([leader]);
-    expect(cluster.ips.map((ip) => cluster.host(ip).self.term)).toEqual([1, 1, 1]);
+    expect(cluster.ips.map((ip) => cluster.node(ip).self.term)).toEqual([1, 1, 1]);
   });
 });
 
 describe('D14: fetching the state of former leaders', () => {
   /** A has followed B in term 5 and C in term 6, and is fetching B's state. */
   function changedLeader(): CoreNode {
-    const host = follower();
-    host.core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
-    host.core.receivedBeat({ peer: leaderOf(C, 6), datums: [] }, 2);
-    return host;
+    const node = follower();
+    node.core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
+    node.core.receivedBeat({ peer: leaderOf(C, 6), datums: [] }, 2);
+    return node;
   }
-  const fetches = (host: CoreNode) => host.core.takeOutputs().filter((output) => output.type === 'fetchPeer');
+  const fetches = (node: CoreNode) => node.core.takeOutputs().filter((output) => output.type === 'fetchPeer');
 
   test('keeps at most one fetch in flight', () => {
-    const host = changedLeader();
-    host.core.receivedBeat({ peer: leaderOf(C, 6), datums: [] }, 3);
-    expect(fetches(host)).toEqual([{ type: 'fetchPeer', from: B }]);
+    const node = changedLeader();
+    node.core.receivedBeat({ peer: leaderOf(C, 6), datums: [] }, 3);
+    expect(fetches(node)).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
   test('records the reply', () => {
-    const host = changedLeader();
-    host.core.receivedPeer(B, peer(B, { term: 6, voteFor: C }), 3);
-    expect(host.core.peers.get(B)).toMatchObject({ state: 'FOLLOWER', term: 6, voteFor: C });
+    const node = changedLeader();
+    node.core.receivedPeer(B, peer(B, { term: 6, voteFor: C }), 3);
+    expect(node.core.peers.get(B)).toMatchObject({ state: 'FOLLOWER', term: 6, voteFor: C });
   });
 
   test('a peer that still claims to lead is asked again at the next heartbeat', () => {
-    const host = changedLeader();
-    fetches(host);
-    host.core.receivedPeer(B, leaderOf(B, 5), 3);
-    host.core.receivedBeat({ peer: leaderOf(C, 6), datums: [] }, 4);
-    expect(fetches(host)).toEqual([{ type: 'fetchPeer', from: B }]);
+    const node = changedLeader();
+    fetches(node);
+    node.core.receivedPeer(B, leaderOf(B, 5), 3);
+    node.core.receivedBeat({ peer: leaderOf(C, 6), datums: [] }, 4);
+    expect(fetches(node)).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
   test('a reply with a higher term also completes the fetch, allowing later ones', () => {
-    const host = changedLeader();
-    host.core.receivedPeer(B, leaderOf(B, 9), 3);
-    expect(host.self).toMatchObject({ state: 'FOLLOWER', term: 9, voteFor: null });
-    expect(host.core.peers.get(B)).toMatchObject({ state: 'LEADER', term: 9 });
-    host.core.receivedBeat({ peer: leaderOf(B, 9), datums: [] }, 4);
-    fetches(host);
-    host.core.receivedBeat({ peer: leaderOf(C, 10), datums: [] }, 5);
-    expect(fetches(host)).toEqual([{ type: 'fetchPeer', from: B }]);
+    const node = changedLeader();
+    node.core.receivedPeer(B, leaderOf(B, 9), 3);
+    expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 9, voteFor: null });
+    expect(node.core.peers.get(B)).toMatchObject({ state: 'LEADER', term: 9 });
+    node.core.receivedBeat({ peer: leaderOf(B, 9), datums: [] }, 4);
+    fetches(node);
+    node.core.receivedBeat({ peer: leaderOf(C, 10), datums: [] }, 5);
+    expect(fetches(node)).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
   test('any failure marks the peer FOLLOWER and stops fetching', () => {
-    const host = changedLeader();
-    fetches(host);
-    const error = refusal(() => host.core.peers.makeLeader(leaderOf('x:1', 1)));
-    host.core.requestFailed(B, { type: 'peer' }, error, 3);
-    expect(host.core.peers.get(B)?.state).toBe('FOLLOWER');
-    host.core.receivedBeat({ peer: leaderOf(C, 6), datums: [] }, 4);
-    expect(fetches(host)).toEqual([]);
+    const node = changedLeader();
+    fetches(node);
+    const error = thrownBy(() => node.core.peers.makeLeader(leaderOf('x:1', 1)));
+    node.core.requestFailed(B, { type: 'peer' }, error, 3);
+    expect(node.core.peers.get(B)?.state).toBe('FOLLOWER');
+    node.core.receivedBeat({ peer: leaderOf(C, 6), datums: [] }, 4);
+    expect(fetches(node)).toEqual([]);
   });
 
   test('a late answer, or failure, does not overwrite newer knowledge of that peer', () => {
     for (const late of ['answer', 'failure'] as const) {
-      const host = changedLeader();
-      host.core.receivedBeat({ peer: leaderOf(B, 7), datums: [] }, 3);
-      if (late === 'answer') host.core.receivedPeer(B, peer(B, { term: 6 }), 4);
+      const node = changedLeader();
+      node.core.receivedBeat({ peer: leaderOf(B, 7), datums: [] }, 3);
+      if (late === 'answer') node.core.receivedPeer(B, peer(B, { term: 6 }), 4);
       else
-        host.core.requestFailed(
+        node.core.requestFailed(
           B,
           { type: 'peer' },
-          refusal(() => host.core.peers.update(peer('x:1'))),
+          thrownBy(() => node.core.peers.update(peer('x:1'))),
           4,
         );
-      expect(host.core.peers.get(B)).toMatchObject({ state: 'LEADER', term: 7 });
+      expect(node.core.peers.get(B)).toMatchObject({ state: 'LEADER', term: 7 });
     }
   });
 
   test('ignores state from an older term', () => {
-    const host = follower();
-    host.core.receivedBeat({ peer: leaderOf(B, 7), datums: [] }, 1);
-    host.core.receivedVoteReply(B, { ...peer(B, { term: 6 }), granted: false }, 2);
-    host.core.receivedBeatReply(B, { ...peer(B, { term: 6 }), requestTerm: 6 }, 2);
-    expect(host.core.peers.get(B)).toMatchObject({ state: 'LEADER', term: 7 });
+    const node = follower();
+    node.core.receivedBeat({ peer: leaderOf(B, 7), datums: [] }, 1);
+    node.core.receivedVoteReply(B, { ...peer(B, { term: 6 }), granted: false }, 2);
+    node.core.receivedBeatReply(B, { ...peer(B, { term: 6 }), requestTerm: 6 }, 2);
+    expect(node.core.peers.get(B)).toMatchObject({ state: 'LEADER', term: 7 });
   });
 
   test('ignores an unsolicited reply', () => {
-    const host = follower();
-    host.core.receivedPeer(B, leaderOf(B, 5), 1);
-    expect(host.core.peers.get(B)).toMatchObject({ state: 'FOLLOWER', term: 0 });
+    const node = follower();
+    node.core.receivedPeer(B, leaderOf(B, 5), 1);
+    expect(node.core.peers.get(B)).toMatchObject({ state: 'FOLLOWER', term: 0 });
   });
 });
 
@@ -559,9 +559,9 @@ describe('D15: the start-up wait', () => {
   });
 
   test('a restarted peer waits for the longest time it ever promised', () => {
-    const host = follower({}, { term: 5, voteFor: null, promisedMs: 3 * L });
-    expect(host.core.receivedVote({ peer: candidate(B, 6) }, 3 * L - 1).granted).toBe(false);
-    expect(host.core.receivedVote({ peer: candidate(B, 6) }, 3 * L).granted).toBe(true);
+    const node = follower({}, { term: 5, voteFor: null, promisedMs: 3 * L });
+    expect(node.core.receivedVote({ peer: candidate(B, 6) }, 3 * L - 1).granted).toBe(false);
+    expect(node.core.receivedVote({ peer: candidate(B, 6) }, 3 * L).granted).toBe(true);
   });
 
   test('a single-node cluster skips the wait', () => {
@@ -613,14 +613,14 @@ describe('D18: a quorum of one', () => {
     const cluster = new CoreCluster([A]);
     cluster.run(100 * L);
     expect(cluster.leaders).toEqual([A]);
-    expect(cluster.host(A).events).toEqual(['leaderElectFinished 1', 'makeLeader a:1 1']);
-    expect(cluster.host(A).disk).toEqual({ term: 1, voteFor: A, promisedMs: 0 });
+    expect(cluster.node(A).events).toEqual(['leaderElectFinished 1', 'makeLeader a:1 1']);
+    expect(cluster.node(A).disk).toEqual({ term: 1, voteFor: A, promisedMs: 0 });
   });
 
   test('a sole voter leads and sends heartbeats to its observers', () => {
     const cluster = new CoreCluster([A, { ip: B, observer: true }]);
     cluster.run(2 * L);
     expect(cluster.leaders).toEqual([A]);
-    expect(cluster.host(B).leader).toBe(A);
+    expect(cluster.node(B).leader).toBe(A);
   });
 });

@@ -14,149 +14,149 @@ import {
   peer,
   TIMING,
 } from '../../support/core/cluster.js';
-import { beat, candidate, leaderOf, one, refusal } from '../../support/core/helpers.js';
+import { beat, candidate, leaderOf, startNode, thrownBy } from '../../support/core/helpers.js';
 
 describe('empty store', () => {
   test('a recovering node rejects protocol requests', () => {
-    const host = one({}, null);
+    const node = startNode({}, null);
     const calls = [
-      () => host.core.receivedVote({ peer: candidate(B, 9) }, 5 * L),
-      () => host.core.receivedVote({ peer: candidate(B, 9), preVote: true, round: 1 }, 5 * L),
-      () => host.core.receivedBeat(beat(B, 9), 5 * L),
-      () => host.core.receivedTransfer({ peer: leaderOf(B, 0) }, 5 * L),
+      () => node.core.receivedVote({ peer: candidate(B, 9) }, 5 * L),
+      () => node.core.receivedVote({ peer: candidate(B, 9), preVote: true, round: 1 }, 5 * L),
+      () => node.core.receivedBeat(beat(B, 9), 5 * L),
+      () => node.core.receivedTransfer({ peer: leaderOf(B, 0) }, 5 * L),
     ];
-    for (const call of calls) expect(refusal(call).code).toBe('REJOINING');
-    host.core.receivedPeer(B, peer(B, { term: 9 }), 5 * L);
-    expect(host.self).toMatchObject({ term: 0, voteFor: null, state: 'FOLLOWER' });
-    expect(host.core.takeOutputs().every((output) => output.type === 'fetchPeer')).toBe(true);
-    expect(host.core.getPeer(5 * L).empty).toBe(true);
-    expect(host.core.stored).toBeNull();
+    for (const call of calls) expect(thrownBy(call).code).toBe('REJOINING');
+    node.core.receivedPeer(B, peer(B, { term: 9 }), 5 * L);
+    expect(node.self).toMatchObject({ term: 0, voteFor: null, state: 'FOLLOWER' });
+    expect(node.core.takeOutputs().every((output) => output.type === 'fetchPeer')).toBe(true);
+    expect(node.core.getPeer(5 * L).empty).toBe(true);
+    expect(node.core.stored).toBeNull();
   });
 
   /** The recovery id that a node sends after its start-up wait. */
-  function idOf(host: CoreNode): number {
-    host.core.tick(L);
-    const asked = host.core.takeOutputs().find((output) => output.type === 'fetchPeer');
+  function idOf(node: CoreNode): number {
+    node.core.tick(L);
+    const asked = node.core.takeOutputs().find((output) => output.type === 'fetchPeer');
     if (asked?.type !== 'fetchPeer' || asked.id === undefined) throw new Error('it does not ask');
     return asked.id;
   }
   const five = [A, B, C, D, E];
 
   test('recovers after the start-up wait once n - quorum + 1 non-empty peers reply', () => {
-    const host = one({}, null, five);
-    const id = idOf(host);
-    host.core.receivedPeer(B, { ...peer(B, { term: 7 }), id, empty: false }, L);
-    host.core.receivedPeer(C, { ...peer(C, { term: 4 }), id, empty: false }, L);
-    host.core.receivedPeer(E, { ...peer(E, { term: 9 }), id, empty: true }, L);
-    expect(host.core.rejoining).toBe(true);
-    host.core.receivedPeer(D, { ...peer(D, { term: 6 }), id, empty: false }, L);
-    expect([host.core.rejoining, host.core.stored]).toEqual([false, expect.anything()]);
-    expect(host.core.takeOutputs()).toContainEqual({
+    const node = startNode({}, null, five);
+    const id = idOf(node);
+    node.core.receivedPeer(B, { ...peer(B, { term: 7 }), id, empty: false }, L);
+    node.core.receivedPeer(C, { ...peer(C, { term: 4 }), id, empty: false }, L);
+    node.core.receivedPeer(E, { ...peer(E, { term: 9 }), id, empty: true }, L);
+    expect(node.core.rejoining).toBe(true);
+    node.core.receivedPeer(D, { ...peer(D, { term: 6 }), id, empty: false }, L);
+    expect([node.core.rejoining, node.core.stored]).toEqual([false, expect.anything()]);
+    expect(node.core.takeOutputs()).toContainEqual({
       type: 'save',
       state: { term: 9, voteFor: A, promisedMs: 0 },
     });
-    expect(host.core.receivedVote({ peer: candidate(B, 9) }, L)).toMatchObject({ granted: false });
-    expect(host.core.receivedVote({ peer: candidate(B, 10) }, L)).toMatchObject({ granted: true });
+    expect(node.core.receivedVote({ peer: candidate(B, 9) }, L)).toMatchObject({ granted: false });
+    expect(node.core.receivedVote({ peer: candidate(B, 10) }, L)).toMatchObject({ granted: true });
   });
 
   test('delays its queries so that replies cannot overtake a vote request', () => {
-    const host = one({}, null);
-    host.core.tick(L - 1);
-    expect(host.core.takeOutputs()).toEqual([]);
-    expect(host.core.nextDeadline()).toBe(L);
-    host.core.tick(L);
-    const asked = { type: 'fetchPeer', id: host.core.getPeer(L).rejoinId };
-    expect(host.core.takeOutputs()).toEqual([B, C].map((from) => ({ ...asked, from })));
+    const node = startNode({}, null);
+    node.core.tick(L - 1);
+    expect(node.core.takeOutputs()).toEqual([]);
+    expect(node.core.nextDeadline()).toBe(L);
+    node.core.tick(L);
+    const asked = { type: 'fetchPeer', id: node.core.getPeer(L).rejoinId };
+    expect(node.core.takeOutputs()).toEqual([B, C].map((from) => ({ ...asked, from })));
   });
 
   test('does not recover from a bare quorum, an observer, or replies to an earlier process', () => {
-    const host = one({}, null, [...five, { ip: 'f:1', observer: true }]);
-    const id = idOf(host);
-    for (const ip of [B, C]) host.core.receivedPeer(ip, { ...peer(ip), id, empty: false }, L);
-    host.core.receivedPeer(D, { ...peer(D), id: id + 1, empty: false }, L);
-    host.core.receivedPeer(E, { ...peer(E), empty: false }, L);
-    host.core.receivedPeer('f:1', { ...peer('f:1'), id, empty: false }, L);
-    host.core.tick(2 * L);
-    expect(host.core.rejoining).toBe(true);
+    const node = startNode({}, null, [...five, { ip: 'f:1', observer: true }]);
+    const id = idOf(node);
+    for (const ip of [B, C]) node.core.receivedPeer(ip, { ...peer(ip), id, empty: false }, L);
+    node.core.receivedPeer(D, { ...peer(D), id: id + 1, empty: false }, L);
+    node.core.receivedPeer(E, { ...peer(E), empty: false }, L);
+    node.core.receivedPeer('f:1', { ...peer('f:1'), id, empty: false }, L);
+    node.core.tick(2 * L);
+    expect(node.core.rejoining).toBe(true);
   });
 
   test('recovers once all peers reply, even if they are empty', () => {
-    const host = one({}, null, five);
-    const id = idOf(host);
-    for (const ip of [B, C, D]) host.core.receivedPeer(ip, { ...peer(ip), id, empty: true }, L);
-    expect(host.core.rejoining).toBe(true);
-    host.core.receivedPeer(E, { ...peer(E, { term: 3 }), id, empty: false }, L);
-    expect(host.self.term).toBe(3);
-    expect(host.core.rejoining).toBe(false);
+    const node = startNode({}, null, five);
+    const id = idOf(node);
+    for (const ip of [B, C, D]) node.core.receivedPeer(ip, { ...peer(ip), id, empty: true }, L);
+    expect(node.core.rejoining).toBe(true);
+    node.core.receivedPeer(E, { ...peer(E, { term: 3 }), id, empty: false }, L);
+    expect(node.self.term).toBe(3);
+    expect(node.core.rejoining).toBe(false);
   });
 
   test('with rejoin strict it waits for all others', () => {
-    const host = one({ rejoin: 'strict' }, null, five);
-    const id = idOf(host);
-    for (const ip of [B, C, D]) host.core.receivedPeer(ip, { ...peer(ip), id, empty: false }, L);
-    expect(host.core.rejoining).toBe(true);
-    host.core.receivedPeer(E, { ...peer(E), id, empty: false }, L);
-    expect(host.core.rejoining).toBe(false);
+    const node = startNode({ rejoin: 'strict' }, null, five);
+    const id = idOf(node);
+    for (const ip of [B, C, D]) node.core.receivedPeer(ip, { ...peer(ip), id, empty: false }, L);
+    expect(node.core.rejoining).toBe(true);
+    node.core.receivedPeer(E, { ...peer(E), id, empty: false }, L);
+    expect(node.core.rejoining).toBe(false);
   });
 
   /** When a node that queried its peers at L stops waiting for replies. */
   const ASKED = L + TIMING.requestTimeoutMs;
 
   test('bootstrap starts with a quorum of empty nodes after a grace period', () => {
-    const host = one({ bootstrap: true }, null, five);
-    const id = idOf(host);
-    host.core.receivedPeer(B, { ...peer(B), id, empty: true }, L);
-    host.core.tick(ASKED);
-    expect(host.core.rejoining).toBe(true);
-    host.core.receivedPeer(C, { ...peer(C), id, empty: true }, ASKED);
-    expect(host.core.rejoining).toBe(true);
-    host.core.tick(ASKED + TIMING.requestTimeoutMs);
-    expect(host.core.rejoining).toBe(false);
+    const node = startNode({ bootstrap: true }, null, five);
+    const id = idOf(node);
+    node.core.receivedPeer(B, { ...peer(B), id, empty: true }, L);
+    node.core.tick(ASKED);
+    expect(node.core.rejoining).toBe(true);
+    node.core.receivedPeer(C, { ...peer(C), id, empty: true }, ASKED);
+    expect(node.core.rejoining).toBe(true);
+    node.core.tick(ASKED + TIMING.requestTimeoutMs);
+    expect(node.core.rejoining).toBe(false);
   });
 
   test('the bootstrap grace period starts when the queries are sent', () => {
-    const host = one({ bootstrap: true }, null, five);
-    host.core.tick(0);
-    host.core.tick(5 * L);
-    const id = host.core.getPeer(5 * L).rejoinId as number;
-    for (const ip of [B, C]) host.core.receivedPeer(ip, { ...peer(ip), id, empty: true }, 5 * L);
-    expect([host.core.rejoining, host.core.nextDeadline()]).toEqual([true, 5 * L + TIMING.requestTimeoutMs]);
+    const node = startNode({ bootstrap: true }, null, five);
+    node.core.tick(0);
+    node.core.tick(5 * L);
+    const id = node.core.getPeer(5 * L).rejoinId as number;
+    for (const ip of [B, C]) node.core.receivedPeer(ip, { ...peer(ip), id, empty: true }, 5 * L);
+    expect([node.core.rejoining, node.core.nextDeadline()]).toEqual([true, 5 * L + TIMING.requestTimeoutMs]);
   });
 
   test('every peer that replies within the grace period is a founder', () => {
-    const host = one({ bootstrap: true }, null, five);
-    const id = idOf(host);
+    const node = startNode({ bootstrap: true }, null, five);
+    const id = idOf(node);
     for (const [at, ip] of [B, C, D].entries())
-      host.core.receivedPeer(ip, { ...peer(ip), id, empty: true, rejoinId: at }, L + at);
-    host.core.tick(ASKED);
-    expect([0, 1, 2].map((founder) => host.core.getPeer(ASKED, founder).founder)).toEqual([true, true, true]);
+      node.core.receivedPeer(ip, { ...peer(ip), id, empty: true, rejoinId: at }, L + at);
+    node.core.tick(ASKED);
+    expect([0, 1, 2].map((founder) => node.core.getPeer(ASKED, founder).founder)).toEqual([true, true, true]);
   });
 
   test('bootstrap has no effect once a peer reports data, even after a quorum of empty peers', () => {
-    const host = one({ bootstrap: true }, null, five);
-    const id = idOf(host);
-    for (const ip of [B, C]) host.core.receivedPeer(ip, { ...peer(ip), id, empty: true }, L);
-    expect([host.core.rejoining, host.core.nextDeadline()]).toEqual([true, ASKED]);
-    host.core.receivedPeer(D, { ...peer(D, { term: 7 }), id, empty: false }, ASKED - 1);
-    host.core.tick(9 * L);
-    expect(host.core.rejoining).toBe(true);
-    host.core.receivedPeer(E, { ...peer(E, { term: 9 }), id, empty: false }, 9 * L);
-    expect([host.core.rejoining, host.self.term]).toEqual([false, 9]);
+    const node = startNode({ bootstrap: true }, null, five);
+    const id = idOf(node);
+    for (const ip of [B, C]) node.core.receivedPeer(ip, { ...peer(ip), id, empty: true }, L);
+    expect([node.core.rejoining, node.core.nextDeadline()]).toEqual([true, ASKED]);
+    node.core.receivedPeer(D, { ...peer(D, { term: 7 }), id, empty: false }, ASKED - 1);
+    node.core.tick(9 * L);
+    expect(node.core.rejoining).toBe(true);
+    node.core.receivedPeer(E, { ...peer(E, { term: 9 }), id, empty: false }, 9 * L);
+    expect([node.core.rejoining, node.self.term]).toEqual([false, 9]);
   });
 
   test('a founder of a new cluster still counts as empty for the other founders, until an election', () => {
-    const host = one({ bootstrap: true }, null, five);
-    const id = idOf(host);
-    host.core.receivedPeer(B, { ...peer(B), id, empty: true, rejoinId: 7 }, L);
-    host.core.receivedPeer(C, { ...peer(C), id, empty: true, rejoinId: 8 }, L);
-    host.core.tick(ASKED);
-    expect(host.core.rejoining).toBe(false);
-    expect(host.core.getPeer(ASKED, 7)).toMatchObject({ id: 7, empty: true });
-    expect(host.core.getPeer(ASKED, 9)).toMatchObject({ id: 9, empty: false });
-    expect(host.core.getPeer(L).empty).toBe(false);
-    host.core.receivedBeat(beat(B, 1), L);
-    expect(host.core.getPeer(L, 7).empty).toBe(false);
-    expect(host.core.getPeer(L, 7)).not.toHaveProperty('founder');
+    const node = startNode({ bootstrap: true }, null, five);
+    const id = idOf(node);
+    node.core.receivedPeer(B, { ...peer(B), id, empty: true, rejoinId: 7 }, L);
+    node.core.receivedPeer(C, { ...peer(C), id, empty: true, rejoinId: 8 }, L);
+    node.core.tick(ASKED);
+    expect(node.core.rejoining).toBe(false);
+    expect(node.core.getPeer(ASKED, 7)).toMatchObject({ id: 7, empty: true });
+    expect(node.core.getPeer(ASKED, 9)).toMatchObject({ id: 9, empty: false });
+    expect(node.core.getPeer(L).empty).toBe(false);
+    node.core.receivedBeat(beat(B, 1), L);
+    expect(node.core.getPeer(L, 7).empty).toBe(false);
+    expect(node.core.getPeer(L, 7)).not.toHaveProperty('founder');
   });
 
   test('founders recover even if they start at different times', () => {
@@ -179,7 +179,7 @@ describe('empty store', () => {
     cluster.kill(A);
     cluster.start(A, null);
     cluster.run(5 * L);
-    expect(cluster.host(B).self.term).toBe(0);
+    expect(cluster.node(B).self.term).toBe(0);
     expect(cluster.core(A).rejoining).toBe(true);
   });
 
@@ -190,12 +190,18 @@ describe('empty store', () => {
     expect(waiting.leaders).toEqual([]);
     for (const ip of [D, E]) waiting.start(ip, null);
     waiting.elect();
-    const told = new CoreCluster(five, { bootstrap: true }, null);
-    for (const ip of [D, E]) told.kill(ip);
-    told.elect();
-    for (const ip of [D, E]) told.start(ip, null);
-    told.run(5 * L);
-    expect(told.ips.map((ip) => told.core(ip).rejoining)).toEqual([false, false, false, false, false]);
+    const bootstrapped = new CoreCluster(five, { bootstrap: true }, null);
+    for (const ip of [D, E]) bootstrapped.kill(ip);
+    bootstrapped.elect();
+    for (const ip of [D, E]) bootstrapped.start(ip, null);
+    bootstrapped.run(5 * L);
+    expect(bootstrapped.ips.map((ip) => bootstrapped.core(ip).rejoining)).toEqual([
+      false,
+      false,
+      false,
+      false,
+      false,
+    ]);
   });
 
   test('a wiped node recovers its term without disrupting the leader', () => {
@@ -207,7 +213,7 @@ describe('empty store', () => {
     cluster.start(wiped, null);
     cluster.run(3 * L);
     expect(cluster.leaders).toEqual([leader]);
-    expect(cluster.host(wiped)).toMatchObject({ leader, disk: { term: 1, voteFor: wiped } });
+    expect(cluster.node(wiped)).toMatchObject({ leader, disk: { term: 1, voteFor: wiped } });
   });
 
   test('an empty single-node cluster starts immediately', () => {
@@ -217,12 +223,12 @@ describe('empty store', () => {
   });
 
   test('keeps querying peers until they report a non-empty store', () => {
-    const host = one({}, null, five);
-    const id = idOf(host);
-    host.core.receivedPeer(B, { ...peer(B), id, empty: false }, L);
-    host.core.receivedPeer(C, { ...peer(C), id, empty: true }, L);
-    host.core.tick(L + TIMING.requestTimeoutMs);
-    expect(host.core.takeOutputs()).toEqual([C, D, E].map((from) => ({ type: 'fetchPeer', from, id })));
+    const node = startNode({}, null, five);
+    const id = idOf(node);
+    node.core.receivedPeer(B, { ...peer(B), id, empty: false }, L);
+    node.core.receivedPeer(C, { ...peer(C), id, empty: true }, L);
+    node.core.tick(L + TIMING.requestTimeoutMs);
+    expect(node.core.takeOutputs()).toEqual([C, D, E].map((from) => ({ type: 'fetchPeer', from, id })));
   });
 
   test.each([
@@ -234,17 +240,17 @@ describe('empty store', () => {
     ['of the same term from a non-empty store', { term: 7, empty: true }, { term: 7, empty: false }, false],
     ['of a higher term from an empty store', { term: 3, empty: false }, { term: 7, empty: true }, false],
   ])('second reply %s (%j, then %j): queries again: %s', (_name, first, second, again) => {
-    const host = one({}, null, five);
-    const id = idOf(host);
+    const node = startNode({}, null, five);
+    const id = idOf(node);
     for (const { term, empty } of [first, second])
-      host.core.receivedPeer(B, { ...peer(B, { term }), id, empty }, L);
-    host.core.tick(L + TIMING.requestTimeoutMs);
-    const asked = host.core.takeOutputs().flatMap((it) => (it.type === 'fetchPeer' ? [it.from] : []));
+      node.core.receivedPeer(B, { ...peer(B, { term }), id, empty }, L);
+    node.core.tick(L + TIMING.requestTimeoutMs);
+    const asked = node.core.takeOutputs().flatMap((it) => (it.type === 'fetchPeer' ? [it.from] : []));
     expect(asked).toEqual(again ? [B, C, D, E] : [C, D, E]);
   });
 
   test('reports the highest term of the requests it rejects, except for pre-votes and unknown peers', () => {
-    const { core } = one({}, null);
+    const { core } = startNode({}, null);
     const termAfter = (request: () => unknown): number => {
       expect(request).toThrow();
       return core.getPeer(1).term;
@@ -259,13 +265,13 @@ describe('empty store', () => {
   });
 
   test('a reordered reply does not hide a higher term', () => {
-    const host = one({}, null);
-    const id = idOf(host);
-    host.core.receivedPeer(B, { ...peer(B, { term: 7 }), id, empty: false }, L);
-    host.core.receivedPeer(B, { ...peer(B, { term: 3 }), id, empty: false }, L);
-    host.core.receivedPeer(C, { ...peer(C, { term: 2 }), id, empty: false }, L);
-    expect(host.core.rejoining).toBe(false);
-    expect(host.self.term).toBe(7);
+    const node = startNode({}, null);
+    const id = idOf(node);
+    node.core.receivedPeer(B, { ...peer(B, { term: 7 }), id, empty: false }, L);
+    node.core.receivedPeer(B, { ...peer(B, { term: 3 }), id, empty: false }, L);
+    node.core.receivedPeer(C, { ...peer(C, { term: 2 }), id, empty: false }, L);
+    expect(node.core.rejoining).toBe(false);
+    expect(node.self.term).toBe(7);
   });
 
   test('waits for the longest promise that any peer reports', () => {
@@ -290,6 +296,6 @@ describe('empty store', () => {
     expect(cluster.core(B).rejoining).toBe(false);
     expect(cluster.leaders).toHaveLength(1);
     expect(cluster.leaders).not.toContain(A);
-    expect(cluster.host(B).disk?.promisedMs).toBe(10 * L);
+    expect(cluster.node(B).disk?.promisedMs).toBe(10 * L);
   });
 });

@@ -1,7 +1,7 @@
 import { RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { assert, checkOption, textOf } from '../../../src/core/errors.js';
-import { refusal } from '../../support/core/helpers.js';
+import { thrownBy } from '../../support/core/helpers.js';
 
 describe('errors', () => {
   test('RaftError exposes its name, code and details', () => {
@@ -25,7 +25,7 @@ describe('errors', () => {
 
   test('assert throws INTERNAL only for a false condition', () => {
     assert(true, 'one is one');
-    expect(refusal(() => assert(false, 'one is two'))).toMatchObject({
+    expect(thrownBy(() => assert(false, 'one is two'))).toMatchObject({
       code: 'INTERNAL',
       message: 'assertion failed: one is two',
     });
@@ -39,13 +39,13 @@ describe('errors', () => {
     ['a value that is not JSON-serializable', 10n, '10'],
     ['a function', () => {}, 'a function'],
   ])('checkOption names the option and quotes a truncated value: %s', (_, came, shown) => {
-    const { code, message } = refusal(() => checkOption('L', false, 'a number', came));
+    const { code, message } = thrownBy(() => checkOption('L', false, 'a number', came));
     expect(code).toBe('BAD_OPTION');
     expect(message).toMatch(/^L\b.* a number/);
     expect(message.slice(-shown.length - 1)).toBe(` ${shown}`);
   });
 
   test('checkOption can omit a secret value', () => {
-    expect(refusal(() => checkOption('secret', false, 'a text')).message).toMatch(/^secret\b.* a text$/);
+    expect(thrownBy(() => checkOption('secret', false, 'a text')).message).toMatch(/^secret\b.* a text$/);
   });
 });

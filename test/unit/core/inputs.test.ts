@@ -16,27 +16,27 @@ import {
   beat,
   candidate,
   leaderOf,
-  one,
-  refusal,
   requests,
+  startNode,
+  thrownBy,
   winner,
 } from '../../support/core/helpers.js';
 
 describe('input handling', () => {
   test.each([Number.NaN, Number.POSITIVE_INFINITY])('rejects the time %s', (now) => {
-    expect(refusal(() => one().core.tick(now)).code).toBe('INTERNAL');
+    expect(thrownBy(() => startNode().core.tick(now)).code).toBe('INTERNAL');
   });
 
   test('rejects a negative wall-clock gain', () => {
-    const host = winner(2 * L);
-    host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
-    expect(refusal(() => host.core.wallClockGained(-1)).code).toBe('INTERNAL');
-    host.core.wallClockGained(0);
-    expect(host.core.isLeader(2 * L + LEASE - 0.01)).toBe(true);
+    const node = winner(2 * L);
+    node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
+    expect(thrownBy(() => node.core.wallClockGained(-1)).code).toBe('INTERNAL');
+    node.core.wallClockGained(0);
+    expect(node.core.isLeader(2 * L + LEASE - 0.01)).toBe(true);
   });
 
   test('ignores a clock that goes backwards', () => {
-    const { core } = one();
+    const { core } = startNode();
     core.tick(L / 2);
     expect(core.getPeer(0).leaderDueMs).toBe(core.getPeer(L / 2).leaderDueMs);
     expect(core.getPeer(L / 2 + 1).leaderDueMs).toBe(core.getPeer(L / 2).leaderDueMs - 1);
@@ -46,14 +46,14 @@ describe('input handling', () => {
   });
 
   test('clamps remaining times to the range that messages allow', () => {
-    const late = one();
+    const late = startNode();
     expect(late.core.getPeer(100 * L)).toMatchObject({ leaderDueMs: 0, heartbeatDueMs: 0 });
-    const far = one({ timing: { ...TIMING, leaderTimeoutMs: MAX_MS } });
+    const far = startNode({ timing: { ...TIMING, leaderTimeoutMs: MAX_MS } });
     expect(far.core.receivedBeat(beat(B, 5), 2 * MAX_MS)).toMatchObject({ leaderDueMs: MAX_MS });
   });
 
   test('rounds remaining times to the nearest millisecond', () => {
-    const { core } = one();
+    const { core } = startNode();
     const due = core.getPeer(0).leaderDueMs;
     expect(Number.isInteger(due)).toBe(true);
     expect(core.getPeer(0.75).leaderDueMs).toBe(due - 1);
@@ -62,7 +62,7 @@ describe('input handling', () => {
 
   test('round numbers and recovery ids are integers', () => {
     const random = () => 0.123456789;
-    const asking = one({ random });
+    const asking = startNode({ random });
     asking.core.tick(2 * L);
     const [request] = requests(asking);
     expect(request).toMatchObject({ type: 'vote', preVote: true, round: Math.floor(random() * 2 ** 31) + 1 });
@@ -71,25 +71,25 @@ describe('input handling', () => {
   });
 
   test('getPeer reports the longest promise or the election timeout', () => {
-    expect(one().core.getPeer(1).promisedMs).toBe(L);
-    expect(one({}, { ...IN_USE, promisedMs: 4 * L }).core.getPeer(1).promisedMs).toBe(4 * L);
-    expect(one({}, { ...IN_USE, promisedMs: L / 4 }).core.getPeer(1).promisedMs).toBe(L);
+    expect(startNode().core.getPeer(1).promisedMs).toBe(L);
+    expect(startNode({}, { ...IN_USE, promisedMs: 4 * L }).core.getPeer(1).promisedMs).toBe(4 * L);
+    expect(startNode({}, { ...IN_USE, promisedMs: L / 4 }).core.getPeer(1).promisedMs).toBe(L);
   });
 
   test('getPeer echoes the request id, and includes its own only during recovery', () => {
-    const settled = one().core.getPeer(1);
+    const settled = startNode().core.getPeer(1);
     expect(settled).not.toHaveProperty('id');
     expect(settled).not.toHaveProperty('rejoinId');
-    expect(one().core.getPeer(1, 7)).toMatchObject({ id: 7, empty: false });
+    expect(startNode().core.getPeer(1, 7)).toMatchObject({ id: 7, empty: false });
   });
 
   test('an input without a reply does not repeat a pending save', () => {
-    const host = one();
-    host.core.receivedBeat(beat(B, 5), L);
-    expect(host.core.takeOutputs()).toMatchObject([{ type: 'save' }]);
-    host.core.receivedPeer(B, peer(B, { term: 5 }), L + H);
-    host.core.tick(L + H);
-    expect(host.core.takeOutputs()).toEqual([]);
+    const node = startNode();
+    node.core.receivedBeat(beat(B, 5), L);
+    expect(node.core.takeOutputs()).toMatchObject([{ type: 'save' }]);
+    node.core.receivedPeer(B, peer(B, { term: 5 }), L + H);
+    node.core.tick(L + H);
+    expect(node.core.takeOutputs()).toEqual([]);
   });
 });
 
@@ -100,11 +100,11 @@ describe('a reply during a pending save', () => {
     ['a vote that is asked for again', (core) => core.receivedVote(vote, L)],
     ['a rejected vote', (core) => core.receivedVote({ peer: candidate(C, 6) }, L)],
     ['a pre-vote', (core) => core.receivedVote({ peer: candidate(C, 7), preVote: true, round: 1 }, L)],
-    ['a rejected heartbeat', (core) => refusal(() => core.receivedBeat(beat(C, 5), L))],
-    ['a rejected transfer', (core) => refusal(() => core.receivedTransfer({ peer: leaderOf(B, 5) }, L))],
+    ['a rejected heartbeat', (core) => thrownBy(() => core.receivedBeat(beat(C, 5), L))],
+    ['a rejected transfer', (core) => thrownBy(() => core.receivedTransfer({ peer: leaderOf(B, 5) }, L))],
     ['the view of this peer', (core) => core.getPeer(L)],
   ])('waits for a save of its own: %s', (_what, reply) => {
-    const { core } = one();
+    const { core } = startNode();
     core.receivedVote(vote, L);
     const [save] = core.takeOutputs();
     expect(save).toMatchObject({ type: 'save', state: { term: 6, voteFor: B } });
@@ -113,7 +113,7 @@ describe('a reply during a pending save', () => {
   });
 
   test('waits for its own save even for a routine heartbeat', () => {
-    const { core } = one();
+    const { core } = startNode();
     core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 3 * L }), L);
     const [save] = core.takeOutputs();
     expect(save).toMatchObject({ type: 'save', state: { voteFor: B, promisedMs: 3 * L } });
@@ -122,7 +122,7 @@ describe('a reply during a pending save', () => {
   });
 
   test('does not wait once all saves are confirmed', () => {
-    const { core } = one();
+    const { core } = startNode();
     core.receivedVote(vote, L);
     const [first] = core.takeOutputs() as readonly SaveOutput[];
     core.receivedVote(vote, L);
@@ -136,7 +136,7 @@ describe('a reply during a pending save', () => {
 
 describe('the messages of a core', () => {
   test('a failed request emits an error only for CONFLICTING_LEADER', () => {
-    const { core } = one();
+    const { core } = startNode();
     core.tick(0);
     const reported: string[] = [];
     core.peers.on('error', ({ code }) => reported.push(code));
@@ -146,29 +146,29 @@ describe('the messages of a core', () => {
   });
 
   test('resign explains why there is no eligible successor', () => {
-    const host = winner(2 * L);
-    expect(refusal(() => host.core.resign(2 * L, 'x:1')).message).toMatch(/x:1 is not .*voter/);
-    const alone = one({}, IN_USE, [A]);
+    const node = winner(2 * L);
+    expect(thrownBy(() => node.core.resign(2 * L, 'x:1')).message).toMatch(/x:1 is not .*voter/);
+    const alone = startNode({}, IN_USE, [A]);
     for (const at of [0, 1]) {
       alone.core.tick(at);
       for (const output of alone.core.takeOutputs())
         if (output.type === 'save') alone.core.saved(output.state, at);
     }
-    expect(refusal(() => alone.core.resign(2)).message).toContain('no other voter');
+    expect(thrownBy(() => alone.core.resign(2)).message).toContain('no other voter');
   });
 
   test('replies from a node with an intact store have no learner field', () => {
-    expect('learner' in one().core.getPeer(0, 7)).toBe(false);
+    expect('learner' in startNode().core.getPeer(0, 7)).toBe(false);
   });
 
   test('the heartbeats of a peer without a registry carry no data, whatever it receives', () => {
-    const { core } = one();
+    const { core } = startNode();
     core.sendBeatOnly = false;
     expect(core.sendBeatOnly).toBe(true);
   });
 
   test('rejects a registry under the Nacos rules', () => {
-    expect(refusal(() => one({ rules: 'nacos', registry: {} })).code).toBe('BAD_OPTION');
+    expect(thrownBy(() => startNode({ rules: 'nacos', registry: {} })).code).toBe('BAD_OPTION');
   });
 
   test('requires nacosDatums under the Nacos rules, and rejects it otherwise', () => {
@@ -181,7 +181,7 @@ describe('the messages of a core', () => {
       });
     expect(start('nacos', { nacosDatums }).nacosDatums).toBeInstanceOf(NacosDatums);
     expect(start('raftbeat', {}).nacosDatums).toBeNull();
-    expect(refusal(() => start('nacos', {})).message).toMatch(/^nacosDatums: expected/);
-    expect(refusal(() => start('raftbeat', { nacosDatums })).message).toMatch(/^nacosDatums: expected/);
+    expect(thrownBy(() => start('nacos', {})).message).toMatch(/^nacosDatums: expected/);
+    expect(thrownBy(() => start('raftbeat', { nacosDatums })).message).toMatch(/^nacosDatums: expected/);
   });
 });

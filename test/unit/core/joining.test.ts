@@ -13,7 +13,7 @@ const members = (...ips: string[]): string =>
   encodeMembers(ips.map((ip) => ({ ip, priority: 1, observer: ip === 'c' })));
 
 /** Node c, which has replayed the log up to a member list that omits it. */
-function onItsWay(): RaftCore {
+function unlistedNode(): RaftCore {
   const value = members('a', 'b');
   const base = {
     revision: WITHOUT_C,
@@ -28,7 +28,7 @@ function onItsWay(): RaftCore {
   });
 }
 
-function beatOf(core: RaftCore, membersRevision: Revision, data: Partial<BeatData> = {}): BeatReply {
+function heartbeatTo(core: RaftCore, membersRevision: Revision, data: Partial<BeatData> = {}): BeatReply {
   const peer = {
     ip: 'a',
     state: 'LEADER',
@@ -42,16 +42,18 @@ function beatOf(core: RaftCore, membersRevision: Revision, data: Partial<BeatDat
 }
 
 test('an unlisted node accepts a leader with a newer member list', () => {
-  const core = onItsWay();
+  const core = unlistedNode();
   const batch = { revision: MIDWAY, ops: [{ key: 'k', value: '1', timestamp: 1 }] };
-  expect(beatOf(core, WITH_C, { batches: [batch] }).data).toMatchObject({ ok: true, match: MIDWAY });
+  expect(heartbeatTo(core, WITH_C, { batches: [batch] }).data).toMatchObject({ ok: true, match: MIDWAY });
 
   const op = { key: MEMBERS_KEY, value: members('a', 'b', 'c'), timestamp: 2 };
   const rest = { prev: MIDWAY, batches: [{ revision: WITH_C, ops: [op] }] };
-  expect(beatOf(core, WITH_C, rest).data).toMatchObject({ ok: true, match: WITH_C });
+  expect(heartbeatTo(core, WITH_C, rest).data).toMatchObject({ ok: true, match: WITH_C });
   expect(core.peers.allPeers().map(({ ip }) => ip)).toEqual(['a', 'b', 'c']);
 });
 
 test('an unlisted node rejects a leader without a newer member list', () => {
-  expect(() => beatOf(onItsWay(), WITHOUT_C)).toThrow(expect.objectContaining({ code: 'UNKNOWN_PEER' }));
+  expect(() => heartbeatTo(unlistedNode(), WITHOUT_C)).toThrow(
+    expect.objectContaining({ code: 'UNKNOWN_PEER' }),
+  );
 });

@@ -17,98 +17,98 @@ import {
   STAGGER,
   TIMING,
 } from '../../support/core/cluster.js';
-import { ack, candidate, leaderOf, one, requests, winner } from '../../support/core/helpers.js';
+import { ack, candidate, leaderOf, requests, startNode, winner } from '../../support/core/helpers.js';
 
 describe('lease', () => {
   test('lasts L(1 - rho)/(1 + rho) from when the heartbeat was sent', () => {
-    const host = winner(2 * L);
-    host.core.receivedBeatReply(B, ack(2 * L), 2 * L + 300);
-    expect(host.core.isLeader(2 * L + LEASE - 0.01)).toBe(true);
-    expect(host.core.isLeader(2 * L + LEASE)).toBe(false);
+    const node = winner(2 * L);
+    node.core.receivedBeatReply(B, ack(2 * L), 2 * L + 300);
+    expect(node.core.isLeader(2 * L + LEASE - 0.01)).toBe(true);
+    expect(node.core.isLeader(2 * L + LEASE)).toBe(false);
   });
 
   test('returns the time that is left; a clock that goes back adds nothing', () => {
-    const host = winner(2 * L);
-    expect(host.core.leaseLeftMs(2 * L)).toBe(0);
-    host.core.receivedBeatReply(B, ack(2 * L), 2 * L + 300);
-    expect(host.core.leaseLeftMs(2 * L + 400)).toBeCloseTo(LEASE - 400, 6);
-    expect(host.core.leaseLeftMs(2 * L)).toBeCloseTo(LEASE - 300, 6);
-    expect(host.core.leaseLeftMs(2 * L + LEASE)).toBe(0);
-    expect(host.core.leaseLeftMs(2 * L + 300)).toBe(0);
+    const node = winner(2 * L);
+    expect(node.core.leaseLeftMs(2 * L)).toBe(0);
+    node.core.receivedBeatReply(B, ack(2 * L), 2 * L + 300);
+    expect(node.core.leaseLeftMs(2 * L + 400)).toBeCloseTo(LEASE - 400, 6);
+    expect(node.core.leaseLeftMs(2 * L)).toBeCloseTo(LEASE - 300, 6);
+    expect(node.core.leaseLeftMs(2 * L + LEASE)).toBe(0);
+    expect(node.core.leaseLeftMs(2 * L + 300)).toBe(0);
   });
 
   test('is measured from the latest heartbeat that a quorum acknowledged', () => {
-    const host = winner(2 * L, [A, B, C, D, E]);
-    host.core.tick(2 * L + H);
-    host.core.tick(2 * L + 2 * H);
-    host.core.receivedBeatReply(B, ack(2 * L + 2 * H), 2 * L + 2 * H);
-    expect(host.core.isLeader(2 * L + 2 * H)).toBe(false);
-    host.core.receivedBeatReply(C, ack(2 * L), 2 * L + 2 * H);
-    host.core.receivedBeatReply(D, ack(2 * L + H), 2 * L + 2 * H);
-    expect(host.core.isLeader(2 * L + H + LEASE - 0.01)).toBe(true);
-    expect(host.core.isLeader(2 * L + H + LEASE)).toBe(false);
+    const node = winner(2 * L, [A, B, C, D, E]);
+    node.core.tick(2 * L + H);
+    node.core.tick(2 * L + 2 * H);
+    node.core.receivedBeatReply(B, ack(2 * L + 2 * H), 2 * L + 2 * H);
+    expect(node.core.isLeader(2 * L + 2 * H)).toBe(false);
+    node.core.receivedBeatReply(C, ack(2 * L), 2 * L + 2 * H);
+    node.core.receivedBeatReply(D, ack(2 * L + H), 2 * L + 2 * H);
+    expect(node.core.isLeader(2 * L + H + LEASE - 0.01)).toBe(true);
+    expect(node.core.isLeader(2 * L + H + LEASE)).toBe(false);
   });
 
   test('sentAt includes wall-clock gains, even from before the election', () => {
-    const host = one();
-    host.core.wallClockGained(70);
-    host.core.receivedTransfer({ peer: leaderOf(B, 5) }, 2 * L);
-    host.core.saved({ ...IN_USE, term: 6, voteFor: A }, 2 * L);
-    host.core.takeOutputs();
-    host.core.receivedVoteReply(B, { ...peer(B, { term: 6, voteFor: A }), granted: true }, 2 * L);
-    expect(requests(host)).toMatchObject([{ type: 'beat', sentAt: 2 * L + 70 }]);
+    const node = startNode();
+    node.core.wallClockGained(70);
+    node.core.receivedTransfer({ peer: leaderOf(B, 5) }, 2 * L);
+    node.core.saved({ ...IN_USE, term: 6, voteFor: A }, 2 * L);
+    node.core.takeOutputs();
+    node.core.receivedVoteReply(B, { ...peer(B, { term: 6, voteFor: A }), granted: true }, 2 * L);
+    expect(requests(node)).toMatchObject([{ type: 'beat', sentAt: 2 * L + 70 }]);
   });
 
   test('a late acknowledgement of an earlier heartbeat does not shorten it', () => {
-    const host = winner(2 * L);
-    host.core.tick(2 * L + H);
-    host.core.receivedBeatReply(B, ack(2 * L + H), 2 * L + H);
-    host.core.receivedBeatReply(B, ack(2 * L), 2 * L + H);
-    expect(host.core.isLeader(2 * L + H + LEASE - 0.01)).toBe(true);
+    const node = winner(2 * L);
+    node.core.tick(2 * L + H);
+    node.core.receivedBeatReply(B, ack(2 * L + H), 2 * L + H);
+    node.core.receivedBeatReply(B, ack(2 * L), 2 * L + H);
+    expect(node.core.isLeader(2 * L + H + LEASE - 0.01)).toBe(true);
   });
 
   test('ignores acknowledgements with another term, or a future or missing sentAt', () => {
-    const host = winner(2 * L);
-    host.core.receivedBeatReply(B, { ...ack(2 * L, 5), term: 6 }, 2 * L);
-    host.core.receivedBeatReply(B, ack(2 * L + 50), 2 * L);
-    host.core.receivedBeatReply(B, { ...peer(B, { term: 6 }), requestTerm: 6 }, 2 * L);
-    expect(host.core.isLeader(2 * L)).toBe(false);
-    host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
-    expect(host.core.isLeader(2 * L)).toBe(true);
+    const node = winner(2 * L);
+    node.core.receivedBeatReply(B, { ...ack(2 * L, 5), term: 6 }, 2 * L);
+    node.core.receivedBeatReply(B, ack(2 * L + 50), 2 * L);
+    node.core.receivedBeatReply(B, { ...peer(B, { term: 6 }), requestTerm: 6 }, 2 * L);
+    expect(node.core.isLeader(2 * L)).toBe(false);
+    node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
+    expect(node.core.isLeader(2 * L)).toBe(true);
   });
 
   test('ignores acknowledgements from an earlier leadership', () => {
-    const host = winner(2 * L);
-    host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
-    host.core.receivedPeer(C, peer(C, { term: 8 }), 2 * L + 1);
-    host.core.receivedTransfer({ peer: leaderOf(B, 8) }, 2 * L + 2);
-    host.core.saved({ ...IN_USE, term: 9, voteFor: A }, 2 * L + 2);
-    host.core.receivedVoteReply(C, { ...peer(C, { term: 9, voteFor: A }), granted: true }, 2 * L + 2);
-    expect(host.self).toMatchObject({ state: 'LEADER', term: 9 });
-    expect(host.core.isLeader(2 * L + 2)).toBe(false);
-    host.core.receivedBeatReply(B, ack(2 * L, 6), 2 * L + 3);
-    expect(host.core.isLeader(2 * L + 3)).toBe(false);
+    const node = winner(2 * L);
+    node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
+    node.core.receivedPeer(C, peer(C, { term: 8 }), 2 * L + 1);
+    node.core.receivedTransfer({ peer: leaderOf(B, 8) }, 2 * L + 2);
+    node.core.saved({ ...IN_USE, term: 9, voteFor: A }, 2 * L + 2);
+    node.core.receivedVoteReply(C, { ...peer(C, { term: 9, voteFor: A }), granted: true }, 2 * L + 2);
+    expect(node.self).toMatchObject({ state: 'LEADER', term: 9 });
+    expect(node.core.isLeader(2 * L + 2)).toBe(false);
+    node.core.receivedBeatReply(B, ack(2 * L, 6), 2 * L + 3);
+    expect(node.core.isLeader(2 * L + 3)).toBe(false);
   });
 
   test('does not combine old and new acknowledgements into a quorum', () => {
-    const host = winner(2 * L, [A, B, C, D, E]);
-    for (const ip of [B, C]) host.core.receivedBeatReply(ip, ack(2 * L), 2 * L);
-    expect(host.core.isLeader(2 * L)).toBe(true);
-    host.core.receivedPeer(D, peer(D, { term: 8 }), 2 * L + 1);
-    host.core.receivedTransfer({ peer: leaderOf(B, 8) }, 2 * L + 2);
-    host.core.saved({ ...IN_USE, term: 9, voteFor: A }, 2 * L + 2);
+    const node = winner(2 * L, [A, B, C, D, E]);
+    for (const ip of [B, C]) node.core.receivedBeatReply(ip, ack(2 * L), 2 * L);
+    expect(node.core.isLeader(2 * L)).toBe(true);
+    node.core.receivedPeer(D, peer(D, { term: 8 }), 2 * L + 1);
+    node.core.receivedTransfer({ peer: leaderOf(B, 8) }, 2 * L + 2);
+    node.core.saved({ ...IN_USE, term: 9, voteFor: A }, 2 * L + 2);
     for (const ip of [D, E]) {
-      host.core.receivedVoteReply(ip, { ...peer(ip, { term: 9, voteFor: A }), granted: true }, 2 * L + 2);
+      node.core.receivedVoteReply(ip, { ...peer(ip, { term: 9, voteFor: A }), granted: true }, 2 * L + 2);
     }
-    host.core.receivedBeatReply(D, ack(2 * L + 2, 9), 2 * L + 3);
-    expect(host.self).toMatchObject({ state: 'LEADER', term: 9 });
-    expect(host.core.isLeader(2 * L + 3)).toBe(false);
+    node.core.receivedBeatReply(D, ack(2 * L + 2, 9), 2 * L + 3);
+    expect(node.self).toMatchObject({ state: 'LEADER', term: 9 });
+    expect(node.core.isLeader(2 * L + 3)).toBe(false);
   });
 
   test('acknowledgements of observers do not count', () => {
-    const host = winner(2 * L, [A, B, C, { ip: D, observer: true }]);
-    host.core.receivedBeatReply(D, ack(2 * L), 2 * L);
-    expect(host.core.isLeader(2 * L)).toBe(false);
+    const node = winner(2 * L, [A, B, C, { ip: D, observer: true }]);
+    node.core.receivedBeatReply(D, ack(2 * L), 2 * L);
+    expect(node.core.isLeader(2 * L)).toBe(false);
   });
 
   test('ignores acknowledgements and disconnects from before a peer joined', () => {
@@ -123,26 +123,26 @@ describe('lease', () => {
   });
 
   test('expiry is final for the term, and the next input steps down', () => {
-    const host = winner(2 * L);
-    host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
-    expect(host.core.isLeader(3 * L)).toBe(false);
-    expect(host.core.isLeader(2 * L + 1)).toBe(false);
-    expect(host.self.state).toBe('LEADER');
-    host.core.receivedBeatReply(C, ack(2 * L), 2 * L + 1);
-    expect(host.self.state).toBe('FOLLOWER');
-    expect(host.events.at(-1)).toBe('leaderLost a:1 6');
-    expect(host.core.isLeader(2 * L + 1)).toBe(false);
+    const node = winner(2 * L);
+    node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
+    expect(node.core.isLeader(3 * L)).toBe(false);
+    expect(node.core.isLeader(2 * L + 1)).toBe(false);
+    expect(node.self.state).toBe('LEADER');
+    node.core.receivedBeatReply(C, ack(2 * L), 2 * L + 1);
+    expect(node.self.state).toBe('FOLLOWER');
+    expect(node.events.at(-1)).toBe('leaderLost a:1 6');
+    expect(node.core.isLeader(2 * L + 1)).toBe(false);
   });
 
   test('calling isLeader before the first lease does not expire it', () => {
-    const host = winner(2 * L);
-    expect(host.core.isLeader(2 * L + 1)).toBe(false);
-    host.core.receivedBeatReply(B, ack(2 * L), 2 * L + 2);
-    expect(host.core.isLeader(2 * L + 2)).toBe(true);
+    const node = winner(2 * L);
+    expect(node.core.isLeader(2 * L + 1)).toBe(false);
+    node.core.receivedBeatReply(B, ack(2 * L), 2 * L + 2);
+    expect(node.core.isLeader(2 * L + 2)).toBe(true);
   });
 
   test('a lease that ended is not renewed by a waiting acknowledgement, nor by any other input', () => {
-    const inputs: ((host: CoreNode, now: number) => unknown)[] = [
+    const inputs: ((node: CoreNode, now: number) => unknown)[] = [
       ({ core }, now) => core.receivedBeatReply(B, ack(now - 1), now),
       ({ core }, now) => core.tick(now),
       ({ core }, now) => core.receivedVote({ peer: candidate(C, 5) }, now),
@@ -150,44 +150,44 @@ describe('lease', () => {
       ({ core }, now) => core.receivedPeer(B, peer(B), now),
     ];
     for (const input of inputs) {
-      const host = winner(2 * L);
-      host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
+      const node = winner(2 * L);
+      node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
       const now = 2 * L + LEASE;
-      input(host, now);
-      expect(host.self.state).toBe('FOLLOWER');
-      expect(host.core.isLeader(now)).toBe(false);
+      input(node, now);
+      expect(node.self.state).toBe('FOLLOWER');
+      expect(node.core.isLeader(now)).toBe(false);
     }
   });
 
   test('a leader whose lease has ended sends no more heartbeats', () => {
-    const host = winner(2 * L);
-    host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
-    host.core.takeOutputs();
-    host.core.tick(2 * L + LEASE + 1);
-    expect(requests(host)).toEqual([]);
+    const node = winner(2 * L);
+    node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
+    node.core.takeOutputs();
+    node.core.tick(2 * L + LEASE + 1);
+    expect(requests(node)).toEqual([]);
   });
 
   test('a leader without a first lease within L of its election steps down', () => {
-    const host = winner(2 * L);
-    host.core.tick(3 * L - 1);
-    expect(host.self.state).toBe('LEADER');
-    host.core.tick(3 * L);
-    expect(host.self.state).toBe('FOLLOWER');
-    expect(host.events).toEqual(['leaderElectFinished 6']);
+    const node = winner(2 * L);
+    node.core.tick(3 * L - 1);
+    expect(node.self.state).toBe('LEADER');
+    node.core.tick(3 * L);
+    expect(node.self.state).toBe('FOLLOWER');
+    expect(node.events).toEqual(['leaderElectFinished 6']);
   });
 
   test('nextDeadline is no later than expiry', () => {
-    const host = winner(2 * L);
-    host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
-    host.core.tick(2 * L + 9 * H);
-    expect(host.core.nextDeadline()).toBe(2 * L + LEASE);
+    const node = winner(2 * L);
+    node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
+    node.core.tick(2 * L + 9 * H);
+    expect(node.core.nextDeadline()).toBe(2 * L + LEASE);
   });
 
   test('a wall-clock gain brings nextDeadline forward', () => {
-    const host = winner(2 * L);
-    host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
-    host.core.wallClockGained(LEASE - H / 2);
-    expect(host.core.nextDeadline()).toBeCloseTo(2 * L + H / 2, 9);
+    const node = winner(2 * L);
+    node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
+    node.core.wallClockGained(LEASE - H / 2);
+    expect(node.core.nextDeadline()).toBeCloseTo(2 * L + H / 2, 9);
   });
 
   test('an acknowledgement older than the lease duration grants no lease', () => {
@@ -216,11 +216,11 @@ describe('lease', () => {
   });
 
   test('a wall-clock gain shortens the lease', () => {
-    const host = winner(2 * L);
-    host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
-    host.core.wallClockGained(LEASE - 10);
-    expect(host.core.isLeader(2 * L + 9)).toBe(true);
-    expect(host.core.isLeader(2 * L + 10)).toBe(false);
+    const node = winner(2 * L);
+    node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
+    node.core.wallClockGained(LEASE - 10);
+    expect(node.core.isLeader(2 * L + 9)).toBe(true);
+    expect(node.core.isLeader(2 * L + 10)).toBe(false);
     const renewed = winner(2 * L);
     renewed.core.wallClockGained(50 * L);
     renewed.core.tick(2 * L + H);
@@ -233,12 +233,12 @@ describe('lease', () => {
   });
 
   test('every member gets periodic heartbeats with the election timeout and send time', () => {
-    const host = winner(2 * L, [A, B, C, { ip: D, observer: true }]);
-    host.core.takeOutputs();
-    host.core.tick(2 * L + H - 0.1);
-    expect(host.core.takeOutputs()).toEqual([]);
-    host.core.tick(2 * L + H);
-    expect(host.core.takeOutputs()).toMatchObject([
+    const node = winner(2 * L, [A, B, C, { ip: D, observer: true }]);
+    node.core.takeOutputs();
+    node.core.tick(2 * L + H - 0.1);
+    expect(node.core.takeOutputs()).toEqual([]);
+    node.core.tick(2 * L + H);
+    expect(node.core.takeOutputs()).toMatchObject([
       {
         type: 'send',
         to: [B, C, D],
@@ -254,19 +254,19 @@ describe('lease', () => {
   });
 
   test('a peer never leads one term twice', () => {
-    const host = winner(2 * L);
-    host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
-    host.core.tick(3 * L);
-    host.core.receivedVoteReply(C, { ...peer(C, { term: 6, voteFor: A }), granted: true }, 3 * L);
-    host.core.saved({ ...IN_USE, term: 6, voteFor: A }, 3 * L);
-    expect(host.self.state).toBe('FOLLOWER');
+    const node = winner(2 * L);
+    node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
+    node.core.tick(3 * L);
+    node.core.receivedVoteReply(C, { ...peer(C, { term: 6, voteFor: A }), granted: true }, 3 * L);
+    node.core.saved({ ...IN_USE, term: 6, voteFor: A }, 3 * L);
+    expect(node.self.state).toBe('FOLLOWER');
   });
 });
 
 describe('promisedForMs', () => {
   /** How long a vote for `ip` is blocked at `now`, given a promise to B until time 10. */
   function refusedFor(ip: string, now: number, transfer = false): number {
-    const { core } = one();
+    const { core } = startNode();
     Object.assign(core.state.promise, { holder: B, until: 10 });
     core.state.now = now;
     return promisedForMs(core, ip, transfer);

@@ -1,19 +1,19 @@
 import { RaftCore, type RaftCoreOptions, RaftPeerSet } from 'raftbeat';
 import { expect, test } from 'vitest';
 import { A, B, C, L } from '../../support/core/cluster.js';
-import { beat, leaderOf, one, refusal } from '../../support/core/helpers.js';
+import { beat, leaderOf, startNode, thrownBy } from '../../support/core/helpers.js';
 
 const MISSING = undefined as never;
 const newPeers = (): RaftPeerSet => new RaftPeerSet({ local: A, members: [A, B, C] });
 
 test.each(['random', 'peers'])('names the missing option %s', (name) => {
   const options: RaftCoreOptions = { peers: newPeers(), random: Math.random, [name]: MISSING };
-  const error = refusal(() => new RaftCore(options));
+  const error = thrownBy(() => new RaftCore(options));
   expect(error).toMatchObject({ code: 'BAD_OPTION', message: expect.stringContaining(name) });
 });
 
 test('an input without `now` says what to pass, and leaves the core usable', () => {
-  const { core } = one();
+  const { core } = startNode();
   for (const input of [() => core.tick(MISSING), () => core.receivedBeat(beat(B, 5), MISSING)])
     expect(input).toThrow(/now .*performance\.now\(\).*undefined/);
   expect(core.peers.leader).toBeNull();
@@ -21,7 +21,7 @@ test('an input without `now` says what to pass, and leaves the core usable', () 
 });
 
 test.each(['isLeader', 'leaseLeftMs', 'getPeer'] as const)('%s without `now` emits one error', (query) => {
-  const { core, errors } = one();
+  const { core, errors } = startNode();
   core[query](MISSING);
   core[query](MISSING);
   expect(errors).toMatchObject([{ message: expect.stringContaining('performance.now()') }]);

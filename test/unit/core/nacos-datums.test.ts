@@ -1,7 +1,7 @@
 import { type NacosDatums, type Output, RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { A, B, C, type CoreNode, IN_USE, L, peer } from '../../support/core/cluster.js';
-import { beat, leaderOf, one, refusal, requests } from '../../support/core/helpers.js';
+import { beat, leaderOf, requests, startNode, thrownBy } from '../../support/core/helpers.js';
 
 const KEY = 'com.alibaba.nacos.naming.domains.meta.public##G@@a';
 const LIST = 'com.alibaba.nacos.naming.iplist.public##G@@a';
@@ -16,24 +16,24 @@ function datumsOf({ core }: CoreNode): NacosDatums {
 
 /** Returns the leader of term 6 in a cluster of A, B and C. */
 function leader(members: readonly string[] = [A, B, C]): CoreNode {
-  const host = one({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: 5 }, members);
-  host.core.tick(ELECTED);
-  host.core.saved({ ...IN_USE, term: 6, voteFor: A }, ELECTED);
+  const node = startNode({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: 5 }, members);
+  node.core.tick(ELECTED);
+  node.core.saved({ ...IN_USE, term: 6, voteFor: A }, ELECTED);
   for (const ip of members.filter((other) => other !== A))
-    host.core.receivedVoteReply(ip, { ...peer(ip, { term: 6, voteFor: A }), granted: true }, ELECTED);
-  expect(host.core.isLeader(ELECTED)).toBe(true);
-  host.core.takeOutputs();
-  return host;
+    node.core.receivedVoteReply(ip, { ...peer(ip, { term: 6, voteFor: A }), granted: true }, ELECTED);
+  expect(node.core.isLeader(ELECTED)).toBe(true);
+  node.core.takeOutputs();
+  return node;
 }
 
 const types = (outputs: readonly Output[]): readonly string[] =>
   outputs.map((output) => (output.type === 'send' ? output.request.type : output.type));
 
 test('a follower fetches a key that first appears in a later heartbeat', () => {
-  const host = one({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: 5, voteFor: B });
+  const node = startNode({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: 5, voteFor: B });
   const beatAt = (now: number, datums: readonly { key: string; timestamp: number }[]): readonly string[] => {
-    host.core.receivedBeat({ peer: leaderOf(B, 5), datums }, now);
-    return types(host.core.takeOutputs());
+    node.core.receivedBeat({ peer: leaderOf(B, 5), datums }, now);
+    return types(node.core.takeOutputs());
   };
   expect(beatAt(ELECTED, [])).toEqual([]);
   expect(beatAt(ELECTED + 1, [])).toEqual([]);
@@ -42,90 +42,90 @@ test('a follower fetches a key that first appears in a later heartbeat', () => {
 
 describe('publish', () => {
   test('stores the value and saves the term plus 100 before replicating', () => {
-    const host = leader();
-    expect(datumsOf(host).publish(KEY, value, ELECTED)).toEqual({ write: 106 });
-    const outputs = host.core.takeOutputs();
+    const node = leader();
+    expect(datumsOf(node).publish(KEY, value, ELECTED)).toEqual({ write: 106 });
+    const outputs = node.core.takeOutputs();
     expect(types(outputs)).toEqual(['nacosDatum', 'save', 'nacosCommit']);
     const datum = { key: KEY, value, timestamp: 1 };
     expect(outputs[2]).toMatchObject({ to: [B, C], request: { datum, source: { ip: A, term: 106 } } });
-    expect(datumsOf(host).get(KEY)).toEqual(datum);
+    expect(datumsOf(node).get(KEY)).toEqual(datum);
   });
 
   test('succeeds with a quorum, ignoring duplicate and non-member acknowledgements', () => {
-    const host = leader([A, B, C, 'd:1', 'e:1']);
-    datumsOf(host).publish(KEY, value, ELECTED);
+    const node = leader([A, B, C, 'd:1', 'e:1']);
+    datumsOf(node).publish(KEY, value, ELECTED);
     const commit = { datum: { key: KEY, value, timestamp: 1 }, source: leaderOf(A, 106) };
-    host.core.takeOutputs();
-    for (const from of [B, B, 'x:1']) datumsOf(host).receivedAck(from, commit, ELECTED);
-    datumsOf(host).receivedAck(C, { ...commit, source: leaderOf(A, 6) }, ELECTED);
-    expect(host.core.takeOutputs()).toEqual([]);
-    datumsOf(host).receivedAck(C, commit, ELECTED);
-    expect(host.core.takeOutputs()).toEqual([{ type: 'nacosWritten', write: 106, error: null }]);
-    datumsOf(host).receivedAck('d:1', commit, ELECTED);
-    expect(host.core.takeOutputs()).toEqual([]);
+    node.core.takeOutputs();
+    for (const from of [B, B, 'x:1']) datumsOf(node).receivedAck(from, commit, ELECTED);
+    datumsOf(node).receivedAck(C, { ...commit, source: leaderOf(A, 6) }, ELECTED);
+    expect(node.core.takeOutputs()).toEqual([]);
+    datumsOf(node).receivedAck(C, commit, ELECTED);
+    expect(node.core.takeOutputs()).toEqual([{ type: 'nacosWritten', write: 106, error: null }]);
+    datumsOf(node).receivedAck('d:1', commit, ELECTED);
+    expect(node.core.takeOutputs()).toEqual([]);
   });
 
   test('fails after 5 s without a quorum, leaving the value applied', () => {
-    const host = leader();
-    datumsOf(host).publish(KEY, value, ELECTED);
-    host.core.takeOutputs();
+    const node = leader();
+    datumsOf(node).publish(KEY, value, ELECTED);
+    node.core.takeOutputs();
     const failed = (at: number) => {
-      host.core.tick(at);
-      return host.core.takeOutputs().filter(({ type }) => type === 'nacosWritten');
+      node.core.tick(at);
+      return node.core.takeOutputs().filter(({ type }) => type === 'nacosWritten');
     };
-    expect(host.core.nextDeadline()).toBeLessThanOrEqual(ELECTED + 5_000);
+    expect(node.core.nextDeadline()).toBeLessThanOrEqual(ELECTED + 5_000);
     expect(failed(ELECTED + 4_999)).toEqual([]);
     expect(failed(ELECTED + 5_000)).toMatchObject([{ write: 106, error: { code: 'TIMEOUT' } }]);
-    expect(datumsOf(host).get(KEY)).toMatchObject({ timestamp: 1 });
+    expect(datumsOf(node).get(KEY)).toMatchObject({ timestamp: 1 });
   });
 
   test('does not reuse the timestamp of a failed write', () => {
-    const host = leader();
-    datumsOf(host).publish(KEY, value, ELECTED);
-    host.core.tick(ELECTED + 5_000);
-    datumsOf(host).remove(KEY, ELECTED + 5_000);
-    datumsOf(host).publish(KEY, value, ELECTED + 5_000);
-    expect(datumsOf(host).get(KEY)?.timestamp).toBe(2);
+    const node = leader();
+    datumsOf(node).publish(KEY, value, ELECTED);
+    node.core.tick(ELECTED + 5_000);
+    datumsOf(node).remove(KEY, ELECTED + 5_000);
+    datumsOf(node).publish(KEY, value, ELECTED + 5_000);
+    expect(datumsOf(node).get(KEY)?.timestamp).toBe(2);
   });
 
   test('restarts at timestamp 1 after a removal', () => {
-    const host = leader([A]);
-    datumsOf(host).publish(KEY, value, ELECTED);
-    datumsOf(host).remove(KEY, ELECTED);
-    datumsOf(host).publish(KEY, value, ELECTED);
-    expect(datumsOf(host).get(KEY)?.timestamp).toBe(1);
+    const node = leader([A]);
+    datumsOf(node).publish(KEY, value, ELECTED);
+    datumsOf(node).remove(KEY, ELECTED);
+    datumsOf(node).publish(KEY, value, ELECTED);
+    expect(datumsOf(node).get(KEY)?.timestamp).toBe(1);
   });
 
   test('still takes 5 s when every peer rejects it, and reports their reason', () => {
-    const host = leader();
-    datumsOf(host).publish(KEY, value, ELECTED);
-    const [commit] = requests(host) as [RaftRequest];
+    const node = leader();
+    datumsOf(node).publish(KEY, value, ELECTED);
+    const [commit] = requests(node) as [RaftRequest];
     const refusedBy = (from: string) => {
-      host.core.requestFailed(from, commit, new RaftError('INTERNAL', 'autoType'), ELECTED);
-      return host.core.takeOutputs();
+      node.core.requestFailed(from, commit, new RaftError('INTERNAL', 'autoType'), ELECTED);
+      return node.core.takeOutputs();
     };
     expect([refusedBy(B), refusedBy('x:1'), refusedBy(B)]).toEqual([[], [], []]);
     expect(refusedBy(C)).toEqual([]);
-    datumsOf(host).expire(ELECTED + 5_000);
-    expect(host.core.takeOutputs()).toMatchObject([
+    datumsOf(node).expire(ELECTED + 5_000);
+    expect(node.core.takeOutputs()).toMatchObject([
       { type: 'nacosWritten', write: 106, error: { cause: { message: 'autoType' } } },
     ]);
   });
 
   test('completes after the local save in a single-node cluster', () => {
-    const host = leader([A]);
-    datumsOf(host).publish(KEY, value, ELECTED);
-    expect(types(host.core.takeOutputs())).toEqual(['nacosDatum', 'save', 'nacosWritten']);
+    const node = leader([A]);
+    datumsOf(node).publish(KEY, value, ELECTED);
+    expect(types(node.core.takeOutputs())).toEqual(['nacosDatum', 'save', 'nacosWritten']);
   });
 
   test('returns the leader on a follower, or fails with NO_LEADER', () => {
-    const host = one({ rules: 'nacos', random: () => 0.5 });
-    expect(refusal(() => datumsOf(host).publish(KEY, value, 1)).code).toBe('NO_LEADER');
-    expect(refusal(() => datumsOf(host).remove(KEY, 1)).code).toBe('NO_LEADER');
-    host.core.receivedBeat(beat(B, 5), 1);
-    expect(datumsOf(host).publish(KEY, value, 1)).toEqual({ forwardTo: B });
-    expect(datumsOf(host).remove(KEY, 1)).toBe(B);
-    expect(datumsOf(host).keys()).toEqual([]);
+    const node = startNode({ rules: 'nacos', random: () => 0.5 });
+    expect(thrownBy(() => datumsOf(node).publish(KEY, value, 1)).code).toBe('NO_LEADER');
+    expect(thrownBy(() => datumsOf(node).remove(KEY, 1)).code).toBe('NO_LEADER');
+    node.core.receivedBeat(beat(B, 5), 1);
+    expect(datumsOf(node).publish(KEY, value, 1)).toEqual({ forwardTo: B });
+    expect(datumsOf(node).remove(KEY, 1)).toBe(B);
+    expect(datumsOf(node).keys()).toEqual([]);
   });
 
   test.each([
@@ -174,13 +174,13 @@ describe('publish', () => {
       'value.instanceList[0].healthy: ',
     ],
   ])('rejects %s with a short message that names the field', (_, key, given, where) => {
-    const host = leader();
-    const { code, message } = refusal(() => datumsOf(host).publish(key, given as never, ELECTED));
+    const node = leader();
+    const { code, message } = thrownBy(() => datumsOf(node).publish(key, given as never, ELECTED));
     expect(code).toBe('BAD_REQUEST');
     expect(message).toContain(where);
     expect(message.length).toBeLessThan(200);
-    expect(host.core.takeOutputs()).toEqual([]);
-    expect(host.self.term).toBe(6);
+    expect(node.core.takeOutputs()).toEqual([]);
+    expect(node.self.term).toBe(6);
   });
 
   test.each([
@@ -206,50 +206,50 @@ describe('publish', () => {
       { instanceList: [{ ip: '1.2.3.4', port: '80', healthy: 'true', metadata: {}, more: [] }] },
     ],
   ])('accepts %s in any form that Nacos can parse', (_, key, given) => {
-    const host = leader();
-    datumsOf(host).publish(key, given, ELECTED);
-    expect(datumsOf(host).get(key)?.value).toEqual(given);
+    const node = leader();
+    datumsOf(node).publish(key, given, ELECTED);
+    expect(datumsOf(node).get(key)?.value).toEqual(given);
   });
 
   test('reports the earliest timeout, and does not delay a removal', () => {
-    const host = leader();
-    const datums = datumsOf(host);
+    const node = leader();
+    const datums = datumsOf(node);
     datums.publish(KEY, value, ELECTED);
     datums.publish(LIST, { instanceList: [] }, ELECTED + 7);
     expect(datums.due).toBe(ELECTED + 5_000);
-    host.core.takeOutputs();
+    node.core.takeOutputs();
     expect(datums.remove(KEY, ELECTED + 8)).toBeNull();
     expect(datums.keys()).toEqual([LIST]);
-    expect(host.core.takeOutputs()).toMatchObject([
+    expect(node.core.takeOutputs()).toMatchObject([
       { type: 'nacosDatum', key: KEY, datum: null },
       { type: 'send', to: [B, C], request: { type: 'nacosDelete', key: KEY, source: { ip: A } } },
     ]);
   });
 
   test('resets the election timer, as do a removal and its acknowledgement', () => {
-    const host = leader();
+    const node = leader();
     const dueAfter = (act: () => unknown, now: number) => {
       act();
-      return host.core.getPeer(now).leaderDueMs;
+      return node.core.getPeer(now).leaderDueMs;
     };
-    const full = dueAfter(() => datumsOf(host).publish(KEY, value, ELECTED + 1), ELECTED + 1);
+    const full = dueAfter(() => datumsOf(node).publish(KEY, value, ELECTED + 1), ELECTED + 1);
     expect(dueAfter(() => {}, ELECTED + 2)).toBe(full - 1);
-    expect(dueAfter(() => datumsOf(host).remove(KEY, ELECTED + 2), ELECTED + 2)).toBe(full);
-    const confirmed = (now: number) => dueAfter(() => datumsOf(host).receivedDeleteAck(now), now);
+    expect(dueAfter(() => datumsOf(node).remove(KEY, ELECTED + 2), ELECTED + 2)).toBe(full);
+    const confirmed = (now: number) => dueAfter(() => datumsOf(node).receivedDeleteAck(now), now);
     expect(confirmed(ELECTED + 3)).toBe(full);
     // A leader that is no longer a member has no election timer to reset.
-    host.core.peers.changePeers([B, C]);
+    node.core.peers.changePeers([B, C]);
     expect(confirmed(ELECTED + 4)).toBe(full - 1);
   });
 
   test('fails with BUSY if the term would overflow', () => {
     const term = Number.MAX_SAFE_INTEGER - 99;
-    const host = leader();
-    host.self.term = term;
-    expect(refusal(() => datumsOf(host).publish(KEY, value, ELECTED))).toMatchObject({ code: 'BUSY', term });
-    expect(datumsOf(host).keys()).toEqual([]);
-    host.self.term = term - 1;
-    expect(datumsOf(host).publish(KEY, value, ELECTED)).toEqual({ write: Number.MAX_SAFE_INTEGER });
+    const node = leader();
+    node.self.term = term;
+    expect(thrownBy(() => datumsOf(node).publish(KEY, value, ELECTED))).toMatchObject({ code: 'BUSY', term });
+    expect(datumsOf(node).keys()).toEqual([]);
+    node.self.term = term - 1;
+    expect(datumsOf(node).publish(KEY, value, ELECTED)).toEqual({ write: Number.MAX_SAFE_INTEGER });
   });
 });
 
@@ -259,23 +259,23 @@ describe('a follower', () => {
     source: leaderOf(B, term),
   });
   const follower = (): CoreNode => {
-    const host = one({ rules: 'nacos', random: () => 0.5 });
-    host.core.receivedBeat(beat(B, 5), 1);
-    host.core.takeOutputs();
-    return host;
+    const node = startNode({ rules: 'nacos', random: () => 0.5 });
+    node.core.receivedBeat(beat(B, 5), 1);
+    node.core.takeOutputs();
+    return node;
   };
 
   test("advances its term by 100 per commit, up to the leader's term", () => {
-    const host = follower();
+    const node = follower();
     const terms = (term: number) => {
-      datumsOf(host).receivedCommit(commit(term), 2);
-      return [host.self.term, host.core.peers.leader?.term];
+      datumsOf(node).receivedCommit(commit(term), 2);
+      return [node.self.term, node.core.peers.leader?.term];
     };
     expect(terms(104)).toEqual([104, 104]);
     // A partial step does not update the leader's recorded term.
     expect(terms(204)).toEqual([204, 104]);
     expect(terms(999)).toEqual([304, 104]);
-    expect(types(host.core.takeOutputs())).toEqual(Array(3).fill(['nacosDatum', 'save']).flat());
+    expect(types(node.core.takeOutputs())).toEqual(Array(3).fill(['nacosDatum', 'save']).flat());
   });
 
   test.each([
@@ -284,80 +284,80 @@ describe('a follower', () => {
     ['no value', { ...commit(5), datum: { key: KEY, timestamp: 1, value: null as never } }, 'BAD_REQUEST'],
     ['a string', { ...commit(5), datum: { key: KEY, timestamp: 1, value: 'a' as never } }, 'BAD_REQUEST'],
   ])('rejects a commit without side effects: %s', (_, given, code) => {
-    const host = follower();
-    const due = host.core.nextDeadline();
-    expect(refusal(() => datumsOf(host).receivedCommit(given, 2)).code).toBe(code);
-    expect(host.core.takeOutputs()).toEqual([]);
-    expect(host.core.nextDeadline()).toBe(due);
+    const node = follower();
+    const due = node.core.nextDeadline();
+    expect(thrownBy(() => datumsOf(node).receivedCommit(given, 2)).code).toBe(code);
+    expect(node.core.takeOutputs()).toEqual([]);
+    expect(node.core.nextDeadline()).toBe(due);
   });
 
   test('applies a removal, and advances its term only for service metadata', () => {
-    const host = follower();
-    for (const key of [KEY, LIST]) datumsOf(host).receivedCommit(commit(5, key), 2);
-    datumsOf(host).receivedDelete({ key: LIST, source: leaderOf(B, 50) }, 3);
-    expect(host.self.term).toBe(5);
-    datumsOf(host).receivedDelete({ key: KEY, source: leaderOf(B, 50) }, 3);
-    expect(host.self.term).toBe(50);
-    expect(datumsOf(host).keys()).toEqual([]);
+    const node = follower();
+    for (const key of [KEY, LIST]) datumsOf(node).receivedCommit(commit(5, key), 2);
+    datumsOf(node).receivedDelete({ key: LIST, source: leaderOf(B, 50) }, 3);
+    expect(node.self.term).toBe(5);
+    datumsOf(node).receivedDelete({ key: KEY, source: leaderOf(B, 50) }, 3);
+    expect(node.self.term).toBe(50);
+    expect(datumsOf(node).keys()).toEqual([]);
   });
 
   test('fetches listed keys in batches of 50 and deletes unlisted ones', () => {
-    const host = follower();
-    datumsOf(host).receivedCommit(commit(5), 2);
-    host.core.takeOutputs();
+    const node = follower();
+    datumsOf(node).receivedCommit(commit(5), 2);
+    node.core.takeOutputs();
     const datums = Array.from({ length: 51 }, (_, at) => ({ key: `meta.${at}`, timestamp: 1 }));
-    host.core.receivedBeat({ ...beat(B, 5), datums }, 3);
-    const outputs = host.core.takeOutputs();
+    node.core.receivedBeat({ ...beat(B, 5), datums }, 3);
+    const outputs = node.core.takeOutputs();
     expect(types(outputs)).toEqual(['nacosGet', 'nacosGet', 'nacosDatum']);
     const keys = outputs.flatMap((output) =>
       output.type === 'send' && output.request.type === 'nacosGet' ? [output.request.keys] : [],
     );
     expect(keys.map(({ length }) => length)).toEqual([50, 1]);
     expect(keys[1]).toEqual(['com.alibaba.nacos.naming.domains.meta.50']);
-    expect(datumsOf(host).keys()).toEqual([]);
+    expect(datumsOf(node).keys()).toEqual([]);
   });
 
   test("fetches a key only if the leader's version is newer", () => {
-    const host = follower();
-    datumsOf(host).receivedCommit(commit(5), 2);
-    host.core.takeOutputs();
+    const node = follower();
+    datumsOf(node).receivedCommit(commit(5), 2);
+    node.core.takeOutputs();
     const asked = (timestamp: number) => {
-      host.core.receivedBeat({ ...beat(B, 5), datums: [{ key: 'meta.public##G@@a', timestamp }] }, 3);
-      return host.core.takeOutputs();
+      node.core.receivedBeat({ ...beat(B, 5), datums: [{ key: 'meta.public##G@@a', timestamp }] }, 3);
+      return node.core.takeOutputs();
     };
     expect([asked(2), asked(3)]).toEqual([[], []]);
     expect(asked(4)).toMatchObject([{ type: 'send', to: [B], request: { type: 'nacosGet', keys: [KEY] } }]);
   });
 
   test('stores a fetched datum unless it is outdated or has an unknown prefix', () => {
-    const host = follower();
+    const node = follower();
     const came = (key: string, timestamp: number, at: number) => {
-      datumsOf(host).receivedDatums(5, { datums: [null, { key, value, timestamp }] }, at);
-      return host.core.takeOutputs();
+      datumsOf(node).receivedDatums(5, { datums: [null, { key, value, timestamp }] }, at);
+      return node.core.takeOutputs();
     };
     expect(came('k', 9, 3)).toEqual([]);
     expect(came(KEY, 2, 4)).toMatchObject([{ type: 'nacosDatum', isStored: true }]);
     expect([came(KEY, 1, 5), came(KEY, 2, 6)]).toEqual([[], []]);
-    expect(datumsOf(host).keys()).toEqual([KEY]);
+    expect(datumsOf(node).keys()).toEqual([KEY]);
     expect(types(came(KEY, 3, 7))).toEqual(['nacosDatum']);
   });
 
   test('skips a partial batch if the heartbeat ends with an unknown key, like Nacos', () => {
     const asked = (count: number, ...last: readonly string[]): number => {
-      const host = follower();
+      const node = follower();
       const keys = [...Array.from({ length: count }, (_, at) => `meta.${at}`), ...last];
-      host.core.receivedBeat({ ...beat(B, 5), datums: keys.map((key) => ({ key, timestamp: 1 })) }, 3);
-      return requests(host).flatMap((request) => (request.type === 'nacosGet' ? request.keys : [])).length;
+      node.core.receivedBeat({ ...beat(B, 5), datums: keys.map((key) => ({ key, timestamp: 1 })) }, 3);
+      return requests(node).flatMap((request) => (request.type === 'nacosGet' ? request.keys : [])).length;
     };
     expect([asked(1, '?'), asked(50, '?'), asked(51, '?')]).toEqual([0, 50, 50]);
     expect(asked(1, '?', 'meta.a')).toBe(2);
   });
 
   test('resets its election timer and advances its term only for a newer datum', () => {
-    const host = follower();
+    const node = follower();
     const taken = (timestamp: number, now: number): readonly number[] => {
-      datumsOf(host).receivedDatums(5_000, { datums: [{ key: KEY, value, timestamp }] }, now);
-      return [host.self.term, host.core.getPeer(now).leaderDueMs];
+      datumsOf(node).receivedDatums(5_000, { datums: [{ key: KEY, value, timestamp }] }, now);
+      return [node.self.term, node.core.getPeer(now).leaderDueMs];
     };
     const [term, full = 0] = taken(1, 10);
     expect(term).toBe(105);
@@ -366,46 +366,46 @@ describe('a follower', () => {
   });
 
   test('ignores the key list with sendBeatOnly', () => {
-    const host = follower();
-    datumsOf(host).receivedCommit(commit(5), 2);
-    host.core.takeOutputs();
-    datumsOf(host).sendBeatOnly = true;
-    host.core.receivedBeat({ ...beat(B, 5), datums: [{ key: 'meta.other', timestamp: 1 }] }, 3);
-    expect([host.core.takeOutputs(), datumsOf(host).keys()]).toEqual([[], [KEY]]);
+    const node = follower();
+    datumsOf(node).receivedCommit(commit(5), 2);
+    node.core.takeOutputs();
+    datumsOf(node).sendBeatOnly = true;
+    node.core.receivedBeat({ ...beat(B, 5), datums: [{ key: 'meta.other', timestamp: 1 }] }, 3);
+    expect([node.core.takeOutputs(), datumsOf(node).keys()]).toEqual([[], [KEY]]);
   });
 
   test('keeps an unlisted key that cannot be URL-decoded', () => {
-    const host = follower();
-    for (const key of [`${KEY}%`, KEY]) datumsOf(host).receivedCommit(commit(5, key), 2);
-    host.core.receivedBeat(beat(B, 5), 3);
-    expect(datumsOf(host).keys()).toEqual([`${KEY}%`]);
+    const node = follower();
+    for (const key of [`${KEY}%`, KEY]) datumsOf(node).receivedCommit(commit(5, key), 2);
+    node.core.receivedBeat(beat(B, 5), 3);
+    expect(datumsOf(node).keys()).toEqual([`${KEY}%`]);
   });
 
   test('rejects the removal of a key that cannot be URL-decoded', () => {
     const given = { key: `${KEY}%`, source: leaderOf(B, 5) };
-    expect(refusal(() => datumsOf(follower()).receivedDelete(given, 2)).code).toBe('BAD_REQUEST');
+    expect(thrownBy(() => datumsOf(follower()).receivedDelete(given, 2)).code).toBe('BAD_REQUEST');
   });
 
   test('includes its own term in a rejection', () => {
-    const host = follower();
+    const node = follower();
     for (const given of [{ ...commit(5), source: leaderOf(C, 5) }, commit(4)])
-      expect(refusal(() => datumsOf(host).receivedCommit(given, 2)).term).toBe(5);
+      expect(thrownBy(() => datumsOf(node).receivedCommit(given, 2)).term).toBe(5);
   });
 
   test('never lowers its term for a late reply (D4)', () => {
-    const host = follower();
-    host.core.receivedVote({ peer: { ...peer(C, { term: 50 }), state: 'CANDIDATE' } }, 2);
-    datumsOf(host).receivedDatums(5, { datums: [{ key: KEY, value, timestamp: 1 }] }, 3);
-    expect(host.self.term).toBe(50);
-    expect(datumsOf(host).get(KEY)).toMatchObject({ value });
+    const node = follower();
+    node.core.receivedVote({ peer: { ...peer(C, { term: 50 }), state: 'CANDIDATE' } }, 2);
+    datumsOf(node).receivedDatums(5, { datums: [{ key: KEY, value, timestamp: 1 }] }, 3);
+    expect(node.self.term).toBe(50);
+    expect(datumsOf(node).get(KEY)).toMatchObject({ value });
   });
 
   test('does not raise its term for a late reply once there is no leader', () => {
-    const host = follower();
-    host.core.tick(10 * ELECTED);
-    expect([host.self.term, host.core.peers.leader]).toEqual([6, null]);
-    datumsOf(host).receivedDatums(50, { datums: [{ key: KEY, value, timestamp: 1 }] }, 10 * ELECTED);
-    expect(host.self.term).toBe(6);
+    const node = follower();
+    node.core.tick(10 * ELECTED);
+    expect([node.self.term, node.core.peers.leader]).toEqual([6, null]);
+    datumsOf(node).receivedDatums(50, { datums: [{ key: KEY, value, timestamp: 1 }] }, 10 * ELECTED);
+    expect(node.self.term).toBe(6);
   });
 });
 
@@ -415,94 +415,94 @@ describe('a node with missing datums', () => {
   const TERM = 105;
   /** A node that saw a datum listed in an accepted or rejected heartbeat, and its election deadline. */
   const behind = (by: 'beat' | 'refused beat', members = [A, B, C]): [CoreNode, number] => {
-    const host = one({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: TERM }, members);
-    const hear = () => host.core.receivedBeat({ ...beat(B, by === 'beat' ? TERM : 5), datums: NAMED }, 1);
+    const node = startNode({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: TERM }, members);
+    const hear = () => node.core.receivedBeat({ ...beat(B, by === 'beat' ? TERM : 5), datums: NAMED }, 1);
     if (by === 'beat') hear();
-    else expect(refusal(hear).code).toBe('OUT_OF_DATE');
-    host.core.takeOutputs();
-    return [host, host.core.nextDeadline()];
+    else expect(thrownBy(hear).code).toBe('OUT_OF_DATE');
+    node.core.takeOutputs();
+    return [node, node.core.nextDeadline()];
   };
-  const due = (host: CoreNode, at: number): readonly Output[] => {
-    host.core.tick(at);
-    return host.core.takeOutputs().filter(({ type }) => type === 'send');
+  const due = (node: CoreNode, at: number): readonly Output[] => {
+    node.core.tick(at);
+    return node.core.takeOutputs().filter(({ type }) => type === 'send');
   };
 
   test.each(['beat', 'refused beat'] as const)('fetches a datum listed in a %s before campaigning', (by) => {
-    const [host, at] = behind(by);
+    const [node, at] = behind(by);
     const asked = { type: 'nacosGet', keys: [KEY] } as const;
-    expect(due(host, at)).toEqual([{ type: 'send', to: [B, C], request: asked }]);
-    datumsOf(host).receivedSought(C, asked, { datums: [DATUM] }, at);
-    expect(datumsOf(host).get(KEY)).toEqual(DATUM);
-    host.core.takeOutputs();
-    expect(due(host, host.core.nextDeadline())).toMatchObject([{ request: { type: 'vote' } }]);
+    expect(due(node, at)).toEqual([{ type: 'send', to: [B, C], request: asked }]);
+    datumsOf(node).receivedSought(C, asked, { datums: [DATUM] }, at);
+    expect(datumsOf(node).get(KEY)).toEqual(DATUM);
+    node.core.takeOutputs();
+    expect(due(node, node.core.nextDeadline())).toMatchObject([{ request: { type: 'vote' } }]);
   });
 
   test('campaigns if a quorum also lacks the datum', () => {
-    const [host, at] = behind('beat');
-    due(host, at);
+    const [node, at] = behind('beat');
+    due(node, at);
     const isAsking = () =>
-      due(host, host.core.nextDeadline()).some((output) => types([output])[0] === 'nacosGet');
-    datumsOf(host).receivedSought('x:1', { keys: [KEY] }, { datums: [null] }, at);
+      due(node, node.core.nextDeadline()).some((output) => types([output])[0] === 'nacosGet');
+    datumsOf(node).receivedSought('x:1', { keys: [KEY] }, { datums: [null] }, at);
     expect(isAsking()).toBe(true);
-    datumsOf(host).receivedSought(C, { keys: [KEY] }, { datums: [null] }, at);
+    datumsOf(node).receivedSought(C, { keys: [KEY] }, { datums: [null] }, at);
     expect(isAsking()).toBe(false);
-    expect(host.self.state).toBe('CANDIDATE');
+    expect(node.self.state).toBe('CANDIDATE');
   });
 
   /** Whether the next election timeout starts a campaign instead of a fetch. */
-  const stands = (host: CoreNode): boolean => {
-    due(host, host.core.nextDeadline());
-    return host.self.state === 'CANDIDATE';
+  const campaigns = (node: CoreNode): boolean => {
+    due(node, node.core.nextDeadline());
+    return node.self.state === 'CANDIDATE';
   };
 
   test('remembers which peers lack a datum across rejected heartbeats', () => {
-    const [host, at] = behind('refused beat', [A, B, C, 'd:1', 'e:1']);
+    const [node, at] = behind('refused beat', [A, B, C, 'd:1', 'e:1']);
     const absentAt = (ip: string): void =>
-      datumsOf(host).receivedSought(ip, { keys: [KEY] }, { datums: [null] }, at);
+      datumsOf(node).receivedSought(ip, { keys: [KEY] }, { datums: [null] }, at);
     absentAt(C);
-    expect(stands(host)).toBe(false);
-    refusal(() => host.core.receivedBeat({ ...beat(B, 5), datums: NAMED }, at));
+    expect(campaigns(node)).toBe(false);
+    thrownBy(() => node.core.receivedBeat({ ...beat(B, 5), datums: NAMED }, at));
     absentAt('d:1');
-    expect(stands(host)).toBe(true);
+    expect(campaigns(node)).toBe(true);
   });
 
-  test.each<[string, boolean, (host: CoreNode, at: number) => unknown]>([
+  test.each<[string, boolean, (node: CoreNode, at: number) => unknown]>([
     [
       'an older one comes',
       false,
-      (host, at) =>
-        datumsOf(host).receivedSought(C, { keys: [] }, { datums: [{ ...DATUM, timestamp: 1 }] }, at),
+      (node, at) =>
+        datumsOf(node).receivedSought(C, { keys: [] }, { datums: [{ ...DATUM, timestamp: 1 }] }, at),
     ],
     [
       'its leader removes it',
       true,
-      (host, at) => datumsOf(host).receivedDelete({ key: KEY, source: leaderOf(B, TERM) }, at),
+      (node, at) => datumsOf(node).receivedDelete({ key: KEY, source: leaderOf(B, TERM) }, at),
     ],
-    ['its leader names it no longer', true, (host, at) => host.core.receivedBeat(beat(B, TERM), at)],
-    ['all others have left', true, (host) => host.core.peers.changePeers([A])],
+    ['its leader names it no longer', true, (node, at) => node.core.receivedBeat(beat(B, TERM), at)],
+    ['all others have left', true, (node) => node.core.peers.changePeers([A])],
   ])('if %s, may campaign: %s', (_, may, happens) => {
-    const [host] = behind('beat');
-    happens(host, 2);
-    expect(stands(host)).toBe(may);
+    const [node] = behind('beat');
+    happens(node, 2);
+    expect(campaigns(node)).toBe(may);
   });
 
-  test.each<[string, boolean, (host: CoreNode) => unknown]>([
+  test.each<[string, boolean, (node: CoreNode) => unknown]>([
     [
       'lists only known datums',
       true,
-      (host) => host.core.receivedBeat({ ...beat(B, TERM), datums: NAMED }, 1),
+      (node) => node.core.receivedBeat({ ...beat(B, TERM), datums: NAMED }, 1),
     ],
     [
       'commits as a non-leader member',
       false,
-      (host) =>
-        datumsOf(host).receivedCommit({ datum: { ...DATUM, timestamp: 3 }, source: leaderOf(C, TERM) }, 1),
+      (node) =>
+        datumsOf(node).receivedCommit({ datum: { ...DATUM, timestamp: 3 }, source: leaderOf(C, TERM) }, 1),
     ],
     [
       'commits as a non-member',
       true,
-      (host) =>
-        datumsOf(host).receivedCommit(
+      (node) =>
+        datumsOf(node).receivedCommit(
           { datum: { ...DATUM, timestamp: 3 }, source: leaderOf('x:1', TERM) },
           1,
         ),
@@ -510,47 +510,50 @@ describe('a node with missing datums', () => {
     [
       'names new data as a FOLLOWER',
       true,
-      (host) =>
-        host.core.receivedBeat(
+      (node) =>
+        node.core.receivedBeat(
           { peer: peer(B, { term: 5 }), datums: [{ key: 'meta.b', timestamp: 9 }] } as never,
           1,
         ),
     ],
   ])('when a peer %s, may campaign: %s', (_, may, happens) => {
-    const host = one({ rules: 'nacos', random: () => 0.5, nacosDatums: [DATUM] }, { ...IN_USE, term: TERM });
+    const node = startNode(
+      { rules: 'nacos', random: () => 0.5, nacosDatums: [DATUM] },
+      { ...IN_USE, term: TERM },
+    );
     try {
-      happens(host);
+      happens(node);
     } catch {}
-    expect(stands(host)).toBe(may);
+    expect(campaigns(node)).toBe(may);
   });
 
   test('warns once after three more heartbeats', () => {
-    const host = one({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: TERM });
+    const node = startNode({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: TERM });
     const warned = (at: number): readonly Output[] => {
-      host.core.receivedBeat({ ...beat(B, TERM), datums: NAMED }, at);
-      return host.core.takeOutputs().filter(({ type }) => type === 'nacosLacks');
+      node.core.receivedBeat({ ...beat(B, TERM), datums: NAMED }, at);
+      return node.core.takeOutputs().filter(({ type }) => type === 'nacosLacks');
     };
     const message = expect.stringMatching(/ 1 key.* b:1.*G@@a: .*did not return/);
     expect([1, 2, 3, 4, 5].map(warned)).toEqual([[], [], [], [{ type: 'nacosLacks', message }], []]);
   });
 
   test("adopts the leader's term only after catching up", () => {
-    const host = one({ rules: 'nacos', random: () => 0.5 });
+    const node = startNode({ rules: 'nacos', random: () => 0.5 });
     const datums = ['a', 'b'].map((name) => ({ key: `meta.${name}`, timestamp: 1 }));
-    host.core.receivedBeat({ ...beat(B, 5_000), datums }, 1);
+    node.core.receivedBeat({ ...beat(B, 5_000), datums }, 1);
     const terms = ['a', 'b'].map((name) => {
       const key = `com.alibaba.nacos.naming.domains.meta.${name}`;
-      datumsOf(host).receivedDatums(5_000, { datums: [{ key, value, timestamp: 1 }] }, 2);
-      return host.self.term;
+      datumsOf(node).receivedDatums(5_000, { datums: [{ key, value, timestamp: 1 }] }, 2);
+      return node.self.term;
     });
     expect(terms).toEqual([5, 5_000]);
   });
 
   test('splits a rejected fetch in half, but not an unanswered one', () => {
-    const [host] = behind('beat');
+    const [node] = behind('beat');
     const failed = (code: 'TOO_LARGE' | 'TIMEOUT', keys: readonly string[]) => {
-      host.core.requestFailed(B, { type: 'nacosGet', keys }, new RaftError(code, ''), 2);
-      return requests(host).map((request) => 'keys' in request && request.keys);
+      node.core.requestFailed(B, { type: 'nacosGet', keys }, new RaftError(code, ''), 2);
+      return requests(node).map((request) => 'keys' in request && request.keys);
     };
     expect(failed('TOO_LARGE', ['1', '2', '3'])).toEqual([['1', '2'], ['3']]);
     expect(failed('TOO_LARGE', ['1', '2'])).toEqual([['1'], ['2']]);
@@ -559,22 +562,22 @@ describe('a node with missing datums', () => {
   });
 
   test('splits at most 100 fetches per heartbeat', () => {
-    const [host] = behind('beat');
+    const [node] = behind('beat');
     const again = (): readonly Output[] => {
-      host.core.requestFailed(B, { type: 'nacosGet', keys: ['1', '2'] }, new RaftError('TOO_LARGE', ''), 2);
-      return host.core.takeOutputs();
+      node.core.requestFailed(B, { type: 'nacosGet', keys: ['1', '2'] }, new RaftError('TOO_LARGE', ''), 2);
+      return node.core.takeOutputs();
     };
     for (let time = 1; time <= 100; time++) expect(again()).toMatchObject([{ to: [B] }, { to: [B] }]);
     expect(again()).toEqual([]);
-    host.core.receivedBeat(beat(B, TERM), 2);
-    host.core.takeOutputs();
+    node.core.receivedBeat(beat(B, TERM), 2);
+    node.core.takeOutputs();
     expect(again()).toHaveLength(2);
   });
 });
 
 describe('NacosDatums', () => {
   test('exists only with the Nacos rules', () => {
-    expect(one().core.nacosDatums).toBeNull();
+    expect(startNode().core.nacosDatums).toBeNull();
   });
 
   test('starts with the stored datums and abbreviates their keys in heartbeats', () => {
@@ -582,14 +585,14 @@ describe('NacosDatums', () => {
       { key: KEY, value, timestamp: 7 },
       { key: LIST, value, timestamp: 8 },
     ];
-    const host = one({ rules: 'nacos', nacosDatums });
-    expect(datumsOf(host).beatKeys()).toEqual([
+    const node = startNode({ rules: 'nacos', nacosDatums });
+    expect(datumsOf(node).beatKeys()).toEqual([
       { key: 'meta.public##G@@a', timestamp: 7 },
       { key: 'iplist.public##G@@a', timestamp: 8 },
     ]);
-    expect(datumsOf(host).received({ keys: [LIST, 'x'] })).toEqual({ datums: [nacosDatums[1], null] });
-    datumsOf(host).sendBeatOnly = true;
-    expect(datumsOf(host).beatKeys()).toEqual([]);
+    expect(datumsOf(node).received({ keys: [LIST, 'x'] })).toEqual({ datums: [nacosDatums[1], null] });
+    datumsOf(node).sendBeatOnly = true;
+    expect(datumsOf(node).beatKeys()).toEqual([]);
   });
 });
 
@@ -599,38 +602,38 @@ describe('rolling back a failed publish', () => {
   const heartbeat = { ...beat(B, 1_000), datums: [{ key: 'meta.public##G@@a', timestamp: 2 }] };
 
   function publishTwice() {
-    const host = leader();
-    const datums = datumsOf(host);
+    const node = leader();
+    const datums = datumsOf(node);
     datums.publish(KEY, value, ELECTED);
     datums.publish(KEY, { name: 'failed' }, ELECTED);
     const failed = datums.get(KEY)!;
-    host.core.takeOutputs();
-    return { host, datums, rollBack: () => datums.rollBack(failed, acknowledged, ELECTED) };
+    node.core.takeOutputs();
+    return { node, datums, rollBack: () => datums.rollBack(failed, acknowledged, ELECTED) };
   }
 
   test('replicates the previous value with a newer timestamp, in the same term', () => {
-    const { host, rollBack } = publishTwice();
+    const { node, rollBack } = publishTwice();
     rollBack();
-    expect(host.self.term).toBe(206);
-    expect(requests(host)).toMatchObject([{ type: 'nacosCommit', datum: { value, timestamp: 3 } }]);
+    expect(node.self.term).toBe(206);
+    expect(requests(node)).toMatchObject([{ type: 'nacosCommit', datum: { value, timestamp: 3 } }]);
   });
 
   test.each(['before', 'after'])("fetches the successor's write if it happens %s stepping down", (when) => {
-    const { host, datums, rollBack } = publishTwice();
-    if (when === 'after') host.core.receivedBeat(heartbeat, ELECTED);
+    const { node, datums, rollBack } = publishTwice();
+    if (when === 'after') node.core.receivedBeat(heartbeat, ELECTED);
     rollBack();
-    host.core.takeOutputs();
-    host.core.receivedBeat(heartbeat, ELECTED);
-    expect(requests(host)).toContainEqual(expect.objectContaining({ type: 'nacosGet', keys: [KEY] }));
+    node.core.takeOutputs();
+    node.core.receivedBeat(heartbeat, ELECTED);
+    expect(requests(node)).toContainEqual(expect.objectContaining({ type: 'nacosGet', keys: [KEY] }));
     datums.receivedDatums(1_000, { datums: [successors] }, ELECTED);
     expect(datums.get(KEY)).toEqual(successors);
-    host.core.receivedBeat(heartbeat, ELECTED);
-    expect(types(host.core.takeOutputs())).not.toContain('nacosGet');
+    node.core.receivedBeat(heartbeat, ELECTED);
+    expect(types(node.core.takeOutputs())).not.toContain('nacosGet');
   });
 
   test('keeps a value that the successor has sent in the meantime', () => {
-    const { host, datums, rollBack } = publishTwice();
-    host.core.receivedBeat(heartbeat, ELECTED);
+    const { node, datums, rollBack } = publishTwice();
+    node.core.receivedBeat(heartbeat, ELECTED);
     datums.receivedCommit({ datum: successors, source: leaderOf(B, 1_000) }, ELECTED);
     rollBack();
     expect(datums.get(KEY)).toEqual(successors);

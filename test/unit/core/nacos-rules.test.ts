@@ -1,7 +1,7 @@
 import { type PeerState, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { A, B, C, type CoreNode, H, IN_USE, L, peer, TIMING } from '../../support/core/cluster.js';
-import { beat, candidate, leaderOf, one, refusal, requests } from '../../support/core/helpers.js';
+import { beat, candidate, leaderOf, requests, startNode, thrownBy } from '../../support/core/helpers.js';
 
 const KEY = 'com.alibaba.nacos.naming.domains.meta.public##G@@a';
 
@@ -10,94 +10,94 @@ describe('the Nacos rules', () => {
 
   /** The leader of term 6, elected at 2 L. */
   function leading(): CoreNode {
-    const host = one(nacos);
-    host.core.tick(2 * L);
-    host.core.saved({ ...IN_USE, term: 6, voteFor: A }, 2 * L);
-    host.core.receivedVoteReply(B, { ...peer(B, { term: 6, voteFor: A }), granted: true }, 2 * L);
-    return host;
+    const node = startNode(nacos);
+    node.core.tick(2 * L);
+    node.core.saved({ ...IN_USE, term: 6, voteFor: A }, 2 * L);
+    node.core.receivedVoteReply(B, { ...peer(B, { term: 6, voteFor: A }), granted: true }, 2 * L);
+    return node;
   }
 
   test('the winner leads immediately, without a pre-vote, promise or lease', () => {
-    const host = one(nacos);
+    const node = startNode(nacos);
     const at = L + 0.5 * TIMING.randomMs;
-    host.core.tick(at);
-    const asked = requests(host);
+    node.core.tick(at);
+    const asked = requests(node);
     expect(asked).toMatchObject([{ type: 'vote', peer: { term: 6, state: 'CANDIDATE' } }]);
     expect(asked[0]).not.toHaveProperty('transfer');
-    host.core.saved({ ...IN_USE, term: 6, voteFor: A }, at);
-    host.core.receivedVoteReply(B, { ...peer(B, { term: 6, voteFor: A }), granted: true }, at);
-    expect(host.core.isLeader(at)).toBe(true);
-    expect(host.events).toEqual(['leaderElectFinished 6', 'makeLeader a:1 6']);
-    host.core.tick(100 * L);
-    expect(host.core.isLeader(100 * L)).toBe(true);
-    expect(host.core.leaseLeftMs(100 * L)).toBe(Number.POSITIVE_INFINITY);
+    node.core.saved({ ...IN_USE, term: 6, voteFor: A }, at);
+    node.core.receivedVoteReply(B, { ...peer(B, { term: 6, voteFor: A }), granted: true }, at);
+    expect(node.core.isLeader(at)).toBe(true);
+    expect(node.events).toEqual(['leaderElectFinished 6', 'makeLeader a:1 6']);
+    node.core.tick(100 * L);
+    expect(node.core.isLeader(100 * L)).toBe(true);
+    expect(node.core.leaseLeftMs(100 * L)).toBe(Number.POSITIVE_INFINITY);
   });
 
   test('a heartbeat resets the election timer to L + random [0, R)', () => {
-    const host = one(nacos);
-    host.core.receivedBeat(beat(B, 5), 10);
-    expect(host.core.nextDeadline()).toBe(10 + L + 0.5 * TIMING.randomMs);
+    const node = startNode(nacos);
+    node.core.receivedBeat(beat(B, 5), 10);
+    expect(node.core.nextDeadline()).toBe(10 + L + 0.5 * TIMING.randomMs);
   });
 
   test('the first election waits L; the heartbeat timer starts at random and only resets on a follower', () => {
-    const host = one(nacos);
+    const node = startNode(nacos);
     const leaderDueMs = L + 0.5 * TIMING.randomMs;
-    expect(host.core.getPeer(0)).toMatchObject({ leaderDueMs, heartbeatDueMs: 0.5 * H });
-    expect(host.core.nextDeadline()).toBe(leaderDueMs);
-    host.core.tick(0.5 * H - 1);
-    expect(host.core.getPeer(0.5 * H - 1).heartbeatDueMs).toBe(1);
-    host.core.tick(0.5 * H);
-    expect(host.core.getPeer(0.5 * H)).toMatchObject({
+    expect(node.core.getPeer(0)).toMatchObject({ leaderDueMs, heartbeatDueMs: 0.5 * H });
+    expect(node.core.nextDeadline()).toBe(leaderDueMs);
+    node.core.tick(0.5 * H - 1);
+    expect(node.core.getPeer(0.5 * H - 1).heartbeatDueMs).toBe(1);
+    node.core.tick(0.5 * H);
+    expect(node.core.getPeer(0.5 * H)).toMatchObject({
       leaderDueMs: leaderDueMs - 0.5 * H,
       heartbeatDueMs: H,
     });
-    expect(host.core.takeOutputs()).toEqual([]);
+    expect(node.core.takeOutputs()).toEqual([]);
   });
 
   test("sending a heartbeat resets the leader's election timer", () => {
-    const host = leading();
-    host.core.takeOutputs();
+    const node = leading();
+    node.core.takeOutputs();
     const due = 2 * L + H;
-    host.core.tick(due - 1);
-    expect(requests(host)).toEqual([]);
-    host.core.tick(due);
-    expect(requests(host)).toMatchObject([{ type: 'beat', peer: { ip: A, term: 6 } }]);
-    expect(host.core.getPeer(due).leaderDueMs).toBe(L + 0.5 * TIMING.randomMs);
-    expect(host.core.receivedBeatReply(B, { ...peer(B, { term: 6 }), requestTerm: 6 }, due)).toBeUndefined();
-    expect(host.events.filter((event) => event.startsWith('makeLeader'))).toEqual(['makeLeader a:1 6']);
+    node.core.tick(due - 1);
+    expect(requests(node)).toEqual([]);
+    node.core.tick(due);
+    expect(requests(node)).toMatchObject([{ type: 'beat', peer: { ip: A, term: 6 } }]);
+    expect(node.core.getPeer(due).leaderDueMs).toBe(L + 0.5 * TIMING.randomMs);
+    expect(node.core.receivedBeatReply(B, { ...peer(B, { term: 6 }), requestTerm: 6 }, due)).toBeUndefined();
+    expect(node.events.filter((event) => event.startsWith('makeLeader'))).toEqual(['makeLeader a:1 6']);
   });
 
   test('a heartbeat makes no promise and saves nothing', () => {
-    const host = one(nacos);
-    host.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 4 * L }), 1);
-    expect(host.core.takeOutputs()).toEqual([]);
-    expect(host.core.receivedVote({ peer: candidate(C, 6) }, 2).granted).toBe(true);
+    const node = startNode(nacos);
+    node.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 4 * L }), 1);
+    expect(node.core.takeOutputs()).toEqual([]);
+    expect(node.core.receivedVote({ peer: candidate(C, 6) }, 2).granted).toBe(true);
   });
 
   test('an empty store needs no recovery', () => {
-    const host = one(nacos, null);
-    expect(host.core.rejoining).toBe(false);
-    expect(host.core.receivedVote({ peer: candidate(C, 6) }, 2).granted).toBe(true);
+    const node = startNode(nacos, null);
+    expect(node.core.rejoining).toBe(false);
+    expect(node.core.receivedVote({ peer: candidate(C, 6) }, 2).granted).toBe(true);
   });
 
   test('a heartbeat does not raise the term, and rewrites the vote of a candidate', () => {
-    const host = one(nacos);
-    host.core.receivedBeat(beat(B, 9), 1);
-    expect(host.self).toMatchObject({ term: 5, voteFor: null });
-    host.core.tick(2 * L);
-    expect(host.self).toMatchObject({ state: 'CANDIDATE', term: 6, voteFor: A });
-    host.core.receivedBeat(beat(C, 6), 2 * L);
-    expect(host.self).toMatchObject({ state: 'FOLLOWER', term: 6, voteFor: C });
+    const node = startNode(nacos);
+    node.core.receivedBeat(beat(B, 9), 1);
+    expect(node.self).toMatchObject({ term: 5, voteFor: null });
+    node.core.tick(2 * L);
+    expect(node.self).toMatchObject({ state: 'CANDIDATE', term: 6, voteFor: A });
+    node.core.receivedBeat(beat(C, 6), 2 * L);
+    expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 6, voteFor: C });
   });
 
   test('a same-term vote request is denied and wastes an unused vote', () => {
-    const host = one(nacos);
-    expect(host.core.receivedVote({ peer: candidate(B, 5) }, 1)).toMatchObject({
+    const node = startNode(nacos);
+    expect(node.core.receivedVote({ peer: candidate(B, 5) }, 1)).toMatchObject({
       granted: false,
       voteFor: A,
       term: 5,
     });
-    expect(host.core.receivedVote({ peer: candidate(B, 6) }, 1)).toMatchObject({
+    expect(node.core.receivedVote({ peer: candidate(B, 6) }, 1)).toMatchObject({
       granted: true,
       voteFor: B,
       term: 6,
@@ -105,31 +105,31 @@ describe('the Nacos rules', () => {
   });
 
   test('a higher term in a reply is recorded but not adopted', () => {
-    const host = one(nacos);
-    host.core.receivedBeatReply(B, { ...peer(B, { term: 9 }), requestTerm: 5 }, 1);
-    expect(host.self.term).toBe(5);
-    expect(host.core.peers.get(B)?.term).toBe(9);
+    const node = startNode(nacos);
+    node.core.receivedBeatReply(B, { ...peer(B, { term: 9 }), requestTerm: 5 }, 1);
+    expect(node.self.term).toBe(5);
+    expect(node.core.peers.get(B)?.term).toBe(9);
   });
 
   test('only a new id counts as a leader change', () => {
-    const host = one(nacos);
-    for (const term of [5, 105, 205]) host.core.receivedBeat(beat(B, term), term);
-    expect(host.events).toEqual(['makeLeader b:1 5']);
+    const node = startNode(nacos);
+    for (const term of [5, 105, 205]) node.core.receivedBeat(beat(B, term), term);
+    expect(node.events).toEqual(['makeLeader b:1 5']);
   });
 
   test('still saves votes (D4) and rejects unknown peers (D6)', () => {
-    const host = one(nacos);
-    host.core.receivedVote({ peer: candidate(B, 6) }, 1);
-    expect(host.core.takeOutputs()).toEqual([
+    const node = startNode(nacos);
+    node.core.receivedVote({ peer: candidate(B, 6) }, 1);
+    expect(node.core.takeOutputs()).toEqual([
       { type: 'save', state: { term: 6, voteFor: B, promisedMs: 0 } },
     ]);
-    expect(refusal(() => host.core.receivedBeat(beat('x:1', 9), 1)).code).toBe('UNKNOWN_PEER');
+    expect(thrownBy(() => node.core.receivedBeat(beat('x:1', 9), 1)).code).toBe('UNKNOWN_PEER');
   });
 
   test('rejects heartbeats with the Nacos error texts', () => {
     const words = (ip: string, term: number, state: PeerState = 'LEADER', members = [A, B, C]) => {
-      const host = one(nacos, undefined, members);
-      return refusal(() => host.core.receivedBeat({ peer: peer(ip, { state, term }), datums: [] }, 1))
+      const node = startNode(nacos, undefined, members);
+      return thrownBy(() => node.core.receivedBeat({ peer: peer(ip, { state, term }), datums: [] }, 1))
         .message;
     };
     expect(words('x:1', 5)).toBe('can not find peer: x:1');
@@ -139,33 +139,33 @@ describe('the Nacos rules', () => {
   });
 
   test('there is no transfer of leadership', () => {
-    const host = leading();
-    expect(refusal(() => host.core.resign(2 * L)).code).toBe('UNSUPPORTED');
-    expect(host.core.isLeader(2 * L)).toBe(true);
+    const node = leading();
+    expect(thrownBy(() => node.core.resign(2 * L)).code).toBe('UNSUPPORTED');
+    expect(node.core.isLeader(2 * L)).toBe(true);
   });
 
   test('a publish by the leader resets the election timer', () => {
-    const host = one(nacos);
-    host.core.receivedBeat(beat(B, 5), 10);
+    const node = startNode(nacos);
+    node.core.receivedBeat(beat(B, 5), 10);
     const datum = { key: KEY, value: {}, timestamp: 1 };
-    host.core.nacosDatums?.receivedCommit({ datum, source: leaderOf(B, 5) }, 50);
-    expect(host.core.nextDeadline()).toBe(50 + L + 0.5 * TIMING.randomMs);
+    node.core.nacosDatums?.receivedCommit({ datum, source: leaderOf(B, 5) }, 50);
+    expect(node.core.nextDeadline()).toBe(50 + L + 0.5 * TIMING.randomMs);
   });
 
   test('a leader rejects a transfer after a publish has raised its term', () => {
-    const host = leading();
-    host.core.nacosDatums?.publish(KEY, { name: 'a' }, 2 * L);
-    const { term } = host.self;
+    const node = leading();
+    node.core.nacosDatums?.publish(KEY, { name: 'a' }, 2 * L);
+    const { term } = node.self;
     expect(term).toBe(106);
-    expect(refusal(() => host.core.receivedTransfer({ peer: leaderOf(B, term) }, 2 * L)).code).toBe(
+    expect(thrownBy(() => node.core.receivedTransfer({ peer: leaderOf(B, term) }, 2 * L)).code).toBe(
       'REFUSED_TRANSFER',
     );
   });
 
   test('asserts that a leader has voted for itself', () => {
-    const host = leading();
-    host.self.voteFor = B;
-    expect(refusal(() => host.core.tick(2 * L)).code).toBe('INTERNAL');
+    const node = leading();
+    node.self.voteFor = B;
+    expect(thrownBy(() => node.core.tick(2 * L)).code).toBe('INTERNAL');
   });
 
   test('new members get their timers from freshDues, in member order', () => {

@@ -1,7 +1,7 @@
 import { RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { A, B, C, D, IN_USE, L, peer } from '../../support/core/cluster.js';
-import { ack, beat, candidate, leaderOf, one, winner } from '../../support/core/helpers.js';
+import { ack, beat, candidate, leaderOf, startNode, winner } from '../../support/core/helpers.js';
 import { RegistryFixture } from '../../support/core/registry.js';
 
 const upper = (ip: string): string => ip.toUpperCase();
@@ -32,34 +32,34 @@ describe('another spelling of a node id', () => {
   });
 
   test('releases a promise on disconnect', () => {
-    const { core } = one({ releaseOnDisconnect: true });
+    const { core } = startNode({ releaseOnDisconnect: true });
     core.receivedBeat(beat(B, 5), 2 * L);
     core.disconnected(upper(B), 2 * L);
     expect(core.peers.leader).toBeNull();
   });
 
   test('in the store is the same vote', () => {
-    const { core } = one({}, { ...IN_USE, term: 5, voteFor: upper(B) });
+    const { core } = startNode({}, { ...IN_USE, term: 5, voteFor: upper(B) });
     const granted = [C, B].map((ip) => core.receivedVote({ peer: candidate(ip, 5) }, 2 * L).granted);
     expect(granted).toEqual([false, true]);
   });
 
   test('promotes the observer', () => {
-    const bench = new RegistryFixture({ members: [A, B, C] });
-    const { core } = bench.host;
-    bench.lead();
-    for (const ip of [B, C]) bench.ack(ip, '2/1');
-    bench.give(() =>
-      core.changeMembers({ id: 1, change: { action: 'add', ip: D }, term: 2 }, bench.cluster.now),
+    const fixture = new RegistryFixture({ members: [A, B, C] });
+    const { core } = fixture.node;
+    fixture.lead();
+    for (const ip of [B, C]) fixture.ack(ip, '2/1');
+    fixture.input(() =>
+      core.changeMembers({ id: 1, change: { action: 'add', ip: D }, term: 2 }, fixture.cluster.now),
     );
-    for (const ip of [B, C, D]) bench.ack(ip, '2/2');
+    for (const ip of [B, C, D]) fixture.ack(ip, '2/2');
     const change = { action: 'promote', ip: upper(D) } as const;
-    bench.give(() => core.changeMembers({ id: 2, change, term: 2 }, bench.cluster.now));
+    fixture.input(() => core.changeMembers({ id: 2, change, term: 2 }, fixture.cluster.now));
     expect(core.peers.isVoter(D)).toBe(true);
   });
 
   test('in the member list that a joining node receives is not a conflicting leader', () => {
-    const { core } = one({}, { ...IN_USE, term: 5 }, [{ ip: A, observer: true }]);
+    const { core } = startNode({}, { ...IN_USE, term: 5 }, [{ ip: A, observer: true }]);
     core.peers.admit(upper(B));
     core.receivedBeat(beat(upper(B), 5), 2 * L);
     core.peers.replaceMembers([A, B].map((ip) => ({ ip, priority: 1, observer: false })));

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { A, B, C, CoreCluster, D, IN_USE, L, peer } from '../../support/core/cluster.js';
-import { candidate, leaderOf, one, refusal, requests } from '../../support/core/helpers.js';
+import { candidate, leaderOf, requests, startNode, thrownBy } from '../../support/core/helpers.js';
 
 describe('observers', () => {
   const members = [A, B, C, { ip: D, observer: true }];
@@ -9,12 +9,12 @@ describe('observers', () => {
     const cluster = new CoreCluster(members);
     const leader = cluster.elect();
     cluster.run(L);
-    expect(cluster.host(D).leader).toBe(leader);
-    expect(cluster.host(D).events).toEqual([`makeLeader ${leader} 1`]);
+    expect(cluster.node(D).leader).toBe(leader);
+    expect(cluster.node(D).events).toEqual([`makeLeader ${leader} 1`]);
     expect(cluster.sent.some(({ to, request }) => to === D && request.type === 'vote')).toBe(false);
     for (const ip of [A, B, C]) cluster.kill(ip);
     cluster.run(20 * L);
-    expect(cluster.host(D).leader).toBeNull();
+    expect(cluster.node(D).leader).toBeNull();
     expect(cluster.sent.some(({ from }) => from === D)).toBe(false);
   });
 
@@ -28,19 +28,19 @@ describe('observers', () => {
     expect(cluster.core(D).receivedVote({ peer: candidate(A, 9), preVote: true, round: 1 }, L).granted).toBe(
       false,
     );
-    expect(refusal(() => cluster.core(A).receivedVote({ peer: candidate(D, 9) }, L)).code).toBe(
+    expect(thrownBy(() => cluster.core(A).receivedVote({ peer: candidate(D, 9) }, L)).code).toBe(
       'NOT_A_VOTER',
     );
     expect(cluster.core(A).peers.majorityCount()).toBe(2);
   });
 
   test('do not count toward a quorum', () => {
-    const host = one({}, { ...IN_USE, term: 5 }, members);
-    host.core.receivedTransfer({ peer: leaderOf(B, 5) }, 1);
-    host.core.saved({ ...IN_USE, term: 6, voteFor: A }, 1);
-    host.core.receivedVoteReply(D, { ...peer(D, { term: 6, voteFor: A }), granted: true }, 1);
-    expect(host.self.state).toBe('CANDIDATE');
-    const asking = one({}, { ...IN_USE, term: 5 }, members);
+    const node = startNode({}, { ...IN_USE, term: 5 }, members);
+    node.core.receivedTransfer({ peer: leaderOf(B, 5) }, 1);
+    node.core.saved({ ...IN_USE, term: 6, voteFor: A }, 1);
+    node.core.receivedVoteReply(D, { ...peer(D, { term: 6, voteFor: A }), granted: true }, 1);
+    expect(node.self.state).toBe('CANDIDATE');
+    const asking = startNode({}, { ...IN_USE, term: 5 }, members);
     asking.core.tick(2 * L);
     const round = requests(asking).flatMap((request) =>
       request.type === 'vote' ? [request.round as number] : [],

@@ -5,15 +5,15 @@ import {
   beat,
   candidate,
   leaderOf,
-  one,
-  refusal,
   requests,
+  startNode,
+  thrownBy,
   winner,
 } from '../../support/core/helpers.js';
 
 describe('promise', () => {
   test('1. a heartbeat blocks votes for other nodes for one election timeout', () => {
-    const { core } = one();
+    const { core } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     expect(core.receivedVote({ peer: candidate(C, 9) }, 3 * L - 1)).toMatchObject({
       granted: false,
@@ -35,7 +35,7 @@ describe('promise', () => {
       [4 * L, 4 * L],
       [L / 4, L],
     ] as const) {
-      const { core } = one();
+      const { core } = startNode();
       core.receivedBeat(beat(B, 5, { leaderTimeoutMs: theirs }), 2 * L);
       expect(core.receivedVote({ peer: candidate(C, 9) }, 2 * L + lasts - 1).granted).toBe(false);
       expect(core.receivedVote({ peer: candidate(C, 9) }, 2 * L + lasts).granted).toBe(true);
@@ -43,19 +43,19 @@ describe('promise', () => {
   });
 
   test('1. granting a vote makes no promise', () => {
-    const { core } = one();
+    const { core } = startNode();
     expect(core.receivedVote({ peer: candidate(B, 6) }, L).granted).toBe(true);
     expect(core.receivedVote({ peer: candidate(C, 7) }, L).granted).toBe(true);
   });
 
   test('1. a rejected heartbeat makes no promise', () => {
-    const { core } = one();
-    refusal(() => core.receivedBeat(beat(B, 4), L));
+    const { core } = startNode();
+    thrownBy(() => core.receivedBeat(beat(B, 4), L));
     expect(core.receivedVote({ peer: candidate(C, 6) }, L).granted).toBe(true);
   });
 
   test('1. a new promise replaces the previous one', () => {
-    const { core } = one();
+    const { core } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedBeat(beat(C, 6), 2 * L + 1);
     expect(core.receivedVote({ peer: candidate(B, 9) }, 2 * L + 2).granted).toBe(false);
@@ -63,31 +63,31 @@ describe('promise', () => {
   });
 
   test('2. prevents the node from campaigning', () => {
-    const host = one();
-    host.core.receivedBeat(beat(B, 5), 2 * L);
-    host.core.tick(3 * L - 0.5);
-    expect(requests(host)).toEqual([]);
-    host.core.tick(3 * L + 2 * TIMING.staggerMs);
-    expect(requests(host)).toMatchObject([{ type: 'vote', preVote: true }]);
+    const node = startNode();
+    node.core.receivedBeat(beat(B, 5), 2 * L);
+    node.core.tick(3 * L - 0.5);
+    expect(requests(node)).toEqual([]);
+    node.core.tick(3 * L + 2 * TIMING.staggerMs);
+    expect(requests(node)).toMatchObject([{ type: 'vote', preVote: true }]);
   });
 
   test('2. a voter whose own promise outlasts a granted vote does not campaign before it ends', () => {
-    const host = one();
-    host.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 5 * L }), 2 * L);
-    host.core.receivedVote({ peer: candidate(B, 6) }, 2 * L + 1);
-    host.core.tick(3 * L + 4 * TIMING.staggerMs);
-    expect(requests(host)).toEqual([]);
+    const node = startNode();
+    node.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 5 * L }), 2 * L);
+    node.core.receivedVote({ peer: candidate(B, 6) }, 2 * L + 1);
+    node.core.tick(3 * L + 4 * TIMING.staggerMs);
+    expect(requests(node)).toEqual([]);
   });
 
   test('3. survives adopting a term, losing the leader and stepping down', () => {
-    const { core, self } = one();
+    const { core, self } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedPeer(C, peer(C, { term: 9 }), 2 * L + 1);
     expect(self.term).toBe(9);
     expect(core.peers.leader).toBeNull();
     expect(core.receivedVote({ peer: candidate(C, 10) }, 3 * L - 1).granted).toBe(false);
 
-    const leader = one();
+    const leader = startNode();
     leader.core.receivedBeat(beat(B, 5), 2 * L);
     leader.core.receivedTransfer({ peer: leaderOf(B, 5) }, 2 * L + 1);
     leader.core.saved({ ...IN_USE, term: 6, voteFor: A }, 2 * L + 1);
@@ -99,7 +99,7 @@ describe('promise', () => {
   });
 
   test('3. survives resigning', () => {
-    const { core, self } = one();
+    const { core, self } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedTransfer({ peer: leaderOf(B, 5) }, 2 * L + 1);
     core.saved({ ...IN_USE, term: 6, voteFor: A }, 2 * L + 1);
@@ -111,60 +111,60 @@ describe('promise', () => {
   });
 
   test('4. a leader with a lease keeps its term and denies all votes, even for a transfer', () => {
-    const host = winner(2 * L);
-    host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
+    const node = winner(2 * L);
+    node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     for (const more of [{}, { transfer: true }, { preVote: true, round: 1 }]) {
-      const reply = host.core.receivedVote({ peer: candidate(C, 9), ...more }, 2 * L + 1);
+      const reply = node.core.receivedVote({ peer: candidate(C, 9), ...more }, 2 * L + 1);
       expect(reply).toMatchObject({ granted: false, term: 6, promiseMs: Math.ceil(LEASE - 1) });
     }
-    expect(host.self).toMatchObject({ state: 'LEADER', term: 6 });
+    expect(node.self).toMatchObject({ state: 'LEADER', term: 6 });
   });
 
   test('4. a leader without a lease can grant a vote', () => {
-    const host = winner(2 * L);
-    expect(host.core.receivedVote({ peer: candidate(C, 9) }, 2 * L + 1).granted).toBe(true);
-    expect(host.self).toMatchObject({ state: 'FOLLOWER', term: 9 });
+    const node = winner(2 * L);
+    expect(node.core.receivedVote({ peer: candidate(C, 9) }, 2 * L + 1).granted).toBe(true);
+    expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 9 });
   });
 
   test('5. the start-up wait blocks even the previous leader', () => {
-    const { core } = one();
+    const { core } = startNode();
     for (const ip of [B, C]) expect(core.receivedVote({ peer: candidate(ip, 6) }, L - 1).granted).toBe(false);
     for (const ip of [B, C])
       expect(core.receivedVote({ peer: candidate(ip, 6), preVote: true, round: 1 }, L).granted).toBe(true);
   });
 
   test('5. the start-up wait is measured from the first input', () => {
-    const host = new CoreNode(A, [A, B, C], IN_USE, {});
-    expect(host.core.nextDeadline()).toBe(Number.NEGATIVE_INFINITY);
-    host.core.tick(1e9);
-    expect(host.core.receivedVote({ peer: candidate(B, 6) }, 1e9 + L - 1).granted).toBe(false);
-    expect(host.core.receivedVote({ peer: candidate(B, 6) }, 1e9 + L).granted).toBe(true);
+    const node = new CoreNode(A, [A, B, C], IN_USE, {});
+    expect(node.core.nextDeadline()).toBe(Number.NEGATIVE_INFINITY);
+    node.core.tick(1e9);
+    expect(node.core.receivedVote({ peer: candidate(B, 6) }, 1e9 + L - 1).granted).toBe(false);
+    expect(node.core.receivedVote({ peer: candidate(B, 6) }, 1e9 + L).granted).toBe(true);
   });
 
   test('5. the longest promise is saved before its heartbeat is acknowledged', () => {
-    const host = one();
-    host.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 4 * L }), 1);
-    expect(host.core.takeOutputs()).toEqual([
+    const node = startNode();
+    node.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 4 * L }), 1);
+    expect(node.core.takeOutputs()).toEqual([
       { type: 'save', state: { term: 5, voteFor: B, promisedMs: 4 * L } },
     ]);
-    host.core.saved({ term: 5, voteFor: B, promisedMs: 4 * L }, 1);
-    host.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: L }), 2);
-    expect(host.core.takeOutputs()).toEqual([]);
-    host.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 5 * L }), 2);
-    expect(host.core.takeOutputs()).toMatchObject([{ type: 'save', state: { promisedMs: 5 * L } }]);
-    host.core.receivedBeat(beat(C, 6, { leaderTimeoutMs: 2 * L }), 3);
-    expect(host.core.takeOutputs()).toContainEqual({
+    node.core.saved({ term: 5, voteFor: B, promisedMs: 4 * L }, 1);
+    node.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: L }), 2);
+    expect(node.core.takeOutputs()).toEqual([]);
+    node.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 5 * L }), 2);
+    expect(node.core.takeOutputs()).toMatchObject([{ type: 'save', state: { promisedMs: 5 * L } }]);
+    node.core.receivedBeat(beat(C, 6, { leaderTimeoutMs: 2 * L }), 3);
+    expect(node.core.takeOutputs()).toContainEqual({
       type: 'save',
       state: { term: 6, voteFor: C, promisedMs: 5 * L },
     });
   });
 
   test('6. a wall clock that jumps does not end a promise', () => {
-    const { core } = one();
+    const { core } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.wallClockGained(100 * L);
     expect(core.receivedVote({ peer: candidate(C, 9) }, 3 * L - 1).granted).toBe(false);
-    const starting = one();
+    const starting = startNode();
     starting.core.wallClockGained(100 * L);
     expect(starting.core.receivedVote({ peer: candidate(C, 9) }, L - 1).granted).toBe(false);
   });

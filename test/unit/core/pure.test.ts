@@ -70,14 +70,14 @@ describe('purity', () => {
         return seed / 2_147_483_647;
       };
       const core = new RaftCore({ peers: new RaftPeerSet({ local: A, members: [A, B, C] }), random });
-      const told: unknown[] = [];
+      const seen: unknown[] = [];
       for (let now = 0; now < 5 * L; now += 40) {
         core.tick(now);
-        if (now % 400 === 0) told.push(core.receivedVote({ peer: candidate(B, now / 400) }, now));
-        if (now % 1_000 === 0) told.push(core.receivedBeat({ peer: leaderOf(C, 20 + now), datums: [] }, now));
-        told.push(...core.takeOutputs(), core.nextDeadline());
+        if (now % 400 === 0) seen.push(core.receivedVote({ peer: candidate(B, now / 400) }, now));
+        if (now % 1_000 === 0) seen.push(core.receivedBeat({ peer: leaderOf(C, 20 + now), datums: [] }, now));
+        seen.push(...core.takeOutputs(), core.nextDeadline());
       }
-      return told;
+      return seen;
     };
     expect(run()).toEqual(run());
   });

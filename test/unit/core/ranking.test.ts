@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { ElectionTimeouts, rankOf } from '../../../src/core/ranking.js';
 import { resolveTiming } from '../../../src/core/timing.js';
 import { A, B, C, CoreCluster, D, E, IN_USE, L, peer, STAGGER, TIMING } from '../../support/core/cluster.js';
-import { beat, one, requests } from '../../support/core/helpers.js';
+import { beat, requests, startNode } from '../../support/core/helpers.js';
 
 describe('ranked timeouts', () => {
   const voters = [A, B, C, D, E].map((ip) => ({ ip, priority: 1 }));
@@ -47,11 +47,11 @@ describe('ranked timeouts', () => {
   });
 
   test('recomputes the rank when the leader or term changes', () => {
-    const host = one({}, { ...IN_USE, term: 5 }, [A, B, C, D, E]);
+    const node = startNode({}, { ...IN_USE, term: 5 }, [A, B, C, D, E]);
     const places = ([leader, term]: readonly [string, number]): number => {
-      host.core.receivedPeer(B, peer(B, { term }), L);
-      host.core.receivedBeat(beat(leader, term), L);
-      return (host.core.getPeer(L).leaderDueMs - L) / STAGGER;
+      node.core.receivedPeer(B, peer(B, { term }), L);
+      node.core.receivedBeat(beat(leader, term), L);
+      return (node.core.getPeer(L).leaderDueMs - L) / STAGGER;
     };
     const leaders = [B, B, B, B, C, D, E, B, C, C].map((ip, at) => [ip, 6 + at] as const);
     expect(leaders.map(places)).toEqual(leaders.map(([ip, term]) => rankOf(A, voters, ip, term)));
@@ -101,16 +101,16 @@ describe('ranked timeouts', () => {
 
   test('jitter is less than a quarter of staggerMs', () => {
     const dues = [0, 0.4, 0.8].map((draw) => {
-      const host = one({ random: () => draw });
-      host.core.receivedBeat(beat(B, 5), L);
-      return host.core.getPeer(L).leaderDueMs;
+      const node = startNode({ random: () => draw });
+      node.core.receivedBeat(beat(B, 5), L);
+      return node.core.getPeer(L).leaderDueMs;
     });
     const [first = 0] = dues;
     expect(dues).toEqual([first, first + 0.1 * STAGGER, first + 0.2 * STAGGER]);
   });
 
   test('a sole voter campaigns without delay or jitter', () => {
-    const alone = one({ random: () => 0.9 }, { ...IN_USE, term: 5 }, [A]);
+    const alone = startNode({ random: () => 0.9 }, { ...IN_USE, term: 5 }, [A]);
     expect(alone.self).toMatchObject({ state: 'CANDIDATE', term: 6 });
   });
 
@@ -119,7 +119,7 @@ describe('ranked timeouts', () => {
     expect(cluster.elect()).not.toBe(A);
     cluster.kill(cluster.leaders[0] as string);
     expect(cluster.elect()).not.toBe(A);
-    const alone = one({}, { ...IN_USE, term: 5 }, [{ ip: A, priority: 0 }, B, C]);
+    const alone = startNode({}, { ...IN_USE, term: 5 }, [{ ip: A, priority: 0 }, B, C]);
     alone.core.tick(100 * L);
     expect(requests(alone)).toEqual([]);
     expect(alone.core.nextDeadline()).toBe(Number.POSITIVE_INFINITY);

@@ -16,7 +16,7 @@ import {
   STAGGER,
   TIMING,
 } from '../../support/core/cluster.js';
-import { ack, beat, one, refusal, winner } from '../../support/core/helpers.js';
+import { ack, beat, startNode, thrownBy, winner } from '../../support/core/helpers.js';
 import { RegistryFixture } from '../../support/core/registry.js';
 
 const RELEASE = { releaseOnDisconnect: true } as const;
@@ -46,21 +46,21 @@ describe('a disconnect on a follower (D17)', () => {
 
   test('emits leaderLost immediately', () => {
     const { cluster, leader, followers } = led();
-    const host = cluster.host(followers[0]);
-    disconnect(cluster, host.ip, leader);
-    expect(host.events.at(-1)).toBe(`leaderLost ${leader} ${host.self.term}`);
-    expect(host.leader).toBeNull();
+    const node = cluster.node(followers[0]);
+    disconnect(cluster, node.ip, leader);
+    expect(node.events.at(-1)).toBe(`leaderLost ${leader} ${node.self.term}`);
+    expect(node.leader).toBeNull();
   });
 
   test("releases only that follower's promise, so the term does not rise", () => {
     const { cluster, leader, followers } = led();
     const [first, second] = followers;
-    const { term } = cluster.host(second).self;
+    const { term } = cluster.node(second).self;
     cluster.kill(leader);
     disconnect(cluster, first, leader);
     cluster.run(LEASE - 3 * H);
     expect(cluster.leaders).toEqual([]);
-    expect(cluster.hosts.get(second)?.self.term).toBe(term);
+    expect(cluster.nodes.get(second)?.self.term).toBe(term);
     disconnect(cluster, second, leader);
     expect(cluster.runUntil(() => cluster.leaders.length === 1)).toBeLessThan(L);
   });
@@ -71,17 +71,17 @@ describe('a disconnect on a follower (D17)', () => {
     disconnect(cluster, leader, followers[0]);
     cluster.run(5 * L);
     expect(cluster.leaders).toEqual([leader]);
-    expect(cluster.host(followers[0]).leader).toBe(leader);
+    expect(cluster.node(followers[0]).leader).toBe(leader);
   });
 
   test('is ignored unless it concerns the leader', () => {
     const { cluster, followers } = led();
     const [first, second] = followers;
-    const { core } = cluster.host(first);
+    const { core } = cluster.node(first);
     const due = core.nextDeadline();
     disconnect(cluster, first, second);
     expect(core.nextDeadline()).toBe(due);
-    expect(cluster.host(first).leader).not.toBeNull();
+    expect(cluster.node(first).leader).not.toBeNull();
   });
 
   test('changes nothing without the option', () => {
@@ -96,17 +96,17 @@ describe('a disconnect on a follower (D17)', () => {
   });
 
   test('does not end the start-up wait', () => {
-    const host = one(RELEASE);
-    host.core.disconnected(B, 1);
-    expect(host.core.nextDeadline()).toBeGreaterThanOrEqual(L);
+    const node = startNode(RELEASE);
+    node.core.disconnected(B, 1);
+    expect(node.core.nextDeadline()).toBeGreaterThanOrEqual(L);
   });
 
   test.each([L, 3 * L])('does not revive an expired promise, %s ms after the heartbeat', (ms) => {
-    const host = one(RELEASE, { ...IN_USE, term: 5 }, [A, B, { ip: C, priority: 2 }]);
-    host.core.receivedBeat(beat(B, 5), 1);
-    const due = host.core.nextDeadline();
-    host.core.disconnected(B, 1 + ms);
-    expect(host.core.nextDeadline()).toBe(due);
+    const node = startNode(RELEASE, { ...IN_USE, term: 5 }, [A, B, { ip: C, priority: 2 }]);
+    node.core.receivedBeat(beat(B, 5), 1);
+    const due = node.core.nextDeadline();
+    node.core.disconnected(B, 1 + ms);
+    expect(node.core.nextDeadline()).toBe(due);
   });
 
   test('starts campaigns in rank order', () => {
@@ -120,7 +120,7 @@ describe('a disconnect on a follower (D17)', () => {
 
   test('is not supported under the Nacos rules', () => {
     const options = { ...RELEASE, rules: 'nacos' } as const;
-    expect(refusal(() => one(options)).code).toBe('BAD_OPTION');
+    expect(thrownBy(() => startNode(options)).code).toBe('BAD_OPTION');
   });
 });
 
@@ -130,33 +130,33 @@ describe('a leader that loses the connection to a follower (D17)', () => {
     disconnect(cluster, leader, followers[0]);
     expect(cluster.leaders).toEqual([leader]);
     disconnect(cluster, leader, followers[1]);
-    expect(cluster.host(leader).self.state).toBe('FOLLOWER');
-    expect(cluster.host(leader).events.at(-1)).toMatch(/^leaderLost/);
+    expect(cluster.node(leader).self.state).toBe('FOLLOWER');
+    expect(cluster.node(leader).events.at(-1)).toMatch(/^leaderLost/);
   });
 
   /** A leader elected at 2 L. B acknowledged its first heartbeat, and C disconnected two heartbeats later. */
   function withoutC(): CoreNode {
-    const host = winner(2 * L, [A, B, C], RELEASE);
-    host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
-    host.core.tick(2 * L + H);
-    host.core.tick(2 * L + 2 * H);
-    host.core.disconnected(C, 2 * L + 2 * H);
-    return host;
+    const node = winner(2 * L, [A, B, C], RELEASE);
+    node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
+    node.core.tick(2 * L + H);
+    node.core.tick(2 * L + 2 * H);
+    node.core.disconnected(C, 2 * L + 2 * H);
+    return node;
   }
 
   test('ignores acknowledgements of heartbeats sent up to the disconnect', () => {
-    const host = withoutC();
+    const node = withoutC();
     for (const sentAt of [2 * L + H, 2 * L + 2 * H])
-      host.core.receivedBeatReply(C, ack(sentAt), 2 * L + 2 * H);
-    expect(host.core.isLeader(2 * L + LEASE - 0.01)).toBe(true);
-    expect(host.core.isLeader(2 * L + LEASE)).toBe(false);
+      node.core.receivedBeatReply(C, ack(sentAt), 2 * L + 2 * H);
+    expect(node.core.isLeader(2 * L + LEASE - 0.01)).toBe(true);
+    expect(node.core.isLeader(2 * L + LEASE)).toBe(false);
   });
 
   test('counts acknowledgements of later heartbeats', () => {
-    const host = withoutC();
-    host.core.tick(2 * L + 3 * H);
-    host.core.receivedBeatReply(C, ack(2 * L + 3 * H), 2 * L + 3 * H);
-    expect(host.core.isLeader(2 * L + 3 * H + LEASE - 0.01)).toBe(true);
+    const node = withoutC();
+    node.core.tick(2 * L + 3 * H);
+    node.core.receivedBeatReply(C, ack(2 * L + 3 * H), 2 * L + 3 * H);
+    expect(node.core.isLeader(2 * L + 3 * H + LEASE - 0.01)).toBe(true);
   });
 
   test('remembers the loss when the members change', () => {
@@ -172,95 +172,107 @@ describe('a leader that loses the connection to a follower (D17)', () => {
   });
 
   test('recomputes its lease from the remaining acknowledgements', () => {
-    const host = winner(2 * L, [A, B, C], RELEASE);
-    host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
-    host.core.tick(2 * L + H);
-    host.core.receivedBeatReply(C, { ...ack(2 * L + H), ip: C }, 2 * L + H);
-    host.core.disconnected(C, 2 * L + H);
-    expect(host.core.isLeader(2 * L + LEASE - 0.01)).toBe(true);
-    expect(host.core.isLeader(2 * L + LEASE)).toBe(false);
+    const node = winner(2 * L, [A, B, C], RELEASE);
+    node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
+    node.core.tick(2 * L + H);
+    node.core.receivedBeatReply(C, { ...ack(2 * L + H), ip: C }, 2 * L + H);
+    node.core.disconnected(C, 2 * L + H);
+    expect(node.core.isLeader(2 * L + LEASE - 0.01)).toBe(true);
+    expect(node.core.isLeader(2 * L + LEASE)).toBe(false);
   });
 });
 
 describe('a linearizable read with releaseOnDisconnect', () => {
   /** When the newest heartbeat to B was sent. */
-  const newest = (bench: RegistryFixture): number => bench.requests('beat', B).at(-1)?.sentAt as number;
+  const newest = (fixture: RegistryFixture): number => fixture.requests('beat', B).at(-1)?.sentAt as number;
 
   /** A leader all of whose heartbeats B has acknowledged. */
   function leading(): RegistryFixture {
-    const bench = new RegistryFixture(RELEASE);
-    bench.lead();
-    bench.ack(B, '2/1');
-    bench.cluster.run(H / 2);
-    bench.ack(B, undefined, { sentAt: newest(bench) });
-    return bench;
+    const fixture = new RegistryFixture(RELEASE);
+    fixture.lead();
+    fixture.ack(B, '2/1');
+    fixture.cluster.run(H / 2);
+    fixture.ack(B, undefined, { sentAt: newest(fixture) });
+    return fixture;
   }
 
   test('waits for a quorum to acknowledge a heartbeat that was sent after it', () => {
-    const bench = leading();
-    const before = newest(bench);
-    bench.forget();
-    const id = bench.read('k');
-    expect(bench.requests('beat', B)).toHaveLength(1);
-    bench.ack(B, undefined, { sentAt: before });
-    expect(bench.told(id)).toBe('open');
-    bench.ack(B);
-    expect(bench.told(id)).toBe('read null');
+    const fixture = leading();
+    const before = newest(fixture);
+    fixture.clearSent();
+    const id = fixture.read('k');
+    expect(fixture.requests('beat', B)).toHaveLength(1);
+    fixture.ack(B, undefined, { sentAt: before });
+    expect(fixture.outcome(id)).toBe('open');
+    fixture.ack(B);
+    expect(fixture.outcome(id)).toBe('read null');
   });
 
   test('shares the next heartbeat round with reads that arrive during a round', () => {
-    const bench = leading();
-    bench.forget();
-    const first = bench.read('k');
-    bench.cluster.run(1);
-    const sentAt = newest(bench);
-    const later = [bench.read('k'), bench.read('k')];
-    expect(bench.requests('beat', B)).toHaveLength(1);
-    bench.ack(B, undefined, { sentAt });
-    expect([first, ...later].map((id) => bench.told(id))).toEqual(['read null', 'open', 'open']);
-    expect(bench.requests('beat', B)).toHaveLength(2);
-    bench.ack(C, undefined, { sentAt: newest(bench) });
-    expect(later.map((id) => bench.told(id))).toEqual(['read null', 'read null']);
+    const fixture = leading();
+    fixture.clearSent();
+    const first = fixture.read('k');
+    fixture.cluster.run(1);
+    const sentAt = newest(fixture);
+    const later = [fixture.read('k'), fixture.read('k')];
+    expect(fixture.requests('beat', B)).toHaveLength(1);
+    fixture.ack(B, undefined, { sentAt });
+    expect([first, ...later].map((id) => fixture.outcome(id))).toEqual(['read null', 'open', 'open']);
+    expect(fixture.requests('beat', B)).toHaveLength(2);
+    fixture.ack(C, undefined, { sentAt: newest(fixture) });
+    expect(later.map((id) => fixture.outcome(id))).toEqual(['read null', 'read null']);
   });
 
   test('waits for the next heartbeat when one was sent, and acknowledged, at the very moment of the call', () => {
-    const bench = leading();
-    bench.read('k');
-    bench.ack(B);
-    bench.forget();
-    const id = bench.read('k');
-    expect([bench.told(id), bench.requests('beat', B)]).toEqual(['open', []]);
-    bench.cluster.run(H);
-    bench.ack(B);
-    expect(bench.told(id)).toBe('read null');
+    const fixture = leading();
+    fixture.read('k');
+    fixture.ack(B);
+    fixture.clearSent();
+    const id = fixture.read('k');
+    expect([fixture.outcome(id), fixture.requests('beat', B)]).toEqual(['open', []]);
+    fixture.cluster.run(H);
+    fixture.ack(B);
+    expect(fixture.outcome(id)).toBe('read null');
   });
 
-  test.each<[string, string, (bench: RegistryFixture) => number | undefined]>([
-    ['a removal of a key that is not there', 'ok null', (bench) => bench.write({ key: 'k', value: null })[0]],
-    ['a failed condition', 'CONFLICT', (bench) => bench.write({ key: 'k', value: '1', ifTimestamp: 7 })[0]],
+  test.each<[string, string, (fixture: RegistryFixture) => number | undefined]>([
+    [
+      'a removal of a key that is not there',
+      'ok null',
+      (fixture) => fixture.write({ key: 'k', value: null })[0],
+    ],
+    [
+      'a failed condition',
+      'CONFLICT',
+      (fixture) => fixture.write({ key: 'k', value: '1', ifTimestamp: 7 })[0],
+    ],
     [
       'the removal of a non-member',
       'BAD_TARGET',
-      ({ host, cluster }) => {
-        const asked = { id: 77, change: { action: 'remove', ip: 'x:1' }, term: host.self.term } as const;
-        host.core.changeMembers(asked, cluster.now);
-        cluster.runOutputs(host.ip);
+      ({ node, cluster }) => {
+        const asked = { id: 77, change: { action: 'remove', ip: 'x:1' }, term: node.self.term } as const;
+        node.core.changeMembers(asked, cluster.now);
+        cluster.runOutputs(node.ip);
         return 77;
       },
     ],
   ])('the same leadership check applies to %s', (_what, outcome, ask) => {
-    const bench = leading();
-    const before = newest(bench);
-    const id = ask(bench);
-    bench.ack(B, undefined, { sentAt: before });
-    expect(bench.told(id)).toBe('open');
-    bench.ack(B);
-    expect(bench.told(id)).toBe(outcome);
+    const fixture = leading();
+    const before = newest(fixture);
+    const id = ask(fixture);
+    fixture.ack(B, undefined, { sentAt: before });
+    expect(fixture.outcome(id)).toBe('open');
+    fixture.ack(B);
+    expect(fixture.outcome(id)).toBe(outcome);
   });
 
   test('completes immediately on a sole voter', () => {
-    const bench = new RegistryFixture({ ...RELEASE, members: [A], stored: { ...IN_USE, term: 1 } as never });
-    bench.cluster.run(L);
-    expect(bench.told(bench.read('k'))).toBe('read null');
+    const fixture = new RegistryFixture({
+      ...RELEASE,
+      members: [A],
+      stored: { ...IN_USE, term: 1 } as never,
+    });
+    fixture.cluster.run(L);
+    expect(fixture.outcome(fixture.read('k'))).toBe('read null');
   });
 });

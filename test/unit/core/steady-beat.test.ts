@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import { A, B, C, H, L, peer } from '../../support/core/cluster.js';
-import { ack, beat, leaderOf, one, refusal, save, winner } from '../../support/core/helpers.js';
+import { ack, beat, leaderOf, save, startNode, thrownBy, winner } from '../../support/core/helpers.js';
 
 /** A follower of B in term 5, with no pending outputs. */
 function following() {
-  const host = one();
-  host.core.receivedBeat(beat(B, 5), 2 * L);
-  save(host, 2 * L);
-  return host;
+  const node = startNode();
+  node.core.receivedBeat(beat(B, 5), 2 * L);
+  save(node, 2 * L);
+  return node;
 }
 
 test('a routine heartbeat renews the promise and timers without any output', () => {
@@ -21,7 +21,7 @@ test('a routine heartbeat renews the promise and timers without any output', () 
 
 test('a follower loses its leader when its promise expires, regardless of rank', () => {
   const dues = [5, 6, 7, 8].map((term) => {
-    const { core } = one();
+    const { core } = startNode();
     const { leaderDueMs } = core.receivedBeat(beat(B, term), 2 * L);
     expect(core.nextDeadline()).toBe(3 * L);
     return leaderDueMs;
@@ -58,7 +58,7 @@ test('a routine heartbeat fetches other peers that are marked LEADER', () => {
 test('rejects a heartbeat with the FOLLOWER state, an older term or a conflicting leader', () => {
   const { core } = following();
   const refused = (claim: ReturnType<typeof leaderOf>) =>
-    refusal(() => core.receivedBeat({ peer: claim, datums: [] }, 2.5 * L)).code;
+    thrownBy(() => core.receivedBeat({ peer: claim, datums: [] }, 2.5 * L)).code;
   expect(refused(peer(B, { state: 'FOLLOWER', term: 5 }) as ReturnType<typeof leaderOf>)).toBe(
     'INVALID_STATE',
   );
@@ -75,7 +75,7 @@ test('a higher term from the same leader is a leader change', () => {
 });
 
 test('a leader set through makeLeader receives the vote with its first heartbeat', () => {
-  const { core } = one();
+  const { core } = startNode();
   core.peers.makeLeader(leaderOf(B, 5));
   expect(core.receivedBeat(beat(B, 5), 2 * L)).toMatchObject({ voteFor: B });
 });
@@ -84,7 +84,7 @@ test('a leader does not treat a heartbeat with its own id as routine', () => {
   const { core } = winner(2 * L);
   core.receivedBeatReply(B, ack(2 * L), 2 * L + 1);
   core.peers.update(leaderOf(C, 6));
-  const error = refusal(() => core.receivedBeat(beat(A, 6), 2 * L + 2));
+  const error = thrownBy(() => core.receivedBeat(beat(A, 6), 2 * L + 2));
   expect(error.code).toBe('DUPLICATE_PEER');
 });
 

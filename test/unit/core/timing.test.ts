@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { leaseMs, MAX_MS, resolveTiming, type Timing } from '../../../src/core/timing.js';
-import { refusal } from '../../support/core/helpers.js';
+import { thrownBy } from '../../support/core/helpers.js';
 
 describe('timing', () => {
   test('accepts the defaults for a fractional election timeout', () => {
@@ -71,7 +71,7 @@ describe('timing', () => {
     ['clockDrift', -0.01, 'at least 0'],
     ['clockDrift', 0.5, 'at most 0.499'],
   ])('rejects %s = %j, which must be %s', (name, value, rule) => {
-    const { code, message } = refusal(() => resolveTiming({ [name]: value }));
+    const { code, message } = thrownBy(() => resolveTiming({ [name]: value }));
     expect(code).toBe('BAD_OPTION');
     expect(message).toMatch(new RegExp(`^${name}: expected`));
     expect(message).toContain(rule);
@@ -79,7 +79,7 @@ describe('timing', () => {
 
   test('L must be at least ten round trips', () => {
     expect(resolveTiming({ leaderTimeoutMs: 1_000, requestTimeoutMs: 100 }).requestTimeoutMs).toBe(100);
-    const { code, message } = refusal(() => resolveTiming({ leaderTimeoutMs: 999, requestTimeoutMs: 100 }));
+    const { code, message } = thrownBy(() => resolveTiming({ leaderTimeoutMs: 999, requestTimeoutMs: 100 }));
     expect(code).toBe('BAD_OPTION');
     expect(message).toContain('a tenth of leaderTimeoutMs (999), got 100');
   });
@@ -87,7 +87,7 @@ describe('timing', () => {
   test('two heartbeats and a round trip must fit into the lease', () => {
     const fits = { leaderTimeoutMs: 1_000, clockDrift: 0, requestTimeoutMs: 100, heartbeatMs: 449.9 };
     expect(resolveTiming(fits)).toMatchObject(fits);
-    const { code, message } = refusal(() => resolveTiming({ ...fits, heartbeatMs: 450 }));
+    const { code, message } = thrownBy(() => resolveTiming({ ...fits, heartbeatMs: 450 }));
     expect(code).toBe('BAD_OPTION');
     expect(message).toContain('heartbeatMs: expected less than 450');
   });

@@ -16,9 +16,9 @@ import {
   beat,
   candidate,
   leaderOf,
-  one,
-  refusal,
   requests,
+  startNode,
+  thrownBy,
   winner,
 } from '../../support/core/helpers.js';
 
@@ -37,7 +37,7 @@ describe('transfer and resign', () => {
     cluster.runOutputs(leader);
     expect(cluster.runUntil(() => cluster.leaders.length === 1)).toBeLessThanOrEqual(6 * LATENCY);
     expect(cluster.leaders).toEqual([target]);
-    expect(cluster.host(target).self.term).toBe(2);
+    expect(cluster.node(target).self.term).toBe(2);
   });
 
   test('steps down and emits leaderLost before sending the transfer', () => {
@@ -45,7 +45,7 @@ describe('transfer and resign', () => {
     core.takeOutputs();
     core.resign(cluster.now, others[1]);
     expect(core.peers.self.state).toBe('FOLLOWER');
-    expect(cluster.host(leader).events.at(-1)).toBe(`leaderLost ${leader} 1`);
+    expect(cluster.node(leader).events.at(-1)).toBe(`leaderLost ${leader} 1`);
     expect(core.takeOutputs()).toMatchObject([
       { type: 'send', to: [others[1]], request: { type: 'transfer', peer: { ip: leader, term: 1 } } },
     ]);
@@ -84,26 +84,26 @@ describe('transfer and resign', () => {
     ],
   ] as const)('rejects a transfer to %s and remains the leader', (_name, members, target) => {
     const { cluster, leader, core } = ledCluster(members);
-    expect(refusal(() => core.resign(cluster.now, target(leader))).code).toBe('BAD_TARGET');
+    expect(thrownBy(() => core.resign(cluster.now, target(leader))).code).toBe('BAD_TARGET');
     expect(core.isLeader(cluster.now)).toBe(true);
     expect(core.takeOutputs()).toEqual([]);
   });
 
   test('a follower cannot resign', () => {
     const { cluster, others } = ledCluster();
-    expect(refusal(() => cluster.core(others[0] as string).resign(cluster.now)).code).toBe('NOT_LEADER');
+    expect(thrownBy(() => cluster.core(others[0] as string).resign(cluster.now)).code).toBe('NOT_LEADER');
   });
 
   test('the target skips the pre-vote, its promise and the start-up wait once', () => {
-    const host = one();
-    host.core.receivedBeat(beat(B, 5), 1);
-    host.core.takeOutputs();
-    expect(host.core.receivedTransfer({ peer: leaderOf(B, 5) }, 2)).toMatchObject({
+    const node = startNode();
+    node.core.receivedBeat(beat(B, 5), 1);
+    node.core.takeOutputs();
+    expect(node.core.receivedTransfer({ peer: leaderOf(B, 5) }, 2)).toMatchObject({
       ip: A,
       state: 'CANDIDATE',
       term: 6,
     });
-    expect(requests(host)).toEqual([
+    expect(requests(node)).toEqual([
       {
         type: 'vote',
         peer: expect.objectContaining({ term: 6 }),
@@ -111,19 +111,19 @@ describe('transfer and resign', () => {
         revision: { term: 0, seq: 0 },
       },
     ]);
-    host.core.tick(1 + L + 4 * TIMING.staggerMs);
-    const later = requests(host);
+    node.core.tick(1 + L + 4 * TIMING.staggerMs);
+    const later = requests(node);
     expect(later).toMatchObject([{ type: 'vote', preVote: true, peer: { term: 7 } }]);
     expect(later[0]).not.toHaveProperty('transfer');
   });
 
   test("only the first election's vote requests carry the transfer flag", () => {
     const { cluster, leader, core, others } = ledCluster();
-    cluster.loses = (from, _to, request) => from === others[0] && request.type === 'vote';
+    cluster.drops = (from, _to, request) => from === others[0] && request.type === 'vote';
     core.resign(cluster.now, others[0]);
     cluster.runOutputs(leader);
     cluster.run(LATENCY);
-    cluster.loses = () => false;
+    cluster.drops = () => false;
     cluster.kill(leader);
     cluster.elect();
     const votes = cluster.sent.flatMap(({ request }) =>
@@ -134,78 +134,78 @@ describe('transfer and resign', () => {
   });
 
   test("the transfer flag overrides voters' promises", () => {
-    const host = one();
-    host.core.receivedBeat(beat(B, 5), 2 * L);
-    expect(host.core.receivedVote({ peer: candidate(C, 6) }, 2 * L + 1).granted).toBe(false);
-    expect(host.core.receivedVote({ peer: candidate(C, 6), transfer: true }, 2 * L + 1).granted).toBe(true);
+    const node = startNode();
+    node.core.receivedBeat(beat(B, 5), 2 * L);
+    expect(node.core.receivedVote({ peer: candidate(C, 6) }, 2 * L + 1).granted).toBe(false);
+    expect(node.core.receivedVote({ peer: candidate(C, 6), transfer: true }, 2 * L + 1).granted).toBe(true);
   });
 
   test('the transfer flag has no effect on a pre-vote', () => {
-    const host = one();
-    host.core.receivedBeat(beat(B, 5), 2 * L);
-    const reply = host.core.receivedVote(
+    const node = startNode();
+    node.core.receivedBeat(beat(B, 5), 2 * L);
+    const reply = node.core.receivedVote(
       { peer: candidate(C, 6), transfer: true, preVote: true, round: 1 },
       2 * L + 1,
     );
     expect(reply.granted).toBe(false);
   });
 
-  test.each<[string, (host: CoreNode) => void]>([
-    ['of another term', (host) => host.core.receivedTransfer({ peer: leaderOf(B, 4) }, 1)],
-    ['of a later term', (host) => host.core.receivedTransfer({ peer: leaderOf(B, 6) }, 1)],
+  test.each<[string, (node: CoreNode) => void]>([
+    ['of another term', (node) => node.core.receivedTransfer({ peer: leaderOf(B, 4) }, 1)],
+    ['of a later term', (node) => node.core.receivedTransfer({ peer: leaderOf(B, 6) }, 1)],
     [
       'from a non-leader',
-      (host) => {
-        host.core.receivedBeat(beat(C, 5), 1);
-        host.core.receivedTransfer({ peer: leaderOf(B, 5) }, 1);
+      (node) => {
+        node.core.receivedBeat(beat(C, 5), 1);
+        node.core.receivedTransfer({ peer: leaderOf(B, 5) }, 1);
       },
     ],
   ])('rejects a transfer %s', (_name, order) => {
-    const host = one();
-    expect(refusal(() => order(host)).code).toBe('REFUSED_TRANSFER');
-    expect(host.self).toMatchObject({ state: 'FOLLOWER', term: 5 });
+    const node = startNode();
+    expect(thrownBy(() => order(node)).code).toBe('REFUSED_TRANSFER');
+    expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 5 });
   });
 
   test.each([
     ['an observer', [{ ip: A, observer: true }, B, C]],
     ['a peer of priority 0', [{ ip: A, priority: 0 }, B, C]],
   ])('%s rejects a transfer', (_name, members) => {
-    const host = one({}, { ...IN_USE, term: 5 }, members);
-    expect(refusal(() => host.core.receivedTransfer({ peer: leaderOf(B, 5) }, 1)).code).toBe(
+    const node = startNode({}, { ...IN_USE, term: 5 }, members);
+    expect(thrownBy(() => node.core.receivedTransfer({ peer: leaderOf(B, 5) }, 1)).code).toBe(
       'REFUSED_TRANSFER',
     );
-    expect(host.self.state).toBe('FOLLOWER');
+    expect(node.self.state).toBe('FOLLOWER');
   });
 
   test('a leader rejects a transfer', () => {
-    const host = winner(2 * L);
-    expect(refusal(() => host.core.receivedTransfer({ peer: leaderOf(A, 6) }, 2 * L)).code).toBe(
+    const node = winner(2 * L);
+    expect(thrownBy(() => node.core.receivedTransfer({ peer: leaderOf(A, 6) }, 2 * L)).code).toBe(
       'DUPLICATE_PEER',
     );
-    expect(refusal(() => host.core.receivedTransfer({ peer: leaderOf(B, 6) }, 2 * L)).code).toBe(
+    expect(thrownBy(() => node.core.receivedTransfer({ peer: leaderOf(B, 6) }, 2 * L)).code).toBe(
       'REFUSED_TRANSFER',
     );
-    expect(host.self.state).toBe('LEADER');
+    expect(node.self.state).toBe('LEADER');
   });
 });
 
 describe('standBack', () => {
   test('transfers leadership and declines it until the backoff ends', () => {
-    const host = winner(2 * L);
-    host.core.receivedBeatReply(B, ack(2 * L), 2 * L);
-    host.core.takeOutputs();
-    host.core.standBack(5 * L, 2 * L + 1);
-    expect(requests(host)).toMatchObject([{ type: 'transfer' }]);
-    host.core.receivedBeat(beat(B, 7), 3 * L);
-    const ordered = (now: number) => host.core.receivedTransfer({ peer: leaderOf(B, 7) }, now);
-    expect(refusal(() => ordered(7 * L)).code).toBe('REFUSED_TRANSFER');
+    const node = winner(2 * L);
+    node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
+    node.core.takeOutputs();
+    node.core.standBack(5 * L, 2 * L + 1);
+    expect(requests(node)).toMatchObject([{ type: 'transfer' }]);
+    node.core.receivedBeat(beat(B, 7), 3 * L);
+    const ordered = (now: number) => node.core.receivedTransfer({ peer: leaderOf(B, 7) }, now);
+    expect(thrownBy(() => ordered(7 * L)).code).toBe('REFUSED_TRANSFER');
     expect(ordered(7 * L + 1).state).toBe('CANDIDATE');
   });
 
   test("also delays a follower's campaign", () => {
-    const host = one();
-    host.core.standBack(9 * L, L);
-    host.core.takeOutputs();
-    expect(host.core.nextDeadline()).toBe(10 * L);
+    const node = startNode();
+    node.core.standBack(9 * L, L);
+    node.core.takeOutputs();
+    expect(node.core.nextDeadline()).toBe(10 * L);
   });
 });

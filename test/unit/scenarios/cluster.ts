@@ -7,7 +7,7 @@ import { Process, type Setup } from './process.js';
 import { answerText, type Kind, kindOf, msText, requestText } from './text.js';
 
 /** Executes one scenario command. */
-export type Command = (world: ScenarioCluster, words: readonly string[]) => void;
+export type Command = (cluster: ScenarioCluster, words: readonly string[]) => void;
 
 /** A message in flight. */
 export interface Mail {

@@ -9,11 +9,11 @@ import { answerText, KINDS, stateText } from './text.js';
 
 /** Interprets scenario commands. The first must be `peers`, which creates the cluster. */
 export class Scenario {
-  #world: ScenarioCluster | null = null;
+  #cluster: ScenarioCluster | null = null;
 
   /** Null until the `peers` command has run. */
   get world(): ScenarioCluster | null {
-    return this.#world;
+    return this.#cluster;
   }
 
   /** Executes one command and returns its output. */
@@ -26,23 +26,23 @@ export class Scenario {
     if (first === 'peers') return this.#peers(rest);
     const command = COMMANDS[first];
     if (command === undefined) throw new Error(`no such command: ${line}`);
-    const world = this.#world;
-    if (world === null) throw new Error(`there are no peers yet: ${line}`);
-    world.log.countsBeats = COUNTING.has(first);
-    world.step(() => {});
-    command(world, rest);
-    world.step(() => {});
-    return world.log.take();
+    const cluster = this.#cluster;
+    if (cluster === null) throw new Error(`there are no peers yet: ${line}`);
+    cluster.log.countsBeats = COUNTING.has(first);
+    cluster.step(() => {});
+    command(cluster, rest);
+    cluster.step(() => {});
+    return cluster.log.take();
   }
 
   #peers(words: readonly string[]): readonly string[] {
     const { setup, empty, down, disk } = readPeers(words);
-    const world = new ScenarioCluster(setup);
-    this.#world = world;
-    for (const ip of world.ips) {
-      if (!down.has(ip)) world.start(ip, empty.has(ip) || setup.joiners.has(ip) ? null : disk);
+    const cluster = new ScenarioCluster(setup);
+    this.#cluster = cluster;
+    for (const ip of cluster.ips) {
+      if (!down.has(ip)) cluster.start(ip, empty.has(ip) || setup.joiners.has(ip) ? null : disk);
     }
-    return world.log.take();
+    return cluster.log.take();
   }
 }
 
@@ -52,175 +52,176 @@ const COUNTING: ReadonlySet<string> = new Set(['run', 'elect', 'stall', 'suspend
 const COMMANDS: Readonly<Record<string, Command>> = {
   ...REGISTRY_COMMANDS,
   /** `run 100`: advances time by 100 ms, firing timers and delivering messages with 1 ms of latency. */
-  run: (world, [ms]) => world.run(Number(ms)),
+  run: (cluster, [ms]) => cluster.run(Number(ms)),
   /** `elect [a]`: runs until any node, or a, is the leader. */
-  elect: (world, [ip]) => {
-    const isDone = (): boolean => (ip === undefined ? world.leaders.length > 0 : world.leaders.includes(ip));
-    world.run(10 * L, isDone);
-    if (!isDone()) world.say('no leader is elected');
+  elect: (cluster, [ip]) => {
+    const isDone = (): boolean =>
+      ip === undefined ? cluster.leaders.length > 0 : cluster.leaders.includes(ip);
+    cluster.run(10 * L, isDone);
+    if (!isDone()) cluster.say('no leader is elected');
   },
   /** `timeout a`: fires only a's timers until it campaigns. Other timers and messages wait. */
-  timeout: (world, [ip = '']) => {
-    const process = world.process(ip);
+  timeout: (cluster, [ip = '']) => {
+    const process = cluster.process(ip);
     const { campaigns } = process;
     const waits = (): boolean => process.campaigns === campaigns && Number.isFinite(process.due);
-    for (let rings = 0; rings < 100 && waits(); rings++) ring(world, ip);
-    if (process.campaigns === campaigns) world.say(`${ip} never campaigns`);
+    for (let rings = 0; rings < 100 && waits(); rings++) ring(cluster, ip);
+    if (process.campaigns === campaigns) cluster.say(`${ip} never campaigns`);
   },
   /** `beat a`: advances to a's next timer and fires only that one. */
-  beat: (world, [ip = '']) => ring(world, ip),
+  beat: (cluster, [ip = '']) => ring(cluster, ip),
   /** `deliver [a->b] [vote] [answer] [newest]`: delivers the matching in-flight messages, or only the newest. */
-  deliver: (world, words) => {
-    for (const mail of underWay(world, words)) world.arrive(mail);
+  deliver: (cluster, words) => {
+    for (const mail of inFlight(cluster, words)) cluster.arrive(mail);
   },
   /** `settle`: delivers messages, without advancing time, until only held ones remain. */
-  settle: (world) => {
-    for (let next = arriving(world); next !== undefined; next = arriving(world)) world.arrive(next);
+  settle: (cluster) => {
+    for (let next = arriving(cluster); next !== undefined; next = arriving(cluster)) cluster.arrive(next);
   },
   /** `drop [a->b] [vote] [answer]`: drops the matching in-flight messages. */
-  drop: (world, words) => {
-    for (const mail of underWay(world, words)) {
-      world.say(`lost: ${mailText(mail)}`);
-      world.mail = world.mail.filter((other) => other !== mail);
+  drop: (cluster, words) => {
+    for (const mail of inFlight(cluster, words)) {
+      cluster.say(`lost: ${mailText(mail)}`);
+      cluster.mail = cluster.mail.filter((other) => other !== mail);
     }
   },
   /** `again [a->b] [vote] [answer]`: redelivers the last matching message. */
-  again: (world, words) => {
-    const mail = world.arrived.findLast((arrived) => fits(readFilter(words), arrived));
+  again: (cluster, words) => {
+    const mail = cluster.arrived.findLast((arrived) => fits(readFilter(words), arrived));
     if (mail === undefined) throw new Error(`nothing arrived: ${words.join(' ')}`);
-    world.step(mail.deliver);
+    cluster.step(mail.deliver);
   },
   /** `hold a->b [vote] [answer]`: delays future matching messages until `deliver` or `drop`. */
-  hold: (world, words) => {
-    world.holds.push(readFilter(words));
+  hold: (cluster, words) => {
+    cluster.holds.push(readFilter(words));
   },
   /** `release`: stops holding new messages. Those already held stay held. */
-  release: (world) => {
-    world.holds.length = 0;
+  release: (cluster) => {
+    cluster.holds.length = 0;
   },
   /** `cut a->b`: drops all future messages from a to b. */
-  cut: (world, words) => {
-    for (const line of words) world.cuts.add(line);
+  cut: (cluster, words) => {
+    for (const line of words) cluster.cuts.add(line);
   },
   /** `isolate a`: partitions a from all other nodes. */
-  isolate: (world, words) => {
+  isolate: (cluster, words) => {
     for (const ip of words) {
-      for (const other of world.ips) {
-        world.cuts.add(`${ip}->${other}`).add(`${other}->${ip}`);
+      for (const other of cluster.ips) {
+        cluster.cuts.add(`${ip}->${other}`).add(`${other}->${ip}`);
       }
     }
   },
   /** `heal [a->b]`: restores one link, or all links. */
-  heal: (world, words) => {
-    if (words.length === 0) world.cuts.clear();
-    for (const line of words) world.cuts.delete(line);
+  heal: (cluster, words) => {
+    if (words.length === 0) cluster.cuts.clear();
+    for (const line of words) cluster.cuts.delete(line);
   },
   /** `stall a 600`: pauses a for 600 ms. On resuming, it handles messages before timers. */
-  stall: (world, [ip = '', ms]) => stopped(world, ip, Number(ms), 0),
+  stall: (cluster, [ip = '', ms]) => pause(cluster, ip, Number(ms), 0),
   /** `suspend a 600`: like `stall`, but also stops a's monotonic clock. */
-  suspend: (world, [ip = '', ms]) => stopped(world, ip, Number(ms), Number(ms)),
+  suspend: (cluster, [ip = '', ms]) => pause(cluster, ip, Number(ms), Number(ms)),
   /** `wallclock a 600`: the wall clock of a jumps forward. */
-  wallclock: (world, [ip = '', ms]) => world.process(ip).core.wallClockGained(Number(ms)),
+  wallclock: (cluster, [ip = '', ms]) => cluster.process(ip).core.wallClockGained(Number(ms)),
   /** `kill a`: terminates a's process. */
-  kill: (world, words) => {
-    for (const ip of words) world.processes.delete(ip);
+  kill: (cluster, words) => {
+    for (const ip of words) cluster.processes.delete(ip);
   },
   /** `start a`: starts a with an empty store. */
-  start: (world, words) => {
+  start: (cluster, words) => {
     for (const ip of words) {
-      world.say(`${ip} starts with an empty store`);
-      world.start(ip, null);
+      cluster.say(`${ip} starts with an empty store`);
+      cluster.start(ip, null);
     }
   },
   /** `restart a [wiped] [term 3] [vote b]`: restarts a, optionally modifying its store. */
-  restart: (world, [ip = '', ...words]) => {
-    const { stored } = world.process(ip);
-    world.processes.delete(ip);
+  restart: (cluster, [ip = '', ...words]) => {
+    const { stored } = cluster.process(ip);
+    cluster.processes.delete(ip);
     const altered = alter(stored, words);
     const what =
       altered === null ? 'with an empty store' : `at t${altered.term} vote ${altered.voteFor ?? '-'}`;
-    world.say(`${ip} starts ${what}`);
-    world.start(ip, altered);
+    cluster.say(`${ip} starts ${what}`);
+    cluster.start(ip, altered);
   },
   /** `transfer a [b]`: asks a to transfer leadership. */
-  transfer: (world, [ip = '', to]) => {
-    const process = world.process(ip);
+  transfer: (cluster, [ip = '', to]) => {
+    const process = cluster.process(ip);
     process.give(
       `is asked to hand over${to === undefined ? '' : ` to ${to}`}`,
       (core, now) => attempt(() => core.resign(now, to)),
-      (outcome) => world.say(`${ip} ${outcome}`),
+      (outcome) => cluster.say(`${ip} ${outcome}`),
     );
   },
   /** `disk a stall|lag|go`: blocks a's saves until `go`. With `lag`, a still handles messages. */
-  disk: (world, [ip = '', what]) => {
-    const process = world.process(ip);
+  disk: (cluster, [ip = '', what]) => {
+    const process = cluster.process(ip);
     process.isDiskStalled = what !== 'go';
     process.takesMail = what === 'lag';
-    if (!process.isDiskStalled) world.step(() => process.pump());
+    if (!process.isDiskStalled) cluster.step(() => process.pump());
   },
   /** `forge x->a beat t3 [L 2000] [by-transfer]`: injects a message from x to a. */
-  forge: (world, [line = '', ...words]) => {
+  forge: (cluster, [line = '', ...words]) => {
     const [from = '', to = ''] = line.split('->');
     const request = forged(from, words);
     const answered = (answer: Parameters<typeof answerText>[1]): void => {
-      if (!world.processes.has(from)) world.say(`undelivered reply: ${answerText(request, answer)}`);
+      if (!cluster.processes.has(from)) cluster.say(`undelivered reply: ${answerText(request, answer)}`);
     };
-    world.step(() => world.deliverTo(world.process(to), from, request, answered));
+    cluster.step(() => cluster.deliverTo(cluster.process(to), from, request, answered));
   },
   /** `show [a]`: prints each node's role, term, vote and leader. */
-  show: (world, words) => {
-    for (const process of world.processes.values()) {
+  show: (cluster, words) => {
+    for (const process of cluster.processes.values()) {
       if (words.length > 0 && !words.includes(process.ip)) continue;
       const { core, now } = process;
       const leader = core.peers.leader === null ? 'no leader' : `leader ${core.peers.leader.ip}`;
       const rest = core.rejoining ? ', rejoining' : core.isLeader(now) ? ', leads' : '';
-      world.say(`${process.ip}: ${stateText(core.peers.self)}, ${leader}${rest}`);
+      cluster.say(`${process.ip}: ${stateText(core.peers.self)}, ${leader}${rest}`);
     }
   },
   /** `view a`: prints what a knows of the others. */
-  view: (world, [ip = '']) => {
-    for (const other of world.process(ip).core.peers.allPeers()) {
-      if (other.ip !== ip) world.say(`${ip} knows ${other.ip}: ${stateText(other)}`);
+  view: (cluster, [ip = '']) => {
+    for (const other of cluster.process(ip).core.peers.allPeers()) {
+      if (other.ip !== ip) cluster.say(`${ip} knows ${other.ip}: ${stateText(other)}`);
     }
   },
   /** `mail`: prints the in-flight messages. */
-  mail: (world) => {
-    for (const mail of world.mail) world.say(`in flight: ${mailText(mail)}`);
+  mail: (cluster) => {
+    for (const mail of cluster.mail) cluster.say(`in flight: ${mailText(mail)}`);
   },
 };
 
-function ring(world: ScenarioCluster, ip: string): void {
-  const process = world.process(ip);
-  world.now = process.due;
-  world.step(() => process.tick());
+function ring(cluster: ScenarioCluster, ip: string): void {
+  const process = cluster.process(ip);
+  cluster.now = process.due;
+  cluster.step(() => process.tick());
 }
 
-function underWay(world: ScenarioCluster, words: readonly string[]): readonly Mail[] {
+function inFlight(cluster: ScenarioCluster, words: readonly string[]): readonly Mail[] {
   const filter = readFilter(words);
-  const found = world.mail.filter((mail) => fits(filter, mail));
-  if (found.length === 0) world.say(`nothing in flight: ${words.join(' ')}`);
+  const found = cluster.mail.filter((mail) => fits(filter, mail));
+  if (found.length === 0) cluster.say(`nothing in flight: ${words.join(' ')}`);
   return words.includes('newest') ? found.slice(-1) : found;
 }
 
 /** The next message that is not held. */
-function arriving(world: ScenarioCluster): Mail | undefined {
-  return world.mail.find((mail) => Number.isFinite(mail.at));
+function arriving(cluster: ScenarioCluster): Mail | undefined {
+  return cluster.mail.find((mail) => Number.isFinite(mail.at));
 }
 
 function mailText({ from, to, text, isAnswer }: Mail): string {
   return `${from} -> ${to} ${text}${isAnswer ? '' : ' (request)'}`;
 }
 
-function stopped(world: ScenarioCluster, ip: string, ms: number, lagMs: number): void {
-  const process = world.process(ip);
+function pause(cluster: ScenarioCluster, ip: string, ms: number, lagMs: number): void {
+  const process = cluster.process(ip);
   process.isStalled = true;
-  world.run(ms);
+  cluster.run(ms);
   process.lagMs += lagMs;
-  world.step(() => {
+  cluster.step(() => {
     if (lagMs > 0) process.core.wallClockGained(lagMs);
-    world.say(`${ip} resumes; isLeader() is ${process.core.isLeader(process.now)}`);
+    cluster.say(`${ip} resumes; isLeader() is ${process.core.isLeader(process.now)}`);
     process.wake();
-    if (process.due <= world.now) process.tick();
+    if (process.due <= cluster.now) process.tick();
   });
 }
 

@@ -49,14 +49,14 @@ export class Process extends CoreWithDisk {
   campaigns = 0;
   /** The last result of `isLeader`. */
   leads = false;
-  readonly #world: ScenarioCluster;
+  readonly #cluster: ScenarioCluster;
   #lastForward = 0;
   readonly #mailbox: (() => void)[] = [];
   #steps: Step[] = [];
   #events: string[] = [];
   #shown: string;
 
-  constructor(world: ScenarioCluster, setup: Setup, ip: string, disk: Stored | null, number: number) {
+  constructor(cluster: ScenarioCluster, setup: Setup, ip: string, disk: Stored | null, number: number) {
     const { rules, bootstrap, strict, leaderTimeouts, registry } = setup;
     super(ip, setup.joiners.has(ip) ? [] : setup.members, disk, {
       rules,
@@ -67,13 +67,13 @@ export class Process extends CoreWithDisk {
       rejoin: strict ? 'strict' : 'majority',
     });
     const { peers } = this.core;
-    this.#world = world;
+    this.#cluster = cluster;
     this.number = number;
     this.#shown = stateText(peers.self);
     peers.on('leaderLost', ({ leader, term }) => this.#events.push(`leaderLost ${leader.ip} t${term}`));
     peers.on('leaderElectFinished', ({ term }) => {
       this.#events.push(`leaderElectFinished ${ip} t${term}`);
-      world.won(ip, term);
+      cluster.won(ip, term);
     });
     peers.on('makeLeader', ({ leader, term }) => this.#events.push(`makeLeader ${leader.ip} t${term}`));
     peers.on('error', (error: RaftError) => this.#events.push(`error ${error.code}: ${error.message}`));
@@ -81,13 +81,13 @@ export class Process extends CoreWithDisk {
 
   /** The time of its monotonic clock. */
   get now(): number {
-    return this.#world.now - this.lagMs;
+    return this.#cluster.now - this.lagMs;
   }
 
   /** The next deadline in scenario time, or Infinity while blocked. */
   get due(): number {
     if (this.#isHeldUp) return Number.POSITIVE_INFINITY;
-    return Math.max(this.#world.now, this.core.nextDeadline() + this.lagMs);
+    return Math.max(this.#cluster.now, this.core.nextDeadline() + this.lagMs);
   }
 
   tick(): void {
@@ -104,7 +104,7 @@ export class Process extends CoreWithDisk {
       this.#mailbox.push(() => this.give(head, input, answer));
       return;
     }
-    if (head !== null) this.#world.say(`${this.ip} ${head}`);
+    if (head !== null) this.#cluster.say(`${this.ip} ${head}`);
     const result = input(this.core, this.now);
     this.#showState();
     this.#steps.push(
@@ -150,7 +150,7 @@ export class Process extends CoreWithDisk {
       run: () => this.#runOutputs(output),
     }));
     if (this.isDiskStalled && steps.some(({ isSave }) => isSave))
-      this.#world.say(`${this.ip} waits for its disk`);
+      this.#cluster.say(`${this.ip} waits for its disk`);
     return steps;
   }
 
@@ -159,34 +159,34 @@ export class Process extends CoreWithDisk {
     else if (output.type === 'send' || output.type === 'fetchPeer') {
       const { to, request } = requestOf(output);
       if (request.type === 'vote') this.campaigns++;
-      this.#world.send(this, to, request);
+      this.#cluster.send(this, to, request);
     } else if (output.type === 'fold') this.#fold(output.seq);
     else if (output.type === 'changes') this.#show(output.changes);
     else if (output.type === 'answer') this.completeCall(output);
   }
 
   #fold(seq: number): void {
-    this.#world.say(`${this.ip} applies up to ${seq}`);
+    this.#cluster.say(`${this.ip} applies up to ${seq}`);
     this.diskData?.fold(seq);
   }
 
   #show(changes: readonly DatumChange[]): void {
     const shown = changes.filter(({ key }) => key !== MEMBERS_KEY);
-    if (shown.length > 0) this.#world.say(`${this.ip} shows ${changesText(shown)}`);
+    if (shown.length > 0) this.#cluster.say(`${this.ip} shows ${changesText(shown)}`);
   }
 
   #save(save: SaveOutput): void {
     const { state, data } = save;
     const longer = state.promisedMs > (this.disk?.promisedMs ?? 0) ? `, promised ${state.promisedMs} ms` : '';
     const batches = data === undefined ? '' : `, ${savedText(data)}`;
-    this.#world.say(`${this.ip} saves t${state.term} vote ${state.voteFor ?? '-'}${longer}${batches}`);
+    this.#cluster.say(`${this.ip} saves t${state.term} vote ${state.voteFor ?? '-'}${longer}${batches}`);
     this.completeSave(save, this.now);
     this.#showState();
     this.#steps = [...this.#takeOutputs(), ...this.#steps];
   }
 
   #tell(): void {
-    for (const event of this.#events.splice(0)) this.#world.say(`${this.ip} emits ${event}`);
+    for (const event of this.#events.splice(0)) this.#cluster.say(`${this.ip} emits ${event}`);
   }
 
   #showState(): void {
@@ -194,7 +194,7 @@ export class Process extends CoreWithDisk {
     if (state === this.#shown) return;
     this.#shown = state;
     if (this.core.peers.self.state === 'CANDIDATE') this.campaigns++;
-    this.#world.say(`${this.ip} is ${state}`);
+    this.#cluster.say(`${this.ip} is ${state}`);
   }
 }
 

@@ -10,62 +10,67 @@ import type { Process } from './process.js';
 /** The commands for a registry (protocol, section 4). */
 export const REGISTRY_COMMANDS: Readonly<Record<string, Command>> = {
   /** `publish a k v [if 3]`: writes k through a, which forwards the write if it is a follower. */
-  publish: (world, [ip = '', key = '', value, ...words]) => {
-    write(world, ip, { key, value: JSON.stringify(value), ...condition(words) });
+  publish: (cluster, [ip = '', key = '', value, ...words]) => {
+    write(cluster, ip, { key, value: JSON.stringify(value), ...condition(words) });
   },
   /** `remove a k [if 3]`: removes k through a. */
-  remove: (world, [ip = '', key = '', ...words]) =>
-    write(world, ip, { key, value: null, ...condition(words) }),
+  remove: (cluster, [ip = '', key = '', ...words]) =>
+    write(cluster, ip, { key, value: null, ...condition(words) }),
   /** `read a k`: performs a linearizable read on the leader a. */
-  read: (world, [ip = '', key = '']) => {
-    const process = world.process(ip);
-    const id = process.newCall(tell(world, process, `read ${key}`));
-    give(world, process, `read ${key}`, (core, now) => core.read(id, key, now));
+  read: (cluster, [ip = '', key = '']) => {
+    const process = cluster.process(ip);
+    const id = process.newCall(tell(cluster, process, `read ${key}`));
+    give(cluster, process, `read ${key}`, (core, now) => core.read(id, key, now));
   },
   /** `member a add|promote|remove d`: changes the membership on the leader a. */
-  member: (world, [ip = '', action, other = '']) => {
-    const process = world.process(ip);
+  member: (cluster, [ip = '', action, other = '']) => {
+    const process = cluster.process(ip);
     const what = `${action} ${other}`;
-    const id = process.newCall(tell(world, process, what));
+    const id = process.newCall(tell(cluster, process, what));
     const { term } = process.core.peers.self;
-    const change = action === 'add' ? addition(world, other) : ({ action, ip: other } as MemberChange);
-    give(world, process, what, (core, now) => core.changeMembers({ id, change, term }, now));
+    const change = action === 'add' ? addition(cluster, other) : ({ action, ip: other } as MemberChange);
+    give(cluster, process, what, (core, now) => core.changeMembers({ id, change, term }, now));
   },
   /** `data [a]`: prints the data of each peer. */
-  data: (world, words) => {
-    for (const { ip, core } of world.processes.values()) {
+  data: (cluster, words) => {
+    for (const { ip, core } of cluster.processes.values()) {
       if (words.length > 0 && !words.includes(ip)) continue;
-      world.say(`${ip}: ${core.datums === null ? 'no registry' : heldText(core.datums)}`);
+      cluster.say(`${ip}: ${core.datums === null ? 'no registry' : heldText(core.datums)}`);
     }
   },
 };
 
 type WriteWords = Omit<ForwardedWrite, 'number'>;
 
-function write(world: ScenarioCluster, ip: string, asked: WriteWords): void {
-  const process = world.process(ip);
+function write(cluster: ScenarioCluster, ip: string, asked: WriteWords): void {
+  const process = cluster.process(ip);
   const { self, leader } = process.core.peers;
   const what = writeText(asked);
   if (self.state !== 'LEADER' && leader !== null && leader.ip !== ip) {
     const writes = [{ number: process.nextNumber(), ...asked }];
-    world.send(process, [leader.ip], { type: 'writes', process: process.number, term: leader.term, writes });
+    cluster.send(process, [leader.ip], {
+      type: 'writes',
+      process: process.number,
+      term: leader.term,
+      writes,
+    });
     return;
   }
-  const id = process.newCall(tell(world, process, what));
-  give(world, process, what, (core, now) => core.write([{ ...asked, id }], now));
+  const id = process.newCall(tell(cluster, process, what));
+  give(cluster, process, what, (core, now) => core.write([{ ...asked, id }], now));
 }
 
 function tell(
-  world: ScenarioCluster,
+  cluster: ScenarioCluster,
   { ip }: Process,
   what: string,
 ): (result: AnswerOutput['result']) => void {
-  return (result) => world.say(`${ip} completes ${what}: ${resultText(result)}`);
+  return (result) => cluster.say(`${ip} completes ${what}: ${resultText(result)}`);
 }
 
 /** Calls the core and logs any rejection. */
 function give(
-  world: ScenarioCluster,
+  cluster: ScenarioCluster,
   process: Process,
   what: string,
   input: Parameters<Process['give']>[1],
@@ -74,14 +79,14 @@ function give(
     `is asked: ${what}`,
     (core, now) => catchRejection(() => input(core, now)),
     (outcome) => {
-      if (outcome instanceof RaftError) tell(world, process, what)(outcome);
+      if (outcome instanceof RaftError) tell(cluster, process, what)(outcome);
     },
   );
 }
 
 /** An `add` change, including the joining node's store id if it has one. */
-function addition(world: ScenarioCluster, ip: string): MemberChange {
-  const { learner, rejoinId } = world.process(ip).core.getPeer(world.now);
+function addition(cluster: ScenarioCluster, ip: string): MemberChange {
+  const { learner, rejoinId } = cluster.process(ip).core.getPeer(cluster.now);
   const id = learner ?? rejoinId;
   return id === undefined ? { action: 'add', ip } : { action: 'add', ip, learner: id };
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { A, B, C, L, peer } from '../../../support/core/cluster.js';
-import { refusal } from '../../../support/core/helpers.js';
+import { thrownBy } from '../../../support/core/helpers.js';
 import {
   batch,
   contents,
@@ -13,37 +13,39 @@ import {
 
 /** A follower whose base is at 1/2 and whose tail is 1/3 1/4. */
 function follower(): RegistryFixture {
-  const bench = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4') });
-  bench.beat(1, '1/4', '', { committed: '1/2' });
-  expect([bench.base, bench.tail]).toEqual(['1/2', '1/3 1/4']);
-  return bench;
+  const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4') });
+  fixture.beat(1, '1/4', '', { committed: '1/2' });
+  expect([fixture.base, fixture.tail]).toEqual(['1/2', '1/3 1/4']);
+  return fixture;
 }
 
 describe('acceptance 1: the term', () => {
   test('batches of a lower term are rejected and change nothing', () => {
-    const bench = new RegistryFixture({ stored: disk(3, '1/1') });
-    expect(refusal(() => bench.beat(2, '1/1', '2/2')).code).toBe('OUT_OF_DATE');
-    expect(bench.last).toBe('1/1');
+    const fixture = new RegistryFixture({ stored: disk(3, '1/1') });
+    expect(thrownBy(() => fixture.beat(2, '1/1', '2/2')).code).toBe('OUT_OF_DATE');
+    expect(fixture.last).toBe('1/1');
   });
 
   test('a leader accepts batches of a higher term, and no longer leads', () => {
-    const bench = new RegistryFixture({ stored: disk(1, '1/1') });
-    bench.lead();
-    expect(formatReply(bench.beat(9, '1/1', '9/2', { committed: '9/2' }))).toBe('ok 9/2, base 9/2, last 9/2');
-    expect([bench.host.self.state, bench.host.self.term]).toEqual(['FOLLOWER', 9]);
+    const fixture = new RegistryFixture({ stored: disk(1, '1/1') });
+    fixture.lead();
+    expect(formatReply(fixture.beat(9, '1/1', '9/2', { committed: '9/2' }))).toBe(
+      'ok 9/2, base 9/2, last 9/2',
+    );
+    expect([fixture.node.self.state, fixture.node.self.term]).toEqual(['FOLLOWER', 9]);
   });
 
   test('the adopted term is durable before the answer leaves', () => {
-    const bench = new RegistryFixture({ stored: disk(1) });
-    bench.beat(5, '0/0', '5/1');
-    expect([bench.host.disk?.term, bench.kept]).toEqual([5, '5/1']);
+    const fixture = new RegistryFixture({ stored: disk(1) });
+    fixture.beat(5, '0/0', '5/1');
+    expect([fixture.node.disk?.term, fixture.savedTail]).toEqual([5, '5/1']);
   });
 });
 
 describe('acceptance 2: prev precedes the snapshot', () => {
   test('skips batches that the snapshot covers and appends the rest', () => {
-    const bench = follower();
-    expect(formatReply(bench.beat(1, '0/0', '1/1 1/2 1/3 1/4 1/5'))).toBe('ok 1/5, base 1/2, last 1/5');
+    const fixture = follower();
+    expect(formatReply(fixture.beat(1, '0/0', '1/1 1/2 1/3 1/4 1/5'))).toBe('ok 1/5, base 1/2, last 1/5');
   });
 
   test('reports the snapshot as the match if all batches are older', () => {
@@ -51,13 +53,13 @@ describe('acceptance 2: prev precedes the snapshot', () => {
   });
 
   test('accepts a prev that is no longer in the history', () => {
-    const bench = new RegistryFixture({ stored: disk(1, '1/1 1/2') });
-    bench.beat(1, '1/2', '', { committed: '1/2' });
-    expect(formatReply(bench.beat(2, '0/0'))).toBe('ok 1/2, base 1/2, last 1/2');
+    const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2') });
+    fixture.beat(1, '1/2', '', { committed: '1/2' });
+    expect(formatReply(fixture.beat(2, '0/0'))).toBe('ok 1/2, base 1/2, last 1/2');
   });
 
   test("asserts that the batch at the snapshot's position matches it", () => {
-    expect(refusal(() => follower().beat(3, '0/0', '1/1 2/2 2/3')).code).toBe('INTERNAL');
+    expect(thrownBy(() => follower().beat(3, '0/0', '1/1 2/2 2/3')).code).toBe('INTERNAL');
   });
 });
 
@@ -68,9 +70,9 @@ describe('acceptance 3: prev', () => {
     { what: 'of a lower term at that seq', prev: '0/4', batches: '2/5' },
     { what: 'of another term at the seq of the base', prev: '2/2', batches: '2/3' },
   ])('rejects a prev $what without side effects', ({ prev, batches }) => {
-    const bench = follower();
-    expect(formatReply(bench.beat(2, prev, batches, { committed: '2/5' }))).toBe('no, base 1/2, last 1/4');
-    expect([bench.base, bench.tail, bench.kept]).toEqual(['1/2', '1/3 1/4', '1/3 1/4']);
+    const fixture = follower();
+    expect(formatReply(fixture.beat(2, prev, batches, { committed: '2/5' }))).toBe('no, base 1/2, last 1/4');
+    expect([fixture.base, fixture.tail, fixture.savedTail]).toEqual(['1/2', '1/3 1/4', '1/3 1/4']);
   });
 
   test("accepts the snapshot's revision", () => {
@@ -80,21 +82,21 @@ describe('acceptance 3: prev', () => {
 
 describe('acceptance 4: the batches', () => {
   test('keeps matching batches and those that follow', () => {
-    const bench = follower();
-    expect(formatReply(bench.beat(1, '1/2', '1/3'))).toBe('ok 1/3, base 1/2, last 1/4');
-    expect([bench.tail, bench.kept]).toEqual(['1/3 1/4', '1/3 1/4']);
+    const fixture = follower();
+    expect(formatReply(fixture.beat(1, '1/2', '1/3'))).toBe('ok 1/3, base 1/2, last 1/4');
+    expect([fixture.tail, fixture.savedTail]).toEqual(['1/3 1/4', '1/3 1/4']);
   });
 
   test('truncates the log at a conflict', () => {
-    const bench = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4') });
-    expect(formatReply(bench.beat(2, '1/1', '1/2 2/3'))).toBe('ok 2/3, base 0/0, last 2/3');
-    expect([bench.tail, bench.kept]).toEqual(['1/1 1/2 2/3', '1/1 1/2 2/3']);
+    const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4') });
+    expect(formatReply(fixture.beat(2, '1/1', '1/2 2/3'))).toBe('ok 2/3, base 0/0, last 2/3');
+    expect([fixture.tail, fixture.savedTail]).toEqual(['1/1 1/2 2/3', '1/1 1/2 2/3']);
   });
 
   test('detects conflicts by term, not by content', () => {
-    const bench = new RegistryFixture({ stored: disk(1, [batch('1/1', put('k', 'old', 1))]) });
-    bench.beat(2, '0/0', [batch('2/1', put('k', 'new', 1))], { committed: '2/1' });
-    expect(contents(bench.host)).toEqual({ k: 'new@1' });
+    const fixture = new RegistryFixture({ stored: disk(1, [batch('1/1', put('k', 'old', 1))]) });
+    fixture.beat(2, '0/0', [batch('2/1', put('k', 'new', 1))], { committed: '2/1' });
+    expect(contents(fixture.node)).toEqual({ k: 'new@1' });
   });
 
   test('appends batches beyond the end of the log', () => {
@@ -102,22 +104,22 @@ describe('acceptance 4: the batches', () => {
   });
 
   test('a delayed message truncates nothing', () => {
-    const bench = follower();
-    bench.beat(2, '1/4', '2/5 2/6 2/7');
-    expect(formatReply(bench.beat(2, '1/4', '2/5'))).toBe('ok 2/5, base 1/2, last 2/7');
+    const fixture = follower();
+    fixture.beat(2, '1/4', '2/5 2/6 2/7');
+    expect(formatReply(fixture.beat(2, '1/4', '2/5'))).toBe('ok 2/5, base 1/2, last 2/7');
   });
 
   test('never truncates committed batches', () => {
-    expect(refusal(() => follower().beat(2, '1/1', '2/2')).code).toBe('INTERNAL');
+    expect(thrownBy(() => follower().beat(2, '1/1', '2/2')).code).toBe('INTERNAL');
   });
 
   test('truncated removals do not raise stampFloor', () => {
-    const bench = new RegistryFixture({
+    const fixture = new RegistryFixture({
       stored: disk(1, [batch('1/1', { key: 'k', value: null, timestamp: 40 })]),
     });
-    expect(bench.datums.stampFloor).toBe(40);
-    bench.beat(2, '0/0', '2/1');
-    expect([bench.datums.stampFloor, bench.datums.newest('k')]).toEqual([0, null]);
+    expect(fixture.datums.stampFloor).toBe(40);
+    fixture.beat(2, '0/0', '2/1');
+    expect([fixture.datums.stampFloor, fixture.datums.newest('k')]).toEqual([0, null]);
   });
 });
 
@@ -133,20 +135,20 @@ describe('acceptance 5: match', () => {
 
 describe('acceptance 6: save, apply, reply', () => {
   test('saves the term, truncation and new batches together', () => {
-    const bench = new RegistryFixture({ stored: disk(1, '1/1 1/2') });
-    bench.beat(2, '1/1', '');
-    bench.host.diskStalls = true;
-    bench.beat(2, '1/1', '2/2 2/3');
-    const saves = bench.host.stalled.filter((output) => output.type === 'save');
+    const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2') });
+    fixture.beat(2, '1/1', '');
+    fixture.node.diskStalls = true;
+    fixture.beat(2, '1/1', '2/2 2/3');
+    const saves = fixture.node.stalled.filter((output) => output.type === 'save');
     expect(saves).toHaveLength(1);
     expect(saves[0]).toMatchObject({ data: { cutFrom: 2, append: [{ revision: rev('2/2') }, {}] } });
   });
 
   test('replies only after the save is durable', () => {
-    const bench = new RegistryFixture({ stored: disk(1) });
-    bench.cluster.loses = () => false;
+    const fixture = new RegistryFixture({ stored: disk(1) });
+    fixture.cluster.drops = () => false;
     const answers: unknown[] = [];
-    bench.cluster.start(B, disk(1), { registry: undefined });
+    fixture.cluster.start(B, disk(1), { registry: undefined });
     const data = {
       prev: rev('0/0'),
       batches: [batch('1/1')],
@@ -159,59 +161,59 @@ describe('acceptance 6: save, apply, reply', () => {
       datums: [],
       data,
     };
-    bench.host.diskStalls = true;
-    bench.cluster.ask(B, A, beat, (answer) => answers.push(answer));
-    bench.cluster.run(50);
-    expect([bench.tail, bench.kept, answers]).toEqual(['1/1', '', []]);
-    bench.host.diskStalls = false;
-    bench.cluster.runOutputs(A);
-    bench.cluster.run(50);
-    expect([bench.kept, answers]).toEqual(['1/1', [expect.any(Function)]]);
+    fixture.node.diskStalls = true;
+    fixture.cluster.ask(B, A, beat, (answer) => answers.push(answer));
+    fixture.cluster.run(50);
+    expect([fixture.tail, fixture.savedTail, answers]).toEqual(['1/1', '', []]);
+    fixture.node.diskStalls = false;
+    fixture.cluster.runOutputs(A);
+    fixture.cluster.run(50);
+    expect([fixture.savedTail, answers]).toEqual(['1/1', [expect.any(Function)]]);
   });
 
   test('notifies listeners and the store of a commit only after the save', () => {
-    const bench = new RegistryFixture({ stored: disk(1) });
-    bench.host.diskStalls = true;
-    bench.beat(1, '0/0', [batch('1/1', put('k', 1, 1))], { committed: '1/1' });
-    expect(bench.host.stalled.map(({ type }) => type)).toEqual(['save', 'save', 'fold', 'changes']);
-    expect(bench.host.changes).toEqual([]);
+    const fixture = new RegistryFixture({ stored: disk(1) });
+    fixture.node.diskStalls = true;
+    fixture.beat(1, '0/0', [batch('1/1', put('k', 1, 1))], { committed: '1/1' });
+    expect(fixture.node.stalled.map(({ type }) => type)).toEqual(['save', 'save', 'fold', 'changes']);
+    expect(fixture.node.changes).toEqual([]);
   });
 
   test('skips notifications for empty batches and unchanged commit points', () => {
-    const bench = new RegistryFixture({ stored: disk(1) });
-    bench.host.diskStalls = true;
-    for (let number = 0; number < 2; number++) bench.beat(1, '0/0', '1/1', { committed: '1/1' });
-    const told = bench.host.stalled.filter(({ type }) => type !== 'save');
-    expect(told.map(({ type }) => type)).toEqual(['fold']);
+    const fixture = new RegistryFixture({ stored: disk(1) });
+    fixture.node.diskStalls = true;
+    for (let number = 0; number < 2; number++) fixture.beat(1, '0/0', '1/1', { committed: '1/1' });
+    const seen = fixture.node.stalled.filter(({ type }) => type !== 'save');
+    expect(seen.map(({ type }) => type)).toEqual(['fold']);
   });
 
   test('applies nothing beyond match', () => {
-    const bench = follower();
-    bench.beat(1, '1/2', '1/3', { committed: '1/9' });
-    expect(bench.base).toBe('1/3');
+    const fixture = follower();
+    fixture.beat(1, '1/2', '1/3', { committed: '1/9' });
+    expect(fixture.base).toBe('1/3');
   });
 
   test("applies nothing beyond the leader's commit point", () => {
-    const bench = follower();
-    bench.beat(1, '1/4', '1/5 1/6', { committed: '1/5' });
-    expect([bench.base, bench.tail]).toEqual(['1/5', '1/6']);
+    const fixture = follower();
+    fixture.beat(1, '1/4', '1/5 1/6', { committed: '1/5' });
+    expect([fixture.base, fixture.tail]).toEqual(['1/5', '1/6']);
   });
 
   test('applies nothing from a rejected message', () => {
-    const bench = follower();
-    bench.beat(2, '2/4', '', { committed: '2/4' });
-    expect(bench.base).toBe('1/2');
+    const fixture = follower();
+    fixture.beat(2, '2/4', '', { committed: '2/4' });
+    expect(fixture.base).toBe('1/2');
   });
 
   test('a delayed message does not roll back the commit point', () => {
-    const bench = follower();
-    bench.beat(1, '1/4', '', { committed: '1/4' });
-    expect(formatReply(bench.beat(1, '1/4', '', { committed: '1/2' }))).toBe('ok 1/4, base 1/4, last 1/4');
+    const fixture = follower();
+    fixture.beat(1, '1/4', '', { committed: '1/4' });
+    expect(formatReply(fixture.beat(1, '1/4', '', { committed: '1/2' }))).toBe('ok 1/4, base 1/4, last 1/4');
   });
 
   test('compares commit points by seq, not by term', () => {
-    const bench = new RegistryFixture({ stored: disk(5, '1/1 1/2') });
-    expect(bench.beat(5, '1/2', '', { committed: '5/1' }).base).toEqual(rev('1/1'));
+    const fixture = new RegistryFixture({ stored: disk(5, '1/1 1/2') });
+    expect(fixture.beat(5, '1/2', '', { committed: '5/1' }).base).toEqual(rev('1/1'));
     const other = new RegistryFixture({ stored: disk(5, '4/1 4/2') });
     expect(other.beat(6, '4/2', '6/3', { committed: '4/2' }).base).toEqual(rev('4/2'));
   });
@@ -219,31 +221,31 @@ describe('acceptance 6: save, apply, reply', () => {
 
 describe('a restart', () => {
   test('recovers acknowledged batches that the store had not compacted', () => {
-    const bench = new RegistryFixture({ stored: disk(1) });
-    bench.beat(1, '0/0', [batch('1/1', put('k', 'v', 1)), batch('1/2')], { committed: '1/1' });
-    bench.cluster.restart(A);
-    expect([bench.base, bench.tail, contents(bench.host)]).toEqual(['1/1', '1/2', { k: 'v@1' }]);
+    const fixture = new RegistryFixture({ stored: disk(1) });
+    fixture.beat(1, '0/0', [batch('1/1', put('k', 'v', 1)), batch('1/2')], { committed: '1/1' });
+    fixture.cluster.restart(A);
+    expect([fixture.base, fixture.tail, contents(fixture.node)]).toEqual(['1/1', '1/2', { k: 'v@1' }]);
   });
 
   test.each([
     { written: 0, tail: '' },
     { written: 2, tail: '1/1' },
   ])('recovers all or none of an interrupted save: $written saves done', ({ written, tail }) => {
-    const bench = new RegistryFixture({ stored: disk(1) });
-    bench.host.diskStalls = true;
-    bench.beat(1, '0/0', '1/1');
-    bench.cluster.restart(A, written);
-    expect(bench.tail).toBe(tail);
+    const fixture = new RegistryFixture({ stored: disk(1) });
+    fixture.node.diskStalls = true;
+    fixture.beat(1, '0/0', '1/1');
+    fixture.cluster.restart(A, written);
+    expect(fixture.tail).toBe(tail);
   });
 
   test('resumes replication where it stopped', () => {
-    const bench = new RegistryFixture({ stored: disk(1) });
-    bench.beat(1, '0/0', '1/1 1/2');
-    bench.cluster.restart(A);
-    expect(formatReply(bench.beat(2, '1/2', '2/3', { from: C, committed: '1/2' }))).toBe(
+    const fixture = new RegistryFixture({ stored: disk(1) });
+    fixture.beat(1, '0/0', '1/1 1/2');
+    fixture.cluster.restart(A);
+    expect(formatReply(fixture.beat(2, '1/2', '2/3', { from: C, committed: '1/2' }))).toBe(
       'ok 2/3, base 1/2, last 2/3',
     );
-    bench.cluster.run(L / 2);
-    expect(bench.tail).toBe('2/3');
+    fixture.cluster.run(L / 2);
+    expect(fixture.tail).toBe('2/3');
   });
 });

@@ -40,7 +40,7 @@ export class Chaos {
   /** The first snapshot seen at each revision. The next map records the first term seen at each seq. */
   readonly #bases = new Map<string, string>();
   readonly #terms = new Map<number, number>();
-  readonly #told = new WeakMap<CoreNode, number>();
+  readonly #checkedSeq = new WeakMap<CoreNode, number>();
   readonly #seen = new Set<string>();
   readonly #refused = new Set<string>();
   /** The newest acknowledged change of each key. */
@@ -60,18 +60,18 @@ export class Chaos {
   /** Injects faults for `ms`, then heals the cluster and waits for it to converge. */
   run(ms: number): void {
     for (const end = this.cluster.now + ms; this.cluster.now < end; ) {
-      this.#happen();
+      this.#randomStep();
       this.cluster.run(1 + Math.floor(this.#random() * 40));
     }
     this.#lossy = 0;
     this.cluster.heal();
-    for (const ip of this.cluster.ips) this.#mend(ip);
+    for (const ip of this.cluster.ips) this.#repair(ip);
     this.cluster.run(8 * L);
   }
 
   /** The distinct data sets across all nodes; exactly one after convergence. */
   get ends(): ReadonlySet<string> {
-    return new Set([...this.cluster.hosts.values()].map((host) => textOf(baseOf(host))));
+    return new Set([...this.cluster.nodes.values()].map((node) => textOf(baseOf(node))));
   }
 
   /** How often each outcome occurred. */
@@ -96,58 +96,58 @@ export class Chaos {
     return list[Math.floor(this.#random() * list.length)] as T;
   }
 
-  #happen(): void {
+  #randomStep(): void {
     const chance = this.#random() * 100;
     const ip = this.#pick([...this.cluster.ips, ...this.cluster.leaders, ...this.cluster.leaders]);
-    const host = this.cluster.hosts.get(ip);
+    const node = this.cluster.nodes.get(ip);
     if (chance < 4) this.cluster.heal();
     else if (chance < 6) this.cluster.isolate(ip);
     else if (chance < 8) this.cluster.cut(ip, this.#pick(this.cluster.ips));
     else if (chance < 9) this.#lossy = this.#random() < 0.7 ? 0 : 0.2;
-    else if (host === undefined) this.#mend(ip);
-    else if (chance < 11) this.#kill(host);
-    else if (chance < 15) host.diskStalls = true;
-    else if (chance < 30) this.#mend(ip);
-    else if (chance < 31) this.#resign(host);
-    else if (chance < 75) this.#write(host);
-    else this.#read(host);
+    else if (node === undefined) this.#repair(ip);
+    else if (chance < 11) this.#kill(node);
+    else if (chance < 15) node.diskStalls = true;
+    else if (chance < 30) this.#repair(ip);
+    else if (chance < 31) this.#resign(node);
+    else if (chance < 75) this.#write(node);
+    else this.#read(node);
   }
 
   #disks = new Map<string, ReturnType<CoreCluster['kill']>>();
 
-  #kill(host: CoreNode): void {
-    const saves = host.stalled.filter(({ type }) => type === 'save').length;
-    this.#disks.set(host.ip, this.cluster.kill(host.ip, Math.floor(this.#random() * (saves + 1))));
+  #kill(node: CoreNode): void {
+    const saves = node.stalled.filter(({ type }) => type === 'save').length;
+    this.#disks.set(node.ip, this.cluster.kill(node.ip, Math.floor(this.#random() * (saves + 1))));
   }
 
-  #mend(ip: string): void {
-    const host = this.cluster.hosts.get(ip) ?? this.cluster.start(ip, this.#disks.get(ip) ?? null);
-    host.diskStalls = false;
+  #repair(ip: string): void {
+    const node = this.cluster.nodes.get(ip) ?? this.cluster.start(ip, this.#disks.get(ip) ?? null);
+    node.diskStalls = false;
     this.cluster.runOutputs(ip);
   }
 
-  #resign(host: CoreNode): void {
-    if (!host.core.isLeader(this.cluster.now)) return;
-    host.core.resign(this.cluster.now);
-    this.cluster.runOutputs(host.ip);
+  #resign(node: CoreNode): void {
+    if (!node.core.isLeader(this.cluster.now)) return;
+    node.core.resign(this.cluster.now);
+    this.cluster.runOutputs(node.ip);
   }
 
-  #write(host: CoreNode): void {
+  #write(node: CoreNode): void {
     const key = this.#pick(KEYS);
-    const stamp = host.core.datums?.get(key)?.timestamp ?? 0;
+    const stamp = node.core.datums?.get(key)?.timestamp ?? 0;
     const condition = this.#random() < 0.3 ? { ifTimestamp: stamp } : {};
     this.#number++;
     const value = this.#random() < 0.2 ? null : JSON.stringify(`v${this.#number}`);
     const type = value === null ? 'remove' : 'publish';
-    const operation = this.#begin({ type, key, ...(value === null ? {} : { value }), ...condition }, host);
+    const operation = this.#begin({ type, key, ...(value === null ? {} : { value }), ...condition }, node);
     const done = (result: Result): void => this.#written(operation, result);
-    const { leader } = host.core.peers;
-    if (host.self.state === 'LEADER') this.cluster.write(host.ip, { key, value, ...condition }, done);
-    else if (leader === null || leader.ip === host.ip) this.#end(operation, 'FAILED');
+    const { leader } = node.core.peers;
+    if (node.self.state === 'LEADER') this.cluster.write(node.ip, { key, value, ...condition }, done);
+    else if (leader === null || leader.ip === node.ip) this.#end(operation, 'FAILED');
     else {
       const writes = [{ number: this.#number, key, value, ...condition }];
       this.cluster.ask(
-        host.ip,
+        node.ip,
         leader.ip,
         { type: 'writes', process: 1, term: leader.term, writes },
         (answer) => {
@@ -168,10 +168,10 @@ export class Chaos {
       this.#end(operation, 'FAILED');
   }
 
-  #read(host: CoreNode): void {
-    if (host.self.state !== 'LEADER') return;
-    const operation = this.#begin({ type: 'read', key: this.#pick(KEYS) }, host);
-    this.cluster.read(host.ip, operation.key, (result) => {
+  #read(node: CoreNode): void {
+    if (node.self.state !== 'LEADER') return;
+    const operation = this.#begin({ type: 'read', key: this.#pick(KEYS) }, node);
+    this.cluster.read(node.ip, operation.key, (result) => {
       if (result instanceof RaftError || !('datum' in result)) this.#end(operation, 'FAILED');
       else {
         const { datum } = result;
@@ -180,8 +180,8 @@ export class Chaos {
     });
   }
 
-  #begin(what: Pick<Operation, 'type' | 'key' | 'value' | 'ifTimestamp'>, host: CoreNode): Operation {
-    const operation: Operation = { ...what, client: host.ip, call: ++this.#moment, return: null };
+  #begin(what: Pick<Operation, 'type' | 'key' | 'value' | 'ifTimestamp'>, node: CoreNode): Operation {
+    const operation: Operation = { ...what, client: node.ip, call: ++this.#moment, return: null };
     this.operations.push(operation);
     return operation;
   }
@@ -194,14 +194,14 @@ export class Chaos {
   }
 
   #check(): void {
-    for (const host of this.cluster.hosts.values()) {
-      const seq = host.core.datums?.base.seq ?? 0;
-      const before = this.#told.get(host);
+    for (const node of this.cluster.nodes.values()) {
+      const seq = node.core.datums?.base.seq ?? 0;
+      const before = this.#checkedSeq.get(node);
       if (before === seq) continue;
-      if (before !== undefined && before > seq) throw new Error(`the base of ${host.ip} went back to ${seq}`);
-      this.#told.set(host, seq);
-      this.#checkBase(host.ip, baseOf(host));
-      if (host.diskData !== null) this.#checkBase(`the disk of ${host.ip}`, host.diskData.copy().base);
+      if (before !== undefined && before > seq) throw new Error(`the base of ${node.ip} went back to ${seq}`);
+      this.#checkedSeq.set(node, seq);
+      this.#checkBase(node.ip, baseOf(node));
+      if (node.diskData !== null) this.#checkBase(`the disk of ${node.ip}`, node.diskData.copy().base);
     }
   }
 
@@ -223,9 +223,9 @@ export class Chaos {
   }
 }
 
-function baseOf(host: CoreNode): Base {
-  if (host.core.datums === null) throw new Error(`${host.ip} keeps no data`);
-  return host.core.datums.view();
+function baseOf(node: CoreNode): Base {
+  if (node.core.datums === null) throw new Error(`${node.ip} keeps no data`);
+  return node.core.datums.view();
 }
 
 function textOf({ revision, stampFloor, datums }: Base): string {

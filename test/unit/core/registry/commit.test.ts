@@ -17,20 +17,20 @@ const FIVE = [A, B, C, D, E];
 
 describe('commit', () => {
   test('needs a quorum, including the leader', () => {
-    const bench = new RegistryFixture({ members: FIVE });
-    bench.lead();
-    bench.ack(B, '2/1');
-    expect(bench.base).toBe('0/0');
-    bench.ack(C, '2/1');
-    expect(bench.base).toBe('2/1');
+    const fixture = new RegistryFixture({ members: FIVE });
+    fixture.lead();
+    fixture.ack(B, '2/1');
+    expect(fixture.base).toBe('0/0');
+    fixture.ack(C, '2/1');
+    expect(fixture.base).toBe('2/1');
   });
 
   test('counts a duplicate acknowledgement once', () => {
-    const bench = new RegistryFixture({ members: FIVE });
-    bench.lead();
-    bench.ack(B, '2/1');
-    bench.ack(B, '2/1');
-    expect(bench.base).toBe('0/0');
+    const fixture = new RegistryFixture({ members: FIVE });
+    fixture.lead();
+    fixture.ack(B, '2/1');
+    fixture.ack(B, '2/1');
+    expect(fixture.base).toBe('0/0');
   });
 
   test('an observer does not count', () => {
@@ -42,103 +42,103 @@ describe('commit', () => {
     for (const ip of [A, B, C]) if (ip !== first) cluster.cut(first, ip);
     const id = cluster.write(first, { key: 'k', value: '1' });
     cluster.run(H);
-    expect([D, E].map((ip) => tailOf(cluster.host(ip)))).toEqual(['1/2', '1/2']);
-    expect(cluster.host(first).answers.has(id)).toBe(false);
+    expect([D, E].map((ip) => tailOf(cluster.node(ip)))).toEqual(['1/2', '1/2']);
+    expect(cluster.node(first).answers.has(id)).toBe(false);
   });
 
   test("never commits an older term's batch by counting replicas", () => {
-    const bench = new RegistryFixture({ members: FIVE, stored: disk(1, '1/1 1/2') });
-    bench.lead();
-    for (const ip of [B, C, D, E]) bench.ack(ip, '1/2');
-    expect(bench.base).toBe('0/0');
+    const fixture = new RegistryFixture({ members: FIVE, stored: disk(1, '1/1 1/2') });
+    fixture.lead();
+    for (const ip of [B, C, D, E]) fixture.ack(ip, '1/2');
+    expect(fixture.base).toBe('0/0');
   });
 
   test('committing a batch from the current term commits all earlier ones', () => {
-    const bench = new RegistryFixture({ stored: disk(1, [batch('1/1', put('k', 'v', 1))]) });
-    bench.lead();
-    bench.ack(B, '2/2');
-    expect([bench.base, contents(bench.host)]).toEqual(['2/2', { k: 'v@1' }]);
+    const fixture = new RegistryFixture({ stored: disk(1, [batch('1/1', put('k', 'v', 1))]) });
+    fixture.lead();
+    fixture.ack(B, '2/2');
+    expect([fixture.base, contents(fixture.node)]).toEqual(['2/2', { k: 'v@1' }]);
   });
 
   test('only a new commit brings the next heartbeat forward, to a tenth of the interval', () => {
-    const bench = new RegistryFixture();
-    bench.lead();
-    const due = bench.host.core.nextDeadline();
-    bench.cluster.run(H / 2);
-    bench.ack(B, '2/1');
-    expect(bench.host.core.nextDeadline()).toBe(bench.cluster.now + H / 10);
-    bench.cluster.run(H / 10);
-    const steady = bench.host.core.nextDeadline();
-    bench.ack(C, '2/1');
-    expect(bench.host.core.nextDeadline()).toBe(steady);
+    const fixture = new RegistryFixture();
+    fixture.lead();
+    const due = fixture.node.core.nextDeadline();
+    fixture.cluster.run(H / 2);
+    fixture.ack(B, '2/1');
+    expect(fixture.node.core.nextDeadline()).toBe(fixture.cluster.now + H / 10);
+    fixture.cluster.run(H / 10);
+    const steady = fixture.node.core.nextDeadline();
+    fixture.ack(C, '2/1');
+    expect(fixture.node.core.nextDeadline()).toBe(steady);
     expect(steady).toBeGreaterThan(due);
   });
 
   test('the leader counts itself only for what it has saved', () => {
-    const bench = new RegistryFixture();
-    bench.lead();
-    bench.ack(B, '2/1');
-    bench.host.diskStalls = true;
-    const [id] = bench.write({ key: 'k', value: '1' });
-    bench.ack(B, '2/2');
-    expect([bench.base, bench.told(id)]).toEqual(['2/1', 'open']);
-    bench.host.diskStalls = false;
-    bench.cluster.runOutputs(A);
-    expect([bench.base, bench.told(id)]).toEqual(['2/2', 'ok 1']);
+    const fixture = new RegistryFixture();
+    fixture.lead();
+    fixture.ack(B, '2/1');
+    fixture.node.diskStalls = true;
+    const [id] = fixture.write({ key: 'k', value: '1' });
+    fixture.ack(B, '2/2');
+    expect([fixture.base, fixture.outcome(id)]).toEqual(['2/1', 'open']);
+    fixture.node.diskStalls = false;
+    fixture.cluster.runOutputs(A);
+    expect([fixture.base, fixture.outcome(id)]).toEqual(['2/2', 'ok 1']);
   });
 
   test("a quorum of followers commits without waiting for the leader's disk", () => {
-    const bench = new RegistryFixture();
-    bench.lead();
-    bench.host.diskStalls = true;
-    bench.write({ key: 'k', value: '1' });
-    bench.ack(B, '2/2');
-    bench.ack(C, '2/2');
-    expect(bench.base).toBe('2/2');
+    const fixture = new RegistryFixture();
+    fixture.lead();
+    fixture.node.diskStalls = true;
+    fixture.write({ key: 'k', value: '1' });
+    fixture.ack(B, '2/2');
+    fixture.ack(C, '2/2');
+    expect(fixture.base).toBe('2/2');
   });
 
   test('saves from before a truncation do not count for new batches', () => {
-    const bench = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4 1/5 1/6 1/7 1/8 1/9') });
-    bench.beat(2, '0/0', '', { catchUp: '2/4' });
-    bench.give(() =>
-      bench.host.core.receivedKeys(
+    const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4 1/5 1/6 1/7 1/8 1/9') });
+    fixture.beat(2, '0/0', '', { catchUp: '2/4' });
+    fixture.input(() =>
+      fixture.node.core.receivedKeys(
         B,
         0,
         { at: rev('2/4'), stampFloor: 0, keys: [], total: 0 },
-        bench.cluster.now,
+        fixture.cluster.now,
       ),
     );
-    expect([bench.base, bench.last]).toEqual(['2/4', '2/4']);
-    bench.cluster.run(L);
-    bench.host.core.peers.on('stateChange', ({ to }) => {
-      bench.host.diskStalls = to === 'LEADER';
+    expect([fixture.base, fixture.last]).toEqual(['2/4', '2/4']);
+    fixture.cluster.run(L);
+    fixture.node.core.peers.on('stateChange', ({ to }) => {
+      fixture.node.diskStalls = to === 'LEADER';
     });
-    bench.elect();
-    bench.ack(B, '3/5');
-    expect([bench.base, bench.last]).toEqual(['2/4', '3/5']);
-    bench.host.diskStalls = false;
-    bench.cluster.runOutputs(A);
-    expect(bench.base).toBe('3/5');
+    fixture.elect();
+    fixture.ack(B, '3/5');
+    expect([fixture.base, fixture.last]).toEqual(['2/4', '3/5']);
+    fixture.node.diskStalls = false;
+    fixture.cluster.runOutputs(A);
+    expect(fixture.base).toBe('3/5');
   });
 
   test('notifies listeners on commit, before replying to callers', () => {
-    const bench = new RegistryFixture();
-    bench.lead();
-    const [id] = bench.write({ key: 'k', value: '"v"' });
-    expect([bench.host.changes, contents(bench.host), bench.told(id)]).toEqual([[], {}, 'open']);
-    bench.give(() => bench.ack(B, '2/2'));
-    expect(bench.host.changes.map(({ key, revision }) => `${key} ${show(revision)}`)).toEqual(['k 2/2']);
-    expect(bench.told(id)).toBe('ok 1');
+    const fixture = new RegistryFixture();
+    fixture.lead();
+    const [id] = fixture.write({ key: 'k', value: '"v"' });
+    expect([fixture.node.changes, contents(fixture.node), fixture.outcome(id)]).toEqual([[], {}, 'open']);
+    fixture.input(() => fixture.ack(B, '2/2'));
+    expect(fixture.node.changes.map(({ key, revision }) => `${key} ${show(revision)}`)).toEqual(['k 2/2']);
+    expect(fixture.outcome(id)).toBe('ok 1');
   });
 
   test('a single-node cluster commits what it has saved', () => {
-    const bench = new RegistryFixture({ members: [A] });
-    bench.host.diskStalls = true;
-    const [id] = bench.write({ key: 'k', value: '1' });
-    expect(bench.told(id)).toBe('open');
-    bench.host.diskStalls = false;
-    bench.cluster.runOutputs(A);
-    expect([bench.told(id), contents(bench.host)]).toEqual(['ok 1', { k: '1@1' }]);
+    const fixture = new RegistryFixture({ members: [A] });
+    fixture.node.diskStalls = true;
+    const [id] = fixture.write({ key: 'k', value: '1' });
+    expect(fixture.outcome(id)).toBe('open');
+    fixture.node.diskStalls = false;
+    fixture.cluster.runOutputs(A);
+    expect([fixture.outcome(id), contents(fixture.node)]).toEqual(['ok 1', { k: '1@1' }]);
   });
 });
 
@@ -146,23 +146,23 @@ describe('a full log', () => {
   const value = JSON.stringify('x'.repeat(300));
 
   test('rejects writes with BUSY before saving, until there is room', () => {
-    const bench = new RegistryFixture({ registry: SMALL });
-    bench.lead();
-    const ids = Array.from({ length: 12 }, (_, at) => bench.write({ key: `k${at}`, value })[0]);
-    const outcomes = ids.map((id) => bench.told(id));
+    const fixture = new RegistryFixture({ registry: SMALL });
+    fixture.lead();
+    const ids = Array.from({ length: 12 }, (_, at) => fixture.write({ key: `k${at}`, value })[0]);
+    const outcomes = ids.map((id) => fixture.outcome(id));
     expect(new Set(outcomes)).toEqual(new Set(['open', 'BUSY']));
-    expect(bench.datums.last.seq - 1).toBe(outcomes.filter((outcome) => outcome === 'open').length);
-    bench.ack(B, bench.last);
-    const [id] = bench.write({ key: 'k', value: '1' });
-    expect(bench.told(id)).toBe('open');
+    expect(fixture.datums.last.seq - 1).toBe(outcomes.filter((outcome) => outcome === 'open').length);
+    fixture.ack(B, fixture.last);
+    const [id] = fixture.write({ key: 'k', value: '1' });
+    expect(fixture.outcome(id)).toBe('open');
   });
 
   test('also limits writes submitted together', () => {
-    const bench = new RegistryFixture({ registry: SMALL });
-    bench.lead();
-    const ids = bench.write(...Array.from({ length: 50 }, (_, at) => ({ key: `k${at}`, value })));
-    expect(ids.filter((id) => bench.told(id) === 'BUSY').length).toBeGreaterThan(40);
-    expect(bench.datums.tailSize).toBeLessThan(2 * SMALL.maxTailSize);
+    const fixture = new RegistryFixture({ registry: SMALL });
+    fixture.lead();
+    const ids = fixture.write(...Array.from({ length: 50 }, (_, at) => ({ key: `k${at}`, value })));
+    expect(ids.filter((id) => fixture.outcome(id) === 'BUSY').length).toBeGreaterThan(40);
+    expect(fixture.datums.tailSize).toBeLessThan(2 * SMALL.maxTailSize);
   });
 });
 
@@ -171,7 +171,7 @@ describe('five peers', () => {
     // Figure 8 of the Raft paper: S1 leads term 2, S5 term 3, S1 term 4, and finally S5 wins again.
     const data = (term: number, tail: string) => disk(term, tail);
     const cluster = new CoreCluster(FIVE, { registry: LIMITS }, data(3, '1/1'));
-    cluster.loses = () => true;
+    cluster.drops = () => true;
     const restart = (ip: string, term: number, tail: string): void => {
       cluster.kill(ip);
       cluster.start(ip, data(term, tail), ip === A || ip === E ? {} : { random: () => 0.9 });
@@ -179,22 +179,22 @@ describe('five peers', () => {
     for (const ip of [A, B]) restart(ip, 3, '1/1 2/2');
     restart(E, 3, '1/1 3/2');
     // A wins term 4 with B, C and D, and its old batch 2/2 reaches C: a quorum of A, B and C holds it.
-    cluster.loses = (from, to) => [from, to].includes(E);
+    cluster.drops = (from, to) => [from, to].includes(E);
     cluster.delays = (_from, _to, request) =>
       request.type === 'beat' && request.data?.batches.some(({ revision }) => revision.term === 4) === true
         ? []
         : [1];
     cluster.runUntil(
-      () => cluster.host(A).self.state === 'LEADER' || cluster.host(B).self.state === 'LEADER',
+      () => cluster.node(A).self.state === 'LEADER' || cluster.node(B).self.state === 'LEADER',
     );
-    const first = [A, B].find((ip) => cluster.host(ip).self.state === 'LEADER') as string;
+    const first = [A, B].find((ip) => cluster.node(ip).self.state === 'LEADER') as string;
     const old = {
       prev: rev('1/1'),
       batches: [batch('2/2')],
       committed: rev('0/0'),
       membersRevision: rev('0/0'),
     };
-    const { self } = cluster.host(first);
+    const { self } = cluster.node(first);
     for (const ip of [A, B, C]) {
       if (ip === first) continue;
       const beat = { peer: self.snapshot(), datums: [], leaderTimeoutMs: L, sentAt: cluster.now, data: old };
@@ -203,12 +203,12 @@ describe('five peers', () => {
       cluster.core(first).receivedBeatReply(ip, reply, cluster.now);
       cluster.runOutputs(first);
     }
-    expect([A, B, C].map((ip) => tailOf(cluster.host(ip)).startsWith('1/1 2/2'))).toEqual([true, true, true]);
+    expect([A, B, C].map((ip) => tailOf(cluster.node(ip)).startsWith('1/1 2/2'))).toEqual([true, true, true]);
     expect(show(cluster.core(first).datums?.base ?? rev('9/9'))).toBe('0/0');
     // A and B die. E, whose last batch is from term 3, wins with C and D and safely overwrites 2/2.
     cluster.kill(A);
     cluster.kill(B);
-    cluster.loses = () => false;
+    cluster.drops = () => false;
     cluster.delays = () => [1];
     cluster.run(6 * L);
     expect(cluster.leaders).toHaveLength(1);

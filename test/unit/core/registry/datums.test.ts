@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { accept } from '../../../../src/core/registry/acceptance.js';
 import { type Datums, sizeOf } from '../../../../src/core/registry/datums.js';
 import { MEMBERS_KEY } from '../../../../src/core/registry/members.js';
-import { refusal } from '../../../support/core/helpers.js';
+import { thrownBy } from '../../../support/core/helpers.js';
 import { batch, drop, empties, holding, put, rev, seqs, show } from '../../../support/core/registry.js';
 
 function tailOf(datums: Datums): string {
@@ -58,8 +58,8 @@ describe('batches', () => {
   });
 
   test('must be consecutive', () => {
-    expect(refusal(() => holding('1/1').append(batch('1/3'))).code).toBe('INTERNAL');
-    expect(refusal(() => holding('1/1').append(batch('1/1'))).code).toBe('INTERNAL');
+    expect(thrownBy(() => holding('1/1').append(batch('1/3'))).code).toBe('INTERNAL');
+    expect(thrownBy(() => holding('1/1').append(batch('1/1'))).code).toBe('INTERNAL');
   });
 
   test('fill a message exactly up to its size limit', () => {
@@ -123,7 +123,7 @@ describe('truncation', () => {
   test.each([1, 2])('from seq %i fails an assertion when seq 2 is committed', (seq) => {
     const datums = holding('1/1 1/2 1/3');
     datums.fold(2);
-    expect(refusal(() => datums.cut(seq)).code).toBe('INTERNAL');
+    expect(thrownBy(() => datums.cut(seq)).code).toBe('INTERNAL');
     expect(tailOf(datums)).toBe('1/3');
   });
 
@@ -153,7 +153,7 @@ describe('applying batches', () => {
   });
 
   test('asserts that they are in the log', () => {
-    expect(refusal(() => holding('1/1').fold(2)).code).toBe('INTERNAL');
+    expect(thrownBy(() => holding('1/1').fold(2)).code).toBe('INTERNAL');
   });
 
   test('empties the tail once all are applied', () => {
@@ -170,7 +170,7 @@ describe('installing a snapshot', () => {
     const datums = holding('1/1 1/2');
     datums.fold(2);
     const base = { revision: rev(revision), stampFloor: 0, datums: new Map() };
-    expect(refusal(() => datums.replace(base)).code).toBe('INTERNAL');
+    expect(thrownBy(() => datums.replace(base)).code).toBe('INTERNAL');
   });
 
   test('resets the history', () => {

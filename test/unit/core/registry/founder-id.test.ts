@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { SoleFounder } from '../../../../src/core/joining/sole-founder.js';
 import type { StoredMember } from '../../../../src/core/registry/members.js';
 import { A, B, C } from '../../../support/core/cluster.js';
-import { beat, refusal } from '../../../support/core/helpers.js';
+import { beat, thrownBy } from '../../../support/core/helpers.js';
 import { disk, holding, RegistryFixture, rev } from '../../../support/core/registry.js';
 
 const voter = (ip: string, founder?: number): StoredMember => ({
@@ -64,21 +64,21 @@ test("yielding marks only the founder's entry", () => {
 
 test('a learner that replays a list in which it is the only voter keeps following its leader', () => {
   const log = listing([voter(A, 7)]).datums.after(0, Infinity);
-  const bench = new RegistryFixture({ stored: { ...disk(1, log), learner: 5 } as ReturnType<typeof disk> });
+  const fixture = new RegistryFixture({ stored: { ...disk(1, log), learner: 5 } as ReturnType<typeof disk> });
   const data = { prev: rev('1/1'), batches: [], committed: rev('1/1'), membersRevision: rev('1/9') };
   // The leader's founder id was lost in a change that an older version made.
   const heartbeat = beat(B, 1, { data, founder: { ip: A, id: 0 } });
-  expect(bench.host.core.receivedBeat(heartbeat, bench.cluster.now).data?.ok).toBe(true);
+  expect(fixture.node.core.receivedBeat(heartbeat, fixture.cluster.now).data?.ok).toBe(true);
 });
 
 test('a member says why it rejects the leader of a second cluster', () => {
-  const bench = new RegistryFixture({
+  const fixture = new RegistryFixture({
     stored: disk(1, listing([voter(B, 7), voter(A)]).datums.after(0, Infinity)),
   });
   const heartbeat = beat(B, 9, { founder: { ip: B, id: 8 } });
-  expect(refusal(() => bench.host.core.receivedBeat(heartbeat, bench.cluster.now))).toMatchObject({
+  expect(thrownBy(() => fixture.node.core.receivedBeat(heartbeat, fixture.cluster.now))).toMatchObject({
     code: 'UNKNOWN_PEER',
     message: expect.stringContaining('another cluster'),
   });
-  expect(bench.host.self.term).toBe(1);
+  expect(fixture.node.self.term).toBe(1);
 });

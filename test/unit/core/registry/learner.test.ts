@@ -2,7 +2,7 @@ import { RaftCore, RaftPeerSet, Registry, type StoredState } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { encodeMembers, MEMBERS_KEY, type StoredMember } from '../../../../src/core/registry/members.js';
 import { A, B, C, L, peer, TIMING } from '../../../support/core/cluster.js';
-import { beat, candidate, leaderOf, refusal } from '../../../support/core/helpers.js';
+import { beat, candidate, leaderOf, thrownBy } from '../../../support/core/helpers.js';
 import { put, rev } from '../../../support/core/registry.js';
 
 const voter = (ip: string): StoredMember => ({ ip, priority: 1, observer: false });
@@ -51,15 +51,15 @@ const saved = (core: RaftCore): readonly StoredState[] =>
 describe('a peer whose store is empty, in a cluster that holds data', () => {
   test('queries the sender of a heartbeat, which may be its only live peer', () => {
     const core = start();
-    expect(refusal(() => core.receivedBeat(beat(C, 7, { data: data() }), 5)).code).toBe('REJOINING');
+    expect(thrownBy(() => core.receivedBeat(beat(C, 7, { data: data() }), 5)).code).toBe('REJOINING');
     expect(core.takeOutputs()).toEqual([{ type: 'fetchPeer', from: C, id: ID }]);
-    expect(refusal(() => core.receivedBeat(beat(C, 7), 6)).code).toBe('REJOINING');
+    expect(thrownBy(() => core.receivedBeat(beat(C, 7), 6)).code).toBe('REJOINING');
     expect(core.takeOutputs()).toEqual([]);
   });
 
   test('sends no queries during the start-up wait if it has no registry', () => {
     const core = start(null, false);
-    expect(refusal(() => core.receivedBeat(beat(C, 7, { data: data() }), 5)).code).toBe('REJOINING');
+    expect(thrownBy(() => core.receivedBeat(beat(C, 7, { data: data() }), 5)).code).toBe('REJOINING');
     expect(core.takeOutputs()).toEqual([]);
   });
 
@@ -149,7 +149,7 @@ describe('a learner', () => {
     core.takeOutputs();
     for (let at = 3 * L; at < 20 * L; at += L / 2) core.tick(at);
     expect(core.takeOutputs()).toEqual([]);
-    expect(refusal(() => core.receivedTransfer({ peer: leaderOf(B, 7) }, 20 * L)).code).toBe(
+    expect(thrownBy(() => core.receivedTransfer({ peer: leaderOf(B, 7) }, 20 * L)).code).toBe(
       'REFUSED_TRANSFER',
     );
   });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { sizeOf } from '../../../../src/core/registry/datums.js';
 import { PinnedBase } from '../../../../src/core/registry/pinned-base.js';
-import { refusal } from '../../../support/core/helpers.js';
+import { thrownBy } from '../../../support/core/helpers.js';
 import { batch, empties, holding, put, rev } from '../../../support/core/registry.js';
 
 describe('a pinned snapshot', () => {
@@ -55,7 +55,7 @@ describe('a pinned snapshot', () => {
     base.drop();
     datums.fold(2);
     expect(base.keys(undefined, 0, 0).at).toEqual(rev('1/2'));
-    expect(refusal(() => base.keys(at, 0, 0)).code).toBe('GONE');
+    expect(thrownBy(() => base.keys(at, 0, 0)).code).toBe('GONE');
   });
 
   test('limits key pages to the reply size', () => {

@@ -72,36 +72,36 @@ describe('replication progress', () => {
   });
 
   test('retransmits only after a round trip, a failure or a rejection', () => {
-    const host = leader();
-    expect(sent(host, ['b'], false, 0)).toEqual(['b 1/4: 5']);
-    expect(sent(host, ['b'], false, 99)).toEqual([]);
-    expect(sent(host, ['b'], true, 99)).toEqual(['b 0/0: ']);
-    expect(sent(host, ['b'], false, 100)).toEqual(['b 1/4: 5']);
-    host.replication.failed('b');
-    expect(sent(host, ['b'], false, 101)).toEqual(['b 1/4: 5']);
-    host.replication.answered('b', answer('0/0', { ok: false, last: rev('1/3') }), false);
-    expect(sent(host, ['b'], false, 102)).toEqual(['b 1/3: 4,5']);
+    const sender = leader();
+    expect(sent(sender, ['b'], false, 0)).toEqual(['b 1/4: 5']);
+    expect(sent(sender, ['b'], false, 99)).toEqual([]);
+    expect(sent(sender, ['b'], true, 99)).toEqual(['b 0/0: ']);
+    expect(sent(sender, ['b'], false, 100)).toEqual(['b 1/4: 5']);
+    sender.replication.failed('b');
+    expect(sent(sender, ['b'], false, 101)).toEqual(['b 1/4: 5']);
+    sender.replication.answered('b', answer('0/0', { ok: false, last: rev('1/3') }), false);
+    expect(sent(sender, ['b'], false, 102)).toEqual(['b 1/3: 4,5']);
   });
 
   test('a reply without progress leaves batches in flight', () => {
-    const host = leader();
-    host.replication.answered('b', answer('1/4'), false);
-    expect(sent(host, ['b'], false, 0)).toEqual(['b 1/4: 5']);
-    host.replication.answered('b', answer('1/4'), false);
-    host.replication.answered('b', answer('1/3'), false);
-    expect(sent(host, ['b'], false, 1)).toEqual([]);
-    host.datums.append(batch('1/6'));
-    host.replication.answered('b', answer('1/5'), false);
-    expect(sent(host, ['b'], false, 2)).toEqual(['b 1/5: 6']);
+    const sender = leader();
+    sender.replication.answered('b', answer('1/4'), false);
+    expect(sent(sender, ['b'], false, 0)).toEqual(['b 1/4: 5']);
+    sender.replication.answered('b', answer('1/4'), false);
+    sender.replication.answered('b', answer('1/3'), false);
+    expect(sent(sender, ['b'], false, 1)).toEqual([]);
+    sender.datums.append(batch('1/6'));
+    sender.replication.answered('b', answer('1/5'), false);
+    expect(sent(sender, ['b'], false, 2)).toEqual(['b 1/5: 6']);
   });
 
   test('followers at the same position share a message, and those behind the history get only heartbeats', () => {
-    const host = leader(1);
-    host.replication.answered('b', answer('1/4'), false);
-    host.replication.answered('c', answer('1/4'), false);
-    host.replication.answered('d', answer('0/0', { ok: false }), false);
-    expect(sent(host, ['b', 'c', 'd'], false, 0)).toEqual(['b,c 1/4: 5']);
-    const [, behind] = host.replication.messages(['b', 'd'], true, 0);
+    const sender = leader(1);
+    sender.replication.answered('b', answer('1/4'), false);
+    sender.replication.answered('c', answer('1/4'), false);
+    sender.replication.answered('d', answer('0/0', { ok: false }), false);
+    expect(sent(sender, ['b', 'c', 'd'], false, 0)).toEqual(['b,c 1/4: 5']);
+    const [, behind] = sender.replication.messages(['b', 'd'], true, 0);
     expect([behind?.to, behind?.data.catchUp]).toEqual([['d'], rev('1/3')]);
   });
 });

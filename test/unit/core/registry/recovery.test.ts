@@ -19,13 +19,13 @@ const NOW = 1_800_000_000_000;
 function write(cluster: CoreCluster, key: string, value: string | null): void {
   const [leader = ''] = cluster.leaders;
   const id = cluster.write(leader, { key, value: value === null ? null : JSON.stringify(value) });
-  cluster.runUntil(() => cluster.host(leader).answers.has(id));
-  expect(formatResult(cluster.host(leader).answers.get(id))).toMatch(/^ok/);
+  cluster.runUntil(() => cluster.node(leader).answers.has(id));
+  expect(formatResult(cluster.node(leader).answers.get(id))).toMatch(/^ok/);
 }
 
 function change(cluster: CoreCluster, what: MemberChange): string {
   const [leader = ''] = cluster.leaders;
-  const { core, answers, self } = cluster.host(leader);
+  const { core, answers, self } = cluster.node(leader);
   core.changeMembers({ id: -1, change: what, term: self.term }, cluster.now);
   cluster.runOutputs(leader);
   cluster.runUntil(() => answers.has(-1));
@@ -63,7 +63,7 @@ describe('the survivor of a quorum loss', () => {
     for (let start = 0; start < 3; start++) {
       cluster.restart(A);
       cluster.run(20 * L);
-      expect([cluster.leaders, cluster.host(A).self.term]).toEqual([[], 1]);
+      expect([cluster.leaders, cluster.node(A).self.term]).toEqual([[], 1]);
     }
   });
 
@@ -72,24 +72,24 @@ describe('the survivor of a quorum loss', () => {
     cluster.start(A, recovered(A, cluster.kill(A)));
     cluster.elect();
     write(cluster, 'more', 'written');
-    const { k, more } = contents(cluster.host(A));
+    const { k, more } = contents(cluster.node(A));
     expect([k, more]).toEqual([
       expect.stringMatching(/^kept@/),
-      `written@${datumsOf(cluster.host(A)).stampFloor + 1}`,
+      `written@${datumsOf(cluster.node(A)).stampFloor + 1}`,
     ]);
-    expect(cluster.host(A).core.peers.members.map(({ ip }) => ip)).toEqual([A]);
+    expect(cluster.node(A).core.peers.members.map(({ ip }) => ip)).toEqual([A]);
   });
 
   test('keeps uncommitted batches, which may have been acknowledged', () => {
     const cluster = without(ABC, [], () => {});
     const [leader = ''] = cluster.leaders;
     const follower = leader === A ? B : A;
-    cluster.loses = (from, _to, request) => request.type === 'beat' && from !== leader;
+    cluster.drops = (from, _to, request) => request.type === 'beat' && from !== leader;
     const id = cluster.write(leader, { key: 'k', value: '"told"' });
     cluster.runUntil(
-      () => cluster.host(leader).answers.has(id) || datumsOf(cluster.host(follower)).last.seq > 1,
+      () => cluster.node(leader).answers.has(id) || datumsOf(cluster.node(follower)).last.seq > 1,
     );
-    expect(contents(cluster.host(follower))).toEqual({});
+    expect(contents(cluster.node(follower))).toEqual({});
     const { data } = recovered(follower, cluster.kill(follower));
     expect(data?.base.datums.get('k')?.value).toBe('"told"');
   });
@@ -104,7 +104,7 @@ describe('the survivor of a quorum loss', () => {
     for (const ip of [B, C]) cluster.kill(ip);
     cluster.start(A, stored);
     cluster.elect();
-    expect(contents(cluster.host(A))).toEqual({ k: expect.stringMatching(/^kept@/) });
+    expect(contents(cluster.node(A))).toEqual({ k: expect.stringMatching(/^kept@/) });
   });
 });
 
@@ -198,10 +198,10 @@ test("another survivor adopts the recovered node's data, even if it had more", (
   expect(cluster.leaders).toEqual([A]);
   expect(change(cluster, { action: 'add', ip: B })).toMatch(/^ok/);
   cluster.run(5 * L);
-  expect(contents(cluster.host(B))).toEqual(contents(cluster.host(A)));
-  expect(contents(cluster.host(B))).toEqual({ k: expect.stringMatching(/^old@/) });
+  expect(contents(cluster.node(B))).toEqual(contents(cluster.node(A)));
+  expect(contents(cluster.node(B))).toEqual({ k: expect.stringMatching(/^old@/) });
   expect(change(cluster, { action: 'promote', ip: B })).toMatch(/^ok/);
   write(cluster, 'k', 'next');
   cluster.run(H);
-  expect(datumsOf(cluster.host(B)).last).toEqual(datumsOf(cluster.host(A)).last);
+  expect(datumsOf(cluster.node(B)).last).toEqual(datumsOf(cluster.node(A)).last);
 });

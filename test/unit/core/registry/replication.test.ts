@@ -16,16 +16,16 @@ import {
 
 /** A leader in term 2 with batches 1/1 to 1/5 and its own unacknowledged 2/6. */
 function leader(options: ConstructorParameters<typeof RegistryFixture>[0] = {}): RegistryFixture {
-  const bench = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4 1/5'), ...options });
-  bench.lead();
-  return bench;
+  const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4 1/5'), ...options });
+  fixture.lead();
+  return fixture;
 }
 
 describe('a new leader', () => {
   test('begins with an empty batch of its own term', () => {
-    const bench = leader();
-    expect([bench.tail, bench.kept]).toEqual(['1/1 1/2 1/3 1/4 1/5 2/6', '1/1 1/2 1/3 1/4 1/5 2/6']);
-    expect(bench.datums.after(5, 1)[0]?.ops).toEqual([]);
+    const fixture = leader();
+    expect([fixture.tail, fixture.savedTail]).toEqual(['1/1 1/2 1/3 1/4 1/5 2/6', '1/1 1/2 1/3 1/4 1/5 2/6']);
+    expect(fixture.datums.after(5, 1)[0]?.ops).toEqual([]);
   });
 
   test('starts replicating from the previous end of its log', () => {
@@ -35,12 +35,12 @@ describe('a new leader', () => {
 
 describe('a heartbeat', () => {
   test("has no batches, and uses the follower's match as prev", () => {
-    const bench = leader();
-    bench.ack(B, '2/6');
-    bench.ack(C, '2/6');
-    bench.forget();
-    bench.cluster.run(H);
-    expect(bench.sentTo(B)).toEqual({
+    const fixture = leader();
+    fixture.ack(B, '2/6');
+    fixture.ack(C, '2/6');
+    fixture.clearSent();
+    fixture.cluster.run(H);
+    expect(fixture.sentTo(B)).toEqual({
       prev: rev('2/6'),
       batches: [],
       committed: rev('2/6'),
@@ -51,44 +51,44 @@ describe('a heartbeat', () => {
 
 describe('handling replies', () => {
   test('success advances match, and a late reply never lowers it', () => {
-    const bench = leader();
-    bench.ack(B, '2/6');
-    bench.ack(B, '1/3');
-    expect(bench.base).toBe('2/6');
-    bench.forget();
-    bench.cluster.run(H);
-    expect(formatBatches(bench.sentTo(B))).toBe('2/6: ');
+    const fixture = leader();
+    fixture.ack(B, '2/6');
+    fixture.ack(B, '1/3');
+    expect(fixture.base).toBe('2/6');
+    fixture.clearSent();
+    fixture.cluster.run(H);
+    expect(formatBatches(fixture.sentTo(B))).toBe('2/6: ');
   });
 
   test('ignores a reply from another term, even for the lease', () => {
-    const bench = new RegistryFixture({ stored: disk(1, '1/1') });
-    bench.elect();
-    bench.ack(B, '2/2', { requestTerm: 1 });
-    expect([bench.base, bench.host.core.isLeader(bench.cluster.now)]).toEqual(['0/0', false]);
-    bench.ack(B, '2/2');
-    expect([bench.base, bench.host.core.isLeader(bench.cluster.now)]).toEqual(['2/2', true]);
+    const fixture = new RegistryFixture({ stored: disk(1, '1/1') });
+    fixture.elect();
+    fixture.ack(B, '2/2', { requestTerm: 1 });
+    expect([fixture.base, fixture.node.core.isLeader(fixture.cluster.now)]).toEqual(['0/0', false]);
+    fixture.ack(B, '2/2');
+    expect([fixture.base, fixture.node.core.isLeader(fixture.cluster.now)]).toEqual(['2/2', true]);
   });
 
   test.each([{ last: 'an answer' }, { last: 'a local save' }])(
     '$last commits nothing once the lease is over',
     ({ last }) => {
-      const bench = leader();
-      bench.ack(C, '2/6');
-      bench.host.diskStalls = true;
-      const [id] = bench.write({ key: 'k', value: '1' });
-      bench.ack(C, '2/7');
-      bench.cluster.now += 2 * L;
-      if (last === 'an answer') bench.ack(B, '2/7');
-      bench.host.diskStalls = false;
-      bench.cluster.runOutputs(A);
-      expect([bench.host.self.state, bench.told(id)]).toEqual(['FOLLOWER', 'OUTCOME_UNKNOWN']);
+      const fixture = leader();
+      fixture.ack(C, '2/6');
+      fixture.node.diskStalls = true;
+      const [id] = fixture.write({ key: 'k', value: '1' });
+      fixture.ack(C, '2/7');
+      fixture.cluster.now += 2 * L;
+      if (last === 'an answer') fixture.ack(B, '2/7');
+      fixture.node.diskStalls = false;
+      fixture.cluster.runOutputs(A);
+      expect([fixture.node.self.state, fixture.outcome(id)]).toEqual(['FOLLOWER', 'OUTCOME_UNKNOWN']);
     },
   );
 
   test('a higher term in an answer ends the leadership', () => {
-    const bench = leader();
-    bench.give(() =>
-      bench.host.core.receivedBeatReply(
+    const fixture = leader();
+    fixture.input(() =>
+      fixture.node.core.receivedBeatReply(
         B,
         {
           ip: B,
@@ -99,105 +99,105 @@ describe('handling replies', () => {
           heartbeatDueMs: 0,
           requestTerm: 2,
         },
-        bench.cluster.now,
+        fixture.cluster.now,
       ),
     );
-    expect([bench.host.self.state, bench.host.self.term]).toEqual(['FOLLOWER', 9]);
+    expect([fixture.node.self.state, fixture.node.self.term]).toEqual(['FOLLOWER', 9]);
   });
 
   test("after a rejection, resumes from the follower's last revision if it matches", () => {
-    const bench = leader();
-    bench.forget();
-    bench.ack(B, '0/0', { ok: false, last: rev('1/3') });
-    expect(formatBatches(bench.sentTo(B))).toBe('1/3: 1/4 1/5 2/6');
+    const fixture = leader();
+    fixture.clearSent();
+    fixture.ack(B, '0/0', { ok: false, last: rev('1/3') });
+    expect(formatBatches(fixture.sentTo(B))).toBe('1/3: 1/4 1/5 2/6');
   });
 
   test.each(['9/9', '0/3', '2/5'])(
     "resumes from the follower's snapshot if its last revision %s does not match",
     (last) => {
-      const bench = leader();
-      bench.forget();
-      bench.ack(B, '0/0', { ok: false, last: rev(last), base: rev('1/2') });
-      expect(formatBatches(bench.sentTo(B))).toBe('1/2: 1/3 1/4 1/5 2/6');
+      const fixture = leader();
+      fixture.clearSent();
+      fixture.ack(B, '0/0', { ok: false, last: rev(last), base: rev('1/2') });
+      expect(formatBatches(fixture.sentTo(B))).toBe('1/2: 1/3 1/4 1/5 2/6');
     },
   );
 
   test('a rejection leaves match unchanged', () => {
-    const bench = leader();
-    bench.ack(B, '1/4');
-    bench.forget();
-    bench.ack(B, '0/0', { ok: false, last: rev('1/1') });
-    expect(formatBatches(bench.sentTo(B))).toBe('1/4: 1/5 2/6');
-    bench.ack(C, '2/6');
-    expect(bench.base).toBe('2/6');
+    const fixture = leader();
+    fixture.ack(B, '1/4');
+    fixture.clearSent();
+    fixture.ack(B, '0/0', { ok: false, last: rev('1/1') });
+    expect(formatBatches(fixture.sentTo(B))).toBe('1/4: 1/5 2/6');
+    fixture.ack(C, '2/6');
+    expect(fixture.base).toBe('2/6');
   });
 
   test("starts no catch-up while the history covers the follower's snapshot", () => {
-    const bench = leader();
-    bench.ack(C, '2/6');
-    bench.forget();
-    bench.ack(B, '0/0', { ok: false });
-    expect(bench.sentTo(B).catchUp).toBeUndefined();
-    expect(formatBatches(bench.sentTo(B))).toBe('0/0: 1/1 1/2 1/3 1/4 1/5 2/6');
+    const fixture = leader();
+    fixture.ack(C, '2/6');
+    fixture.clearSent();
+    fixture.ack(B, '0/0', { ok: false });
+    expect(fixture.sentTo(B).catchUp).toBeUndefined();
+    expect(formatBatches(fixture.sentTo(B))).toBe('0/0: 1/1 1/2 1/3 1/4 1/5 2/6');
   });
 
   test("ignores a match that is not in the leader's log", () => {
-    const bench = leader();
-    bench.ack(B, '3/6');
-    bench.ack(C, '2/9');
-    expect(bench.base).toBe('0/0');
+    const fixture = leader();
+    fixture.ack(B, '3/6');
+    fixture.ack(C, '2/9');
+    expect(fixture.base).toBe('0/0');
   });
 
   test('limits the message size, but sends at least one batch', () => {
     const batches = [1, 2, 3, 4].map((seq) => batch(`1/${seq}`, put('k', 'x'.repeat(120), seq)));
-    const bench = leader({ stored: disk(1, batches), registry: SMALL });
-    bench.forget();
-    bench.ack(B, '0/0', { ok: false });
-    expect(formatBatches(bench.sentTo(B))).toBe('0/0: 1/1');
-    bench.ack(B, '1/1');
-    expect(formatBatches(bench.sentTo(B))).toBe('1/1: 1/2');
+    const fixture = leader({ stored: disk(1, batches), registry: SMALL });
+    fixture.clearSent();
+    fixture.ack(B, '0/0', { ok: false });
+    expect(formatBatches(fixture.sentTo(B))).toBe('0/0: 1/1');
+    fixture.ack(B, '1/1');
+    expect(formatBatches(fixture.sentTo(B))).toBe('1/1: 1/2');
   });
 
   test('the next write resends failed batches, but not those in flight', () => {
-    const bench = leader();
-    bench.pass(H);
-    const [beat] = bench.requests('beat', B).slice(-1);
-    bench.write({ key: 'k', value: '1' });
+    const fixture = leader();
+    fixture.pass(H);
+    const [beat] = fixture.requests('beat', B).slice(-1);
+    fixture.write({ key: 'k', value: '1' });
     const error = new RaftError('UNREACHABLE', 'no way');
-    bench.give(() => bench.host.core.requestFailed(B, beat as RaftRequest, error, bench.cluster.now));
-    bench.forget();
-    bench.write({ key: 'k', value: '2' });
-    expect(bench.requests('beat', C)).toEqual([]);
-    expect(formatBatches(bench.sentTo(B))).toBe('1/5: 2/6 2/7 2/8');
+    fixture.input(() => fixture.node.core.requestFailed(B, beat as RaftRequest, error, fixture.cluster.now));
+    fixture.clearSent();
+    fixture.write({ key: 'k', value: '2' });
+    expect(fixture.requests('beat', C)).toEqual([]);
+    expect(formatBatches(fixture.sentTo(B))).toBe('1/5: 2/6 2/7 2/8');
   });
 
   test('holds back writes and membership changes while batches are in flight', () => {
-    const bench = leader();
-    bench.ack(B, '2/6');
-    bench.write({ key: 'k', value: '1' });
-    bench.forget();
-    bench.write({ key: 'k', value: '2' });
-    bench.give(() =>
-      bench.host.core.changeMembers(
+    const fixture = leader();
+    fixture.ack(B, '2/6');
+    fixture.write({ key: 'k', value: '1' });
+    fixture.clearSent();
+    fixture.write({ key: 'k', value: '2' });
+    fixture.input(() =>
+      fixture.node.core.changeMembers(
         { id: 1, change: { action: 'add', ip: 'd:1' }, term: 2 },
-        bench.cluster.now,
+        fixture.cluster.now,
       ),
     );
-    expect(bench.cluster.sent.map(({ to }) => to)).toEqual(['d:1']);
+    expect(fixture.cluster.sent.map(({ to }) => to)).toEqual(['d:1']);
   });
 
   test('a peer that does not lead sends nothing for a write', () => {
-    const bench = new RegistryFixture({ stored: disk(1, '1/1') });
-    bench.forget();
-    const [id] = bench.write({ key: 'k', value: '1' });
-    expect([bench.told(id), bench.cluster.sent]).toEqual(['NO_LEADER', []]);
+    const fixture = new RegistryFixture({ stored: disk(1, '1/1') });
+    fixture.clearSent();
+    const [id] = fixture.write({ key: 'k', value: '1' });
+    expect([fixture.outcome(id), fixture.cluster.sent]).toEqual(['NO_LEADER', []]);
   });
 
   test('retransmits lost batches after a round trip', () => {
-    const bench = leader();
-    bench.forget();
-    bench.pass(2 * H);
-    expect(formatBatches(bench.sentTo(B))).toBe('1/5: 2/6');
+    const fixture = leader();
+    fixture.clearSent();
+    fixture.pass(2 * H);
+    expect(formatBatches(fixture.sentTo(B))).toBe('1/5: 2/6');
   });
 });
 
@@ -207,7 +207,7 @@ describe('three peers', () => {
     const first = cluster.elect();
     cluster.write(first, { key: 'k', value: '1' });
     cluster.run(H);
-    for (const host of cluster.hosts.values()) expect(contents(host)).toEqual({ k: '1@1' });
+    for (const node of cluster.nodes.values()) expect(contents(node)).toEqual({ k: '1@1' });
   });
 
   test('a divergent log is truncated only from the first conflict', () => {
@@ -216,15 +216,15 @@ describe('three peers', () => {
     cluster.run(H);
     cluster.isolate(first);
     const id = cluster.write(first, { key: 'k', value: '"lost"' });
-    expect(tailOf(cluster.host(first))).toBe('1/2');
+    expect(tailOf(cluster.node(first))).toBe('1/2');
     cluster.run(3 * L);
     const [second] = cluster.leaders as [string];
     cluster.write(second, { key: 'k', value: '"kept"' });
     cluster.heal();
     cluster.run(L);
-    for (const host of cluster.hosts.values()) expect(contents(host)).toEqual({ k: 'kept@1' });
-    expect(cluster.host(first).answers.get(id)).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
-    const ends = [...cluster.hosts.values()].map(({ core }) => core.datums && show(core.datums.last));
+    for (const node of cluster.nodes.values()) expect(contents(node)).toEqual({ k: 'kept@1' });
+    expect(cluster.node(first).answers.get(id)).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+    const ends = [...cluster.nodes.values()].map(({ core }) => core.datums && show(core.datums.last));
     expect(new Set(ends).size).toBe(1);
   });
 });

@@ -26,7 +26,7 @@ describe('sendBeatOnly', () => {
     const first = cluster.elect();
     const id = cluster.read(first, 'k');
     cluster.run(H);
-    expect(cluster.host(first).answers.get(id)).toEqual({ datum: null });
+    expect(cluster.node(first).answers.get(id)).toEqual({ datum: null });
   });
 
   test('writes still commit and reach every node', () => {
@@ -35,19 +35,19 @@ describe('sendBeatOnly', () => {
     cluster.run(L);
     const id = cluster.write(first, { key: 'k', value: '1' });
     cluster.run(2 * H);
-    expect(cluster.host(first).answers.has(id)).toBe(true);
-    for (const host of cluster.hosts.values()) expect(contents(host)).toEqual({ k: '1@1' });
+    expect(cluster.node(first).answers.has(id)).toBe(true);
+    for (const node of cluster.nodes.values()) expect(contents(node)).toEqual({ k: '1@1' });
   });
 
   test('a lost write is retransmitted until it commits', () => {
-    const bench = new RegistryFixture();
-    bench.host.core.sendBeatOnly = true;
-    bench.lead();
-    bench.ack(B, '2/1');
-    bench.write({ key: 'k', value: '1' });
-    bench.forget();
-    bench.pass(4 * H);
-    expect(formatBatches(bench.sentTo(B))).toBe('2/1: 2/2');
+    const fixture = new RegistryFixture();
+    fixture.node.core.sendBeatOnly = true;
+    fixture.lead();
+    fixture.ack(B, '2/1');
+    fixture.write({ key: 'k', value: '1' });
+    fixture.clearSent();
+    fixture.pass(4 * H);
+    expect(formatBatches(fixture.sentTo(B))).toBe('2/1: 2/2');
   });
 
   test('a follower that missed a write gets it with the next one', () => {
@@ -60,10 +60,10 @@ describe('sendBeatOnly', () => {
     cluster.run(5 * H);
     cluster.heal();
     cluster.run(5 * H);
-    expect([missing, other].map((ip) => contents(cluster.host(ip)))).toEqual([{}, { a: '1@1' }]);
+    expect([missing, other].map((ip) => contents(cluster.node(ip)))).toEqual([{}, { a: '1@1' }]);
     cluster.write(first, { key: 'b', value: '1' });
     cluster.run(5 * H);
-    expect(contents(cluster.host(missing))).toEqual({ a: '1@1', b: '1@1' });
+    expect(contents(cluster.node(missing))).toEqual({ a: '1@1', b: '1@1' });
   });
 
   test('is off by default, for both the registry and Nacos datums', () => {

@@ -3,13 +3,13 @@ import { A, B, C, CoreCluster, H, L, peer } from '../../../support/core/cluster.
 import { contents, disk, LIMITS, RegistryFixture, rev } from '../../../support/core/registry.js';
 
 function asked(last: string, preVote: boolean, tail = '1/1 2/2'): boolean {
-  const bench = new RegistryFixture({ stored: disk(2, tail) });
+  const fixture = new RegistryFixture({ stored: disk(2, tail) });
   const vote = {
     peer: peer(B, { state: 'CANDIDATE', term: 3, voteFor: B }),
     revision: rev(last),
     ...(preVote ? { preVote, round: 1 } : {}),
   };
-  return bench.give(() => bench.host.core.receivedVote(vote, bench.cluster.now)).granted;
+  return fixture.input(() => fixture.node.core.receivedVote(vote, fixture.cluster.now)).granted;
 }
 
 describe.each([
@@ -31,9 +31,9 @@ describe.each([
   });
 
   test('is requested with the last revision in the log', () => {
-    const bench = new RegistryFixture({ stored: disk(2, '1/1 2/2') });
-    bench.elect();
-    const votes = bench.requests('vote').filter((vote) => (vote.preVote === true) === preVote);
+    const fixture = new RegistryFixture({ stored: disk(2, '1/1 2/2') });
+    fixture.elect();
+    const votes = fixture.requests('vote').filter((vote) => (vote.preVote === true) === preVote);
     expect(votes[0]?.revision).toEqual(rev('2/2'));
   });
 });
@@ -45,14 +45,14 @@ describe('elections', () => {
     const first = cluster.elect();
     const id = cluster.write(first, { key: 'k', value: '1' });
     cluster.run(H);
-    expect(cluster.host(first).answers.get(id)).toMatchObject({ timestamp: 1 });
+    expect(cluster.node(first).answers.get(id)).toMatchObject({ timestamp: 1 });
     cluster.heal();
     cluster.kill(first);
     cluster.cut(first, C);
     cluster.runUntil(() => cluster.leaders.length > 0);
     expect(cluster.leaders).not.toContain(C);
     cluster.run(L);
-    expect(contents(cluster.host(C))).toEqual({ k: '1@1' });
+    expect(contents(cluster.node(C))).toEqual({ k: '1@1' });
   });
 
   test('an acknowledged write survives successive leader failures', () => {
@@ -61,20 +61,20 @@ describe('elections', () => {
       cluster.runUntil(() => cluster.leaders.length > 0);
       const first = cluster.leaders[0] as string;
       const id = cluster.write(first, { key: `k${number}`, value: '1' });
-      cluster.runUntil(() => cluster.host(first).answers.has(id));
+      cluster.runUntil(() => cluster.node(first).answers.has(id));
       cluster.restart(first);
       cluster.run(2 * L);
     }
     cluster.run(2 * L);
-    for (const host of cluster.hosts.values()) expect(Object.keys(contents(host))).toHaveLength(5);
+    for (const node of cluster.nodes.values()) expect(Object.keys(contents(node))).toHaveLength(5);
   });
 
   test('resign picks the most up-to-date voter', () => {
-    const bench = new RegistryFixture();
-    bench.lead();
-    bench.ack(C, '2/1');
-    bench.cluster.run(1);
-    bench.ack(B);
-    expect(bench.give(() => bench.host.core.resign(bench.cluster.now))).toBe(C);
+    const fixture = new RegistryFixture();
+    fixture.lead();
+    fixture.ack(C, '2/1');
+    fixture.cluster.run(1);
+    fixture.ack(B);
+    expect(fixture.input(() => fixture.node.core.resign(fixture.cluster.now))).toBe(C);
   });
 });

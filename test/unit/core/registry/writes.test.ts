@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { A, B, C, CoreCluster, H, L } from '../../../support/core/cluster.js';
-import { refusal } from '../../../support/core/helpers.js';
+import { thrownBy } from '../../../support/core/helpers.js';
 import {
   batch,
   contents,
@@ -15,96 +15,96 @@ import {
 
 /** A leader of term 2 whose first batch is committed. */
 function leader(options: ConstructorParameters<typeof RegistryFixture>[0] = {}): RegistryFixture {
-  const bench = new RegistryFixture(options);
-  bench.lead();
-  bench.ack(B, bench.last);
-  return bench;
+  const fixture = new RegistryFixture(options);
+  fixture.lead();
+  fixture.ack(B, fixture.last);
+  return fixture;
 }
 
 /** Commits all pending writes. */
-function commit(bench: RegistryFixture): void {
-  bench.ack(B, bench.last);
+function commit(fixture: RegistryFixture): void {
+  fixture.ack(B, fixture.last);
 }
 
-function step(bench: RegistryFixture): void {
-  bench.beat(9, '0/0');
+function depose(fixture: RegistryFixture): void {
+  fixture.beat(9, '0/0');
 }
 
 describe('timestamps', () => {
   test('start at 1 and increase with each write to the key', () => {
-    const bench = leader();
-    const ids = [1, 2, 3].map((value) => bench.write({ key: 'k', value: `${value}` })[0]);
-    commit(bench);
-    expect(ids.map((id) => bench.told(id))).toEqual(['ok 1', 'ok 2', 'ok 3']);
-    expect(contents(bench.host)).toEqual({ k: '3@3' });
+    const fixture = leader();
+    const ids = [1, 2, 3].map((value) => fixture.write({ key: 'k', value: `${value}` })[0]);
+    commit(fixture);
+    expect(ids.map((id) => fixture.outcome(id))).toEqual(['ok 1', 'ok 2', 'ok 3']);
+    expect(contents(fixture.node)).toEqual({ k: '3@3' });
   });
 
   test('are not reused after a removal', () => {
-    const bench = leader();
+    const fixture = leader();
     for (let number = 0; number < 3; number++) {
-      bench.write({ key: 'k', value: '1' });
-      bench.write({ key: 'k', value: null });
+      fixture.write({ key: 'k', value: '1' });
+      fixture.write({ key: 'k', value: null });
     }
-    bench.write({ key: 'k', value: '1' }, { key: 'other', value: '1' });
-    commit(bench);
-    expect(contents(bench.host)).toEqual({ k: '1@4', other: '1@4' });
+    fixture.write({ key: 'k', value: '1' }, { key: 'other', value: '1' });
+    commit(fixture);
+    expect(contents(fixture.node)).toEqual({ k: '1@4', other: '1@4' });
   });
 
   test("account for a former leader's uncommitted removal", () => {
     const stored = disk(1, [batch('1/1', put('k', 'old', 41)), batch('1/2', drop('k', 41))]);
-    const bench = new RegistryFixture({ stored });
-    bench.lead();
-    const [id] = bench.write({ key: 'k', value: '1' });
-    commit(bench);
-    expect(bench.told(id)).toBe('ok 42');
+    const fixture = new RegistryFixture({ stored });
+    fixture.lead();
+    const [id] = fixture.write({ key: 'k', value: '1' });
+    commit(fixture);
+    expect(fixture.outcome(id)).toBe('ok 42');
   });
 
   test('account for a removal committed before a restart', () => {
-    const bench = leader();
-    bench.write({ key: 'k', value: '1' });
-    bench.write({ key: 'k', value: null });
-    commit(bench);
-    bench.cluster.restart(A);
-    bench.cluster.run(L);
-    bench.forget();
-    bench.lead();
-    const [id] = bench.write({ key: 'k', value: '1' });
-    commit(bench);
-    expect(bench.told(id)).toBe('ok 2');
+    const fixture = leader();
+    fixture.write({ key: 'k', value: '1' });
+    fixture.write({ key: 'k', value: null });
+    commit(fixture);
+    fixture.cluster.restart(A);
+    fixture.cluster.run(L);
+    fixture.clearSent();
+    fixture.lead();
+    const [id] = fixture.write({ key: 'k', value: '1' });
+    commit(fixture);
+    expect(fixture.outcome(id)).toBe('ok 2');
   });
 
   test('account for all uncommitted writes', () => {
-    const bench = leader();
-    const ids = bench.write({ key: 'k', value: '1' }, { key: 'k', value: '2' }, { key: 'k', value: null });
-    const more = bench.write({ key: 'k', value: '3' });
-    commit(bench);
-    expect([...ids, ...more].map((id) => bench.told(id))).toEqual(['ok 1', 'ok 2', 'ok 2', 'ok 3']);
+    const fixture = leader();
+    const ids = fixture.write({ key: 'k', value: '1' }, { key: 'k', value: '2' }, { key: 'k', value: null });
+    const more = fixture.write({ key: 'k', value: '3' });
+    commit(fixture);
+    expect([...ids, ...more].map((id) => fixture.outcome(id))).toEqual(['ok 1', 'ok 2', 'ok 2', 'ok 3']);
   });
 });
 
 describe('batches', () => {
   test('writes submitted together share a batch', () => {
-    const bench = leader();
-    bench.write({ key: 'a', value: '1' }, { key: 'b', value: '1' }, { key: 'c', value: '1' });
-    expect(bench.tail).toBe('2/2');
+    const fixture = leader();
+    fixture.write({ key: 'a', value: '1' }, { key: 'b', value: '1' }, { key: 'c', value: '1' });
+    expect(fixture.tail).toBe('2/2');
   });
 
   test('a key appears at most once per batch', () => {
-    const bench = leader();
-    bench.write({ key: 'a', value: '1' }, { key: 'b', value: '1' }, { key: 'a', value: '2' });
-    expect(bench.tail).toBe('2/2 2/3');
+    const fixture = leader();
+    fixture.write({ key: 'a', value: '1' }, { key: 'b', value: '1' }, { key: 'a', value: '2' });
+    expect(fixture.tail).toBe('2/2 2/3');
   });
 
   test('nothing is appended when there is nothing to do', () => {
-    const bench = leader();
-    const ids = bench.write({ key: 'a', value: null }, { key: 'b', value: '1', ifTimestamp: 7 });
-    expect([bench.tail, ...ids.map((id) => bench.told(id))]).toEqual(['', 'ok null', 'CONFLICT']);
+    const fixture = leader();
+    const ids = fixture.write({ key: 'a', value: null }, { key: 'b', value: '1', ifTimestamp: 7 });
+    expect([fixture.tail, ...ids.map((id) => fixture.outcome(id))]).toEqual(['', 'ok null', 'CONFLICT']);
   });
 
   test('many small writes are split to fit the message size', () => {
-    const bench = leader({ registry: { ...LIMITS, maxMessageSize: 1_000 } });
-    bench.write(...Array.from({ length: 100 }, (_, at) => ({ key: `${at}`, value: '1' })));
-    const counts = bench.datums.after(1, Number.POSITIVE_INFINITY).map(({ ops }) => ops.length);
+    const fixture = leader({ registry: { ...LIMITS, maxMessageSize: 1_000 } });
+    fixture.write(...Array.from({ length: 100 }, (_, at) => ({ key: `${at}`, value: '1' })));
+    const counts = fixture.datums.after(1, Number.POSITIVE_INFINITY).map(({ ops }) => ops.length);
     expect(Math.max(...counts)).toBeLessThan(20);
   });
 });
@@ -118,158 +118,158 @@ describe('compare-and-swap', () => {
     { present: 2, ifTimestamp: 2, outcome: 'ok 3' },
     { present: 2, ifTimestamp: 3, outcome: 'CONFLICT' },
   ])('timestamp $present with ifTimestamp $ifTimestamp: $outcome', ({ present, ifTimestamp, outcome }) => {
-    const bench = leader();
-    for (let number = 0; number < present; number++) bench.write({ key: 'k', value: '1' });
-    commit(bench);
-    const [id] = bench.write({ key: 'k', value: '2', ifTimestamp });
-    commit(bench);
-    expect(bench.told(id)).toBe(outcome);
+    const fixture = leader();
+    for (let number = 0; number < present; number++) fixture.write({ key: 'k', value: '1' });
+    commit(fixture);
+    const [id] = fixture.write({ key: 'k', value: '2', ifTimestamp });
+    commit(fixture);
+    expect(fixture.outcome(id)).toBe(outcome);
   });
 
   test('sees uncommitted writes', () => {
-    const bench = leader();
-    const ids = [0, 0, 1, 1].map((ifTimestamp) => bench.write({ key: 'k', value: '1', ifTimestamp })[0]);
-    commit(bench);
-    expect(ids.map((id) => bench.told(id))).toEqual(['ok 1', 'CONFLICT', 'ok 2', 'CONFLICT']);
+    const fixture = leader();
+    const ids = [0, 0, 1, 1].map((ifTimestamp) => fixture.write({ key: 'k', value: '1', ifTimestamp })[0]);
+    commit(fixture);
+    expect(ids.map((id) => fixture.outcome(id))).toEqual(['ok 1', 'CONFLICT', 'ok 2', 'CONFLICT']);
   });
 
   test('sees earlier writes in the same call', () => {
-    const bench = leader();
-    const ids = bench.write({ key: 'k', value: '1' }, { key: 'k', value: '2', ifTimestamp: 0 });
-    commit(bench);
-    expect(ids.map((id) => bench.told(id))).toEqual(['ok 1', 'CONFLICT']);
+    const fixture = leader();
+    const ids = fixture.write({ key: 'k', value: '1' }, { key: 'k', value: '2', ifTimestamp: 0 });
+    commit(fixture);
+    expect(ids.map((id) => fixture.outcome(id))).toEqual(['ok 1', 'CONFLICT']);
   });
 
   test('applies to removals', () => {
-    const bench = leader();
-    bench.write({ key: 'k', value: '1' });
-    const ids = [2, 1, 1].map((ifTimestamp) => bench.write({ key: 'k', value: null, ifTimestamp })[0]);
-    commit(bench);
-    expect(ids.map((id) => bench.told(id))).toEqual(['CONFLICT', 'ok 1', 'CONFLICT']);
+    const fixture = leader();
+    fixture.write({ key: 'k', value: '1' });
+    const ids = [2, 1, 1].map((ifTimestamp) => fixture.write({ key: 'k', value: null, ifTimestamp })[0]);
+    commit(fixture);
+    expect(ids.map((id) => fixture.outcome(id))).toEqual(['CONFLICT', 'ok 1', 'CONFLICT']);
   });
 
   test('reports a conflict only after the conflicting data commits', () => {
-    const bench = leader();
-    bench.write({ key: 'k', value: '1' });
-    const ids = bench.write({ key: 'k', value: '2', ifTimestamp: 0 }, { key: 'none', value: null });
-    expect(ids.map((id) => bench.told(id))).toEqual(['open', 'open']);
-    commit(bench);
-    expect(ids.map((id) => bench.told(id))).toEqual(['CONFLICT', 'ok null']);
+    const fixture = leader();
+    fixture.write({ key: 'k', value: '1' });
+    const ids = fixture.write({ key: 'k', value: '2', ifTimestamp: 0 }, { key: 'none', value: null });
+    expect(ids.map((id) => fixture.outcome(id))).toEqual(['open', 'open']);
+    commit(fixture);
+    expect(ids.map((id) => fixture.outcome(id))).toEqual(['CONFLICT', 'ok null']);
   });
 
   test("reports a conflict with inherited data only after this leader's first commit", () => {
     const stored = disk(1, [batch('1/1', put('k', 'v', 1))]);
-    const bench = new RegistryFixture({ stored });
-    bench.beat(1, '1/1', '', { committed: '1/1' });
-    bench.cluster.run(L);
-    bench.lead();
-    const [id] = bench.write({ key: 'k', value: '2', ifTimestamp: 0 });
-    expect(bench.told(id)).toBe('open');
-    commit(bench);
-    expect(bench.told(id)).toBe('CONFLICT');
+    const fixture = new RegistryFixture({ stored });
+    fixture.beat(1, '1/1', '', { committed: '1/1' });
+    fixture.cluster.run(L);
+    fixture.lead();
+    const [id] = fixture.write({ key: 'k', value: '2', ifTimestamp: 0 });
+    expect(fixture.outcome(id)).toBe('open');
+    commit(fixture);
+    expect(fixture.outcome(id)).toBe('CONFLICT');
   });
 
   test('reports neither a conflict nor success if the conflicting data is lost', () => {
-    const bench = leader();
-    bench.write({ key: 'k', value: '1' });
-    const ids = bench.write({ key: 'k', value: '2', ifTimestamp: 0 }, { key: 'none', value: null });
-    step(bench);
-    expect(ids.map((id) => bench.told(id))).toEqual(['NO_LEADER', 'NO_LEADER']);
+    const fixture = leader();
+    fixture.write({ key: 'k', value: '1' });
+    const ids = fixture.write({ key: 'k', value: '2', ifTimestamp: 0 }, { key: 'none', value: null });
+    depose(fixture);
+    expect(ids.map((id) => fixture.outcome(id))).toEqual(['NO_LEADER', 'NO_LEADER']);
   });
 });
 
 describe('outcomes', () => {
   test('concurrent writes complete in order', () => {
-    const bench = leader();
-    bench.write({ key: 'k', value: '1' });
-    const ids = bench.write({ key: 'a', value: '1' }, { key: 'k', value: '2', ifTimestamp: 0 });
-    commit(bench);
-    expect([...bench.host.answers.keys()].slice(-2)).toEqual(ids);
+    const fixture = leader();
+    fixture.write({ key: 'k', value: '1' });
+    const ids = fixture.write({ key: 'a', value: '1' }, { key: 'k', value: '2', ifTimestamp: 0 });
+    commit(fixture);
+    expect([...fixture.node.answers.keys()].slice(-2)).toEqual(ids);
   });
 
   test('a follower rejects writes', () => {
-    const bench = new RegistryFixture();
-    const [id] = bench.write({ key: 'k', value: '1' });
-    expect([bench.told(id), bench.last]).toEqual(['NO_LEADER', '0/0']);
+    const fixture = new RegistryFixture();
+    const [id] = fixture.write({ key: 'k', value: '1' });
+    expect([fixture.outcome(id), fixture.last]).toEqual(['NO_LEADER', '0/0']);
   });
 
   test('a core without a registry rejects writes and reads', () => {
-    const bench = new RegistryFixture({ registry: undefined });
-    expect(refusal(() => bench.write({ key: 'k', value: '1' })).code).toBe('UNSUPPORTED');
-    expect(refusal(() => bench.read('k')).code).toBe('UNSUPPORTED');
+    const fixture = new RegistryFixture({ registry: undefined });
+    expect(thrownBy(() => fixture.write({ key: 'k', value: '1' })).code).toBe('UNSUPPORTED');
+    expect(thrownBy(() => fixture.read('k')).code).toBe('UNSUPPORTED');
   });
 
   test.each([
     { what: 'key', key: 'k'.repeat(1_025), value: '1' },
     { what: 'value', key: 'k', value: JSON.stringify('x'.repeat(65_535)) },
   ])('rejects an oversized $what without appending it', ({ key, value }) => {
-    const bench = leader();
-    const [id] = bench.write({ key, value });
-    expect([bench.told(id), bench.tail]).toEqual(['TOO_LARGE', '']);
+    const fixture = leader();
+    const [id] = fixture.write({ key, value });
+    expect([fixture.outcome(id), fixture.tail]).toEqual(['TOO_LARGE', '']);
   });
 
   test('rejects reserved keys', () => {
-    const bench = leader();
-    const [id] = bench.write({ key: 'raftbeat:members', value: '[]' });
-    expect([bench.told(id), bench.tail]).toEqual(['BAD_REQUEST', '']);
+    const fixture = leader();
+    const [id] = fixture.write({ key: 'raftbeat:members', value: '[]' });
+    expect([fixture.outcome(id), fixture.tail]).toEqual(['BAD_REQUEST', '']);
   });
 
   test('accepts a key and value of the maximum length', () => {
-    const bench = leader();
-    const [id] = bench.write({ key: 'k'.repeat(1_024), value: JSON.stringify('x'.repeat(65_534)) });
-    commit(bench);
-    expect(bench.told(id)).toBe('ok 1');
+    const fixture = leader();
+    const [id] = fixture.write({ key: 'k'.repeat(1_024), value: JSON.stringify('x'.repeat(65_534)) });
+    commit(fixture);
+    expect(fixture.outcome(id)).toBe('ok 1');
   });
 
   test('accepts a write of any size while the log is within its limit', () => {
     const { tailSize } = (() => {
-      const bench = leader();
-      bench.write({ key: 'k', value: '1' });
-      return bench.datums;
+      const fixture = leader();
+      fixture.write({ key: 'k', value: '1' });
+      return fixture.datums;
     })();
     for (const [maxTailSize, outcome] of [
       [tailSize, 'ok 2'],
       [tailSize - 1, 'BUSY'],
     ] as const) {
-      const bench = leader({ registry: { ...LIMITS, maxTailSize } });
-      bench.write({ key: 'k', value: '1' });
-      const [id] = bench.write({ key: 'k', value: '2' });
-      commit(bench);
-      expect(bench.told(id)).toBe(outcome);
+      const fixture = leader({ registry: { ...LIMITS, maxTailSize } });
+      fixture.write({ key: 'k', value: '1' });
+      const [id] = fixture.write({ key: 'k', value: '2' });
+      commit(fixture);
+      expect(fixture.outcome(id)).toBe(outcome);
     }
   });
 
   test('a rejected write does not count against the limit for others', () => {
-    const bench = leader({ registry: { ...LIMITS, maxTailSize: 1_000, maxValueLength: 100 } });
+    const fixture = leader({ registry: { ...LIMITS, maxTailSize: 1_000, maxValueLength: 100 } });
     const long = { key: 'long', value: JSON.stringify('x'.repeat(2_000)) };
-    const ids = bench.write(long, { key: 'k', value: '1' });
-    commit(bench);
-    expect(ids.map((id) => bench.told(id))).toEqual(['TOO_LARGE', 'ok 1']);
+    const ids = fixture.write(long, { key: 'k', value: '1' });
+    commit(fixture);
+    expect(ids.map((id) => fixture.outcome(id))).toEqual(['TOO_LARGE', 'ok 1']);
   });
 
   test('an appended write gets OUTCOME_UNKNOWN if the leader steps down', () => {
-    const bench = leader();
-    const [id] = bench.write({ key: 'k', value: '1' });
-    step(bench);
-    expect(bench.told(id)).toBe('OUTCOME_UNKNOWN');
+    const fixture = leader();
+    const [id] = fixture.write({ key: 'k', value: '1' });
+    depose(fixture);
+    expect(fixture.outcome(id)).toBe('OUTCOME_UNKNOWN');
   });
 
   test('an appended write gets OUTCOME_UNKNOWN if it is truncated', () => {
-    const bench = leader();
-    const [id] = bench.write({ key: 'k', value: '1' });
-    bench.beat(9, '2/1', '9/2');
-    expect([bench.last, bench.told(id)]).toEqual(['9/2', 'OUTCOME_UNKNOWN']);
+    const fixture = leader();
+    const [id] = fixture.write({ key: 'k', value: '1' });
+    fixture.beat(9, '2/1', '9/2');
+    expect([fixture.last, fixture.outcome(id)]).toEqual(['9/2', 'OUTCOME_UNKNOWN']);
   });
 
   test('an appended write gets OUTCOME_UNKNOWN if the leader resigns or loses its lease', () => {
     for (const end of [
-      (bench: RegistryFixture) => bench.give(() => bench.host.core.resign(bench.cluster.now)),
-      (bench: RegistryFixture) => bench.cluster.run(2 * L),
+      (fixture: RegistryFixture) => fixture.input(() => fixture.node.core.resign(fixture.cluster.now)),
+      (fixture: RegistryFixture) => fixture.cluster.run(2 * L),
     ]) {
-      const bench = leader();
-      const [id] = bench.write({ key: 'k', value: '1' });
-      end(bench);
-      expect(bench.told(id)).toBe('OUTCOME_UNKNOWN');
+      const fixture = leader();
+      const [id] = fixture.write({ key: 'k', value: '1' });
+      end(fixture);
+      expect(fixture.outcome(id)).toBe('OUTCOME_UNKNOWN');
     }
   });
 
@@ -283,13 +283,13 @@ describe('outcomes', () => {
     cluster.core(first).write(writes, cluster.now);
     cluster.runOutputs(first);
     cluster.run(3 * L);
-    expect(ids.map((id) => cluster.host(first).answers.get(id))).toMatchObject([
+    expect(ids.map((id) => cluster.node(first).answers.get(id))).toMatchObject([
       { code: 'OUTCOME_UNKNOWN' },
       { code: 'OUTCOME_UNKNOWN' },
     ]);
     cluster.heal();
     cluster.run(2 * L);
-    for (const host of cluster.hosts.values()) expect(contents(host)).toEqual({ a: '1@1', b: '1@1' });
+    for (const node of cluster.nodes.values()) expect(contents(node)).toEqual({ a: '1@1', b: '1@1' });
   });
 
   test('each write is answered exactly once', () => {
@@ -310,30 +310,30 @@ describe('outcomes', () => {
 
 describe('forwarded writes', () => {
   test('a duplicate is applied once and gets the same result', () => {
-    const bench = leader();
-    const ids = [1, 1].map((number) => bench.forward(number, 2, { key: 'k', value: '1' }));
-    commit(bench);
-    ids.push(bench.forward(1, 2, { key: 'k', value: '1' }));
-    expect(ids.map((id) => bench.told(id))).toEqual(['ok 1', 'ok 1', 'ok 1']);
-    expect([bench.tail, contents(bench.host)]).toEqual(['', { k: '1@1' }]);
+    const fixture = leader();
+    const ids = [1, 1].map((number) => fixture.forward(number, 2, { key: 'k', value: '1' }));
+    commit(fixture);
+    ids.push(fixture.forward(1, 2, { key: 'k', value: '1' }));
+    expect(ids.map((id) => fixture.outcome(id))).toEqual(['ok 1', 'ok 1', 'ok 1']);
+    expect([fixture.tail, contents(fixture.node)]).toEqual(['', { k: '1@1' }]);
   });
 
   test('distinct writes from one process are all applied', () => {
-    const bench = leader();
-    const ids = [2, 1].map((number) => bench.forward(number, 2, { key: 'k', value: '1' }));
-    commit(bench);
-    expect(ids.map((id) => bench.told(id))).toEqual(['ok 1', 'ok 2']);
+    const fixture = leader();
+    const ids = [2, 1].map((number) => fixture.forward(number, 2, { key: 'k', value: '1' }));
+    commit(fixture);
+    expect(ids.map((id) => fixture.outcome(id))).toEqual(['ok 1', 'ok 2']);
   });
 
   test('a rejected write stays rejected', () => {
-    const bench = leader();
-    bench.write({ key: 'k', value: '1' });
-    commit(bench);
-    const first = bench.forward(1, 2, { key: 'k', value: '2', ifTimestamp: 0 });
-    bench.write({ key: 'k', value: null });
-    const again = bench.forward(1, 2, { key: 'k', value: '2', ifTimestamp: 0 });
-    commit(bench);
-    expect([bench.told(first), bench.told(again), contents(bench.host)]).toEqual([
+    const fixture = leader();
+    fixture.write({ key: 'k', value: '1' });
+    commit(fixture);
+    const first = fixture.forward(1, 2, { key: 'k', value: '2', ifTimestamp: 0 });
+    fixture.write({ key: 'k', value: null });
+    const again = fixture.forward(1, 2, { key: 'k', value: '2', ifTimestamp: 0 });
+    commit(fixture);
+    expect([fixture.outcome(first), fixture.outcome(again), contents(fixture.node)]).toEqual([
       'CONFLICT',
       'CONFLICT',
       {},
@@ -341,65 +341,65 @@ describe('forwarded writes', () => {
   });
 
   test('a write for a term that this process did not lead has an unknown outcome', () => {
-    const bench = leader();
-    const id = bench.forward(1, 3, { key: 'k', value: '1' });
-    expect([bench.told(id), bench.tail]).toEqual(['OUTCOME_UNKNOWN', '']);
+    const fixture = leader();
+    const id = fixture.forward(1, 3, { key: 'k', value: '1' });
+    expect([fixture.outcome(id), fixture.tail]).toEqual(['OUTCOME_UNKNOWN', '']);
   });
 
   test('a follower reports an unknown outcome, because an earlier process may have applied the write', () => {
-    const bench = new RegistryFixture();
-    bench.beat(4, '0/0');
-    expect(bench.told(bench.forward(1, 3, { key: 'k', value: '1' }))).toBe('OUTCOME_UNKNOWN');
+    const fixture = new RegistryFixture();
+    fixture.beat(4, '0/0');
+    expect(fixture.outcome(fixture.forward(1, 3, { key: 'k', value: '1' }))).toBe('OUTCOME_UNKNOWN');
   });
 
   test('a duplicate after stepping down gets the original result', () => {
-    const bench = leader();
-    const first = bench.forward(1, 2, { key: 'k', value: '1' });
-    step(bench);
-    const again = bench.forward(1, 2, { key: 'k', value: '1' });
-    expect([bench.told(first), bench.told(again)]).toEqual(['OUTCOME_UNKNOWN', 'OUTCOME_UNKNOWN']);
-    expect(bench.told(bench.forward(2, 2, { key: 'k', value: '1' }))).toBe('NO_LEADER');
+    const fixture = leader();
+    const first = fixture.forward(1, 2, { key: 'k', value: '1' });
+    depose(fixture);
+    const again = fixture.forward(1, 2, { key: 'k', value: '1' });
+    expect([fixture.outcome(first), fixture.outcome(again)]).toEqual(['OUTCOME_UNKNOWN', 'OUTCOME_UNKNOWN']);
+    expect(fixture.outcome(fixture.forward(2, 2, { key: 'k', value: '1' }))).toBe('NO_LEADER');
   });
 
   test('a duplicate in a later leadership is neither reapplied nor reported as failed', () => {
-    const bench = leader();
-    bench.forward(1, 2, { key: 'k', value: '1' });
-    bench.beat(3, '2/2');
-    bench.cluster.run(L);
-    bench.forget();
-    expect(bench.lead()).toBe(4);
-    const again = bench.forward(1, 2, { key: 'k', value: '1' });
-    commit(bench);
-    expect([bench.told(again), contents(bench.host)]).toEqual(['OUTCOME_UNKNOWN', { k: '1@1' }]);
+    const fixture = leader();
+    fixture.forward(1, 2, { key: 'k', value: '1' });
+    fixture.beat(3, '2/2');
+    fixture.cluster.run(L);
+    fixture.clearSent();
+    expect(fixture.lead()).toBe(4);
+    const again = fixture.forward(1, 2, { key: 'k', value: '1' });
+    commit(fixture);
+    expect([fixture.outcome(again), contents(fixture.node)]).toEqual(['OUTCOME_UNKNOWN', { k: '1@1' }]);
   });
 
   test('a duplicate after a leader restart is not reported as failed', () => {
-    const bench = leader();
-    bench.forward(1, 2, { key: 'k', value: '1' });
-    bench.cluster.restart(A);
-    bench.cluster.run(1);
-    const again = bench.forward(1, 2, { key: 'k', value: '1' });
-    expect([tailOf(bench.host), bench.told(again)]).toEqual(['2/2', 'OUTCOME_UNKNOWN']);
+    const fixture = leader();
+    fixture.forward(1, 2, { key: 'k', value: '1' });
+    fixture.cluster.restart(A);
+    fixture.cluster.run(1);
+    const again = fixture.forward(1, 2, { key: 'k', value: '1' });
+    expect([tailOf(fixture.node), fixture.outcome(again)]).toEqual(['2/2', 'OUTCOME_UNKNOWN']);
   });
 
   test('a write evicted from the outcome cache is never reapplied', () => {
-    const bench = leader();
+    const fixture = leader();
     for (let number = 1; number <= 10_050; number++) {
-      bench.forward(number, 2, { key: `k${number % 10}`, value: '1' });
-      if (number % 500 === 0) commit(bench);
+      fixture.forward(number, 2, { key: `k${number % 10}`, value: '1' });
+      if (number % 500 === 0) commit(fixture);
     }
-    commit(bench);
-    const { seq } = bench.datums.last;
-    expect(bench.told(bench.forward(1, 2, { key: 'k1', value: '1' }))).toBe('OUTCOME_UNKNOWN');
-    expect(bench.told(bench.forward(10_050, 2, { key: 'k1', value: '1' }))).toMatch(/^ok /);
-    expect(bench.datums.last.seq).toBe(seq);
+    commit(fixture);
+    const { seq } = fixture.datums.last;
+    expect(fixture.outcome(fixture.forward(1, 2, { key: 'k1', value: '1' }))).toBe('OUTCOME_UNKNOWN');
+    expect(fixture.outcome(fixture.forward(10_050, 2, { key: 'k1', value: '1' }))).toMatch(/^ok /);
+    expect(fixture.datums.last.seq).toBe(seq);
   });
 
   test('the result includes the revision', () => {
-    const bench = leader();
-    const id = bench.forward(1, 2, { key: 'k', value: '1' });
-    commit(bench);
-    const answer = bench.host.answers.get(id);
+    const fixture = leader();
+    const id = fixture.forward(1, 2, { key: 'k', value: '1' });
+    commit(fixture);
+    const answer = fixture.node.answers.get(id);
     expect(answer && 'revision' in answer && show(answer.revision)).toBe('2/2');
   });
 });
