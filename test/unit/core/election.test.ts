@@ -1,72 +1,175 @@
-import { readFileSync } from 'node:fs';
-import type { Output, RaftCore, RaftRequest } from 'raftbeat';
-import { expect, test } from 'vitest';
-import { CoreWithDisk } from '../../support/core/core-with-disk.js';
-import { deliverReply, deliverRequest } from '../../support/core/delivery.js';
+import { RaftPeerSet } from 'raftbeat';
+import { describe, expect, test } from 'vitest';
+import { A, B, C, CoreCluster, CoreNode, D, E, IN_USE, L, peer, TIMING } from '../../support/core/cluster.js';
+import { leaderOf, save, startNode, thrownBy } from '../../support/core/helpers.js';
 
-/** The default election timeout in milliseconds. */
-const L = 500;
-const IPS = ['a', 'b', 'c'] as const;
-
-/** Traces an election among three cores that start at term 1. Each message and save takes 1 ms of virtual time. */
-function elect(untilMs: number): string {
-  const lines: string[] = [];
-  const dueNextMs: (() => void)[] = [];
-  let now = 0;
-  const log = ({ ip }: CoreWithDisk, text: string): void =>
-    void lines.push(`${`${now}`.padStart(4)}  ${ip}  ${text}`);
-  const nodes = IPS.map((ip) => new CoreWithDisk(ip, IPS, { term: 1, voteFor: null, promisedMs: L }, {}));
-  for (const node of nodes) {
-    node.core.peers.on('stateChange', ({ to, term }) => log(node, `is ${to} in term ${term}`));
-    node.core.peers.on('makeLeader', ({ leader, term }) =>
-      log(node, `emits makeLeader: ${leader.ip} leads in term ${term}`),
-    );
-  }
-  const step = (node: CoreWithDisk, input: (core: RaftCore) => void): void => {
-    input(node.core);
-    runOutputs(node, node.core.takeOutputs());
-  };
-  /** Runs the outputs in order, and then `done`. Whatever follows a save waits until the save completes. */
-  const runOutputs = (node: CoreWithDisk, [output, ...rest]: readonly Output[], done?: () => void): void => {
-    if (output === undefined) done?.();
-    else if (output.type === 'save') {
-      log(node, `saves term ${output.state.term}, vote for ${output.state.voteFor ?? 'nobody'}`);
-      dueNextMs.push(() => {
-        step(node, () => node.completeSave(output, now));
-        runOutputs(node, rest, done);
-      });
-    } else {
-      if (output.type === 'send') send(node, output.to, output.request);
-      runOutputs(node, rest, done);
+// These tests cover rule D2 of the protocol specification.
+describe('vote counting', () => {
+  /** A candidate at term 6 in a five-node cluster, whose own vote is durable. */
+  function candidateOfFive(): CoreNode {
+    const node = new CoreNode(A, [A, B, C, D, E], { ...IN_USE, term: 5 }, {});
+    node.core.tick(0);
+    node.core.tick(L + 5 * TIMING.staggerMs);
+    const round = node.core.takeOutputs().find((output) => output.type === 'send');
+    const number = round?.type === 'send' && round.request.type === 'vote' ? round.request.round : -1;
+    for (const ip of [B, C]) {
+      node.core.receivedVoteReply(
+        ip,
+        { ...peer(ip, { term: 5 }), granted: true, round: number as number },
+        2_000,
+      );
     }
-  };
-  const send = (sender: CoreWithDisk, to: readonly string[], request: RaftRequest): void => {
-    log(sender, `${asks(request)} ${to.join(' and ')}`);
-    for (const node of nodes) if (to.includes(node.ip)) dueNextMs.push(() => receive(node, sender, request));
-  };
-  const receive = (node: CoreWithDisk, sender: CoreWithDisk, request: RaftRequest): void => {
-    const reply = deliverRequest(node.core, request, now);
-    runOutputs(node, node.core.takeOutputs(), () => {
-      if ('granted' in reply)
-        log(node, `${reply.granted ? 'grants' : 'denies'} the request from ${sender.ip}`);
-      dueNextMs.push(() => step(sender, (core) => deliverReply(core, node.ip, request, reply, now)));
-    });
-  };
-  for (; now <= untilMs; now++) {
-    for (const act of dueNextMs.splice(0)) act();
-    for (const node of nodes) if (node.core.nextDeadline() <= now) step(node, (core) => core.tick(now));
+    expect(node.self).toMatchObject({ state: 'CANDIDATE', term: 6, voteFor: A });
+    node.core.saved({ ...IN_USE, term: 6, voteFor: A }, 2_000);
+    return node;
   }
-  return lines.join('\n');
-}
+  const grant = (ip: string, term = 6, voteFor = A) => ({ ...peer(ip, { term, voteFor }), granted: true });
 
-function asks(request: RaftRequest): string {
-  if (request.type === 'vote')
-    return request.preVote ? `requests term ${request.peer.term} pre-votes from` : 'requests votes from';
-  return request.type === 'beat' ? 'sends a heartbeat to' : request.type;
-}
+  test('a quorum of votes in its term elects a candidate', () => {
+    const { core, self } = candidateOfFive();
+    core.receivedVoteReply(B, grant(B), 2_000);
+    expect(self.state).toBe('CANDIDATE');
+    core.receivedVoteReply(C, grant(C), 2_000);
+    expect(self.state).toBe('LEADER');
+  });
 
-test('an election matches the trace in src/core/README.md', () => {
-  const guide = readFileSync(new URL('../../../src/core/README.md', import.meta.url), 'utf8');
-  const log = elect(L + 110);
-  expect(log).toBe(/```text\n([\s\S]*?)\n```/.exec(guide)?.[1]);
+  test('a repeated reply counts once', () => {
+    const { core, self } = candidateOfFive();
+    for (let i = 0; i < 5; i++) core.receivedVoteReply(B, grant(B), 2_000);
+    expect(self.state).toBe('CANDIDATE');
+  });
+
+  test('replies of an earlier term, for another candidate, or without a grant do not count', () => {
+    const { core, self } = candidateOfFive();
+    for (const ip of [B, C, D, E]) {
+      core.receivedVoteReply(ip, grant(ip, 5), 2_000);
+      core.receivedVoteReply(ip, grant(ip, 6, D), 2_000);
+      core.receivedVoteReply(ip, { ...grant(ip), granted: false }, 2_000);
+    }
+    expect(self).toMatchObject({ state: 'CANDIDATE', term: 6 });
+  });
+
+  test('a late grant after stepping down does not count', () => {
+    const { core, self } = candidateOfFive();
+    core.receivedVoteReply(B, grant(B), 2_000);
+    core.receivedBeat({ peer: leaderOf(D, 6), datums: [] }, 2_000);
+    core.receivedVoteReply(C, grant(C), 2_000);
+    expect(self).toMatchObject({ state: 'FOLLOWER', term: 6 });
+    expect(core.peers.leader?.ip).toBe(D);
+  });
+
+  test('votes do not carry over to the next term', () => {
+    const { core, self } = candidateOfFive();
+    core.receivedVoteReply(B, grant(B), 2_000);
+    core.receivedTransfer({ peer: leaderOf(D, 6) }, 2_000);
+    core.saved({ ...IN_USE, term: 7, voteFor: A }, 2_000);
+    expect(self).toMatchObject({ state: 'CANDIDATE', term: 7 });
+    core.receivedVoteReply(C, grant(C, 7), 2_000);
+    expect(self.state).toBe('CANDIDATE');
+    core.receivedVoteReply(D, grant(D, 7), 2_000);
+    expect(self.state).toBe('LEADER');
+  });
+
+  test("others' votes never make another peer the leader", () => {
+    const { core } = candidateOfFive();
+    for (const ip of [B, C, D, E]) core.receivedVoteReply(ip, { ...grant(ip, 6, D), granted: false }, 2_000);
+    expect(core.peers.leader).toBeNull();
+    const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
+    for (const ip of [B, C]) expect(peers.decideLeader(peer(ip, { voteFor: B, term: 1 }))).toBeNull();
+  });
+});
+
+// These tests cover rule D5 of the protocol specification.
+describe('one vote and one leader per term', () => {
+  test('a heartbeat does not overwrite a vote', () => {
+    const { core, self } = startNode({}, { term: 5, voteFor: C, promisedMs: 0 });
+    core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
+    expect(self).toMatchObject({ voteFor: C, state: 'FOLLOWER' });
+    expect(core.peers.leader?.ip).toBe(B);
+  });
+
+  test('a heartbeat casts an unused vote for its sender', () => {
+    const { core, self } = startNode();
+    core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
+    expect(self.voteFor).toBe(B);
+  });
+
+  test('rejects and reports a second leader in the same term', () => {
+    const node = startNode();
+    const { core, self, errors } = node;
+    core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
+    save(node, 1);
+    const before = self.snapshot();
+    const error = thrownBy(() => core.receivedBeat({ peer: leaderOf(C, 5), datums: [] }, 2));
+    expect(error).toMatchObject({ code: 'CONFLICTING_LEADER', term: 5 });
+    expect(errors).toEqual([error]);
+    expect({ ...self.snapshot(), leaderDueMs: 0 }).toEqual({ ...before, leaderDueMs: 0 });
+    expect(core.peers.leader?.ip).toBe(B);
+    expect(core.takeOutputs()).toEqual([]);
+  });
+
+  test('rejects a second leader even after losing the first, and on the leader itself', () => {
+    const { core } = startNode();
+    core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
+    core.tick(1 + L);
+    expect(core.peers.leader).toBeNull();
+    expect(thrownBy(() => core.receivedBeat({ peer: leaderOf(C, 5), datums: [] }, 2 + L)).code).toBe(
+      'CONFLICTING_LEADER',
+    );
+    const cluster = new CoreCluster([A, B, C]);
+    const leader = cluster.node(cluster.elect());
+    const other = cluster.ips.find((ip) => ip !== leader.ip) as string;
+    const claim = () => leader.core.receivedBeat({ peer: leaderOf(other, 1), datums: [] }, cluster.now);
+    expect(thrownBy(claim).code).toBe('CONFLICTING_LEADER');
+  });
+
+  test('a leader reports a conflict when it learns of it', () => {
+    const cluster = new CoreCluster([A, B, C]);
+    const leader = cluster.node(cluster.elect());
+    const error = thrownBy(() =>
+      leader.core.receivedBeat({ peer: leaderOf(leader.ip === A ? B : A, 1), datums: [] }, cluster.now),
+    );
+    leader.errors.length = 0;
+    leader.core.requestFailed(B, { type: 'state' }, error, cluster.now);
+    expect(leader.errors).toEqual([error]);
+  });
+});
+
+// These tests cover rule D10 of the protocol specification.
+describe('a flapping peer', () => {
+  test('a node that misses heartbeats changes neither leader nor term, even if it can send', () => {
+    const cluster = new CoreCluster([A, B, C]);
+    const leader = cluster.elect();
+    const [deaf, other] = cluster.ips.filter((ip) => ip !== leader) as [string, string];
+    cluster.cut(leader, deaf);
+    cluster.run(50 * L);
+    expect(cluster.leaders).toEqual([leader]);
+    expect(cluster.node(deaf).self.term).toBe(1);
+    cluster.cut(deaf, leader);
+    cluster.cut(deaf, other);
+    cluster.cut(other, deaf);
+    cluster.run(50 * L);
+    cluster.heal();
+    cluster.run(5 * L);
+    expect(cluster.leaders).toEqual([leader]);
+    expect(cluster.ips.map((ip) => cluster.node(ip).self.term)).toEqual([1, 1, 1]);
+  });
+});
+
+// These tests cover rule D18 of the protocol specification.
+describe('a quorum of one', () => {
+  test('a single node elects itself with an unlimited lease', () => {
+    const cluster = new CoreCluster([A]);
+    cluster.run(100 * L);
+    expect(cluster.leaders).toEqual([A]);
+    expect(cluster.node(A).events).toEqual(['leaderElectFinished 1', 'makeLeader a:1 1']);
+    expect(cluster.node(A).disk).toEqual({ term: 1, voteFor: A, promisedMs: 0 });
+  });
+
+  test('a sole voter leads and sends heartbeats to its observers', () => {
+    const cluster = new CoreCluster([A, { ip: B, observer: true }]);
+    cluster.run(2 * L);
+    expect(cluster.leaders).toEqual([A]);
+    expect(cluster.node(B).leader).toBe(A);
+  });
 });

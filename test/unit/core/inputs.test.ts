@@ -8,19 +8,9 @@ import {
   type RulesName,
 } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import type { SaveOutput } from '../../../src/core/outputs.js';
 import { MAX_MS } from '../../../src/core/timing.js';
 import { A, B, C, CoreNode, H, IN_USE, L, LEASE, peer, TIMING } from '../../support/core/cluster.js';
-import {
-  ack,
-  beat,
-  candidate,
-  leaderOf,
-  requests,
-  startNode,
-  thrownBy,
-  winner,
-} from '../../support/core/helpers.js';
+import { ack, beat, candidate, requests, startNode, thrownBy, winner } from '../../support/core/helpers.js';
 
 describe('input handling', () => {
   test.each([Number.NaN, Number.POSITIVE_INFINITY])('rejects the time %s', (now) => {
@@ -90,47 +80,6 @@ describe('input handling', () => {
     node.core.receivedPeer(B, peer(B, { term: 5 }), L + H);
     node.core.tick(L + H);
     expect(node.core.takeOutputs()).toEqual([]);
-  });
-});
-
-describe('a reply during a pending save', () => {
-  const vote = { peer: candidate(B, 6) };
-
-  test.each<[string, (core: RaftCore) => unknown]>([
-    ['a vote that is asked for again', (core) => core.receivedVote(vote, L)],
-    ['a rejected vote', (core) => core.receivedVote({ peer: candidate(C, 6) }, L)],
-    ['a pre-vote', (core) => core.receivedVote({ peer: candidate(C, 7), preVote: true, round: 1 }, L)],
-    ['a rejected heartbeat', (core) => thrownBy(() => core.receivedBeat(beat(C, 5), L))],
-    ['a rejected transfer', (core) => thrownBy(() => core.receivedTransfer({ peer: leaderOf(B, 5) }, L))],
-    ['the view of this peer', (core) => core.getPeer(L)],
-  ])('waits for a save of its own: %s', (_what, reply) => {
-    const { core } = startNode();
-    core.receivedVote(vote, L);
-    const [save] = core.takeOutputs();
-    expect(save).toMatchObject({ type: 'save', state: { term: 6, voteFor: B } });
-    reply(core);
-    expect(core.takeOutputs()).toEqual([save]);
-  });
-
-  test('waits for its own save even for a routine heartbeat', () => {
-    const { core } = startNode();
-    core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 3 * L }), L);
-    const [save] = core.takeOutputs();
-    expect(save).toMatchObject({ type: 'save', state: { voteFor: B, promisedMs: 3 * L } });
-    core.receivedBeat(beat(B, 5), L + H);
-    expect(core.takeOutputs()).toEqual([save]);
-  });
-
-  test('does not wait once all saves are confirmed', () => {
-    const { core } = startNode();
-    core.receivedVote(vote, L);
-    const [first] = core.takeOutputs() as readonly SaveOutput[];
-    core.receivedVote(vote, L);
-    const [second] = core.takeOutputs() as readonly SaveOutput[];
-    for (const save of [first, second]) core.saved((save as SaveOutput).state, L);
-    core.receivedVote(vote, L);
-    core.getPeer(L);
-    expect(core.takeOutputs()).toEqual([]);
   });
 });
 

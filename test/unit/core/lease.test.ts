@@ -6,6 +6,7 @@ import {
   A,
   B,
   C,
+  CoreCluster,
   type CoreNode,
   D,
   E,
@@ -291,5 +292,17 @@ describe('promisedForMs', () => {
     for (const ip of [B, C])
       for (const transfer of [false, true])
         expect(promisedForMs(core, ip, transfer)).toBeCloseTo(LEASE - 1, 6);
+  });
+});
+
+// These tests cover rule D3 of the protocol specification.
+describe('lease expiry in a cluster', () => {
+  test('a partitioned leader steps down', () => {
+    const cluster = new CoreCluster([A, B, C]);
+    const leader = cluster.node(cluster.elect());
+    cluster.isolate(leader.ip);
+    cluster.run(L);
+    expect(leader.self.state).toBe('FOLLOWER');
+    expect(leader.events.at(-1)).toBe(`leaderLost ${leader.ip} 1`);
   });
 });

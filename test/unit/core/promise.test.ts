@@ -1,5 +1,16 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, CoreNode, IN_USE, L, LEASE, peer, TIMING } from '../../support/core/cluster.js';
+import {
+  A,
+  B,
+  C,
+  CoreCluster,
+  CoreNode,
+  IN_USE,
+  L,
+  LEASE,
+  peer,
+  TIMING,
+} from '../../support/core/cluster.js';
 import {
   ack,
   beat,
@@ -167,5 +178,39 @@ describe('promise', () => {
     const starting = startNode();
     starting.core.wallClockGained(100 * L);
     expect(starting.core.receivedVote({ peer: candidate(C, 9) }, L - 1).granted).toBe(false);
+  });
+});
+
+// These tests cover rule D15 of the protocol specification.
+describe('the start-up wait', () => {
+  test('no peer campaigns or votes within one promise period of its start', () => {
+    const cluster = new CoreCluster([A, B, C]);
+    cluster.run(L - 1);
+    expect(cluster.sent.filter(({ request }) => request.type === 'vote')).toEqual([]);
+    expect(cluster.core(A).receivedVote({ peer: candidate(B, 1) }, L - 1)).toMatchObject({
+      granted: false,
+      promiseMs: 1,
+    });
+    expect(
+      cluster.core(A).receivedVote({ peer: candidate(B, 1), preVote: true, round: 1 }, L - 1),
+    ).toMatchObject({ granted: false, promiseMs: 1 });
+  });
+
+  test('a restarted peer waits for the longest time it ever promised', () => {
+    const node = startNode({}, { term: 5, voteFor: null, promisedMs: 3 * L });
+    expect(node.core.receivedVote({ peer: candidate(B, 6) }, 3 * L - 1).granted).toBe(false);
+    expect(node.core.receivedVote({ peer: candidate(B, 6) }, 3 * L).granted).toBe(true);
+  });
+
+  test('a single-node cluster skips the wait', () => {
+    const cluster = new CoreCluster([A]);
+    cluster.run(0);
+    expect(cluster.leaders).toEqual([A]);
+  });
+
+  test('heartbeats are accepted during the startup wait', () => {
+    const { core } = startNode();
+    core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
+    expect(core.peers.leader?.ip).toBe(B);
   });
 });

@@ -2,7 +2,20 @@ import { RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { ElectionTimeouts, rankOf } from '../../../src/core/ranking.js';
 import { resolveTiming } from '../../../src/core/timing.js';
-import { A, B, C, CoreCluster, D, E, IN_USE, L, peer, STAGGER, TIMING } from '../../support/core/cluster.js';
+import {
+  A,
+  B,
+  C,
+  CoreCluster,
+  D,
+  E,
+  IN_USE,
+  L,
+  LATENCY,
+  peer,
+  STAGGER,
+  TIMING,
+} from '../../support/core/cluster.js';
 import { beat, requests, startNode } from '../../support/core/helpers.js';
 
 describe('ranked timeouts', () => {
@@ -130,5 +143,37 @@ describe('ranked timeouts', () => {
       const cluster = new CoreCluster([A, B, C].map((ip) => ({ ip, priority: ip === first ? 2 : 1 })));
       expect(cluster.elect()).toBe(first);
     }
+  });
+});
+
+// These tests cover rule D16 of the protocol specification.
+describe('campaign order in a cluster', () => {
+  test('followers campaign staggerMs apart', () => {
+    const cluster = new CoreCluster([A, B, C, D, E]);
+    const leader = cluster.elect();
+    cluster.run(L);
+    cluster.isolate(leader);
+    for (const ip of cluster.ips) if (ip !== leader) cluster.isolate(ip);
+    const beaten = cluster.sent.filter(({ request }) => request.type === 'beat').at(-1)?.at as number;
+    cluster.sent.length = 0;
+    cluster.run(2 * L);
+    const firstAsked = new Map<string, number>();
+    for (const { from, at } of cluster.sent)
+      if (!firstAsked.has(from) && from !== leader) firstAsked.set(from, at - beaten - LATENCY - L);
+    expect([...firstAsked.values()].sort((a, b) => a - b)).toEqual(
+      [0, 1, 2, 3].map((rank) => rank * TIMING.staggerMs),
+    );
+  });
+
+  test('the second in rank campaigns if the first is down', () => {
+    const cluster = new CoreCluster([A, B, C, D, E]);
+    const leader = cluster.elect();
+    cluster.run(L);
+    cluster.kill(leader);
+    const second = cluster.elect();
+    cluster.run(L);
+    cluster.kill(second);
+    const took = cluster.runUntil(() => cluster.leaders.length === 1);
+    expect(took).toBeLessThanOrEqual(L + TIMING.staggerMs * 4 + 10 * LATENCY);
   });
 });

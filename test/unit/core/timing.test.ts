@@ -1,5 +1,7 @@
+import { RaftCore, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { leaseMs, MAX_MS, resolveTiming, type Timing } from '../../../src/core/timing.js';
+import { A } from '../../support/core/cluster.js';
 import { thrownBy } from '../../support/core/helpers.js';
 
 describe('timing', () => {
@@ -95,5 +97,25 @@ describe('timing', () => {
   test('shortens the lease by the drift of both clocks', () => {
     expect(leaseMs(resolveTiming({ leaderTimeoutMs: 1_050, clockDrift: 0.05 }))).toBeCloseTo(950, 9);
     expect(leaseMs(resolveTiming({ leaderTimeoutMs: 1_000, clockDrift: 0 }))).toBe(1_000);
+  });
+});
+
+describe('RaftCore', () => {
+  test.each([
+    ['a wrong time', { leaderTimeoutMs: 9 }],
+    ['not a number', { heartbeatMs: Number.NaN }],
+    ['heartbeats too far apart for the lease', { leaderTimeoutMs: 1_000, heartbeatMs: 403 }],
+    ['a round trip above a tenth of L', { leaderTimeoutMs: 1_000, requestTimeoutMs: 101 }],
+    ['a drift that leaves no lease', { clockDrift: 0.5 }],
+    ['a negative wait', { randomMs: -1 }],
+    ['an endless wait', { staggerMs: Number.POSITIVE_INFINITY }],
+  ])('rejects timing with %s', (_name, timing) => {
+    const peers = new RaftPeerSet({ local: A, members: [A] });
+    expect(() => new RaftCore({ peers, random: Math.random, timing })).toThrow(
+      expect.objectContaining({
+        code: 'BAD_OPTION',
+        message: expect.stringContaining(Object.keys(timing).at(-1) as string),
+      }),
+    );
   });
 });

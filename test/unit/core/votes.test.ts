@@ -14,7 +14,7 @@ import {
   peer,
   TIMING,
 } from '../../support/core/cluster.js';
-import { beat, candidate, leaderOf, requests, startNode } from '../../support/core/helpers.js';
+import { beat, candidate, leaderOf, requests, save, startNode } from '../../support/core/helpers.js';
 
 describe('pre-vote', () => {
   /** A peer of three at term 5 that has just opened a round, and that round's number. */
@@ -203,5 +203,45 @@ describe('vote', () => {
     const before = terms();
     cluster.run(20 * L);
     expect(terms()).toBe(before);
+  });
+});
+
+// These tests cover rule D7 of the protocol specification.
+describe('a vote request in the current term', () => {
+  test('an unspent vote is granted in an equal term', () => {
+    const { core } = startNode();
+    expect(core.receivedVote({ peer: candidate(B, 5) }, L)).toMatchObject({
+      granted: true,
+      voteFor: B,
+    });
+  });
+
+  test('a repeated request is granted again, and saved once', () => {
+    const { core } = startNode();
+    core.receivedVote({ peer: candidate(B, 5) }, L);
+    expect(core.receivedVote({ peer: candidate(B, 5) }, L)).toMatchObject({
+      granted: true,
+      voteFor: B,
+    });
+    expect(core.takeOutputs()).toHaveLength(1);
+  });
+
+  test('a denial changes nothing and reports the higher term', () => {
+    const node = startNode();
+    const { core, self } = node;
+    expect(core.receivedVote({ peer: candidate(B, 4) }, L)).toMatchObject({
+      granted: false,
+      term: 5,
+      voteFor: null,
+    });
+    core.receivedVote({ peer: candidate(B, 5) }, L);
+    save(node, L);
+    expect(core.receivedVote({ peer: candidate(C, 5) }, L)).toMatchObject({
+      granted: false,
+      term: 5,
+      voteFor: B,
+    });
+    expect(self.voteFor).toBe(B);
+    expect(core.takeOutputs()).toEqual([]);
   });
 });

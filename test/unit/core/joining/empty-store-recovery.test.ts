@@ -13,8 +13,8 @@ import {
   LATENCY,
   peer,
   TIMING,
-} from '../../support/core/cluster.js';
-import { beat, candidate, leaderOf, startNode, thrownBy } from '../../support/core/helpers.js';
+} from '../../../support/core/cluster.js';
+import { beat, candidate, leaderOf, startNode, thrownBy } from '../../../support/core/helpers.js';
 
 describe('empty store', () => {
   test('a recovering node rejects protocol requests', () => {

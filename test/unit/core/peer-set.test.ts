@@ -1,7 +1,7 @@
-import { Membership, type Output, RaftCore, RaftPeerSet } from 'raftbeat';
+import { Membership, RaftCore, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { A, B, C, L, peer } from '../../support/core/cluster.js';
-import { candidate, leaderOf, thrownBy, winner } from '../../support/core/helpers.js';
+import { candidate, leaderOf, thrownBy } from '../../support/core/helpers.js';
 
 describe('RaftPeerSet and RaftCore without a driver', () => {
   test("makeLeader emits an event and fetches the former leader's state", () => {
@@ -15,17 +15,6 @@ describe('RaftPeerSet and RaftCore without a driver', () => {
     expect(peers.isLeader(C)).toBe(true);
     expect(peers.takeOutputs()).toEqual([{ type: 'fetchPeer', from: B }]);
     expect(peers.takeOutputs()).toEqual([]);
-  });
-
-  test('accepts a minimal heartbeat and queues its outputs', () => {
-    const core = new RaftCore({
-      peers: new RaftPeerSet({ local: A, members: [A, B, C] }),
-      random: Math.random,
-    });
-    const reply = core.receivedBeat({ peer: leaderOf(B, 3), datums: [] }, 12_345);
-    expect(reply).toMatchObject({ ip: A, state: 'FOLLOWER', term: 3, voteFor: B, requestTerm: 3 });
-    const outputs: readonly Output[] = core.takeOutputs();
-    expect(outputs).toEqual([{ type: 'save', state: { term: 3, voteFor: B, promisedMs: 500 } }]);
   });
 
   test('changePeers preserves remaining members and forgets a removed leader', () => {
@@ -309,24 +298,6 @@ describe('RaftPeerSet and RaftCore without a driver', () => {
     expect(peers.local().equals(peer(B))).toBe(false);
   });
 
-  test.each([
-    ['a wrong time', { leaderTimeoutMs: 9 }],
-    ['not a number', { heartbeatMs: Number.NaN }],
-    ['heartbeats too far apart for the lease', { leaderTimeoutMs: 1_000, heartbeatMs: 403 }],
-    ['a round trip above a tenth of L', { leaderTimeoutMs: 1_000, requestTimeoutMs: 101 }],
-    ['a drift that leaves no lease', { clockDrift: 0.5 }],
-    ['a negative wait', { randomMs: -1 }],
-    ['an endless wait', { staggerMs: Number.POSITIVE_INFINITY }],
-  ])('rejects timing with %s', (_name, timing) => {
-    const peers = new RaftPeerSet({ local: A, members: [A] });
-    expect(() => new RaftCore({ peers, random: Math.random, timing })).toThrow(
-      expect.objectContaining({
-        code: 'BAD_OPTION',
-        message: expect.stringContaining(Object.keys(timing).at(-1) as string),
-      }),
-    );
-  });
-
   test('noteLeaderTerm updates the leader, and its member entry until that is refreshed', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C], rules: 'nacos' });
     expect([peers.noteLeaderTerm(5), peers.freshLeader]).toEqual([false, null]);
@@ -373,26 +344,5 @@ describe('RaftPeerSet and RaftCore without a driver', () => {
     peers.fetchFailed(B);
     peers.fetchFailed('x:1');
     expect(peers.get(C)).toMatchObject({ state: 'LEADER' });
-  });
-
-  test('asserts that the term never drops below the saved term', () => {
-    const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
-    const core = new RaftCore({ peers, random: () => 0, stored: { term: 5, voteFor: B, promisedMs: 0 } });
-    core.tick(0);
-    peers.self.term = 4;
-    expect(thrownBy(() => core.tick(1)).code).toBe('INTERNAL');
-  });
-
-  test("asserts that a leader's term is durable", () => {
-    const { core } = winner(2 * L);
-    expect(thrownBy(() => core.saved({ term: 5, voteFor: B, promisedMs: 0 }, 2 * L)).code).toBe('INTERNAL');
-  });
-
-  test('asserts that a saved vote never changes within its term', () => {
-    const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
-    const core = new RaftCore({ peers, random: () => 0, stored: { term: 5, voteFor: B, promisedMs: 0 } });
-    core.tick(0);
-    peers.self.voteFor = C;
-    expect(thrownBy(() => core.tick(1)).code).toBe('INTERNAL');
   });
 });

@@ -1,4 +1,4 @@
-import { RaftCore, type RaftCoreOptions, RaftPeerSet } from 'raftbeat';
+import { type Output, RaftCore, type RaftCoreOptions, RaftPeerSet } from 'raftbeat';
 import { expect, test } from 'vitest';
 import { A, B, C, L } from '../../support/core/cluster.js';
 import { beat, leaderOf, startNode, thrownBy } from '../../support/core/helpers.js';
@@ -41,4 +41,15 @@ test('calls each listener with the context it was registered with', () => {
   peers.off('makeLeader', listener, removed);
   peers.makeLeader(leaderOf(B, 2));
   expect(calls).toEqual(['on', 'once', 'removed', 'on']);
+});
+
+test('accepts a minimal heartbeat and queues its outputs', () => {
+  const core = new RaftCore({
+    peers: new RaftPeerSet({ local: A, members: [A, B, C] }),
+    random: Math.random,
+  });
+  const reply = core.receivedBeat({ peer: leaderOf(B, 3), datums: [] }, 12_345);
+  expect(reply).toMatchObject({ ip: A, state: 'FOLLOWER', term: 3, voteFor: B, requestTerm: 3 });
+  const outputs: readonly Output[] = core.takeOutputs();
+  expect(outputs).toEqual([{ type: 'save', state: { term: 3, voteFor: B, promisedMs: 500 } }]);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { Op } from '../../../src/core/registry/datum.js';
-import { Datums } from '../../../src/core/registry/datums.js';
+import type { Op } from '../../../../src/core/registry/datum.js';
+import { Datums } from '../../../../src/core/registry/datums.js';
 
 /** Applies each op in its own batch. */
 function apply(datums: Datums, ...ops: readonly Op[]): void {

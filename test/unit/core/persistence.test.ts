@@ -1,0 +1,110 @@
+import { RaftCore, RaftPeerSet } from 'raftbeat';
+import { describe, expect, test } from 'vitest';
+import type { SaveOutput } from '../../../src/core/outputs.js';
+import { A, B, C, H, L, peer } from '../../support/core/cluster.js';
+import { beat, candidate, leaderOf, startNode, thrownBy, winner } from '../../support/core/helpers.js';
+
+// These tests cover rule D4 of the protocol specification.
+describe('saving before sending', () => {
+  test('saves the term and vote together before replying', () => {
+    const { core } = startNode();
+    core.receivedVote({ peer: candidate(B, 9) }, L);
+    expect(core.takeOutputs()).toEqual([{ type: 'save', state: { term: 9, voteFor: B, promisedMs: 0 } }]);
+  });
+
+  test("a candidate's term and vote are saved before its requests leave", () => {
+    const { core } = startNode();
+    core.receivedTransfer({ peer: leaderOf(B, 5) }, 1);
+    const outputs = core.takeOutputs();
+    expect(outputs.map((output) => output.type)).toEqual(['save', 'send']);
+    expect(outputs[0]).toMatchObject({ state: { term: 6, voteFor: A } });
+  });
+
+  test("a candidate's own vote counts when its save is confirmed", () => {
+    const { core, self } = startNode();
+    core.receivedTransfer({ peer: leaderOf(B, 5) }, 1);
+    core.receivedVoteReply(B, { ...peer(B, { term: 6, voteFor: A }), granted: true }, 2);
+    core.receivedVoteReply(C, { ...peer(C, { term: 6, voteFor: A }), granted: true }, 2);
+    expect(self.state).toBe('CANDIDATE');
+    core.saved({ term: 5, voteFor: A, promisedMs: 0 }, 2);
+    expect(self.state).toBe('CANDIDATE');
+    core.saved({ term: 6, voteFor: A, promisedMs: 0 }, 2);
+    expect(self.state).toBe('LEADER');
+  });
+
+  test('a restarted peer remembers its vote', () => {
+    const { core } = startNode({}, { term: 9, voteFor: C, promisedMs: 0 });
+    expect(core.receivedVote({ peer: candidate(B, 9) }, L)).toMatchObject({
+      granted: false,
+      voteFor: C,
+    });
+    expect(core.receivedVote({ peer: candidate(C, 9) }, L)).toMatchObject({
+      granted: true,
+      voteFor: C,
+    });
+  });
+});
+
+describe('a reply during a pending save', () => {
+  const vote = { peer: candidate(B, 6) };
+
+  test.each<[string, (core: RaftCore) => unknown]>([
+    ['a vote that is asked for again', (core) => core.receivedVote(vote, L)],
+    ['a rejected vote', (core) => core.receivedVote({ peer: candidate(C, 6) }, L)],
+    ['a pre-vote', (core) => core.receivedVote({ peer: candidate(C, 7), preVote: true, round: 1 }, L)],
+    ['a rejected heartbeat', (core) => thrownBy(() => core.receivedBeat(beat(C, 5), L))],
+    ['a rejected transfer', (core) => thrownBy(() => core.receivedTransfer({ peer: leaderOf(B, 5) }, L))],
+    ['the view of this peer', (core) => core.getPeer(L)],
+  ])('waits for a save of its own: %s', (_what, reply) => {
+    const { core } = startNode();
+    core.receivedVote(vote, L);
+    const [save] = core.takeOutputs();
+    expect(save).toMatchObject({ type: 'save', state: { term: 6, voteFor: B } });
+    reply(core);
+    expect(core.takeOutputs()).toEqual([save]);
+  });
+
+  test('waits for its own save even for a routine heartbeat', () => {
+    const { core } = startNode();
+    core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 3 * L }), L);
+    const [save] = core.takeOutputs();
+    expect(save).toMatchObject({ type: 'save', state: { voteFor: B, promisedMs: 3 * L } });
+    core.receivedBeat(beat(B, 5), L + H);
+    expect(core.takeOutputs()).toEqual([save]);
+  });
+
+  test('does not wait once all saves are confirmed', () => {
+    const { core } = startNode();
+    core.receivedVote(vote, L);
+    const [first] = core.takeOutputs() as readonly SaveOutput[];
+    core.receivedVote(vote, L);
+    const [second] = core.takeOutputs() as readonly SaveOutput[];
+    for (const save of [first, second]) core.saved((save as SaveOutput).state, L);
+    core.receivedVote(vote, L);
+    core.getPeer(L);
+    expect(core.takeOutputs()).toEqual([]);
+  });
+});
+
+describe('the invariants of the saved state', () => {
+  test('asserts that the term never drops below the saved term', () => {
+    const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
+    const core = new RaftCore({ peers, random: () => 0, stored: { term: 5, voteFor: B, promisedMs: 0 } });
+    core.tick(0);
+    peers.self.term = 4;
+    expect(thrownBy(() => core.tick(1)).code).toBe('INTERNAL');
+  });
+
+  test("asserts that a leader's term is durable", () => {
+    const { core } = winner(2 * L);
+    expect(thrownBy(() => core.saved({ term: 5, voteFor: B, promisedMs: 0 }, 2 * L)).code).toBe('INTERNAL');
+  });
+
+  test('asserts that a saved vote never changes within its term', () => {
+    const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
+    const core = new RaftCore({ peers, random: () => 0, stored: { term: 5, voteFor: B, promisedMs: 0 } });
+    core.tick(0);
+    peers.self.voteFor = C;
+    expect(thrownBy(() => core.tick(1)).code).toBe('INTERNAL');
+  });
+});
