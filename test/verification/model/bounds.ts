@@ -1,19 +1,19 @@
 import type { Local } from './local.js';
 
-/** How much a run explores, and when it stops. */
+/** The limits of a run of the election model. */
 export interface Bounds {
   readonly voters: number;
   readonly observers: number;
   /** The election timeout, in time units. */
   readonly timeout: number;
-  /** Extra units in the first voter's election timeout. */
+  /** How many time units longer the first voter's election timeout is. */
   readonly longer: number;
-  /** The highest term of any peer. */
+  /** The highest term that any node may reach. */
   readonly terms: number;
   /** The maximum number of crashes, each followed by a restart. */
   readonly crashes: number;
   /**
-   * The maximum number of disk wipes, never of a quorum at once. With wipes, messages expire after one
+   * The maximum number of disk wipes. A quorum of stores is never empty at the same time. With wipes, messages expire after one
    * election timeout.
    */
   readonly wipes: number;
@@ -34,12 +34,12 @@ export interface Bounds {
   /** Whether acknowledgements go through `extendLease` first, as they do for the idle groups of a host. */
   readonly idleGroups: boolean;
   /**
-   * Keeps state that a correct core ignores but a buggy one might use: followers' vote tallies and lease
+   * Whether to keep state that a correct core ignores but a buggy core might use: followers' vote tallies and lease
    * tables, and replies to closed rounds or former leaders.
    */
   readonly keepDead: boolean;
   /**
-   * Directs the search. When a state reaches the next waypoint, all others are dropped; after the last
+   * Directs the search. When a state reaches the next waypoint, all other states are dropped. After the last
    * waypoint the search is exhaustive. A directed run can find a violation but cannot rule one out.
    */
   readonly waypoints: readonly Waypoint[];
@@ -48,10 +48,10 @@ export interface Bounds {
   readonly states: number;
 }
 
-/** Whether the peers have reached a point that a directed run waits for. */
+/** A condition on the nodes that a directed run must reach before it continues. */
 export type Waypoint = (peers: readonly Local[]) => boolean;
 
-/** Three voters, a timeout of two units and two terms, with no crashes, transfers or drift. */
+/** The default bounds: three voters, a timeout of two units and two terms, with no crashes, transfers or drift. */
 export const SMALL: Bounds = {
   voters: 3,
   observers: 0,

@@ -6,7 +6,7 @@ import { type RegistryBounds, SMALL_REGISTRY } from './registry/bounds.js';
 import { exploreRegistry } from './registry/explore.js';
 import type { Outcome } from './search.js';
 
-/** A named run. */
+/** A named run of one of the models. */
 export interface Case {
   readonly name: string;
   readonly bounds: Bounds | RegistryBounds | MembershipBounds;
@@ -23,7 +23,7 @@ export function electionCase(name: string, given: Partial<Bounds>): Case {
   return { name, bounds, run: (most, progress) => explore(atMost(most, bounds), progress) };
 }
 
-/** See section 4 of the specification. */
+/** Creates a case of the registry model, which checks section 4 of the specification. */
 function registryCase(name: string, given: Partial<RegistryBounds>): Case {
   const bounds = { ...SMALL_REGISTRY, ...given };
   return {
@@ -61,7 +61,7 @@ const ELECTION_CASES: readonly Case[] = [
   electionCase('five-crash-transfer', { voters: 5, crashes: 1, transfers: 1, states: 10_000_000 }),
 ];
 
-/** Three-node cases, exhaustive unless they set a state limit. */
+/** These three-node cases are exhaustive unless they set a state limit. */
 const REGISTRY_CASES: readonly Case[] = [
   registryCase('registry-two-terms', {}),
   registryCase('registry-three-terms', { terms: 3, writes: [] }),
@@ -83,7 +83,7 @@ function membershipCase(name: string, given: Partial<MembershipBounds>): Case {
   return { name, bounds, run: (most, progress) => exploreMembership(atMost(most, bounds), progress) };
 }
 
-/** Lost stores and differing member lists. Every case includes leader changes and message loss. */
+/** These cases cover lost stores and differing member lists. Every case includes leader changes and message loss. */
 const MEMBERSHIP_CASES: readonly Case[] = [
   membershipCase('membership-growing', {
     registry: false,
@@ -107,7 +107,7 @@ const MEMBERSHIP_CASES: readonly Case[] = [
 const FIRST_START: Partial<MembershipBounds> = { start: 'empty', wipes: [], terms: 1, restarts: ['a'] };
 const SINGLE: Partial<MembershipBounds> = { start: 'single', wipes: [], singleBatches: true };
 
-/** First starts and membership calls. Like all membership cases, they check liveness as well as safety. */
+/** These cases cover first starts and membership calls. Like all membership cases, they check liveness as well as safety. */
 const JOINING_CASES: readonly Case[] = [
   membershipCase('joining-first-start', FIRST_START),
   membershipCase('joining-first-start-wipe', { ...FIRST_START, restarts: [], wipes: ['a'], batches: 1 }),

@@ -9,15 +9,15 @@ export class HashSet {
     this.#mask = slots - 1;
   }
 
-  /** Adds the hash of `words`. Returns false if it was already present. */
-  add(words: Int32Array): boolean {
+  /** Adds the hash of `vector`. Returns false if it was already present. */
+  add(vector: Int32Array): boolean {
     let high = 0x9e3779b9;
     let low = 0x85ebca6b;
-    for (let at = 0; at < words.length; at++) {
-      const word = words[at] as number;
-      high = Math.imul(high ^ word, 0x2c1b3c6d);
+    for (let at = 0; at < vector.length; at++) {
+      const entry = vector[at] as number;
+      high = Math.imul(high ^ entry, 0x2c1b3c6d);
       high ^= high >>> 15;
-      low = Math.imul(low ^ Math.imul(word, 0x297a2d39), 0x1b873593);
+      low = Math.imul(low ^ Math.imul(entry, 0x297a2d39), 0x1b873593);
       low ^= low >>> 13;
     }
     high = mixed(high ^ Math.imul(low, 0x7feb352d));

@@ -13,7 +13,7 @@ import type { Bounds } from './bounds.js';
 
 /** One unit of time, in ms. */
 export const UNIT = 1_000;
-/** The clock of a core while it is examined. All times of a `Local` are relative to it. */
+/** The time at which the model runs every input. All times in a `Local` are relative to it. */
 export const NOW = 1_000 * UNIT;
 
 export const FOLLOWER = 0;
@@ -21,15 +21,14 @@ export const CANDIDATE = 1;
 export const LEADER = 2;
 const STATES: readonly PeerState[] = ['FOLLOWER', 'CANDIDATE', 'LEADER'];
 
-/** No peer, no age, no round, nothing pending. */
+/** Marks an absent value, such as no node, no round or no pending save. */
 export const NONE = -1;
 
 /**
  * The abstract state of one node: its core, and the output that waits for a save. Nodes are indexes, node
  * sets are bit masks, and times are relative to the node's own clock.
  *
- * It has no registry, membership changes or learners; `Cores.local` rejects those. See `Keeper` for the
- * registry.
+ * It has no registry, membership changes or learners; `Cores.local` rejects those. The registry model uses `RegistryNode` instead.
  *
  * Election and heartbeat deadlines and the backoff after resigning are omitted, so that they can fire at any
  * time, which over-approximates reality. Peer views and events are omitted because they do not affect safety.
@@ -39,28 +38,28 @@ export interface Local {
   state: number;
   term: number;
   voteFor: number;
-  /** The leader that is known in the present term. */
+  /** The known leader of the current term. */
   lastLeader: number;
   votes: number;
   holder: number;
   promise: number;
-  /** The grants of the open round. */
+  /** The nodes that granted a pre-vote in the current round, as a bit mask. */
   round: number;
-  /** Whether the first lease is gained, and whether it is over. */
+  /** `gained` is 1 once this leader has had a lease, and `over` is 1 once that lease has expired. */
   gained: number;
   over: number;
-  /** Ms left of the lease. */
+  /** The time left on the lease, in milliseconds. */
   leaseLeft: number;
   electedAge: number;
   /** The age of the latest heartbeat that each peer acknowledged. */
   sent: number[];
   /** The remaining startup wait of a node recovering from an empty store, otherwise NONE. */
   rejoin: number;
-  /** Each peer's reply during recovery: twice the term, plus one if its store was also empty. */
+  /** Each peer's reply during recovery, encoded as twice its term, plus 1 if its store was also empty. */
   answers: number[];
-  /** The highest term that it has seen while it recovers. */
+  /** The highest term that this node has seen during recovery. */
   seenTerm: number;
-  /** Whether it ever lost its store. Then its earlier promises no longer bind it. */
+  /** 1 if this node has ever lost its store, which exempts it from the checks on its earlier terms and votes. */
   wiped: number;
   savedTerm: number;
   /** The longest promise in the store, in units. */
@@ -95,16 +94,16 @@ export const FIELDS: {
     ] as const),
     // Timers may fire at any time.
     ...(['electionDue', 'heartbeatDue', 'campaignBackoffUntil', 'ineligibleUntil'] as const),
-    // Only delays the first campaign, which may begin at any time here.
+    // The founding wait only delays the first campaign, which may begin at any time in this model.
     'founding',
-    // Only relevant to inputs during a save, which this model defers.
+    // This only matters for inputs during a save, which this model defers.
     'openSaves',
-    // Only used for bootstrap, the registry, machine suspension or releaseOnDisconnect.
+    // These are only used for bootstrap, the registry, machine suspension or releaseOnDisconnect.
     ...(['bootstrapPeerIds', 'bootstrapTerm', 'membersValue', 'aheadMs', 'lastSentAt'] as const),
   ],
   leaders: [
     ...(['leader', 'lastLeader', 'votes'] as const),
-    // Events, and views of other peers.
+    // These only affect events and the recorded state of other peers.
     ...(['announced', 'isLeaderFresh', 'leaderCount', 'fetching'] as const),
   ],
   lease: [
@@ -120,7 +119,7 @@ const ROUND = 1;
 /** One recovery id suffices, because messages from earlier processes are dropped. */
 export const ID = 0;
 
-/** Converts locals to cores, and cores to locals. */
+/** Converts between the abstract state of a node (`Local`) and a real core. */
 export class Cores {
   readonly names: readonly string[];
   readonly count: number;
@@ -177,7 +176,7 @@ export class Cores {
         term: local.term,
       });
       peers.state.lastLeader = leader;
-      // Also exercises the steady heartbeat path while the promise lasts.
+      // Set the leader while the promise lasts, so that the model also covers the fast path for steady heartbeats.
       if (local.state === FOLLOWER && local.promise > 0 && local.lastLeader !== owner)
         peers.state.leader = leader;
     }
@@ -188,7 +187,7 @@ export class Cores {
     return core;
   }
 
-  /** Returns the local that describes `core` at `now`. */
+  /** Returns the abstract state of `core` at `now`. */
   local(core: RaftCore, owner: number, now: number = NOW): Local {
     const { peers, state: known } = core;
     if (core.datums !== null || known.learner !== undefined)
@@ -224,12 +223,12 @@ export class Cores {
     };
   }
 
-  /** Whether `core`, which was created from a local, has opened a round since. */
+  /** Whether `core` has started a new pre-vote round since it was built from a `Local`. */
   openedRound(core: RaftCore): boolean {
     return core.state.roundNumber !== ROUND;
   }
 
-  /** The number of the open round in each core that was created from a local. */
+  /** The pre-vote round number of every core that is built from a `Local`. */
   get round(): number {
     return ROUND;
   }
@@ -315,7 +314,7 @@ export class Cores {
     return lease;
   }
 
-  /** Leaves out the acknowledgements of observers: no lease counts them, and no observer can be handed leadership. */
+  /** Returns the lease fields of a `Local`. It omits acknowledgements from observers, because they count toward neither a lease nor the choice of a successor. */
   #leaseOf({ peers, state: { lease } }: RaftCore, owner: number, state: number, now: number) {
     const { others, sentAt, electedAt, end, isGained, isOver: wasOver } = lease.state;
     const sent = this.names.map(() => NONE);

@@ -1,7 +1,7 @@
 import type { Bounds } from './bounds.js';
 import { CANDIDATE, type Cores, LEADER, type Local, NONE } from './local.js';
 import { ACK, ageOf, GRANT, kindOf, PRE_GRANT, renamed, termOf } from './message.js';
-import { END_CANDIDACY, END_LEADERSHIP, END_REJOIN, END_ROUND } from './nets.js';
+import { END_CANDIDACY, END_LEADERSHIP, END_REJOIN, END_ROUND } from './message-sets.js';
 import { CRASH, CRASH_SAVED, INPUTS, type Step, step } from './step.js';
 
 /** The result of an input, as interned ids. */
@@ -10,23 +10,23 @@ export interface Transition {
   readonly emits: readonly number[];
   /** The id of `emits`. */
   readonly emitsId: number;
-  /** A bit mask of what the input ended, such as `END_ROUND`. */
+  /** The phases that the input ended, as a bit mask of flags such as `END_ROUND`. */
   readonly ends: number;
   readonly isCrash: boolean;
-  readonly isCut: boolean;
+  readonly isOutOfBounds: boolean;
   readonly violation: string | null;
 }
 
-/** Interns node states and memoizes their transitions, so that the core computes each only once. */
+/** Interns node states and memoizes their transitions, so that the core computes each transition only once. */
 export class Locals {
   readonly all: Local[] = [];
-  /** Equal for states that differ only by renaming nodes. */
-  readonly colours: number[] = [];
+  /** A signature for each state. States that differ only in the naming of nodes have the same signature. */
+  readonly signatures: number[] = [];
   readonly leads: boolean[] = [];
   readonly #cores: Cores;
   readonly #bounds: Bounds;
   readonly #ids = new Map<string, number>();
-  readonly #colourIds = new Map<string, number>();
+  readonly #signatureIds = new Map<string, number>();
   readonly #steps: (Transition | undefined)[][] = [];
   readonly #renamed: Int32Array[] = [];
   readonly #renamings: readonly (readonly number[])[];
@@ -36,7 +36,7 @@ export class Locals {
   /** How many steps the core had to compute. */
   asked = 0;
 
-  /** @param renamings for each renaming, the new number of each peer */
+  /** @param renamings the permutations of the nodes, each giving the new index of every node */
   constructor(cores: Cores, bounds: Bounds, renamings: readonly (readonly number[])[]) {
     this.#cores = cores;
     this.#bounds = bounds;
@@ -51,13 +51,13 @@ export class Locals {
     this.#ids.set(key, id);
     this.all.push(local);
     this.leads.push(local.leads === 1);
-    this.colours.push(numberOf(this.#colourIds, colourOf(local)));
+    this.signatures.push(numberOf(this.#signatureIds, signatureOf(local)));
     this.#steps.push([]);
     this.#renamed.push(new Int32Array(this.#renamings.length).fill(NONE));
     return id;
   }
 
-  /** Returns the number of the local `id` after a renaming. */
+  /** Returns the id of the state that results from applying a node permutation to state `id`. */
   renamed(id: number, renaming: number): number {
     const row = this.#renamed[id] as Int32Array;
     const known = row[renaming] as number;
@@ -96,7 +96,7 @@ export class Locals {
   }
 
   #numbered(done: Step, input: number): Transition {
-    const { emits, isCut, violation } = done;
+    const { emits, isOutOfBounds, violation } = done;
     const isCrash = input === CRASH || input === CRASH_SAVED;
     const local = this.id(done.next);
     return {
@@ -105,7 +105,7 @@ export class Locals {
       emitsId: this.emitsId(emits),
       ends: this.#ends(done),
       isCrash,
-      isCut,
+      isOutOfBounds,
       violation,
     };
   }
@@ -148,8 +148,8 @@ function renamedLocal(local: Local, to: readonly number[]): Local {
   };
 }
 
-/** Returns everything in `local` that does not name a peer. */
-function colourOf(local: Local): string {
+/** Returns a signature of `local` that stays the same when nodes are renamed. */
+function signatureOf(local: Local): string {
   const { owner } = local;
   const peer = (at: number): string => (at === NONE ? '-' : at === owner ? 's' : 'o');
   const count = (bits: number): string => {
@@ -182,7 +182,7 @@ function colourOf(local: Local): string {
 }
 
 /** Whether a correct core in state `local` would ignore this reply. */
-export function isDead(local: Local, code: number, from: number): boolean {
+export function isObsolete(local: Local, code: number, from: number): boolean {
   const { state, term, sent, round } = local;
   if (kindOf(code) === PRE_GRANT) return round === NONE;
   if (kindOf(code) === GRANT) return state !== CANDIDATE || term !== termOf(code);

@@ -24,22 +24,22 @@ export const VOTE = 0;
 export const TRANSFER_VOTE = 1;
 export const PRE_VOTE = 2;
 export const BEAT = 3;
-export const ORDER = 4;
+export const TRANSFER = 4;
 export const GRANT = 5;
 export const PRE_GRANT = 6;
 export const ACK = 7;
-/** A recovering node's query, and the replies from an intact and an empty store. */
+/** `QUESTION` is a recovering node's query. `ANSWER` is the reply from an intact store, and `EMPTY_ANSWER` is the reply from an empty one. */
 export const QUESTION = 8;
 export const ANSWER = 9;
 export const EMPTY_ANSWER = 10;
 
 /** The addressee of messages to all peers. */
 export const ALL = 7;
-/** The number of codes: 16 kinds; 8 terms, addressees and ages each. */
+/** The number of message codes: 16 kinds times 8 terms, 8 addressees and 8 ages. */
 export const CODES = 8192;
 
 /**
- * `age` counts units on the leader's clock since the heartbeat was sent, or since this message was sent if
+ * Encodes a message as an integer. `age` counts time units on the leader's clock since the heartbeat was sent, or since this message was sent if
  * messages expire.
  */
 export function message(kind: number, term: number, to: number = ALL, age = 0): number {
@@ -51,7 +51,7 @@ export const termOf = (code: number): number => (code >> 6) & 7;
 export const toOf = (code: number): number => (code >> 3) & 7;
 export const ageOf = (code: number): number => code & 7;
 
-/** The same message in a cluster whose peers are renamed. */
+/** Returns the message with its addressee renamed according to the permutation `to`. */
 export function renamed(code: number, to: readonly number[]): number {
   const old = toOf(code);
   return old === ALL ? code : (code & ~(7 << 3)) | ((to[old] ?? 0) << 3);

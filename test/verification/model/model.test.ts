@@ -39,61 +39,62 @@ describe('the model checker', () => {
 
   test('has no hash collision in a million states', () => {
     const set = new HashSet();
-    const words = new Int32Array(3);
+    const vector = new Int32Array(3);
     for (let at = 0; at < 1_000_000; at++) {
-      words.set([at % 100, Math.floor(at / 100) % 100, Math.floor(at / 10_000)]);
-      set.add(words);
+      vector.set([at % 100, Math.floor(at / 100) % 100, Math.floor(at / 10_000)]);
+      set.add(vector);
     }
-    expect(set.add(words)).toBe(false);
+    expect(set.add(vector)).toBe(false);
     expect(set.size).toBe(1_000_000);
   });
 });
 
-describe('three peers', () => {
-  test('keep S1 to S4 in every state of one term with a crash and a transfer', () => {
+// The election invariants are S1 to S4 in the specification: one winner per term, one leader at a time, terms that never decrease, and one vote per term.
+describe('a three-node cluster', () => {
+  test('satisfies the election invariants in every state of one term with a crash and a transfer', () => {
     expect(explore({ ...SMALL, terms: 1, crashes: 1, transfers: 1 })).toMatchObject({
       violation: null,
       isExhausted: true,
     });
   });
 
-  test('keep S1 to S4 in every state of two terms', () => {
+  test('satisfies the election invariants in every state of two terms', () => {
     const { states, ...outcome } = explore(SMALL);
     expect(outcome).toMatchObject({ violation: null, isExhausted: true, trace: [] });
     expect(states).toBeGreaterThan(20_000);
   });
 
-  test('keep S1 to S4 in every state of two terms with a transfer and a one-unit timeout', () => {
+  test('satisfies the election invariants in every state of two terms with a transfer and a one-unit timeout', () => {
     const bounds = { ...SMALL, timeout: 1, transfers: 1 };
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('keep S1 to S4 in every state of two terms with a disk wipe and a one-unit timeout', () => {
+  test('satisfies the election invariants in every state of two terms with a disk wipe and a one-unit timeout', () => {
     const bounds = { ...SMALL, timeout: 1, wipes: 1 };
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('keep S1 to S4 in every state of two terms with unequal timeouts', () => {
+  test('satisfies the election invariants in every state of two terms with unequal timeouts', () => {
     const bounds = { ...SMALL, timeout: 1, longer: 1 };
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('keep S1 to S4 in every state of two terms when idle groups extend their leases late', () => {
+  test('satisfies the election invariants in every state of two terms when idle groups extend their leases late', () => {
     expect(explore({ ...SMALL, idleGroups: true })).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('keep S1 to S4 in the first 100,000 states with slow saves', () => {
+  test('satisfies the election invariants in the first 100,000 states with slow saves', () => {
     const bounds = { ...SMALL, crashes: 1, transfers: 1, lateSaves: true, states: 100_000 };
     expect(explore(bounds)).toMatchObject({ violation: null });
   });
 
-  test('keep S1 to S4 in the first 100,000 states with clock drift', () => {
+  test('satisfies the election invariants in the first 100,000 states with clock drift', () => {
     const bounds = { ...SMALL, timeout: 3, slowClocks: 2, states: 100_000 };
     expect(explore(bounds)).toMatchObject({ violation: null });
   });
 });
 
-test('two voters and an observer keep S1 to S4 in every state of two terms', () => {
+test('two voters and an observer satisfy the election invariants in every state of two terms', () => {
   const bounds = { ...SMALL, voters: 2, observers: 1 };
   expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
 });

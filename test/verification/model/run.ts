@@ -56,7 +56,7 @@ const { values } = parseArgs({
   },
 });
 
-const isGlance = !values.all && values.case === undefined && ownBounds() === null;
+const isQuickRun = !values.all && values.case === undefined && ownBounds() === null;
 const progress = values.verbose ? (line: string): void => console.log(`  ${line}`) : undefined;
 
 if (values.help) console.log(USAGE);
@@ -98,17 +98,17 @@ function runCases(cases: readonly Case[]): number {
   let states = 0;
   let exhausted = 0;
   for (const { name, run } of cases) {
-    const outcome = run(isGlance ? DEFAULT_STATES : Number.POSITIVE_INFINITY, progress);
+    const outcome = run(isQuickRun ? DEFAULT_STATES : Number.POSITIVE_INFINITY, progress);
     states += outcome.states;
     if (outcome.violation !== null) violations++;
     if (outcome.isExhausted) exhausted++;
     console.log(`${name}: ${figures(outcome)}`);
-    if (outcome.violation !== null) tell(outcome);
+    if (outcome.violation !== null) printViolation(outcome);
   }
   console.log(
     `model: ${cases.length} cases, ${exhausted} exhausted, ${states} states, ${violations} violations, at most ${peakGiB()} GiB`,
   );
-  if (isGlance)
+  if (isQuickRun)
     console.log(
       `Each case was limited to ${DEFAULT_STATES} states. To run one case in full, or all of them (which takes hours):\n  npm run model -- --case two-terms\n  npm run model -- --all`,
     );
@@ -125,7 +125,7 @@ function figures({ states, depth, ms, isExhausted, violation }: Outcome): string
   return `${states} states, depth ${depth}, ${seconds} s, ${violation ?? `${end}, no violation`}`;
 }
 
-function tell({ violation, trace }: Outcome): void {
+function printViolation({ violation, trace }: Outcome): void {
   for (const line of trace) console.log(`    ${line}`);
   console.log(`    ${violation}`);
 }

@@ -1,18 +1,18 @@
 import { HashSet } from './hash-set.js';
-import { Words } from './words.js';
+import { Int32List } from './int32-list.js';
 
-/** Called with each move that changes something. The new state is in `Space.next`, unless it is a violation. */
+/** Receives each move that changes something. The new state is in `Space.next`, unless the move violates an invariant. */
 export type Visit = (move: number, violation: string | null) => void;
 
-/** The states to search, each with a fixed number of words, and the moves between them. */
+/** A state space: the states, each encoded as a vector of `size` integers, and the moves between them. */
 export interface Space {
   readonly size: number;
-  /** The state after the newest move, before `canonical`. */
+  /** The state after the latest move. `canonical` rewrites it in place. */
   readonly next: Int32Array;
   /** The number of distinct transitions that the core computed. */
   readonly asked: number;
   initial(): Int32Array;
-  moves(words: Int32Array, visit: Visit): void;
+  moves(vector: Int32Array, visit: Visit): void;
   /** Symmetry reduction: renames the nodes in `next` to a canonical order, and returns the permutation. */
   canonical(): number;
   /** Checks `next` once, when it is first reached. Returns a violation or null. */
@@ -26,13 +26,13 @@ export interface Limits {
   readonly depth: number;
   readonly states: number;
   /** For a directed run: conditions that the states have to meet, one after the other. */
-  readonly waypoints: readonly ((words: Int32Array) => boolean)[];
+  readonly waypoints: readonly ((vector: Int32Array) => boolean)[];
 }
 
 /** The result of a run. */
 export interface Outcome {
   readonly states: number;
-  /** The depth up to which every state was seen, or that of the violation. */
+  /** The depth up to which every state was seen, or the depth of the violation. */
   readonly depth: number;
   readonly ms: number;
   /** Whether every reachable state within the bounds was seen. */
@@ -46,16 +46,16 @@ export interface Outcome {
 
 const NO_MOVE = -1;
 
-/** A breadth-first search. It keeps whole states for two layers, hashes of all states, and the parent and move of each. */
+/** A breadth-first search. It keeps full state vectors for only two layers. For every other state, it keeps a hash, the parent and the move that led there. */
 export class Search {
   readonly #space: Space;
   readonly #limits: Limits;
-  readonly #waypoints: ((words: Int32Array) => boolean)[];
-  readonly #parents = new Words();
-  readonly #moves = new Words();
+  readonly #waypoints: ((vector: Int32Array) => boolean)[];
+  readonly #parents = new Int32List();
+  readonly #moves = new Int32List();
   #seen = new HashSet();
-  #next = new Words();
-  /** The number of the first state of `#next`. */
+  #next = new Int32List();
+  /** The index, among all visited states, of the first state in `#next`. */
   #nextFirst = 0;
   #parent = 0;
   #depth = 0;
@@ -95,17 +95,17 @@ export class Search {
   #layer(): boolean {
     const layer = this.#next;
     const first = this.#nextFirst;
-    const words = new Int32Array(this.#space.size);
+    const vector = new Int32Array(this.#space.size);
     const visit = (move: number, violation: string | null): void => this.#visit(move, violation);
-    this.#next = new Words();
+    this.#next = new Int32List();
     this.#nextFirst = this.#moves.length;
     this.#hasArrived = false;
-    for (let at = 0; at < layer.length && !this.#hasArrived; at += words.length) {
+    for (let at = 0; at < layer.length && !this.#hasArrived; at += vector.length) {
       if (this.#moves.length >= this.#limits.states) return false;
-      layer.read(at, words);
+      layer.read(at, vector);
       layer.forget(at);
-      this.#parent = first + at / words.length;
-      this.#space.moves(words, visit);
+      this.#parent = first + at / vector.length;
+      this.#space.moves(vector, visit);
       if (this.#violation !== null) return true;
     }
     return true;
@@ -129,12 +129,12 @@ export class Search {
     this.#moves.push(move);
   }
 
-  /** Drops all states except the present one. */
+  /** Restarts the search from the current state, which has reached a waypoint. */
   #arrive(): void {
     this.#hasArrived = true;
     this.#waypoints.shift();
     this.#seen = new HashSet();
-    this.#next = new Words();
+    this.#next = new Int32List();
     this.#nextFirst = this.#moves.length;
   }
 

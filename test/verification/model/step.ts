@@ -14,27 +14,27 @@ import {
   GRANT,
   kindOf,
   message,
-  ORDER,
   PRE_GRANT,
   PRE_VOTE,
   QUESTION,
+  TRANSFER,
   TRANSFER_VOTE,
   termOf,
   textOfMessage,
   VOTE,
 } from './message.js';
 
-/** The inputs of one peer: a message arrives (`from * CODES + code`), or one of these. */
+/** An input below this value is the arrival of a message, encoded as `from * CODES + code`. The other inputs are listed below. */
 const SPECIAL = 8 * CODES;
 export const TICK = SPECIAL;
 export const PASS = SPECIAL + 1;
-/** It crashes and restarts; during a save, with the old or the new record. */
+/** The node crashes and restarts. During a save, `CRASH` keeps the old record and `CRASH_SAVED` keeps the new one. */
 export const CRASH = SPECIAL + 2;
 export const CRASH_SAVED = SPECIAL + 3;
 export const SAVED = SPECIAL + 4;
-/** It crashes and restarts, and loses its store. */
+/** The node crashes, loses its store and restarts. */
 export const WIPE = SPECIAL + 5;
-/** It learns that another peer is in a term. */
+/** `LEARN + term` tells the node that a peer is in that term. */
 export const LEARN = SPECIAL + 8;
 export const RESIGN = SPECIAL + 16;
 export const INPUTS = SPECIAL + 24;
@@ -46,14 +46,14 @@ export interface Step {
   readonly next: Local;
   /** Outgoing messages. */
   readonly emits: readonly number[];
-  /** Whether messages of its former round, leadership or candidacy no longer matter. */
+  /** These flags say whether the node's pre-vote round, leadership or candidacy ended, which makes the related messages obsolete. */
   readonly endsRound: boolean;
   readonly endsLeadership: boolean;
   readonly endsCandidacy: boolean;
-  /** Whether it has recovered, or begins to recover again. */
+  /** Whether the node's recovery from an empty store has finished or started over. */
   readonly endsRejoin: boolean;
-  /** Whether a bound forbids it. */
-  readonly isCut: boolean;
+  /** Whether the step exceeds the bounds of the run. */
+  readonly isOutOfBounds: boolean;
   readonly violation: string | null;
 }
 
@@ -76,13 +76,13 @@ export function step(cores: Cores, bounds: Bounds, local: Local, input: number):
     endsLeadership: local.state === LEADER && next.state !== LEADER,
     endsCandidacy: local.state === CANDIDATE && (next.state !== CANDIDATE || next.term > local.term),
     endsRejoin: local.rejoin !== NONE && next.rejoin === NONE,
-    isCut:
+    isOutOfBounds:
       [...run.emits, ...run.held].some((code) => termOf(code) > bounds.terms) || next.term > bounds.terms,
     violation: run.violation ?? changed(local, next),
   };
 }
 
-/** Acknowledgements that wait for a save grow older, too. */
+/** Adds one time unit to the age of the acknowledgements that are waiting for a save. */
 function aged(held: readonly number[], oldAge: number): number[] {
   return held.map((code) => {
     return kindOf(code) === ACK && ageOf(code) < oldAge ? code + 1 : code;
@@ -107,7 +107,7 @@ function restarted(cores: Cores, local: Local, input: number): Step {
     endsLeadership: true,
     endsCandidacy: true,
     endsRejoin: true,
-    isCut: false,
+    isOutOfBounds: false,
     violation,
   };
 }
@@ -118,11 +118,11 @@ const QUIET = {
   endsLeadership: false,
   endsCandidacy: false,
   endsRejoin: false,
-  isCut: false,
+  isOutOfBounds: false,
   violation: null,
 } as const;
 
-/** Checks the rules for a single peer. */
+/** Checks the invariants that concern a single node, and returns the violation or null. */
 function changed(before: Local, after: Local): string | null {
   if (after.term < before.term) return `S3: term ${before.term} becomes ${after.term}`;
   if (after.term > before.term || before.voteFor === NONE || after.voteFor === before.voteFor) return null;
@@ -150,10 +150,10 @@ class Run {
   }
 
   take(input: number): void {
-    const reply = this.#attempt(() => this.#give(input));
+    const reply = this.#attempt(() => this.#applyInput(input));
     this.#attempt(() => this.#runOutputs(this.#core.takeOutputs()));
-    if (reply !== undefined) this.#leave(reply);
-    if (input === SAVED) for (const code of this.#local.held) this.#leave(code);
+    if (reply !== undefined) this.#emit(reply);
+    if (input === SAVED) for (const code of this.#local.held) this.#emit(code);
   }
 
   #attempt<T>(call: () => T): T | undefined {
@@ -166,8 +166,8 @@ class Run {
     }
   }
 
-  /** @returns the reply, if it matters */
-  #give(input: number): number | undefined {
+  /** Passes an input to the core, and returns the reply if the model tracks it. */
+  #applyInput(input: number): number | undefined {
     if (input < SPECIAL) return this.#deliver(Math.floor(input / CODES), input % CODES);
     if (input === TICK) this.#core.tick(NOW);
     else if (input === SAVED) {
@@ -214,14 +214,14 @@ class Run {
       case EMPTY_ANSWER:
         core.receivedPeer(name, cores.answer(from, term, kindOf(code) === EMPTY_ANSWER), NOW);
         return undefined;
-      case ORDER:
+      case TRANSFER:
         core.receivedTransfer({ peer: cores.snapshot(from, LEADER, term, from) }, NOW);
         return undefined;
       case GRANT:
         core.receivedVoteReply(name, { ...cores.snapshot(from, FOLLOWER, term, owner), granted: true }, NOW);
         return undefined;
       case PRE_GRANT: {
-        // Its own term is at most that of the candidate, which got the vote for a higher one.
+        // Use term 0, because the voter's term cannot matter: it granted a pre-vote, so its term is at most the candidate's.
         const peer = cores.snapshot(from, FOLLOWER, 0, NONE);
         core.receivedVoteReply(name, { ...peer, granted: true, round: cores.round }, NOW);
         return undefined;
@@ -238,8 +238,7 @@ class Run {
   }
 
   /**
-   * Assumes the worst case, which includes more than a host can do: the acknowledgement reached the host at once, and an
-   * expired lease ran out only just now, unobserved. So every late acknowledgement can extend it.
+   * Extends the lease as the host of an idle group does, but under worst-case assumptions that allow more than a real host can do. The acknowledgement reached the host at once, and an expired lease ran out only just now, unobserved. Every late acknowledgement can therefore extend the lease.
    */
   #extendLease(from: string, sentAt: number): void {
     const { peers, timing, state } = this.#core;
@@ -257,24 +256,24 @@ class Run {
           this.#core.saved(output.state, NOW);
           this.#runOutputs(this.#core.takeOutputs());
         }
-      } else if (output.type === 'send') this.#leave(this.#coded(output.request, output.to));
+      } else if (output.type === 'send') this.#emit(this.#coded(output.request, output.to));
       else if (output.type !== 'fetchPeer')
         throw new Error(`unexpected ${output.type} output in the election model`);
-      else if (output.id !== undefined) this.#leave(message(QUESTION, 0));
+      else if (output.id !== undefined) this.#emit(message(QUESTION, 0));
     }
   }
 
   #coded(request: Extract<Output, { type: 'send' }>['request'], to: readonly string[]): number {
     if (request.type === 'beat') return message(BEAT, request.peer.term);
     if (request.type === 'transfer') {
-      return message(ORDER, request.peer.term, this.#cores.names.indexOf(to[0] ?? ''));
+      return message(TRANSFER, request.peer.term, this.#cores.names.indexOf(to[0] ?? ''));
     }
     if (request.type !== 'vote') throw new Error(`unexpected ${request.type} request in the election model`);
     const kind = request.preVote === true ? PRE_VOTE : request.transfer === true ? TRANSFER_VOTE : VOTE;
     return message(kind, request.peer.term);
   }
 
-  #leave(code: number): void {
+  #emit(code: number): void {
     if (this.#waits) this.held.push(code);
     else this.emits.push(code);
   }
@@ -297,7 +296,7 @@ export function textOfInput(input: number, peer: number, names: readonly string[
   return `${name} learns of term ${input - LEARN}`;
 }
 
-/** Whether a message of `from` may reach `to`. */
+/** Whether a message from `from` is addressed to `to`. */
 export function reaches(code: number, from: number, to: number): boolean {
   const addressee = (code >> 3) & 7;
   return addressee === ALL ? to !== from : to === addressee;

@@ -7,12 +7,12 @@ export function readable(states: States, moves: readonly number[]): readonly str
   let names = states.cores.names;
   let time = 0;
   const lines: string[] = [];
-  const words = states.initial();
-  states.next.set(words);
+  const vector = states.initial();
+  states.next.set(vector);
   for (const [at, move] of moves.entries()) {
-    if (at > 0 || move !== -1) names = settle(states, words, names);
+    if (at > 0 || move !== -1) names = settle(states, vector, names);
     const clocks = states.clocksOf(move);
-    states.repeat(words, move);
+    states.repeat(vector, move);
     if (clocks === null) {
       const peer = Math.floor(move / INPUTS);
       const text = textOfInput(move % INPUTS, peer, names);
@@ -28,9 +28,9 @@ export function readable(states: States, moves: readonly number[]): readonly str
 }
 
 /** Continues from `next`, tracking names through the symmetry reduction. */
-function settle(states: States, words: Int32Array, names: readonly string[]): readonly string[] {
+function settle(states: States, vector: Int32Array, names: readonly string[]): readonly string[] {
   const to = states.renamings[states.canonical()] as readonly number[];
-  words.set(states.next);
+  vector.set(states.next);
   const renamed = [...names];
   for (const [old, now] of to.entries()) renamed[now] = names[old] as string;
   return renamed;

@@ -14,7 +14,7 @@ function led(term: number, byLease: boolean, rest: Rest): Waypoint {
 }
 
 /**
- * Four terms within one time unit, with two transfers. x leads term 1. y, which missed its heartbeats, wins
+ * Directs the search through four terms within one time unit, with two transfers. Node x leads term 1. Node y, which missed its heartbeats, wins
  * term 2, and x wins term 3. y can then win term 4 with the third node's promise, while x relies on that
  * node's acknowledgement from term 1.
  */

@@ -9,13 +9,11 @@ const ELECTION_LIMIT = 20;
 const STEP_MS = TIMING.leaderTimeoutMs / 4;
 
 /**
- * Runs cores without faults: the clock advances, timers fire, and every message arrives at once. Nodes that are not among the
- * cores are down. Unlike the search, it has real pre-votes, promises and leases, and no bounds on terms or logs, because a check
- * of liveness must neither allow more than reality does nor less.
+ * Runs cores without faults: the clock advances, timers fire, and every message arrives at once. Any node without a core here is down. Unlike the search, this run has real pre-votes, promises and leases, and no bounds on terms or logs, because a liveness check must allow exactly what reality allows.
  */
 export class Continuation {
   readonly #cores: ReadonlyMap<string, RaftCore>;
-  /** Every lease has expired by now. A leader that a brief pause would depose for good must not count. */
+  /** The clock starts after every lease has expired, so that a leader does not pass the check if it could not be re-elected after a brief pause. */
   #now = NOW + TIMING.leaderTimeoutMs;
 
   constructor(cores: readonly RaftCore[]) {

@@ -12,7 +12,7 @@ import { exploreMembership, type MembershipOutcome } from './space.js';
 type Bounds = Partial<MembershipBounds>;
 
 const FIRST_START: Bounds = { start: 'empty', wipes: [], terms: 1, candidates: ['a'] };
-/** The search starts no election, so every leader comes from the liveness check. */
+/** With these bounds the search starts no election, so every leader comes from the liveness check. */
 const EARLY_RESTARTS: Bounds = { ...FIRST_START, terms: 0, restarts: ['a', 'b'] };
 const SINGLE: Bounds = { start: 'single', wipes: [], terms: 1, singleBatches: true };
 const PROMOTION: Bounds = { ...SINGLE, calls: ['add b', 'promote b'] };
@@ -29,26 +29,26 @@ describe('a leader can be elected from every reachable state', () => {
       'when a node restarts before the first election with bootstrap',
       { ...EARLY_RESTARTS, restarts: ['a'], bootstrap: true },
     ],
-    ['of a first start with a restart', { ...FIRST_START, restarts: ['b'] }],
-    ['of a first start with bootstrap', { ...FIRST_START, bootstrap: true }],
+    ['during a first start with a restart', { ...FIRST_START, restarts: ['b'] }],
+    ['during a first start with bootstrap', { ...FIRST_START, bootstrap: true }],
     [
-      'of a first start with a restart and no registry',
+      'during a first start with a restart and no registry',
       { ...FIRST_START, registry: false, restarts: ['b'], candidates: ['a', 'b', 'c'] },
     ],
     [
-      'of a first start with a restart, bootstrap and no registry',
+      'during a first start with a restart, bootstrap and no registry',
       { ...FIRST_START, registry: false, restarts: ['b'], bootstrap: true },
     ],
   ])('%s', (_name, bounds) => {
     expect(explore(bounds)).toMatchObject({ ...LIVE, excused: 0 });
   });
 
-  test('while one voter grows to three', () => {
+  test('while the cluster grows from one voter to three', () => {
     const outcome = explore({ ...SINGLE, calls: ['add b', 'promote b', 'add c', 'promote c'] });
     expect(outcome).toMatchObject({ ...LIVE, excused: 0, mostVoters: 3 });
   });
 
-  test('while either of two voters is removed and the new one restarts', () => {
+  test('while either of two voters is removed and the newer voter restarts', () => {
     const calls = ['add b', 'promote b', 'remove a', 'remove b'] as const;
     const outcome = explore({ ...SINGLE, calls, restarts: ['b'], batches: 4 });
     expect(outcome).toMatchObject({ ...LIVE, excused: 0, mostVoters: 2 });
@@ -70,7 +70,7 @@ describe('a leader can be elected from every reachable state', () => {
   });
 });
 
-/** Appends a change of this kind without asking whether it can commit. */
+/** Returns a seeded bug that appends changes of this kind without checking whether they can commit. */
 function unchecked(action: MemberChange['action']): Plant {
   return wrong(MemberChangePlanner, 'obstacleTo', function (right, change, ...rest) {
     if (change.action !== action) return right(change, ...rest);
@@ -79,7 +79,7 @@ function unchecked(action: MemberChange['action']): Plant {
   });
 }
 
-describe('the checker finds a stranded state', () => {
+describe('the checker finds a state in which no leader can be elected', () => {
   test('and reports the shortest trace, if a restarted founder makes the others learners', async () => {
     const bug = wrong(Rejoin, 'answered', function (right, from, reply) {
       right(from, reply);

@@ -15,9 +15,7 @@ export interface Wipe {
 }
 
 /**
- * Whether a wipe leaves a member list that may take effect without a quorum of intact stores. This is the only excuse for a
- * cluster without a leader. It is decided at the moment of the wipe: a change that is requested later, and that leaves too few
- * intact voters, is the fault of the leader that accepts it.
+ * Whether, after a wipe, some member list that may take effect lacks a quorum of intact stores. Only this exempts a state from the liveness check. The model decides it at the moment of the wipe. If a later change leaves too few intact voters, the leader that accepted the change is at fault.
  */
 export function losesQuorum({ before, after, wiped, committed }: Wipe): boolean {
   const isIntact = (voter: StoredMember): boolean =>
@@ -44,7 +42,7 @@ function changed(members: Members, { action, ip }: MemberChange): Members {
   );
 }
 
-/** Whether the entry `voter` is bound to the store of `process`, and that store holds the binding. */
+/** Whether the entry `voter` is bound to the store of `process`, and that store's own log contains the binding. */
 function isReadmitted({ origin, memberLists }: ProcessState, voter: StoredMember): boolean {
   const isBound = ({ ip, learner, readmit }: StoredMember): boolean =>
     ip === origin.ip && learner === origin.store && readmit === undefined;

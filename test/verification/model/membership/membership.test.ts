@@ -17,11 +17,11 @@ const explore = (bounds: Bounds): MembershipOutcome => exploreMembership({ ...SM
 
 describe('every reachable state is safe and can elect a leader', () => {
   test.each<[string, Bounds, number]>([
-    ['when new nodes start before the running one lists them', GROWING, 0],
+    ['when new nodes start before the running node lists them', GROWING, 0],
     ['when every in-memory node restarts', ALL_RESTARTED, 3],
     ['with a second wipe during readmission', { wipes: ['c', 'c'] }, 2],
     ['with a delayed message', { delays: 1, batches: 4 }, 1],
-    ['when the old process survives', SURVIVOR, 1],
+    ['when the replaced process keeps running with its store', SURVIVOR, 1],
     ['with a manual removal', { calls: ['remove c'] }, 1],
   ])('%s', (_name, bounds, readmitted) => {
     expect(explore(bounds)).toMatchObject({
@@ -37,38 +37,38 @@ describe('every reachable state is safe and can elect a leader', () => {
 describe('the checker finds a violation', () => {
   test.each<[string, Plant, Bounds, RegExp]>([
     [
-      'if an empty node forgets the terms it rejects',
+      'if an empty node forgets the terms of the requests that it rejects',
       wrong(Rejoin, 'noteTerm', () => {}),
       ALL_RESTARTED,
       /won twice/,
     ],
     [
-      'if a peer that does not list the node counts',
+      'if a recovering node counts a reply from a peer that does not list it',
       wrong(Rejoin, 'isListedIn', () => true),
       GROWING,
       /new node leads/,
     ],
     [
-      'if the vote is bound without suspending it first (R2)',
+      'if readmission gives the vote to a new store without suspending the vote first',
       wrong(Readmission, 'suspend', (_right, member, learner) => ({ ...member, learner })),
       {},
       /deposed leader/,
     ],
     [
-      'if the vote is bound before the suspension commits (R3)',
+      'if readmission gives the vote to a new store before the suspension commits',
       wrong(MemberChangePlanner, 'isIdle', () => true),
       {},
       /deposed leader/,
     ],
-    ['if a learner counts (R4)', wrong(StoreBinding, 'counts', () => true), {}, /deposed leader/],
+    ['if a learner counts toward a quorum', wrong(StoreBinding, 'counts', () => true), {}, /deposed leader/],
     [
-      'if a reply from the old store counts (R4)',
+      'if a reply from the replaced store counts toward a quorum',
       wrong(StoreBinding, 'counts', (right, ip, { store: _, ...reply }) => right(ip, reply)),
       SURVIVOR,
       /deposed leader|won twice/,
     ],
     [
-      'if the old process does not fence itself (R5)',
+      'if the replaced process does not become a learner',
       wrong(StoreBinding, 'onMembersChanged', (right, learner) => {
         const next = right(learner);
         return learner === undefined ? undefined : next;

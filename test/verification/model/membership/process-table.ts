@@ -11,7 +11,7 @@ import { leaderState, queuedChange } from './fingerprint.js';
 import { type Input, type Message, type Origin, Process } from './process.js';
 import { NOW } from './setting.js';
 
-/** Numbers values by key, so that a cluster state fits into a few integers. */
+/** Assigns an integer id to each distinct key, so that a cluster state fits into a few integers. */
 export class Interner<Value> {
   readonly values: Value[] = [];
   readonly #ids = new Map<string, number>();
@@ -43,12 +43,12 @@ export interface ProcessState {
   readonly isEmpty: boolean;
   /** The store id that `addPeer` would obtain from this process. */
   readonly storeId: number | undefined;
-  /** The member lists in its log, oldest first. The configured list is at position 0. */
+  /** The member lists in the process's log, oldest first. The configured list is at position 0. */
   readonly memberLists: readonly MemberList[];
   readonly queuedChange: MemberChange | null;
-  /** Equal for states that behave alike once any lease has expired. */
+  /** An id that is shared by all states that behave alike once any lease has expired. */
   readonly afterLease: number;
-  /** One character per batch: its term. With one leader per term, that identifies the batch. */
+  /** The log, encoded as the term of each batch. Each term has only one leader, so the term and position identify a batch. */
   readonly log: string;
   readonly committed: string;
   readonly transitions: Map<number, Transition>;
@@ -85,7 +85,7 @@ export class ProcessTable {
     return this.inputs.at(id) as Message;
   }
 
-  /** The same heartbeat or acknowledgement, but sent before `NOW`. Other messages do not show their age. */
+  /** Returns a copy of a heartbeat or acknowledgement with a send time before `NOW`. Other messages carry no send time, and are returned unchanged. */
   aged(id: number): number {
     const message = this.message(id);
     if (message.type !== 'heartbeat' && message.type !== 'ack') return id;

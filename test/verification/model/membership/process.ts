@@ -40,13 +40,12 @@ export function isRejection(error: unknown): error is RaftError {
 }
 
 /**
- * A real core and its store, with the clock stopped. Before each input every timer is due, no promise binds and a leader still
- * believes in its lease, so more can happen than in reality.
+ * A real core and its store, with the clock stopped. Before each input every timer is due, every promise has expired and a leader's lease is still valid, so the model allows more than can happen in reality.
  */
 export class Process {
   core: RaftCore;
   log: readonly Batch[] = [];
-  /** The highest term that it has won or received a heartbeat of, tracked independently of the core. */
+  /** The highest term that this process has won or has seen in a heartbeat. The model tracks it independently of the core. */
   heardTerm = 0;
   readonly #origin: Origin;
   readonly #bounds: MembershipBounds;
@@ -85,7 +84,7 @@ export class Process {
     return messages;
   }
 
-  /** Hands over the core, to run on a real clock from `NOW`. */
+  /** Returns the core for the liveness check, which runs it on an advancing clock from `NOW`. */
   release(): RaftCore {
     expireTimers(this.core);
     return this.core;
@@ -180,7 +179,7 @@ export class Process {
     return this.#drain();
   }
 
-  /** Every pre-vote is granted, because pre-votes only ever prevent an election. */
+  /** Starts an election. Every pre-vote is granted, because pre-votes only ever prevent an election. */
   #campaign(): void {
     const { core } = this;
     if (core.self.state === 'LEADER') {

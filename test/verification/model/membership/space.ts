@@ -9,21 +9,21 @@ import { NODES } from './setting.js';
 
 const NONE = -1;
 
-// The words of a state. The first four are processes: a, b, c and the survivor of a wipe.
+// These constants are indexes into a state vector. The first four entries are processes: a, b, c and the survivor of a wipe.
 const SURVIVOR = 3;
 const DELAYED = 4;
 /** The process that awaits the delayed message, if that is a reply. */
 const DELAYED_FOR = 5;
-/** The terms that were won, as bits. */
+/** A bit mask of the terms that have had a winner. */
 const WON = 6;
 /** The longest committed log, and the term in which it was committed. */
 const COMMITTED = 7;
 const COMMIT_TERM = 8;
 /** How much of each budget is spent. */
 const SPENT = { wipes: 9, writes: 10, delays: 11, tornSaves: 12, restarts: 13 } as const;
-/** The nodes that founded the cluster and still have their stores, as bits. Set by the first election of an empty cluster. */
+/** The nodes that founded the cluster and still have their stores, as a bit mask. The first election of an empty cluster sets it. */
 const FOUNDERS = 14;
-/** 1 once a wipe has destroyed a quorum. */
+/** This entry is 1 once a wipe has destroyed a quorum. */
 const QUORUM_LOST = 15;
 const SIZE = 16;
 
@@ -40,9 +40,9 @@ interface Move {
 }
 
 export interface MembershipOutcome extends Outcome {
-  /** How many of the replacement stores gained a vote in some state. Guards against a vacuous result. */
+  /** How many of the replacement stores gained a vote in some state. Tests check this to make sure that the search covered readmission. */
   readonly readmitted: number;
-  /** The most voters that any node had in a committed member list. Also guards against a vacuous result. */
+  /** The most voters that any node had in a committed member list. Tests check this to make sure that the search covered promotions. */
   readonly mostVoters: number;
   /** How many states were exempt from the liveness check, because wipes had destroyed a quorum. */
   readonly excused: number;
@@ -124,28 +124,28 @@ class MembershipSpace implements Space {
     return next.slice();
   }
 
-  moves(words: Int32Array, visit: Visit): void {
+  moves(vector: Int32Array, visit: Visit): void {
     for (const [at, move] of this.#moves.entries()) {
-      this.next.set(words);
+      this.next.set(vector);
       this.#violation = null;
       this.#isOutOfBounds = false;
       if (move.apply() && !this.#isOutOfBounds) visit(at, this.#violation);
     }
   }
 
-  /** Requires a leader once faults end. The delayed message is lost, and the survivor of a wipe is stopped. */
+  /** Checks that a leader is elected once the faults end. The delayed message is lost, and the survivor of a wipe is stopped. */
   check(): string | null {
-    if (this.#word(QUORUM_LOST) === 1) {
+    if (this.#entry(QUORUM_LOST) === 1) {
       this.excused++;
       return null;
     }
     const all = NODES.map((_, at) => at);
-    const stuck = this.#liveness.stranded(all.map((at) => this.#word(at)));
+    const stuck = this.#liveness.stranded(all.map((at) => this.#entry(at)));
     if (stuck !== null) return `L1: no leader is elected with all nodes running: ${stuck}`;
     for (const down of all) {
       const others = all.filter((at) => at !== down);
-      if (others.some((at) => (this.#word(FOUNDERS) & (1 << at)) === 0)) continue;
-      const stuck = this.#liveness.stranded(others.map((at) => this.#word(at)));
+      if (others.some((at) => (this.#entry(FOUNDERS) & (1 << at)) === 0)) continue;
+      const stuck = this.#liveness.stranded(others.map((at) => this.#entry(at)));
       if (stuck !== null) return `L1: the other founders elect no leader with ${NODES[down]} down: ${stuck}`;
     }
     return null;
@@ -192,14 +192,14 @@ class MembershipSpace implements Space {
     const change = learner === undefined ? { action, ip } : { action, ip, learner };
     const wasQueued = this.#process(at).queuedChange !== null;
     this.#step(at, this.#input({ type: 'call', change }));
-    // The delayed message predates this call, so it must not pass for a response to it.
+    // The delayed message predates this call, so backdate it. Otherwise the leader would take it for a fresh acknowledgement.
     if (!wasQueued && this.#process(at).queuedChange !== null && this.next[DELAYED] !== NONE)
-      this.next[DELAYED] = this.#table.aged(this.#word(DELAYED));
+      this.next[DELAYED] = this.#table.aged(this.#entry(DELAYED));
     return true;
   }
 
   #restart(at: number): boolean {
-    const count = this.#word(SPENT.restarts);
+    const count = this.#entry(SPENT.restarts);
     if (this.#bounds.restarts[count] !== NODES[at]) return false;
     this.next[SPENT.restarts] = count + 1;
     const { isEmpty, origin } = this.#process(at);
@@ -253,10 +253,10 @@ class MembershipSpace implements Space {
 
   /** Delivers the delayed message. The reply to a delayed request is delayed in turn. */
   #release(at: number): boolean {
-    const id = this.#word(DELAYED);
+    const id = this.#entry(DELAYED);
     if (id === NONE || this.next[at] === NONE) return false;
     const { from, to } = this.#table.message(id);
-    const recipient = this.#word(DELAYED_FOR);
+    const recipient = this.#entry(DELAYED_FOR);
     if (recipient === NONE ? to !== this.#process(at).origin.ip : recipient !== at) return false;
     const [reply] = this.#step(at, id).messages;
     this.next.set(reply === undefined ? [NONE, NONE] : [reply, NODES.indexOf(from)], DELAYED);
@@ -265,7 +265,7 @@ class MembershipSpace implements Space {
 
   #wipe(): boolean {
     const { wipes, survivor, registry } = this.#bounds;
-    const count = this.#word(SPENT.wipes);
+    const count = this.#entry(SPENT.wipes);
     const at = NODES.indexOf(wipes[count] ?? '');
     // Without a registry any number of stores may be empty, provided that a running process has heard from the last leader.
     const isTermKnown = NODES.some(
@@ -273,14 +273,14 @@ class MembershipSpace implements Space {
     );
     if (at === NONE || !(registry || isTermKnown)) return false;
     if (survivor && count === 0) {
-      this.next[SURVIVOR] = this.#word(at);
+      this.next[SURVIVOR] = this.#entry(at);
       if (this.next[DELAYED_FOR] === at) this.next[DELAYED_FOR] = SURVIVOR;
     }
     const before = this.#processes;
     this.next[at] = this.#replacements[count] as number;
     this.next[SPENT.wipes] = count + 1;
-    this.next[FOUNDERS] = this.#word(FOUNDERS) & ~(1 << at);
-    const committed = this.#logs.at(this.#word(COMMITTED));
+    this.next[FOUNDERS] = this.#entry(FOUNDERS) & ~(1 << at);
+    const committed = this.#logs.at(this.#entry(COMMITTED));
     // Without a registry there is no data to lose, so running nodes recover from any number of wipes.
     if (registry && losesQuorum({ before, after: this.#processes, wiped: this.#wiped, committed }))
       this.next[QUORUM_LOST] = 1;
@@ -289,7 +289,7 @@ class MembershipSpace implements Space {
 
   #step(at: number, input: number): Transition {
     const before = this.#process(at);
-    const transition = this.#table.transition(this.#word(at), input);
+    const transition = this.#table.transition(this.#entry(at), input);
     this.next[at] = transition.next;
     const after = this.#process(at);
     this.#isOutOfBounds ||= after.log.length > this.#bounds.batches;
@@ -302,26 +302,27 @@ class MembershipSpace implements Space {
   #recordWin({ term, log, origin }: ProcessState): string | null {
     if (this.#bounds.start === 'growing' && origin.ip !== 'a')
       return 'S2: a new node leads beside the running cluster';
-    if ((this.#word(WON) & (1 << term)) !== 0) return 'S1: a term is won twice';
+    if ((this.#entry(WON) & (1 << term)) !== 0) return 'S1: a term is won twice';
     // A delayed vote can complete an outdated election, whose winner never gains a lease.
     if (term < this.#lastWonTerm && this.next[SPENT.delays] === 0) return 'the fencing token decreases';
-    if (this.#bounds.start === 'empty' && this.#word(WON) === 0) this.#recordFounders();
-    this.next[WON] = this.#word(WON) | (1 << term);
-    const isComplete = term < this.#word(COMMIT_TERM) || log.startsWith(this.#logs.at(this.#word(COMMITTED)));
+    if (this.#bounds.start === 'empty' && this.#entry(WON) === 0) this.#recordFounders();
+    this.next[WON] = this.#entry(WON) | (1 << term);
+    const isComplete =
+      term < this.#entry(COMMIT_TERM) || log.startsWith(this.#logs.at(this.#entry(COMMITTED)));
     return isComplete ? null : 'a new leader lacks a committed batch';
   }
 
-  /** Every node is a founder, even if it is still empty, unless it was wiped or `bootstrap` left it behind. */
+  /** Records the founders at the first election. Every node is a founder, even if it is still empty, unless it was wiped or `bootstrap` left it behind. */
   #recordFounders(): void {
     for (const [at, ip] of NODES.entries()) {
       const mayBeLeftOut = this.#bounds.bootstrap || this.#wiped.includes(ip);
       if (!(mayBeLeftOut && this.#process(at).isEmpty))
-        this.next[FOUNDERS] = this.#word(FOUNDERS) | (1 << at);
+        this.next[FOUNDERS] = this.#entry(FOUNDERS) | (1 << at);
     }
   }
 
   #recordCommit({ committed, term }: ProcessState): string | null {
-    const known = this.#logs.at(this.#word(COMMITTED));
+    const known = this.#logs.at(this.#entry(COMMITTED));
     if (known.startsWith(committed)) return null;
     if (!committed.startsWith(known)) return 'two different batches are committed at one position';
     this.next.set([this.#logs.id(committed), term], COMMITTED);
@@ -332,17 +333,17 @@ class MembershipSpace implements Space {
   }
 
   #spend(budget: Budget): boolean {
-    const spent = this.#word(SPENT[budget]);
+    const spent = this.#entry(SPENT[budget]);
     this.next[SPENT[budget]] = spent + 1;
     return spent < this.#bounds[budget];
   }
 
   get #lastWonTerm(): number {
-    return 31 - Math.clz32(this.#word(WON));
+    return 31 - Math.clz32(this.#entry(WON));
   }
 
   get #wiped(): readonly string[] {
-    return this.#bounds.wipes.slice(0, this.#word(SPENT.wipes));
+    return this.#bounds.wipes.slice(0, this.#entry(SPENT.wipes));
   }
 
   get #processes(): readonly ProcessState[] {
@@ -356,10 +357,10 @@ class MembershipSpace implements Space {
   }
 
   #process(at: number): ProcessState {
-    return this.#table.states.at(this.#word(at));
+    return this.#table.states.at(this.#entry(at));
   }
 
-  #word(at: number): number {
+  #entry(at: number): number {
     return this.next[at] as number;
   }
 }

@@ -8,7 +8,7 @@ import { NOW } from './setting.js';
 export function expireTimers(core: RaftCore): void {
   const { state, registry, self } = core;
   state.promise.until = state.electionDue = state.heartbeatDue = state.campaignBackoffUntil = NOW;
-  Object.assign(state, { noCampaignBefore: NOW }); // The backoff's name in released versions.
+  Object.assign(state, { noCampaignBefore: NOW }); // Released versions use this name for the backoff.
   if (state.rejoin !== null) state.rejoin.state.startedAt = 0;
   if (self.state !== 'LEADER') return;
   state.lease.state.sentAt.fill(NOW - 1);
@@ -20,7 +20,7 @@ export function expireTimers(core: RaftCore): void {
 }
 
 /**
- * Ends a limited wait for peers: that of `bootstrap`, or that of a queued membership change. It is a move of its own, because no
+ * Ends the `bootstrap` grace period or the wait of a queued membership change. This is a separate move, because no
  * node would ever hear from all its peers if these timers were always due.
  */
 export function stopWaiting(core: RaftCore): void {

@@ -1,6 +1,6 @@
-import type { Keeper } from './keeper.js';
+import type { RegistryNode } from './node.js';
 
-/** A write of the model. Each one has its own value. */
+/** A write that the model submits. Each write has a distinct value. */
 export interface ModelWrite {
   readonly key: string;
   readonly removes?: boolean;
@@ -14,7 +14,7 @@ export interface RegistryBounds {
   readonly terms: number;
   /** The maximum number of crashes, each followed by a restart. */
   readonly crashes: number;
-  /** Submitted once each, in order, to any node in the LEADER state. */
+  /** The writes to submit. Each is submitted once, in order, to any node in the LEADER state. */
   readonly writes: readonly ModelWrite[];
   /** Whether the stored snapshot may lag, so that applied batches are back in the log after a restart. */
   readonly lag: boolean;
@@ -22,18 +22,18 @@ export interface RegistryBounds {
   readonly history: number;
   readonly messageSize: number;
   /**
-   * Includes messages and moves that only a buggy core could be affected by. Examples are a bare lease expiry
+   * Whether to include messages and moves that only matter to a buggy core. Examples are a bare lease expiry
    * and learning a term, which only reduce what a correct node can do.
    */
   readonly keepDead: boolean;
   /** See `Bounds.waypoints`. */
-  readonly waypoints: readonly ((peers: readonly Keeper[]) => boolean)[];
+  readonly waypoints: readonly ((peers: readonly RegistryNode[]) => boolean)[];
   /** The search stops at this depth, or after `states` states. */
   readonly depth: number;
   readonly states: number;
 }
 
-/** Three voters, two terms, one write, no crash, and unlimited history. */
+/** The default bounds: three voters, two terms, one write, no crash, and unlimited history. */
 export const SMALL_REGISTRY: RegistryBounds = {
   voters: 3,
   terms: 2,

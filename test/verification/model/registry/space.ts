@@ -1,11 +1,11 @@
 import type { Batch } from '../../../../src/core/registry/datum.js';
 import type { Space, Visit } from '../search.js';
 import type { RegistryBounds } from './bounds.js';
-import { colourOf, type Keeper, renamedKeeper } from './keeper.js';
-import { Keepers } from './keepers.js';
+import { Interner, Table } from './interner.js';
+import { broken, type History, withStep } from './invariants.js';
 import { type Message, textOf, textOfMessage } from './message.js';
-import { Numbers, Table } from './numbers.js';
-import { broken, type Past, withStep } from './promises.js';
+import { type RegistryNode, renamedNode, signatureOf } from './node.js';
+import { RegistryNodes } from './nodes.js';
 import {
   type Answer,
   CAMPAIGN,
@@ -14,34 +14,34 @@ import {
   DELIVER,
   EXPIRE,
   LEARN,
+  type Model,
   RELEASE,
   step,
   TIMEOUT,
-  type World,
   WRITE,
 } from './step.js';
 
 /** The result of an input, as interned ids. */
 interface Transition {
-  readonly keeper: number;
+  readonly node: number;
   readonly emits: readonly number[];
   readonly answers: readonly Answer[];
   readonly isCrash: boolean;
-  /** Whether it commits, wins or answers anything, and so affects the history. */
-  readonly isNews: boolean;
+  /** Whether the input commits a batch, wins an election or answers a write, and so affects the history. */
+  readonly affectsHistory: boolean;
   /** Maps each history to its successor or to a violation. */
-  readonly pasts: Map<number, number | string>;
+  readonly histories: Map<number, number | string>;
   readonly violation: string | null;
 }
 
-/** The new numbers after one renaming. */
+/** Maps each interned id to its counterpart under one permutation of the nodes. */
 interface Renamed {
-  readonly keepers: Table<number>;
-  readonly nets: Table<number>;
-  readonly pasts: Table<number>;
+  readonly nodes: Table<number>;
+  readonly messageSets: Table<number>;
+  readonly histories: Table<number>;
 }
 
-/** The last save of an input during which a peer may crash. */
+/** A node may crash during any of the first `SAVES` saves of an input. */
 const SAVES = 2;
 const A_WRITE = 1;
 const A_CRASH = 16;
@@ -51,82 +51,84 @@ const moveOf = (peer: number, input: number, crashAt: number): number =>
   (input * (SAVES + 1) + crashAt) * 8 + peer;
 
 /**
- * The registry state space. A state has two words per node (its state and sent messages), one for the
+ * The registry state space. A state vector has two entries per node (its state and sent messages), one for the
  * history, and one for the remaining budgets.
  */
 export class RegistrySpace implements Space {
   readonly size: number;
   readonly next: Int32Array;
   asked = 0;
-  readonly #world: World;
+  readonly #model: Model;
   readonly #count: number;
-  readonly #keepers = new Numbers<Keeper>();
-  readonly #batches = new Numbers<Batch>();
-  readonly #messages = new Numbers<Message>();
-  /** Sets of messages, as sorted numbers. */
-  readonly #nets = new Numbers<readonly number[]>();
-  readonly #pasts = new Numbers<Past>();
-  readonly #colours = new Numbers<string>();
-  readonly #netColours = new Numbers<string>();
+  readonly #nodes = new Interner<RegistryNode>();
+  readonly #batches = new Interner<Batch>();
+  readonly #messages = new Interner<Message>();
+  /** The interned sets of messages, each a sorted list of message ids. */
+  readonly #messageSets = new Interner<readonly number[]>();
+  readonly #histories = new Interner<History>();
+  readonly #signatures = new Interner<string>();
+  readonly #messageSignatureIds = new Interner<string>();
   readonly #transitions = new Table<Map<number, Transition | null>>(() => new Map());
-  readonly #keeperColours: Table<number>;
-  readonly #netsColours: Table<number>;
+  readonly #nodeSignatures: Table<number>;
+  readonly #messageSetSignatures: Table<number>;
   readonly #renamings: readonly (readonly number[])[];
   readonly #renamed: readonly Renamed[];
   readonly #trial: Int32Array;
   readonly #best: Int32Array;
 
   constructor(bounds: RegistryBounds) {
-    const keepers = new Keepers(bounds);
-    this.#world = { keepers, bounds };
+    const nodes = new RegistryNodes(bounds);
+    this.#model = { nodes, bounds };
     this.#count = bounds.voters;
     this.size = 2 * this.#count + 2;
     this.next = new Int32Array(this.size);
     this.#trial = new Int32Array(this.size);
     this.#best = new Int32Array(this.size);
-    this.#keeperColours = new Table((id) => this.#colours.id(colourOf(this.#keepers.get(id))));
-    this.#netsColours = new Table((id) => this.#netColours.id(this.#netColour(id)));
+    this.#nodeSignatures = new Table((id) => this.#signatures.id(signatureOf(this.#nodes.get(id))));
+    this.#messageSetSignatures = new Table((id) =>
+      this.#messageSignatureIds.id(this.#messageSetSignature(id)),
+    );
     this.#renamings = permutations(this.#count);
     this.#renamed = this.#renamings.map((to) => ({
-      keepers: new Table((id) => this.#keepers.id(renamedKeeper(this.#keepers.get(id), to))),
-      nets: new Table((id) => this.#renamedNet(id, to)),
-      pasts: new Table((id) => this.#pasts.id(renamedPast(this.#pasts.get(id), to))),
+      nodes: new Table((id) => this.#nodes.id(renamedNode(this.#nodes.get(id), to))),
+      messageSets: new Table((id) => this.#renamedMessageSet(id, to)),
+      histories: new Table((id) => this.#histories.id(renamedHistory(this.#histories.get(id), to))),
     }));
   }
 
   /** All nodes start together, with initialized stores that hold no data. */
   initial(): Int32Array {
-    const { bounds, keepers } = this.#world;
-    const words = new Int32Array(this.size);
+    const { bounds, nodes } = this.#model;
+    const vector = new Int32Array(this.size);
     const base = { revision: { term: 0, seq: 0 }, stampFloor: 0, datums: [] };
     for (let peer = 0; peer < this.#count; peer++) {
-      words[2 * peer] = this.#keepers.id(keepers.started(peer, 0, -1, { base, tail: [] }));
-      words[2 * peer + 1] = this.#net([]);
+      vector[2 * peer] = this.#nodes.id(nodes.started(peer, 0, -1, { base, tail: [] }));
+      vector[2 * peer + 1] = this.#messageSet([]);
     }
     const winners = Array.from({ length: bounds.terms + 1 }, () => -1);
-    words[this.size - 2] = this.#pasts.id({ committed: [], winners, failed: [] });
-    words[this.size - 1] = bounds.crashes * A_CRASH + bounds.writes.length * A_WRITE;
-    return words;
+    vector[this.size - 2] = this.#histories.id({ committed: [], winners, failed: [] });
+    vector[this.size - 1] = bounds.crashes * A_CRASH + bounds.writes.length * A_WRITE;
+    return vector;
   }
 
-  /** All peers so far. */
-  get keepers(): readonly Keeper[] {
-    return this.#keepers.all;
+  /** Every node state that the search has found so far. */
+  get nodes(): readonly RegistryNode[] {
+    return this.#nodes.all;
   }
 
-  /** All peers of `words`. */
-  peers(words: Int32Array): readonly Keeper[] {
-    const peers: Keeper[] = [];
-    for (let at = 0; at < this.#count; at++) peers.push(this.#keeper(words, at));
+  /** Returns the state of each node in `vector`. */
+  peers(vector: Int32Array): readonly RegistryNode[] {
+    const peers: RegistryNode[] = [];
+    for (let at = 0; at < this.#count; at++) peers.push(this.#node(vector, at));
     return peers;
   }
 
-  moves(words: Int32Array, visit: Visit): void {
+  moves(vector: Int32Array, visit: Visit): void {
     for (let peer = 0; peer < this.#count; peer++) {
-      for (const input of this.#ownInputs(words, peer)) this.#attempt(words, peer, input, visit);
+      for (const input of this.#ownInputs(vector, peer)) this.#attempt(vector, peer, input, visit);
       for (let from = 0; from < this.#count; from++)
-        for (const message of this.#nets.get(words[2 * from + 1] as number))
-          if (this.#messages.get(message).to === peer) this.#attempt(words, peer, DELIVER + message, visit);
+        for (const message of this.#messageSets.get(vector[2 * from + 1] as number))
+          if (this.#messages.get(message).to === peer) this.#attempt(vector, peer, DELIVER + message, visit);
     }
   }
 
@@ -134,8 +136,8 @@ export class RegistrySpace implements Space {
     let chosen = -1;
     for (const [renaming, to] of this.#renamings.entries()) {
       if (!this.#isSorted(to)) continue;
-      const words = chosen === -1 ? this.#best : this.#trial;
-      this.#rename(renaming, words);
+      const vector = chosen === -1 ? this.#best : this.#trial;
+      this.#rename(renaming, vector);
       if (chosen === -1) chosen = renaming;
       else if (isLess(this.#trial, this.#best)) {
         this.#best.set(this.#trial);
@@ -147,27 +149,27 @@ export class RegistrySpace implements Space {
   }
 
   readable(moves: readonly number[]): readonly string[] {
-    let { names } = this.#world.keepers;
+    let { names } = this.#model.nodes;
     this.next.set(this.initial());
     return moves.map((move, at) => {
       const to = this.#renamings[this.canonical()] as readonly number[];
       names = names.map((_, now) => names[to.indexOf(now)] as string);
-      const words = Int32Array.from(this.next);
+      const vector = Int32Array.from(this.next);
       const peer = move % 8;
       const input = Math.floor(move / 8 / (SAVES + 1));
       const crashAt = Math.floor(move / 8) % (SAVES + 1);
-      this.#give(words, peer, input, crashAt);
-      const after = this.#keepers.get(this.next[2 * peer] as number);
-      return `${at + 1}. ${names[peer]} ${this.#textOfInput(input, names)}${crashAt > 0 ? ', crashes as it saves and restarts' : ''}: ${textOfKeeper(after)}`;
+      this.#applyInput(vector, peer, input, crashAt);
+      const after = this.#nodes.get(this.next[2 * peer] as number);
+      return `${at + 1}. ${names[peer]} ${this.#textOfInput(input, names)}${crashAt > 0 ? ', crashes as it saves and restarts' : ''}: ${textOfNode(after)}`;
     });
   }
 
   /** Returns the inputs that need no message. */
-  #ownInputs(words: Int32Array, peer: number): readonly number[] {
-    const { bounds } = this.#world;
+  #ownInputs(vector: Int32Array, peer: number): readonly number[] {
+    const { bounds } = this.#model;
     const inputs: number[] = [];
-    const left = words[this.size - 1] as number;
-    const { state, term, leads, catchUp, stored, base } = this.#keeper(words, peer);
+    const left = vector[this.size - 1] as number;
+    const { state, term, leads, catchUp, stored, base } = this.#node(vector, peer);
     if (left >= A_CRASH) inputs.push(CRASH);
     if (left >= A_CRASH && stored.base.revision.seq < base.revision.seq) inputs.push(CRASH_LAGGING);
     if (term < bounds.terms) inputs.push(CAMPAIGN);
@@ -178,66 +180,66 @@ export class RegistrySpace implements Space {
       if (writes > 0) inputs.push(WRITE + bounds.writes.length - writes);
     }
     if (catchUp !== null && (catchUp.isListing || catchUp.open.length > 0)) inputs.push(TIMEOUT);
-    if (bounds.keepDead) inputs.push(...this.#newTerms(words, term));
+    if (bounds.keepDead) inputs.push(...this.#newTerms(vector, term));
     return inputs;
   }
 
-  /** Returns the terms that a peer of `term` may learn of. */
-  #newTerms(words: Int32Array, term: number): readonly number[] {
+  /** Returns the inputs that tell a node at `term` about a higher term. */
+  #newTerms(vector: Int32Array, term: number): readonly number[] {
     let known = term;
-    for (let from = 0; from < this.#count; from++) known = Math.max(known, this.#keeper(words, from).term);
+    for (let from = 0; from < this.#count; from++) known = Math.max(known, this.#node(vector, from).term);
     return Array.from({ length: known - term }, (_, at) => LEARN + term + 1 + at);
   }
 
-  #attempt(words: Int32Array, peer: number, input: number, visit: Visit): void {
+  #attempt(vector: Int32Array, peer: number, input: number, visit: Visit): void {
     const isCrash = input === CRASH || input === CRASH_LAGGING;
-    const saves = isCrash || (words[this.size - 1] as number) < A_CRASH ? 0 : SAVES;
+    const saves = isCrash || (vector[this.size - 1] as number) < A_CRASH ? 0 : SAVES;
     for (let crashAt = 0; crashAt <= saves; crashAt++) {
-      const violation = this.#give(words, peer, input, crashAt);
+      const violation = this.#applyInput(vector, peer, input, crashAt);
       if (violation !== UNCHANGED) visit(moveOf(peer, input, crashAt), violation);
     }
   }
 
-  /** Gives an input to `peer`. The result is in `next`. */
-  #give(words: Int32Array, peer: number, input: number, crashAt: number): string | null {
-    const before = words[2 * peer] as number;
+  /** Applies an input to `peer`, and writes the resulting state to `next`. */
+  #applyInput(vector: Int32Array, peer: number, input: number, crashAt: number): string | null {
+    const before = vector[2 * peer] as number;
     const done = this.#transition(before, input, crashAt);
     if (done === null) return UNCHANGED;
     if (done.violation !== null) return done.violation;
     const { next } = this;
-    copy(words, next);
-    next[2 * peer] = done.keeper;
-    if (done.keeper !== before) this.#dropDead(peer);
+    copy(vector, next);
+    next[2 * peer] = done.node;
+    if (done.node !== before) this.#dropObsolete(peer);
     if (done.emits.length > 0) this.#emit(peer, done.emits);
     if (done.isCrash) (next[this.size - 1] as number) -= A_CRASH;
     else if (input >= WRITE && input < DELIVER) (next[this.size - 1] as number) -= A_WRITE;
-    else if (isSame(words, next)) return UNCHANGED;
+    else if (isSame(vector, next)) return UNCHANGED;
     return this.#violated(peer, before, done);
   }
 
   #violated(peer: number, before: number, done: Transition): string | null {
     const { next } = this;
-    const past = next[this.size - 2] as number;
-    const now = done.isNews ? this.#pastAfter(past, before, done) : past;
+    const history = next[this.size - 2] as number;
+    const now = done.affectsHistory ? this.#historyAfter(history, before, done) : history;
     if (typeof now === 'string') return now;
     next[this.size - 2] = now;
-    if (done.keeper === before) return null;
-    return broken(this.#pasts.get(now), this.peers(next), peer, now !== past);
+    if (done.node === before) return null;
+    return broken(this.#histories.get(now), this.peers(next), peer, now !== history);
   }
 
-  #pastAfter(past: number, before: number, done: Transition): number | string {
-    const known = done.pasts.get(past);
+  #historyAfter(history: number, before: number, done: Transition): number | string {
+    const known = done.histories.get(history);
     if (known !== undefined) return known;
-    const after = this.#keepers.get(done.keeper);
+    const after = this.#nodes.get(done.node);
     const now = withStep(
-      this.#pasts.get(past),
-      this.#keepers.get(before),
+      this.#histories.get(history),
+      this.#nodes.get(before),
       after,
       done.answers,
-      this.#world.bounds,
+      this.#model.bounds,
     );
-    const id = typeof now === 'string' ? now : this.#pasts.id(now);
-    done.pasts.set(past, id);
+    const id = typeof now === 'string' ? now : this.#histories.id(now);
+    done.histories.set(history, id);
     return id;
   }
 
@@ -247,108 +249,108 @@ export class RegistrySpace implements Space {
     const known = row.get(key);
     if (known !== undefined) return known;
     this.asked++;
-    const before = this.#keepers.get(id);
+    const before = this.#nodes.get(id);
     const message = input >= DELIVER ? this.#messages.get(input - DELIVER) : null;
-    const done = step(this.#world, before, input, message, crashAt);
+    const done = step(this.#model, before, input, message, crashAt);
     const transition =
       done === null
         ? null
         : {
             ...done,
-            keeper: this.#keepers.id(this.#shared(done.next)),
-            pasts: new Map(),
+            node: this.#nodes.id(this.#shared(done.next)),
+            histories: new Map(),
             emits: done.emits.map((emitted) => this.#messages.id(emitted)),
-            isNews: done.isCrash || done.answers.length > 0 || isNews(before, done.next),
+            affectsHistory: done.isCrash || done.answers.length > 0 || affectsHistory(before, done.next),
           };
     row.set(key, transition);
     return transition;
   }
 
-  /** Returns the same keeper with shared batches, so that comparing them is cheap. */
-  #shared(keeper: Keeper): Keeper {
-    const batches = keeper.batches.map((batch) => this.#batches.get(this.#batches.id(batch)));
-    return { ...keeper, batches };
+  /** Returns the same node state with interned batches, so that comparing them is cheap. */
+  #shared(node: RegistryNode): RegistryNode {
+    const batches = node.batches.map((batch) => this.#batches.get(this.#batches.id(batch)));
+    return { ...node, batches };
   }
 
-  #keeper(words: Int32Array, peer: number): Keeper {
-    return this.#keepers.get(words[2 * peer] as number);
+  #node(vector: Int32Array, peer: number): RegistryNode {
+    return this.#nodes.get(vector[2 * peer] as number);
   }
 
   /** @param messages in ascending order */
-  #net(messages: readonly number[]): number {
-    return this.#nets.id(messages, messages.join());
+  #messageSet(messages: readonly number[]): number {
+    return this.#messageSets.id(messages, messages.join());
   }
 
   /** Drops messages to `peer` that no longer matter. */
-  #dropDead(peer: number): void {
+  #dropObsolete(peer: number): void {
     const { next } = this;
-    if (this.#world.bounds.keepDead) return;
+    if (this.#model.bounds.keepDead) return;
     for (let from = 0; from < this.#count; from++) {
       if (from === peer) continue;
-      const net = this.#nets.get(next[2 * from + 1] as number);
+      const messageSet = this.#messageSets.get(next[2 * from + 1] as number);
       let alive: number[] | null = null;
-      for (let at = 0; at < net.length; at++) {
-        const message = net[at] as number;
-        if (this.#isDead(message, peer)) alive ??= net.slice(0, at);
+      for (let at = 0; at < messageSet.length; at++) {
+        const message = messageSet[at] as number;
+        if (this.#isObsolete(message, peer)) alive ??= messageSet.slice(0, at);
         else alive?.push(message);
       }
-      if (alive !== null) next[2 * from + 1] = this.#net(alive);
+      if (alive !== null) next[2 * from + 1] = this.#messageSet(alive);
     }
   }
 
   #emit(peer: number, emits: readonly number[]): void {
     const { next } = this;
-    const net = this.#nets.get(next[2 * peer + 1] as number);
+    const messageSet = this.#messageSets.get(next[2 * peer + 1] as number);
     let all: number[] | null = null;
     for (const message of emits) {
-      if ((all ?? net).includes(message)) continue;
+      if ((all ?? messageSet).includes(message)) continue;
       const { to } = this.#messages.get(message);
-      if (!this.#world.bounds.keepDead && this.#isDead(message, to)) continue;
-      all ??= [...net];
+      if (!this.#model.bounds.keepDead && this.#isObsolete(message, to)) continue;
+      all ??= [...messageSet];
       all.push(message);
     }
-    if (all !== null) next[2 * peer + 1] = this.#net(all.sort(ascending));
+    if (all !== null) next[2 * peer + 1] = this.#messageSet(all.sort(ascending));
   }
 
   /** Whether a message to `peer` no longer matters in the state `next`. */
-  #isDead(message: number, peer: number): boolean {
+  #isObsolete(message: number, peer: number): boolean {
     const sent = this.#messages.get(message);
-    return sent.to === peer && isDead(this.#keeper(this.next, peer), sent);
+    return sent.to === peer && isObsolete(this.#node(this.next, peer), sent);
   }
 
-  /** Whether `to`, the new number of each peer, sorts the peers by their colours. */
+  /** Whether the permutation `to` puts the nodes in the order of their signatures. */
   #isSorted(to: readonly number[]): boolean {
     let former = -1;
     for (let at = 0; at < to.length; at++) {
       const peer = to.indexOf(at);
-      const keeper = this.#keeperColours.get(this.next[2 * peer] as number);
-      const colour = keeper * 2 ** 26 + this.#netsColours.get(this.next[2 * peer + 1] as number);
-      if (colour < former) return false;
-      former = colour;
+      const node = this.#nodeSignatures.get(this.next[2 * peer] as number);
+      const signature = node * 2 ** 26 + this.#messageSetSignatures.get(this.next[2 * peer + 1] as number);
+      if (signature < former) return false;
+      former = signature;
     }
     return true;
   }
 
-  #rename(renaming: number, words: Int32Array): void {
+  #rename(renaming: number, vector: Int32Array): void {
     const to = this.#renamings[renaming] as readonly number[];
     const { next } = this;
     if (renaming === 0) {
-      copy(next, words);
+      copy(next, vector);
       return;
     }
-    const { keepers, nets, pasts } = this.#renamed[renaming] as Renamed;
+    const { nodes, messageSets, histories } = this.#renamed[renaming] as Renamed;
     for (let peer = 0; peer < this.#count; peer++) {
       const at = 2 * (to[peer] as number);
-      words[at] = keepers.get(next[2 * peer] as number);
-      words[at + 1] = nets.get(next[2 * peer + 1] as number);
+      vector[at] = nodes.get(next[2 * peer] as number);
+      vector[at + 1] = messageSets.get(next[2 * peer + 1] as number);
     }
-    words[this.size - 2] = pasts.get(next[this.size - 2] as number);
-    words[this.size - 1] = next[this.size - 1] as number;
+    vector[this.size - 2] = histories.get(next[this.size - 2] as number);
+    vector[this.size - 1] = next[this.size - 1] as number;
   }
 
-  #renamedNet(id: number, names: readonly number[]): number {
-    const messages = this.#nets.get(id).map((message) => this.#renamedMessage(message, names));
-    return this.#net(messages.sort(ascending));
+  #renamedMessageSet(id: number, names: readonly number[]): number {
+    const messages = this.#messageSets.get(id).map((message) => this.#renamedMessage(message, names));
+    return this.#messageSet(messages.sort(ascending));
   }
 
   #renamedMessage(id: number, names: readonly number[]): number {
@@ -356,8 +358,10 @@ export class RegistrySpace implements Space {
     return this.#messages.id({ from: names[from] as number, to: names[to] as number, content });
   }
 
-  #netColour(id: number): string {
-    const texts = this.#nets.get(id).map((message) => JSON.stringify(this.#messages.get(message).content));
+  #messageSetSignature(id: number): string {
+    const texts = this.#messageSets
+      .get(id)
+      .map((message) => JSON.stringify(this.#messages.get(message).content));
     return texts.sort().join();
   }
 
@@ -384,13 +388,13 @@ const TEXTS = {
 /** A sentinel for a move with no effect. */
 const UNCHANGED = 'unchanged';
 
-/** Whether something was committed or won here. */
-function isNews(before: Keeper, after: Keeper): boolean {
+/** Whether the node won an election or its committed history changed. */
+function affectsHistory(before: RegistryNode, after: RegistryNode): boolean {
   if (before.state !== 'LEADER' && after.state === 'LEADER') return true;
   return JSON.stringify(historyOf(before)) !== JSON.stringify(historyOf(after));
 }
 
-function historyOf({ base, since, batches }: Keeper): readonly unknown[] {
+function historyOf({ base, since, batches }: RegistryNode): readonly unknown[] {
   return [base, since, batches.slice(0, base.revision.seq - since.seq)];
 }
 
@@ -398,7 +402,7 @@ function historyOf({ base, since, batches }: Keeper): readonly unknown[] {
  * Whether a correct core will always ignore the message: it has an older term, answers a finished candidacy
  * or leadership, or tells the leader nothing new.
  */
-function isDead({ state, term, voteFor, leads }: Keeper, { from, content }: Message): boolean {
+function isObsolete({ state, term, voteFor, leads }: RegistryNode, { from, content }: Message): boolean {
   if (!('term' in content)) return false;
   if (content.term !== term) return content.term < term;
   if (content.kind === 'vote') return voteFor !== -1 && voteFor !== from;
@@ -408,13 +412,13 @@ function isDead({ state, term, voteFor, leads }: Keeper, { from, content }: Mess
   return leads === null || (ok && match.seq <= (leads.progress[from]?.match ?? -1));
 }
 
-function renamedPast(past: Past, to: readonly number[]): Past {
-  return { ...past, winners: past.winners.map((peer) => to[peer] ?? peer) };
+function renamedHistory(history: History, to: readonly number[]): History {
+  return { ...history, winners: history.winners.map((peer) => to[peer] ?? peer) };
 }
 
 const ascending = (a: number, b: number): number => a - b;
 
-/** For so few words this is faster than `set`. */
+/** Copies a state vector. For such short arrays, a loop is faster than `set`. */
 function copy(from: Int32Array, to: Int32Array): void {
   for (let at = 0; at < from.length; at++) to[at] = from[at] as number;
 }
@@ -429,7 +433,7 @@ function isLess(a: Int32Array, b: Int32Array): boolean {
   return false;
 }
 
-/** The identity comes first. */
+/** Returns all permutations of `count` nodes, starting with the identity. */
 function permutations(count: number): readonly (readonly number[])[] {
   if (count === 0) return [[]];
   return permutations(count - 1).flatMap((rest) =>
@@ -437,7 +441,7 @@ function permutations(count: number): readonly (readonly number[])[] {
   );
 }
 
-function textOfKeeper({ state, term, base, since, batches, leads, catchUp }: Keeper): string {
+function textOfNode({ state, term, base, since, batches, leads, catchUp }: RegistryNode): string {
   const behind = batches.map(({ revision }) => textOf(revision));
   const count = base.revision.seq - since.seq;
   const history = `${textOf(since)} [${behind.slice(0, count).join(' ')} | ${behind.slice(count).join(' ')}]`;

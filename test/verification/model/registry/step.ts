@@ -10,23 +10,23 @@ import type {
 } from '../../../../src/core/registry/messages.js';
 import type { Revision } from '../../../../src/core/revision.js';
 import type { RegistryBounds } from './bounds.js';
-import type { Keeper, KeptBase } from './keeper.js';
-import { type Keepers, NOW, ROUND, registryOf } from './keepers.js';
 import type { Content, Message } from './message.js';
+import type { ModelBase, RegistryNode } from './node.js';
+import { NOW, type RegistryNodes, ROUND, registryOf } from './nodes.js';
 
-/** The inputs of one peer, besides the arrival of a message (`DELIVER` + its number). */
-/** It campaigns. A leader loses its lease first. */
+// These constants are the inputs of one node. The arrival of a message is `DELIVER` plus the message's id.
+/** The node campaigns. A leader loses its lease first. */
 export const CAMPAIGN = 0;
-/** Its lease ends, and nothing else happens. */
+/** The node's lease ends, and nothing else happens. */
 export const EXPIRE = 1;
-/** It sends a heartbeat after its pinned snapshot has gone unused. */
+/** The node sends a heartbeat after its pinned snapshot has gone unused. */
 export const RELEASE = 3;
-/** Its catch-up requests time out. */
+/** The node's catch-up requests time out. */
 export const TIMEOUT = 4;
-/** It crashes and restarts, with either all or none of its commits applied to the stored snapshot. */
+/** The node crashes and restarts. Its stored snapshot has all commits applied after `CRASH`, and may lag after `CRASH_LAGGING`. */
 export const CRASH = 5;
 export const CRASH_LAGGING = 6;
-/** It learns that another peer is in a term. */
+/** `LEARN + term` tells the node that a peer is in that term. */
 export const LEARN = 8;
 export const WRITE = 16;
 export const DELIVER = 32;
@@ -40,7 +40,7 @@ export interface Answer {
 
 /** The effect of an input on a peer. */
 export interface Step {
-  readonly next: Keeper;
+  readonly next: RegistryNode;
   /** Outgoing messages. */
   readonly emits: readonly Message[];
   readonly answers: readonly Answer[];
@@ -48,31 +48,31 @@ export interface Step {
   readonly violation: string | null;
 }
 
-export interface World {
-  readonly keepers: Keepers;
+export interface Model {
+  readonly nodes: RegistryNodes;
   readonly bounds: RegistryBounds;
 }
 
 /**
- * Runs an input on a real core built from `keeper`.
+ * Runs an input on a real core built from `node`.
  *
  * @param crashAt The save during which the node crashes, losing that save. 0 means no crash.
  * @returns null if there is no such save or nothing was sent before it, which equals a crash before the input
  */
 export function step(
-  world: World,
-  keeper: Keeper,
+  model: Model,
+  node: RegistryNode,
   input: number,
   message: Message | null,
   crashAt: number,
 ): Step | null {
-  if (input === CRASH || input === CRASH_LAGGING) return restarted(world, keeper, input === CRASH);
-  const run = new Run(world, keeper, crashAt);
+  if (input === CRASH || input === CRASH_LAGGING) return restarted(model, node, input === CRASH);
+  const run = new Run(model, node, crashAt);
   run.take(input, message);
   if (crashAt > 0 && (!run.hasCrashed || run.emits.length === 0)) return null;
-  if (!run.hasCrashed) return settled(world, keeper, run);
+  if (!run.hasCrashed) return settled(model, node, run);
   const { emits, answers, violation } = run;
-  const next = world.keepers.started(keeper.owner, run.term, run.voteFor, run.stored);
+  const next = model.nodes.started(node.owner, run.term, run.voteFor, run.stored);
   return { next, emits, answers, isCrash: true, violation };
 }
 
@@ -80,13 +80,13 @@ export function step(
  * Returns the state after `run`. A leader eagerly sends every heartbeat it could, with and without batches,
  * because late delivery is equivalent to late sending.
  */
-function settled(world: World, keeper: Keeper, run: Run): Step {
+function settled(model: Model, node: RegistryNode, run: Run): Step {
   const { emits, answers } = run;
   let next = run.after();
-  let violation = run.violation ?? changed(keeper, next);
+  let violation = run.violation ?? changed(node, next);
   if (next.state !== 'LEADER') return { next, emits, answers, isCrash: false, violation };
   for (const isBusy of [true, false]) {
-    const beat = new Run(world, next, 0);
+    const beat = new Run(model, next, 0);
     beat.beat(isBusy);
     emits.push(...beat.emits);
     next = beat.after();
@@ -95,14 +95,18 @@ function settled(world: World, keeper: Keeper, run: Run): Step {
   return { next, emits, answers, isCrash: false, violation };
 }
 
-function restarted({ keepers }: World, { owner, term, voteFor, stored, base }: Keeper, folds: boolean): Step {
+function restarted(
+  { nodes }: Model,
+  { owner, term, voteFor, stored, base }: RegistryNode,
+  folds: boolean,
+): Step {
   const kept = folds ? folded(stored, base.revision.seq) : stored;
-  const next = keepers.started(owner, term, voteFor, kept);
+  const next = nodes.started(owner, term, voteFor, kept);
   return { next, emits: [], answers: [], isCrash: true, violation: null };
 }
 
-/** Checks the rules for a single peer. */
-function changed(before: Keeper, after: Keeper): string | null {
+/** Checks the invariants that concern a single node, and returns the violation or null. */
+function changed(before: RegistryNode, after: RegistryNode): string | null {
   if (after.term < before.term) return `S3: term ${before.term} becomes ${after.term}`;
   if (after.term === before.term && before.voteFor >= 0 && after.voteFor !== before.voteFor)
     return `S4: the vote of term ${after.term} changes`;
@@ -115,32 +119,32 @@ class Run {
   readonly emits: Message[] = [];
   readonly answers: Answer[] = [];
   /** The contents of the store. */
-  stored: Keeper['stored'];
+  stored: RegistryNode['stored'];
   term: number;
   voteFor: number;
   hasCrashed = false;
   violation: string | null = null;
-  readonly #world: World;
+  readonly #model: Model;
   readonly #core: RaftCore;
-  readonly #keeper: Keeper;
+  readonly #node: RegistryNode;
   readonly #crashAt: number;
   #saves = 0;
 
-  constructor(world: World, keeper: Keeper, crashAt: number) {
-    this.#world = world;
-    this.#keeper = keeper;
-    this.#core = world.keepers.core(keeper);
+  constructor(model: Model, node: RegistryNode, crashAt: number) {
+    this.#model = model;
+    this.#node = node;
+    this.#core = model.nodes.core(node);
     this.#crashAt = crashAt;
-    this.stored = keeper.stored;
-    this.term = keeper.term;
-    this.voteFor = keeper.voteFor;
+    this.stored = node.stored;
+    this.term = node.term;
+    this.voteFor = node.voteFor;
   }
 
   take(input: number, message: Message | null): void {
-    const reply = this.#attempt(() => this.#give(input, message));
+    const reply = this.#attempt(() => this.#applyInput(input, message));
     this.#attempt(() => this.#runOutputsAll());
     if (this.#core.peers.self.state === 'LEADER') this.#answerReads();
-    if (reply !== undefined && message !== null && !this.hasCrashed) this.#leave(message.from, reply);
+    if (reply !== undefined && message !== null && !this.hasCrashed) this.#emit(message.from, reply);
   }
 
   /** Answers reads at once, because no lease is ever gained here. */
@@ -164,11 +168,10 @@ class Run {
     this.#attempt(() => this.#runOutputsAll());
   }
 
-  /** Returns the peer as it is now. If no keeper can describe it, that is a violation, too. */
-  after(): Keeper {
+  /** Returns the node's current state. A state that the model cannot represent counts as a violation. */
+  after(): RegistryNode {
     return (
-      this.#attempt(() => this.#world.keepers.keeper(this.#core, this.#keeper.owner, this.stored)) ??
-      this.#keeper
+      this.#attempt(() => this.#model.nodes.node(this.#core, this.#node.owner, this.stored)) ?? this.#node
     );
   }
 
@@ -182,14 +185,14 @@ class Run {
     }
   }
 
-  /** @returns the reply, if it matters */
-  #give(input: number, message: Message | null): Content | undefined {
+  /** Passes an input to the core, and returns the reply if the model tracks it. */
+  #applyInput(input: number, message: Message | null): Content | undefined {
     if (message !== null) return this.#deliver(message);
     const core = this.#core;
     if (input >= WRITE) this.#write(input - WRITE);
     else if (input >= LEARN) {
-      const from = this.#keeper.owner === 0 ? 1 : 0;
-      const peer = this.#world.keepers.snapshot(from, 'FOLLOWER', input - LEARN, -1);
+      const from = this.#node.owner === 0 ? 1 : 0;
+      const peer = this.#model.nodes.snapshot(from, 'FOLLOWER', input - LEARN, -1);
       core.receivedVoteReply(peer.ip, { ...peer, granted: false }, NOW);
     } else if (input === TIMEOUT) this.#timeOut();
     else if (input === RELEASE) {
@@ -205,7 +208,7 @@ class Run {
 
   #campaign(): void {
     const { state } = this.#core;
-    if (this.#keeper.state === 'LEADER') {
+    if (this.#node.state === 'LEADER') {
       state.electionDue = NOW;
       state.campaignBackoffUntil = Number.NEGATIVE_INFINITY;
       this.#core.tick(NOW);
@@ -214,16 +217,16 @@ class Run {
   }
 
   #write(id: number): void {
-    const { key, removes = false, ifTimestamp } = this.#world.bounds.writes[id] ?? { key: '' };
+    const { key, removes = false, ifTimestamp } = this.#model.bounds.writes[id] ?? { key: '' };
     this.#core.write([{ id, key, value: removes ? null : `"${id}"`, ifTimestamp }], NOW);
   }
 
   /** Grants all pre-votes, because they can only keep a peer from campaigning. */
   #winPreVotes(): void {
-    const { owner } = this.#keeper;
-    for (const [at, ip] of this.#world.keepers.names.entries()) {
+    const { owner } = this.#node;
+    for (const [at, ip] of this.#model.nodes.names.entries()) {
       if (at === owner || this.#core.state.round === null) continue;
-      const peer = this.#world.keepers.snapshot(at, 'FOLLOWER', 0, -1);
+      const peer = this.#model.nodes.snapshot(at, 'FOLLOWER', 0, -1);
       this.#core.receivedVoteReply(ip, { ...peer, granted: true, round: ROUND }, NOW);
     }
   }
@@ -239,15 +242,15 @@ class Run {
   }
 
   #deliver({ from, content }: Message): Content | undefined {
-    const { keepers } = this.#world;
+    const { nodes } = this.#model;
     const core = this.#core;
-    const { owner } = this.#keeper;
-    const name = keepers.names[from] as string;
+    const { owner } = this.#node;
+    const name = nodes.names[from] as string;
     switch (content.kind) {
       case 'vote': {
         const { term, revision } = content;
         const reply = core.receivedVote(
-          { peer: keepers.snapshot(from, 'CANDIDATE', term, from), revision },
+          { peer: nodes.snapshot(from, 'CANDIDATE', term, from), revision },
           NOW,
         );
         return reply.granted ? { kind: 'grant', term: reply.term } : undefined;
@@ -255,21 +258,23 @@ class Run {
       case 'grant':
         core.receivedVoteReply(
           name,
-          { ...keepers.snapshot(from, 'FOLLOWER', content.term, owner), granted: true },
+          { ...nodes.snapshot(from, 'FOLLOWER', content.term, owner), granted: true },
           NOW,
         );
         return undefined;
       case 'beat': {
-        const peer = keepers.snapshot(from, 'LEADER', content.term, from);
+        const peer = nodes.snapshot(from, 'LEADER', content.term, from);
         const { requestTerm, data } = core.receivedBeat(
           { peer, datums: [], leaderTimeoutMs: 1, data: content.data },
           NOW,
         );
-        return data === undefined ? undefined : { kind: 'ack', term: requestTerm, data: told(data) };
+        return data === undefined
+          ? undefined
+          : { kind: 'ack', term: requestTerm, data: normalizedReply(data) };
       }
       case 'ack': {
         const { term, data } = content;
-        const peer = keepers.snapshot(from, 'FOLLOWER', term, owner);
+        const peer = nodes.snapshot(from, 'FOLLOWER', term, owner);
         core.receivedBeatReply(name, { ...peer, requestTerm: term, data }, NOW);
         return undefined;
       }
@@ -344,13 +349,13 @@ class Run {
         this.#save(output);
         break;
       case 'fold':
-        if (!this.#world.bounds.lag) this.stored = folded(this.stored, output.seq);
+        if (!this.#model.bounds.lag) this.stored = folded(this.stored, output.seq);
         break;
       case 'answer':
         this.answers.push(answerOf(output));
         break;
       case 'send':
-        for (const ip of output.to) this.#send(this.#world.keepers.names.indexOf(ip), output.request);
+        for (const ip of output.to) this.#send(this.#model.nodes.names.indexOf(ip), output.request);
         break;
     }
   }
@@ -360,7 +365,7 @@ class Run {
     this.hasCrashed = this.#saves === this.#crashAt;
     if (this.hasCrashed) return;
     this.term = state.term;
-    this.voteFor = state.voteFor === null ? -1 : this.#world.keepers.names.indexOf(state.voteFor);
+    this.voteFor = state.voteFor === null ? -1 : this.#model.nodes.names.indexOf(state.voteFor);
     if (data !== undefined) this.stored = saved(this.stored, data);
     this.#core.saved(state, NOW, data);
   }
@@ -368,19 +373,19 @@ class Run {
   #send(to: number, request: (Output & { type: 'send' })['request']): void {
     if (request.type === 'vote') {
       const { peer, preVote = false, revision = NO_REVISION } = request;
-      if (!preVote) this.#leave(to, { kind: 'vote', term: peer.term, revision });
+      if (!preVote) this.#emit(to, { kind: 'vote', term: peer.term, revision });
     } else if (request.type === 'beat' && request.data !== undefined)
-      this.#leave(to, { kind: 'beat', term: request.peer.term, data: sent(request.data) });
+      this.#emit(to, { kind: 'beat', term: request.peer.term, data: sent(request.data) });
     else if (request.type === 'keys')
-      this.#leave(to, { kind: 'keys', at: request.at ?? null, place: request.from });
+      this.#emit(to, { kind: 'keys', at: request.at ?? null, place: request.from });
     else if (request.type === 'datums')
-      this.#leave(to, { kind: 'datums', at: request.at, keys: request.keys });
+      this.#emit(to, { kind: 'datums', at: request.at, keys: request.keys });
     else throw new Error(`unexpected ${request.type} request in the registry model`);
   }
 
-  /** D4: a term or vote must be saved before it is sent. */
-  #leave(to: number, content: Content): void {
-    const from = this.#keeper.owner;
+  /** Sends a message, and checks that the term or vote in it has been saved (D4). */
+  #emit(to: number, content: Content): void {
+    const from = this.#node.owner;
     if ('term' in content && content.term > this.term)
       this.violation ??= 'S3: a message is sent before its term is saved';
     const voteFor = content.kind === 'vote' ? from : content.kind === 'grant' ? to : null;
@@ -392,7 +397,7 @@ class Run {
 
 const NO_REVISION: Revision = { term: 0, seq: 0 };
 
-/** Leaves out which batch changed the members, because they never change here. */
+/** Normalizes a heartbeat's data by omitting the member list's revision, because the members never change in this model. */
 function sent({ prev, batches, committed, catchUp }: BeatData): BeatData {
   return {
     prev,
@@ -403,8 +408,8 @@ function sent({ prev, batches, committed, catchUp }: BeatData): BeatData {
   };
 }
 
-/** Keeps only what the leader reads: the match if it is known, and otherwise where the follower is. */
-function told({ ok, match, base, last }: BeatDataReply): BeatDataReply {
+/** Reduces a reply to the fields that the leader reads: `match` on success, and otherwise `base` and `last`. */
+function normalizedReply({ ok, match, base, last }: BeatDataReply): BeatDataReply {
   return ok ? { ok, match, base: NO_REVISION, last: NO_REVISION } : { ok, match: NO_REVISION, base, last };
 }
 
@@ -416,9 +421,9 @@ function answerOf({ id, result }: Output & { type: 'answer' }): Answer {
 
 /** Returns the contents of a store after a save. */
 function saved(
-  { base, tail }: Keeper['stored'],
+  { base, tail }: RegistryNode['stored'],
   { base: taken, cutFrom, append = [] }: DataChanges,
-): Keeper['stored'] {
+): RegistryNode['stored'] {
   if (taken !== undefined) {
     const datums = [...taken.datums.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
     return { base: { ...taken, datums }, tail: append };
@@ -428,13 +433,13 @@ function saved(
 }
 
 /** Returns the store contents after applying the log up to `seq`. */
-function folded({ base, tail }: Keeper['stored'], seq: number): Keeper['stored'] {
+function folded({ base, tail }: RegistryNode['stored'], seq: number): RegistryNode['stored'] {
   const count = tail.filter(({ revision }) => revision.seq <= seq).length;
   return { base: tail.slice(0, count).reduce(withBatch, base), tail: tail.slice(count) };
 }
 
 /** Returns `base` with one more batch. */
-export function withBatch(base: KeptBase, { revision, ops }: Batch): KeptBase {
+export function withBatch(base: ModelBase, { revision, ops }: Batch): ModelBase {
   const datums = new Map(base.datums.map((datum) => [datum.key, datum]));
   let { stampFloor } = base;
   for (const op of ops) {

@@ -13,14 +13,14 @@ import { Snapshot } from '../../../../src/core/registry/snapshot.js';
 import type { RegistryProgress } from '../../../../src/core/registry/state.js';
 import { resolveTiming } from '../../../../src/core/timing.js';
 import type { RegistryBounds } from './bounds.js';
-import type { Keeper, KeptBase, KeptCatchUp, KeptLeadership, KeptSnapshot } from './keeper.js';
+import type { ModelBase, ModelCatchUp, ModelLeadership, ModelSnapshot, RegistryNode } from './node.js';
 
-/** Time never advances. */
+/** The time of every input. Time never advances in this model. */
 export const NOW = 1_000_000;
 /** The pre-vote round that a rebuilt core opens. */
 export const ROUND = 1;
 
-/** Every registry field must be modeled in `Keeper` or listed here as deliberately omitted. */
+/** Every registry field must be modeled in `RegistryNode` or listed here as deliberately omitted. */
 export const FIELDS: {
   readonly registry: readonly (keyof RegistryProgress)[];
   readonly datums: readonly (keyof DatumsState)[];
@@ -29,14 +29,14 @@ export const FIELDS: {
     ...(['ownSince', 'savedSeq', 'progress', 'waiting', 'pinned', 'catchUp', 'reusable'] as const),
     // Releasing a pinned snapshot is a separate move, and reads never wait for a lease.
     ...(['pinnedAskedAt', 'reads'] as const),
-    // Used with `sendBeatOnly` only.
+    // This is only used with `sendBeatOnly`.
     'announcedCommitSeq',
   ],
   datums: [
     ...(['datums', 'base', 'stampFloor', 'batches', 'since', 'pinned'] as const),
-    // Computed from the others.
+    // These are computed from the other fields.
     ...(['historySize', 'tailSize', 'tailOps', 'tailFloor'] as const),
-    // Everything is saved.
+    // This is always empty between inputs, because every input completes its saves.
     'changes',
   ],
 };
@@ -46,11 +46,11 @@ const TIMING = { heartbeatMs: 1, requestTimeoutMs: 1, staggerMs: 0, randomMs: 0,
 
 const REGISTRIES = new WeakMap<RaftCore, Registry>();
 
-/** Returns the registry of a core that `Keepers` created. */
+/** Returns the registry of a core that `RegistryNodes` created. */
 export const registryOf = (core: RaftCore): Registry => REGISTRIES.get(core) as Registry;
 
-/** Converts keepers to cores, and cores to keepers. */
-export class Keepers {
+/** Converts between the abstract state of a node (`RegistryNode`) and a real core. */
+export class RegistryNodes {
   readonly names: readonly string[];
   readonly #limits: Partial<RegistryLimits>;
 
@@ -59,41 +59,41 @@ export class Keepers {
     this.#limits = { maxHistorySize: history, maxMessageSize: messageSize };
   }
 
-  /** Returns a peer that starts with `stored` in its store. */
-  started(owner: number, term: number, voteFor: number, stored: Keeper['stored']): Keeper {
+  /** Returns the state of a node that starts with `stored` in its store. */
+  started(owner: number, term: number, voteFor: number, stored: RegistryNode['stored']): RegistryNode {
     const core = this.#newCore(owner, term, voteFor, stored.base, stored.tail);
     core.tick(NOW);
-    return this.keeper(core, owner, stored);
+    return this.node(core, owner, stored);
   }
 
-  /** Builds a real core from `keeper`, with its timers due and no promise in effect. */
-  core(keeper: Keeper): RaftCore {
-    const { owner, term, voteFor, base, since, batches } = keeper;
+  /** Builds a real core from `node`, with its timers due and no promise in effect. */
+  core(node: RegistryNode): RaftCore {
+    const { owner, term, voteFor, base, since, batches } = node;
     const tail = batches.slice(base.revision.seq - since.seq);
     const core = this.#newCore(owner, term, voteFor, base, tail);
     const { peers, state } = core;
     const registry = registryOf(core);
     const { self } = peers;
     core.tick(NOW);
-    self.state = keeper.state as PeerState;
+    self.state = node.state as PeerState;
     state.promise.until = Number.NEGATIVE_INFINITY;
     state.electionDue = state.heartbeatDue = NOW;
     state.roundNumber = ROUND - 1;
-    peers.state.votes = new Set(keeper.votes.map((at) => this.#name(at)));
-    this.#loadHistory(registry.datums.state, keeper);
-    if (keeper.leads !== null) {
+    peers.state.votes = new Set(node.votes.map((at) => this.#name(at)));
+    this.#loadHistory(registry.datums.state, node);
+    if (node.leads !== null) {
       peers.state.leader = self;
       state.lease = new Lease(core.timing);
       state.lease.begin(NOW, peers.others, peers.otherVoters, peers.majorityCount() - 1);
-      this.#loadLeadership(registry, keeper.leads);
+      this.#loadLeadership(registry, node.leads);
     }
-    registry.state.reusable = mapOf(keeper.reusable);
-    if (keeper.catchUp !== null) registry.state.catchUp = this.#newCatchUp(registry.datums, keeper.catchUp);
+    registry.state.reusable = mapOf(node.reusable);
+    if (node.catchUp !== null) registry.state.catchUp = this.#newCatchUp(registry.datums, node.catchUp);
     return core;
   }
 
-  /** Returns the keeper that describes `core` after all its saves are done. @throws Error if no keeper can describe it */
-  keeper(core: RaftCore, owner: number, stored: Keeper['stored']): Keeper {
+  /** Returns the abstract state of `core`, whose saves must be complete. @throws Error if the model cannot represent that state */
+  node(core: RaftCore, owner: number, stored: RegistryNode['stored']): RegistryNode {
     const { peers, state } = core;
     const { self } = peers;
     const { datums, state: kept } = registryOf(core);
@@ -107,7 +107,7 @@ export class Keepers {
       voteFor: this.#at(self.voteFor),
       votes: self.state === 'CANDIDATE' ? this.#ats(peers.state.votes ?? []) : [],
       stored,
-      base: keptBase(datums),
+      base: modelBase(datums),
       since: datums.since,
       batches: [...datums.state.batches],
       leads: self.state === 'LEADER' ? this.#leadershipOf(kept) : null,
@@ -116,13 +116,13 @@ export class Keepers {
     };
   }
 
-  /** Returns the peer as it is in messages. */
+  /** Returns a node's state in the form that messages carry. */
   snapshot(at: number, state: PeerState, term: number, voteFor: number): PeerSnapshot {
     const vote = voteFor === NONE ? null : this.#name(voteFor);
     return { ip: this.#name(at), state, term, voteFor: vote, leaderDueMs: 0, heartbeatDueMs: 0 };
   }
 
-  #newCore(owner: number, term: number, vote: number, base: KeptBase, tail: readonly Batch[]): RaftCore {
+  #newCore(owner: number, term: number, vote: number, base: ModelBase, tail: readonly Batch[]): RaftCore {
     const peers = new RaftPeerSet({ local: this.#name(owner), members: this.names });
     const data = { base: { ...base, datums: mapOf(base.datums) }, tail };
     const voteFor = vote === NONE ? null : this.#name(vote);
@@ -141,13 +141,13 @@ export class Keepers {
     return core;
   }
 
-  #loadHistory(state: DatumsState, { base, since, batches }: Keeper): void {
+  #loadHistory(state: DatumsState, { base, since, batches }: RegistryNode): void {
     state.since = since;
     state.batches = [...batches];
     state.historySize = sizeOfAll(batches.slice(0, base.revision.seq - since.seq));
   }
 
-  #loadLeadership({ state, datums }: Registry, leads: KeptLeadership): void {
+  #loadLeadership({ state, datums }: Registry, leads: ModelLeadership): void {
     state.ownSince = leads.ownSince;
     state.savedSeq = leads.savedSeq;
     for (const [at, known] of leads.progress.entries())
@@ -166,7 +166,7 @@ export class Keepers {
     state.pinned = datums.state.pinned = newSnapshot(datums, leads.pinned);
   }
 
-  #newCatchUp(datums: Datums, kept: KeptCatchUp): CatchUp {
+  #newCatchUp(datums: Datums, kept: ModelCatchUp): CatchUp {
     const catchUp = new CatchUp(kept.term, this.#name(kept.leader), datums, mapOf(kept.fetched));
     catchUp.at = kept.at;
     catchUp.stampFloor = kept.stampFloor;
@@ -185,7 +185,7 @@ export class Keepers {
     progress: known,
     waiting: all,
     pinned,
-  }: RegistryProgress): KeptLeadership {
+  }: RegistryProgress): ModelLeadership {
     const progress = this.names.map((ip) => {
       const of = known.get(ip);
       return of === undefined ? null : { match: of.match, from: of.from };
@@ -195,10 +195,10 @@ export class Keepers {
         return { seq, id, result: 'code' in result ? result.code : result, isBatched };
       }),
     );
-    return { ownSince, savedSeq, progress, waiting, pinned: pinned === null ? null : keptSnapshot(pinned) };
+    return { ownSince, savedSeq, progress, waiting, pinned: pinned === null ? null : modelSnapshot(pinned) };
   }
 
-  #catchUpOf(catchUp: CatchUp): KeptCatchUp {
+  #catchUpOf(catchUp: CatchUp): ModelCatchUp {
     const { term, leader, fetched, at, stampFloor, total, listed, isListing, staged, missing, open } =
       catchUp;
     return {
@@ -229,12 +229,12 @@ export class Keepers {
   }
 }
 
-function keptBase(datums: Datums): KeptBase {
+function modelBase(datums: Datums): ModelBase {
   const { revision, stampFloor, datums: map } = datums.view();
   return { revision, stampFloor, datums: sorted(map.values()) };
 }
 
-/** A `Keeper` omits cached values, so this checks that they match a recomputation. */
+/** A `RegistryNode` omits cached values, so this checks that they match a recomputation. */
 function checkDerived(datums: Datums): void {
   const { batches, base, since, tailSize, tailFloor, historySize, tailOps } = datums.state;
   const history = base.seq - since.seq;
@@ -251,7 +251,7 @@ function sizeOfAll(batches: readonly Batch[]): number {
   return batches.reduce((size, batch) => size + sizeOf(batch), 0);
 }
 
-function newSnapshot(datums: Datums, kept: KeptSnapshot): Snapshot {
+function newSnapshot(datums: Datums, kept: ModelSnapshot): Snapshot {
   const snapshot = new Snapshot(kept.revision, kept.stampFloor, datums.all());
   snapshot.total = kept.total;
   for (const [key, datum] of kept.former) snapshot.former.set(key, datum);
@@ -260,7 +260,7 @@ function newSnapshot(datums: Datums, kept: KeptSnapshot): Snapshot {
   return snapshot;
 }
 
-function keptSnapshot({ revision, stampFloor, total, former, listed }: Snapshot): KeptSnapshot {
+function modelSnapshot({ revision, stampFloor, total, former, listed }: Snapshot): ModelSnapshot {
   return { revision, stampFloor, total, former: [...former], listed: [...listed] };
 }
 

@@ -1,5 +1,5 @@
 /** Interns values by their serialized form. */
-export class Numbers<T> {
+export class Interner<T> {
   readonly all: T[] = [];
   readonly #ids = new Map<string, number>();
 

@@ -3,14 +3,14 @@ import type { ListedKey, WriteReply } from '../../../../src/core/registry/messag
 import type { Revision } from '../../../../src/core/revision.js';
 
 /** A snapshot, sorted by key. */
-export interface KeptBase {
+export interface ModelBase {
   readonly revision: Revision;
   readonly stampFloor: number;
   readonly datums: readonly StoredDatum[];
 }
 
 /** A pending write and its eventual reply or error code. */
-export interface KeptWaiting {
+export interface ModelWaiting {
   readonly seq: number;
   readonly id: number;
   readonly result: WriteReply | string;
@@ -18,7 +18,7 @@ export interface KeptWaiting {
 }
 
 /** The snapshot that a leader keeps for followers that catch up. */
-export interface KeptSnapshot {
+export interface ModelSnapshot {
   readonly revision: Revision;
   readonly stampFloor: number;
   readonly total: number;
@@ -27,23 +27,23 @@ export interface KeptSnapshot {
 }
 
 /** State that only a leader has. */
-export interface KeptLeadership {
+export interface ModelLeadership {
   readonly ownSince: number;
   readonly savedSeq: number;
   /** The progress of each peer; null if it is unknown. */
   readonly progress: readonly ({ readonly match: number; readonly from: number } | null)[];
-  readonly waiting: readonly KeptWaiting[];
-  readonly pinned: KeptSnapshot | null;
+  readonly waiting: readonly ModelWaiting[];
+  readonly pinned: ModelSnapshot | null;
 }
 
-/** A catch-up that is under way. */
-export interface KeptCatchUp {
+/** A catch-up in progress. */
+export interface ModelCatchUp {
   readonly term: number;
   readonly leader: number;
   readonly fetched: readonly StoredDatum[];
   readonly at: Revision | null;
   readonly stampFloor: number;
-  /** -1 if it is unknown. */
+  /** The number of keys in the snapshot, or -1 if it is not known yet. */
   readonly total: number;
   readonly listed: number;
   readonly isListing: boolean;
@@ -59,37 +59,37 @@ export interface KeptCatchUp {
  * The model is untimed, which over-approximates reality: a follower may campaign and a leader may step down
  * at any moment, and promises do not bind. No lease is gained, so there are no lease reads.
  *
- * Omitted because they do not affect safety: peer views, events, retransmission timers (any heartbeat may
+ * The model omits what does not affect safety: peer views, events, retransmission timers (any heartbeat may
  * resend), forwarded writes, and `sendBeatOnly` state.
  */
-export interface Keeper {
+export interface RegistryNode {
   readonly owner: number;
   readonly state: 'FOLLOWER' | 'CANDIDATE' | 'LEADER';
   readonly term: number;
-  /** -1 if it has not voted. */
+  /** The node that this node voted for, or -1 if it has not voted. */
   readonly voteFor: number;
   /** The peers that voted for this candidate. */
   readonly votes: readonly number[];
   /** The contents of the store. */
-  readonly stored: { readonly base: KeptBase; readonly tail: readonly Batch[] };
-  readonly base: KeptBase;
-  /** The log after this revision: committed history, then uncommitted batches. */
+  readonly stored: { readonly base: ModelBase; readonly tail: readonly Batch[] };
+  readonly base: ModelBase;
+  /** The revision just before `batches`, which holds the committed history and then the uncommitted batches. */
   readonly since: Revision;
   readonly batches: readonly Batch[];
-  readonly leads: KeptLeadership | null;
-  readonly catchUp: KeptCatchUp | null;
+  readonly leads: ModelLeadership | null;
+  readonly catchUp: ModelCatchUp | null;
   readonly reusable: readonly StoredDatum[];
 }
 
-/** Returns the same peer in a cluster whose peers are renamed. */
-export function renamedKeeper(keeper: Keeper, to: readonly number[]): Keeper {
+/** Returns the node's state with every node index renamed according to the permutation `to`. */
+export function renamedNode(node: RegistryNode, to: readonly number[]): RegistryNode {
   const peer = (at: number): number => to[at] ?? at;
-  const { leads, catchUp } = keeper;
+  const { leads, catchUp } = node;
   return {
-    ...keeper,
-    owner: peer(keeper.owner),
-    voteFor: peer(keeper.voteFor),
-    votes: keeper.votes.map(peer).sort(),
+    ...node,
+    owner: peer(node.owner),
+    voteFor: peer(node.voteFor),
+    votes: node.votes.map(peer).sort(),
     leads:
       leads === null
         ? null
@@ -99,11 +99,11 @@ export function renamedKeeper(keeper: Keeper, to: readonly number[]): Keeper {
 }
 
 /** Returns a fingerprint that is invariant under renaming nodes. */
-export function colourOf(keeper: Keeper): string {
-  const { owner, voteFor, votes, leads, catchUp } = keeper;
+export function signatureOf(node: RegistryNode): string {
+  const { owner, voteFor, votes, leads, catchUp } = node;
   const progress = leads?.progress.map((of) => JSON.stringify(of)).sort();
   return JSON.stringify({
-    ...keeper,
+    ...node,
     owner: null,
     voteFor: voteFor === owner ? 'own' : voteFor < 0,
     votes: votes.length,

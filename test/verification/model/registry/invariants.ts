@@ -1,7 +1,7 @@
 import { type Batch, NO_DATA } from '../../../../src/core/registry/datum.js';
 import type { RegistryBounds } from './bounds.js';
-import type { Keeper, KeptBase } from './keeper.js';
 import { textOf } from './message.js';
+import type { ModelBase, RegistryNode } from './node.js';
 import { type Answer, withBatch } from './step.js';
 
 /** A committed batch, and the term in which it was committed first. */
@@ -10,9 +10,9 @@ export interface Committed extends Batch {
 }
 
 /** The history that the invariants refer to. */
-export interface Past {
+export interface History {
   readonly committed: readonly Committed[];
-  /** The winner of each term; -1 if there was none. */
+  /** The winner of each term, or -1 for a term without a winner. */
   readonly winners: readonly number[];
   /** The writes that were reported as failed. */
   readonly failed: readonly number[];
@@ -20,36 +20,39 @@ export interface Past {
 
 /** Returns the updated history, or the invariant that the step violates. */
 export function withStep(
-  past: Past,
-  before: Keeper,
-  after: Keeper,
+  history: History,
+  before: RegistryNode,
+  after: RegistryNode,
   answers: readonly Answer[],
   bounds: RegistryBounds,
-): Past | string {
+): History | string {
   const winners =
-    before.state !== 'LEADER' && after.state === 'LEADER' ? withWinner(past.winners, after) : past.winners;
+    before.state !== 'LEADER' && after.state === 'LEADER'
+      ? withWinner(history.winners, after)
+      : history.winners;
   if (typeof winners === 'string') return winners;
-  const committed = withBase(past.committed, before, after);
+  const committed = withBase(history.committed, before, after);
   if (typeof committed === 'string') return committed;
-  const failed = withAnswers(past.failed, committed, answers, bounds);
+  const failed = withAnswers(history.failed, committed, answers, bounds);
   if (typeof failed === 'string') return failed;
-  if (winners === past.winners && committed === past.committed && failed === past.failed) return past;
+  if (winners === history.winners && committed === history.committed && failed === history.failed)
+    return history;
   return failedYetCommitted(failed, committed) ?? { winners, committed, failed };
 }
 
-/** Checks the cluster-wide invariants. If nothing was committed, only `moved` needs checking. */
+/** Checks the cluster-wide invariants. If nothing was committed, only the node `moved`, which handled the last input, needs checking. */
 export function broken(
-  { committed }: Past,
-  peers: readonly Keeper[],
+  { committed }: History,
+  peers: readonly RegistryNode[],
   moved: number,
-  isNews: boolean,
+  affectsHistory: boolean,
 ): string | null {
   for (const peer of peers) {
-    if (!isNews && peer.owner !== moved) continue;
+    if (!affectsHistory && peer.owner !== moved) continue;
     const lost = peer.state === 'LEADER' ? lostBy(peer, committed) : null;
     if (lost !== null) return lost;
   }
-  const after = peers[moved] as Keeper;
+  const after = peers[moved] as RegistryNode;
   for (const peer of peers) {
     if (peer !== after && !match(peer, after))
       return 'log matching: two logs share a revision but differ before it';
@@ -60,18 +63,18 @@ export function broken(
   return `committed batch ${newest === undefined ? '' : textOf(newest.revision)} is not stored on a quorum`;
 }
 
-function withWinner(winners: readonly number[], { term, owner }: Keeper): readonly number[] | string {
+function withWinner(winners: readonly number[], { term, owner }: RegistryNode): readonly number[] | string {
   const known = winners[term] ?? -1;
   if (known === owner) return `S1: a peer leads term ${term} a second time`;
   if (known !== -1) return `S1: two peers win term ${term}`;
   return winners.with(term, owner);
 }
 
-/** A snapshot must match the committed batches. Any batches beyond those become committed now. */
+/** Checks that a node's snapshot matches the batches known to be committed, and records any further batches in it as committed. */
 function withBase(
   committed: readonly Committed[],
-  before: Keeper,
-  after: Keeper,
+  before: RegistryNode,
+  after: RegistryNode,
 ): readonly Committed[] | string {
   const { base, since, batches, term } = after;
   const { seq, term: baseTerm } = base.revision;
@@ -91,13 +94,13 @@ function withBase(
   return here;
 }
 
-function batchAt({ since, batches }: Keeper, seq: number): Batch | undefined {
+function batchAt({ since, batches }: RegistryNode, seq: number): Batch | undefined {
   return batches[seq - since.seq - 1];
 }
 
 /** Returns the snapshot after the first `count` batches. */
-function baseOf(committed: readonly Batch[], count: number = committed.length): KeptBase {
-  return committed.slice(0, count).reduce<KeptBase>(withBatch, { ...NO_DATA.base, datums: [] });
+function baseOf(committed: readonly Batch[], count: number = committed.length): ModelBase {
+  return committed.slice(0, count).reduce<ModelBase>(withBatch, { ...NO_DATA.base, datums: [] });
 }
 
 function withAnswers(
@@ -157,7 +160,7 @@ function failedYetCommitted(failed: readonly number[], committed: readonly Commi
 }
 
 /** Leader completeness: a leader holds everything that was committed in earlier terms. */
-function lostBy(peer: Keeper, committed: readonly Committed[]): string | null {
+function lostBy(peer: RegistryNode, committed: readonly Committed[]): string | null {
   const { term, since } = peer;
   for (const { by, revision } of committed) {
     if (by >= term || revision.seq <= since.seq) continue;
@@ -168,7 +171,7 @@ function lostBy(peer: Keeper, committed: readonly Committed[]): string | null {
 }
 
 /** Log matching: if two peers hold the same revision, everything before it is the same, too. */
-function match(a: Keeper, b: Keeper): boolean {
+function match(a: RegistryNode, b: RegistryNode): boolean {
   const first = Math.max(a.since.seq, b.since.seq) + 1;
   let isSame = true;
   for (
@@ -189,7 +192,7 @@ function sameOps(one: Batch, other: Batch): boolean {
   return one.ops === other.ops || JSON.stringify(one.ops) === JSON.stringify(other.ops);
 }
 
-function isStored({ base, tail }: Keeper['stored'], { revision }: Batch): boolean {
+function isStored({ base, tail }: RegistryNode['stored'], { revision }: Batch): boolean {
   if (base.revision.seq >= revision.seq) return true;
   return tail.some((batch) => batch.revision.seq === revision.seq && batch.revision.term === revision.term);
 }

@@ -26,15 +26,15 @@ export const END_CANDIDACY = 4;
 export const END_REJOIN = 8;
 
 /** Interns the sets of messages that a node has sent. */
-export class Nets {
+export class MessageSets {
   readonly all: (readonly number[])[] = [];
-  readonly colours: number[] = [];
-  /** Per set: a bit mask of heartbeat terms, the highest term, and whether it has two votes in one term. */
+  readonly signatures: number[] = [];
+  /** These arrays are indexed by set id. They hold a bit mask of the set's heartbeat terms, its highest term, and whether it has two votes in one term. */
   readonly beatTerms: number[] = [];
   readonly maxTerm: number[] = [];
   readonly votesTwice: boolean[] = [];
   readonly #ids = new Map<string, number>();
-  readonly #colourIds = new Map<string, number>();
+  readonly #signatureIds = new Map<string, number>();
   readonly #added: number[][] = [];
   readonly #ended = new Map<number, number>();
   readonly #overtaken = new Map<number, number>();
@@ -43,9 +43,9 @@ export class Nets {
   readonly #renamings: readonly (readonly number[])[];
   readonly #oldAge: number;
   readonly #keepDead: boolean;
-  readonly #areMortal: boolean;
+  readonly #messagesExpire: boolean;
 
-  /** @param oldAge The age at which a heartbeat cannot extend a lease, and at which expiring messages expire. */
+  /** @param oldAge The age at which a heartbeat can no longer extend a lease. In runs with wipes, all messages expire at this age. */
   constructor(
     renamings: readonly (readonly number[])[],
     oldAge: number,
@@ -54,18 +54,20 @@ export class Nets {
     this.#renamings = renamings;
     this.#oldAge = oldAge;
     this.#keepDead = keepDead;
-    this.#areMortal = wipes > 0;
+    this.#messagesExpire = wipes > 0;
   }
 
   id(codes: readonly number[]): number {
-    const sorted = [...new Set(this.#areMortal ? codes.filter(isYoungest) : codes)].sort((a, b) => a - b);
+    const sorted = [...new Set(this.#messagesExpire ? codes.filter(isYoungest) : codes)].sort(
+      (a, b) => a - b,
+    );
     const key = sorted.join();
     const known = this.#ids.get(key);
     if (known !== undefined) return known;
     const id = this.all.length;
     this.#ids.set(key, id);
     this.all.push(sorted);
-    this.colours.push(this.#colour(sorted));
+    this.signatures.push(this.#signature(sorted));
     this.beatTerms.push(
       sorted.filter((code) => kindOf(code) === BEAT).reduce((bits, code) => bits | (1 << termOf(code)), 0),
     );
@@ -76,7 +78,7 @@ export class Nets {
     return id;
   }
 
-  /** Returns the set `id` with `emits` added; `emitsId` is the number of that list. */
+  /** Returns the set `id` with `emits` added; `emitsId` is the interned id of that list. */
   with(id: number, emits: readonly number[], emitsId: number): number {
     const row = this.#added[id] as number[];
     const known = row[emitsId] ?? -1;
@@ -87,7 +89,7 @@ export class Nets {
     return sum;
   }
 
-  /** Returns the set `id` of `owner` after the round or leadership of `peer` is over. */
+  /** Returns the messages of `owner` (set `id`) without those that became obsolete when `peer` ended the phases in `what`. */
   ended(id: number, owner: number, peer: number, what: number): number {
     const key = ((id * 8 + owner) * 8 + peer) * 16 + what;
     const known = this.#ended.get(key);
@@ -103,7 +105,7 @@ export class Nets {
       if ((what & END_CANDIDACY) !== 0 && isTo && kind === GRANT) return [];
       if ((what & END_LEADERSHIP) === 0) return [code];
       if (isTo && kind === ACK) return [];
-      return isOwn && kind === BEAT && !this.#areMortal
+      return isOwn && kind === BEAT && !this.#messagesExpire
         ? [message(BEAT, termOf(code), ALL, this.#oldAge)]
         : [code];
     });
@@ -125,7 +127,7 @@ export class Nets {
     return rest;
   }
 
-  /** Returns the set `id` of `owner` after the clocks of `peers` have advanced by one unit. */
+  /** Returns the messages of `owner` (set `id`) after the clocks of `peers` have advanced by one unit. */
   aged(id: number, owner: number, peers: number): number {
     const key = (id * 8 + owner) * 256 + peers;
     const known = this.#aged.get(key);
@@ -133,7 +135,7 @@ export class Nets {
     const codes = this.all[id] as readonly number[];
     const later = codes.flatMap((code) => {
       const kind = kindOf(code);
-      if (this.#areMortal) return this.#agedMortal(code, kind);
+      if (this.#messagesExpire) return this.#agedWithExpiry(code, kind);
       if (kind !== BEAT && kind !== ACK) return [code];
       const leader = kind === BEAT ? owner : toOf(code);
       if ((peers & (1 << leader)) === 0 || ageOf(code) === this.#oldAge) return [code];
@@ -147,11 +149,11 @@ export class Nets {
   }
 
   /** Whether a message has expired and is kept only as evidence. */
-  hasDied(code: number): boolean {
-    return this.#areMortal && ageOf(code) === this.#oldAge;
+  hasExpired(code: number): boolean {
+    return this.#messagesExpire && ageOf(code) === this.#oldAge;
   }
 
-  #agedMortal(code: number, kind: number): readonly number[] {
+  #agedWithExpiry(code: number, kind: number): readonly number[] {
     const age = ageOf(code) + 1;
     if (age > this.#oldAge) return [code];
     return age < this.#oldAge || RECORDS.includes(kind) ? [code + 1] : [];
@@ -168,20 +170,20 @@ export class Nets {
     return other;
   }
 
-  #colour(codes: readonly number[]): number {
+  #signature(codes: readonly number[]): number {
     const key = codes
       .map((code) => (toOf(code) === ALL ? code : code & ~(7 << 3)))
       .sort((a, b) => a - b)
       .join();
-    const known = this.#colourIds.get(key);
+    const known = this.#signatureIds.get(key);
     if (known !== undefined) return known;
-    this.#colourIds.set(key, this.#colourIds.size);
-    return this.#colourIds.size - 1;
+    this.#signatureIds.set(key, this.#signatureIds.size);
+    return this.#signatureIds.size - 1;
   }
 }
 
 const VOTES: readonly number[] = [VOTE, TRANSFER_VOTE, GRANT];
-/** Kept after they expire, as evidence of wins and votes. */
+/** These kinds of message are kept after they expire, as evidence of wins and votes. */
 const RECORDS: readonly number[] = [...VOTES, BEAT];
 
 const isAnswer = (kind: number): boolean => kind === ANSWER || kind === EMPTY_ANSWER;
@@ -192,7 +194,7 @@ function isYoungest(code: number, _at: number, codes: readonly number[]): boolea
   return !codes.some((other) => other >> 3 === code >> 3 && other < code);
 }
 
-/** S4, as other peers see it: a candidacy counts as a vote for oneself. */
+/** Whether the messages show that their sender voted twice in one term (invariant S4). A vote request counts as a vote for the sender itself. */
 function votesTwice(codes: readonly number[]): boolean {
   const votes = new Map<number, number>();
   for (const code of codes) {
