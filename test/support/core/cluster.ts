@@ -20,8 +20,8 @@ import { catchRejection, deliverReply, deliverRequest, forwardedWrites, requestO
 
 /** The election timeout in milliseconds, chosen so that derived times are integers. */
 export const L = 1_000;
-export const H = 100;
-export const STAGGER = 50;
+/** The heartbeat interval in milliseconds. */ export const H = 100;
+/** The delay between the campaigns of successive ranks, in milliseconds. */ export const STAGGER = 50;
 export const TIMING = {
   leaderTimeoutMs: L,
   heartbeatMs: H,
@@ -32,7 +32,7 @@ export const TIMING = {
 };
 /** The lease duration in milliseconds. */
 export const LEASE = (L * 0.95) / 1.05;
-/** How long a message travels, in ms. */
+/** The network latency in milliseconds. */
 export const LATENCY = 1;
 
 export const A = 'a:1';
@@ -44,7 +44,7 @@ export const E = 'e:1';
 /** An intact store at term 0, which does not trigger empty-store recovery. */
 export const IN_USE: StoredState = { term: 0, voteFor: null, promisedMs: 0 };
 
-/** A reply queued behind the outputs it depends on. */
+/** A reply that is sent only after the outputs before it have run. */
 interface LateReply {
   readonly type: 'reply';
   readonly send: () => void;
@@ -52,14 +52,14 @@ interface LateReply {
 
 /** A core with a disk that records its events and outcomes. Its registry, if any, starts with a member list. */
 export class CoreNode extends CoreWithDisk {
-  /** The outcomes of the writes and reads that were made here. */
+  /** The outcomes of this node's writes and reads, by call id. */
   readonly answers = new Map<number, Result>();
   /** The changes that listeners would have received, in order. */
   readonly changes: DatumChange[] = [];
-  /** Events in their order: `makeLeader b:1 2`. */
+  /** The emitted events in order, formatted like `makeLeader b:1 2`. */
   readonly events: string[] = [];
   readonly errors: RaftError[] = [];
-  /** While true, saves do not become durable, and everything that follows them waits. */
+  /** While true, saves do not become durable, and all later outputs wait in `stalled`. */
   diskStalls = false;
   readonly stalled: (Output | LateReply)[] = [];
 
@@ -113,7 +113,7 @@ export class CoreCluster {
   now = 0;
   readonly members: readonly (string | Member)[];
   readonly nodes = new Map<string, CoreNode>();
-  /** All requests that were sent, the oldest first. Tests look at them, or deliver them again. */
+  /** All requests that were sent, the oldest first. Tests inspect them or deliver them again. */
   readonly sent: {
     readonly at: number;
     readonly from: string;
@@ -126,7 +126,7 @@ export class CoreCluster {
   delays: (from: string, to: string, request: RaftRequest) => readonly number[] = () => [LATENCY];
   /** The request timeout in milliseconds. */
   deadlineMs = Number.POSITIVE_INFINITY;
-  /** Called after each event. */
+  /** Runs after each timer or delivered message, so that a test can check invariants. */
   watch: () => void = () => {};
   readonly #options: CoreOptions;
   readonly #cuts = new Set<string>();
@@ -166,7 +166,7 @@ export class CoreCluster {
   /**
    * Kills `ip`; returns the contents of its disk.
    *
-   * @param written how many of the hanging saves had reached the disk
+   * @param written how many of the stalled saves reach the disk before the node dies
    */
   kill(ip: string, written = 0): Stored | null {
     const node = this.node(ip);
@@ -180,7 +180,7 @@ export class CoreCluster {
     return this.start(ip, this.kill(ip, written));
   }
 
-  /** Makes a write at `ip`; returns its id. */
+  /** Submits a write to the node `ip`, and returns the id of the call. */
   write(ip: string, write: Omit<Write, 'id'>, answered: (result: Result) => void = () => {}): number {
     const id = this.node(ip).newCall(answered);
     this.core(ip).write([{ ...write, id }], this.now);
@@ -188,7 +188,7 @@ export class CoreCluster {
     return id;
   }
 
-  /** Reads at `ip`; returns the id of the call. @throws as `RaftCore.read` */
+  /** Submits a read to the node `ip`, and returns the id of the call. @throws the same errors as `RaftCore.read` */
   read(ip: string, key: string, answered: (result: Result) => void = () => {}): number {
     const id = this.node(ip).newCall(answered);
     try {
@@ -222,7 +222,7 @@ export class CoreCluster {
     let turns = 0;
     for (let next = this.#next(end); next !== null; next = this.#next(end)) {
       turns = next.at > this.now ? 0 : turns + 1;
-      if (turns > 1_000) throw new Error(`something goes round in circles at ${this.now} ms`);
+      if (turns > 1_000) throw new Error(`events keep firing without time advancing at ${this.now} ms`);
       this.now = Math.max(this.now, next.at);
       next.deliver();
       this.watch();
@@ -230,7 +230,7 @@ export class CoreCluster {
     this.now = end;
   }
 
-  /** Lets time pass until `holds` is true, at most `ms`; returns how long it took. */
+  /** Advances time until `holds` returns true, and returns the elapsed milliseconds. Throws if that takes longer than `ms`. */
   runUntil(holds: () => boolean, ms = 10 * L): number {
     const start = this.now;
     while (!holds()) {
@@ -240,13 +240,13 @@ export class CoreCluster {
     return this.now - start;
   }
 
-  /** Runs until a peer leads; returns its ip. */
+  /** Runs until there is a leader, and returns its node id. */
   elect(): string {
     this.runUntil(() => this.leaders.length > 0);
     return this.leaders[0] as string;
   }
 
-  /** The peers that lead now. There must never be more than one. */
+  /** The nodes that currently hold a lease. There must never be more than one. */
   get leaders(): readonly string[] {
     return [...this.nodes.values()].filter((node) => node.core.isLeader(this.now)).map((node) => node.ip);
   }
@@ -350,7 +350,7 @@ export class CoreCluster {
       this.#mail.push({ at: this.now + ms, from, to, deliver });
   }
 
-  /** Handles a request, and calls `answer` once its outputs have run. */
+  /** Handles a request, and calls `answer` once the outputs of that request have run. */
   #receive(to: string, request: RaftRequest, answer: (reply: RaftReply | RaftError) => void): void {
     if (request.type === 'writes') {
       for (const write of forwardedWrites(request)) this.write(to, write, answer);

@@ -2,18 +2,18 @@ import type { RaftError, StoredState } from 'raftbeat';
 import { expect } from 'vitest';
 import { A, B, C, CoreNode, IN_USE, peer } from './cluster.js';
 
-/** A peer that claims to lead. */
+/** Builds the state of a peer that claims to be the leader of `term`. */
 export const leaderOf = (ip: string, term: number) => peer(ip, { state: 'LEADER', term, voteFor: ip });
-/** A peer that asks for votes. */
+/** Builds the state of a peer that is a candidate in `term`. */
 export const candidate = (ip: string, term: number) => peer(ip, { state: 'CANDIDATE', term, voteFor: ip });
-/** The heartbeat of `ip` in `term`. */
+/** Builds a heartbeat from the leader `ip` in `term`. */
 export const beat = (ip: string, term: number, more = {}) => ({
   peer: leaderOf(ip, term),
   datums: [],
   ...more,
 });
 
-/** One peer of three, at term 5, started at 0. */
+/** Starts node A at time 0. By default, it is a follower at term 5 in a three-node cluster. */
 export function startNode(
   options: ConstructorParameters<typeof CoreNode>[3] = {},
   stored: StoredState | null = { ...IN_USE, term: 5 },
@@ -24,7 +24,7 @@ export function startNode(
   return node;
 }
 
-/** What `call` throws. */
+/** Returns the error that `call` throws, and fails if it does not throw. */
 export function thrownBy(call: () => unknown): RaftError {
   try {
     call();
@@ -40,11 +40,11 @@ export function save({ core }: CoreNode, now: number): void {
     if (output.type === 'save') core.saved(output.state, now, output.data);
 }
 
-/** The requests that `host` has queued. */
+/** Takes the outputs that `node` has queued, and returns the requests among them. */
 export const requests = (node: CoreNode) =>
   node.core.takeOutputs().flatMap((output) => (output.type === 'send' ? [output.request] : []));
 
-/** The winner of term 6, elected at `at`, before it has a lease. */
+/** Returns node A just after it won term 6 at time `at`. It does not have a lease yet. */
 export function winner(
   at: number,
   members: ConstructorParameters<typeof CoreNode>[1] = [A, B, C],
@@ -58,5 +58,5 @@ export function winner(
   expect(node.self).toMatchObject({ state: 'LEADER', term: 6 });
   return node;
 }
-/** B's acknowledgement of a heartbeat. */
+/** Builds B's acknowledgement of the heartbeat sent at `sentAt`. */
 export const ack = (sentAt: number, term = 6) => ({ ...peer(B, { term }), requestTerm: term, sentAt });

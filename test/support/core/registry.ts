@@ -15,11 +15,11 @@ import { A, B, C, CoreCluster, type CoreNode, L, peer } from './cluster.js';
 import type { CoreOptions, Result } from './core-with-disk.js';
 
 export const LIMITS = REGISTRY_LIMITS;
-/** Limits of a small registry. */
+/** Registry limits that are low enough for a test to reach. */
 export const SMALL = { ...LIMITS, maxHistorySize: 400, maxMessageSize: 300, maxTailSize: 2_000 };
 export const ABC: readonly string[] = [A, B, C];
 
-/** `2/7` */
+/** Parses a revision that is written as term/seq, such as `2/7`. */
 export function rev(text: string): Revision {
   const [term, seq] = text.split('/').map(Number);
   return { term: term as number, seq: seq as number };
@@ -41,24 +41,24 @@ export function batch(revision: string, ...ops: readonly Op[]): Batch {
   return { revision: rev(revision), ops };
 }
 
-/** Empty batches: `2/3 2/4`. */
+/** Builds an empty batch for each revision in a list such as `2/3 2/4`. */
 export function empties(text: string): readonly Batch[] {
   return text === '' ? [] : text.split(' ').map((revision) => batch(revision));
 }
 
-/** Returns the data of a peer whose store contained the batches `tail`. */
+/** Returns registry data with an empty snapshot and the uncommitted batches in `tail`. */
 export function holding(tail: string | readonly Batch[], maxHistorySize = 10_000): Datums {
   const base = { revision: rev('0/0'), stampFloor: 0, datums: new Map() };
   return new Datums({ base, tail: typeof tail === 'string' ? empties(tail) : tail }, maxHistorySize);
 }
 
-/** Returns a disk of `term` with an empty base and the batches of `tail`. */
+/** Returns the contents of a store at `term`, with an empty snapshot and the batches in `tail` as its log. */
 export function disk(term: number, tail: string | readonly Batch[] = '', voteFor: string | null = null) {
   const data: StoredData = { ...NO_DATA, tail: typeof tail === 'string' ? empties(tail) : tail };
   return { term, voteFor, promisedMs: L, data };
 }
 
-/** Returns all revisions after the base, in order. */
+/** Returns the revisions of a node's uncommitted batches, in order. */
 export function tailOf(node: CoreNode): string {
   const datums = datumsOf(node);
   return datums
@@ -72,7 +72,7 @@ export function datumsOf({ ip, core }: CoreNode): Datums {
   return core.datums;
 }
 
-/** Returns the committed data of a peer: `{ key: 'value@timestamp' }`. */
+/** Returns a node's committed data in the form `{ key: 'value@timestamp' }`. */
 export function contents(node: CoreNode): Readonly<Record<string, string>> {
   return Object.fromEntries(
     [...datumsOf(node).all().values()]
@@ -81,7 +81,7 @@ export function contents(node: CoreNode): Readonly<Record<string, string>> {
   );
 }
 
-/** Formats an outcome: `ok 3`, `CONFLICT`, `read 1@2`, `open`. */
+/** Formats an outcome as `ok 3`, `CONFLICT` or `read 1@2`, or as `open` if the call is still pending. */
 export function formatResult(result: Result | undefined): string {
   if (result === undefined) return 'open';
   if (result instanceof RaftError) return result.code;
@@ -92,7 +92,7 @@ export function formatResult(result: Result | undefined): string {
 
 type RequestOf<Type extends RaftRequest['type']> = Extract<RaftRequest, { type: Type }>;
 
-/** One peer, `a:1`, with a registry. No other peer runs, so the test gives it every message. */
+/** Runs the single node `a:1` with a registry. Its peers are not running, so the test supplies every message that it receives. */
 export class RegistryFixture {
   readonly cluster: CoreCluster;
   readonly #members: readonly string[];
@@ -134,7 +134,7 @@ export class RegistryFixture {
     return this.#members.filter((ip) => ip !== A);
   }
 
-  /** The batches on its disk, after the base. */
+  /** The revisions in the log on the node's disk. */
   get savedTail(): string {
     return (
       this.node.diskData
@@ -182,9 +182,10 @@ export class RegistryFixture {
     return { peer: leader, datums: [], leaderTimeoutMs: L, sentAt: ++this.#beats, data };
   }
 
-  input<T>(input: () => T): T {
+  /** Runs an input on the node's core, and then executes the outputs. */
+  input<T>(act: () => T): T {
     try {
-      return input();
+      return act();
     } finally {
       this.cluster.runOutputs(A);
     }
@@ -192,14 +193,14 @@ export class RegistryFixture {
 
   // ---- As a leader
 
-  /** Makes it the leader: all others vote for it, and acknowledge a heartbeat without data. Returns its term. */
+  /** Makes the node the leader, and returns its term. All peers vote for it and acknowledge a heartbeat without data. */
   lead(): number {
     this.elect();
     for (const other of this.others) this.ack(other);
     return this.node.self.term;
   }
 
-  /** Lets it win an election by the votes of all others. */
+  /** Runs until the node campaigns, and then delivers a vote from every peer. */
   elect(): void {
     this.cluster.runUntil(() => this.requests('vote').some(({ preVote }) => preVote === true));
     const round = this.requests('vote').findLast(({ preVote }) => preVote === true)?.round ?? 0;
@@ -213,7 +214,7 @@ export class RegistryFixture {
     this.input(() => this.node.core.receivedVoteReply(from, reply, this.cluster.now));
   }
 
-  /** `from` acknowledges a heartbeat that is sent now. With `match`, it reports that it holds everything up to there. */
+  /** Delivers an acknowledgement from `from` for a heartbeat sent just now. With `match`, the peer also reports that it holds the log up to that revision. */
   ack(
     from: string,
     match?: string,
@@ -227,7 +228,7 @@ export class RegistryFixture {
     this.input(() => this.node.core.receivedBeatReply(from, reply, this.cluster.now));
   }
 
-  /** Lets time pass while all others acknowledge heartbeats without data. */
+  /** Advances time while all peers acknowledge heartbeats without data. */
   pass(ms: number): void {
     for (let left = ms; left > 0; left -= 100) {
       this.cluster.run(Math.min(100, left));
@@ -235,14 +236,14 @@ export class RegistryFixture {
     }
   }
 
-  /** The data of the newest heartbeat to `to`. */
+  /** Returns the replication data that was last sent to `to`. */
   sentTo(to: string): BeatData {
     const data = this.requests('beat', to).findLast((beat) => beat.data !== undefined)?.data;
     if (data === undefined) throw new Error(`no data was sent to ${to}`);
     return data;
   }
 
-  /** Makes several writes at once; returns their ids. */
+  /** Submits several writes in one input, and returns their ids. */
   write(...writes: readonly Omit<Write, 'id'>[]): readonly number[] {
     const numbered = writes.map((write, at) => ({ ...write, id: this.#ids + at + 1 }));
     this.#ids += writes.length;
@@ -266,7 +267,7 @@ export class RegistryFixture {
   }
 }
 
-/** Returns the batches in a message, and the revision that they follow: `1/2: 2/3 2/4`. */
+/** Formats a message's `prev` revision and its batches, such as `1/2: 2/3 2/4`. */
 export function formatBatches({ prev, batches }: BeatData): string {
   return `${show(prev)}: ${batches.map(({ revision }) => show(revision)).join(' ')}`;
 }

@@ -12,7 +12,7 @@ describe('checking the sender', () => {
     ['transfer', (node: CoreNode) => node.core.receivedTransfer({ peer: leaderOf(stranger, 5) }, L)],
     ['makeLeader', (node: CoreNode) => node.core.peers.makeLeader(leaderOf(stranger, 9))],
     ['update', (node: CoreNode) => node.core.peers.update(leaderOf(stranger, 9))],
-  ])('rejects a %s from an unknown peer without side effects', (_name, call) => {
+  ])('rejects an unknown peer without side effects: %s', (_name, call) => {
     const node = startNode();
     expect(thrownBy(() => call(node))).toMatchObject({
       code: 'UNKNOWN_PEER',
@@ -33,7 +33,7 @@ describe('checking the sender', () => {
     expect(node.core.peers.contains(stranger)).toBe(false);
   });
 
-  test('attributes a reply to the peer that was asked, whichever id it names', () => {
+  test('attributes a reply to the peer that was asked, even if the reply names another id', () => {
     const node = startNode();
     node.core.receivedTransfer({ peer: leaderOf(B, 5) }, 1);
     node.core.saved({ ...IN_USE, term: 6, voteFor: A }, 1);
@@ -44,7 +44,7 @@ describe('checking the sender', () => {
     expect(node.core.isLeader(1)).toBe(true);
   });
 
-  test('rejects and reports a sender with the local node id', () => {
+  test('rejects and reports a sender that uses the local node id', () => {
     const node = startNode();
     expect(thrownBy(() => node.core.receivedVote({ peer: candidate(A, 9) }, L)).code).toBe('DUPLICATE_PEER');
     expect(thrownBy(() => node.core.receivedBeat({ peer: leaderOf(A, 9), datums: [] }, L)).code).toBe(

@@ -6,13 +6,13 @@ import { beat, leaderOf, startNode, thrownBy } from '../../support/core/helpers.
 const MISSING = undefined as never;
 const newPeers = (): RaftPeerSet => new RaftPeerSet({ local: A, members: [A, B, C] });
 
-test.each(['random', 'peers'])('names the missing option %s', (name) => {
+test.each(['random', 'peers'])('the RaftCore constructor names the missing option %s', (name) => {
   const options: RaftCoreOptions = { peers: newPeers(), random: Math.random, [name]: MISSING };
   const error = thrownBy(() => new RaftCore(options));
   expect(error).toMatchObject({ code: 'BAD_OPTION', message: expect.stringContaining(name) });
 });
 
-test('an input without `now` says what to pass, and leaves the core usable', () => {
+test('an input without `now` throws an error that says what to pass, and leaves the core usable', () => {
   const { core } = startNode();
   for (const input of [() => core.tick(MISSING), () => core.receivedBeat(beat(B, 5), MISSING)])
     expect(input).toThrow(/now .*performance\.now\(\).*undefined/);
@@ -27,7 +27,7 @@ test.each(['isLeader', 'leaseLeftMs', 'getPeer'] as const)('%s without `now` emi
   expect(errors).toMatchObject([{ message: expect.stringContaining('performance.now()') }]);
 });
 
-test('calls each listener with the context it was registered with', () => {
+test('RaftPeerSet calls each listener with the context it was registered with', () => {
   const peers = newPeers();
   const calls: string[] = [];
   function listener(this: { name: string }): void {
@@ -43,7 +43,7 @@ test('calls each listener with the context it was registered with', () => {
   expect(calls).toEqual(['on', 'once', 'removed', 'on']);
 });
 
-test('accepts a minimal heartbeat and queues its outputs', () => {
+test('a core with default options accepts a minimal heartbeat and queues a save', () => {
   const core = new RaftCore({
     peers: new RaftPeerSet({ local: A, members: [A, B, C] }),
     random: Math.random,

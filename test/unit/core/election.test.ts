@@ -5,7 +5,7 @@ import { leaderOf, save, startNode, thrownBy } from '../../support/core/helpers.
 
 // These tests cover rule D2 of the protocol specification.
 describe('vote counting', () => {
-  /** A candidate at term 6 in a five-node cluster, whose own vote is durable. */
+  /** Returns a candidate at term 6 in a five-node cluster, whose own vote is durable. */
   function candidateOfFive(): CoreNode {
     const node = new CoreNode(A, [A, B, C, D, E], { ...IN_USE, term: 5 }, {});
     node.core.tick(0);
@@ -39,7 +39,7 @@ describe('vote counting', () => {
     expect(self.state).toBe('CANDIDATE');
   });
 
-  test('replies of an earlier term, for another candidate, or without a grant do not count', () => {
+  test('denials, votes from an earlier term and votes for another candidate do not count', () => {
     const { core, self } = candidateOfFive();
     for (const ip of [B, C, D, E]) {
       core.receivedVoteReply(ip, grant(ip, 5), 2_000);
@@ -49,7 +49,7 @@ describe('vote counting', () => {
     expect(self).toMatchObject({ state: 'CANDIDATE', term: 6 });
   });
 
-  test('a late grant after stepping down does not count', () => {
+  test('a vote that arrives after the candidate has stepped down does not count', () => {
     const { core, self } = candidateOfFive();
     core.receivedVoteReply(B, grant(B), 2_000);
     core.receivedBeat({ peer: leaderOf(D, 6), datums: [] }, 2_000);
@@ -70,7 +70,7 @@ describe('vote counting', () => {
     expect(self.state).toBe('LEADER');
   });
 
-  test("others' votes never make another peer the leader", () => {
+  test('a node never declares another peer the leader by counting votes for that peer', () => {
     const { core } = candidateOfFive();
     for (const ip of [B, C, D, E]) core.receivedVoteReply(ip, { ...grant(ip, 6, D), granted: false }, 2_000);
     expect(core.peers.leader).toBeNull();
@@ -88,13 +88,13 @@ describe('one vote and one leader per term', () => {
     expect(core.peers.leader?.ip).toBe(B);
   });
 
-  test('a heartbeat casts an unused vote for its sender', () => {
+  test('a follower that has not voted records its vote for the sender of a heartbeat', () => {
     const { core, self } = startNode();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     expect(self.voteFor).toBe(B);
   });
 
-  test('rejects and reports a second leader in the same term', () => {
+  test('a follower rejects and reports a second leader in the same term', () => {
     const node = startNode();
     const { core, self, errors } = node;
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
@@ -108,7 +108,7 @@ describe('one vote and one leader per term', () => {
     expect(core.takeOutputs()).toEqual([]);
   });
 
-  test('rejects a second leader even after losing the first, and on the leader itself', () => {
+  test('a second leader is rejected by the leader itself, and by a follower that has lost the first leader', () => {
     const { core } = startNode();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     core.tick(1 + L);
@@ -123,7 +123,7 @@ describe('one vote and one leader per term', () => {
     expect(thrownBy(claim).code).toBe('CONFLICTING_LEADER');
   });
 
-  test('a leader reports a conflict when it learns of it', () => {
+  test('a leader emits an error when a peer rejects its request with CONFLICTING_LEADER', () => {
     const cluster = new CoreCluster([A, B, C]);
     const leader = cluster.node(cluster.elect());
     const error = thrownBy(() =>
@@ -137,7 +137,7 @@ describe('one vote and one leader per term', () => {
 
 // These tests cover rule D10 of the protocol specification.
 describe('a flapping peer', () => {
-  test('a node that misses heartbeats changes neither leader nor term, even if it can send', () => {
+  test('changes neither the leader nor the term when it misses heartbeats, even if it can still send', () => {
     const cluster = new CoreCluster([A, B, C]);
     const leader = cluster.elect();
     const [deaf, other] = cluster.ips.filter((ip) => ip !== leader) as [string, string];

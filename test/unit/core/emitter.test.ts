@@ -7,7 +7,7 @@ interface Events {
   error: (error: RaftError) => void;
 }
 
-/** An emitter, and the errors that it reported. */
+/** Returns a new emitter, and a list that collects the errors it emits. */
 function emitter(): { readonly it: Emitter<Events>; readonly errors: RaftError[] } {
   const it = new Emitter<Events>();
   const errors: RaftError[] = [];
@@ -45,7 +45,7 @@ describe('an emitter', () => {
   });
 
   test.each([null, undefined, 1, 'text', {}, Object.fromEntries([['then', 'no function']])])(
-    'a listener that returns %j has not failed',
+    'reports no error for a listener that returns %j',
     (answer) => {
       const { it, errors } = emitter();
       it.on('told', (() => answer) as () => void);
@@ -54,7 +54,7 @@ describe('an emitter', () => {
     },
   );
 
-  test('a listener that throws, or rejects, is reported with its event and its cause', async () => {
+  test('reports a listener that throws or rejects, with the event name and the cause', async () => {
     const { it, errors } = emitter();
     const cause = new Error('oh');
     it.on('told', () => {

@@ -12,7 +12,7 @@ describe('errors', () => {
     expect(String(error)).toBe('RaftError: too late');
   });
 
-  test('omits the cause property if there is no cause', () => {
+  test('RaftError omits the cause property if there is no cause', () => {
     expect(new RaftError('TIMEOUT', 'no answer')).not.toHaveProperty('cause');
     expect(new RaftError('TIMEOUT', 'no answer')).toMatchObject({ term: undefined, ip: undefined });
   });
@@ -32,10 +32,10 @@ describe('errors', () => {
   });
 
   test.each([
-    ['a long text', 'x'.repeat(500), `"${'x'.repeat(199)}`],
+    ['a long string', 'x'.repeat(500), `"${'x'.repeat(199)}`],
     ['an object', { a: 1 }, '{"a":1}'],
-    ['no number', Number.NaN, 'NaN'],
-    ['nothing', undefined, 'undefined'],
+    ['NaN', Number.NaN, 'NaN'],
+    ['undefined', undefined, 'undefined'],
     ['a value that is not JSON-serializable', 10n, '10'],
     ['a function', () => {}, 'a function'],
   ])('checkOption names the option and quotes a truncated value: %s', (_, came, shown) => {

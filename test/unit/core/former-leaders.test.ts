@@ -4,7 +4,7 @@ import { leaderOf, startNode, thrownBy } from '../../support/core/helpers.js';
 
 // These tests cover rule D14 of the protocol specification.
 describe('fetching the state of former leaders', () => {
-  /** A has followed B in term 5 and C in term 6, and is fetching B's state. */
+  /** Returns a node that followed B in term 5, follows C in term 6, and is fetching B's state. */
   function changedLeader(): CoreNode {
     const node = startNode();
     node.core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
@@ -19,7 +19,7 @@ describe('fetching the state of former leaders', () => {
     expect(fetches(node)).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
-  test('records the reply', () => {
+  test('records the state in the reply', () => {
     const node = changedLeader();
     node.core.receivedPeer(B, peer(B, { term: 6, voteFor: C }), 3);
     expect(node.core.peers.get(B)).toMatchObject({ state: 'FOLLOWER', term: 6, voteFor: C });
@@ -33,7 +33,7 @@ describe('fetching the state of former leaders', () => {
     expect(fetches(node)).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
-  test('a reply with a higher term also completes the fetch, allowing later ones', () => {
+  test('a reply with a higher term also completes the fetch, so that the peer can be fetched again', () => {
     const node = changedLeader();
     node.core.receivedPeer(B, leaderOf(B, 9), 3);
     expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 9, voteFor: null });
@@ -54,7 +54,7 @@ describe('fetching the state of former leaders', () => {
     expect(fetches(node)).toEqual([]);
   });
 
-  test('a late answer, or failure, does not overwrite newer knowledge of that peer', () => {
+  test('a late reply or failure does not overwrite newer state from the same peer', () => {
     for (const late of ['answer', 'failure'] as const) {
       const node = changedLeader();
       node.core.receivedBeat({ peer: leaderOf(B, 7), datums: [] }, 3);

@@ -17,7 +17,7 @@ describe('input handling', () => {
     expect(thrownBy(() => startNode().core.tick(now)).code).toBe('INTERNAL');
   });
 
-  test('rejects a negative wall-clock gain', () => {
+  test('rejects a negative argument to wallClockGained', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     expect(thrownBy(() => node.core.wallClockGained(-1)).code).toBe('INTERNAL');
@@ -60,13 +60,13 @@ describe('input handling', () => {
     expect(empty.core.getPeer(0).rejoinId).toBe(Math.floor(random() * 2 ** 48));
   });
 
-  test('getPeer reports the longest promise or the election timeout', () => {
+  test('getPeer reports the longest promise or the election timeout, whichever is greater', () => {
     expect(startNode().core.getPeer(1).promisedMs).toBe(L);
     expect(startNode({}, { ...IN_USE, promisedMs: 4 * L }).core.getPeer(1).promisedMs).toBe(4 * L);
     expect(startNode({}, { ...IN_USE, promisedMs: L / 4 }).core.getPeer(1).promisedMs).toBe(L);
   });
 
-  test('getPeer echoes the request id, and includes its own only during recovery', () => {
+  test('getPeer echoes the request id, and omits rejoinId when the node is not recovering', () => {
     const settled = startNode().core.getPeer(1);
     expect(settled).not.toHaveProperty('id');
     expect(settled).not.toHaveProperty('rejoinId');
@@ -83,8 +83,8 @@ describe('input handling', () => {
   });
 });
 
-describe('the messages of a core', () => {
-  test('a failed request emits an error only for CONFLICTING_LEADER', () => {
+describe('RaftCore', () => {
+  test('emits an error for a failed request only if the code is CONFLICTING_LEADER', () => {
     const { core } = startNode();
     core.tick(0);
     const reported: string[] = [];
@@ -94,7 +94,7 @@ describe('the messages of a core', () => {
     expect(reported).toEqual(['CONFLICTING_LEADER']);
   });
 
-  test('resign explains why there is no eligible successor', () => {
+  test('explains why there is no eligible successor when resign fails', () => {
     const node = winner(2 * L);
     expect(thrownBy(() => node.core.resign(2 * L, 'x:1')).message).toMatch(/x:1 is not .*voter/);
     const alone = startNode({}, IN_USE, [A]);
@@ -106,11 +106,11 @@ describe('the messages of a core', () => {
     expect(thrownBy(() => alone.core.resign(2)).message).toContain('no other voter');
   });
 
-  test('replies from a node with an intact store have no learner field', () => {
+  test('omits the learner field from replies if its store is intact', () => {
     expect('learner' in startNode().core.getPeer(0, 7)).toBe(false);
   });
 
-  test('the heartbeats of a peer without a registry carry no data, whatever it receives', () => {
+  test('keeps sendBeatOnly true without a registry, even if it is set to false', () => {
     const { core } = startNode();
     core.sendBeatOnly = false;
     expect(core.sendBeatOnly).toBe(true);

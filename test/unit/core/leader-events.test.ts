@@ -5,7 +5,7 @@ import { leaderOf, startNode } from '../../support/core/helpers.js';
 
 // These tests cover rule D8 of the protocol specification.
 describe('the makeLeader event', () => {
-  test('a winner announces itself with its first lease, not at its win', () => {
+  test('is emitted on the winner when it gains its first lease, not when it wins', () => {
     const cluster = new CoreCluster([A, B, C]);
     cluster.drops = (_from, _to, request) => request.type === 'beat';
     cluster.runUntil(() => cluster.ips.some((ip) => cluster.node(ip).self.state === 'LEADER'));
@@ -20,7 +20,7 @@ describe('the makeLeader event', () => {
     expect(winner.core.isLeader(cluster.now)).toBe(true);
   });
 
-  test('a new id or a new term is a leader change', () => {
+  test("is emitted when either the leader's id or its term changes", () => {
     const { core, events } = startNode();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 2);
@@ -35,7 +35,7 @@ describe('the makeLeader event', () => {
     ]);
   });
 
-  test('the event holds snapshots of the leader, the term and the local node', () => {
+  test('holds snapshots of the leader, the term and the local node', () => {
     const { core } = startNode();
     const events: MakeLeaderEvent[] = [];
     core.peers.on('makeLeader', (event) => events.push(event));
@@ -63,7 +63,7 @@ describe('the leaderLost event', () => {
     expect(events).toEqual(['makeLeader b:1 5', 'leaderLost b:1 5']);
   });
 
-  test('is not emitted for an unannounced leader', () => {
+  test('is not emitted for a leader that never emitted makeLeader', () => {
     const cluster = new CoreCluster([A, B, C]);
     cluster.drops = (_from, _to, request) => request.type === 'beat';
     cluster.run(2 * L + 500);

@@ -21,14 +21,14 @@ import {
 import { ack, candidate, leaderOf, requests, startNode, winner } from '../../support/core/helpers.js';
 
 describe('lease', () => {
-  test('lasts L(1 - rho)/(1 + rho) from when the heartbeat was sent', () => {
+  test('lasts for the election timeout, reduced for clock drift, from when the heartbeat was sent', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L + 300);
     expect(node.core.isLeader(2 * L + LEASE - 0.01)).toBe(true);
     expect(node.core.isLeader(2 * L + LEASE)).toBe(false);
   });
 
-  test('returns the time that is left; a clock that goes back adds nothing', () => {
+  test('reports its remaining time, which does not grow if the clock goes backwards', () => {
     const node = winner(2 * L);
     expect(node.core.leaseLeftMs(2 * L)).toBe(0);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L + 300);
@@ -50,7 +50,7 @@ describe('lease', () => {
     expect(node.core.isLeader(2 * L + H + LEASE)).toBe(false);
   });
 
-  test('sentAt includes wall-clock gains, even from before the election', () => {
+  test('stamps heartbeats with a send time that includes wall-clock jumps, even those before the election', () => {
     const node = startNode();
     node.core.wallClockGained(70);
     node.core.receivedTransfer({ peer: leaderOf(B, 5) }, 2 * L);
@@ -60,7 +60,7 @@ describe('lease', () => {
     expect(requests(node)).toMatchObject([{ type: 'beat', sentAt: 2 * L + 70 }]);
   });
 
-  test('a late acknowledgement of an earlier heartbeat does not shorten it', () => {
+  test('is not shortened by a late acknowledgement of an earlier heartbeat', () => {
     const node = winner(2 * L);
     node.core.tick(2 * L + H);
     node.core.receivedBeatReply(B, ack(2 * L + H), 2 * L + H);
@@ -91,7 +91,7 @@ describe('lease', () => {
     expect(node.core.isLeader(2 * L + 3)).toBe(false);
   });
 
-  test('does not combine old and new acknowledgements into a quorum', () => {
+  test('does not combine acknowledgements from an earlier term and the current term into a quorum', () => {
     const node = winner(2 * L, [A, B, C, D, E]);
     for (const ip of [B, C]) node.core.receivedBeatReply(ip, ack(2 * L), 2 * L);
     expect(node.core.isLeader(2 * L)).toBe(true);
@@ -106,7 +106,7 @@ describe('lease', () => {
     expect(node.core.isLeader(2 * L + 3)).toBe(false);
   });
 
-  test('acknowledgements of observers do not count', () => {
+  test('ignores acknowledgements from observers', () => {
     const node = winner(2 * L, [A, B, C, { ip: D, observer: true }]);
     node.core.receivedBeatReply(D, ack(2 * L), 2 * L);
     expect(node.core.isLeader(2 * L)).toBe(false);
@@ -123,7 +123,7 @@ describe('lease', () => {
     expect(lease.tryAcquire(10)).toBe(true);
   });
 
-  test('expiry is final for the term, and the next input steps down', () => {
+  test('stays expired for the rest of the term, and the leader steps down on its next input', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     expect(node.core.isLeader(3 * L)).toBe(false);
@@ -135,14 +135,14 @@ describe('lease', () => {
     expect(node.core.isLeader(2 * L + 1)).toBe(false);
   });
 
-  test('calling isLeader before the first lease does not expire it', () => {
+  test('can still be gained after an early call to isLeader returned false', () => {
     const node = winner(2 * L);
     expect(node.core.isLeader(2 * L + 1)).toBe(false);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L + 2);
     expect(node.core.isLeader(2 * L + 2)).toBe(true);
   });
 
-  test('a lease that ended is not renewed by a waiting acknowledgement, nor by any other input', () => {
+  test('is not renewed after expiry by a queued acknowledgement or by any other input', () => {
     const inputs: ((node: CoreNode, now: number) => unknown)[] = [
       ({ core }, now) => core.receivedBeatReply(B, ack(now - 1), now),
       ({ core }, now) => core.tick(now),
@@ -168,7 +168,7 @@ describe('lease', () => {
     expect(requests(node)).toEqual([]);
   });
 
-  test('a leader without a first lease within L of its election steps down', () => {
+  test('a leader without a first lease within one election timeout of winning steps down', () => {
     const node = winner(2 * L);
     node.core.tick(3 * L - 1);
     expect(node.self.state).toBe('LEADER');
@@ -177,14 +177,14 @@ describe('lease', () => {
     expect(node.events).toEqual(['leaderElectFinished 6']);
   });
 
-  test('nextDeadline is no later than expiry', () => {
+  test('nextDeadline is no later than the end of the lease', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     node.core.tick(2 * L + 9 * H);
     expect(node.core.nextDeadline()).toBe(2 * L + LEASE);
   });
 
-  test('a wall-clock gain brings nextDeadline forward', () => {
+  test('a forward jump of the wall clock brings nextDeadline forward', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     node.core.wallClockGained(LEASE - H / 2);
@@ -216,7 +216,7 @@ describe('lease', () => {
     expect(requests(unheard)).toMatchObject([{ type: 'vote', preVote: true }]);
   });
 
-  test('a wall-clock gain shortens the lease', () => {
+  test('a forward jump of the wall clock shortens the lease', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     node.core.wallClockGained(LEASE - 10);
@@ -254,7 +254,7 @@ describe('lease', () => {
     ]);
   });
 
-  test('a peer never leads one term twice', () => {
+  test('a leader that stepped down cannot win the same term again', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     node.core.tick(3 * L);
@@ -265,7 +265,7 @@ describe('lease', () => {
 });
 
 describe('promisedForMs', () => {
-  /** How long a vote for `ip` is blocked at `now`, given a promise to B until time 10. */
+  /** Returns how long a vote for `ip` is blocked at `now`, given a promise to B until time 10. */
   function refusedFor(ip: string, now: number, transfer = false): number {
     const { core } = startNode();
     Object.assign(core.state.promise, { holder: B, until: 10 });
@@ -279,7 +279,7 @@ describe('promisedForMs', () => {
     expect(refusedFor(C, 11)).toBe(0);
   });
 
-  test('exempts the holder and leadership transfers', () => {
+  test('a promise blocks neither the leader it was made to nor a leadership transfer', () => {
     expect(refusedFor(B, 9)).toBe(0);
     expect(refusedFor(C, 9, true)).toBe(0);
   });

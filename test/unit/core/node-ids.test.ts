@@ -8,7 +8,7 @@ import { RegistryFixture } from '../../support/core/registry.js';
 const upper = (ip: string): string => ip.toUpperCase();
 
 describe('another spelling of a node id', () => {
-  test('is not a second vote', () => {
+  test('does not count as a second vote', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C, D, 'e:1'] });
     peers.campaign();
     const vote = (ip: string) => peers.decideLeader(peer(ip, { term: 1, voteFor: upper(A) }));
@@ -16,7 +16,7 @@ describe('another spelling of a node id', () => {
     expect(vote(upper(C))?.ip).toBe(A);
   });
 
-  test('is not a new leader', () => {
+  test('does not count as a new leader', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const leaders: string[] = [];
     peers.on('makeLeader', ({ leader }) => leaders.push(leader.ip));
@@ -25,7 +25,7 @@ describe('another spelling of a node id', () => {
     expect(peers.isLeader(upper(B))).toBe(true);
   });
 
-  test('counts for the lease, and names a successor', () => {
+  test('is accepted in a heartbeat acknowledgement and as a transfer target', () => {
     const { core } = winner(2 * L);
     core.receivedBeatReply(upper(B), ack(2 * L), 2 * L);
     expect(core.isLeader(2 * L)).toBe(true);
@@ -39,13 +39,13 @@ describe('another spelling of a node id', () => {
     expect(core.peers.leader).toBeNull();
   });
 
-  test('in the store is the same vote', () => {
+  test('in a stored vote still identifies the same candidate', () => {
     const { core } = startNode({}, { ...IN_USE, term: 5, voteFor: upper(B) });
     const granted = [C, B].map((ip) => core.receivedVote({ peer: candidate(ip, 5) }, 2 * L).granted);
     expect(granted).toEqual([false, true]);
   });
 
-  test('promotes the observer', () => {
+  test('identifies the observer to promote', () => {
     const fixture = new RegistryFixture({ members: [A, B, C] });
     const { core } = fixture.node;
     fixture.lead();
@@ -59,7 +59,7 @@ describe('another spelling of a node id', () => {
     expect(core.peers.isVoter(D)).toBe(true);
   });
 
-  test('in the member list that a joining node receives is not a conflicting leader', () => {
+  test('does not look like a conflicting leader when a joining node receives its first member list', () => {
     const { core } = startNode({}, { ...IN_USE, term: 5 }, [{ ip: A, observer: true }]);
     core.peers.admit(upper(B));
     core.receivedBeat(beat(upper(B), 5), 2 * L);
@@ -68,18 +68,18 @@ describe('another spelling of a node id', () => {
   });
 });
 
-describe('node id spellings', () => {
+describe('two node ids are the same member if they differ only', () => {
   test.each([
-    ['in any letter case', 'Web-1.Example:7001', 'web-1.example:7001'],
-    ['with capital letters in its first part alone', 'WEB.b', 'web.b'],
-    ['with a capital letter somewhere in a later part', 'web.aB', 'web.ab'],
-    ['with a capital letter at the beginning of a later part', 'web.Ab', 'web.ab'],
-    ['with a final dot', 'web-1.example.:7001', 'web-1.example:7001'],
-    ['with a final dot and no port', 'web-1.example.', 'web-1.example'],
-    ['with an accent that is a character of its own', 'cafe\u0301:7001', 'caf\u00e9:7001'],
-    ['as an IPv6 address without brackets', '::1:7001', '[::1]:7001'],
-    ['as an IPv6 address without brackets and port', '::1', '[::1]'],
-    ['as an IPv6 address in capital letters', '[FD00::A]:7001', '[fd00::a]:7001'],
+    ['in letter case', 'Web-1.Example:7001', 'web-1.example:7001'],
+    ['in the case of the first label', 'WEB.b', 'web.b'],
+    ['in the case of a letter inside a later label', 'web.aB', 'web.ab'],
+    ['in the case of the first letter of a later label', 'web.Ab', 'web.ab'],
+    ['in a trailing dot', 'web-1.example.:7001', 'web-1.example:7001'],
+    ['in a trailing dot, when there is no port', 'web-1.example.', 'web-1.example'],
+    ['in the Unicode form of an accent', 'cafe\u0301:7001', 'caf\u00e9:7001'],
+    ['in the brackets of an IPv6 address', '::1:7001', '[::1]:7001'],
+    ['in the brackets of an IPv6 address without a port', '::1', '[::1]'],
+    ['in the case of an IPv6 address', '[FD00::A]:7001', '[fd00::a]:7001'],
   ])('%s', (_how, one, other) => {
     expect(isSameNodeId(one, other)).toBe(true);
     expect(() => Membership.of([one, other])).toThrow('unique');
@@ -97,6 +97,6 @@ test.each([
   ['a.:1/b', 'a:1/b'],
   ['[a]:1/b', 'a:1/b'],
   ['x[a]:1', 'xa:1'],
-])('%s and %s are two members', (one, other) => {
+])('%s and %s are different node ids', (one, other) => {
   expect(isSameNodeId(one, other)).toBe(false);
 });

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { A, B, C, L, peer } from '../../support/core/cluster.js';
 import { candidate, leaderOf, thrownBy } from '../../support/core/helpers.js';
 
-describe('RaftPeerSet and RaftCore without a driver', () => {
+describe('RaftPeerSet', () => {
   test("makeLeader emits an event and fetches the former leader's state", () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const seen: string[] = [];
@@ -36,10 +36,10 @@ describe('RaftPeerSet and RaftCore without a driver', () => {
   });
 
   test.each([
-    ['no array', 'a:1' as unknown as string[]],
+    ['a string instead of an array', 'a:1' as unknown as string[]],
     ['a duplicate id', [A, A]],
     ['an empty ip', [A, '']],
-    ['an ip with a blank', [A, 'b 1']],
+    ['an ip with a space', [A, 'b 1']],
     ['an ip that is too long', [A, 'b'.repeat(301)]],
     ['an ip with a tab', [A, 'b\t1']],
     ['an ip with a control character', [A, 'b\u0000']],
@@ -68,11 +68,11 @@ describe('RaftPeerSet and RaftCore without a driver', () => {
   });
 
   test.each([
-    ['the longest ip', { ip: 'b'.repeat(300) }],
-    ['the shortest ip', { ip: 'b' }],
+    ['an ip of the maximum length', { ip: 'b'.repeat(300) }],
+    ['an ip of one character', { ip: 'b' }],
     ['the lowest priority', { ip: B, priority: 0 }],
     ['the highest priority', { ip: B, priority: 1_000 }],
-    ['an observer', { ip: B, observer: true }],
+    ['the observer flag', { ip: B, observer: true }],
   ])('accepts a member with %s', (_name, member) => {
     const peers = new RaftPeerSet({ local: A, members: [A, member] });
     expect(peers.member(member.ip)).toEqual({ priority: 1, observer: false, ...member });
@@ -132,7 +132,7 @@ describe('RaftPeerSet and RaftCore without a driver', () => {
     expect(peers.ips).toEqual([A, B, C]);
   });
 
-  test('a re-added member has fresh state and is fetched again', () => {
+  test('a member that is removed and added again starts with fresh state, and can be fetched again', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     peers.makeLeader(leaderOf(B, 1));
     peers.makeLeader(leaderOf(C, 2));
@@ -154,7 +154,7 @@ describe('RaftPeerSet and RaftCore without a driver', () => {
     expect(peers.get(B)).toMatchObject({ leaderDueMs: 3 });
   });
 
-  test('update ignores the local node and rejects an unknown peer by name', () => {
+  test('update ignores the local node and names an unknown peer in its error', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B] });
     expect(peers.update(peer(A, { term: 9, state: 'LEADER' }))).toMatchObject({ term: 0, state: 'FOLLOWER' });
     expect(thrownBy(() => peers.update(peer('x:1', { term: 9 })))).toMatchObject({
@@ -235,7 +235,7 @@ describe('RaftPeerSet and RaftCore without a driver', () => {
     ]);
   });
 
-  test('resetting forgets the leader and who voted for whom', () => {
+  test('reset forgets the leader and all recorded votes', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     peers.makeLeader({ ...leaderOf(B, 1) });
     peers.update(peer(C, { term: 1, voteFor: B }));
@@ -298,7 +298,7 @@ describe('RaftPeerSet and RaftCore without a driver', () => {
     expect(peers.local().equals(peer(B))).toBe(false);
   });
 
-  test('noteLeaderTerm updates the leader, and its member entry until that is refreshed', () => {
+  test('noteLeaderTerm updates the leader, and also its member entry until the next heartbeat', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C], rules: 'nacos' });
     expect([peers.noteLeaderTerm(5), peers.freshLeader]).toEqual([false, null]);
     peers.makeLeader(leaderOf(B, 1));
@@ -326,7 +326,7 @@ describe('RaftPeerSet and RaftCore without a driver', () => {
     expect(peers.leader).toBe(peers.self);
   });
 
-  test("a member's timers are 0 or come from freshDues until it reports them", () => {
+  test('until a member reports its timers, they come from freshDues or default to 0', () => {
     expect(new RaftPeerSet({ local: A, members: [A, B] }).get(B)).toMatchObject({
       leaderDueMs: 0,
       heartbeatDueMs: 0,

@@ -6,13 +6,13 @@ import { beat, candidate, leaderOf, startNode, thrownBy, winner } from '../../su
 
 // These tests cover rule D4 of the protocol specification.
 describe('saving before sending', () => {
-  test('saves the term and vote together before replying', () => {
+  test('a voter saves its term and vote together before replying', () => {
     const { core } = startNode();
     core.receivedVote({ peer: candidate(B, 9) }, L);
     expect(core.takeOutputs()).toEqual([{ type: 'save', state: { term: 9, voteFor: B, promisedMs: 0 } }]);
   });
 
-  test("a candidate's term and vote are saved before its requests leave", () => {
+  test("a candidate's term and vote are saved before its vote requests are sent", () => {
     const { core } = startNode();
     core.receivedTransfer({ peer: leaderOf(B, 5) }, 1);
     const outputs = core.takeOutputs();
@@ -20,7 +20,7 @@ describe('saving before sending', () => {
     expect(outputs[0]).toMatchObject({ state: { term: 6, voteFor: A } });
   });
 
-  test("a candidate's own vote counts when its save is confirmed", () => {
+  test("a candidate's own vote counts only once its save is confirmed", () => {
     const { core, self } = startNode();
     core.receivedTransfer({ peer: leaderOf(B, 5) }, 1);
     core.receivedVoteReply(B, { ...peer(B, { term: 6, voteFor: A }), granted: true }, 2);
@@ -45,17 +45,17 @@ describe('saving before sending', () => {
   });
 });
 
-describe('a reply during a pending save', () => {
+describe('a reply while a save is pending', () => {
   const vote = { peer: candidate(B, 6) };
 
   test.each<[string, (core: RaftCore) => unknown]>([
-    ['a vote that is asked for again', (core) => core.receivedVote(vote, L)],
+    ['a repeated vote request', (core) => core.receivedVote(vote, L)],
     ['a rejected vote', (core) => core.receivedVote({ peer: candidate(C, 6) }, L)],
     ['a pre-vote', (core) => core.receivedVote({ peer: candidate(C, 7), preVote: true, round: 1 }, L)],
     ['a rejected heartbeat', (core) => thrownBy(() => core.receivedBeat(beat(C, 5), L))],
     ['a rejected transfer', (core) => thrownBy(() => core.receivedTransfer({ peer: leaderOf(B, 5) }, L))],
-    ['the view of this peer', (core) => core.getPeer(L)],
-  ])('waits for a save of its own: %s', (_what, reply) => {
+    ['a getPeer request', (core) => core.getPeer(L)],
+  ])('is delayed by an extra save: %s', (_what, reply) => {
     const { core } = startNode();
     core.receivedVote(vote, L);
     const [save] = core.takeOutputs();
@@ -64,7 +64,7 @@ describe('a reply during a pending save', () => {
     expect(core.takeOutputs()).toEqual([save]);
   });
 
-  test('waits for its own save even for a routine heartbeat', () => {
+  test('is delayed by an extra save even for a routine heartbeat', () => {
     const { core } = startNode();
     core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 3 * L }), L);
     const [save] = core.takeOutputs();
@@ -73,7 +73,7 @@ describe('a reply during a pending save', () => {
     expect(core.takeOutputs()).toEqual([save]);
   });
 
-  test('does not wait once all saves are confirmed', () => {
+  test('is no longer delayed once all saves are confirmed', () => {
     const { core } = startNode();
     core.receivedVote(vote, L);
     const [first] = core.takeOutputs() as readonly SaveOutput[];
@@ -86,7 +86,7 @@ describe('a reply during a pending save', () => {
   });
 });
 
-describe('the invariants of the saved state', () => {
+describe('RaftCore', () => {
   test('asserts that the term never drops below the saved term', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const core = new RaftCore({ peers, random: () => 0, stored: { term: 5, voteFor: B, promisedMs: 0 } });

@@ -22,8 +22,8 @@ import {
   winner,
 } from '../../support/core/helpers.js';
 
-describe('promise', () => {
-  test('1. a heartbeat blocks votes for other nodes for one election timeout', () => {
+describe('promises', () => {
+  test('a heartbeat blocks votes for other nodes for one election timeout', () => {
     const { core } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     expect(core.receivedVote({ peer: candidate(C, 9) }, 3 * L - 1)).toMatchObject({
@@ -41,7 +41,7 @@ describe('promise', () => {
     expect(core.receivedVote({ peer: candidate(B, 9) }, 3 * L - 1).granted).toBe(true);
   });
 
-  test('1. lasts for the longer of the two election timeouts', () => {
+  test("a promise lasts for the leader's election timeout or the follower's, whichever is longer", () => {
     for (const [theirs, lasts] of [
       [4 * L, 4 * L],
       [L / 4, L],
@@ -53,19 +53,19 @@ describe('promise', () => {
     }
   });
 
-  test('1. granting a vote makes no promise', () => {
+  test('granting a vote makes no promise', () => {
     const { core } = startNode();
     expect(core.receivedVote({ peer: candidate(B, 6) }, L).granted).toBe(true);
     expect(core.receivedVote({ peer: candidate(C, 7) }, L).granted).toBe(true);
   });
 
-  test('1. a rejected heartbeat makes no promise', () => {
+  test('a rejected heartbeat makes no promise', () => {
     const { core } = startNode();
     thrownBy(() => core.receivedBeat(beat(B, 4), L));
     expect(core.receivedVote({ peer: candidate(C, 6) }, L).granted).toBe(true);
   });
 
-  test('1. a new promise replaces the previous one', () => {
+  test('a new promise replaces the previous one', () => {
     const { core } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedBeat(beat(C, 6), 2 * L + 1);
@@ -73,7 +73,7 @@ describe('promise', () => {
     expect(core.receivedVote({ peer: candidate(C, 9) }, 2 * L + 2).granted).toBe(true);
   });
 
-  test('2. prevents the node from campaigning', () => {
+  test('a promise prevents the follower itself from campaigning', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5), 2 * L);
     node.core.tick(3 * L - 0.5);
@@ -82,7 +82,7 @@ describe('promise', () => {
     expect(requests(node)).toMatchObject([{ type: 'vote', preVote: true }]);
   });
 
-  test('2. a voter whose own promise outlasts a granted vote does not campaign before it ends', () => {
+  test('a follower does not campaign before its promise ends, even if granting a vote has reset its election timer', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 5 * L }), 2 * L);
     node.core.receivedVote({ peer: candidate(B, 6) }, 2 * L + 1);
@@ -90,7 +90,7 @@ describe('promise', () => {
     expect(requests(node)).toEqual([]);
   });
 
-  test('3. survives adopting a term, losing the leader and stepping down', () => {
+  test('a promise survives adopting a term, losing the leader and stepping down', () => {
     const { core, self } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedPeer(C, peer(C, { term: 9 }), 2 * L + 1);
@@ -109,7 +109,7 @@ describe('promise', () => {
     expect(leader.core.receivedVote({ peer: candidate(C, 10) }, 3 * L - 1).granted).toBe(false);
   });
 
-  test('3. survives resigning', () => {
+  test('a promise survives winning an election and resigning', () => {
     const { core, self } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedTransfer({ peer: leaderOf(B, 5) }, 2 * L + 1);
@@ -121,7 +121,7 @@ describe('promise', () => {
     expect(core.receivedVote({ peer: candidate(C, 9) }, 3 * L).granted).toBe(true);
   });
 
-  test('4. a leader with a lease keeps its term and denies all votes, even for a transfer', () => {
+  test('a leader with a lease keeps its term and denies all votes, even for a transfer', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     for (const more of [{}, { transfer: true }, { preVote: true, round: 1 }]) {
@@ -131,20 +131,20 @@ describe('promise', () => {
     expect(node.self).toMatchObject({ state: 'LEADER', term: 6 });
   });
 
-  test('4. a leader without a lease can grant a vote', () => {
+  test('a leader without a lease can grant a vote', () => {
     const node = winner(2 * L);
     expect(node.core.receivedVote({ peer: candidate(C, 9) }, 2 * L + 1).granted).toBe(true);
     expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 9 });
   });
 
-  test('5. the start-up wait blocks even the previous leader', () => {
+  test('the startup wait blocks votes for every node, even the previous leader', () => {
     const { core } = startNode();
     for (const ip of [B, C]) expect(core.receivedVote({ peer: candidate(ip, 6) }, L - 1).granted).toBe(false);
     for (const ip of [B, C])
       expect(core.receivedVote({ peer: candidate(ip, 6), preVote: true, round: 1 }, L).granted).toBe(true);
   });
 
-  test('5. the start-up wait is measured from the first input', () => {
+  test('the startup wait is measured from the first input', () => {
     const node = new CoreNode(A, [A, B, C], IN_USE, {});
     expect(node.core.nextDeadline()).toBe(Number.NEGATIVE_INFINITY);
     node.core.tick(1e9);
@@ -152,7 +152,7 @@ describe('promise', () => {
     expect(node.core.receivedVote({ peer: candidate(B, 6) }, 1e9 + L).granted).toBe(true);
   });
 
-  test('5. the longest promise is saved before its heartbeat is acknowledged', () => {
+  test('the longest promise is saved before its heartbeat is acknowledged', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 4 * L }), 1);
     expect(node.core.takeOutputs()).toEqual([
@@ -170,7 +170,7 @@ describe('promise', () => {
     });
   });
 
-  test('6. a wall clock that jumps does not end a promise', () => {
+  test('a jump of the wall clock does not end a promise', () => {
     const { core } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.wallClockGained(100 * L);
@@ -183,7 +183,7 @@ describe('promise', () => {
 
 // These tests cover rule D15 of the protocol specification.
 describe('the start-up wait', () => {
-  test('no peer campaigns or votes within one promise period of its start', () => {
+  test('no node campaigns or votes within one election timeout of starting', () => {
     const cluster = new CoreCluster([A, B, C]);
     cluster.run(L - 1);
     expect(cluster.sent.filter(({ request }) => request.type === 'vote')).toEqual([]);
@@ -196,7 +196,7 @@ describe('the start-up wait', () => {
     ).toMatchObject({ granted: false, promiseMs: 1 });
   });
 
-  test('a restarted peer waits for the longest time it ever promised', () => {
+  test('a restarted peer waits as long as the longest promise it ever made', () => {
     const node = startNode({}, { term: 5, voteFor: null, promisedMs: 3 * L });
     expect(node.core.receivedVote({ peer: candidate(B, 6) }, 3 * L - 1).granted).toBe(false);
     expect(node.core.receivedVote({ peer: candidate(B, 6) }, 3 * L).granted).toBe(true);

@@ -10,7 +10,7 @@ import { candidate, leaderOf } from '../../support/core/helpers.js';
 
 const source = fileURLToPath(new URL('../../../src/', import.meta.url));
 
-/** The compiler errors for each of `texts`, compiled as part of src/core. */
+/** Returns the compiler errors for each of `texts`, compiled as part of src/core. */
 function coreErrors(texts: readonly string[]): readonly (readonly string[])[] {
   const folder = `${source}core`;
   const config = ts.readConfigFile(`${folder}/tsconfig.json`, ts.sys.readFile).config;

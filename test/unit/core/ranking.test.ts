@@ -50,7 +50,7 @@ describe('ranked timeouts', () => {
     expect(rankOf('x:1', voters, A, 1)).toBe(0);
   });
 
-  test('the last leader comes last, whatever its priority', () => {
+  test('the previous leader ranks last, whatever its priority', () => {
     const ranked = [
       { ip: A, priority: 9 },
       { ip: B, priority: 1 },
@@ -80,7 +80,7 @@ describe('ranked timeouts', () => {
     expect([placeWith(9, 1), placeWith(1, 9)]).toEqual([0, 2]);
   });
 
-  test('retries back off exponentially from the third election, up to L / 2, until a leader is known', () => {
+  test('retries back off exponentially from the third election, up to half the election timeout, until a leader is known', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const timeouts = new ElectionTimeouts(peers, resolveTiming({ ...TIMING, randomMs: 150 }), () => 1);
     const lasts = Array.from({ length: 8 }, () => timeouts.retryAfter(0));
@@ -89,7 +89,7 @@ describe('ranked timeouts', () => {
     expect(lasts).toEqual([250, 250, 250, 250, 2 * 200, 2 * 400, L, L, 250]);
   });
 
-  test('the first rank rotates between terms', () => {
+  test('every node ranks first in some terms', () => {
     const firsts = Array.from({ length: 200 }, (_, term) => order(null, term)[0]);
     for (const { ip } of voters) expect(firsts.filter((first) => first === ip).length).toBeGreaterThan(20);
   });
@@ -165,7 +165,7 @@ describe('campaign order in a cluster', () => {
     );
   });
 
-  test('the second in rank campaigns if the first is down', () => {
+  test('the second node in rank campaigns if the first is down', () => {
     const cluster = new CoreCluster([A, B, C, D, E]);
     const leader = cluster.elect();
     cluster.run(L);

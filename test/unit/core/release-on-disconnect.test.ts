@@ -21,7 +21,7 @@ import { RegistryFixture } from '../../support/core/registry.js';
 
 const RELEASE = { releaseOnDisconnect: true } as const;
 
-/** A three-node cluster with an established leader. */
+/** Returns a three-node cluster with an established leader. */
 function led(options: { releaseOnDisconnect?: boolean } = RELEASE) {
   const cluster = new CoreCluster([A, B, C], options);
   const leader = cluster.elect();
@@ -35,7 +35,7 @@ function disconnect(cluster: CoreCluster, ip: string, from: string): void {
   cluster.runOutputs(ip);
 }
 
-describe('a disconnect on a follower (D17)', () => {
+describe('with releaseOnDisconnect, a disconnect on a follower', () => {
   test('causes failover within a few round trips if every follower sees it', () => {
     const { cluster, leader, followers } = led();
     cluster.kill(leader);
@@ -84,7 +84,7 @@ describe('a disconnect on a follower (D17)', () => {
     expect(cluster.node(first).leader).not.toBeNull();
   });
 
-  test('changes nothing without the option', () => {
+  test('changes nothing when the option is turned off', () => {
     const { cluster, leader, followers } = led({});
     for (const ip of followers) {
       const due = cluster.core(ip).nextDeadline();
@@ -124,7 +124,7 @@ describe('a disconnect on a follower (D17)', () => {
   });
 });
 
-describe('a leader that loses the connection to a follower (D17)', () => {
+describe('a leader that loses the connection to a follower', () => {
   test('steps down immediately if its lease loses its quorum', () => {
     const { cluster, leader, followers } = led();
     disconnect(cluster, leader, followers[0]);
@@ -134,7 +134,7 @@ describe('a leader that loses the connection to a follower (D17)', () => {
     expect(cluster.node(leader).events.at(-1)).toMatch(/^leaderLost/);
   });
 
-  /** A leader elected at 2 L. B acknowledged its first heartbeat, and C disconnected two heartbeats later. */
+  /** Returns a leader that was elected after two election timeouts. B acknowledged its first heartbeat, and C disconnected two heartbeats later. */
   function withoutC(): CoreNode {
     const node = winner(2 * L, [A, B, C], RELEASE);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
@@ -144,7 +144,7 @@ describe('a leader that loses the connection to a follower (D17)', () => {
     return node;
   }
 
-  test('ignores acknowledgements of heartbeats sent up to the disconnect', () => {
+  test('ignores acknowledgements of heartbeats sent at or before the disconnect', () => {
     const node = withoutC();
     for (const sentAt of [2 * L + H, 2 * L + 2 * H])
       node.core.receivedBeatReply(C, ack(sentAt), 2 * L + 2 * H);
@@ -152,14 +152,14 @@ describe('a leader that loses the connection to a follower (D17)', () => {
     expect(node.core.isLeader(2 * L + LEASE)).toBe(false);
   });
 
-  test('counts acknowledgements of later heartbeats', () => {
+  test('counts acknowledgements of heartbeats sent after the disconnect', () => {
     const node = withoutC();
     node.core.tick(2 * L + 3 * H);
     node.core.receivedBeatReply(C, ack(2 * L + 3 * H), 2 * L + 3 * H);
     expect(node.core.isLeader(2 * L + 3 * H + LEASE - 0.01)).toBe(true);
   });
 
-  test('remembers the loss when the members change', () => {
+  test('remembers the disconnect across a membership change', () => {
     const lease = new Lease(resolveTiming(TIMING));
     lease.begin(0, [B, C], [B, C], 1);
     lease.disconnected(B, 10);
@@ -183,10 +183,10 @@ describe('a leader that loses the connection to a follower (D17)', () => {
 });
 
 describe('a linearizable read with releaseOnDisconnect', () => {
-  /** When the newest heartbeat to B was sent. */
+  /** Returns the send time of the latest heartbeat to B. */
   const newest = (fixture: RegistryFixture): number => fixture.requests('beat', B).at(-1)?.sentAt as number;
 
-  /** A leader all of whose heartbeats B has acknowledged. */
+  /** Returns a leader whose latest heartbeat B has acknowledged. */
   function leading(): RegistryFixture {
     const fixture = new RegistryFixture(RELEASE);
     fixture.lead();
@@ -196,7 +196,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
     return fixture;
   }
 
-  test('waits for a quorum to acknowledge a heartbeat that was sent after it', () => {
+  test('waits for a quorum to acknowledge a heartbeat that was sent after the read', () => {
     const fixture = leading();
     const before = newest(fixture);
     fixture.clearSent();
@@ -208,7 +208,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
     expect(fixture.outcome(id)).toBe('read null');
   });
 
-  test('shares the next heartbeat round with reads that arrive during a round', () => {
+  test('that arrives during a heartbeat round shares the next round with other such reads', () => {
     const fixture = leading();
     fixture.clearSent();
     const first = fixture.read('k');
@@ -223,7 +223,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
     expect(later.map((id) => fixture.outcome(id))).toEqual(['read null', 'read null']);
   });
 
-  test('waits for the next heartbeat when one was sent, and acknowledged, at the very moment of the call', () => {
+  test('waits for the next heartbeat if the previous one was sent and acknowledged at the same instant as the read', () => {
     const fixture = leading();
     fixture.read('k');
     fixture.ack(B);
@@ -236,13 +236,9 @@ describe('a linearizable read with releaseOnDisconnect', () => {
   });
 
   test.each<[string, string, (fixture: RegistryFixture) => number | undefined]>([
+    ['the removal of a missing key', 'ok null', (fixture) => fixture.write({ key: 'k', value: null })[0]],
     [
-      'a removal of a key that is not there',
-      'ok null',
-      (fixture) => fixture.write({ key: 'k', value: null })[0],
-    ],
-    [
-      'a failed condition',
+      'a failed compare-and-swap',
       'CONFLICT',
       (fixture) => fixture.write({ key: 'k', value: '1', ifTimestamp: 7 })[0],
     ],
@@ -256,7 +252,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
         return 77;
       },
     ],
-  ])('the same leadership check applies to %s', (_what, outcome, ask) => {
+  ])('shares its leadership check with %s', (_what, outcome, ask) => {
     const fixture = leading();
     const before = newest(fixture);
     const id = ask(fixture);

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { A, B, C, H, L, peer } from '../../support/core/cluster.js';
 import { ack, beat, leaderOf, save, startNode, thrownBy, winner } from '../../support/core/helpers.js';
 
-/** A follower of B in term 5, with no pending outputs. */
+/** Returns a follower of B in term 5, with no pending outputs. */
 function following() {
   const node = startNode();
   node.core.receivedBeat(beat(B, 5), 2 * L);
@@ -48,14 +48,14 @@ test('a heartbeat that needs a longer promise triggers a save', () => {
   expect(core.takeOutputs()).toMatchObject([{ type: 'save', state: { promisedMs: 3 * L } }]);
 });
 
-test('a routine heartbeat fetches other peers that are marked LEADER', () => {
+test('a routine heartbeat fetches the state of other peers that are recorded as LEADER', () => {
   const { core } = following();
   core.peers.update(leaderOf(C, 5));
   core.receivedBeat(beat(B, 5), 2.5 * L);
   expect(core.takeOutputs()).toEqual([{ type: 'fetchPeer', from: C }]);
 });
 
-test('rejects a heartbeat with the FOLLOWER state, an older term or a conflicting leader', () => {
+test('a follower rejects a heartbeat from a non-leader, an older term or a conflicting leader', () => {
   const { core } = following();
   const refused = (claim: ReturnType<typeof leaderOf>) =>
     thrownBy(() => core.receivedBeat({ peer: claim, datums: [] }, 2.5 * L)).code;
@@ -74,7 +74,7 @@ test('a higher term from the same leader is a leader change', () => {
   expect(core.peers.leader).toMatchObject({ ip: B, term: 6 });
 });
 
-test('a leader set through makeLeader receives the vote with its first heartbeat', () => {
+test('a follower records its vote on the first heartbeat from a leader that was set through makeLeader', () => {
   const { core } = startNode();
   core.peers.makeLeader(leaderOf(B, 5));
   expect(core.receivedBeat(beat(B, 5), 2 * L)).toMatchObject({ voteFor: B });

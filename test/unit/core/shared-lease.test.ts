@@ -8,7 +8,7 @@ import { SEED } from '../../support/messages.js';
 const ELECTED = 2 * L;
 const OBSERVER = 'o:1';
 
-/** The winner of an election among four voters and an observer, and the shared lease of its host. */
+/** Returns the winner of an election among four voters and an observer, together with the shared lease of its host. */
 function elected(acknowledgedBy: readonly string[] = [B, C]) {
   const { core } = winner(ELECTED, [A, B, C, D, { ip: OBSERVER, observer: true }], { group: 'g' });
   const shared = new SharedLease(core.peers, core.timing);
@@ -51,12 +51,15 @@ test('extendLease gives the same lease as delivering every acknowledgement on ar
 test.each([
   [-1, true],
   [0, false],
-])('a quorum that arrives %d ms from expiry extends the lease: %s', (offsetMs, isExtended) => {
-  const { core, shared, quorumAt } = elected();
-  quorumAt(shared.expiresAt + offsetMs);
-  core.extendLease(shared);
-  expect(core.isLeader(ELECTED + LEASE + 1)).toBe(isExtended);
-});
+])(
+  'acknowledgements that arrive %d ms relative to the expiry extend the lease: %s',
+  (offsetMs, isExtended) => {
+    const { core, shared, quorumAt } = elected();
+    quorumAt(shared.expiresAt + offsetMs);
+    core.extendLease(shared);
+    expect(core.isLeader(ELECTED + LEASE + 1)).toBe(isExtended);
+  },
+);
 
 test('extendLease does not revive a lease that was seen to expire', () => {
   const { core, shared, quorumAt } = elected();
@@ -74,7 +77,7 @@ test('extendLease does not count towards a first lease', () => {
   expect(core.isLeader(ELECTED)).toBe(false);
 });
 
-test('a suspension shortens the shared lease', () => {
+test('a system suspend shortens the shared lease', () => {
   const { shared } = elected();
   shared.wallClockGained(100);
   expect(shared.expiresAt).toBeCloseTo(ELECTED + LEASE - 100);

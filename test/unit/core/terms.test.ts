@@ -3,7 +3,7 @@ import { A, B, C, CoreCluster, CoreNode, IN_USE, L, peer } from '../../support/c
 import { candidate, leaderOf, startNode, thrownBy } from '../../support/core/helpers.js';
 
 // These tests cover rule D1 of the protocol specification.
-describe('higher terms', () => {
+describe('a node that sees a higher term', () => {
   test('adopts the term of an accepted heartbeat', () => {
     const { core, self } = startNode();
     core.receivedBeat({ peer: leaderOf(B, 9), datums: [] }, 1);
@@ -17,7 +17,7 @@ describe('higher terms', () => {
   });
 
   test.each(['vote', 'beat', 'peer'] as const)(
-    'a higher term in a reply to a %s makes a leader step down',
+    'steps down as the leader if the term is in the reply to a %s request',
     (kind) => {
       const cluster = new CoreCluster([A, B, C]);
       const leader = cluster.node(cluster.elect());
@@ -32,7 +32,7 @@ describe('higher terms', () => {
     },
   );
 
-  test("adopts a higher term from a member's error, but not from an unknown peer's", () => {
+  test("adopts the term from a member's rejection, but not from an unknown peer's", () => {
     const cluster = new CoreCluster([A, B, C]);
     const leader = cluster.node(cluster.elect());
     const other = cluster.ips.find((ip) => ip !== leader.ip) as string;
@@ -50,7 +50,7 @@ describe('higher terms', () => {
     expect(leader.self).toMatchObject({ state: 'FOLLOWER', term: 9, voteFor: null });
   });
 
-  test('does not adopt the term of a blocked vote request', () => {
+  test('does not adopt the term of a vote request during its startup wait', () => {
     const { core, self } = startNode();
     const reply = core.receivedVote({ peer: candidate(B, 9) }, L - 1);
     expect(reply).toMatchObject({ granted: false, term: 5 });

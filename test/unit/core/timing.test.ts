@@ -56,7 +56,7 @@ describe('timing', () => {
     { leaderTimeoutMs: 10_000, clockDrift: 0.499, heartbeatMs: 1_000 },
     { heartbeatMs: Number.MIN_VALUE },
     { requestTimeoutMs: Number.MIN_VALUE },
-  ])('%j is within the bounds', (given) => {
+  ])('accepts the boundary value %j', (given) => {
     expect(resolveTiming(given)).toMatchObject(given);
   });
 
@@ -79,7 +79,7 @@ describe('timing', () => {
     expect(message).toContain(rule);
   });
 
-  test('L must be at least ten round trips', () => {
+  test('the election timeout must be at least ten round trips', () => {
     expect(resolveTiming({ leaderTimeoutMs: 1_000, requestTimeoutMs: 100 }).requestTimeoutMs).toBe(100);
     const { code, message } = thrownBy(() => resolveTiming({ leaderTimeoutMs: 999, requestTimeoutMs: 100 }));
     expect(code).toBe('BAD_OPTION');
@@ -102,13 +102,13 @@ describe('timing', () => {
 
 describe('RaftCore', () => {
   test.each([
-    ['a wrong time', { leaderTimeoutMs: 9 }],
-    ['not a number', { heartbeatMs: Number.NaN }],
+    ['an election timeout that is too short', { leaderTimeoutMs: 9 }],
+    ['a heartbeat interval of NaN', { heartbeatMs: Number.NaN }],
     ['heartbeats too far apart for the lease', { leaderTimeoutMs: 1_000, heartbeatMs: 403 }],
-    ['a round trip above a tenth of L', { leaderTimeoutMs: 1_000, requestTimeoutMs: 101 }],
+    ['a round trip above a tenth of the election timeout', { leaderTimeoutMs: 1_000, requestTimeoutMs: 101 }],
     ['a drift that leaves no lease', { clockDrift: 0.5 }],
-    ['a negative wait', { randomMs: -1 }],
-    ['an endless wait', { staggerMs: Number.POSITIVE_INFINITY }],
+    ['negative jitter', { randomMs: -1 }],
+    ['an infinite staggerMs', { staggerMs: Number.POSITIVE_INFINITY }],
   ])('rejects timing with %s', (_name, timing) => {
     const peers = new RaftPeerSet({ local: A, members: [A] });
     expect(() => new RaftCore({ peers, random: Math.random, timing })).toThrow(

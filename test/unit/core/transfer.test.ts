@@ -51,7 +51,7 @@ describe('transfer and resign', () => {
     ]);
   });
 
-  test('defaults to the voter that acknowledged most recently', () => {
+  test('the default target is the voter that acknowledged a heartbeat most recently', () => {
     const { cluster, leader, core, others } = ledCluster();
     cluster.isolate(others[0] as string);
     cluster.run(3 * H);
@@ -59,7 +59,7 @@ describe('transfer and resign', () => {
     expect(leader).not.toBe(others[1]);
   });
 
-  test('the old leader does not campaign for 2 L', () => {
+  test('the former leader does not campaign for two election timeouts', () => {
     const { cluster, leader, core } = ledCluster();
     for (const ip of cluster.ips) cluster.isolate(ip);
     core.resign(cluster.now);
@@ -72,7 +72,7 @@ describe('transfer and resign', () => {
   });
 
   test.each([
-    ['oneself', [A, B, C], (leader: string) => leader],
+    ['the leader itself', [A, B, C], (leader: string) => leader],
     ['an unknown peer', [A, B, C], () => 'x:1'],
     ['an observer', [A, B, { ip: C, observer: true }], () => C],
     ['a peer of priority 0', [A, B, { ip: C, priority: 0 }], () => C],
@@ -94,7 +94,7 @@ describe('transfer and resign', () => {
     expect(thrownBy(() => cluster.core(others[0] as string).resign(cluster.now)).code).toBe('NOT_LEADER');
   });
 
-  test('the target skips the pre-vote, its promise and the start-up wait once', () => {
+  test('the target skips the pre-vote and ignores its promise and startup wait, but only for one election', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5), 1);
     node.core.takeOutputs();
@@ -151,8 +151,8 @@ describe('transfer and resign', () => {
   });
 
   test.each<[string, (node: CoreNode) => void]>([
-    ['of another term', (node) => node.core.receivedTransfer({ peer: leaderOf(B, 4) }, 1)],
-    ['of a later term', (node) => node.core.receivedTransfer({ peer: leaderOf(B, 6) }, 1)],
+    ['from an earlier term', (node) => node.core.receivedTransfer({ peer: leaderOf(B, 4) }, 1)],
+    ['from a later term', (node) => node.core.receivedTransfer({ peer: leaderOf(B, 6) }, 1)],
     [
       'from a non-leader',
       (node) => {
@@ -190,7 +190,7 @@ describe('transfer and resign', () => {
 });
 
 describe('standBack', () => {
-  test('transfers leadership and declines it until the backoff ends', () => {
+  test('transfers leadership and rejects incoming transfers until the backoff ends', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     node.core.takeOutputs();

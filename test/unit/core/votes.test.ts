@@ -17,7 +17,7 @@ import {
 import { beat, candidate, leaderOf, requests, save, startNode } from '../../support/core/helpers.js';
 
 describe('pre-vote', () => {
-  /** A peer of three at term 5 that has just opened a round, and that round's number. */
+  /** Returns a node at term 5 that has just started a pre-vote round, together with the round's number. */
   function asking(options: ConstructorParameters<typeof CoreNode>[3] = {}): {
     node: CoreNode;
     round: number;
@@ -38,7 +38,7 @@ describe('pre-vote', () => {
     round,
   });
 
-  test('a quorum in the open round starts an election in the next term', () => {
+  test('a quorum of grants in the current round starts an election in the next term', () => {
     const { node, round, now } = asking();
     node.core.receivedVoteReply(B, granted(B, round), now);
     expect(node.self).toMatchObject({ state: 'CANDIDATE', term: 6, voteFor: A });
@@ -62,7 +62,7 @@ describe('pre-vote', () => {
     ['granting a vote', (node, now) => node.core.receivedVote({ peer: candidate(C, 5) }, now)],
     ['changing the term', (node, now) => node.core.receivedPeer(C, peer(C, { term: 6 }), now)],
     ['a new round', (node, now) => node.core.tick(now + TIMING.requestTimeoutMs)],
-  ])('%s closes the round: its late majority does not count', (_name, close) => {
+  ])('%s ends the round, so a late quorum of grants does not count', (_name, close) => {
     const { node, round, now } = asking();
     close(node, now);
     node.core.receivedVoteReply(B, granted(B, round), now);
@@ -75,7 +75,7 @@ describe('pre-vote', () => {
     expect(node.self).toMatchObject({ term: 9, voteFor: null });
   });
 
-  test('the voter returns its term and the round, without saving or resetting a timer', () => {
+  test('the voter replies with its term and the round number, and neither saves anything nor resets a timer', () => {
     const node = startNode();
     const due = node.core.nextDeadline();
     const reply = node.core.receivedVote({ peer: candidate(B, 6), preVote: true, round: 77 }, L);
@@ -84,7 +84,7 @@ describe('pre-vote', () => {
     expect(node.core.takeOutputs()).toEqual([]);
   });
 
-  test('is denied without a higher term, or with older data', () => {
+  test("is denied if the proposed term is not higher or the candidate's data is older", () => {
     const node = startNode({ revision: { term: 3, seq: 7 } });
     const ask = (term: number, revision: { term: number; seq: number }) =>
       node.core.receivedVote({ peer: candidate(B, term), preVote: true, round: 1, revision }, L).granted;
@@ -95,7 +95,7 @@ describe('pre-vote', () => {
     expect(ask(6, { term: 4, seq: 1 })).toBe(true);
   });
 
-  test('a peer that cannot reach a quorum never raises its term (L2)', () => {
+  test('a peer that cannot reach a quorum never raises its term', () => {
     const cluster = new CoreCluster([A, B, C, D, E]);
     cluster.elect();
     for (const ip of [A, B, C, D, E]) cluster.isolate(ip);
@@ -104,8 +104,8 @@ describe('pre-vote', () => {
   });
 });
 
-describe('vote', () => {
-  test("adopts a stale candidate's term but denies the vote", () => {
+describe('voting', () => {
+  test('a voter adopts the term of a candidate with older data, but denies the vote', () => {
     const node = startNode({ revision: { term: 3, seq: 7 } });
     expect(node.core.receivedVote({ peer: candidate(B, 9), revision: { term: 3, seq: 6 } }, L)).toMatchObject(
       { granted: false, term: 9, voteFor: null },
@@ -143,7 +143,7 @@ describe('vote', () => {
     expect(node.core.nextDeadline()).toBe(due);
   });
 
-  test('retries a failed election with a pre-vote after a round trip plus jitter', () => {
+  test('a node retries a failed election with a pre-vote after a round trip plus jitter', () => {
     const node = startNode({ random: () => 0.5 });
     const now = L + 3 * TIMING.staggerMs;
     node.core.tick(now);
@@ -153,7 +153,7 @@ describe('vote', () => {
     expect(requests(node)).toMatchObject([{ type: 'vote', preVote: true, peer: { term: 6 } }]);
   });
 
-  test('retries sooner if the blocking promise expires first', () => {
+  test('a node retries sooner if the promise that blocked its vote expires before the regular retry', () => {
     const node = startNode();
     const now = L + 3 * TIMING.staggerMs;
     node.core.tick(now);
@@ -168,7 +168,7 @@ describe('vote', () => {
     expect(node.core.nextDeadline()).toBe(now + 7);
   });
 
-  test('the earlier retry applies to a candidate, but not after voting for another node', () => {
+  test("a candidate retries when a voter's promise expires, unless it has since voted for another node", () => {
     const node = startNode();
     const refused = { ...peer(B, { term: 6 }), granted: false, promiseMs: 7 };
     node.core.receivedTransfer({ peer: leaderOf(B, 5) }, L);
@@ -185,7 +185,7 @@ describe('vote', () => {
     expect(node.core.nextDeadline()).toBeGreaterThanOrEqual(5 * L + TIMING.staggerMs);
   });
 
-  test('never campaigns at the maximum term', () => {
+  test('a node never campaigns at the maximum term', () => {
     const node = startNode({}, { ...IN_USE, term: Number.MAX_SAFE_INTEGER });
     expect(node.core.nextDeadline()).toBe(Number.POSITIVE_INFINITY);
     node.core.tick(100 * L);
@@ -208,7 +208,7 @@ describe('vote', () => {
 
 // These tests cover rule D7 of the protocol specification.
 describe('a vote request in the current term', () => {
-  test('an unspent vote is granted in an equal term', () => {
+  test('is granted if the node has not voted yet', () => {
     const { core } = startNode();
     expect(core.receivedVote({ peer: candidate(B, 5) }, L)).toMatchObject({
       granted: true,
@@ -216,7 +216,7 @@ describe('a vote request in the current term', () => {
     });
   });
 
-  test('a repeated request is granted again, and saved once', () => {
+  test('is granted again when repeated, and the vote is saved only once', () => {
     const { core } = startNode();
     core.receivedVote({ peer: candidate(B, 5) }, L);
     expect(core.receivedVote({ peer: candidate(B, 5) }, L)).toMatchObject({
@@ -226,7 +226,7 @@ describe('a vote request in the current term', () => {
     expect(core.takeOutputs()).toHaveLength(1);
   });
 
-  test('a denial changes nothing and reports the higher term', () => {
+  test("changes nothing when denied, and the reply reports the voter's term and vote", () => {
     const node = startNode();
     const { core, self } = node;
     expect(core.receivedVote({ peer: candidate(B, 4) }, L)).toMatchObject({

@@ -35,7 +35,7 @@ export function fits(filter: Filter, mail: Pick<Mail, 'from' | 'to' | 'kind' | '
   );
 }
 
-/** A scenario's nodes, network, virtual clock and log. */
+/** Holds a scenario's nodes, network, virtual clock and transcript. */
 export class ScenarioCluster {
   now = 0;
   readonly log = new Log();
@@ -158,7 +158,7 @@ export class ScenarioCluster {
     this.deliverTo(process, sender.ip, request, (answer) => this.#answer(sender, to, request, answer));
   }
 
-  /** Delivers a request. `then` receives the reply once the state behind it is durable. */
+  /** Delivers a request. `then` receives the reply once the state that the reply depends on is durable. */
   deliverTo(
     process: Process,
     from: string,
@@ -246,7 +246,7 @@ export class ScenarioCluster {
   }
 }
 
-/** More steps than any command needs. */
+/** The step limit that detects an endless loop. No command needs this many steps. */
 const MAX_STEPS = 10_000;
 
 const NEVER = { at: Number.POSITIVE_INFINITY, happen: () => {} };

@@ -11,7 +11,7 @@ import { answerText, KINDS, stateText } from './text.js';
 export class Scenario {
   #cluster: ScenarioCluster | null = null;
 
-  /** Null until the `peers` command has run. */
+  /** The scenario's cluster, or null until the `peers` command has run. */
   get world(): ScenarioCluster | null {
     return this.#cluster;
   }
@@ -53,14 +53,14 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   ...REGISTRY_COMMANDS,
   /** `run 100`: advances time by 100 ms, firing timers and delivering messages with 1 ms of latency. */
   run: (cluster, [ms]) => cluster.run(Number(ms)),
-  /** `elect [a]`: runs until any node, or a, is the leader. */
+  /** `elect [a]`: runs until there is a leader, or until node a is the leader if it is named. */
   elect: (cluster, [ip]) => {
     const isDone = (): boolean =>
       ip === undefined ? cluster.leaders.length > 0 : cluster.leaders.includes(ip);
     cluster.run(10 * L, isDone);
     if (!isDone()) cluster.say('no leader is elected');
   },
-  /** `timeout a`: fires only a's timers until it campaigns. Other timers and messages wait. */
+  /** `timeout a`: fires only node a's timers, until that node campaigns. Other timers and messages wait. */
   timeout: (cluster, [ip = '']) => {
     const process = cluster.process(ip);
     const { campaigns } = process;
@@ -68,13 +68,13 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     for (let rings = 0; rings < 100 && waits(); rings++) ring(cluster, ip);
     if (process.campaigns === campaigns) cluster.say(`${ip} never campaigns`);
   },
-  /** `beat a`: advances to a's next timer and fires only that one. */
+  /** `beat a`: advances time to node a's next timer, and fires only that timer. */
   beat: (cluster, [ip = '']) => ring(cluster, ip),
   /** `deliver [a->b] [vote] [answer] [newest]`: delivers the matching in-flight messages, or only the newest. */
   deliver: (cluster, words) => {
     for (const mail of inFlight(cluster, words)) cluster.arrive(mail);
   },
-  /** `settle`: delivers messages, without advancing time, until only held ones remain. */
+  /** `settle`: delivers messages, without advancing time, until only the messages delayed by `hold` remain. */
   settle: (cluster) => {
     for (let next = arriving(cluster); next !== undefined; next = arriving(cluster)) cluster.arrive(next);
   },
@@ -95,7 +95,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   hold: (cluster, words) => {
     cluster.holds.push(readFilter(words));
   },
-  /** `release`: stops holding new messages. Those already held stay held. */
+  /** `release`: stops holding new messages. Messages that are already held stay held. */
   release: (cluster) => {
     cluster.holds.length = 0;
   },
@@ -103,7 +103,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   cut: (cluster, words) => {
     for (const line of words) cluster.cuts.add(line);
   },
-  /** `isolate a`: partitions a from all other nodes. */
+  /** `isolate a`: partitions node a from all other nodes. */
   isolate: (cluster, words) => {
     for (const ip of words) {
       for (const other of cluster.ips) {
@@ -116,24 +116,24 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     if (words.length === 0) cluster.cuts.clear();
     for (const line of words) cluster.cuts.delete(line);
   },
-  /** `stall a 600`: pauses a for 600 ms. On resuming, it handles messages before timers. */
+  /** `stall a 600`: pauses node a for 600 ms. On resuming, it handles messages before timers. */
   stall: (cluster, [ip = '', ms]) => pause(cluster, ip, Number(ms), 0),
   /** `suspend a 600`: like `stall`, but also stops a's monotonic clock. */
   suspend: (cluster, [ip = '', ms]) => pause(cluster, ip, Number(ms), Number(ms)),
-  /** `wallclock a 600`: the wall clock of a jumps forward. */
+  /** `wallclock a 600`: moves node a's wall clock forward by 600 ms. */
   wallclock: (cluster, [ip = '', ms]) => cluster.process(ip).core.wallClockGained(Number(ms)),
   /** `kill a`: terminates a's process. */
   kill: (cluster, words) => {
     for (const ip of words) cluster.processes.delete(ip);
   },
-  /** `start a`: starts a with an empty store. */
+  /** `start a`: starts node a with an empty store. */
   start: (cluster, words) => {
     for (const ip of words) {
       cluster.say(`${ip} starts with an empty store`);
       cluster.start(ip, null);
     }
   },
-  /** `restart a [wiped] [term 3] [vote b]`: restarts a, optionally modifying its store. */
+  /** `restart a [wiped] [term 3] [vote b]`: restarts node a, optionally modifying its store. */
   restart: (cluster, [ip = '', ...words]) => {
     const { stored } = cluster.process(ip);
     cluster.processes.delete(ip);
@@ -143,7 +143,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     cluster.say(`${ip} starts ${what}`);
     cluster.start(ip, altered);
   },
-  /** `transfer a [b]`: asks a to transfer leadership. */
+  /** `transfer a [b]`: asks node a to transfer leadership. */
   transfer: (cluster, [ip = '', to]) => {
     const process = cluster.process(ip);
     process.give(
@@ -152,7 +152,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
       (outcome) => cluster.say(`${ip} ${outcome}`),
     );
   },
-  /** `disk a stall|lag|go`: blocks a's saves until `go`. With `lag`, a still handles messages. */
+  /** `disk a stall|lag|go`: blocks node a's saves until `go`. With `lag`, the node still handles messages in the meantime. */
   disk: (cluster, [ip = '', what]) => {
     const process = cluster.process(ip);
     process.isDiskStalled = what !== 'go';
@@ -178,7 +178,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
       cluster.say(`${process.ip}: ${stateText(core.peers.self)}, ${leader}${rest}`);
     }
   },
-  /** `view a`: prints what a knows of the others. */
+  /** `view a`: prints the state that node a has recorded for each peer. */
   view: (cluster, [ip = '']) => {
     for (const other of cluster.process(ip).core.peers.allPeers()) {
       if (other.ip !== ip) cluster.say(`${ip} knows ${other.ip}: ${stateText(other)}`);
@@ -294,7 +294,7 @@ interface PeersCommand {
 
 /**
  * `peers a b c [observer d] [priority a=2] [L a=3000] [term 3] [empty a b] [down c] [rules nacos] [bootstrap] [strict]
- * [registry maxHistorySize=400] [joiner e]`: creates these peers. A joiner is added later, and knows no members.
+ * [registry maxHistorySize=400] [joiner e]`: creates the cluster. A joiner starts without a member list, and the scenario adds it later.
  */
 function readPeers(words: readonly string[]): PeersCommand {
   const lists = new Map<string, string[]>();

@@ -7,12 +7,12 @@ import type { BeatData, BeatDataReply } from '../../../src/core/registry/message
 import type { Revision } from '../../../src/core/revision.js';
 import { sameRevision } from '../../../src/core/revision.js';
 
-/** `2/7`. */
+/** Formats a revision, such as `2/7`. */
 function revisionText({ term, seq }: Revision): string {
   return `${term}/${seq}`;
 }
 
-/** `k=v@1`, `-k@1`, `members a b (c)`. Observers are in parentheses. */
+/** Formats an op as `k=v@1`, `-k@1` or `members a b (c)`. Observers are in parentheses. */
 function opText({ key, value, timestamp }: Op): string {
   if (value === null) return `-${key}@${timestamp}`;
   return key === MEMBERS_KEY ? `members ${membersText(value)}` : `${key}=${JSON.parse(value)}@${timestamp}`;
@@ -24,21 +24,21 @@ function membersText(value: string): string {
     .join(' ');
 }
 
-/** A heartbeat's replication data: ` 1/3 + 2/4 2/5, committed 1/3`, or ` catch up with 1/9`. */
+/** Formats a heartbeat's replication data as ` 1/3 + 2/4 2/5, committed 1/3`, or ` catch up with 1/9`. */
 export function beatText({ prev, batches, committed, catchUp }: BeatData): string {
   const brought = batches.map(({ revision }) => ` ${revisionText(revision)}`).join('');
   if (catchUp !== undefined) return ` catch up with ${revisionText(catchUp)}`;
   return ` ${revisionText(prev)}${brought === '' ? '' : ` +${brought}`}, committed ${revisionText(committed)}`;
 }
 
-/** A follower's progress: ` 2/5`, or ` with a log mismatch; base 1/2, last 1/4`. */
+/** Formats a follower's progress as ` 2/5`, or ` with a log mismatch; base 1/2, last 1/4`. */
 export function beatAnswerText({ ok, match, base, last }: BeatDataReply): string {
   return ok
     ? ` ${revisionText(match)}`
     : ` with a log mismatch; base ${revisionText(base)}, last ${revisionText(last)}`;
 }
 
-/** A registry request: `write k=v t1`, `keys from 2`, `datums k 1/2`; null for any other request. */
+/** Formats a registry request as `write k=v t1`, `keys from 2` or `datums k 1/2`. Returns null for any other request. */
 export function askedText(request: RaftRequest): string | null {
   switch (request.type) {
     case 'writes':
@@ -52,7 +52,7 @@ export function askedText(request: RaftRequest): string | null {
   }
 }
 
-/** `k=v if 3`, `-k`. */
+/** Formats a write as `k=v if 3`, or a removal as `-k`. */
 export function writeText(write: {
   readonly key: string;
   readonly value: string | null;
@@ -63,7 +63,7 @@ export function writeText(write: {
   return ifTimestamp === undefined ? text : `${text} if ${ifTimestamp}`;
 }
 
-/** A registry reply: `2 of 3 at 1/9`, `k at 1/9`, `done @3`; null for any other. */
+/** Formats a registry reply as `2 of 3 at 1/9`, `k at 1/9` or `done @3`. Returns null for any other reply. */
 export function givenText(answer: object): string | null {
   if ('keys' in answer) {
     const { at, keys, total } = answer as { at: Revision; keys: readonly unknown[]; total: number };
@@ -76,19 +76,19 @@ export function givenText(answer: object): string | null {
   return 'timestamp' in answer || 'datum' in answer ? resultText(answer as AnswerOutput['result']) : null;
 }
 
-/** An outcome: `done @3`, `not found`, `CONFLICT`, `k=v@1`. */
+/** Formats an outcome as `done @3`, `not found`, `CONFLICT` or `k=v@1`. */
 export function resultText(result: AnswerOutput['result']): string {
   if (result instanceof RaftError) return result.code;
   if ('timestamp' in result) return result.timestamp === null ? 'not found' : `done @${result.timestamp}`;
   return result.datum === null ? 'not found' : opText(result.datum);
 }
 
-/** The changes that listeners get: `k=v@1`, `-k`. */
+/** Formats the changes that listeners receive, each as `k=v@1` or `-k`. */
 export function changesText(changes: readonly DatumChange[]): string {
   return changes.map(({ key, datum }) => (datum === null ? `-${key}` : opText(datum))).join(' ');
 }
 
-/** The changes in a save: `base 2/9, truncate from 4, 2/4 k=v@1`. */
+/** Formats the changes in a save, such as `base 2/9, truncate from 4, 2/4 k=v@1`. */
 export function savedText({ base, cutFrom, append = [] }: DataChanges): string {
   const parts = [
     ...(base === undefined ? [] : [`base ${revisionText(base.revision)}`]),
@@ -98,7 +98,7 @@ export function savedText({ base, cutFrom, append = [] }: DataChanges): string {
   return parts.join(', ');
 }
 
-/** The data of a peer: `base 1/3 k=v@1; tail 2/4 2/5`. */
+/** Formats a node's registry data, such as `base 1/3 k=v@1; tail 2/4 2/5`. */
 export function heldText(datums: Datums): string {
   const held = [...datums.all().values()].map((datum) => ` ${opText(datum)}`).toSorted();
   const tail = datums.after(datums.base.seq, Number.POSITIVE_INFINITY);

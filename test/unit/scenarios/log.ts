@@ -33,7 +33,7 @@ export class Log {
     this.#beats.push({ from, text, part, ips });
   }
 
-  /** Prevents the current group from being summarized. */
+  /** Prevents the current group of lines from being summarized. */
   notable(): void {
     this.#isNotable = true;
   }

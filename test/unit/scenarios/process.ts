@@ -32,20 +32,19 @@ interface Step {
 }
 
 /**
- * One process lifetime of a node, driving the real core. Each input is followed by its outputs, its reply and its
- * events, in that order. A stalled save blocks these and all later inputs.
+ * Drives a node's core from one start to the next crash, and logs what it does. Each input is followed by its outputs, its reply and its events, in that order. A stalled save blocks those steps and all later inputs.
  */
 export class Process extends CoreWithDisk {
-  /** Distinguishes this run from all others. */
+  /** A number that is unique to this process within the scenario. */
   readonly number: number;
   isDiskStalled = false;
   /** Whether to handle messages during a stalled save, which the core permits. */
   takesMail = false;
   /** Whether the process is paused. */
   isStalled = false;
-  /** How far its monotonic clock lags behind scenario time, in milliseconds. */
+  /** How far this process's monotonic clock lags behind scenario time, in milliseconds. */
   lagMs = 0;
-  /** How often it asked for pre-votes or votes. */
+  /** A counter that rises whenever this process campaigns or requests pre-votes. */
   campaigns = 0;
   /** The last result of `isLeader`. */
   leads = false;
@@ -79,7 +78,7 @@ export class Process extends CoreWithDisk {
     peers.on('error', (error: RaftError) => this.#events.push(`error ${error.code}: ${error.message}`));
   }
 
-  /** The time of its monotonic clock. */
+  /** The current time on this process's monotonic clock. */
   get now(): number {
     return this.#cluster.now - this.lagMs;
   }
@@ -115,13 +114,13 @@ export class Process extends CoreWithDisk {
     this.pump();
   }
 
-  /** Returns the number of the next write that it forwards. */
+  /** Returns the sequence number for the next write that this process forwards. */
   nextNumber(): number {
     this.#lastForward++;
     return this.#lastForward;
   }
 
-  /** Runs queued steps until a save blocks, or else handles the next message. */
+  /** Runs the queued steps until a save blocks. If none blocks, it then handles the next queued message. */
   pump(): void {
     for (let step = this.#steps[0]; step !== undefined; step = this.#steps[0]) {
       if (step.isSave && this.isDiskStalled) return;
@@ -198,7 +197,7 @@ export class Process extends CoreWithDisk {
   }
 }
 
-/** The first random numbers identify the process. All others are 0, so that times are whole numbers. */
+/** Returns a random number generator whose first `draws` results identify the process. All later results are 0, so that times are whole numbers. */
 function numbersThenZero(number: number, draws: number): () => number {
   let left = draws;
   return () => (left-- > 0 ? (number * ROUNDS) / 2 ** 31 : 0);

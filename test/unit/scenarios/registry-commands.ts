@@ -9,11 +9,11 @@ import type { Process } from './process.js';
 
 /** The commands for a registry (protocol, section 4). */
 export const REGISTRY_COMMANDS: Readonly<Record<string, Command>> = {
-  /** `publish a k v [if 3]`: writes k through a, which forwards the write if it is a follower. */
+  /** `publish a k v [if 3]`: writes the key k through node a, which forwards the write if it is a follower. */
   publish: (cluster, [ip = '', key = '', value, ...words]) => {
     write(cluster, ip, { key, value: JSON.stringify(value), ...condition(words) });
   },
-  /** `remove a k [if 3]`: removes k through a. */
+  /** `remove a k [if 3]`: removes the key k through node a. */
   remove: (cluster, [ip = '', key = '', ...words]) =>
     write(cluster, ip, { key, value: null, ...condition(words) }),
   /** `read a k`: performs a linearizable read on the leader a. */
@@ -84,7 +84,7 @@ function give(
   );
 }
 
-/** An `add` change, including the joining node's store id if it has one. */
+/** Builds an `add` change, including the joining node's store id if it has one. */
 function addition(cluster: ScenarioCluster, ip: string): MemberChange {
   const { learner, rejoinId } = cluster.process(ip).core.getPeer(cluster.now);
   const id = learner ?? rejoinId;

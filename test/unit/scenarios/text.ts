@@ -24,10 +24,10 @@ export function kindOf(request: RaftRequest): Kind {
   }
 }
 
-/** Each process starts its pre-vote rounds at a multiple of this. Output shows only the remainder. */
+/** Each process numbers its pre-vote rounds from a different multiple of this value. Transcripts show only the remainder. */
 export const ROUNDS = 2 ** 10;
 
-/** `vote t1 by transfer`: the fields that matter. */
+/** Formats the relevant fields of a request, such as `vote t1 by transfer`. */
 export function requestText(request: RaftRequest): string {
   const kind = kindOf(request);
   if (!('peer' in request)) return askedText(request) ?? kind;
@@ -38,7 +38,7 @@ export function requestText(request: RaftRequest): string {
   return kind + term + round + (request.transfer === true ? ' by transfer' : '');
 }
 
-/** `vote t1: refused for 300 ms (t1 vote b)`. */
+/** Formats a request and its reply, such as `vote t1: refused for 300 ms (t1 vote b)`. */
 export function answerText(request: RaftRequest, answer: RaftReply | RaftError): string {
   return `${requestText(request)}: ${outcome(answer)}`;
 }
@@ -63,12 +63,12 @@ function peerText(answer: PeerReply): string {
   return stateText(answer) + (answer.empty === true ? ', empty' : '') + learns;
 }
 
-/** `FOLLOWER t1 vote a`. */
+/** Formats a node's role, term and vote, such as `FOLLOWER t1 vote a`. */
 export function stateText({ state, term, voteFor }: PeerSnapshot): string {
   return `${state} t${term} vote ${voteFor ?? '-'}`;
 }
 
-/** A time in ms, to a tenth. */
+/** Formats a time in milliseconds, rounded to one decimal place. */
 export function msText(ms: number): string {
   return String(Math.round(ms * 10) / 10);
 }

@@ -16,7 +16,7 @@ import {
 } from '../../../support/core/cluster.js';
 import { beat, candidate, leaderOf, startNode, thrownBy } from '../../../support/core/helpers.js';
 
-describe('empty store', () => {
+describe('recovery from an empty store', () => {
   test('a recovering node rejects protocol requests', () => {
     const node = startNode({}, null);
     const calls = [
@@ -33,7 +33,7 @@ describe('empty store', () => {
     expect(node.core.stored).toBeNull();
   });
 
-  /** The recovery id that a node sends after its start-up wait. */
+  /** Ends the node's startup wait, and returns the recovery id in its queries. */
   function idOf(node: CoreNode): number {
     node.core.tick(L);
     const asked = node.core.takeOutputs().find((output) => output.type === 'fetchPeer');
@@ -42,7 +42,7 @@ describe('empty store', () => {
   }
   const five = [A, B, C, D, E];
 
-  test('recovers after the start-up wait once n - quorum + 1 non-empty peers reply', () => {
+  test('finishes after the startup wait once enough non-empty peers reply to overlap every quorum', () => {
     const node = startNode({}, null, five);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B, { term: 7 }), id, empty: false }, L);
@@ -69,7 +69,7 @@ describe('empty store', () => {
     expect(node.core.takeOutputs()).toEqual([B, C].map((from) => ({ ...asked, from })));
   });
 
-  test('does not recover from a bare quorum, an observer, or replies to an earlier process', () => {
+  test('does not finish on a bare quorum, and ignores observers and replies meant for an earlier process', () => {
     const node = startNode({}, null, [...five, { ip: 'f:1', observer: true }]);
     const id = idOf(node);
     for (const ip of [B, C]) node.core.receivedPeer(ip, { ...peer(ip), id, empty: false }, L);
@@ -80,7 +80,7 @@ describe('empty store', () => {
     expect(node.core.rejoining).toBe(true);
   });
 
-  test('recovers once all peers reply, even if they are empty', () => {
+  test('finishes once all peers reply, even if they are empty', () => {
     const node = startNode({}, null, five);
     const id = idOf(node);
     for (const ip of [B, C, D]) node.core.receivedPeer(ip, { ...peer(ip), id, empty: true }, L);
@@ -90,7 +90,7 @@ describe('empty store', () => {
     expect(node.core.rejoining).toBe(false);
   });
 
-  test('with rejoin strict it waits for all others', () => {
+  test('waits for every other voter with rejoin: "strict"', () => {
     const node = startNode({ rejoin: 'strict' }, null, five);
     const id = idOf(node);
     for (const ip of [B, C, D]) node.core.receivedPeer(ip, { ...peer(ip), id, empty: false }, L);
@@ -99,10 +99,10 @@ describe('empty store', () => {
     expect(node.core.rejoining).toBe(false);
   });
 
-  /** When a node that queried its peers at L stops waiting for replies. */
+  /** The end of the bootstrap grace period, for a node that queried its peers right after its startup wait. */
   const ASKED = L + TIMING.requestTimeoutMs;
 
-  test('bootstrap starts with a quorum of empty nodes after a grace period', () => {
+  test('finishes after a grace period if bootstrap is set and a quorum of nodes is empty', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B), id, empty: true }, L);
@@ -144,7 +144,7 @@ describe('empty store', () => {
     expect([node.core.rejoining, node.self.term]).toEqual([false, 9]);
   });
 
-  test('a founder of a new cluster still counts as empty for the other founders, until an election', () => {
+  test('a founder reports itself as empty to the other founders until the first election', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B), id, empty: true, rejoinId: 7 }, L);
@@ -170,7 +170,7 @@ describe('empty store', () => {
     expect([A, B, C].map((ip) => cluster.core(ip).rejoining)).toEqual([false, false, false]);
   });
 
-  test('bootstrap left on does not let an emptied peer vote again with a peer that missed the election', () => {
+  test('leaving bootstrap on does not let a wiped node form a second quorum with a peer that missed the election', () => {
     const cluster = new CoreCluster([A, { ip: B, priority: 0 }, { ip: C, priority: 2 }], { bootstrap: true });
     cluster.cut(B, C);
     cluster.cut(C, B);
@@ -232,14 +232,39 @@ describe('empty store', () => {
   });
 
   test.each([
-    // An empty node's term is only one that it has overheard, so it does not order the answers.
-    ['that is empty, too', { term: 3, empty: true }, { term: 7, empty: true }, true],
-    ['of a lower term', { term: 7, empty: false }, { term: 3, empty: true }, false],
-    ['of a lower term from a non-empty store', { term: 7, empty: true }, { term: 3, empty: false }, false],
-    ['of the same term from an empty store', { term: 7, empty: false }, { term: 7, empty: true }, false],
-    ['of the same term from a non-empty store', { term: 7, empty: true }, { term: 7, empty: false }, false],
-    ['of a higher term from an empty store', { term: 3, empty: false }, { term: 7, empty: true }, false],
-  ])('second reply %s (%j, then %j): queries again: %s', (_name, first, second, again) => {
+    // An empty node only reports a term that it has overheard, so its term does not show which reply is newer.
+    ['both come from an empty store', { term: 3, empty: true }, { term: 7, empty: true }, true],
+    [
+      'the second has a lower term and an empty store',
+      { term: 7, empty: false },
+      { term: 3, empty: true },
+      false,
+    ],
+    [
+      'the second has a lower term and a non-empty store',
+      { term: 7, empty: true },
+      { term: 3, empty: false },
+      false,
+    ],
+    [
+      'the second has the same term and an empty store',
+      { term: 7, empty: false },
+      { term: 7, empty: true },
+      false,
+    ],
+    [
+      'the second has the same term and a non-empty store',
+      { term: 7, empty: true },
+      { term: 7, empty: false },
+      false,
+    ],
+    [
+      'the second has a higher term and an empty store',
+      { term: 3, empty: false },
+      { term: 7, empty: true },
+      false,
+    ],
+  ])('queries a peer again after two replies only if both were empty: %s', (_name, first, second, again) => {
     const node = startNode({}, null, five);
     const id = idOf(node);
     for (const { term, empty } of [first, second])

@@ -28,25 +28,25 @@ function start(options: Partial<RaftCoreOptions>, members = [A, B, C]) {
 const EMPTY = { empty: true, rejoinId: 5 };
 
 describe('a founder', () => {
-  test('queries each voter twice per round trip until its store is saved', () => {
+  test('queries each voter twice per round trip until that voter has saved its store', () => {
     const { core, reply, queries } = start({ stored: FOUNDER });
     expect([queries(TRIP / 2 - 1), queries(TRIP / 2)]).toEqual([[], [B, C]]);
     reply(B, TRIP / 2);
     reply(C, TRIP / 2, EMPTY);
-    // A delayed reply from before the save changes nothing.
+    // A delayed reply that B sent before it saved its store changes nothing.
     reply(B, TRIP / 2, EMPTY);
     expect([queries(100 * L), joinPhase(core)]).toEqual([[C], 'founding']);
     reply(C, 100 * L);
     expect(joinPhase(core)).toBe('member');
   });
 
-  test('votes while it waits, and stops waiting in the new term', () => {
+  test('grants a vote while it waits for the other founders, and stops waiting in the new term', () => {
     const { core, queries } = start({ stored: FOUNDER });
     expect(core.receivedVote({ peer: candidate(B, 1) }, L).granted).toBe(true);
     expect([joinPhase(core), queries(L + TRIP)]).toEqual(['member', []]);
   });
 
-  test('waits in the term that the empty nodes remember, until a leader of that term appears', () => {
+  test('starts in the term that the empty nodes have overheard, and stops waiting when a leader of that term appears', () => {
     const { core, reply } = start({ stored: null });
     for (const ip of [B, C]) reply(ip, L, { ...EMPTY, term: 4 });
     expect([joinPhase(core), core.self.term]).toEqual(['founding', 4]);
@@ -54,7 +54,7 @@ describe('a founder', () => {
     expect(joinPhase(core)).toBe('member');
   });
 
-  test('with bootstrap waits for a responding voter for at most a timeout and three round trips', () => {
+  test('waits at most one election timeout and three round trips for a responding voter, if bootstrap is set', () => {
     const { core, reply, queries } = start({ stored: FOUNDER, bootstrap: true }, [A, B, C, D, E]);
     for (const ip of [D, E]) reply(ip, 0);
     for (let now = TRIP / 2; now < L + 3 * TRIP; now += TRIP / 2) {
@@ -64,7 +64,7 @@ describe('a founder', () => {
     expect([queries(L + 3 * TRIP), joinPhase(core)]).toEqual([[], 'member']);
   });
 
-  test('with bootstrap keeps querying every voter until a quorum has saved', () => {
+  test('keeps querying every voter until a quorum has saved, even if bootstrap is set', () => {
     const { core, reply, queries } = start({ stored: FOUNDER, bootstrap: true });
     expect(queries(100 * L)).toEqual([B, C]);
     reply(C, 100 * L, EMPTY);
@@ -81,29 +81,29 @@ describe('a founder', () => {
     reply(C, 2 * L, EMPTY);
     expect(preVote(1, 2 * L)).toMatchObject({ granted: false, promiseMs: TRIP / 2 });
     expect(preVote(2, 2 * L).granted).toBe(true);
-    // That voter has stopped responding.
+    // C has now stopped responding, so the founder no longer waits for it.
     expect(preVote(1, 2 * L + 2 * TRIP).granted).toBe(true);
   });
 
-  test("with rejoin 'strict' waits for every voter despite bootstrap", () => {
+  test("waits for every voter if rejoin is 'strict', even with bootstrap", () => {
     const { queries } = start({ stored: FOUNDER, bootstrap: true, rejoin: 'strict' });
     expect(queries(100 * L)).toEqual([B, C]);
   });
 });
 
-describe('no founding wait applies', () => {
+describe('a node does not wait for other founders', () => {
   test('after a restart in a later term', () => {
     expect(joinPhase(start({ stored: { ...FOUNDER, term: 1 } }).core)).toBe('member');
   });
 
-  test('to a node that recovers in an existing cluster', () => {
+  test('when it recovers in an existing cluster', () => {
     const { core, reply } = start({ stored: null });
     reply(B, L, EMPTY);
     reply(C, L, { term: 4 });
     expect(joinPhase(core)).toBe('member');
   });
 
-  test('to a joining node', () => {
+  test('when it joins as a learner', () => {
     const peers = new RaftPeerSet({ local: A, members: [{ ip: A, observer: true }, B] });
     const { core, queries } = start({ peers, stored: { ...FOUNDER, learner: 7 }, registry });
     expect([joinPhase(core), queries(L)]).toEqual(['learner', []]);
@@ -111,7 +111,7 @@ describe('no founding wait applies', () => {
 });
 
 describe('an empty node', () => {
-  test('names the voters that have not answered only while the cluster may be new', () => {
+  test('lists unresponsive voters in awaitedVoters only while the cluster may be new', () => {
     const { core, reply } = start({ stored: null }, [A, B, C, D, E]);
     reply(B, L, EMPTY);
     reply(C, L, { voteFor: C });
@@ -125,15 +125,19 @@ describe('an empty node', () => {
     ['holds no data', { term: 1, blank: true }, 'empty'],
     ['runs an older version at term 0', {}, 'empty'],
     ['is empty and remembers a term', { ...EMPTY, term: 1 }, 'empty'],
-    ['founded the cluster with it', { term: 1, founder: true }, 'empty'],
-    ['founded another cluster with it', { term: 1, founder: true, senderRole: 'unlisted' }, 'learner'],
-  ])('with a registry, after one reply from a peer that %s (%j), is %s', (_name, fields, phase) => {
+    ['is a co-founder of its cluster', { term: 1, founder: true }, 'empty'],
+    [
+      'claims to be a co-founder but does not list it',
+      { term: 1, founder: true, senderRole: 'unlisted' },
+      'learner',
+    ],
+  ])('with a registry hears from a peer that %s (%j), and its phase is then %s', (_name, fields, phase) => {
     const { core, reply } = start({ stored: null, registry });
     reply(B, L, fields);
     expect(joinPhase(core)).toBe(phase);
   });
 
-  test('with a registry, needs no reply from every peer if enough founders vouch for it', () => {
+  test('with a registry does not need every peer to reply if enough of them confirm that it is a founder', () => {
     const { core, reply } = start({ stored: null, registry }, [A, B, C, D, E]);
     for (const ip of [B, C, D]) reply(ip, L, { term: 1, founder: true });
     expect(joinPhase(core)).toBe('member');
@@ -146,9 +150,12 @@ test.each<[string, Partial<RaftCoreOptions>, Partial<PeerReply>]>([
   ['a learner', { stored: { ...FOUNDER, term: 1, learner: 7 }, registry }, {}],
   ['an empty node', { stored: null, registry }, {}],
   ['a founder without a registry', { stored: FOUNDER }, {}],
-])('what %s without data tells an empty peer', (_name, options, expected) => {
-  const { core } = start(options);
-  const { blank, founder } = core.getPeer(0, 9, B);
-  expect({ blank, founder }).toEqual(expected);
-  expect(core.getPeer(0).founder).toBeUndefined();
-});
+])(
+  '%s with no data reports the right blank and founder flags to an empty peer',
+  (_name, options, expected) => {
+    const { core } = start(options);
+    const { blank, founder } = core.getPeer(0, 9, B);
+    expect({ blank, founder }).toEqual(expected);
+    expect(core.getPeer(0).founder).toBeUndefined();
+  },
+);

@@ -38,7 +38,7 @@ const data = (members?: readonly StoredMember[]) => ({
   membersRevision: rev('0/0'),
 });
 
-/** A node that became a learner after b:1 reported a non-empty store. */
+/** Returns a node that became a learner after b:1 reported a non-empty store. */
 function learner(): RaftCore {
   const core = start();
   core.receivedPeer(B, { ...peer(B, { term: 7 }), id: ID, empty: false }, 10);
@@ -48,7 +48,7 @@ function learner(): RaftCore {
 const saved = (core: RaftCore): readonly StoredState[] =>
   core.takeOutputs().flatMap((output) => (output.type === 'save' ? [output.state] : []));
 
-describe('a peer whose store is empty, in a cluster that holds data', () => {
+describe('a node with an empty store in a cluster with a registry', () => {
   test('queries the sender of a heartbeat, which may be its only live peer', () => {
     const core = start();
     expect(thrownBy(() => core.receivedBeat(beat(C, 7, { data: data() }), 5)).code).toBe('REJOINING');
@@ -183,10 +183,13 @@ describe('a learner', () => {
     expect([last?.term, 'learner' in (last ?? {})]).toEqual([7, false]);
   });
 
-  test.each([undefined, 3])('remains a learner if the list names another store: %s', (drawn) => {
-    const core = learner();
-    const added = [voter(B), voter(C), { ...voter(A), ...(drawn === undefined ? {} : { learner: drawn }) }];
-    core.receivedBeat(beat(B, 7, { data: data(added) }), 20);
-    expect(core.isLearner).toBe(true);
-  });
+  test.each([undefined, 3])(
+    'remains a learner if its member entry does not name its store (store id %s)',
+    (drawn) => {
+      const core = learner();
+      const added = [voter(B), voter(C), { ...voter(A), ...(drawn === undefined ? {} : { learner: drawn }) }];
+      core.receivedBeat(beat(B, 7, { data: data(added) }), 20);
+      expect(core.isLearner).toBe(true);
+    },
+  );
 });

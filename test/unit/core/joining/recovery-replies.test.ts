@@ -20,14 +20,17 @@ test.each([
   ['voter', { senderRole: 'unlisted' }, false],
   ['observer', { senderRole: 'observer' }, true],
   ['observer', { senderRole: 'unlisted' }, false],
-] as const)('an empty %s counts the answer %j: %s', (role, reply, counts) => {
-  const { rejoin, answer } = recovering({}, role === 'observer');
-  answer(B);
-  answer(C, reply);
-  expect(rejoin.canFinish(L)).toBe(counts);
-});
+] as const)(
+  'an empty %s counts a reply only if the peer lists it in that role: %j gives %s',
+  (role, reply, counts) => {
+    const { rejoin, answer } = recovering({}, role === 'observer');
+    answer(B);
+    answer(C, reply);
+    expect(rejoin.canFinish(L)).toBe(counts);
+  },
+);
 
-test("only a peer's latest answer decides whether it lists the node", () => {
+test("only a peer's latest reply decides whether that peer lists the recovering node", () => {
   const { rejoin, answer } = recovering();
   answer(B);
   for (const from of [B, C, C]) answer(from, { senderRole: 'unlisted' });
@@ -46,13 +49,13 @@ test('a peer that does not list the node vetoes bootstrap', () => {
   expect(rejoin.canFinish(L)).toBe(false);
 });
 
-test('strict rejoining ignores bootstrap', () => {
+test('bootstrap has no effect with rejoin: "strict"', () => {
   const { rejoin, answer } = recovering({ bootstrap: true, rejoin: 'strict' });
   answer(B);
   expect(rejoin.canFinish(L)).toBe(false);
 });
 
-test('a delayed answer does not shorten the promise that a newer one reported', () => {
+test('a delayed reply does not shorten the promise that a newer reply reported', () => {
   const { rejoin, answer } = recovering();
   answer(B, { empty: false, term: 1, promisedMs: L });
   answer(B, { empty: false, term: 2, promisedMs: 3 * L });
@@ -60,7 +63,7 @@ test('a delayed answer does not shorten the promise that a newer one reported', 
   expect(rejoin.longestPromiseMs).toBe(3 * L);
 });
 
-test('remembers only the terms of members', () => {
+test('a recovering node remembers the terms of members only', () => {
   const { rejoin } = recovering();
   rejoin.noteTerm(peer(B, { term: 4 }));
   rejoin.noteTerm(peer(D, { term: 9 }));

@@ -13,7 +13,7 @@ const voter = (ip: string, founder?: number): StoredMember => ({
 });
 const observer = (ip: string) => ({ ...voter(ip), observer: true });
 
-/** The view of a:1 with the given member list. */
+/** Returns the registry data and the `SoleFounder` of node a:1, for the given member list. */
 function listing(members: readonly StoredMember[]) {
   const datums = holding('');
   datums.appendMembers(members, 1);
@@ -22,21 +22,56 @@ function listing(members: readonly StoredMember[]) {
 
 test.each<[string, StoredMember[], number, yields: boolean, rejectsHeartbeat: boolean, rejectsCall: boolean]>(
   [
-    ['alone, and another id', [voter(A, 7)], 8, true, true, true],
-    ['alone, and no id', [voter(A, 7)], 0, true, false, true],
-    ['alone with an observer, and another id', [observer(B), voter(A, 7)], 8, true, true, true],
-    ['alone, and the same id', [voter(A, 7)], 7, false, false, false],
-    ['alone without an id', [voter(A, 0)], 8, false, true, false],
-    ['alone and unmarked', [voter(A)], 8, false, true, false],
-    ['grown, and another id', [voter(A, 7), voter(B)], 8, true, true, true],
-    ['readmitted, and another id', [{ ...voter(A, 7), learner: 5 }, voter(B)], 8, false, true, true],
-    ['being readmitted, and another id', [{ ...voter(A, 7), readmit: 5 }, voter(B)], 8, false, true, true],
-    ['grown, and the same id', [voter(A, 7), voter(B)], 7, false, false, false],
-    ['grown, and no id', [voter(A, 7), voter(B)], 0, true, false, true],
-    ['observing another founder', [voter(B, 7), observer(A)], 8, false, true, true],
-    ['grown and unmarked', [voter(A), voter(B)], 8, false, true, false],
+    ['a:1 is the sole voter, and the id differs', [voter(A, 7)], 8, true, true, true],
+    ['a:1 is the sole voter, and the message has no id', [voter(A, 7)], 0, true, false, true],
+    [
+      'a:1 is the sole voter with an observer, and the id differs',
+      [observer(B), voter(A, 7)],
+      8,
+      true,
+      true,
+      true,
+    ],
+    ['a:1 is the sole voter, and the id matches', [voter(A, 7)], 7, false, false, false],
+    ['a:1 is the sole voter, and its own id is unknown', [voter(A, 0)], 8, false, true, false],
+    ['a:1 is the sole voter, and is not marked as a founder', [voter(A)], 8, false, true, false],
+    ['the cluster has grown, and the id differs', [voter(A, 7), voter(B)], 8, true, true, true],
+    [
+      'a:1 was readmitted, and the id differs',
+      [{ ...voter(A, 7), learner: 5 }, voter(B)],
+      8,
+      false,
+      true,
+      true,
+    ],
+    [
+      'a:1 is being readmitted, and the id differs',
+      [{ ...voter(A, 7), readmit: 5 }, voter(B)],
+      8,
+      false,
+      true,
+      true,
+    ],
+    ['the cluster has grown, and the id matches', [voter(A, 7), voter(B)], 7, false, false, false],
+    ['the cluster has grown, and the message has no id', [voter(A, 7), voter(B)], 0, true, false, true],
+    [
+      'a:1 is an observer in a cluster with another founder',
+      [voter(B, 7), observer(A)],
+      8,
+      false,
+      true,
+      true,
+    ],
+    [
+      'the cluster has grown, and no member is marked as a founder',
+      [voter(A), voter(B)],
+      8,
+      false,
+      true,
+      false,
+    ],
   ],
-)('a message that names a:1 as the founder: %s', (_name, members, id, ...expected) => {
+)('decides which cluster a founder id for a:1 belongs to when %s', (_name, members, id, ...expected) => {
   const { founder } = listing(members);
   const named = { ip: A, id };
   expect([
@@ -55,7 +90,7 @@ test('a heartbeat may name a founder whose removal is uncommitted, or any founde
   expect([empty.isSecondCluster({ ip: B, id: 7 }), empty.expectedOf(B)]).toEqual([false, undefined]);
 });
 
-test("yielding marks only the founder's entry", () => {
+test("yielding to another leader marks only the founder's entry as superseded", () => {
   const { datums, founder } = listing([observer(B), voter(A, 7)]);
   founder.yieldTo(C, 1);
   expect(datums.memberList).toStrictEqual([observer(B), { ...voter(A, 7), supersededBy: C }]);

@@ -12,15 +12,20 @@ function bindingOfA(...members: ReturnType<typeof voter>[]) {
   return { datums, binding: new StoreBinding(datums, A) };
 }
 
-describe('R4: a reply counts', () => {
+describe('for a quorum, a reply', () => {
   test.each([
-    ['from any store of an entry that was never bound', {}, { store: 7 }, true],
-    ['from no learner', {}, { learner: 7 }, false],
-    ['from the bound store', { learner: 7 }, { store: 7 }, true],
-    ['from no other store', { learner: 7 }, { store: ORIGINAL_STORE }, false],
-    ['from an older version, which names no store', { learner: 7 }, {}, true],
-    ['not from the old store during a readmission', { learner: 7, readmit: 8 }, { store: 7 }, false],
-    ['not from an older version during a readmission', { readmit: 8 }, {}, false],
+    ['counts from any store if the member entry names no store', {}, { store: 7 }, true],
+    ['does not count from a learner', {}, { learner: 7 }, false],
+    ['counts from the store that the member entry names', { learner: 7 }, { store: 7 }, true],
+    ['does not count from any other store', { learner: 7 }, { store: ORIGINAL_STORE }, false],
+    ['counts from an older version, which names no store', { learner: 7 }, {}, true],
+    [
+      'does not count from the old store during a readmission',
+      { learner: 7, readmit: 8 },
+      { store: 7 },
+      false,
+    ],
+    ['does not count from an older version during a readmission', { readmit: 8 }, {}, false],
   ])('%s', (_name, entry, reply, counts) => {
     expect(bindingOfA(voter(A), voter(B, entry)).binding.counts(B, reply)).toBe(counts);
   });
@@ -29,13 +34,13 @@ describe('R4: a reply counts', () => {
 test.each([
   ['is being readmitted', { readmit: 8 }],
   ['is bound to another store', { learner: 8 }],
-])('R5: a voter becomes a learner when its entry %s', (_name, entry) => {
+])('a voter becomes a learner when its member entry %s', (_name, entry) => {
   const { datums, binding } = bindingOfA(voter(A), voter(B));
   datums.appendMembers([voter(A, entry), voter(B)], 1);
   expect(binding.onMembersChanged(undefined)).toBe(ORIGINAL_STORE);
 });
 
-test('a node names its store unless the member list omits it', () => {
+test('a node reports its store id unless the member list omits the node', () => {
   expect(bindingOfA().binding.identity(undefined)).toEqual({ store: ORIGINAL_STORE });
   expect(bindingOfA(voter(A, { learner: 7 })).binding.identity(undefined)).toEqual({ store: 7 });
   expect(bindingOfA(voter(B)).binding.identity(undefined)).toEqual({});

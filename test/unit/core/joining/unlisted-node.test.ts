@@ -12,7 +12,7 @@ const WITH_C = { term: 1, seq: 3 };
 const members = (...ips: string[]): string =>
   encodeMembers(ips.map((ip) => ({ ip, priority: 1, observer: ip === 'c' })));
 
-/** Node c, which has replayed the log up to a member list that omits it. */
+/** Returns node c, which has replayed the log up to a member list that omits it. */
 function unlistedNode(): RaftCore {
   const value = members('a', 'b');
   const base = {

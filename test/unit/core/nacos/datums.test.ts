@@ -6,7 +6,7 @@ import { beat, leaderOf, requests, startNode, thrownBy } from '../../../support/
 const KEY = 'com.alibaba.nacos.naming.domains.meta.public##G@@a';
 const LIST = 'com.alibaba.nacos.naming.iplist.public##G@@a';
 const value = { name: 'G@@a' };
-/** When the leader of these tests is elected, in ms: a peer that starts waits for L first. */
+/** The time at which these tests elect their leader, in milliseconds. It is later than a new node's first election timeout. */
 const ELECTED = 2 * L;
 
 function datumsOf({ core }: CoreNode): NacosDatums {
@@ -41,7 +41,7 @@ test('a follower fetches a key that first appears in a later heartbeat', () => {
 });
 
 describe('publish', () => {
-  test('stores the value and saves the term plus 100 before replicating', () => {
+  test('stores the value, raises the term by 100, and saves both before replicating', () => {
     const node = leader();
     expect(datumsOf(node).publish(KEY, value, ELECTED)).toEqual({ write: 106 });
     const outputs = node.core.takeOutputs();
@@ -96,7 +96,7 @@ describe('publish', () => {
     expect(datumsOf(node).get(KEY)?.timestamp).toBe(1);
   });
 
-  test('still takes 5 s when every peer rejects it, and reports their reason', () => {
+  test('still takes 5 s when every peer rejects it, and reports the reason for the rejection', () => {
     const node = leader();
     datumsOf(node).publish(KEY, value, ELECTED);
     const [commit] = requests(node) as [RaftRequest];
@@ -118,7 +118,7 @@ describe('publish', () => {
     expect(types(node.core.takeOutputs())).toEqual(['nacosDatum', 'save', 'nacosWritten']);
   });
 
-  test('returns the leader on a follower, or fails with NO_LEADER', () => {
+  test('on a follower returns the leader to forward to, or fails with NO_LEADER', () => {
     const node = startNode({ rules: 'nacos', random: () => 0.5 });
     expect(thrownBy(() => datumsOf(node).publish(KEY, value, 1)).code).toBe('NO_LEADER');
     expect(thrownBy(() => datumsOf(node).remove(KEY, 1)).code).toBe('NO_LEADER');
@@ -136,7 +136,7 @@ describe('publish', () => {
     ['an oversized key', KEY.padEnd(4_000, 'a'), value, KEY],
     ['no value', KEY, null, 'value: '],
     ['a string as the value', KEY, 'text', 'value: '],
-    ['a field @type, however deep', KEY, { ...value, metadata: { a: [{ '@type': 'x' }] } }, '@type'],
+    ['a deeply nested @type field', KEY, { ...value, metadata: { a: [{ '@type': 'x' }] } }, '@type'],
     ['a $ref field', KEY, { ...value, metadata: { a: 'b', $ref: '$' } }, '$ref'],
     ['a string as a cluster', KEY, { ...value, clusterMap: { c: 'text' } }, 'value.clusterMap.c: '],
     ['null as a cluster', KEY, { ...value, clusterMap: { c: null } }, 'value.clusterMap.c: '],
@@ -159,12 +159,17 @@ describe('publish', () => {
     ['a list of instances as a service', KEY, { instanceList: [] }, 'value.name: '],
     ['a service without a name', KEY, { name: '' }, 'value.name: '],
     ['a service as a list of instances', LIST, value, 'got nothing'],
-    ['metadata that are a list', KEY, { ...value, metadata: ['a'.repeat(500)] }, 'value.metadata: '],
+    ['an array as metadata', KEY, { ...value, metadata: ['a'.repeat(500)] }, 'value.metadata: '],
     ['a word as a number', KEY, { ...value, protectThreshold: 'much' }, 'got "much"'],
-    ['a number that is empty', KEY, { ...value, protectThreshold: '' }, 'value.protectThreshold: '],
-    ['a number that is a list', KEY, { ...value, protectThreshold: [] }, 'value.protectThreshold: '],
-    ['neither true nor false', KEY, { ...value, enabled: 'untrue' }, 'value.enabled: '],
-    ['more than true or false', KEY, { ...value, enabled: 'falsely' }, 'value.enabled: '],
+    ['an empty string as a number', KEY, { ...value, protectThreshold: '' }, 'value.protectThreshold: '],
+    ['an array as a number', KEY, { ...value, protectThreshold: [] }, 'value.protectThreshold: '],
+    ['a word that ends in "true" as a boolean', KEY, { ...value, enabled: 'untrue' }, 'value.enabled: '],
+    [
+      'a word that starts with "false" as a boolean',
+      KEY,
+      { ...value, enabled: 'falsely' },
+      'value.enabled: ',
+    ],
     ['a string as an instance', LIST, { instanceList: ['1.2.3.4:80'] }, 'value.instanceList[0]: '],
     ['an instance without an address', LIST, { instanceList: [{ ip: '' }] }, 'value.instanceList[0].ip: '],
     [
@@ -211,7 +216,7 @@ describe('publish', () => {
     expect(datumsOf(node).get(key)?.value).toEqual(given);
   });
 
-  test('reports the earliest timeout, and does not delay a removal', () => {
+  test('reports the earliest timeout among pending writes, which do not delay a removal', () => {
     const node = leader();
     const datums = datumsOf(node);
     datums.publish(KEY, value, ELECTED);
@@ -272,7 +277,7 @@ describe('a follower', () => {
       return [node.self.term, node.core.peers.leader?.term];
     };
     expect(terms(104)).toEqual([104, 104]);
-    // A partial step does not update the leader's recorded term.
+    // The follower updates the leader's recorded term only when a full step of 100 would overshoot that term.
     expect(terms(204)).toEqual([204, 104]);
     expect(terms(999)).toEqual([304, 104]);
     expect(types(node.core.takeOutputs())).toEqual(Array(3).fill(['nacosDatum', 'save']).flat());
@@ -392,7 +397,7 @@ describe('a follower', () => {
       expect(thrownBy(() => datumsOf(node).receivedCommit(given, 2)).term).toBe(5);
   });
 
-  test('never lowers its term for a late reply (D4)', () => {
+  test('never lowers its term for a late reply', () => {
     const node = follower();
     node.core.receivedVote({ peer: { ...peer(C, { term: 50 }), state: 'CANDIDATE' } }, 2);
     datumsOf(node).receivedDatums(5, { datums: [{ key: KEY, value, timestamp: 1 }] }, 3);
@@ -413,7 +418,7 @@ describe('a node with missing datums', () => {
   const NAMED = [{ key: 'meta.public##G@@a', timestamp: 2 }];
   const DATUM = { key: KEY, value, timestamp: 2 };
   const TERM = 105;
-  /** A node that saw a datum listed in an accepted or rejected heartbeat, and its election deadline. */
+  /** Returns a node that lacks a datum listed in a heartbeat, which it accepted or rejected, together with its election deadline. */
   const behind = (by: 'beat' | 'refused beat', members = [A, B, C]): [CoreNode, number] => {
     const node = startNode({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: TERM }, members);
     const hear = () => node.core.receivedBeat({ ...beat(B, by === 'beat' ? TERM : 5), datums: NAMED }, 1);
@@ -468,19 +473,19 @@ describe('a node with missing datums', () => {
 
   test.each<[string, boolean, (node: CoreNode, at: number) => unknown]>([
     [
-      'an older one comes',
+      'it receives only an older version',
       false,
       (node, at) =>
         datumsOf(node).receivedSought(C, { keys: [] }, { datums: [{ ...DATUM, timestamp: 1 }] }, at),
     ],
     [
-      'its leader removes it',
+      'its leader removes the datum',
       true,
       (node, at) => datumsOf(node).receivedDelete({ key: KEY, source: leaderOf(B, TERM) }, at),
     ],
-    ['its leader names it no longer', true, (node, at) => node.core.receivedBeat(beat(B, TERM), at)],
-    ['all others have left', true, (node) => node.core.peers.changePeers([A])],
-  ])('if %s, may campaign: %s', (_, may, happens) => {
+    ['its leader no longer lists the datum', true, (node, at) => node.core.receivedBeat(beat(B, TERM), at)],
+    ['all other members have left', true, (node) => node.core.peers.changePeers([A])],
+  ])('campaigns only once nothing is missing: %s (campaigns: %s)', (_, may, happens) => {
     const [node] = behind('beat');
     happens(node, 2);
     expect(campaigns(node)).toBe(may);
@@ -508,7 +513,7 @@ describe('a node with missing datums', () => {
         ),
     ],
     [
-      'names new data as a FOLLOWER',
+      'lists new data as a FOLLOWER',
       true,
       (node) =>
         node.core.receivedBeat(
@@ -516,7 +521,7 @@ describe('a node with missing datums', () => {
           1,
         ),
     ],
-  ])('when a peer %s, may campaign: %s', (_, may, happens) => {
+  ])('may campaign after a peer %s: %s', (_, may, happens) => {
     const node = startNode(
       { rules: 'nacos', random: () => 0.5, nacosDatums: [DATUM] },
       { ...IN_USE, term: TERM },
@@ -527,7 +532,7 @@ describe('a node with missing datums', () => {
     expect(campaigns(node)).toBe(may);
   });
 
-  test('warns once after three more heartbeats', () => {
+  test('warns once if a datum is still missing after three more heartbeats', () => {
     const node = startNode({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: TERM });
     const warned = (at: number): readonly Output[] => {
       node.core.receivedBeat({ ...beat(B, TERM), datums: NAMED }, at);
@@ -618,18 +623,21 @@ describe('rolling back a failed publish', () => {
     expect(requests(node)).toMatchObject([{ type: 'nacosCommit', datum: { value, timestamp: 3 } }]);
   });
 
-  test.each(['before', 'after'])("fetches the successor's write if it happens %s stepping down", (when) => {
-    const { node, datums, rollBack } = publishTwice();
-    if (when === 'after') node.core.receivedBeat(heartbeat, ELECTED);
-    rollBack();
-    node.core.takeOutputs();
-    node.core.receivedBeat(heartbeat, ELECTED);
-    expect(requests(node)).toContainEqual(expect.objectContaining({ type: 'nacosGet', keys: [KEY] }));
-    datums.receivedDatums(1_000, { datums: [successors] }, ELECTED);
-    expect(datums.get(KEY)).toEqual(successors);
-    node.core.receivedBeat(heartbeat, ELECTED);
-    expect(types(node.core.takeOutputs())).not.toContain('nacosGet');
-  });
+  test.each(['before', 'after'])(
+    "lets the node fetch its successor's write when the rollback happens %s it steps down",
+    (when) => {
+      const { node, datums, rollBack } = publishTwice();
+      if (when === 'after') node.core.receivedBeat(heartbeat, ELECTED);
+      rollBack();
+      node.core.takeOutputs();
+      node.core.receivedBeat(heartbeat, ELECTED);
+      expect(requests(node)).toContainEqual(expect.objectContaining({ type: 'nacosGet', keys: [KEY] }));
+      datums.receivedDatums(1_000, { datums: [successors] }, ELECTED);
+      expect(datums.get(KEY)).toEqual(successors);
+      node.core.receivedBeat(heartbeat, ELECTED);
+      expect(types(node.core.takeOutputs())).not.toContain('nacosGet');
+    },
+  );
 
   test('keeps a value that the successor has sent in the meantime', () => {
     const { node, datums, rollBack } = publishTwice();

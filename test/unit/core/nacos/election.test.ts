@@ -8,7 +8,7 @@ const KEY = 'com.alibaba.nacos.naming.domains.meta.public##G@@a';
 describe('the Nacos rules', () => {
   const nacos = { rules: 'nacos', random: () => 0.5 } as const;
 
-  /** The leader of term 6, elected at 2 L. */
+  /** Returns the leader of term 6, elected after two election timeouts. */
   function leading(): CoreNode {
     const node = startNode(nacos);
     node.core.tick(2 * L);
@@ -33,13 +33,13 @@ describe('the Nacos rules', () => {
     expect(node.core.leaseLeftMs(100 * L)).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test('a heartbeat resets the election timer to L + random [0, R)', () => {
+  test('a heartbeat resets the election timer to the election timeout plus jitter', () => {
     const node = startNode(nacos);
     node.core.receivedBeat(beat(B, 5), 10);
     expect(node.core.nextDeadline()).toBe(10 + L + 0.5 * TIMING.randomMs);
   });
 
-  test('the first election waits L; the heartbeat timer starts at random and only resets on a follower', () => {
+  test('a new node waits one election timeout to campaign, and its heartbeat timer starts at random and sends nothing', () => {
     const node = startNode(nacos);
     const leaderDueMs = L + 0.5 * TIMING.randomMs;
     expect(node.core.getPeer(0)).toMatchObject({ leaderDueMs, heartbeatDueMs: 0.5 * H });
@@ -90,7 +90,7 @@ describe('the Nacos rules', () => {
     expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 6, voteFor: C });
   });
 
-  test('a same-term vote request is denied and wastes an unused vote', () => {
+  test('a same-term vote request is denied and a voter that had not voted then votes for itself', () => {
     const node = startNode(nacos);
     expect(node.core.receivedVote({ peer: candidate(B, 5) }, 1)).toMatchObject({
       granted: false,
@@ -111,13 +111,13 @@ describe('the Nacos rules', () => {
     expect(node.core.peers.get(B)?.term).toBe(9);
   });
 
-  test('only a new id counts as a leader change', () => {
+  test('a new term alone does not count as a leader change', () => {
     const node = startNode(nacos);
     for (const term of [5, 105, 205]) node.core.receivedBeat(beat(B, term), term);
     expect(node.events).toEqual(['makeLeader b:1 5']);
   });
 
-  test('still saves votes (D4) and rejects unknown peers (D6)', () => {
+  test('a node still saves its votes and rejects unknown peers', () => {
     const node = startNode(nacos);
     node.core.receivedVote({ peer: candidate(B, 6) }, 1);
     expect(node.core.takeOutputs()).toEqual([
@@ -138,7 +138,7 @@ describe('the Nacos rules', () => {
     expect(words(B, 5, 'LEADER', [B, C])).toBe('unable to find local peer: a:1, all peers: [b:1,c:1]');
   });
 
-  test('there is no transfer of leadership', () => {
+  test('leadership transfer is not supported', () => {
     const node = leading();
     expect(thrownBy(() => node.core.resign(2 * L)).code).toBe('UNSUPPORTED');
     expect(node.core.isLeader(2 * L)).toBe(true);

@@ -29,7 +29,7 @@ describe('a Nacos key', () => {
     expect(briefKey(key)).toBe(brief);
   });
 
-  test('is expanded from a heartbeat unless its prefix is unknown', () => {
+  test('in a heartbeat is expanded to its full form unless its prefix is unknown', () => {
     expect(['meta.a', 'iplist.a'].map(fullKey)).toEqual([`${META}a`, `${LIST}a`]);
     expect([fullKey('other.a'), fullKey('')]).toEqual([null, null]);
   });
@@ -53,7 +53,7 @@ describe('a Nacos key', () => {
 describe('the keys in one fetch', () => {
   const keys = (count: number, name: string) => Array.from({ length: count }, (_, at) => META + name + at);
 
-  test('are 50 at most', () => {
+  test('are limited to 50', () => {
     expect(batchesOf(keys(101, 'a')).map(({ length }) => length)).toEqual([50, 50, 1]);
     expect(batchesOf(keys(101, 'a'), false).map(({ length }) => length)).toEqual([50, 50]);
     expect(batchesOf([])).toEqual([]);

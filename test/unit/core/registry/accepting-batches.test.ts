@@ -11,7 +11,7 @@ import {
   rev,
 } from '../../../support/core/registry.js';
 
-/** A follower whose base is at 1/2 and whose tail is 1/3 1/4. */
+/** Returns a follower that has committed up to revision 1/2, and holds the uncommitted batches 1/3 and 1/4. */
 function follower(): RegistryFixture {
   const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4') });
   fixture.beat(1, '1/4', '', { committed: '1/2' });
@@ -19,7 +19,7 @@ function follower(): RegistryFixture {
   return fixture;
 }
 
-describe('acceptance 1: the term', () => {
+describe('the term of incoming batches', () => {
   test('batches of a lower term are rejected and change nothing', () => {
     const fixture = new RegistryFixture({ stored: disk(3, '1/1') });
     expect(thrownBy(() => fixture.beat(2, '1/1', '2/2')).code).toBe('OUT_OF_DATE');
@@ -35,14 +35,14 @@ describe('acceptance 1: the term', () => {
     expect([fixture.node.self.state, fixture.node.self.term]).toEqual(['FOLLOWER', 9]);
   });
 
-  test('the adopted term is durable before the answer leaves', () => {
+  test('the adopted term is durable before the reply is sent', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.beat(5, '0/0', '5/1');
     expect([fixture.node.disk?.term, fixture.savedTail]).toEqual([5, '5/1']);
   });
 });
 
-describe('acceptance 2: prev precedes the snapshot', () => {
+describe('a follower whose snapshot is newer than the prev revision of a message', () => {
   test('skips batches that the snapshot covers and appends the rest', () => {
     const fixture = follower();
     expect(formatReply(fixture.beat(1, '0/0', '1/1 1/2 1/3 1/4 1/5'))).toBe('ok 1/5, base 1/2, last 1/5');
@@ -63,12 +63,12 @@ describe('acceptance 2: prev precedes the snapshot', () => {
   });
 });
 
-describe('acceptance 3: prev', () => {
+describe('a follower that checks the prev revision of a message', () => {
   test.each([
     { what: 'beyond the end of the log', prev: '1/5', batches: '1/6' },
-    { what: 'of another term at that seq', prev: '2/4', batches: '2/5' },
-    { what: 'of a lower term at that seq', prev: '0/4', batches: '2/5' },
-    { what: 'of another term at the seq of the base', prev: '2/2', batches: '2/3' },
+    { what: 'with a higher term than the log has at that position', prev: '2/4', batches: '2/5' },
+    { what: 'with a lower term than the log has at that position', prev: '0/4', batches: '2/5' },
+    { what: 'with another term at the snapshot position', prev: '2/2', batches: '2/3' },
   ])('rejects a prev $what without side effects', ({ prev, batches }) => {
     const fixture = follower();
     expect(formatReply(fixture.beat(2, prev, batches, { committed: '2/5' }))).toBe('no, base 1/2, last 1/4');
@@ -80,8 +80,8 @@ describe('acceptance 3: prev', () => {
   });
 });
 
-describe('acceptance 4: the batches', () => {
-  test('keeps matching batches and those that follow', () => {
+describe('appending batches on a follower', () => {
+  test('keeps batches that match the message, and the local batches after them', () => {
     const fixture = follower();
     expect(formatReply(fixture.beat(1, '1/2', '1/3'))).toBe('ok 1/3, base 1/2, last 1/4');
     expect([fixture.tail, fixture.savedTail]).toEqual(['1/3 1/4', '1/3 1/4']);
@@ -123,17 +123,17 @@ describe('acceptance 4: the batches', () => {
   });
 });
 
-describe('acceptance 5: match', () => {
-  test('is the last batch of the message, not the end of the tail', () => {
+describe('the match revision in a reply', () => {
+  test('is the last batch of the message, not the end of the log', () => {
     expect(formatReply(follower().beat(1, '1/2', '1/3'))).toContain('ok 1/3');
   });
 
-  test('is prev when there are no batches', () => {
+  test('is the prev revision when the message has no batches', () => {
     expect(formatReply(follower().beat(1, '1/3'))).toContain('ok 1/3');
   });
 });
 
-describe('acceptance 6: save, apply, reply', () => {
+describe('a follower that receives batches', () => {
   test('saves the term, truncation and new batches together', () => {
     const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2') });
     fixture.beat(2, '1/1', '');
@@ -187,7 +187,7 @@ describe('acceptance 6: save, apply, reply', () => {
     expect(seen.map(({ type }) => type)).toEqual(['fold']);
   });
 
-  test('applies nothing beyond match', () => {
+  test('applies nothing beyond the last revision known to match the leader', () => {
     const fixture = follower();
     fixture.beat(1, '1/2', '1/3', { committed: '1/9' });
     expect(fixture.base).toBe('1/3');
@@ -205,7 +205,7 @@ describe('acceptance 6: save, apply, reply', () => {
     expect(fixture.base).toBe('1/2');
   });
 
-  test('a delayed message does not roll back the commit point', () => {
+  test('does not roll back its commit point for a delayed message', () => {
     const fixture = follower();
     fixture.beat(1, '1/4', '', { committed: '1/4' });
     expect(formatReply(fixture.beat(1, '1/4', '', { committed: '1/2' }))).toBe('ok 1/4, base 1/4, last 1/4');

@@ -22,7 +22,7 @@ import {
 
 const KEEP_LITTLE = { ...LIMITS, maxHistorySize: 1_000 };
 
-/** Returns a follower whose base is at 1/2 with `old` and `gone`, and whose tail is 1/3. */
+/** Returns a follower that has committed the keys `old` and `gone` up to revision 1/2, and holds the uncommitted batch 1/3. */
 function follower(registry = LIMITS): RegistryFixture {
   const tail = [
     batch('1/1', put('old', 'a', 1)),
@@ -36,7 +36,7 @@ function follower(registry = LIMITS): RegistryFixture {
   return fixture;
 }
 
-/** The leader reports that it is far ahead. */
+/** Delivers a heartbeat that tells the follower to catch up to the revision `catchUp`. */
 function behind(fixture: RegistryFixture, catchUp = '2/9', term = 2): void {
   fixture.beat(term, '0/0', '', { catchUp });
 }
@@ -68,7 +68,7 @@ function asks(fixture: RegistryFixture): readonly unknown[] {
     .map((request) => (request.type === 'datums' ? request.keys.map(({ key }) => key) : request));
 }
 
-describe('catching up 1: starting', () => {
+describe('starting a catch-up', () => {
   test("a follower behind the leader's history requests the key list", () => {
     const fixture = follower();
     behind(fixture);
@@ -131,7 +131,7 @@ describe('catching up 1: starting', () => {
   });
 });
 
-describe('catching up 2: the pinned snapshot', () => {
+describe('the snapshot that a leader pins for a catch-up', () => {
   /** Returns a leader with `count` keys, all committed. */
   function leader(count: number, registry = LIMITS): RegistryFixture {
     const fixture = new RegistryFixture({ registry });
@@ -196,7 +196,7 @@ describe('catching up 2: the pinned snapshot', () => {
     expect(fixture.node.core.listDatums(at, listed, fixture.cluster.now).datums).toHaveLength(1);
   });
 
-  test.each(['2/1', '1/2', '2/3'])('another revision, %s, is GONE', (at) => {
+  test.each(['2/1', '1/2', '2/3'])('rejects a request for another revision (%s) with GONE', (at) => {
     const fixture = leader(1);
     expect(show(keys(fixture).at)).toBe('2/2');
     expect(thrownBy(() => keys(fixture, at)).code).toBe('GONE');
@@ -242,7 +242,7 @@ describe('catching up 2: the pinned snapshot', () => {
   });
 });
 
-describe('catching up 3: staging', () => {
+describe('a follower that downloads a snapshot', () => {
   test('requests only missing values', () => {
     const fixture = follower();
     behind(fixture);
@@ -250,7 +250,7 @@ describe('catching up 3: staging', () => {
     expect(asks(fixture).slice(1)).toEqual([['new']]);
   });
 
-  test('requests 50 values, doubles after a full reply, and shrinks to fit a partial one', () => {
+  test('requests 50 values, doubles the count after a complete reply, and reduces it after a partial reply', () => {
     const fixture = follower();
     behind(fixture);
     const keys = Array.from({ length: 5_000 }, (_, at) => ({ key: `k${at}`, revision: rev('2/7') }));
@@ -379,7 +379,7 @@ describe('catching up 3: staging', () => {
   test.each([
     { what: 'GONE', starts: 1 },
     { what: 'TIMEOUT', starts: 0 },
-  ] as const)('restarts or retries after $what', ({ what, starts }) => {
+  ] as const)('restarts after GONE and retries after other errors: $what', ({ what, starts }) => {
     const fixture = follower();
     behind(fixture);
     list(fixture);
@@ -398,7 +398,7 @@ describe('catching up 3: staging', () => {
     expect(fixture.requests('datums')).toHaveLength(1 - starts);
   });
 
-  test('reuses fetched values after restarting', () => {
+  test('reuses fetched values when the download starts over', () => {
     const fixture = follower();
     behind(fixture);
     list(fixture, { keys: [OLD, NEW, { key: 'more', revision: rev('2/7') }], total: 3 });
@@ -441,7 +441,7 @@ describe('catching up 3: staging', () => {
     expect(fixture.base).toBe('1/2');
   });
 
-  test('a late failure from the former leader does not affect the new catch-up', () => {
+  test('ignores a late failure from the former leader', () => {
     const fixture = follower();
     behind(fixture);
     const [question] = fixture.requests('keys');
@@ -466,7 +466,7 @@ describe('catching up 3: staging', () => {
   });
 });
 
-describe('catching up 4: installing the snapshot', () => {
+describe('installing a downloaded snapshot', () => {
   test('replaces the snapshot and log in one save, then notifies listeners', () => {
     const fixture = follower();
     behind(fixture);
@@ -514,7 +514,7 @@ describe('catching up 4: installing the snapshot', () => {
     }
   });
 
-  test('adopts stampFloor', () => {
+  test('adopts the stampFloor of the snapshot', () => {
     const fixture = follower();
     behind(fixture);
     list(fixture);
@@ -546,7 +546,7 @@ describe('catching up 4: installing the snapshot', () => {
     expect(contents(fixture.node)).toEqual({ old: 'a@1', gone: 'b@1', x: 'c@1', new: 'n@7' });
   });
 
-  test('a discarded log does not affect later writes', () => {
+  test('forgets the uncommitted writes in the discarded log', () => {
     const fixture = follower();
     behind(fixture);
     list(fixture, { keys: [], total: 0 });
@@ -597,7 +597,7 @@ describe('a cluster', () => {
     expect(tailOf(cluster.node(last))).toBe('');
   });
 
-  test('listeners receive the final values after a catch-up', () => {
+  test('delivers the final values to listeners after a catch-up', () => {
     const cluster = new CoreCluster([A, B, C], { registry: SMALL });
     const first = cluster.elect();
     const last = cluster.ips.find((ip) => ip !== first) as string;

@@ -20,7 +20,7 @@ export function randomFrom(seed: number): () => number {
   };
 }
 
-/** A call of a client. It becomes a `RegistryOperation` when it is done. */
+/** A client call. Once complete, it serves as a `RegistryOperation` for the linearizability check. */
 interface Operation {
   readonly type: RegistryOperation['type'];
   readonly key: string;
@@ -32,12 +32,12 @@ interface Operation {
   output?: unknown;
 }
 
-/** Injects every fault that section 4 tolerates, and checks the invariants after each event. */
+/** Injects every kind of fault that the registry tolerates, and checks the invariants after each event. */
 export class Chaos {
   readonly cluster: CoreCluster;
   readonly operations: Operation[] = [];
   readonly #random: () => number;
-  /** The first snapshot seen at each revision. The next map records the first term seen at each seq. */
+  /** The first snapshot seen at each revision. `#terms` likewise holds the first term seen at each sequence number. */
   readonly #bases = new Map<string, string>();
   readonly #terms = new Map<number, number>();
   readonly #checkedSeq = new WeakMap<CoreNode, number>();
@@ -69,7 +69,7 @@ export class Chaos {
     this.cluster.run(8 * L);
   }
 
-  /** The distinct data sets across all nodes; exactly one after convergence. */
+  /** The distinct snapshots that the nodes hold. There is exactly one after the cluster has converged. */
   get ends(): ReadonlySet<string> {
     return new Set([...this.cluster.nodes.values()].map((node) => textOf(baseOf(node))));
   }

@@ -15,7 +15,7 @@ import {
 
 const FIVE = [A, B, C, D, E];
 
-describe('commit', () => {
+describe('committing a batch', () => {
   test('needs a quorum, including the leader', () => {
     const fixture = new RegistryFixture({ members: FIVE });
     fixture.lead();
@@ -33,7 +33,7 @@ describe('commit', () => {
     expect(fixture.base).toBe('0/0');
   });
 
-  test('an observer does not count', () => {
+  test('does not count observers', () => {
     const cluster = new CoreCluster([A, B, C, { ip: D, observer: true }, { ip: E, observer: true }], {
       registry: LIMITS,
     });
@@ -53,14 +53,14 @@ describe('commit', () => {
     expect(fixture.base).toBe('0/0');
   });
 
-  test('committing a batch from the current term commits all earlier ones', () => {
+  test('from the current term also commits all earlier ones', () => {
     const fixture = new RegistryFixture({ stored: disk(1, [batch('1/1', put('k', 'v', 1))]) });
     fixture.lead();
     fixture.ack(B, '2/2');
     expect([fixture.base, contents(fixture.node)]).toEqual(['2/2', { k: 'v@1' }]);
   });
 
-  test('only a new commit brings the next heartbeat forward, to a tenth of the interval', () => {
+  test('brings the next heartbeat forward to a tenth of the interval, but later acknowledgements do not', () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     const due = fixture.node.core.nextDeadline();
@@ -74,7 +74,7 @@ describe('commit', () => {
     expect(steady).toBeGreaterThan(due);
   });
 
-  test('the leader counts itself only for what it has saved', () => {
+  test('counts the leader only once it has saved the batch', () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     fixture.ack(B, '2/1');
@@ -87,7 +87,7 @@ describe('commit', () => {
     expect([fixture.base, fixture.outcome(id)]).toEqual(['2/2', 'ok 1']);
   });
 
-  test("a quorum of followers commits without waiting for the leader's disk", () => {
+  test("does not wait for the leader's disk if a quorum of followers has it", () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     fixture.node.diskStalls = true;
@@ -97,7 +97,7 @@ describe('commit', () => {
     expect(fixture.base).toBe('2/2');
   });
 
-  test('saves from before a truncation do not count for new batches', () => {
+  test('does not count a save that the leader made before its log was truncated', () => {
     const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4 1/5 1/6 1/7 1/8 1/9') });
     fixture.beat(2, '0/0', '', { catchUp: '2/4' });
     fixture.input(() =>
@@ -121,7 +121,7 @@ describe('commit', () => {
     expect(fixture.base).toBe('3/5');
   });
 
-  test('notifies listeners on commit, before replying to callers', () => {
+  test('notifies listeners before replying to callers', () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     const [id] = fixture.write({ key: 'k', value: '"v"' });
@@ -131,7 +131,7 @@ describe('commit', () => {
     expect(fixture.outcome(id)).toBe('ok 1');
   });
 
-  test('a single-node cluster commits what it has saved', () => {
+  test('needs only the local save in a single-node cluster', () => {
     const fixture = new RegistryFixture({ members: [A] });
     fixture.node.diskStalls = true;
     const [id] = fixture.write({ key: 'k', value: '1' });
@@ -166,9 +166,9 @@ describe('a full log', () => {
   });
 });
 
-describe('five peers', () => {
-  test("an older term's uncommitted batch can be replaced even if a quorum holds it", () => {
-    // Figure 8 of the Raft paper: S1 leads term 2, S5 term 3, S1 term 4, and finally S5 wins again.
+describe('a five-node cluster', () => {
+  test('can replace an uncommitted batch from an older term even if a quorum holds it', () => {
+    // This follows Figure 8 of the Raft paper, in which S1 leads term 2, S5 term 3, S1 term 4, and finally S5 wins again.
     const data = (term: number, tail: string) => disk(term, tail);
     const cluster = new CoreCluster(FIVE, { registry: LIMITS }, data(3, '1/1'));
     cluster.drops = () => true;

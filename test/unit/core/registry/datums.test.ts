@@ -51,7 +51,7 @@ describe('takeChanges', () => {
 });
 
 describe('batches', () => {
-  test('up to prev are left as they are', () => {
+  test('at or before the prev revision are left unchanged', () => {
     const datums = holding('1/1 1/2 1/3');
     expect(accept(datums, { prev: rev('1/2'), batches: empties('2/2') })).toEqual(rev('1/2'));
     expect(tailOf(datums)).toBe('1/1 1/2 1/3');
@@ -120,7 +120,7 @@ describe('truncation', () => {
     expect([datums.tailSize, datums.newest('a')?.timestamp]).toEqual([0, 2]);
   });
 
-  test.each([1, 2])('from seq %i fails an assertion when seq 2 is committed', (seq) => {
+  test.each([1, 2])('fails an assertion if it starts at seq %i while seq 2 is committed', (seq) => {
     const datums = holding('1/1 1/2 1/3');
     datums.fold(2);
     expect(thrownBy(() => datums.cut(seq)).code).toBe('INTERNAL');
@@ -152,11 +152,11 @@ describe('applying batches', () => {
     expect(datums.fold(1)).toEqual([]);
   });
 
-  test('asserts that they are in the log', () => {
+  test('asserts that the batches are in the log', () => {
     expect(thrownBy(() => holding('1/1').fold(2)).code).toBe('INTERNAL');
   });
 
-  test('empties the tail once all are applied', () => {
+  test('leaves no uncommitted data once all batches are applied', () => {
     const datums = holding([batch('1/1', put('a', 1, 1)), batch('1/2', put('a', 2, 2))]);
     datums.fold(1);
     expect([datums.newest('a')?.timestamp, datums.get('a')?.timestamp]).toEqual([2, 1]);
@@ -166,12 +166,15 @@ describe('applying batches', () => {
 });
 
 describe('installing a snapshot', () => {
-  test.each(['1/2', '1/1'])('rejects %s, which is not newer', (revision) => {
-    const datums = holding('1/1 1/2');
-    datums.fold(2);
-    const base = { revision: rev(revision), stampFloor: 0, datums: new Map() };
-    expect(thrownBy(() => datums.replace(base)).code).toBe('INTERNAL');
-  });
+  test.each(['1/2', '1/1'])(
+    'rejects a snapshot at %s, which is not newer than the current one',
+    (revision) => {
+      const datums = holding('1/1 1/2');
+      datums.fold(2);
+      const base = { revision: rev(revision), stampFloor: 0, datums: new Map() };
+      expect(thrownBy(() => datums.replace(base)).code).toBe('INTERNAL');
+    },
+  );
 
   test('resets the history', () => {
     const datums = holding('1/1 1/2', 3 * sizeOf(batch('1/1')));
@@ -184,11 +187,11 @@ describe('installing a snapshot', () => {
   });
 });
 
-describe('history', () => {
+describe('the history of committed batches', () => {
   const SIZE = sizeOf(batch('1/1'));
   const TEN = '1/1 1/2 1/3 1/4 1/5 1/6 1/7 1/8 1/9 1/10';
 
-  /** Ten batches, applied up to `folded`, with a history limit of four. */
+  /** Returns a log of ten batches that is applied up to `folded`, and whose history is limited to four batches. */
   function history(folded: number): Datums {
     const datums = holding(TEN, 4 * SIZE);
     datums.fold(folded);
@@ -239,7 +242,7 @@ describe('history', () => {
     expect(datums.since).toEqual(rev('1/8'));
   });
 
-  test('trimming never removes uncommitted batches', () => {
+  test('is trimmed without removing uncommitted batches', () => {
     const datums = holding([batch('1/1', put('k', 'x'.repeat(50), 1)), ...empties('1/2 1/3')], 1);
     datums.fold(1);
     datums.trim(9);

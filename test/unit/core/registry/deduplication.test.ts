@@ -6,7 +6,7 @@ import { formatResult } from '../../../support/core/registry.js';
 /** The capacity of the outcome cache. */
 const MANY = 10_000;
 
-/** The deduplicator of a leader in term 5, and its results as `id outcome`. */
+/** Returns the deduplicator of a leader in term 5, and a list that collects its results as `id outcome`. */
 function leader() {
   const answers: string[] = [];
   const forwards = new Forwards(({ id, result }) => answers.push(`${id} ${formatResult(result)}`));
@@ -29,13 +29,13 @@ function serve(forwards: Forwards, from: number, to: number, process = 1): void 
   }
 }
 
-test('passes through the result of a local write', () => {
+test('the deduplicator passes through the result of a local write', () => {
   const { forwards, answers } = leader();
   forwards.answered(done(3));
   expect(answers).toEqual(['3 ok 3']);
 });
 
-test('replies once to each duplicate, including those that arrive before the outcome', () => {
+test('the deduplicator replies once to each duplicate, including those that arrive before the outcome', () => {
   const { forwards, answers } = leader();
   forwards.note(1, forward(7));
   expect(forwards.isRepeated(2, forward(7))).toBe(true);
@@ -84,7 +84,7 @@ test('a result from an earlier leadership does not complete a current write', ()
   expect(answers).toEqual(['1 ok 1']);
 });
 
-test('caches the latest 10,000 outcomes and reports older ones as unknown', () => {
+test('the deduplicator caches the latest 10,000 outcomes and reports older ones as unknown', () => {
   const { forwards, answers } = leader();
   serve(forwards, 1, MANY);
   answers.length = 0;
@@ -96,7 +96,7 @@ test('caches the latest 10,000 outcomes and reports older ones as unknown', () =
   expect(answers).toEqual(['-1 OUTCOME_UNKNOWN', '-2 OUTCOME_UNKNOWN', '-3 ok 3']);
 });
 
-test('tracks evictions per process and per leadership', () => {
+test('cache evictions are tracked separately for each sending process and each term', () => {
   const { forwards } = leader();
   serve(forwards, 1, MANY + 2);
   expect(forwards.isRepeated(-1, forward(1, 2))).toBe(false);
@@ -104,7 +104,7 @@ test('tracks evictions per process and per leadership', () => {
   expect(forwards.isRepeated(-1, forward(1, 1, 6))).toBe(false);
 });
 
-test('tracks the highest evicted number regardless of arrival order', () => {
+test('the highest evicted write number is tracked even if writes arrive out of order', () => {
   const { forwards, answers } = leader();
   for (const number of [9, 4]) serve(forwards, number, number);
   serve(forwards, 10, MANY + 9);
@@ -113,7 +113,7 @@ test('tracks the highest evicted number regardless of arrival order', () => {
   expect(answers).toEqual(['-8 OUTCOME_UNKNOWN', '-9 OUTCOME_UNKNOWN']);
 });
 
-test('eviction stops at a pending write', () => {
+test('cache eviction stops at a write that is still pending', () => {
   const { forwards, answers } = leader();
   forwards.note(1, forward(1));
   serve(forwards, 2, MANY + 5);

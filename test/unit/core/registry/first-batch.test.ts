@@ -6,7 +6,7 @@ import { rev } from '../../../support/core/registry.js';
 
 const MEMBERS = [{ ip: A, priority: 1, observer: false }];
 
-/** An elected sole voter whose store has the given `stampFloor` and `members`. */
+/** Returns an elected sole voter whose store has the given `stampFloor` and `members`. */
 function elected(stampFloor: number, members: string | null) {
   const list = { key: MEMBERS_KEY, value: members ?? '', timestamp: 1, revision: rev('0/0') };
   const datums = new Map(members === null ? [] : [[MEMBERS_KEY, list]]);
@@ -46,7 +46,7 @@ test('the first batch is empty if a member list is already stored', () => {
   expect(elected(0, encodeMembers(MEMBERS)).appended).toEqual([{ revision: rev('1/1'), ops: [] }]);
 });
 
-test('a read can specify which heartbeat must be acknowledged', () => {
+test('a read with a send time waits until a quorum acknowledges a later heartbeat', () => {
   const { registry } = elected(0, null).core;
   registry?.read(7, 'k', 100);
   registry?.answerReads(100);

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { validateWrite } from '../../../../src/core/registry/limits.js';
 import { batch, drop, holding, LIMITS, put, rev } from '../../../support/core/registry.js';
 
-/** The size of a key of one character and a value whose JSON text has `length`. */
+/** Returns the size of an entry with a one-character key and a JSON value of `length` characters. */
 const sizeWith = (length: number): number => 64 + 1 + length;
 const text = (length: number): string => 'x'.repeat(length - 2);
 const json = (length: number): string => JSON.stringify(text(length));
@@ -14,7 +14,7 @@ function registry() {
   return datums;
 }
 
-/** The error code, if any, for writing a value of `length` to `key`. */
+/** Returns the error code, if any, for writing a value of `length` to `key`. */
 function codeOf(key: string, length: number | null, maxDataSize: number, tailSize = 0): string | undefined {
   const write = { id: 1, key, value: length === null ? null : json(length) };
   return validateWrite(write, registry(), { ...LIMITS, maxDataSize }, tailSize)?.code;

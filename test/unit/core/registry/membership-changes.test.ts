@@ -16,7 +16,7 @@ const observer = (ip: string): StoredMember => ({ ip, priority: 1, observer: tru
 const CHANGE = 77;
 const ADD_D = { action: 'add', ip: D } as const;
 
-/** A leader of term 2 whose own empty batch, 2/1, is committed. */
+/** Returns a leader of term 2 whose own empty batch, 2/1, is committed. */
 function leader(members: readonly string[] = ABC): RegistryFixture {
   const fixture = new RegistryFixture({ members });
   fixture.lead();
@@ -30,7 +30,7 @@ function change(fixture: RegistryFixture, what: MemberChange, term = fixture.nod
   );
 }
 
-/** Adds d:1 and has that committed, as batch 2/2. */
+/** Returns a leader that has added d:1 and committed the change as batch 2/2. */
 function withD(): RegistryFixture {
   const fixture = leader();
   change(fixture, ADD_D);
@@ -39,14 +39,14 @@ function withD(): RegistryFixture {
   return fixture;
 }
 
-/** The learner `from` acknowledges a fresh heartbeat and the batches up to `match`. */
+/** Delivers a reply in which the learner `from` acknowledges a fresh heartbeat and the batches up to `match`. */
 function learns(fixture: RegistryFixture, from: string, match: string): void {
   const reply = { ...peer(from, { term: 2 }), requestTerm: 2, sentAt: fixture.cluster.now, learner: 5 };
   const data = { ok: true, match: rev(match), base: rev(match), last: rev(match) };
   fixture.input(() => fixture.node.core.receivedBeatReply(from, { ...reply, data }, fixture.cluster.now));
 }
 
-/** Batch `2/1`, containing a member list. */
+/** Builds batch `2/1`, which contains a member list. */
 const listed = (members: readonly StoredMember[]) => ({
   revision: rev('2/1'),
   ops: [{ key: 'raftbeat:members', value: encodeMembers(members), timestamp: 2 }],
@@ -81,7 +81,7 @@ describe('a forwarded membership change', () => {
     expect([forwarded(fixture, 2, { action: 'remove', ip: C }), fixture.tail]).toEqual(['BUSY', '']);
   });
 
-  test('is not definitively rejected by a process that is not the leader of its term', () => {
+  test('gets OUTCOME_UNKNOWN from a process that is not the leader of its term', () => {
     const fixture = leader();
     expect(forwarded(fixture, 1, ADD_D, { process: 7, number: 1, term: 1 })).toBe('OUTCOME_UNKNOWN');
     expect(forwarded(fixture, 2, ADD_D)).toBe('open');
@@ -97,24 +97,24 @@ describe('changeMembers', () => {
   const list = [voter(A), voter(B), observer(C)];
 
   test.each<[string, MemberChange, readonly StoredMember[]]>([
-    ['a new member comes last, as an observer', ADD_D, [...list, observer(D)]],
+    ['appends a new member as an observer', ADD_D, [...list, observer(D)]],
     [
       'a new member keeps its priority and store id',
       { ...ADD_D, priority: 3, learner: 9 },
       [...list, { ip: D, priority: 3, observer: true, learner: 9 }],
     ],
-    ['a promoted observer votes', { action: 'promote', ip: C }, [voter(A), voter(B), voter(C)]],
-    ['a voter is removed', { action: 'remove', ip: A }, [voter(B), observer(C)]],
-    ['an observer is removed', { action: 'remove', ip: C }, [voter(A), voter(B)]],
+    ['makes a promoted observer a voter', { action: 'promote', ip: C }, [voter(A), voter(B), voter(C)]],
+    ['removes a voter', { action: 'remove', ip: A }, [voter(B), observer(C)]],
+    ['removes an observer', { action: 'remove', ip: C }, [voter(A), voter(B)]],
   ])('%s', (_rule, what, expected) => {
     expect(changeMembers(list, what)).toEqual(expected);
   });
 
   test.each<[string, MemberChange]>([
-    ['a member cannot be added', { action: 'add', ip: C }],
-    ['a non-member cannot be promoted', { action: 'promote', ip: D }],
-    ['a non-member cannot be removed', { action: 'remove', ip: D }],
-    ['a voter cannot be promoted', { action: 'promote', ip: B }],
+    ['rejects adding an existing member', { action: 'add', ip: C }],
+    ['rejects promoting a non-member', { action: 'promote', ip: D }],
+    ['rejects removing a non-member', { action: 'remove', ip: D }],
+    ['rejects promoting a voter', { action: 'promote', ip: B }],
   ])('%s', (_rule, what) => {
     expect(thrownBy(() => changeMembers(list, what)).code).toBe('BAD_TARGET');
   });
@@ -132,7 +132,7 @@ describe('changeMembers', () => {
 });
 
 describe('a membership change', () => {
-  test('mayChangeMembers requires a leader, no pending change and a valid target', () => {
+  test('passes mayChangeMembers only on a leader, with a valid target and no other change pending', () => {
     const fixture = leader();
     const may = (what: MemberChange) => fixture.node.core.mayChangeMembers(what);
     expect([may(ADD_D), may({ action: 'add', ip: C })]).toEqual([true, false]);
@@ -152,7 +152,7 @@ describe('a membership change', () => {
     expect(fixture.outcome(CHANGE)).toBe('ok 2');
   });
 
-  test('goes to the followers, and to the new member, at once', () => {
+  test('is sent immediately to the followers and to the new member', () => {
     const fixture = leader();
     fixture.clearSent();
     change(fixture, ADD_D);
@@ -160,7 +160,7 @@ describe('a membership change', () => {
     expect(fixture.sentTo(B).membersRevision).toEqual(rev('2/2'));
   });
 
-  test('is rejected while another is not committed', () => {
+  test('is rejected while another change is uncommitted', () => {
     const fixture = leader();
     change(fixture, ADD_D);
     expect(thrownBy(() => change(fixture, { action: 'remove', ip: C })).code).toBe('BUSY');
@@ -169,7 +169,7 @@ describe('a membership change', () => {
     expect(fixture.node.core.peers.ips).toEqual([A, B, D]);
   });
 
-  test('is rejected before a batch of this leadership is committed', () => {
+  test('is rejected until the leader has committed a batch in its own term', () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     expect(thrownBy(() => change(fixture, ADD_D)).code).toBe('BUSY');
@@ -188,7 +188,7 @@ describe('a membership change', () => {
     expect(fixture.last).toBe('2/1');
   });
 
-  test('is not appended if it would cost the lease its quorum', () => {
+  test('is not appended if the new member list would leave the lease without a quorum', () => {
     const fixture = leader();
     const heard = fixture.cluster.now;
     while (fixture.cluster.now + H < heard + LEASE) {
@@ -228,7 +228,7 @@ describe('a new member', () => {
     expect(fixture.outcome(id)).toBe('ok 1');
   });
 
-  test('can be promoted once caught up, and then counts', () => {
+  test('can be promoted once caught up, and then counts toward the quorum', () => {
     const fixture = withD();
     fixture.ack(D, '2/2');
     change(fixture, { action: 'promote', ip: D });
@@ -243,7 +243,7 @@ describe('a new member', () => {
     expect(thrownBy(() => change(withD(), { action: 'promote', ip: D })).code).toBe('BUSY');
   });
 
-  test('can be promoted 100 batches behind, but not 101', () => {
+  test('can be promoted when it is 100 batches behind, but not when it is 101 behind', () => {
     const fixture = withD();
     fixture.ack(D, '2/2');
     for (let n = 0; n < 101; n++) fixture.write({ key: 'k', value: '1' });
@@ -286,7 +286,7 @@ describe('a voter that reports that it lost its store', () => {
 });
 
 describe('a leader that removes itself', () => {
-  test('does not count itself: neither for the commit nor for its lease', () => {
+  test('does not count itself toward the quorum that commits the removal', () => {
     const fixture = leader();
     change(fixture, { action: 'remove', ip: A });
     fixture.ack(B, '2/2');
@@ -368,7 +368,7 @@ describe('a voter whose removal is uncommitted', () => {
 });
 
 describe('an observer that may have been promoted', () => {
-  /** A node that lists itself as an observer, with an expired promise. */
+  /** Returns a node that lists itself as an observer, and whose promise has expired. */
   function observing(): RegistryFixture {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.beat(2, '0/0', [listed([observer(A), voter(B), voter(C)])], { committed: '2/1' });
@@ -380,17 +380,20 @@ describe('an observer that may have been promoted', () => {
     { known: '2/2', granted: true },
     { known: '2/1', granted: false },
     { known: undefined, granted: false },
-  ])('grants a vote to a candidate with member list $known: $granted', ({ known, granted }) => {
-    const news = known === undefined ? {} : { membersRevision: rev(known) };
-    const vote = { peer: candidate(B, 3), revision: rev('2/2'), ...news };
-    for (const round of [{ preVote: true, round: 1 }, {}]) {
-      const fixture = observing();
-      const reply = fixture.input(() =>
-        fixture.node.core.receivedVote({ ...vote, ...round }, fixture.cluster.now),
-      );
-      expect(reply.granted).toBe(granted);
-    }
-  });
+  ])(
+    'votes only for a candidate with a newer member list (revision $known: $granted)',
+    ({ known, granted }) => {
+      const news = known === undefined ? {} : { membersRevision: rev(known) };
+      const vote = { peer: candidate(B, 3), revision: rev('2/2'), ...news };
+      for (const round of [{ preVote: true, round: 1 }, {}]) {
+        const fixture = observing();
+        const reply = fixture.input(() =>
+          fixture.node.core.receivedVote({ ...vote, ...round }, fixture.cluster.now),
+        );
+        expect(reply.granted).toBe(granted);
+      }
+    },
+  );
 
   test('does not campaign', () => {
     const fixture = observing();
@@ -400,7 +403,7 @@ describe('an observer that may have been promoted', () => {
 });
 
 describe('a candidate known locally as an observer', () => {
-  /** D, which A lists as an observer, requests A's vote with the member list revision `known`. */
+  /** Returns a function that requests A's vote for D, which A lists as an observer. The request carries the member list revision `known`. */
   function asked(known: string | undefined, round: object): () => boolean {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.beat(2, '0/0', [listed([...ABC.map(voter), observer(D)])], { committed: '2/1' });
@@ -423,7 +426,7 @@ describe('a candidate known locally as an observer', () => {
 });
 
 describe('a peer of another cluster', () => {
-  test('cannot capture a follower, even as a leader with a newer list', () => {
+  test('cannot make a follower switch leaders, even if it leads and has a newer member list', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.beat(2, '0/0', [listed(ABC.map(voter))], { committed: '2/1' });
     const { core } = fixture.node;
@@ -446,7 +449,7 @@ describe('a peer of another cluster', () => {
 });
 
 describe('a peer omitted by an uncommitted member list', () => {
-  /** A follower of c:1, which has begun to remove `ip`. */
+  /** Returns a follower whose leader, c:1, has appended the removal of `ip`. */
   function without(ip: string, committed = '0/0'): RegistryFixture {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.beat(2, '0/0', [listed(ABC.filter((other) => other !== ip).map(voter))], { committed, from: C });
@@ -468,19 +471,19 @@ describe('a peer omitted by an uncommitted member list', () => {
     expect(fixture.node.core.peers.ips).toEqual(ABC);
   });
 
-  test.each([[{ preVote: true, round: 1 }], [{}]])('gets votes: %j', (more) => {
+  test.each([[{ preVote: true, round: 1 }], [{}]])('can receive pre-votes and votes: %j', (more) => {
     const fixture = without(B);
     fixture.cluster.run(2 * L);
     expect(ask(fixture, B, more).granted).toBe(true);
   });
 
-  test.each([[{ preVote: true, round: 1 }], [{}]])('grants votes: %j', (more) => {
+  test.each([[{ preVote: true, round: 1 }], [{}]])('can grant pre-votes and votes: %j', (more) => {
     const fixture = without(A);
     fixture.cluster.run(2 * L);
     expect(ask(fixture, B, more).granted).toBe(true);
   });
 
-  test('is still rejected if it is on neither list', () => {
+  test('is still rejected if the committed list omits it too', () => {
     expect(thrownBy(() => without(B).beat(3, '0/0', '3/1', { from: D })).code).toBe('UNKNOWN_PEER');
   });
 
@@ -515,7 +518,7 @@ describe('an unknown peer', () => {
   const news = { membersRevision: rev('2/1') };
   const data = { prev: rev('0/0'), batches: [], committed: rev('0/0') };
 
-  test('is accepted with a newer member list', () => {
+  test('is accepted as the leader if its member list is newer', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.input(() =>
       fixture.node.core.receivedBeat(beat(D, 2, { data: { ...data, ...news } }), fixture.cluster.now),
@@ -523,7 +526,7 @@ describe('an unknown peer', () => {
     expect(fixture.node.leader).toBe(D);
   });
 
-  test('has its state fetched and recorded as a former leader', () => {
+  test('that was the leader has its state fetched and recorded after a leader change', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     const { core } = fixture.node;
     fixture.input(() => core.receivedBeat(beat(D, 2, { data: { ...data, ...news } }), fixture.cluster.now));
@@ -532,7 +535,7 @@ describe('an unknown peer', () => {
     expect(core.peers.get(D)).toMatchObject({ state: 'FOLLOWER', voteFor: B });
   });
 
-  test('receives a vote with a newer member list', () => {
+  test('receives a vote if its member list is newer', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     const vote = { peer: candidate(D, 2), ...news };
     expect(fixture.input(() => fixture.node.core.receivedVote(vote, fixture.cluster.now)).granted).toBe(true);

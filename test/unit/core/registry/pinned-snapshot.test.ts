@@ -13,7 +13,7 @@ describe('a pinned snapshot', () => {
     return { datums, base: new PinnedBase(datums, { pinned: null, pinnedAskedAt: 0 }, maxReplySize, IDLE) };
   }
 
-  test('retains later history until it is released', () => {
+  test('keeps the batches that follow it from being trimmed until it is released', () => {
     const { base } = pinned();
     expect(base.keepSince).toBe(Number.POSITIVE_INFINITY);
     base.keys(undefined, 0, 0);

@@ -34,14 +34,14 @@ function change(cluster: CoreCluster, what: MemberChange): string {
   return outcome;
 }
 
-/** The contents of the store after recovering `ip` from `stored`. */
+/** Returns the contents of the store after recovering `ip` from `stored`. */
 function recovered(ip: string, stored: Stored | null): Stored {
   if (stored === null) throw new Error('the store was empty');
   const { state, base } = recover(ip, stored, NOW, stored.data);
   return base === undefined ? state : { ...state, data: { base, tail: [] } };
 }
 
-/** Returns a cluster after `before`, without the peers `lost` and their stores. */
+/** Starts a cluster and runs `before` on it, then permanently kills the nodes in `lost`. */
 function without(
   members: readonly string[],
   lost: readonly string[],
@@ -181,7 +181,7 @@ test('a recovered node keeps its priority', () => {
   expect(decodeMembers(base?.datums.get(MEMBERS_KEY)?.value ?? '')).toEqual([members[1]]);
 });
 
-test("another survivor adopts the recovered node's data, even if it had more", () => {
+test("another survivor adopts the recovered node's data, even if its own data was newer", () => {
   const cluster = without(ABCDE, [C, D, E], (it) => {
     write(it, 'k', 'old');
     it.run(L);

@@ -12,7 +12,7 @@ describe('replication progress', () => {
     ...fields,
   });
 
-  /** A leader with batches 1/1 to 1/5, of which three are applied. */
+  /** Returns a leader with batches 1/1 to 1/5, of which three are applied. */
   function leader(maxHistorySize = 10_000) {
     const datums = holding('1/1 1/2 1/3 1/4 1/5', maxHistorySize);
     datums.fold(3);
@@ -20,7 +20,7 @@ describe('replication progress', () => {
     return { datums, replication: new Replication(datums, new Map(), LIMITS.maxMessageSize, 100) };
   }
 
-  /** The recipients, `prev` and batches of each message. */
+  /** Formats the recipients, the `prev` revision and the batches of each message that the leader would send. */
   const sent = (
     { replication }: ReturnType<typeof leader>,
     followers: string[],
@@ -46,7 +46,7 @@ describe('replication progress', () => {
     expect(cluster.core(follower).progressOf(leader)).toBeNull();
   });
 
-  test('is forgotten when a leadership begins', () => {
+  test('is reset when the node becomes the leader', () => {
     const { replication } = leader();
     replication.answered('b', answer('1/5'), true);
     replication.begin();
@@ -83,7 +83,7 @@ describe('replication progress', () => {
     expect(sent(sender, ['b'], false, 102)).toEqual(['b 1/3: 4,5']);
   });
 
-  test('a reply without progress leaves batches in flight', () => {
+  test('still treats batches as in flight after a reply that acknowledges nothing new', () => {
     const sender = leader();
     sender.replication.answered('b', answer('1/4'), false);
     expect(sent(sender, ['b'], false, 0)).toEqual(['b 1/4: 5']);
@@ -95,7 +95,7 @@ describe('replication progress', () => {
     expect(sent(sender, ['b'], false, 2)).toEqual(['b 1/5: 6']);
   });
 
-  test('followers at the same position share a message, and those behind the history get only heartbeats', () => {
+  test('lets followers at the same position share a message, and sends only heartbeats to followers behind the history', () => {
     const sender = leader(1);
     sender.replication.answered('b', answer('1/4'), false);
     sender.replication.answered('c', answer('1/4'), false);

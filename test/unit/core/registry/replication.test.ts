@@ -14,7 +14,7 @@ import {
   tailOf,
 } from '../../../support/core/registry.js';
 
-/** A leader in term 2 with batches 1/1 to 1/5 and its own unacknowledged 2/6. */
+/** Returns a leader in term 2 that inherited batches 1/1 to 1/5, and whose own batch 2/6 is unacknowledged. */
 function leader(options: ConstructorParameters<typeof RegistryFixture>[0] = {}): RegistryFixture {
   const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4 1/5'), ...options });
   fixture.lead();
@@ -34,7 +34,7 @@ describe('a new leader', () => {
 });
 
 describe('a heartbeat', () => {
-  test("has no batches, and uses the follower's match as prev", () => {
+  test("to an up-to-date follower has no batches, and uses that follower's match as its prev revision", () => {
     const fixture = leader();
     fixture.ack(B, '2/6');
     fixture.ack(C, '2/6');
@@ -49,8 +49,8 @@ describe('a heartbeat', () => {
   });
 });
 
-describe('handling replies', () => {
-  test('success advances match, and a late reply never lowers it', () => {
+describe('replication on the leader', () => {
+  test("an acknowledgement advances the follower's match, and a late reply never lowers it", () => {
     const fixture = leader();
     fixture.ack(B, '2/6');
     fixture.ack(B, '1/3');
@@ -70,7 +70,7 @@ describe('handling replies', () => {
   });
 
   test.each([{ last: 'an answer' }, { last: 'a local save' }])(
-    '$last commits nothing once the lease is over',
+    '$last commits nothing after the lease has expired',
     ({ last }) => {
       const fixture = leader();
       fixture.ack(C, '2/6');
@@ -85,7 +85,7 @@ describe('handling replies', () => {
     },
   );
 
-  test('a higher term in an answer ends the leadership', () => {
+  test('a higher term in a reply makes the leader step down', () => {
     const fixture = leader();
     fixture.input(() =>
       fixture.node.core.receivedBeatReply(
@@ -122,7 +122,7 @@ describe('handling replies', () => {
     },
   );
 
-  test('a rejection leaves match unchanged', () => {
+  test("a rejection leaves the follower's match unchanged", () => {
     const fixture = leader();
     fixture.ack(B, '1/4');
     fixture.clearSent();
@@ -201,7 +201,7 @@ describe('handling replies', () => {
   });
 });
 
-describe('three peers', () => {
+describe('in a three-node cluster', () => {
   test('a write is visible on every node within one heartbeat', () => {
     const cluster = new CoreCluster([A, B, C], { registry: SMALL });
     const first = cluster.elect();

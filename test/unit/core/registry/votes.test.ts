@@ -17,12 +17,12 @@ describe.each([
   { what: 'a pre-vote', preVote: true },
 ])('$what', ({ preVote }) => {
   test.each([
-    { last: '2/2', granted: true, why: 'is as new' },
+    { last: '2/2', granted: true, why: 'is equally up to date' },
     { last: '2/3', granted: true, why: 'is longer' },
-    { last: '3/1', granted: true, why: 'is of a higher term, though shorter' },
+    { last: '3/1', granted: true, why: 'is shorter but ends in a higher term' },
     { last: '2/1', granted: false, why: 'is shorter' },
-    { last: '1/9', granted: false, why: 'is of a lower term, though longer' },
-  ])("is granted if the candidate's log $why: $granted", ({ last, granted }) => {
+    { last: '1/9', granted: false, why: 'is longer but ends in a lower term' },
+  ])("depends on the candidate's log, which here $why (granted: $granted)", ({ last, granted }) => {
     expect(asked(last, preVote)).toBe(granted);
   });
 

@@ -13,7 +13,7 @@ import {
   tailOf,
 } from '../../../support/core/registry.js';
 
-/** A leader of term 2 whose first batch is committed. */
+/** Returns a leader of term 2 whose first batch is committed. */
 function leader(options: ConstructorParameters<typeof RegistryFixture>[0] = {}): RegistryFixture {
   const fixture = new RegistryFixture(options);
   fixture.lead();
@@ -95,7 +95,7 @@ describe('batches', () => {
     expect(fixture.tail).toBe('2/2 2/3');
   });
 
-  test('nothing is appended when there is nothing to do', () => {
+  test('no batch is appended for writes that change nothing', () => {
     const fixture = leader();
     const ids = fixture.write({ key: 'a', value: null }, { key: 'b', value: '1', ifTimestamp: 7 });
     expect([fixture.tail, ...ids.map((id) => fixture.outcome(id))]).toEqual(['', 'ok null', 'CONFLICT']);
@@ -117,14 +117,17 @@ describe('compare-and-swap', () => {
     { present: 2, ifTimestamp: 1, outcome: 'CONFLICT' },
     { present: 2, ifTimestamp: 2, outcome: 'ok 3' },
     { present: 2, ifTimestamp: 3, outcome: 'CONFLICT' },
-  ])('timestamp $present with ifTimestamp $ifTimestamp: $outcome', ({ present, ifTimestamp, outcome }) => {
-    const fixture = leader();
-    for (let number = 0; number < present; number++) fixture.write({ key: 'k', value: '1' });
-    commit(fixture);
-    const [id] = fixture.write({ key: 'k', value: '2', ifTimestamp });
-    commit(fixture);
-    expect(fixture.outcome(id)).toBe(outcome);
-  });
+  ])(
+    'gives $outcome for a key at timestamp $present and ifTimestamp $ifTimestamp',
+    ({ present, ifTimestamp, outcome }) => {
+      const fixture = leader();
+      for (let number = 0; number < present; number++) fixture.write({ key: 'k', value: '1' });
+      commit(fixture);
+      const [id] = fixture.write({ key: 'k', value: '2', ifTimestamp });
+      commit(fixture);
+      expect(fixture.outcome(id)).toBe(outcome);
+    },
+  );
 
   test('sees uncommitted writes', () => {
     const fixture = leader();
@@ -157,7 +160,7 @@ describe('compare-and-swap', () => {
     expect(ids.map((id) => fixture.outcome(id))).toEqual(['CONFLICT', 'ok null']);
   });
 
-  test("reports a conflict with inherited data only after this leader's first commit", () => {
+  test("reports a conflict with a former leader's data only after this leader's first commit", () => {
     const stored = disk(1, [batch('1/1', put('k', 'v', 1))]);
     const fixture = new RegistryFixture({ stored });
     fixture.beat(1, '1/1', '', { committed: '1/1' });
@@ -178,7 +181,7 @@ describe('compare-and-swap', () => {
   });
 });
 
-describe('outcomes', () => {
+describe('write outcomes', () => {
   test('concurrent writes complete in order', () => {
     const fixture = leader();
     fixture.write({ key: 'k', value: '1' });
@@ -239,7 +242,7 @@ describe('outcomes', () => {
     }
   });
 
-  test('a rejected write does not count against the limit for others', () => {
+  test('a rejected write does not count toward maxTailSize for later writes', () => {
     const fixture = leader({ registry: { ...LIMITS, maxTailSize: 1_000, maxValueLength: 100 } });
     const long = { key: 'long', value: JSON.stringify('x'.repeat(2_000)) };
     const ids = fixture.write(long, { key: 'k', value: '1' });
