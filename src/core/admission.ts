@@ -37,17 +37,17 @@ export function checkSender(core: Core, ip: string, membersRevision?: Revision):
   return isUnlisted && isAdmitted;
 }
 
-/** A sole voter has made every membership change itself, so a newer list belongs to another cluster. */
+/** Whether this node is the only voter. Such a node has made every membership change itself, so a newer list must belong to another cluster. */
 function isSoleVoter(core: Core): boolean {
   return core.peers.isAlone && core.state.learner === undefined;
 }
 
-/** Whether the sender's member list may be a later one of this cluster. */
+/** Whether the sender's member list may be a newer list of this same cluster. */
 function mayHaveNewerList(core: Core, membersRevision?: Revision): boolean {
   return !isSoleVoter(core) && isNewerMemberList(core, membersRevision);
 }
 
-/** Whether `ip` is an observer of this sole voter. If it leads, it leads another cluster, and would overwrite this node's log. */
+/** Whether `ip` is an observer of this sole voter. An observer that claims to lead must be leading another cluster, and following it would overwrite this node's log. */
 function isOwnObserver(core: Core, ip: string): boolean {
   if (!core.registry?.datums.members || !isSoleVoter(core)) return false;
   return pendingMemberEntries(core, ip).every(({ observer }) => observer);
@@ -69,7 +69,7 @@ export function checkBeatSender(core: Core, ip: string, membersRevision?: Revisi
 export function checkCandidate(core: Core, { peer, preVote, membersRevision }: Vote): void {
   const { ip } = peer;
   const isAdmitted = checkSender(core, ip, membersRevision);
-  // The term of a pre-vote may never start.
+  // Do not remember the term of a pre-vote, because that term may never start.
   checkRejoined(core, preVote === true ? null : peer);
   if (!isAdmitted && !core.peers.isVoter(ip) && !mayHaveNewerList(core, membersRevision))
     throw refusal(core, 'NOT_A_VOTER', `${ip} is not a voter`);

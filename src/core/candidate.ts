@@ -27,7 +27,7 @@ function askForVotes(core: Core, vote: { readonly type: 'vote' } & Vote): void {
   send(core, core.peers.otherVoters, membersRevision === undefined ? vote : { ...vote, membersRevision });
 }
 
-/** Counts a vote or pre-vote reply. If a promise blocked the vote, the retry happens no later than that promise's expiry. */
+/** Counts a vote or pre-vote reply. If a promise blocked the vote, this node retries no later than when that promise expires. */
 export function onVoteReply(core: Core, from: string, reply: VoteReply): void {
   if (reply.granted && !replyCounts(core, from, reply)) return;
   if (reply.round !== undefined) countPreVote(core, from, reply);
@@ -49,7 +49,7 @@ function closeRoundIfWon(core: Core, round: PreVoteRound): void {
   if (round.grants.size >= core.peers.majorityCount()) campaign(core, false);
 }
 
-/** Starts an election in the next term. With `transfer`, the leader requested it, so voters disregard their promises. */
+/** Starts an election in the next term. `transfer` means that the leader requested the election, so voters disregard their promises. */
 export function campaign(core: Core, transfer: boolean): void {
   core.state.round = null;
   core.peers.campaign();

@@ -109,17 +109,17 @@ export class RaftCore implements Core {
     return joinPhase(this) === 'learner';
   }
 
-  /** @internal The voters that hold up the first election. Empty unless the cluster may be new. */
+  /** @internal The voters that the first election is waiting for. The list is empty unless the cluster may be new. */
   get awaitedVoters(): readonly AwaitedVoter[] {
     return awaitedVoters(this);
   }
 
-  /** @internal The leader that this node yielded to, if it founded a second cluster after losing its store. */
+  /** @internal The leader that this node yielded to. It is set only if this node founded a second cluster after losing its store. */
   get supersededBy(): string | undefined {
     return this.registry?.founder.supersededBy;
   }
 
-  /** @internal The sole voter that this observer follows without taking its data, because that node lost its store. */
+  /** @internal The sole voter that this observer follows without taking its data, because that voter lost its store. */
   get followsWithoutData(): string | undefined {
     const ip = this.registry?.founder.secondFounder;
     return ip === this.peers.leader?.ip ? ip : undefined;
@@ -150,7 +150,7 @@ export class RaftCore implements Core {
     return leaseLeftMs(this, now);
   }
 
-  /** The highest sequence number that `ip` is known to hold, and whether it is a learner. Null on a follower or without a registry. */
+  /** The highest sequence number that `ip` is known to hold, and whether `ip` is a learner. Returns null on a follower or without a registry. */
   progressOf(ip: string): { readonly seq: number; readonly isLearner: boolean } | null {
     return this.self.state === 'LEADER' ? (this.registry?.progressOf(this.peers.spelled(ip)) ?? null) : null;
   }
@@ -202,7 +202,7 @@ export class RaftCore implements Core {
    * @throws RaftError `INVALID_STATE`, `OUT_OF_DATE`, `CONFLICTING_LEADER`, `UNKNOWN_PEER`, `DUPLICATE_PEER`, `REJOINING`
    */
   receivedBeat(beat: Beat, now: number): BeatReply {
-    // Shortcut for a repeated heartbeat that only moves the timers. The result is the same as below.
+    // Take a shortcut for a repeated heartbeat that only moves the timers. The steps below would give the same result.
     if (isSteady(this, beat)) return acceptSteady(this, beat, now);
 
     const heartbeat = this.peers.normalized(beat);
@@ -221,7 +221,7 @@ export class RaftCore implements Core {
         const message = `out of date beat, beat-from-term: ${remote.term}, beat-to-term: ${local.term}`;
         throw refusal(this, 'OUT_OF_DATE', message);
       }
-      this.elections.becomeFollower(this, heartbeat); // By default, `follower.becomeFollower`.
+      this.elections.becomeFollower(this, heartbeat); // By default, this is `follower.becomeFollower`.
       follower.resetTimers(this, heartbeat);
       this.peers.makeLeader(remote);
       const progress = follower.syncData(this, heartbeat); // Does nothing with `sendBeatOnly`.
@@ -256,7 +256,7 @@ export class RaftCore implements Core {
     return peerReply(this, Math.max(now, this.state.now), id, sender);
   }
 
-  /** Handles a vote or pre-vote reply. It counts for `from`, whichever id the reply names (D6). */
+  /** Handles a vote or pre-vote reply. The vote is attributed to `from`, even if the reply names another id (D6). */
   receivedVoteReply(from: string, reply: VoteReply, now: number): void {
     const sender = this.peers.spelled(from);
     runInput(this, now, () => {
@@ -273,8 +273,7 @@ export class RaftCore implements Core {
   }
 
   /**
-   * Applies the acknowledgements that a host collected while this group was idle. Each of them must cover this group in its
-   * current term. It has no outputs, and never grants a first lease or revives an expired one.
+   * Applies the acknowledgements that a host collected while this group was idle. Each acknowledgement must cover this group in its current term. This call queues no outputs, never grants a first lease, and never revives an expired lease.
    *
    * @internal
    */
@@ -283,7 +282,7 @@ export class RaftCore implements Core {
   }
 
   /**
-   * Handles the reply to a `fetchPeer` output. These go to former leaders after a leader change (D14), and to all voters while
+   * Handles the reply to a `fetchPeer` output. The core queries former leaders after a leader change (D14), and queries all voters while
    * this node recovers from an empty store or founds a cluster.
    */
   receivedPeer(from: string, reply: PeerReply, now: number): void {
@@ -301,7 +300,7 @@ export class RaftCore implements Core {
       if (error.code === 'CONFLICTING_LEADER') this.peers.report(error);
       if (request.type === 'peer') this.peers.fetchFailed(target);
       else (this.registry ?? this.nacosDatums)?.failed(target, request, error);
-      // A peer that does not know this node may belong to another cluster, whose terms are unrelated.
+      // Ignore the term of a peer that does not know this node. That peer may belong to another cluster, whose terms are unrelated.
       if (error.term !== undefined && error.code !== 'UNKNOWN_PEER')
         admission.admitReply(this, target, { term: error.term });
     });
@@ -313,14 +312,14 @@ export class RaftCore implements Core {
       markDurable(this, state);
       if (data !== undefined) this.registry?.saved(data);
       if (this.self.state === 'LEADER') leader.commit(this);
-      // A candidate's own vote counts only once it is durable (D4). In any other role this has no effect.
+      // A candidate's own vote counts only once it is durable (D4). In any other role, `decide` has no effect.
       if (state.term === this.self.term) candidate.decide(this, this.self);
     });
   }
 
   /**
    * Reports a lost connection to or from `ip`. With `releaseOnDisconnect` (D17), a follower drops its promise to that leader
-   * and may vote immediately, and a leader discards that follower's acknowledgements. Otherwise it has no effect.
+   * and may vote immediately, and a leader discards that follower's acknowledgements. Without that option, this call has no effect.
    */
   disconnected(ip: string, now: number): void {
     const peer = this.peers.spelled(ip);
@@ -349,7 +348,7 @@ export class RaftCore implements Core {
   }
 
   /**
-   * Adds, promotes or removes a member on the leader of `asked.term`. Only one change can be pending. It takes effect once a
+   * Adds, promotes or removes a member on the leader of `asked.term`. Only one change can be pending. The change takes effect once a
    * quorum of the new member list has acknowledged a heartbeat, and an `answer` output follows when it is committed.
    *
    * Some rejections arrive as an `answer` instead of being thrown: `BUSY` if no such quorum responds within one election timeout,
@@ -376,7 +375,7 @@ export class RaftCore implements Core {
    * Performs a linearizable read on the leader: the result reflects every write committed before the call. It arrives as an
    * `answer` output with `id`, holding a `ReadReply` or a RaftError `NO_LEADER`.
    *
-   * The lease rules out another leader. With `releaseOnDisconnect` it cannot, so the read waits for a heartbeat round.
+   * Normally the lease proves that there is no other leader. With `releaseOnDisconnect` the lease cannot prove that, so the read waits for a heartbeat round.
    *
    * @throws RaftError `NOT_LEADER`, `UNSUPPORTED`
    */
@@ -475,7 +474,7 @@ export class RaftCore implements Core {
     return this.peers.takeOutputs();
   }
 
-  /** Queries never throw, so a missing `now` is reported once as an `error` event. Without it they cannot see a lease expire. */
+  /** Reports a missing `now` once, as an `error` event, because queries never throw. Without `now`, a query cannot see that a lease has expired. */
   #checkQueryTime(now: number): void {
     if (typeof now === 'number' || this.#hasReportedTime) return;
     this.#hasReportedTime = true;

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'eventemitter3';
 import { RaftError, textOf } from './errors.js';
 
-/** How eventemitter3 stores a listener. Its public `listeners()` omits the context, and its `emit` stops at the first throw. */
+/** How eventemitter3 stores a listener. `Emitter` reads these records directly, because the public `listeners()` omits the context and the inherited `emit` stops at the first listener that throws. */
 interface Registration {
   readonly fn: (...args: unknown[]) => unknown;
   readonly context: unknown;
@@ -35,7 +35,7 @@ export class Emitter<Events extends { error: (error: RaftError) => void }> exten
 
   #call(name: unknown, { fn, context }: Registration, args: readonly unknown[]): void {
     const onFailure = (cause: unknown): void => {
-      if (name === 'error') return; // Reporting it would recurse.
+      if (name === 'error') return; // Reporting a failed error listener would recurse.
       const message = `${String(name)} listener failed: ${textOf(cause)}`;
       const error = new RaftError('LISTENER_FAILED', message, { cause });
       (this.emit as unknown as (name: 'error', error: RaftError) => boolean).call(this, 'error', error);

@@ -6,7 +6,7 @@
  * - `UNKNOWN_GROUP`: the host has not joined the group.
  * - `DUPLICATE_PEER`: two processes use the same node id.
  * - `GONE`: the snapshot requested for a catch-up has been released.
- * - `INVALID_STATE`, `OUT_OF_DATE`: the heartbeat received from a non-leader, or from an older term.
+ * - `INVALID_STATE`, `OUT_OF_DATE`: the heartbeat came from a non-leader, or from an older term.
  * - `CONFLICTING_LEADER`: one term has two leaders.
  * - `REJOINING`: the peer is recovering from an empty store.
  * - `REFUSED_TRANSFER`, `BAD_REQUEST`, `BUSY`, `TOO_LARGE`, `UNAUTHORIZED`.
@@ -63,7 +63,7 @@ export type RaftErrorCode =
 
 /** Details of a `RaftError`. */
 export interface RaftErrorDetails {
-  /** The term of the node that raised the error. A leader steps down if it is higher than its own (D1). */
+  /** The term of the node that raised the error. A leader steps down if this term is higher than its own (D1). */
   readonly term?: number | undefined;
   /** The id of the node concerned. */
   readonly ip?: string | undefined;

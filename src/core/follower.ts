@@ -10,8 +10,7 @@ import type { Core } from './state.js';
 import { castUnusedVote } from './term.js';
 import { applyMembers, mayEverCampaign, storeIdentity } from './voting-rights.js';
 
-// A follower accepts heartbeats (AppendEntries in the Raft paper), renews its promise with each one, and campaigns when they
-// stop.
+// A follower accepts heartbeats (AppendEntries in the Raft paper), renews its promise with each one, and campaigns when the heartbeats stop.
 
 export function tickFollower(core: Core): void {
   if (core.state.now >= core.state.promise.until) core.peers.loseLeader();
@@ -53,8 +52,7 @@ export function resetTimers(core: Core, beat: Beat): void {
 }
 
 /**
- * Brings the local data in line with the leader's. Under the Nacos rules the receiver's `sendBeatOnly` skips this; with a
- * registry, a leader that has it set omits `data`.
+ * Brings the local data in line with the leader's. Under the Nacos rules, a follower with `sendBeatOnly` skips this step. With a registry, a leader with `sendBeatOnly` omits `data` instead.
  *
  * @returns the replication progress to report, if the heartbeat carried registry data
  */
@@ -67,7 +65,7 @@ export function syncData(core: Core, beat: Beat): BeatDataReply | undefined {
   return progress;
 }
 
-/** The reply to a heartbeat: the local peer, as in Nacos, plus what it acknowledges. */
+/** Builds the reply to a heartbeat. It holds the local peer's state, as in Nacos, and identifies the heartbeat that it acknowledges. */
 export function localPeerReply(core: Core, beat: Beat, progress: BeatDataReply | undefined): BeatReply {
   const { ip, voteFor, term, state } = core.self;
   const { now, electionDue, heartbeatDue } = core.state;

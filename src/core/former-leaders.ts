@@ -17,7 +17,7 @@ export function setPeerState(former: FormerLeaders, peer: RaftPeer, state: PeerS
   peer.state = state;
 }
 
-/** Starts a fetch for each peer other than `leader` that is recorded as LEADER, unless one is in flight. Returns their ids. */
+/** Starts a fetch for each peer other than `leader` that is recorded as LEADER and has no fetch in flight. Returns the ids of those peers. */
 export function startFetches(former: FormerLeaders, table: PeerTable, leader: string): readonly string[] {
   former.fetching ??= new Map();
   const ips: string[] = [];

@@ -5,7 +5,7 @@ import { assertOwnVoteSaved, save, saveForReply } from './persistence.js';
 import type { Registry } from './registry/registry.js';
 import type { Core } from './state.js';
 
-// The steps around every input: advance the clock, step down if the lease has expired, and save changes before they are
+// These steps surround every input: advance the clock, step down if the lease has expired, and save changes before they are
 // visible.
 
 /** Runs `act` as one input. */
@@ -27,7 +27,7 @@ export function runRequest<T>(core: Core, now: number, act: () => T): T {
   }
 }
 
-/** A leader with an expired lease steps down first, so it never replies as the leader. */
+/** Starts an input. A leader with an expired lease steps down first, so that it never replies as the leader. */
 function beginInput(core: Core, now: number): void {
   advance(core, now);
   core.peers.hold();
@@ -58,7 +58,7 @@ function saveData(core: Core, registry: Registry): void {
   for (const output of registry.takeAfterSave()) core.peers.output(output);
 }
 
-/** The code is `INTERNAL` because drivers treat every other code as a rejected request, and must stop if their clock is broken. */
+/** Creates the error for an invalid `now`. A driver with a broken clock must stop, so the code is `INTERNAL`: drivers treat every other code as a rejected request. */
 export function invalidTime(now: unknown): RaftError {
   const message = `now must be the current time in milliseconds, such as performance.now(), got ${shortText(now)}`;
   return new RaftError('INTERNAL', message);

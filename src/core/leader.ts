@@ -61,7 +61,7 @@ export function onHeartbeatReply(core: Core, from: string, reply: BeatReply): vo
   core.registry?.answered(from, data, !counts, learner ?? store);
   if (sentAt !== undefined) core.registry?.followers.onReply(from, sentAt);
   if (data !== undefined) commit(core);
-  // The commit may have removed this node from the cluster.
+  // Stop if the commit removed this node from the cluster, which made it step down.
   if (core.self.state !== 'LEADER') return;
   leadOnceLeased(core);
   advanceMembers(core, from, reply);
@@ -79,14 +79,14 @@ function advanceMembers(core: Core, from: string, { learner, sentAt = -Infinity 
     activateMembers(core);
 }
 
-/** Sends a heartbeat if one is due, and settles a membership change that has waited long enough. */
+/** Sends a heartbeat if one is due, and appends or rejects a queued membership change whose wait is over. */
 export function tickLeader(core: Core): void {
   if (core.state.now >= core.state.heartbeatDue) beat(core);
   if (core.state.now >= changeDue(core) && core.registry?.changeQueue.retry(core.self.term, true))
     activateMembers(core);
 }
 
-/** When the wait of a queued membership change ends. */
+/** The time at which the leader stops waiting to append the queued membership change. */
 export function changeDue(core: Core): number {
   return core.registry?.changeQueue.queued?.until ?? Infinity;
 }
@@ -101,7 +101,7 @@ export function requestChange(core: Core, registry: Registry, write: MembersWrit
   startReadRound(core);
 }
 
-/** Activates and replicates a new member list. The acknowledgements so far may not form a quorum of it. */
+/** Activates and replicates a new member list. It checks the lease again, because the acknowledgements so far may not form a quorum of the new list. */
 function activateMembers(core: Core): void {
   applyMembers(core);
   checkLease(core);
@@ -131,7 +131,7 @@ export function commit(core: Core): void {
   );
 }
 
-/** Announces leadership with the first lease (D8). Until then, no other node may know the election result. */
+/** Announces leadership with the first lease (D8). Before that, it is possible that no other node knows the election result. */
 function leadOnceLeased(core: Core): void {
   if (!core.state.lease.tryAcquire(core.state.now)) return;
   core.timeouts.succeeded();
@@ -142,7 +142,7 @@ export function checkLease(core: Core): void {
   if (core.self.state === 'LEADER' && core.state.now >= core.state.lease.stepDownDue) leaseEnded(core);
 }
 
-/** A leader that never gained a lease backs off for two election timeouts, so that another node can win. */
+/** Steps down. A leader that never gained a lease also backs off for two election timeouts, so that another node can win. */
 function leaseEnded(core: Core): void {
   if (!core.state.lease.isGained) backOff(core);
   stepDown(core);
@@ -185,7 +185,7 @@ export function successor(core: Core, to?: string): string {
   throw refusal(core, 'BAD_TARGET', `cannot transfer leadership: ${problem} voter with priority > 0`);
 }
 
-/** The possible successors that keep up with the heartbeats, best first. */
+/** The possible successors that have acknowledged a recent heartbeat, best first. */
 export function liveSuccessors(core: Core): readonly string[] {
   const { lease } = core.state;
   const since = lease.majoritySentAt - core.timing.leaderTimeoutMs / 2;
@@ -207,7 +207,7 @@ function rankSuccessors(core: Core): readonly { readonly ip: string }[] {
 
 /** Positive if `a` has newer data than `b`, or the same data and a more recent acknowledgement. */
 function freshness(core: Core, a: string, b: string): number {
-  // A learner would reject the transfer, however much data it has.
+  // Rank a learner last, because it would reject the transfer however much data it has.
   const match = (ip: string): number => (core.registry?.isLearner(ip) ? -1 : (core.registry?.match(ip) ?? 0));
   const ahead = match(a) - match(b);
   return ahead || core.state.lease.sentAt(a) - core.state.lease.sentAt(b);

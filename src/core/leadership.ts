@@ -1,5 +1,5 @@
 import { type Core, NO_LEASE } from './state.js';
-// Queries on the leader's own lease.
+// These functions read and age the leader's own lease.
 
 /** Advances lease time by `ms` relative to the clock. */
 export function ageLease(core: Core, ms: number): void {

@@ -17,7 +17,7 @@ export interface Member {
   readonly observer?: boolean;
 }
 
-/** The member list relative to one node. */
+/** The member list from one node's point of view. */
 export interface Standpoint {
   /** The node's own entry, or null if it is not a member. */
   readonly self: Required<Member> | null;
@@ -64,7 +64,7 @@ export class Membership {
     return place === undefined ? null : (this.members[place] as Required<Member>);
   }
 
-  /** The member list relative to `ip`, which does not have to be a member. */
+  /** The member list from the point of view of `ip`, which does not have to be a member. */
   seenBy(ip: string): Standpoint {
     let standpoint = this.#standpoints.get(ip);
     if (standpoint === undefined) {

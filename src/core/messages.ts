@@ -11,7 +11,7 @@ import type {
 } from './registry/messages.js';
 import type { Revision } from './revision.js';
 
-/** A message under construction. Setting each field is much cheaper than a spread. */
+/** A mutable form of a message, used while building it. Setting each field is much cheaper than a spread. */
 export type Draft<Message> = { -readonly [Name in keyof Message]: Message[Name] };
 
 /** A request for a vote, or for a pre-vote (section 3). */
@@ -75,7 +75,7 @@ export interface BeatReply extends PeerSnapshot, StoreIdentity {
   readonly sentAt?: number;
   /** Replication progress, if the heartbeat carried `data`. */
   readonly data?: BeatDataReply;
-  /** Set if a job with `retry` has failed on the follower, and has not run well there since. The core ignores it. */
+  /** Set if a job with `retry` has failed on the follower, and has not run successfully there since. The core ignores it. */
   readonly jobFailed?: boolean;
 }
 
@@ -97,7 +97,7 @@ export interface LedGroup {
 export interface Beats {
   /** The sending host. */
   readonly ip: string;
-  /** The id of the group list. Each process has its own and may start a new one, with versions counting from 0. */
+  /** The id of the sender's group list. Each process has its own list and may start a new one. Each list counts its versions from 0. */
   readonly process: number;
   /** The sender's election timeout in milliseconds. */
   readonly leaderTimeoutMs: number;
@@ -125,7 +125,7 @@ export interface PeerReply extends PeerSnapshot, StoreIdentity {
   /** The id of the request, if it had one. */
   readonly id?: number;
   /**
-   * Whether the responder is recovering from an empty store. For a co-founder, it stays true until the first election.
+   * Whether the responder is recovering from an empty store. In a reply to a co-founder, this stays true until the first election.
    */
   readonly empty?: boolean;
   /** The responder's own recovery id, while it is recovering. */
@@ -134,7 +134,7 @@ export interface PeerReply extends PeerSnapshot, StoreIdentity {
   readonly founder?: boolean;
   /** Whether the responder's registry has never held any data. A learner omits it, and so does version 0.3.0. */
   readonly blank?: boolean;
-  /** The role of the request's `sender` in this node's member list. Version 0.2.0 omits it. */
+  /** The role of the request's `sender` in the responder's member list. Version 0.2.0 omits it. */
   readonly senderRole?: 'voter' | 'observer' | 'unlisted';
   /** The responder's longest promise or its election timeout, whichever is greater, in milliseconds. */
   readonly promisedMs?: number;

@@ -4,7 +4,7 @@
 //
 // The functions here are for that boundary, and for code that has no peer set, such as transports and stores.
 
-/** Ids that are already their own key, as most are. */
+/** Matches ids that need no normalization, as is true of most ids. */
 const PLAIN = /^[a-z\d:_-]+(?:\.[a-z\d_-][a-z\d:_-]*)*$/;
 
 /** A lookup key shared by all spellings of a node id. It is not necessarily a valid address. */

@@ -51,8 +51,7 @@ export interface RaftCoreOptions {
    */
   readonly releaseOnDisconnect?: boolean;
   /**
-   * The group name, when a host runs many cores. It varies the campaign order to spread leaders across hosts, and
-   * leaves periodic heartbeats to the host.
+   * The group name, when a host runs many cores. The name varies the campaign order, which spreads leaders across hosts. A core with a group name leaves periodic heartbeats to its host.
    *
    * @default none
    */

@@ -4,7 +4,7 @@ import type { PeerSnapshot } from './peer.js';
 import type { Revision } from './revision.js';
 import type { Core } from './state.js';
 import { MAX_MS } from './timing.js';
-// Builds and queues what a node sends to its peers.
+// These functions build and queue what a node sends to its peers.
 
 /** The local peer, as sent in messages. */
 export function snapshot(core: Core, now: number = core.state.now): PeerSnapshot {

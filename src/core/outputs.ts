@@ -83,12 +83,12 @@ export interface NacosLacksOutput {
 }
 
 /**
- * A side effect that the driver performs for the core. Execute outputs in order, including across inputs.
+ * A side effect that the driver performs for the core. Execute outputs in order, even when they come from different inputs.
  *
  * A `save` must be durable before you execute later outputs or send the input's reply or rejection. Otherwise a node
  * that crashes can vote twice in one term (D4). If a save fails, discard the remaining outputs and stop the node.
  *
- * While a save is pending, every input that replies queues another save, so the same rule delays its reply.
+ * While a save is pending, every input that produces a reply queues another save, so that its reply also waits until the state is durable.
  */
 export type Output =
   | SaveOutput

@@ -29,10 +29,10 @@ export interface LeaderState extends FormerLeaders {
    * leader and its member entry, so changing one changes the other.
    */
   isLeaderFresh: boolean;
-  /** The leader of the newest `makeLeader` event; null after `leaderLost`. */
+  /** The leader named in the latest `makeLeader` event; null after `leaderLost`. */
   announced: PeerSnapshot | null;
   lastLeader: PeerSnapshot | null;
-  /** The voters that granted this candidate their vote in its term. A set, so that a duplicate reply counts once (D2). */
+  /** The voters that have voted for this candidate in its current term. This is a set, so that a duplicate reply counts once (D2). */
   votes: Set<string> | null;
 }
 
@@ -222,14 +222,14 @@ export class RaftPeerSet extends OutputBuffer {
     return this.#table.idOf(ip) ?? (isSameNodeId(ip, this.self.ip) ? this.self.ip : ip);
   }
 
-  /** @internal `message` with its sender's id normalized. */
+  /** @internal Returns `message` with its sender's id normalized. */
   normalized<Message extends { readonly peer: PeerSnapshot }>(message: Message): Message {
     const { peer } = message;
     const ip = this.spelled(peer.ip);
     return ip === peer.ip ? message : { ...message, peer: { ...peer, ip } };
   }
 
-  /** A known node keeps its spelling, because the leader, the vote and the promise refer to it by that string. */
+  /** Replaces the member list. A known node keeps the spelling of its id, because the leader, the vote and the promise refer to it by that string. */
   #setMembers(given: Membership): void {
     const self = this.self;
     const isKnown = given.ips.every((ip) => this.spelled(ip) === ip);
@@ -256,7 +256,7 @@ export class RaftPeerSet extends OutputBuffer {
   update(peer: PeerSnapshot): RaftPeer {
     const known = this.#known(peer.ip);
     if (known === this.self || (!this.isNacos && peer.term < known.term)) return known;
-    // This supersedes the reply to any fetch in flight.
+    // This state is newer than the reply to any fetch in flight, so mark that fetch as stale.
     if (this.state.fetching?.has(known.ip) === true) this.state.fetching.set(known.ip, 'stale');
     if (known.state !== peer.state) setPeerState(this.state, known, peer.state);
     if (this.state.isLeaderFresh && this.state.leader?.ip === known.ip) this.state.isLeaderFresh = false;
@@ -264,8 +264,7 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * Sets the leader and emits `makeLeader` if its id or term is new (D8), fetches the state of former leaders, and updates the
-   * leader's entry: the steps of `RaftPeerSet.makeLeader` in Nacos.
+   * Sets the leader and emits `makeLeader` if its id or term is new (D8), fetches the state of former leaders, and updates the leader's entry. These are the steps of `RaftPeerSet.makeLeader` in Nacos.
    *
    * @throws RaftError `UNKNOWN_PEER`; nothing changes
    */
@@ -295,8 +294,7 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * Counts a vote reply. On reaching a quorum, this node becomes the leader and emits `leaderElectFinished`. Only a candidate
-   * counts votes: those for itself in its current term, once per voter, including its own (D2).
+   * Counts a vote reply. On reaching a quorum, this node becomes the leader and emits `leaderElectFinished`. Only a candidate counts votes, and only votes for itself in its current term. Each voter counts once, including the candidate (D2).
    *
    * @returns the leader, or null
    * @throws RaftError `UNKNOWN_PEER`
@@ -326,7 +324,7 @@ export class RaftPeerSet extends OutputBuffer {
   /** Enters the next term as a candidate that votes for itself. */
   campaign(): void {
     this.hold();
-    // The old vote stays until `reset`, because the `leaderLost` event reports it.
+    // Keep the old vote until `reset`, because the `leaderLost` event reports it.
     raiseTerm(this.self, this.self.term + 1);
     this.become('CANDIDATE');
     this.reset();
@@ -353,7 +351,7 @@ export class RaftPeerSet extends OutputBuffer {
     this.queue(() => this.emit('stateChange', event));
   }
 
-  /** Emits `makeLeader` for the current leader. For the winner of an election, call it with the first lease (D8). */
+  /** Emits `makeLeader` for the current leader. For the winner of an election, call this when it gains its first lease (D8). */
   announceLeader(): void {
     const { leader: known } = this.state;
     if (known === null) return;

@@ -2,7 +2,7 @@ import { Membership } from './membership.js';
 import { nodeIdKey } from './node-id.js';
 import { type PeerSnapshot, RaftPeer } from './peer.js';
 
-/** The limit on admitted peers that are not in the local member list; far more than ever join at once. */
+/** The limit on admitted peers that are not in the local member list. It is far higher than the number of nodes that ever join at once. */
 const MAX_UNLISTED = 1_000;
 
 /** Milliseconds until a peer's next election and next heartbeat. */
@@ -13,7 +13,7 @@ export class PeerTable {
   membership: Membership = NO_MEMBERS;
   readonly #self: RaftPeer;
   readonly #freshDues: (() => Dues) | undefined;
-  /** In member order; null until a member's state is first needed. */
+  /** The members' states, in list order. An entry is null until that state is first needed. */
   #members: (RaftPeer | null)[] = [];
   #unlisted: Map<string, RaftPeer> | null = null;
 
@@ -30,7 +30,7 @@ export class PeerTable {
     return this.#members[place];
   }
 
-  /** The spelling under which `ip` is known, if it is. */
+  /** The spelling under which `ip` is known, or undefined for an unknown peer. */
   idOf(ip: string): string | undefined {
     return (this.membership.member(ip) ?? this.#unlisted?.get(nodeIdKey(ip)))?.ip;
   }
@@ -67,7 +67,7 @@ export class PeerTable {
     this.membership = membership;
   }
 
-  /** With `freshDues`, state is created eagerly so that random numbers are drawn in a deterministic order. */
+  /** Returns the recorded state of `ip`, or null. With `freshDues`, it creates missing state at once, so that random numbers are drawn in a deterministic order. */
   #lastKnown(ip: string): RaftPeer | null {
     const place = this.membership.placeOf(ip);
     const known = place === undefined ? this.#unlisted?.get(nodeIdKey(ip)) : this.#members[place];

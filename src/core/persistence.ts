@@ -2,7 +2,7 @@ import { assert } from './errors.js';
 import type { StoredState } from './outputs.js';
 import type { DataChanges } from './registry/datum.js';
 import type { Core } from './state.js';
-// Decides what must be on disk before a message may leave this node.
+// This file decides what must be on disk before a message may leave this node.
 
 /**
  * Queues a save if anything changed. Call it before queueing a message that depends on the change: otherwise a peer that

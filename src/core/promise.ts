@@ -27,19 +27,18 @@ export function isPromisedTo(core: Core, ip: string): boolean {
   return core.state.promise.holder === ip && core.state.now < core.state.promise.until;
 }
 
-/** How long a heartbeat binds its receiver: the longer of the two nodes' election timeouts. */
+/** The duration of the promise that a heartbeat asks for: the longer of the two nodes' election timeouts. */
 export function promiseMs(timing: Timing, { leaderTimeoutMs = 0 }: Pick<Beat, 'leaderTimeoutMs'>): number {
   return Math.max(timing.leaderTimeoutMs, leaderTimeoutMs);
 }
 
 /**
- * How many more milliseconds a promise or lease blocks a vote or pre-vote for `ip`, including this node's own candidacy; 0 if
- * nothing does. This also covers the start-up wait.
+ * Returns how many more milliseconds a promise, a lease or the startup wait blocks a vote or pre-vote for `ip`, or 0 if nothing blocks it. `ip` may be this node itself.
  *
  * A leader with a valid lease grants no vote, even for a transfer. Otherwise it could form a quorum with a flapping node and
  * depose itself.
  *
- * @param transfer whether the leader requested the election. It gave up its lease first, so promises to it no longer apply
+ * @param transfer whether the leader requested the election. That leader gave up its lease first, so promises to it no longer apply
  */
 export function promisedForMs(core: Core, ip: string, transfer: boolean): number {
   const { holder, until } = core.state.promise;

@@ -28,7 +28,7 @@ export function rankOf(
   return voters.filter((other) => other.priority > 0 && comesBefore(other, own, lastLeader, election)).length;
 }
 
-/** Attempts before backoff starts: two pre-votes and two elections. */
+/** The number of attempts before the backoff starts: two pre-votes and two elections. */
 const TRIES_BEFORE_BACKOFF = 4;
 
 /** Decides when this node campaigns: in rank order (D16), or at random under the Nacos rules. */
@@ -51,14 +51,14 @@ export class ElectionTimeouts {
     this.#group = group;
   }
 
-  /** When this node campaigns if no node may do so before `base`. `leader` ranks last; it defaults to the last known leader. */
+  /** Returns the time at which this node campaigns, given that no node may campaign before `base`. `leader` ranks last; it defaults to the last known leader. */
   after(base: number, leader?: string): number {
     if (this.#peers.isNacos) return base + this.random() * this.#timing.randomMs;
     if (this.#peers.isAlone) return base;
     return base + (this.#currentRank(leader) + this.random() / 4) * this.#timing.staggerMs;
   }
 
-  /** When this node campaigns after the leader disconnected at `now` (D17). The first in rank does so immediately. */
+  /** Returns the time at which this node campaigns after the leader disconnected at `now` (D17). The first node in rank campaigns immediately. */
   afterRelease(now: number): number {
     return now + this.#currentRank() * this.#timing.staggerMs;
   }
@@ -69,7 +69,7 @@ export class ElectionTimeouts {
   }
 
   /**
-   * When an election started at `now` is retried: after a round trip plus jitter. After a few attempts the wait doubles each
+   * Returns the time at which to retry an election that starts at `now`: after a round trip plus jitter. After a few attempts the wait doubles each
    * time, up to half the election timeout. Otherwise replies on a slow machine could always arrive too late, and retries would
    * add to its load.
    */
@@ -82,7 +82,7 @@ export class ElectionTimeouts {
     return now + tripMs + this.random() * Math.max(randomMs, tripMs);
   }
 
-  /** Cached, because every heartbeat needs the rank and computing it hashes all voters. */
+  /** Returns this node's rank. The rank is cached, because every heartbeat needs it and computing it hashes all voters. */
   #currentRank(leaderIp: string | null = this.#peers.lastLeader?.ip ?? null): number {
     const { self, voters } = this.#peers;
     if (this.#term === self.term && this.#lastLeader === leaderIp && this.#voters === voters)

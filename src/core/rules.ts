@@ -1,5 +1,5 @@
 /**
- * The fixes that must be disabled, all together, in a cluster with Nacos 1.x servers (section 5). Rule ids refer to
+ * The protocol fixes that must all be disabled in a cluster that includes Nacos 1.x servers (section 5 of the specification). Rule ids refer to
  * section 2. D2, D4, D6, D9, D14 and D18 always apply.
  *
  * The flags only describe a rule set. raftbeat does not read them, so changing one has no effect.

@@ -6,8 +6,7 @@ import type { Timing } from './timing.js';
  * The lease earned by a host's coalesced heartbeats (section 3, groups). The host records each acknowledgement here once, and
  * its idle groups catch up later through `RaftCore.extendLease`.
  *
- * It belongs to no term, so it can lapse and resume, which a group's own lease must not. It remembers when it last resumed, so
- * that a core can detect the gap.
+ * The shared lease belongs to no term, so unlike a group's own lease it can expire and then resume. It records when it last resumed, so that a core can detect the gap.
  */
 export class SharedLease {
   readonly #lease: Lease;
@@ -19,12 +18,12 @@ export class SharedLease {
     this.#lease.begin(-Infinity, peers.others, peers.otherVoters, peers.majorityCount() - 1);
   }
 
-  /** When it expires, on the caller's clock. */
+  /** The time at which the shared lease expires, on the caller's clock. */
   get expiresAt(): number {
     return this.#lease.expiresAt;
   }
 
-  /** The sum of all `wallClockGained` calls. A new core must be given this much, to use the same lease time. */
+  /** The sum of all `wallClockGained` calls. Report this amount to each new core, so that it uses the same lease time. */
   get aheadMs(): number {
     return this.#lease.state.aheadMs;
   }

@@ -13,10 +13,9 @@ import { resolveTiming, type Timing } from './timing.js';
 // The state that a node keeps between inputs, grouped as in Figure 2 of the Raft paper. It consists of plain objects, so that
 // the model checker can load any state and apply one input.
 //
-// These fields each have one owner that assigns them: the term and vote `term.ts`, the election timer `election-timer.ts`, the
-// promise `promise.ts`, the saved state `persistence.ts`, and the joining state `joining/`.
+// Some fields are assigned in only one place: the term and vote in `term.ts`, the election timer in `election-timer.ts`, the promise in `promise.ts`, the saved state in `persistence.ts`, and the joining state in `joining/`.
 
-/** The state of a `RaftCore`, except its role, term and vote: these are in `peers.self`. */
+/** The state of a `RaftCore`, except for its role, term and vote, which are in `peers.self`. */
 export interface CoreState {
   // ---- Durable, or being saved
 
@@ -47,16 +46,16 @@ export interface CoreState {
   founding: Founding | null;
   /** The recovery ids of the processes that founded the cluster with this one. */
   bootstrapPeerIds: readonly number[];
-  /** The term at founding: 0, unless the founders had seen a term from nodes that have since lost their stores. */
+  /** The term in which the cluster was founded. It is 0, unless the founders had seen a term from nodes that have since lost their stores. */
   bootstrapTerm: number;
   /** The current member list, as encoded in the registry. */
   membersValue: string | null;
 
   // ---- Volatile, leader only
 
-  /** The lease of the latest term that this node won. Until then, the shared and immutable `NO_LEASE`. */
+  /** The lease of the latest term that this node won. Before its first win, this is the shared and immutable `NO_LEASE`. */
   lease: Lease;
-  /** How many ms lease time is ahead of the clock, because the machine was suspended. */
+  /** How far lease time is ahead of the monotonic clock, in milliseconds. It grows when the machine is suspended. */
   aheadMs: number;
   /** When the latest heartbeat was sent, in lease time. */
   lastSentAt: number;
@@ -130,8 +129,7 @@ export interface NacosStore {
 }
 
 /**
- * The steps that differ between the default rules (`elections.ts`) and those of Nacos (`nacos/elections.ts`). The latter come
- * with `NacosDatums`, so other programs do not bundle them.
+ * The steps that differ between the default rules (`elections.ts`) and those of Nacos (`nacos/elections.ts`). `NacosDatums` supplies the Nacos steps, so that programs without it do not bundle them.
  */
 export interface Elections {
   /** Sets the timers on the first input. */

@@ -4,8 +4,7 @@ import type { Beat, BeatReply } from './messages.js';
 import { makePromise } from './promise.js';
 import type { Core } from './state.js';
 
-// An optimization of `RaftCore.receivedBeat` that adds no rules. Without it, that method is 3.8 times as fast as liferaft
-// (`npm run bench -- hot`), below the project's floor of 5.
+// This file is a fast path for `RaftCore.receivedBeat`, and adds no rules. Without it, that method is only 3.8 times as fast as liferaft's equivalent (`npm run bench -- hot`), and the project requires a factor of 5.
 
 /** Whether a heartbeat comes from the current leader and leaves nothing to reject, save, fetch or announce. */
 export function isSteady(core: Core, { peer, leaderTimeoutMs = 0 }: Beat): boolean {
@@ -24,7 +23,7 @@ export function isSteady(core: Core, { peer, leaderTimeoutMs = 0 }: Beat): boole
   );
 }
 
-/** The steps of `receivedBeat` that have an effect on a steady heartbeat. */
+/** Runs only those steps of `receivedBeat` that have an effect when `isSteady` is true. */
 export function acceptSteady(core: Core, beat: Beat, now: number): BeatReply {
   advance(core, now);
   makePromise(core, beat);

@@ -5,7 +5,7 @@ import type { StoreIdentity } from './registry/messages.js';
 import { compareRevisions, NO_REVISION, type Revision } from './revision.js';
 import type { Core } from './state.js';
 
-// Decides which nodes may vote and campaign, including during an uncommitted membership change.
+// This file decides which nodes may vote and campaign, including during an uncommitted membership change.
 
 /** Whether this node is a voter in its latest member list, and neither a learner nor superseded. */
 export function votes(core: Core): boolean {
@@ -18,7 +18,7 @@ export function storeIdentity(core: Core): StoreIdentity | undefined {
   return core.registry?.binding.identity(core.state.learner);
 }
 
-/** Whether a reply comes from the store that holds the vote of `ip` (section 4, readmission). */
+/** Whether a reply comes from the store that is entitled to vote as `ip` (section 4, readmission). */
 export function replyCounts(core: Core, ip: string, reply: StoreIdentity): boolean {
   return core.registry?.binding.counts(ip, reply) ?? reply.learner === undefined;
 }
@@ -35,7 +35,7 @@ export function pendingMemberEntries(core: Core, ip: string): readonly StoredMem
 }
 
 /**
- * This node's voter entry from before its pending removal. It may be the only node with the full log, so it can still
+ * This node's voter entry from before its pending removal. This node may be the only one with the full log, so it can still
  * campaign, although its own vote does not count.
  */
 function formerVoterEntry(core: Core): StoredMember | undefined {
@@ -44,7 +44,7 @@ function formerVoterEntry(core: Core): StoredMember | undefined {
 }
 
 /**
- * Whether this node may vote, trusting a candidate with a newer member list. A promoted node may be needed for a quorum
+ * Whether this node may vote. It trusts a candidate with a newer member list, because a promoted node may be needed for a quorum
  * before it has learned of its promotion.
  */
 export function mayVote(core: Core, { membersRevision }: Vote): boolean {
@@ -67,7 +67,7 @@ export function isRemoved(core: Core): boolean {
 
 /**
  * How many other voters must acknowledge a heartbeat for the lease. A leader that is removing itself does not count
- * toward the quorum. The Nacos rules have no lease, so they need none.
+ * toward the quorum. The result is 0 under the Nacos rules, which have no lease.
  */
 export function requiredAcks(core: Core): number {
   if (core.peers.isNacos) return 0;

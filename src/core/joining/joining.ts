@@ -11,7 +11,7 @@ import { enterTermWithUsedVote } from '../term.js';
 import { type AwaitedVoter, Founding } from './founding.js';
 import { drawProcessId, isFoundingRecord, Rejoin, type RejoinRules } from './rejoin.js';
 
-// The transitions of the joining state machine, which README.md draws. Only this folder assigns the joining state.
+// This file holds the transitions of the joining state machine, which README.md draws. Only this folder assigns the joining state.
 
 /** The states in README.md. A `member` votes if the member list says so. */
 export type JoinPhase = 'empty' | 'founding' | 'learner' | 'member' | 'superseded';
@@ -23,7 +23,7 @@ export function joinPhase(core: Core): JoinPhase {
   return currentFounding(core) === null ? 'member' : 'founding';
 }
 
-/** A higher term or a leader ends the founding, because the first election has begun. */
+/** Returns the founding in progress, if any. A higher term or a known leader ends it, because either shows that the first election has begun. */
 function currentFounding({ state, self, peers }: Core): Founding | null {
   return self.term === state.bootstrapTerm && peers.lastLeader === null ? state.founding : null;
 }
@@ -31,7 +31,7 @@ function currentFounding({ state, self, peers }: Core): Founding | null {
 /**
  * The stored state to start from, or null to start as `empty`.
  *
- * Version 0.3.0 turned a founder into a learner if another one restarted before the first election. At term 0, such a node has
+ * Version 0.3.0 turned a founder into a learner if another founder restarted before the first election. At term 0, such a node has
  * never followed a leader, so it starts over.
  */
 export function initialState(
@@ -41,12 +41,12 @@ export function initialState(
   return stored?.term === 0 && stored.learner !== undefined && peers.isVoter(peers.self.ip) ? null : stored;
 }
 
-/** Enters `empty`. The Nacos rules have no such state. */
+/** Enters the `empty` phase. The Nacos rules have no such state. */
 export function beginRejoin(core: Core, rules: Omit<RejoinRules, 'timing'>): void {
   if (!core.peers.isNacos) core.state.rejoin = new Rejoin({ ...rules, timing: core.timing });
 }
 
-/** Starts the timers of the first state. */
+/** Starts the timers of the phase in which this node begins. */
 export function startJoining(core: Core): void {
   const { rejoin, learner, durable, now } = core.state;
   if (rejoin !== null) rejoin.start(now);
@@ -81,7 +81,7 @@ export function onPeerReply(core: Core, from: string, reply: PeerReply): void {
   else if (founding?.isComplete) finishFounding(core);
 }
 
-/** The voters that hold up the first election. Empty unless the cluster may be new. */
+/** The voters that the first election is waiting for. The list is empty unless the cluster may be new. */
 export function awaitedVoters(core: Core): readonly AwaitedVoter[] {
   return core.state.rejoin?.awaitedVoters ?? currentFounding(core)?.awaitedVoters(core.state.now) ?? [];
 }
@@ -107,7 +107,7 @@ function query(core: Core, peers: readonly string[], id: number): void {
   for (const from of peers) core.peers.output({ type: 'fetchPeer', from, id });
 }
 
-/** Leaves `empty` with the highest known term. This node may already have voted in it, so its vote is marked as used. */
+/** Leaves the `empty` phase with the highest known term. This node may already have voted in that term, so its vote is marked as used. */
 function finishRejoin(core: Core, rejoin: Rejoin): void {
   core.state.rejoin = null;
   enterTermWithUsedVote(core.self, rejoin.highestTerm);
@@ -136,11 +136,10 @@ function finishFounding(core: Core): void {
   scheduleCampaign(core);
 }
 
-/** Moves between learner and member when the member list binds this node's entry to a store, or suspends it. */
+/** Switches this node between learner and member when a new member list binds its entry to a store or suspends the entry. */
 export function onMembersChanged(core: Core, registry: Registry): void {
   const learner = registry.binding.onMembersChanged(core.state.learner);
-  // A store may write its state before its data. If the learner id went first, a crash would leave this node with an older
-  // list, and it would pass for the store that it replaces.
+  // Save the new list before clearing the learner id, because a store may write its state before its data. Otherwise a crash could leave this node with an older list and no learner id, and it would be mistaken for the store that it replaces.
   if (learner === undefined && core.state.learner !== undefined) save(core);
   core.state.learner = learner;
 }

@@ -25,10 +25,10 @@ export class Readmission {
   }
 
   /**
-   * The store to readmit, if it alone has replied for `ip` for a whole election timeout. Without the wait, a node started briefly
+   * Returns the store to readmit, once it has been the only store to reply as `ip` for a whole election timeout. Without the wait, a node started briefly
    * without its volume would displace its intact store, and a two-node cluster would never have a quorum again.
    *
-   * @param sentAt when the heartbeat that it has just acknowledged was sent
+   * @param sentAt when the heartbeat that the learner has just acknowledged was sent
    */
   eligibleStore(ip: string, sentAt: number): number | undefined {
     const applicant = this.applicants.get(ip);
@@ -36,14 +36,14 @@ export class Readmission {
   }
 
   /**
-   * The first step: no store counts for `member`, so the other voters must commit this entry. Without it, a deposed leader a could
+   * Returns the entry for the first step of a readmission. No store counts for `member` under this entry, so the other voters must commit it. Without this step, a deposed leader a could
    * readmit c and commit with it, although c had elected b and acknowledged b's writes before the wipe.
    */
   suspend(member: StoredMember, store: number): StoredMember {
     return { ...member, readmit: store };
   }
 
-  /** The second step: only the new store counts. */
+  /** Returns the entry for the second step of a readmission, under which only the new store counts. */
   bind({ readmit, ...member }: StoredMember): StoredMember {
     return readmit === undefined ? member : { ...member, learner: readmit };
   }

@@ -16,7 +16,7 @@ export interface RejoinRules {
 }
 
 export interface RejoinState {
-  /** The answers that count, by voter. */
+  /** The latest valid reply from each voter that lists this node. */
   readonly answers: Map<string, PeerReply>;
   /** The voters whose latest answer does not list this node in its configured role. */
   unlistedBy: readonly string[];
@@ -36,7 +36,7 @@ export interface RejoinState {
  * can vote for b. Both b and c then win that term.
  */
 export class Rejoin {
-  /** Random for each start, so that replies meant for an earlier process are ignored. */
+  /** The recovery id. It is random for each start, so that replies meant for an earlier process are ignored. */
   readonly id: number;
   readonly #rules: RejoinRules;
   readonly state: RejoinState = {
@@ -59,7 +59,7 @@ export class Rejoin {
     this.state.askDue = peers.isAlone ? now : now + timing.leaderTimeoutMs;
   }
 
-  /** The time of the next query, or of recovery if enough peers have replied. */
+  /** The time of the next query or, if enough peers have replied, the time at which recovery can finish. */
   get due(): number {
     return this.#suffices() ? this.#recoverDue() : this.state.askDue;
   }
@@ -71,7 +71,7 @@ export class Rejoin {
     return this.#rules.peers.otherVoters.filter((ip) => this.state.answers.get(ip)?.empty !== false);
   }
 
-  /** Records an answer, unless it is meant for another process. A non-empty answer is never replaced by an empty or older one. */
+  /** Records a reply, unless it is meant for another process. A reply from a non-empty store is never replaced by an older reply or by one from an empty store. */
   answered(from: string, reply: PeerReply): void {
     if (reply.id !== this.id) return;
     const { state } = this;
@@ -89,7 +89,7 @@ export class Rejoin {
   }
 
   /**
-   * Whether the peer that sent `reply` includes this node in its quorums. If other answers counted, growing `[a]` to `[a, b, c]`
+   * Whether the peer that sent `reply` includes this node in its quorums. If replies from other peers counted, growing `[a]` to `[a, b, c]`
    * with the new nodes first would let b and c elect a leader while a still leads alone.
    */
   isListedIn({ senderRole }: PeerReply): boolean {
@@ -97,7 +97,7 @@ export class Rejoin {
     return senderRole === 'observer' ? !peers.isVoter(peers.self.ip) : senderRole !== 'unlisted';
   }
 
-  /** Remembers the term of a rejected request, so that fencing tokens keep rising if its sender loses its store next. */
+  /** Remembers the term of a rejected request, so that fencing tokens keep rising even if the sender later loses its store too. */
   noteTerm({ ip, term }: PeerSnapshot): void {
     if (this.#rules.peers.isListed(ip)) this.state.seenTerm = Math.max(this.state.seenTerm, term);
   }
@@ -110,17 +110,17 @@ export class Rejoin {
     return Math.max(this.state.seenTerm, this.state.existingClusterReply?.term ?? 0);
   }
 
-  /** Whether every answer that counts came from an empty store. */
+  /** Whether every recorded reply came from an empty store. */
   get areAllEmpty(): boolean {
     return this.#replies().every(({ empty }) => empty !== false);
   }
 
-  /** The voters without an answer that counts. */
+  /** The voters from which no reply is recorded. */
   get silentVoters(): readonly string[] {
     return this.#rules.peers.otherVoters.filter((ip) => !this.state.answers.has(ip));
   }
 
-  /** The voters that have not answered. Empty once a peer shows that the cluster is not new, or lists other members. */
+  /** The voters that have not replied. The list is empty once a peer shows that the cluster is not new, or lists other members. */
   get awaitedVoters(): readonly AwaitedVoter[] {
     return this.#mayBeNew() ? this.silentVoters.map((ip) => ({ ip, isRunning: false })) : [];
   }
@@ -130,8 +130,7 @@ export class Rejoin {
   }
 
   /**
-   * Whether this node must become a learner because it may have lost data (section 4, members). That is ruled out only
-   * if no peer holds any data, or its peers founded the cluster with this process.
+   * Whether this node must become a learner because it may have lost data (section 4, members). Data loss is ruled out only if no peer holds any data, or if the peers founded the cluster with this process.
    */
   get mustBecomeLearner(): boolean {
     const { peers, registry } = this.#rules;
@@ -144,8 +143,8 @@ export class Rejoin {
   }
 
   /**
-   * A leader with a longer election timeout may rely on a promise that this node has forgotten. At least one responder
-   * made the same promise, so waiting for the longest reported one is safe.
+   * The earliest time at which recovery can finish. A leader with a longer election timeout may rely on a promise that this node has forgotten. At least one responder
+   * made the same promise, so waiting for the longest reported promise is safe.
    */
   #recoverDue(): number {
     const { peers, timing } = this.#rules;
@@ -163,7 +162,7 @@ export class Rejoin {
     const { peers, rejoin, registry } = this.#rules;
     if (this.state.answers.size === peers.otherVoters.length) return true;
     const needed = peers.voters.length - peers.majorityCount() + 1;
-    // A voter without data proves little on its own: a leader may have committed with this node's old store and a third one.
+    // With a registry, count only co-founders. A voter without data proves little, because a leader may have committed a write on this node's old store and on a third node.
     const counts = ({ empty, founder }: PeerReply): boolean =>
       empty === false && (registry === undefined || founder === true);
     return rejoin !== 'strict' && this.#replies().filter(counts).length >= needed;
@@ -202,7 +201,7 @@ function isUnused(reply: PeerReply): boolean {
   return reply.empty !== false || isFoundingRecord(reply);
 }
 
-/** Whether the responder may hold registry data or know of some. Older versions omit `blank`, but hold none at term 0. */
+/** Whether the responder may hold registry data or know of some. Older versions omit `blank`, but they hold no data at term 0. */
 function mayHoldData({ empty, blank, term }: PeerReply): boolean {
   return empty === false && blank !== true && term > 0;
 }

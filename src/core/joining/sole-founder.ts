@@ -3,10 +3,10 @@ import type { Datums } from '../registry/datums.js';
 import { decodeMembers, type StoredMember, UNKNOWN_FOUNDING } from '../registry/members.js';
 import type { Founder } from '../registry/messages.js';
 
-/** `recover` sets the term to the Unix time in milliseconds, which is above this. Elections alone never reach it. */
+/** A term at or above this value marks a recovered store. `recover` sets the term to the Unix time in milliseconds, and elections alone never get this high. */
 const RECOVERED_TERM: number = 2 ** 40;
 
-/** The founder id for a cluster that a sole voter begins in `term`. A recovered store gets none, so that it never yields. */
+/** Draws the founder id for a cluster that a sole voter begins in `term`. A recovered store gets no id, so that it never yields to another cluster. */
 export function drawFounderId(term: number, random: () => number): number {
   return term < RECOVERED_TERM ? 1 + Math.floor(random() * 2 ** 48) : UNKNOWN_FOUNDING;
 }
@@ -16,11 +16,11 @@ export function drawFounderId(term: number, random: () => number): number {
  * anyone whether it has lost its store, so it founds a second cluster with a new founder id.
  */
 export class SoleFounder {
-  /** This observer's only voter, if its latest heartbeat came from a second cluster. Its data must not be mixed in. */
+  /** The node id of this observer's only voter, if that voter's latest heartbeat came from a second cluster. The observer must not accept that cluster's data. */
   secondFounder: string | undefined;
   readonly #datums: Datums;
   readonly #self: string;
-  /** The member list that the fields below were read from. They are needed for every heartbeat. */
+  /** The encoded member list that `#entry` was read from. The entry is cached because every heartbeat needs it. */
   #list: string | undefined;
   #entry: StoredMember | undefined;
 
@@ -29,13 +29,13 @@ export class SoleFounder {
     this.#self = self;
   }
 
-  /** What this node's heartbeats say about the cluster's founder. */
+  /** The cluster's founder, as this node's heartbeats announce it. */
   get announced(): Founder | undefined {
     const entry = this.#read();
     return entry?.founder === undefined ? undefined : { ip: entry.ip, id: entry.founder };
   }
 
-  /** What a call that is forwarded to `leader` says about the founder. Undefined if any cluster may serve it. */
+  /** The founder to name in a call that is forwarded to `leader`, or undefined if any cluster may serve the call. */
   expectedOf(leader: string): Founder | undefined {
     if (this.#datums.members === null || leader === this.secondFounder) return undefined;
     return this.announced ?? { ip: leader, id: UNKNOWN_FOUNDING };
@@ -50,7 +50,7 @@ export class SoleFounder {
   }
 
   /**
-   * Whether a heartbeat proves that this node founded the sender's cluster, lost its store, and then founded its own. A store that
+   * Whether a heartbeat proves that this node founded the sender's cluster, lost its store, and then founded a second cluster. A store that
    * was readmitted has founded nothing, so it cannot tell which cluster came first.
    */
   mustYieldTo({ ip, id }: Founder): boolean {
@@ -62,10 +62,9 @@ export class SoleFounder {
   }
 
   /**
-   * Whether a heartbeat comes from a second cluster. Its log reuses this cluster's revisions, and would corrupt the data.
+   * Whether a heartbeat comes from a second cluster. That cluster's log reuses this cluster's revisions, and would corrupt the data.
    *
-   * An id enters only a cluster's first member list, so a later list can lack it but never gain it. The founder's removal may
-   * still be undone while it is uncommitted, so every list that could apply counts.
+   * A founder id is written only to a cluster's first member list, so later lists can lose the id but never gain it. An uncommitted removal of the founder may still be undone, so this checks every list that could apply.
    */
   isSecondCluster({ id }: Founder): boolean {
     if (id === UNKNOWN_FOUNDING || id === this.#read()?.founder) return false;
@@ -73,7 +72,7 @@ export class SoleFounder {
     return lists.length > 0 && !lists.flatMap(decodeMembers).some(({ founder }) => founder === id);
   }
 
-  /** Whether a forwarded call was meant for a cluster that this node's predecessor founded. Their terms can be equal. */
+  /** Whether a forwarded call was meant for the cluster that this node founded before it lost its store. The term cannot tell, because both clusters can be in the same term. */
   isOriginalCluster({ id }: Founder): boolean {
     const own = this.#read()?.founder ?? UNKNOWN_FOUNDING;
     return own !== UNKNOWN_FOUNDING && own !== id;

@@ -12,7 +12,7 @@ export class StoreBinding {
   readonly #self: string;
   /** The store that the member list names for this node; undefined if the node is not listed. */
   #store: number | undefined;
-  /** The entries that restrict which store counts. Usually empty, and searched on every reply. */
+  /** The entries that restrict which store counts. They are cached because every reply searches them. The list is usually empty. */
   #bound: readonly StoredMember[] = [];
 
   constructor(datums: Datums, self: string) {
@@ -39,8 +39,7 @@ export class StoreBinding {
   }
 
   /**
-   * Applies a new member list. A node whose entry passes to another store becomes a learner; otherwise it would assume that
-   * store's identity along with the list.
+   * Applies a new member list. If this node's entry now names another store, this node becomes a learner. Otherwise it would assume that store's identity by accepting the list.
    *
    * @returns this node's learner id from now on, or undefined if it is not a learner
    */

@@ -70,17 +70,16 @@ interface PendingWrite {
  * before a quorum has it. Every heartbeat lists all keys, and followers fetch or delete datums to match the list.
  */
 export class NacosDatums {
-  /** The Nacos switch of the same name: send no keys in heartbeats, and ignore the keys in received ones. */
+  /** The Nacos switch of the same name. If it is set, this node sends no keys in heartbeats and ignores the keys in the heartbeats that it receives. */
   sendBeatOnly = false;
   /** @internal */
   readonly elections: Elections = NACOS_ELECTIONS;
   readonly #host: NacosHost;
   readonly #datums: Map<string, NacosDatum>;
-  /** Pending writes by the term that they raised this node to, which is unique. */
+  /** The pending writes. Each write raises this node's term to a unique value, which is its key here. */
   readonly #writes = new Map<number, PendingWrite>();
   /**
-   * For each rolled-back key, its timestamp before the failed writes. Those inflate the local timestamp, which would otherwise
-   * make a successor's write look older, so that this node would never fetch it.
+   * For each rolled-back key, its timestamp before the failed writes. Failed writes inflate the local timestamp. Without this record, a later leader's write would look older than the local value, and this node would never fetch it.
    */
   readonly #rolledBack = new Map<string, number>();
   readonly #missing = new MissingDatums();
@@ -158,7 +157,7 @@ export class NacosDatums {
         return;
       }
       if (!this.#rolledBack.has(key)) this.#rolledBack.set(key, previous.timestamp);
-      // A follower that holds the failed value only fetches a datum with a higher timestamp.
+      // Raise the timestamp, because a follower that holds the failed value only fetches a datum with a higher timestamp.
       const datum = isLeader ? { ...previous, timestamp: failed.timestamp + 1 } : previous;
       this.#put(datum, isPersistentKey(key));
       if (isLeader) this.#send({ type: 'nacosCommit', datum, source: this.#saveAndSnapshot(at) });
@@ -260,7 +259,7 @@ export class NacosDatums {
     return [...this.#datums.values()].map(({ key, timestamp }) => ({ key: briefKey(key), timestamp }));
   }
 
-  /** Fetches missing and outdated datums from the leader, and deletes keys that its heartbeat does not list (step 6). */
+  /** Fetches missing and outdated datums from the leader, and deletes keys that the heartbeat does not list (step 6 of `receivedBeat` in the specification). */
   reconcile({ peer, datums }: Beat): void {
     if (this.sendBeatOnly) return;
     const leader = this.#host.peers.freshLeader ?? peer;
@@ -292,7 +291,7 @@ export class NacosDatums {
     }
   }
 
-  /** Requests missing datums from all peers. Returns true if there are any, in which case this node must not campaign. */
+  /** Requests missing datums from all peers. Returns true if any are missing, in which case this node must not campaign. */
   seeksLacking(): boolean {
     const { others } = this.#host.peers;
     if (this.#missing.size === 0 || others.length === 0) return false;
@@ -387,7 +386,7 @@ export class NacosDatums {
     else if (peers.noteLeaderTerm(leaderTerm)) this.#raiseTerm(leaderTerm);
   }
 
-  /** The term never decreases (D4). In Nacos, a late reply can lower it. */
+  /** Raises the term, and never lowers it (D4). In Nacos itself, a late reply can lower the term. */
   #raiseTerm(term: number): void {
     raiseTerm(this.#host.peers.self, term);
   }
@@ -413,7 +412,7 @@ export class NacosDatums {
     }
   }
 
-  /** Returns this node's state for a message, and queues the save that must complete before it is sent (D4). */
+  /** Returns this node's state for a message, and queues the save that must complete before the message is sent (D4). */
   #saveAndSnapshot(now: number): PeerSnapshot {
     this.#host.save();
     return this.#host.snapshot(now);

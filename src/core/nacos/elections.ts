@@ -19,7 +19,7 @@ export const NACOS_ELECTIONS: Elections = {
 
 function start(core: Core): void {
   const { now } = core.state;
-  // Otherwise a restarted node would depose a healthy leader before its first heartbeat arrives.
+  // Wait one election timeout before the first campaign. Otherwise a restarted node would depose a healthy leader before its first heartbeat arrives.
   campaignAfter(core, core.peers.isAlone ? now : now + core.timing.leaderTimeoutMs);
   core.state.heartbeatDue = now + core.timeouts.random() * core.timing.heartbeatMs;
 }

@@ -7,7 +7,7 @@ import type { DatumsReply, KeysReply, ListedKey } from './messages.js';
 /** The initial and maximum number of values per request. The size adapts to how many values fit in earlier replies. */
 const FIRST_BATCH = 50;
 const MAX_BATCH = 1_000;
-/** The target total key length per request, in characters. */
+/** The approximate limit on the total length of the keys in one request, in characters. */
 const MAX_KEYS_SIZE = 2 ** 18;
 /** The maximum number of requests in flight. */
 const MAX_OPEN = 4;

@@ -150,7 +150,7 @@ export class Datums {
     return this.state.pinned;
   }
 
-  /** Drops the snapshot. */
+  /** Releases the pinned snapshot. */
   unpin(): void {
     this.state.pinned = null;
   }
@@ -193,7 +193,7 @@ export class Datums {
   }
 
   /**
-   * The entries for `ip` in `memberLists`, or none unless a change is pending. An uncommitted removal can be lost with
+   * Returns the entries for `ip` in `memberLists` while a change is pending, and an empty list otherwise. An uncommitted removal can be lost with
    * its leader, so the removed node may still be needed for a quorum.
    */
   standings(ip: string): readonly StoredMember[] {
@@ -351,7 +351,7 @@ export function differences(
   const changes: DatumChange[] = [];
   for (const key of former.keys()) if (!datums.has(key)) changes.push({ key, datum: null, revision });
   for (const [key, datum] of datums) {
-    // Timestamps are never reused, so an equal one means the same datum.
+    // Timestamps are never reused, so equal timestamps mean that the datum is unchanged.
     if (former.get(key)?.timestamp !== datum.timestamp)
       changes.push({ key, datum, revision: datum.revision });
   }

@@ -8,14 +8,13 @@ export class FollowerStatus {
   readonly rejecting: Set<string> = new Set();
   readonly #windowMs: number;
 
-  /** @param windowMs how far a follower's latest acknowledgement may be behind that of the others */
+  /** @param windowMs how far a follower's latest acknowledgement may lag behind the newest acknowledgement from any follower */
   constructor(windowMs: number) {
     this.#windowMs = windowMs;
   }
 
   /**
-   * Keeps the last reply to arrive, even if it is older, because that reply also decides whether the follower is a learner. A delayed
-   * reply from a wiped store must not pass for a fresh one.
+   * Records a reply even if it is older than the previous one, because the last reply to arrive also decides whether the follower is a learner. Otherwise a delayed reply from a wiped store would be mistaken for a fresh reply.
    */
   onReply(ip: string, sentAt: number): void {
     this.acknowledged.set(ip, sentAt);

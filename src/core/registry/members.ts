@@ -12,11 +12,11 @@ export const MEMBERS_KEY: string = `${RESERVED_PREFIX}members`;
 export interface StoredMember extends Required<Member> {
   /** The id of the only store that may vote under this node id. Absent until the node joins or is readmitted with a new store. */
   readonly learner?: number;
-  /** The id of the store that this voter is being readmitted with. Meanwhile no store counts for it. */
+  /** The id of the store that this voter is being readmitted with. While this is set, no store may vote under this node id. */
   readonly readmit?: number;
   /** Set on a voter that founded the cluster alone; see `Founder.id`. */
   readonly founder?: number;
-  /** Set on a founder that lost its store and founded this cluster by mistake: the leader of its real cluster. */
+  /** Set on a founder that lost its store and founded this cluster by mistake. The value is the leader of its original cluster. */
   readonly supersededBy?: string;
 }
 
@@ -91,7 +91,7 @@ export function canLead({ observer, priority }: Required<Member>): boolean {
 /** The founder id of a voter that became the only one through `recover`, removals or an older version. */
 export const UNKNOWN_FOUNDING = 0;
 
-/** Marks a sole voter as the founder, unless it already is. */
+/** Gives a sole voter the founder id, unless it already has one. */
 export function withFounder(members: readonly StoredMember[], founder: number): readonly StoredMember[] {
   const [first, second] = members.filter(({ observer }) => !observer);
   return members.map((member) =>

@@ -14,7 +14,7 @@ export interface StoreIdentity {
 /** The voter that founded a cluster alone. */
 export interface Founder {
   readonly ip: string;
-  /** A random id that it drew when it founded the cluster from an empty store, or 0 if the cluster began in another way. */
+  /** A random id that the voter drew when it founded the cluster from an empty store, or 0 if the cluster began in another way. */
   readonly id: number;
 }
 

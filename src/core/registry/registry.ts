@@ -54,7 +54,7 @@ export interface RegistryOptions {
  */
 export class Registry {
   readonly datums: Datums;
-  /** @internal Followers, waiting writes and catch-ups. */
+  /** @internal The progress of followers, waiting writes and catch-ups. */
   readonly state: RegistryProgress;
   /** @internal */
   readonly binding: StoreBinding;
@@ -140,7 +140,7 @@ export class Registry {
       reject: (write, error, mayThrow) => this.#rejectChange(write, error, mayThrow),
     });
     this.founder = new SoleFounder(datums, peers.self.ip);
-    // A store may return committed batches in its log, and no leader will ever tell this node to apply them.
+    // A store may return committed batches in its log, so apply them now. No leader will ever tell a superseded node to do so.
     if (this.founder.supersededBy !== undefined) datums.fold(datums.last.seq);
   }
 
@@ -149,7 +149,7 @@ export class Registry {
     return this.datums.takeChanges();
   }
 
-  /** Returns the outputs that must follow that save. */
+  /** Returns the outputs that must wait until the changes from `takeChanges` are saved. */
   takeAfterSave(): readonly Output[] {
     if (this.#afterSave.length === 0) return this.#afterSave;
     return this.#afterSave.splice(0);
@@ -174,7 +174,7 @@ export class Registry {
     this.#replication.begin();
     this.followers.clear();
     this.#forwards.begin(term);
-    // An election winner has saved its entire log. The previous `savedSeq` may refer to batches that were since
+    // Reset `savedSeq`, because an election winner has saved its entire log. The previous value may refer to batches that were since
     // truncated.
     this.state.savedSeq = this.datums.last.seq;
     this.state.ownSince = this.state.savedSeq + 1;
@@ -218,7 +218,7 @@ export class Registry {
   }
 
   #rejectChange({ id, forward, isDryRun }: MembersWrite, error: RaftError, mayThrow: boolean): void {
-    // A failed dry run is the request's outcome, so a duplicate must not be applied later.
+    // Record a failed dry run as the request's outcome, so that a duplicate of the request is not applied later.
     if (forward !== undefined && isDryRun === true) this.#forwards.note(id, forward);
     // A newer leader could have a different member list, so confirm leadership before rejecting.
     if (error.code === 'BAD_TARGET' && this.#lastSentAt !== undefined) this.#read(id, () => error);
@@ -232,7 +232,7 @@ export class Registry {
     return this.changeQueue.wouldAccept(change);
   }
 
-  /** @internal Records that this node has yielded to `leader`. It applies its whole log, because no leader will tell it to. */
+  /** @internal Records that this node has yielded to `leader`. It applies its whole log, because no leader will tell it to do so. */
   yieldTo(leader: string, term: number): void {
     this.founder.yieldTo(leader, term);
     this.#fold(this.datums.last.seq);
@@ -295,7 +295,7 @@ export class Registry {
   }
 
   /**
-   * Commits the batches that a quorum holds, provided one is from the current term. Returns whether the commit point
+   * Commits the batches that a quorum holds, provided that at least one of them is from the current term. Returns whether the commit point
    * advanced.
    */
   commit(voters: readonly string[], self: string): boolean {
@@ -357,7 +357,7 @@ export class Registry {
     return this.state.reads.length > 0;
   }
 
-  /** Whether pending reads need a new heartbeat round, and the previous round has completed. */
+  /** Whether to start a heartbeat round now, because reads are pending and the previous round has completed. */
   needsBeat(majoritySentAt: number, now: number): boolean {
     const lastSentAt = this.#lastSentAt?.() ?? Infinity;
     return this.hasReads && majoritySentAt >= lastSentAt && now > lastSentAt;
@@ -445,7 +445,7 @@ export class Registry {
       this.#peers.output({ type: 'send', to: [catchUp.leader], request });
   }
 
-  /** The next heartbeat retries the request, or restarts the catch-up if the leader has released its snapshot. */
+  /** Handles a failed catch-up request. The next heartbeat retries the request, or restarts the catch-up if the leader has released its snapshot. */
   #catchUpFailed(request: RaftRequest, error: RaftError): void {
     this.state.catchUp?.failed(request);
     if (error.code === 'GONE') this.#dropCatchUp();

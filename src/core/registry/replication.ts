@@ -49,7 +49,7 @@ export class Replication {
   }
 
   /**
-   * The messages to send at `now`. A heartbeat goes to every follower; otherwise only lagging followers get a message.
+   * The messages to send at `now`. With `isBeat`, every follower gets a message. Otherwise only lagging followers get a message.
    */
   messages(followers: readonly string[], isBeat: boolean, now: number): readonly Addressed[] {
     const groups = new Map<string, { readonly to: string[]; readonly data: BeatData }>();
@@ -69,14 +69,14 @@ export class Replication {
   /** Records a follower's reply in the current term. */
   answered(ip: string, reply: BeatDataReply | undefined, isLearner: boolean, store?: number): void {
     const progress = this.#of(ip);
-    // A new store does not hold what the previous one acknowledged.
+    // Start over, because a new store does not hold what the previous one acknowledged.
     if (progress.isLearner !== isLearner || progress.store !== store) {
       progress.match = 0;
       progress.from = Math.min(progress.from, Math.max(0, this.#datums.last.seq - 1));
     }
     progress.store = store;
     progress.isLearner = isLearner;
-    // With `sendBeatOnly`, a reply without data may be the only sign that the follower lost its store.
+    // The store check above must come first: with `sendBeatOnly`, a reply without data may be the only sign that the follower lost its store.
     if (reply === undefined) return;
     const { ok, match, base, last } = reply;
     if (!ok) {
@@ -150,7 +150,7 @@ export class Replication {
     return { prev, batches, committed, membersRevision };
   }
 
-  /** Falls back to `NO_REVISION` for discarded history, which makes the follower continue from its own snapshot. */
+  /** Returns the revision at `seq`. If that part of the history was discarded, it returns `NO_REVISION`, which makes the follower continue from its own snapshot. */
   #revisionAt(seq: number): Revision {
     return this.#datums.at(seq) ?? NO_REVISION;
   }

@@ -15,7 +15,7 @@ export interface Write {
   readonly value: string | null;
   /** Compare-and-swap: the timestamp that the key must have, or 0 if it must not exist. */
   readonly ifTimestamp?: number | undefined;
-  /** Its origin, if another peer forwarded it. */
+  /** The origin of the write, if another peer forwarded it. */
   readonly forward?: Forwarded | undefined;
 }
 
@@ -24,7 +24,7 @@ export interface MembersWrite extends Pick<Write, 'id' | 'forward'> {
   readonly change: MemberChange;
   /** Only the leader of this term may apply the change. */
   readonly term: number;
-  /** @internal Waits until the change could commit, and answers without appending it. */
+  /** @internal If true, the leader waits until the change could commit, and then answers without appending it. */
   readonly isDryRun?: boolean;
 }
 
@@ -116,7 +116,7 @@ export class Writes {
     return { term, seq: this.#datums.last.seq + 1 };
   }
 
-  /** Returns the op for a write, or null for a no-op, whose result then waits for the latest batch to commit. */
+  /** Returns the op for a write, or null if the write changes nothing. The result of such a write waits until the latest batch commits. */
   #evaluate({ id, key, value, ifTimestamp }: Write, isOpen: boolean, term: number): Op | null {
     const present = this.#datums.newest(key);
     const revision = isOpen ? this.#next(term) : this.#datums.last;
