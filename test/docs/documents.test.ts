@@ -8,7 +8,7 @@ import { anchorsOf, DOCUMENTS, linksOf, ROOT, readDocument, SNIPPETS, snippetsOf
 import { Workspace } from './workspace.js';
 
 const readme = readDocument('README.md');
-const steady = pathToFileURL(await compiled(new URL('steady.ts', import.meta.url))).href;
+const steady = pathToFileURL(await compiled(new URL('steady-clock.ts', import.meta.url))).href;
 const { scripts, version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 
 test('every program type-checks against the built package', async () => {

@@ -172,3 +172,8 @@ export function pem(name: string): Buffer {
 export function member(): { ca: Buffer; key: Buffer; cert: Buffer } {
   return { ca: pem('ca.crt'), key: pem('server.key'), cert: pem('server.crt') };
 }
+
+/** Sends a request to the node with the id 'client', which listens at the address `ip`. */
+export async function askAs(options: HttpTransportOptions, ip: string): Promise<unknown> {
+  return ask(await client({ ...options, address: () => ip }), 'client');
+}

@@ -10,7 +10,7 @@ import { RaftError, type RaftErrorCode } from '../../../src/core/errors.js';
 import type { StoredState } from '../../../src/core/outputs.js';
 import { FileStore } from '../../../src/stores/file/file.js';
 import { makeDirectory } from '../../support/temp-directory.js';
-import { type Opener, withOpeners } from './processes.js';
+import { type Opener, withOpeners } from './store-process.js';
 
 const IP = 'a:1';
 const STATE: StoredState = { term: 7, voteFor: 'b:1', promisedMs: 0.5 };

@@ -267,17 +267,7 @@ describe('With a secret', () => {
   });
 });
 
-describe('During a secret rotation over HTTP', () => {
-  test.each([
-    ['the first', [SECRET], [SECRET, NEW_SECRET]],
-    ['the second', [SECRET, NEW_SECRET], [NEW_SECRET, SECRET]],
-    ['the third', [NEW_SECRET, SECRET], [NEW_SECRET]],
-  ])('nodes before and after %s deploy communicate in both directions', async (_, before, after) => {
-    const [a, b] = [await serve({ secret: before }), await serve({ secret: after })];
-    expect(await ask(a.transport, b.ip)).toEqual(SNAPSHOT);
-    expect(await ask(b.transport, a.ip)).toEqual(SNAPSHOT);
-  });
-
+describe('With a list of secrets', () => {
   test('a replay is rejected even if a request signed with the other secret arrived in between', async () => {
     const { ip } = await serve({ secret: [NEW_SECRET, SECRET] });
     const requests = [sign(ip), sign(ip, { secret: NEW_SECRET })];

@@ -5,7 +5,6 @@ import { answerPeer, listening, PEER, rejection, SECRET, SNAPSHOT } from '../../
 import { dialed, introduction, peer, peerViaProxy } from '../../support/transports/websocket.js';
 
 const KEY = Buffer.alloc(32, 7);
-const NEW_SECRET = 'the secret that replaces it';
 
 function signers() {
   return { dialer: new MessageSigner(KEY, 'dialer'), taker: new MessageSigner(KEY, 'taker') };
@@ -102,23 +101,6 @@ describe('With a secret', () => {
     expect(await statusAt(2_500, unused), 'a new handshake with the same timestamp').toBe(101);
     expect(await statusAt(2_500, used), 'the replay').toBe(401);
   });
-
-  test.each([
-    ['the first', [SECRET], [SECRET, NEW_SECRET]],
-    ['the second', [SECRET, NEW_SECRET], [NEW_SECRET, SECRET]],
-    ['the third', [NEW_SECRET, SECRET], [NEW_SECRET]],
-  ])(
-    'nodes before and after %s deploy of a secret rotation can dial each other',
-    async (_, before, after) => {
-      for (const [dialing, accepting] of [
-        [before, after],
-        [after, before],
-      ] as const) {
-        const [a, b] = [await peer({ secret: dialing }), await peer({ secret: accepting })];
-        expect(await a.ask(b.ip)).toEqual(SNAPSHOT);
-      }
-    },
-  );
 
   test('a handshake replayed after a restart never receives requests', async () => {
     const b = await peer({ secret: SECRET });

@@ -4,6 +4,7 @@ import { createServer as createTcpServer, type Socket } from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { describe, expect, test, vi } from 'vitest';
+import { WebSocketServer } from 'ws';
 import type { RaftRequest } from '../../../src/core/messages.js';
 import type { Receive } from '../../../src/runtime/transport.js';
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
@@ -440,7 +441,41 @@ test('Transports that share a server accept only their own upgrades, and unmatch
     expect((await dialed(ip, introduction(name), `/${name}/link`)).status).toBe(101);
 });
 
+test.each([
+  ['before', {}],
+  ['after', {}],
+  ['before', { path: '/chat' }],
+  ['after', { path: '/chat' }],
+])(
+  'WebSocketTransport shares a server with a WebSocketServer attached %s it with %j',
+  async (when, options) => {
+    const server = http.createServer();
+    const ip = await listening(server);
+    const paths: unknown[] = [];
+    const attach = () =>
+      new WebSocketServer({ server, ...options }).on('connection', (_, { url }) => paths.push(url));
+    const transport = new WebSocketTransport({ server });
+    cleanups.push(() => transport.stop());
+    if (when === 'before') attach();
+    await transport.start(ip, answerPeer);
+    if (when === 'after') attach();
+    expect(await (await peer()).ask(ip)).toEqual(SNAPSHOT);
+    const { socket } = await dialed(ip, {}, '/chat');
+    await transport.stop();
+    socket.ping();
+    await once(socket, 'pong');
+    expect(paths).toEqual(['/chat']);
+  },
+);
+
 describe('The pingMs option', () => {
+  test("is capped at the limit of Node's timers", async () => {
+    const [a, b] = [await peer({ pingMs: 2 ** 31 }), await peer({ pingMs: Number.MAX_SAFE_INTEGER })];
+    const intervals = vi.spyOn(globalThis, 'setInterval');
+    await a.ask(b.ip);
+    expect(intervals.mock.calls.map(([, ms]) => ms)).toEqual([2 ** 31 - 1, 2 ** 31 - 1]);
+  });
+
   test.each([0, 9, 10.5, '10', null])('rejects %s', (pingMs) => {
     expect(() => new WebSocketTransport({ pingMs } as never)).toThrow(
       expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringContaining('pingMs') }),

@@ -16,7 +16,7 @@ const TESTS = {
   core: /^unit\/(core\/(?!pure).*|scenarios\/.*|node\/(first-election|membership-quorum|new-nodes|readmission|recovery-advice|sole-founder))\.test\.ts$/,
   node: /^(unit\/(node|runtime|wire)\/(?!exit-signals-).*|stress\/fuzz\/(controller|decode))\.test\.ts$/,
   jobs: /^unit\/(jobs\/.*|runtime\/jobs\/.*|(host|replicas)\/jobs|schedule\/(attempts|stop-in-run))\.test\.ts$/,
-  auth: /^unit\/transports\/(http|websocket)-auth\.test\.ts$/,
+  auth: /^unit\/transports\/((http|websocket)-auth|replay-cache|secret-rotation)\.test\.ts$/,
   schedule: /^unit\/schedule\/(?!cost|copies).*\.test\.ts$/,
   replicas: /^unit\/replicas\/.*\.test\.ts$/,
   env: /^unit\/env\/(?!http|from-env).*\.test\.ts$/,

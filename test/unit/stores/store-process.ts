@@ -1,9 +1,9 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { compiled } from '../../support/compiled.js';
-import type { Answer, Order } from './opener.js';
+import type { Answer, Order } from './store-process-main.js';
 
-/** A child process that holds stores, see `opener.ts`. */
+/** A child process that holds stores, see `store-process-main.ts`. */
 export class Opener {
   readonly child: ChildProcess;
 
@@ -12,7 +12,7 @@ export class Opener {
   }
 
   static async start(): Promise<Opener> {
-    const child = fork(await compiled(new URL('opener.ts', import.meta.url)));
+    const child = fork(await compiled(new URL('store-process-main.ts', import.meta.url)));
     await once(child, 'message');
     return new Opener(child);
   }

@@ -1,0 +1,33 @@
+import { syncBuiltinESMExports } from 'node:module';
+import { HttpTransport, type HttpTransportOptions } from '../../../src/transports/http/http.js';
+import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
+import { freeAddress } from '../ports.js';
+import { answerPeer, cleanups } from './http.js';
+
+/** The transports that take `HttpTransportOptions`, as rows for `describe.each`. */
+export const HTTP_BASED = [
+  ['HttpTransport', HttpTransport],
+  ['WebSocketTransport', WebSocketTransport],
+] as const;
+
+/** Returns a function that starts a `Transport` for this test and collects the codes of its warnings. */
+export function starter(Transport: (typeof HTTP_BASED)[number][1]) {
+  return async (options: HttpTransportOptions = {}) => {
+    const ip = await freeAddress();
+    const transport = new Transport(options);
+    const warnings: string[] = [];
+    const restart = async (): Promise<void> => {
+      await transport.stop();
+      await transport.start(ip, answerPeer, undefined, ({ code }) => warnings.push(code));
+    };
+    cleanups.push(() => transport.stop());
+    await restart();
+    return { ip, transport, warnings, restart };
+  };
+}
+
+/** Makes spies on Node's modules visible to ES module imports until the test ends. */
+export function publishSpies(): void {
+  syncBuiltinESMExports();
+  cleanups.push(syncBuiltinESMExports);
+}

@@ -1,0 +1,49 @@
+import http from 'node:http';
+import { Server } from 'node:net';
+import { describe, expect, test, vi } from 'vitest';
+import { listening, member, SECRET, send } from '../../support/transports/http.js';
+import { HTTP_BASED, starter } from '../../support/transports/http-based.js';
+
+describe.each(HTTP_BASED)('The NO_AUTHENTICATION warning of %s', (_, Transport) => {
+  const start = starter(Transport);
+
+  const mutual = { ...member(), requestCert: true };
+
+  test.each([
+    ['0.0.0.0', 'nothing', 1, {}],
+    ['::', 'TLS alone', 1, { tls: member() }],
+    ['::', 'unverified client certificates', 1, { tls: { ...mutual, rejectUnauthorized: false } }],
+    ['::', 'client certificates', 0, { tls: mutual }],
+    ['::', 'a secret', 0, { secret: SECRET }],
+    ['127.0.0.2', 'nothing', 0, {}],
+    ['::1', 'nothing', 0, {}],
+  ])('on %s with %s is emitted %i times across restarts', async (address, _, count, options) => {
+    const { warnings, restart } = await start(options);
+    vi.spyOn(Server.prototype, 'address').mockReturnValue({ address, family: '', port: 7001 });
+    await restart();
+    await restart();
+    expect(warnings).toEqual(Array(count).fill('NO_AUTHENTICATION'));
+  });
+
+  test.each(['before', 'after'])('is emitted for a shared server that listens %s the start', async (when) => {
+    const server = http.createServer();
+    vi.spyOn(server, 'address').mockReturnValue({ address: '::', family: 'IPv6', port: 7001 });
+    if (when === 'before') await listening(server);
+    const { warnings } = await start({ server });
+    if (when === 'after') await listening(server);
+    expect(warnings).toEqual(['NO_AUTHENTICATION']);
+  });
+
+  test('is emitted for a mounted handler by the first request on another interface', async () => {
+    const { transport, warnings } = await start({ listen: false });
+    const server = http.createServer(transport.handler);
+    const ip = await listening(server);
+    await send(ip, '/raft/peer');
+    expect(warnings).toEqual([]);
+    server.on('connection', (socket) =>
+      Object.defineProperty(socket, 'localAddress', { value: '192.0.2.1' }),
+    );
+    await send(ip, '/raft/peer');
+    expect(warnings).toEqual(['NO_AUTHENTICATION']);
+  });
+});

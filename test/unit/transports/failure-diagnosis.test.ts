@@ -1,0 +1,45 @@
+import dns from 'node:dns';
+import http from 'node:http';
+import { describe, expect, test, vi } from 'vitest';
+import { freeAddress } from '../../support/ports.js';
+import { ask, impostor, listening, rejection, SECRET } from '../../support/transports/http.js';
+import { HTTP_BASED, publishSpies, starter } from '../../support/transports/http-based.js';
+
+describe.each(HTTP_BASED)('When a request fails, %s', (_, Transport) => {
+  const start = starter(Transport);
+
+  test.each([
+    [502, 'UNREACHABLE'],
+    [503, 'UNREACHABLE'],
+    [504, 'UNREACHABLE'],
+    [401, 'BAD_REPLY'],
+    [404, 'BAD_REPLY'],
+  ])("reports a proxy's %i as %s", async (status, code) => {
+    const proxy = await impostor((_, res) => res.writeHead(status).end('no backend'));
+    const { transport } = await start({ secret: SECRET });
+    expect(await rejection(ask(transport, proxy))).toMatchObject({
+      code,
+      message: expect.stringContaining(`status ${status}`),
+    });
+  });
+
+  test('does not blame the secret for a stopped peer or a wrong path', async () => {
+    const { transport } = await start({ secret: SECRET });
+    const stopped = await listening(
+      http.createServer(new Transport({ secret: SECRET, listen: false }).handler),
+    );
+    expect((await rejection(ask(transport, stopped))).code).toBe('UNREACHABLE');
+    const elsewhere = await start({ secret: SECRET, path: '/other' });
+    expect((await rejection(ask(transport, elsewhere.ip))).code).toBe('BAD_REPLY');
+  });
+
+  test('keeps the reason when a host has several addresses', async () => {
+    const { transport } = await start();
+    const failures = ['ECONNREFUSED', 'ENETUNREACH'].map((code) => new Error(code));
+    vi.spyOn(dns.promises, 'lookup').mockRejectedValue(new AggregateError(failures));
+    publishSpies();
+    expect((await rejection(ask(transport, await freeAddress()))).message).toMatch(
+      /ECONNREFUSED.*ENETUNREACH/,
+    );
+  });
+});

@@ -1,0 +1,26 @@
+import { RaftNode } from 'raftbeat';
+import { describe, expect, test } from 'vitest';
+import { freeAddresses } from '../../support/ports.js';
+import { cleanups, SECRET, send } from '../../support/transports/http.js';
+import { HTTP_BASED } from '../../support/transports/http-based.js';
+
+describe.each(HTTP_BASED)('%s', (_, Transport) => {
+  test.each([
+    ['the leader', 1, 200],
+    ['a node without a quorum', 2, 503],
+  ])('serves is-leader without the secret on %s', async (_, size, status) => {
+    const members = await freeAddresses(size);
+    const [ip = ''] = members;
+    const node = new RaftNode({ ip, members, transport: new Transport({ secret: SECRET }) });
+    cleanups.push(() => node.stop());
+    await node.start();
+    if (size === 1) await node.waitForLeader();
+    expect((await send(ip, '/raft/is-leader')).body).toEqual({ isLeader: size === 1 });
+    for (const method of ['GET', 'HEAD', 'OPTIONS'])
+      expect(await send(ip, '/raft/is-leader', { method })).toMatchObject({
+        status,
+        headers: { 'cache-control': 'no-store' },
+      });
+    expect((await send(ip, '/raft/is-leader', { method: 'POST' })).status).toBe(405);
+  });
+});
