@@ -106,6 +106,8 @@ describe('With a secret', () => {
       'with a signature cut short',
       (ip) => ({ 'x-raftbeat-auth': String(sign(ip)['x-raftbeat-auth']).slice(0, -1) }),
     ],
+    ['with text before its signature', (ip) => ({ 'x-raftbeat-auth': `x${sign(ip)['x-raftbeat-auth']}` })],
+    ['with text after its signature', (ip) => ({ 'x-raftbeat-auth': `${sign(ip)['x-raftbeat-auth']}x` })],
     ['signed with another secret', (ip) => sign(ip, { secret: 'some other secret' })],
     ['signed for another method', (ip) => sign(ip, { method: 'GET' })],
     ['signed for another path', (ip) => sign(ip, { path: '/raft/leader' })],

@@ -1,5 +1,7 @@
+import { createHmac } from 'node:crypto';
 import * as http from 'node:http';
 import { describe, expect, test, vi } from 'vitest';
+import { HttpAuth } from '../../../src/transports/http/auth.js';
 import { MessageSigner } from '../../../src/transports/websocket/message-signer.js';
 import { answerPeer, listening, PEER, rejection, SECRET, SNAPSHOT } from '../../support/transports/http.js';
 import { dialed, introduction, peer, peerViaProxy } from '../../support/transports/websocket.js';
@@ -52,6 +54,11 @@ describe('A message signature', () => {
     expect(taker.verify(sent)).toBe('one');
     expect(taker.verify(sent)).toBeNull();
   });
+});
+
+test("a connection's key is derived from the secret, the handshake and the salt, as in released versions", () => {
+  const expected = createHmac('sha256', SECRET).update('["key","digest","salt"]').digest();
+  expect(new HttpAuth(SECRET, 1_000).keyFor('digest', 'salt')).toEqual(expected);
 });
 
 describe('With a secret', () => {
