@@ -7,6 +7,7 @@ import { transformSync } from 'esbuild';
 import * as raftbeat from 'raftbeat';
 import { transportContract } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
+import { testContract } from '../support/contract-tests.js';
 import { freeAddresses } from '../support/ports.js';
 import { DOCUMENTS, ROOT } from './documents.js';
 
@@ -60,5 +61,5 @@ describe.each(transports)('$className in $name', ({ source, className }) => {
       return { ips, transports: classes.map((Transport) => new Transport()), dispose: async () => {} };
     },
   });
-  for (const { name, run } of cases) test.concurrent(name, run);
+  testContract(cases, { concurrent: true });
 });

@@ -3,6 +3,7 @@ import { transportContract } from 'raftbeat/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { Receive } from '../../../src/runtime/transport.js';
 import { blockEventLoop } from '../../support/block.js';
+import { testContract } from '../../support/contract-tests.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { MEDIUMS, type Medium } from '../../support/servers/brokers.js';
 import { Server } from '../../support/servers/server.js';
@@ -39,7 +40,7 @@ function rules({ program, newClient, publishRaw }: Medium): void {
         dispose: async () => void (await Promise.all(clients.map((client) => client.close()))),
       };
     };
-    for (const { name, run } of transportContract({ create }, { strict: true })) test(name, run);
+    testContract(transportContract({ create }, { strict: true }));
   });
 
   /** Starts a transport that reaches the broker through its own proxy. */

@@ -2,8 +2,9 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { type GroupStore, MemoryGroupStore, RaftError, type StoredState } from 'raftbeat';
 import { FileGroupStore } from 'raftbeat/file';
 import { groupStoreContract, type StoreHarness } from 'raftbeat/testing';
-import { describe, expect, it, vi } from 'vitest';
-import { rejectedBy } from '../../support/stores/rejected.js';
+import { describe, expect, it } from 'vitest';
+import { testContract } from '../../support/contract-tests.js';
+import { testAgainstFaultyStores } from '../../support/stores/faulty-stores.js';
 import { makeDirectory } from '../../support/temp-directory.js';
 
 const memory: StoreHarness<GroupStore> = {
@@ -24,15 +25,15 @@ const file = (compactAfterBytes: number): StoreHarness<GroupStore> => ({
 });
 
 describe('MemoryGroupStore contract', () => {
-  for (const { name, run } of groupStoreContract(memory)) it(name, run);
+  testContract(groupStoreContract(memory));
 });
 
 describe('FileGroupStore contract', () => {
-  for (const { name, run } of groupStoreContract(file(Number.POSITIVE_INFINITY))) it(name, run);
+  testContract(groupStoreContract(file(Number.POSITIVE_INFINITY)));
 });
 
 describe('FileGroupStore contract with constant compaction', () => {
-  for (const { name, run } of groupStoreContract(file(0))) it(name, run);
+  testContract(groupStoreContract(file(0)));
 });
 
 const STATE_READ = 'returns a copy of the states from open()';
@@ -247,29 +248,7 @@ function harnessOf(fault: Fault | null): StoreHarness<GroupStore> {
 }
 
 describe('the group store contract', () => {
-  it('accepts a correct store, so that each store below is rejected for its fault', async () => {
-    expect(await rejectedBy(groupStoreContract(harnessOf(null)))).toEqual([]);
-  });
-
-  for (const [fault, cases] of Object.entries(faults)) {
-    it(`rejects a store that ${fault}`, async () => {
-      expect(await rejectedBy(groupStoreContract(harnessOf(fault as Fault)))).toEqual(
-        expect.arrayContaining([...cases]),
-      );
-    });
-  }
-
-  it('runs every case, and each catches at least one faulty store', async () => {
-    const skip = vi.fn();
-    const cases = groupStoreContract(harnessOf(null));
-    for (const { run } of cases) await run({ skip });
-    expect(skip).not.toHaveBeenCalled();
-    const rejecting = new Set<string>();
-    for (const fault of Object.keys(faults)) {
-      for (const name of await rejectedBy(groupStoreContract(harnessOf(fault as Fault)))) rejecting.add(name);
-    }
-    expect(rejecting).toEqual(new Set(cases.map(({ name }) => name)));
-  });
+  testAgainstFaultyStores(faults, (fault) => groupStoreContract(harnessOf(fault)));
 
   it('reports the expected and actual values', async () => {
     const failed = groupStoreContract(harnessOf('forgets voteFor')).find(({ name }) => name === EACH);

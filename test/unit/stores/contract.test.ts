@@ -1,6 +1,6 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { RaftError } from '../../../src/core/errors.js';
 import type { StoredState } from '../../../src/core/outputs.js';
 import { MemoryStore } from '../../../src/runtime/store/memory-store.js';
@@ -9,8 +9,9 @@ import { FileStore } from '../../../src/stores/file/file.js';
 import { LmdbStore } from '../../../src/stores/lmdb.js';
 import { check } from '../../../src/testing/contract.js';
 import type { StoreHarness, StorePlace } from '../../../src/testing/store-bench.js';
-import { storeContract } from '../../../src/testing/store-contract.js';
-import { rejectedBy } from '../../support/stores/rejected.js';
+import { stateRules, storeContract } from '../../../src/testing/store-contract.js';
+import { testContract } from '../../support/contract-tests.js';
+import { failingCases, testAgainstFaultyStores } from '../../support/stores/faulty-stores.js';
 import { makeDirectory } from '../../support/temp-directory.js';
 
 const memory: StoreHarness = {
@@ -42,15 +43,15 @@ const lmdb: StoreHarness = {
 };
 
 describe('the memory store satisfies the contract', () => {
-  for (const { name, run } of storeContract(memory)) it(name, run);
+  testContract(storeContract(memory));
 });
 
 describe('the file store satisfies the contract', () => {
-  for (const { name, run } of storeContract(file)) it(name, run);
+  testContract(storeContract(file));
 });
 
 describe('the LMDB store satisfies the contract', () => {
-  for (const { name, run } of storeContract(lmdb)) it(name, run);
+  testContract(storeContract(lmdb));
 });
 
 const STATE_READ = 'returns a copy of the state from open()';
@@ -203,29 +204,12 @@ function harnessOf(fault: Fault | null): StoreHarness {
 }
 
 describe('the contract', () => {
-  it('accepts a correct store, so that each store below is rejected for its fault', async () => {
-    expect(await rejectedBy(storeContract(harnessOf(null)))).toEqual([]);
-  });
+  testAgainstFaultyStores(faults, (fault) =>
+    storeContract(harnessOf(fault)).filter(({ name }) => Object.hasOwn(stateRules, name)),
+  );
 
-  for (const [fault, cases] of Object.entries(faults)) {
-    it(`rejects a store that ${fault}`, async () => {
-      expect(await rejectedBy(storeContract(harnessOf(fault as Fault)))).toEqual(
-        expect.arrayContaining([...cases]),
-      );
-    });
-  }
-
-  it('catches at least one faulty store with every case', async () => {
-    const names: string[] = [];
-    for (const { name, run } of storeContract(harnessOf(null))) {
-      const skip = vi.fn();
-      await run({ skip });
-      if (skip.mock.calls.length === 0) names.push(name);
-    }
-    const rejecting = await Promise.all(
-      Object.keys(faults).map((fault) => rejectedBy(storeContract(harnessOf(fault as Fault)))),
-    );
-    expect(new Set(rejecting.flat())).toEqual(new Set(names));
+  it('passes a correct store that has no registry support', async () => {
+    expect(await failingCases(storeContract(harnessOf(null)))).toEqual([]);
   });
 
   it('does not require durability from a volatile store', async () => {
@@ -238,7 +222,7 @@ describe('the contract', () => {
         dispose: async () => {},
       }),
     };
-    expect(await rejectedBy(storeContract(harness))).toEqual([]);
+    expect(await failingCases(storeContract(harness))).toEqual([]);
   });
 
   it('closes every store and disposes of every location, even when a case fails', async () => {
@@ -261,7 +245,7 @@ describe('the contract', () => {
       };
       return { open: () => new Counted(disk, 'loses the last save'), dispose };
     };
-    expect(await rejectedBy(storeContract({ create }))).not.toEqual([]);
+    expect(await failingCases(storeContract({ create }))).not.toEqual([]);
     expect(stores).toEqual(new Set());
     expect(places.gone).toBe(places.made);
   });

@@ -3,10 +3,9 @@ import type { StoredState } from '../../../src/core/outputs.js';
 import type { Batch, DataChanges, Op, StoredDatum } from '../../../src/core/registry/datum.js';
 import type { Revision } from '../../../src/core/revision.js';
 import type { RaftStore, Stored } from '../../../src/runtime/store/store.js';
-import type { ContractCase } from '../../../src/testing/contract.js';
 import type { StoreHarness } from '../../../src/testing/store-bench.js';
 import { storeContract } from '../../../src/testing/store-contract.js';
-import { rejectedBy } from '../../support/stores/rejected.js';
+import { skippedCases, testAgainstFaultyStores } from '../../support/stores/faulty-stores.js';
 
 const ORDER = 'reads batches back in order';
 const SEVERAL = 'one save appends several batches';
@@ -241,20 +240,9 @@ const withoutData: StoreHarness = {
   }),
 };
 
-/** Returns the cases that `harness` skips, with their reasons. */
-async function skippedBy(harness: StoreHarness): Promise<ReadonlyMap<string, string>> {
-  const reasons = new Map<string, string>();
-  for (const { name, run } of storeContract(harness)) {
-    await run({ skip: (reason) => reasons.set(name, reason) }).catch(() => {});
-  }
-  return reasons;
-}
-
 describe('the contract about data', async () => {
-  const reasons = await skippedBy(withoutData);
+  const reasons = await skippedCases(storeContract(withoutData));
   const names = new Set(reasons.keys());
-  const aboutData = (fault: Fault | null): readonly ContractCase[] =>
-    storeContract(harnessOf(fault)).filter(({ name }) => names.has(name));
 
   it('is skipped for a store without `fold`, and says so', () => {
     expect(new Set(reasons.values())).toEqual(
@@ -263,20 +251,7 @@ describe('the contract about data', async () => {
     expect(names.size).toBeGreaterThan(20);
   });
 
-  it('accepts a correct store, so that each store below is rejected for its fault', async () => {
-    expect(await rejectedBy(aboutData(null))).toEqual([]);
-  });
-
-  for (const [fault, cases] of Object.entries(faults)) {
-    it(`rejects a store that ${fault}`, async () => {
-      expect(await rejectedBy(aboutData(fault as Fault))).toEqual(expect.arrayContaining([...cases]));
-    });
-  }
-
-  it('catches at least one faulty store with every case', async () => {
-    const rejecting = await Promise.all(
-      Object.keys(faults).map((fault) => rejectedBy(aboutData(fault as Fault))),
-    );
-    expect(new Set(rejecting.flat())).toEqual(names);
-  });
+  testAgainstFaultyStores(faults, (fault) =>
+    storeContract(harnessOf(fault)).filter(({ name }) => names.has(name)),
+  );
 });

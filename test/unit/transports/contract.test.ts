@@ -7,6 +7,7 @@ import { ClusterTransport } from '../../../src/transports/cluster.js';
 import { HttpTransport } from '../../../src/transports/http/http.js';
 import { MemoryNetwork, type MemoryTransport } from '../../../src/transports/memory.js';
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
+import { testContract } from '../../support/contract-tests.js';
 import { channels, hub, overMedium, overTcp } from '../../support/transports/harnesses.js';
 
 type Make = (network: MemoryNetwork, made: readonly Transport[]) => Transport;
@@ -34,7 +35,7 @@ describe.each([
   ['WebSocketTransport', overTcp(() => new WebSocketTransport())],
   ['WebSocketTransport with a secret', overTcp(() => new WebSocketTransport({ secret }))],
 ] as const)('%s satisfies the transport contract', (_, harness) => {
-  for (const { name, run } of transportContract(harness, { strict: true })) test(name, run);
+  testContract(transportContract(harness, { strict: true }));
 });
 
 /** A correct transport from which the faulty ones derive. */

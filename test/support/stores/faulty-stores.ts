@@ -1,0 +1,53 @@
+import { expect, test } from 'vitest';
+import type { ContractCase } from '../../../src/testing/contract.js';
+
+/**
+ * Registers the tests which show that a store contract can fail: it must accept a correct store, reject each
+ * faulty store, and have no case that every faulty store passes.
+ *
+ * @param faults maps each fault to the names of the cases that must detect it; other cases may fail too
+ * @param casesFor returns the contract for a store with the given fault, or for a correct store
+ */
+export function testAgainstFaultyStores<Fault extends string>(
+  faults: Readonly<Record<Fault, readonly string[]>>,
+  casesFor: (fault: Fault | null) => readonly ContractCase[],
+): void {
+  const allFaults = Object.keys(faults) as Fault[];
+
+  test('accepts the store without any fault', async () => {
+    expect(await failingCases(casesFor(null))).toEqual([]);
+  });
+
+  for (const fault of allFaults) {
+    test(`rejects a store that ${fault}`, async () => {
+      expect(await failingCases(casesFor(fault))).toEqual(expect.arrayContaining([...faults[fault]]));
+    });
+  }
+
+  test('has no case that is skipped or that every faulty store passes', async () => {
+    expect(await skippedCases(casesFor(null))).toEqual(new Map());
+    const failing: string[] = [];
+    for (const fault of allFaults) failing.push(...(await failingCases(casesFor(fault))));
+    expect(new Set(failing)).toEqual(new Set(casesFor(null).map(({ name }) => name)));
+  });
+}
+
+/** Runs `cases`, and returns the names of those that fail. */
+export async function failingCases(cases: readonly ContractCase[]): Promise<readonly string[]> {
+  const names: string[] = [];
+  for (const { name, run } of cases) {
+    await run().catch((error: unknown) => {
+      expect(error).toBeInstanceOf(Error);
+      names.push(name);
+    });
+  }
+  return names;
+}
+
+/** Runs `cases`, and maps the name of each skipped case to its reason. Failures are ignored. */
+export async function skippedCases(cases: readonly ContractCase[]): Promise<ReadonlyMap<string, string>> {
+  const reasons = new Map<string, string>();
+  for (const { name, run } of cases)
+    await run({ skip: (reason) => reasons.set(name, reason) }).catch(() => {});
+  return reasons;
+}
