@@ -29,14 +29,17 @@ test('every program type-checks against the built package', async () => {
   expect(await tsc.ends(), tsc.output).toBe(0);
 });
 
-test.concurrent.each(snippetsOfKind('script', 'commonjs'))('$name runs to completion', async (snippet) => {
-  await using workspace = await Workspace.create();
-  const run = workspace.run(['--import', steady, workspace.add(snippet)], {
-    RAFTBEAT_SECRET: 'x'.repeat(16),
-  });
-  expect(await run.ends(), run.output).toBe(0);
-  expect(run.stdout).not.toBe('');
-});
+test.concurrent.for(snippetsOfKind('script', 'commonjs'))(
+  'the program $name runs to completion',
+  async (snippet, { expect }) => {
+    await using workspace = await Workspace.create();
+    const run = workspace.run(['--import', steady, workspace.add(snippet)], {
+      RAFTBEAT_SECRET: 'x'.repeat(16),
+    });
+    expect(await run.ends(), run.output).toBe(0);
+    expect(run.stdout).not.toBe('');
+  },
+);
 
 test('the README has at most 150 lines, and opens with one line of text and a short program', () => {
   expect(readme.text).toMatch(/^# raftbeat\n\n.+\n\n```js cluster\n(?:.*\n){1,10}```/);
@@ -50,19 +53,21 @@ test("the README's table lists every page of the manual", () => {
 });
 
 describe.each(DOCUMENTS)('$path', (document) => {
-  test('local links and anchors resolve', () => {
-    for (const { to, anchor } of linksOf(document)) {
+  test('has no broken local links or anchors', () => {
+    const broken = linksOf(document).filter(({ to, anchor }) => {
       const target = readFileSync(join(ROOT, to), 'utf8');
-      if (anchor !== '') expect(anchorsOf(target), to).toContain(anchor);
-    }
+      return anchor !== '' && !anchorsOf(target).includes(anchor);
+    });
+    expect(broken).toEqual([]);
   });
 
-  test('commands name existing scripts and the current version', () => {
-    const { text } = document;
-    for (const [, script = ''] of text.matchAll(/npm run (?:--silent )?(\w+)/g))
-      expect(scripts).toHaveProperty(script);
-    for (const [, path = ''] of text.matchAll(/npx tsx ([\w./-]+)/g))
-      expect(existsSync(join(ROOT, path)), path).toBe(true);
-    for (const [, named] of text.matchAll(/npm install \S*raftbeat-(\S+)\.tgz/g)) expect(named).toBe(version);
+  test('has only commands that name existing scripts and the current version', () => {
+    const captures = (pattern: RegExp): string[] =>
+      [...document.text.matchAll(pattern)].map(([, found = '']) => found);
+    expect(
+      captures(/npm run (?:--silent )?(\w+)/g).filter((script) => !Object.hasOwn(scripts, script)),
+    ).toEqual([]);
+    expect(captures(/npx tsx ([\w./-]+)/g).filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
+    expect(captures(/npm install \S*raftbeat-(\S+)\.tgz/g).filter((named) => named !== version)).toEqual([]);
   });
 });

@@ -41,6 +41,7 @@ describe('When there are too many connections', () => {
     await ask(first);
     const [fourth] = await Promise.all([connected(), received(second)]);
     for (const each of [first, third, fourth]) await ask(each);
+    expect([first, second, third, fourth].map(({ closed }) => closed)).toEqual([false, true, false, false]);
   });
 
   test('upgraded and busy connections are kept, but those with a partial request are not', async () => {

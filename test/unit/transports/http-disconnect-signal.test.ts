@@ -44,7 +44,7 @@ describe('The disconnect signal of a hold request', () => {
     const gone = await next();
     expect(gone.aborted).toBe(false);
     await caller.stop();
-    if (!gone.aborted) await once(gone, 'abort');
+    await expect.poll(() => gone.aborted).toBe(true);
     expect((await asked).code).toBe('ABORTED');
   });
 
@@ -57,8 +57,9 @@ describe('The disconnect signal of a hold request', () => {
       `POST /raft/hold HTTP/1.1\r\nhost: x\r\ncontent-type: application/vnd.raftbeat+json\r\ncontent-length: ${body.length}\r\n\r\n${body}`,
     );
     const gone = await next();
+    expect(gone.aborted).toBe(false);
     socket.destroy();
-    if (!gone.aborted) await once(gone, 'abort');
+    await expect.poll(() => gone.aborted).toBe(true);
   });
 
   test('does not abort after a normal reply', async () => {
@@ -81,7 +82,7 @@ describe('The disconnect signal of a hold request', () => {
 });
 
 test('Closed connections trigger failover well before the election timeout', async () => {
-  const L = 1_000;
+  const leaderTimeoutMs = 1_000;
   const clock = new PatientClock();
   const members = await freeAddresses(3);
   const holding = new Set<string>();
@@ -101,7 +102,7 @@ test('Closed connections trigger failover well before the election timeout', asy
       setTimer: (run, ms) => clock.setTimer(() => dead === ip || run(), ms),
       afterMail: (run) => clock.afterMail(run),
     };
-    const options = { leaderTimeoutMs: L, heartbeatMs: 100, releaseOnDisconnect: true };
+    const options = { leaderTimeoutMs, heartbeatMs: 100, releaseOnDisconnect: true };
     const node = new RaftNode({ ...options, ip, members, transport, clock: own });
     cleanups.push(() => closed(server));
     cleanups.push(() => node.stop());
@@ -118,7 +119,7 @@ test('Closed connections trigger failover well before the election timeout', asy
   dead = leader?.ip ?? '';
   void closed(leader?.server as Server);
   await clock.until(() => survivors.some(({ node }) => node.isLeader()));
-  expect(clock.now() - diedAt).toBeLessThan(0.75 * L);
+  expect(clock.now() - diedAt).toBeLessThan(0.75 * leaderTimeoutMs);
 });
 
 function closed(server: Server): Promise<unknown> {

@@ -15,6 +15,7 @@ import {
   dial,
   listening,
   post,
+  received,
   rejection,
   SECRET,
   send,
@@ -167,7 +168,7 @@ describe('The status event stream', () => {
     const { ip } = await serve({}, () => new Promise(() => {}));
     const viewer = await view(ip);
     vi.advanceTimersByTime(1_000);
-    await vi.waitUntil(() => viewer.text() === ':\n\n:\n\n', PATIENCE_MS);
+    await expect.poll(() => viewer.text()).toBe(':\n\n:\n\n');
   });
 
   test('disconnects a viewer that stops reading', async () => {
@@ -180,6 +181,10 @@ describe('The status event stream', () => {
       return vi.getTimerCount() === 0;
     };
     await vi.waitUntil(isGone, PATIENCE_MS);
+    // The stream was cut off, so it lacks the final chunk of a complete response.
+    const text = received(slow);
+    slow.resume();
+    expect((await text).endsWith('\r\n0\r\n\r\n')).toBe(false);
   });
 
   test('sends the error if reading the metrics fails', async () => {

@@ -24,6 +24,15 @@ import {
   serve,
 } from '../../support/transports/http.js';
 
+function canListenOn(ip: string): Promise<boolean> {
+  const [host, port] = ip.split(':');
+  const server = createTcpServer();
+  return new Promise((resolve) => {
+    server.once('error', () => resolve(false));
+    server.listen(Number(port), host, () => server.close(() => resolve(true)));
+  });
+}
+
 describe("The transport's own server", () => {
   test('fails to start on a port in use, and can start later', async () => {
     const ip = await freeAddress();
@@ -66,10 +75,7 @@ describe("The transport's own server", () => {
     await ask(await client(), ip);
     await transport.stop();
     await closed;
-    const [host, port] = ip.split(':');
-    const next = createTcpServer().listen(Number(port), host);
-    await once(next, 'listening');
-    await new Promise((resolve) => next.close(resolve));
+    expect(await canListenOn(ip)).toBe(true);
   });
 
   test('releases its port on stop despite an unfinished TLS handshake', async () => {
@@ -83,6 +89,7 @@ describe("The transport's own server", () => {
     );
     await transport.stop();
     await closed;
+    expect(await canListenOn(ip)).toBe(true);
   });
 
   test('finishes an in-flight response on stop', async () => {

@@ -485,7 +485,7 @@ describe('The server', () => {
     socket.write('GET /raft/peer HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(2));
     await vi.waitFor(() => expect(asked).toBe(2), PATIENCE_MS);
     socket.destroy();
-    await transport.stop();
+    await expect(transport.stop()).resolves.toBeUndefined();
   });
 
   test('times out a slow request with 408', async () => {

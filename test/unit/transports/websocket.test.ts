@@ -266,7 +266,7 @@ describe('The disconnect signal of a hold request', () => {
     expect(gone?.aborted).toBe(false);
     proxy.cut();
     await asked;
-    if (gone?.aborted === false) await once(gone, 'abort');
+    await expect.poll(() => gone?.aborted).toBe(true);
   });
 
   test('aborts when the caller cancels, without closing the connection', async () => {
@@ -278,7 +278,7 @@ describe('The disconnect signal of a hold request', () => {
     const { gone } = await first();
     abort.abort();
     expect((await asked).code).toBe('ABORTED');
-    if (gone?.aborted === false) await once(gone, 'abort');
+    await expect.poll(() => gone?.aborted).toBe(true);
   });
 
   test('is not created for other request types', async () => {
@@ -333,16 +333,17 @@ describe('A connection is rejected', () => {
 
 describe('A connection', () => {
   test.each([
-    ['is not JSON', '{'],
-    ['is not an object', '7'],
-    ['is null', 'null'],
-    ['is binary', Buffer.from('{}')],
-    ['is too large', `{"q":1,"m":"${'x'.repeat(2_000)}"}`],
-  ])('closes on a message that %s', async (_, message) => {
+    ['is not JSON', 1002, '{'],
+    ['is not an object', 1002, '7'],
+    ['is null', 1002, 'null'],
+    ['is binary', 1002, Buffer.from('{}')],
+    ['is too large', 1009, `{"q":1,"m":"${'x'.repeat(2_000)}"}`],
+  ])('closes on a message that %s, with the close code %i', async (_, expectedCode, message) => {
     const b = await peer({ bodyLimitBytes: 1_000 });
     const { socket } = await dialed(b.ip, introduction(b.ip));
     socket.send(message);
-    await once(socket, 'close');
+    const [code] = await once(socket, 'close');
+    expect(code).toBe(expectedCode);
   });
 
   test('drops all messages after an invalid one', async () => {

@@ -194,11 +194,11 @@ describe.each(SHAPES)('%s', (_name, decode, whole, root) => {
     const isNull = changed(whole, path, set(null));
     if (!isOptional(root + path)) {
       for (const raw of [without, isNull]) expect(objection(decode, raw)).toBe(named(path));
-      return;
+    } else {
+      expect(decode(without)).toEqual(decode(isNull));
+      const absent = ['value', 'voteFor', 'timestamp', 'datum'].includes(path.split('.').at(-1) ?? '');
+      expect(decode(isNull)).toStrictEqual(absent ? isNull : without);
     }
-    expect(decode(without)).toEqual(decode(isNull));
-    const absent = ['value', 'voteFor', 'timestamp', 'datum'].includes(path.split('.').at(-1) ?? '');
-    expect(decode(isNull)).toStrictEqual(absent ? isNull : without);
   });
 });
 

@@ -154,12 +154,10 @@ test('a reply batch must match the request count, and leaves its items to be val
   expect(objection(decode, { code: 'NOT_RUNNING', message: 'gone' })).toBe('NOT_RUNNING gone');
 });
 
-test('every valid request is decoded unchanged', () => {
-  fc.assert(
-    fc.property(arbitraryRequest, (request) => {
-      if (request.type === 'beats' || request.type === 'groups')
-        expect(decodeRequest(request)).toEqual(request);
-    }),
-    { seed: SEED, numRuns: 300 },
-  );
+test('every valid coalesced heartbeat and batch of group requests is decoded unchanged', () => {
+  const requests = fc
+    .sample(arbitraryRequest, { seed: SEED, numRuns: 300 })
+    .filter(({ type }) => type === 'beats' || type === 'groups');
+  expect(new Set(requests.map(({ type }) => type))).toEqual(new Set(['beats', 'groups']));
+  for (const request of requests) expect(decodeRequest(request)).toEqual(request);
 });

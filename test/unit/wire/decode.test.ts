@@ -331,8 +331,9 @@ describe.each(CASES)('$path of $name', ({ decode, whole, code, root, path }) => 
   });
 
   test('accepts values within its range', () => {
-    if (name === 'type') return;
-    for (const value of right(field)) {
+    // Another type would need other fields, and the fields of an object have their own tests.
+    const sampleValue = keysOf(path).reduce<unknown>((holder, key) => Object(holder)[key], whole);
+    for (const value of name === 'type' ? [sampleValue] : [sampleValue, ...right(field)]) {
       const raw = changed(whole, path, (holder, key) => {
         holder[key] = value;
       });
