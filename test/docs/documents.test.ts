@@ -11,7 +11,7 @@ const readme = readDocument('README.md');
 const steady = pathToFileURL(await compiled(new URL('steady-clock.ts', import.meta.url))).href;
 const { scripts, version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 
-test('every program type-checks against the built package', async () => {
+test('every program in the documentation type-checks against the built package', async () => {
   await using workspace = await Workspace.create();
   for (const { name, code, language, kind } of SNIPPETS)
     workspace.write(`${name}.${kind === 'commonjs' ? 'cjs' : language}`, code);

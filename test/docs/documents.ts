@@ -27,7 +27,7 @@ export interface Snippet {
 }
 
 export interface Document {
-  /** Relative to the repository root. */
+  /** The path from the repository root. */
   readonly path: string;
   readonly text: string;
   readonly snippets: readonly Snippet[];

@@ -21,7 +21,7 @@ setInterval(steadyNow, SAMPLE_MS).unref();
 performance.now = steadyNow;
 Date.now = () => Math.floor(wallAtZero + steadyNow());
 globalThis.setTimeout = ((run: () => void, ms = 0) => {
-  // Timers can fire 1 ms early.
+  // Allow 1 ms, because Node's timers can fire that much early.
   const due = steadyNow() + ms - 1;
   const timer = realSetTimeout(() => (steadyNow() < due ? timer.refresh() : run()), ms);
   return timer;

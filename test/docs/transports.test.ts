@@ -18,7 +18,7 @@ const examples = readdirSync(join(ROOT, 'examples'), { recursive: true, encoding
   .filter((path) => path.endsWith('.ts'))
   .map((path) => ({ name: `examples/${path}`, code: readFileSync(join(ROOT, 'examples', path), 'utf8') }));
 
-/** Each program up to the end of its transport class, plus its later functions. The statements that use the class are dropped. */
+/** The source of each documented transport: its program up to the end of the class, plus any later functions. The statements that use the class are dropped. */
 const transports = [...DOCUMENTS.flatMap(({ snippets }) => snippets), ...examples].flatMap(({ name, code }) =>
   [...code.matchAll(TRANSPORT_CLASS)].map(({ 1: className = '', index }) => {
     const end = code.indexOf('\n}\n', index) + 2;
@@ -44,13 +44,13 @@ function fakeChildren(ips: readonly string[]): EventEmitter[] {
   return children;
 }
 
-test('the documented transports are found', () => {
+test('the search of the documentation finds the four known transport classes', () => {
   expect(transports.map(({ className }) => className)).toEqual(
     expect.arrayContaining(['BusTransport', 'UdpTransport', 'TcpTransport', 'IpcTransport']),
   );
 });
 
-describe.each(transports)('$className in $name', ({ source, className }) => {
+describe.each(transports)('The transport $className in $name', ({ source, className }) => {
   const evaluate = compile(source, className);
   const cases = transportContract({
     async create(count) {

@@ -5,7 +5,7 @@ import { freeAddresses } from '../support/ports.js';
 import { Run } from '../support/runs.js';
 import { ROOT, type Snippet } from './documents.js';
 
-/** Inside the package, so that `raftbeat` resolves to its build. */
+/** Workspaces are created inside the package, so that an import of `raftbeat` resolves to its build. */
 const PARENT = join(ROOT, 'test/docs/.snippets');
 const DOCUMENTED_PORTS = ['7001', '7002', '7003', '3000'];
 

@@ -26,7 +26,7 @@ function rules({ program, newClient, publishRaw }: Medium): void {
 
   describe.each([
     ['', false],
-    [' when what goes to and from the broker comes late and in pieces', true],
+    [' when broker traffic is delayed and fragmented', true],
   ])('satisfies the transport contract%s', (_, isSlow) => {
     const create = async (count: number) => {
       const ips = ['one', 'zwei 2.*>', '\ud83d\ude00'].slice(0, count);
@@ -104,7 +104,7 @@ function rules({ program, newClient, publishRaw }: Medium): void {
     );
   });
 
-  test('fails the start and pending requests if the subscription is not confirmed, and can start again', async () => {
+  test('rejects start() and pending requests if the broker does not confirm the subscription, and can start again', async () => {
     const proxy = await proxyTo(broker.address);
     const { transport, close } = await newClient(proxy.ip, `start-${clusters++}`);
     cleanups.push(async () => {
@@ -161,14 +161,14 @@ function rules({ program, newClient, publishRaw }: Medium): void {
     for (const error of told) expect((await error).code).toBe('DUPLICATE_PEER');
   });
 
-  test('ignores foreign messages on its channel', async () => {
+  test('ignores messages on its channel that are not from raftbeat', async () => {
     const { a, cluster } = await pair();
     for (const text of ['', '{', 'null', '7', '[]', '{"from":"b"}', JSON.stringify({ from: 'b', to: 7 })])
       await publishRaw(broker.address, cluster, text);
     expect(await a.ask('b')).toEqual(SNAPSHOT);
   });
 
-  describe('in a cluster', () => {
+  describe('lets a cluster', () => {
     const nodes: RaftNode[] = [];
     let overlaps = 0;
 
@@ -209,12 +209,12 @@ function rules({ program, newClient, publishRaw }: Medium): void {
         timeout: PATIENCE_MS,
       });
 
-    test('replaces a leader partitioned from the broker, which later rejoins', async () => {
+    test('replace a leader that is partitioned from the broker, and take it back afterwards', async () => {
       const { proxies } = await cluster();
       const first = await leader();
       await first.publish('key', 'one');
       const proxy = proxies[nodes.indexOf(first)];
-      if (proxy === undefined) throw new Error('no way');
+      if (proxy === undefined) throw new Error('the leader has no proxy');
       proxy.isHeld = true;
       await vi.waitUntil(() => !first.isLeader(), PATIENCE_MS);
       const second = await leader();
@@ -227,7 +227,7 @@ function rules({ program, newClient, publishRaw }: Medium): void {
       expect(overlaps).toBe(0);
     });
 
-    test('recovers after a broker restart', async () => {
+    test('recover after a broker restart', async () => {
       await cluster();
       await (await leader()).publish('key', 'one');
       await broker.restart();

@@ -52,7 +52,7 @@ describe.skipIf(!(await isInstalled('dnsmasq', 'dnsmasq-base')))('DNS discovery'
     expect(found).toContainEqual({ ip: 'billing-1', address: `billing-1.${ZONE}:7002` });
   });
 
-  test('rejects for a name that does not exist', async () => {
+  test('fails for a name that does not exist', async () => {
     await expect(byAddress('nobody.test', 1, { resolver })()).rejects.toThrow('nobody.test');
     await expect(bySrv('_raft._tcp.nobody.test', { resolver })()).rejects.toThrow('nobody.test');
   });

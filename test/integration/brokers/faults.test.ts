@@ -29,7 +29,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
     return client.on('error', () => {});
   }
 
-  /** A transport that is stopped after the test. */
+  /** Creates a transport that is stopped after the test. */
   function transportOf(client: Redis | Cluster, subscriber: Redis | Cluster): RedisTransport {
     const transport = new RedisTransport({ client, subscriber });
     cleanups.push(() => transport.stop());
@@ -56,7 +56,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
     await expect(transport.start('a', answerPeer)).resolves.toBeUndefined();
   });
 
-  test('starts although the event loop is blocked while the test message is on its way', async () => {
+  test('starts although the event loop is blocked while the startup probe is in flight', async () => {
     const { address } = await serverOf(REDIS);
     const client = clientOf(address);
     vi.spyOn(client, 'publish').mockImplementationOnce(async () => {
@@ -86,7 +86,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
   });
 
   test.each(['replica', 'cluster'])(
-    'replicates writes when PUBLISH undercounts subscribers: %s',
+    'replicates writes when PUBLISH does not count the subscribers on other servers (%s)',
     async (kind) => {
       const { client, subscriber } = kind === 'cluster' ? await redisCluster() : await withReplica();
       const members = ['a', 'b', 'c'];
@@ -109,7 +109,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
     return { client: () => clientOf(primary.address), subscriber: () => clientOf(replica.address) };
   }
 
-  /** Three servers, each with a third of the slots. */
+  /** Starts a Redis Cluster of three servers, each with about a third of the slots. */
   async function redisCluster() {
     const folder = mkdtempSync(join(tmpdir(), 'raftbeat-redis-'));
     cleanups.push(() => rmSync(folder, { recursive: true, force: true }));

@@ -54,7 +54,7 @@ function batch(seq: number, term = 1, more = ''): Batch {
   };
 }
 
-function anew(seq: number): Base {
+function snapshotAt(seq: number): Base {
   const datum: StoredDatum = {
     key: 'k0',
     value: `"base ${seq}"`,
@@ -97,7 +97,7 @@ class Recorder {
     };
   }
 
-  /** `data` is the complete expected content after the save. */
+  /** Saves `changes`. `data` is the complete expected content afterwards. */
   async save(term: number, changes: DataChanges | undefined, data: DataChanges): Promise<void> {
     const tail = data.append ?? [];
     const base = data.base ?? { revision: { term: 0, seq: 0 }, stampFloor: 0, datums: new Map() };
@@ -141,11 +141,11 @@ async function record(more = ''): Promise<Recorder> {
   await recorder.save(2, { cutFrom: 3, append: [other, four] }, { append: changed });
   await compacted;
   await recorder.save(2, { append: [five] }, { append: [...changed, five] });
-  const next = anew(10);
+  const next = snapshotAt(10);
   await recorder.save(3, { base: next, append: [batch(11)] }, { base: next, append: [batch(11)] });
   await recorder.save(3, { append: [batch(12)] }, { base: next, append: [batch(11), batch(12)] });
   recorder.fold(11);
-  const last = anew(20);
+  const last = snapshotAt(20);
   await recorder.save(4, { base: last }, { base: last });
   await recorder.save(4, { append: [batch(21)] }, { base: last, append: [batch(21)] });
   await store.close();
@@ -153,7 +153,7 @@ async function record(more = ''): Promise<Recorder> {
   return recorder;
 }
 
-/** Runs a callback with a store opened on `image`. */
+/** Runs `work` with a store opened on `image`. */
 async function withStore<T>(
   image: Image,
   work: (store: FileStore, read: Stored | null) => Promise<T>,
@@ -171,8 +171,7 @@ async function withStore<T>(
 }
 
 /**
- * State and data must each match the last acknowledged save or one in progress, and the data must
- * not be newer than the state.
+ * Checks the contents read after a crash. The state and the data must each match the last acknowledged save or one in progress, and the data must not be newer than the state.
  */
 function expectPoint(read: Stored | null, { points }: Recorder, noted: Noted, what: string): void {
   const possible = points.slice(noted.acknowledged, noted.begun + 1);
@@ -186,7 +185,10 @@ function expectPoint(read: Stored | null, { points }: Recorder, noted: Noted, wh
   if (!isSwap && read?.data?.tail.length) {
     const { seq } = read.data.base.revision;
     const isOfBase = [10, 20].includes(seq);
-    expect(isOfBase || seq <= noted.committedSeq, `${what}: what is not committed is not folded`).toBe(true);
+    expect(
+      isOfBase || seq <= noted.committedSeq,
+      `${what}: an uncommitted batch must not be in the snapshot`,
+    ).toBe(true);
   }
 }
 
@@ -253,25 +255,25 @@ describe('FileStore with registry data, after a crash', () => {
     torn
       .set('state.base.9.tmp', Buffer.from('half a ba'))
       .set('state.tail.1', Buffer.from('of a former generation'));
-    const mending: Noted[] = [];
+    const recoverySteps: Noted[] = [];
     const before = await withStore(torn, async (_, read) => pointOf(read));
-    disk.note = (step) => mending.push({ ...append, step });
+    disk.note = (step) => recoverySteps.push({ ...append, step });
     await withStore(torn, async () => {
       disk.note = null;
     });
-    const mended = new DiskModel(torn);
-    for (const { step } of mending) {
-      mended.take(step);
-      for (const image of mended.images()) {
+    const recovering = new DiskModel(torn);
+    for (const { step } of recoverySteps) {
+      recovering.take(step);
+      for (const image of recovering.images()) {
         await withStore(image, async (_, read) => expect(pointOf(read)).toEqual(before));
       }
     }
-    expect(mending.filter(({ step }) => step.type === 'rename')).toHaveLength(1);
-    expect(mending.filter(({ step }) => step.type === 'remove').length).toBeGreaterThanOrEqual(2);
+    expect(recoverySteps.filter(({ step }) => step.type === 'rename')).toHaveLength(1);
+    expect(recoverySteps.filter(({ step }) => step.type === 'remove').length).toBeGreaterThanOrEqual(2);
   });
 });
 
-it("does not overwrite the new owner's files after losing the lock during open", async () => {
+it("FileStore does not overwrite the new owner's files after losing the lock during open", async () => {
   const store = new FileStore(join(directory, 'state'));
   await store.open(IP);
   await store.save(

@@ -80,7 +80,7 @@ function sealed(generation: number, sequence: number, json: string): string {
   return `${crc32(text).toString(16).padStart(8, '0')} ${text}\n`;
 }
 
-describe('the data files', () => {
+describe("FileStore's data files", () => {
   it('are not created until data is saved', async () => {
     const store = new FileStore(path);
     await store.open(IP);
@@ -92,7 +92,7 @@ describe('the data files', () => {
     expect(JSON.parse(await readFile(path, 'utf8')).content.format).toBe(1);
   });
 
-  it('are a checksummed log and a state file that refers to it', async () => {
+  it('start as a checksummed log, and the state file records that they exist', async () => {
     await saved({ append: [batch(1)] }, { cutFrom: 1, append: [batch(1), batch(2)] });
     expect(await files()).toEqual(['state', 'state.tail.1']);
     expect(JSON.parse(await readFile(path, 'utf8')).content.format).toBe(2);
@@ -103,7 +103,7 @@ describe('the data files', () => {
     );
   });
 
-  it('leave the state file alone when only data changes', async () => {
+  it('are written without touching the state file when only data changes', async () => {
     const store = await saved({ append: [batch(1)] });
     await store.open(IP);
     await rm(path);
@@ -164,7 +164,7 @@ describe('the data files', () => {
     expect((await read())?.data).toEqual({ base: base(9, 3), tail: [batch(10)] });
   });
 
-  it('of another node fail with STORE_MISMATCH', async () => {
+  it('are rejected with STORE_MISMATCH if they belong to another node', async () => {
     await saved({ append: [batch(1)] });
     await rename(path, `${path}2`);
     await rename(`${path}.tail.1`, `${path}2.tail.1`);
@@ -177,13 +177,13 @@ describe('the data files', () => {
   });
 });
 
-describe('a save of data', () => {
+describe('a save of registry data', () => {
   it.each([
-    ['leaves a gap', { append: [batch(4)] }],
-    ['has a gap', { append: [batch(3), batch(5)] }],
-    ['cuts what is committed', { cutFrom: 1, append: [batch(1)] }],
-    ['does not go on from its base', { base: base(9, 1), append: [batch(3)] }],
-  ])('that %s is INTERNAL, and changes neither data nor state', async (_, changes) => {
+    ['leaves a gap after the log', { append: [batch(4)] }],
+    ['has a gap between its own batches', { append: [batch(3), batch(5)] }],
+    ['truncates committed batches', { cutFrom: 1, append: [batch(1)] }],
+    ['has batches that do not follow its snapshot', { base: base(9, 1), append: [batch(3)] }],
+  ])('fails with INTERNAL and changes nothing if it %s', async (_, changes) => {
     const store = await saved({ append: [batch(1), batch(2)] });
     await store.open(IP);
     store.fold(1);
@@ -194,7 +194,7 @@ describe('a save of data', () => {
     expect(await tailOf()).toEqual([2, 3]);
   });
 
-  it('creates no file if the first save has a gap', async () => {
+  it('creates no file if it is the first save and has a gap', async () => {
     const store = new FileStore(path);
     await store.open(IP);
     expect(await codeOf(store.save(STATE, { append: [batch(2)] }))).toBe('INTERNAL');
@@ -254,7 +254,7 @@ describe('a compaction', () => {
     return store;
   }
 
-  it('ignores concurrent commits and does not block saves', async () => {
+  it('does not block saves, and loses no batch that is committed meanwhile', async () => {
     const store = await grown();
     let during = 0;
     for (let seq = 11; seq === 11 || !isCompacted(3); seq += 1) {
@@ -269,18 +269,18 @@ describe('a compaction', () => {
     expect(data?.base.revision.seq).toBeGreaterThan(10);
   });
 
-  it.each(['a close', 'a new base'])('is aborted by %s', async (what) => {
+  it.each(['close()', 'a new snapshot'])('is aborted by %s', async (what) => {
     const store = await grown();
     await store.save(STATE, { append: [batch(11)] });
     while (!existsSync(`${path}.base.3.tmp`)) await turn();
-    if (what === 'a new base') await store.save(STATE, { base: base(20, 1), append: [batch(21)] });
+    if (what === 'a new snapshot') await store.save(STATE, { base: base(20, 1), append: [batch(21)] });
     await store.close();
     expect(existsSync(`${path}.base.3`)).toBe(false);
-    expect((await read())?.data?.base.revision.seq).toBe(what === 'a close' ? 10 : 20);
+    expect((await read())?.data?.base.revision.seq).toBe(what === 'close()' ? 10 : 20);
     expect((await files()).filter((name) => name.endsWith('.tmp'))).toEqual([]);
   });
 
-  it('counts the changes from before the store was opened', async () => {
+  it('is also triggered by the log that was written before the store was opened', async () => {
     await saved({ append: [batch(1, 'k', `"${'v'.repeat(2_000)}"`)] });
     const store = new FileStore(path, { compactAfterBytes: 1_000 });
     await store.open(IP);
@@ -298,7 +298,7 @@ describe('a compaction', () => {
     expect((await stat(`${path}.base.2`)).ino).toBe(ino);
   });
 
-  it('rejects a negative or NaN compactAfterBytes', () => {
+  it('cannot be configured with a negative or NaN compactAfterBytes', () => {
     for (const compactAfterBytes of [-1, Number.NaN]) {
       expect(() => new FileStore(path, { compactAfterBytes })).toThrow(
         expect.objectContaining({ code: 'BAD_OPTION' }),
@@ -307,7 +307,7 @@ describe('a compaction', () => {
   });
 });
 
-describe('a torn last line', () => {
+describe('a torn last line in the log', () => {
   async function tornAt(length: number, zeros = 0): Promise<void> {
     const bytes = await readFile(`${path}.tail.1`);
     await writeFile(`${path}.tail.1`, Buffer.concat([bytes.subarray(0, length), Buffer.alloc(zeros)]));
@@ -336,7 +336,7 @@ describe('a torn last line', () => {
   });
 });
 
-describe('reports a data file as STORE_CORRUPT', () => {
+describe('FileStore reports a data file as STORE_CORRUPT', () => {
   const saves = [{ base: base(1, 1), append: [batch(2)] }, { append: [batch(3)] }, { append: [batch(4)] }];
 
   async function eachByte(name: string, spoil: (byte: number) => number, room = 0): Promise<void> {
@@ -399,7 +399,7 @@ describe('reports a data file as STORE_CORRUPT', () => {
     expect(await codeOf(read())).toBe('STORE_CORRUPT');
   });
 
-  it('when a log is from another generation or replaces a snapshot', async () => {
+  it('when a log is copied to another generation or over a snapshot', async () => {
     await saved(...saves);
     const tail = await readFile(`${path}.tail.2`);
     await writeFile(`${path}.tail.3`, tail);
@@ -428,7 +428,7 @@ describe('reports a data file as STORE_CORRUPT', () => {
     expect(await codeOf(read())).toBe('STORE_CORRUPT');
   });
 
-  it('when a truncated log is followed by another with changes', async () => {
+  it('when a truncated log is followed by a newer log that contains changes', async () => {
     await saved({ append: [batch(1), batch(2)] });
     const tail = await readFile(`${path}.tail.1`);
     const header = (generation: number): string =>
@@ -440,7 +440,7 @@ describe('reports a data file as STORE_CORRUPT', () => {
     expect(await tailOf()).toEqual([]);
   });
 
-  it('when it has a sequence gap despite valid checksums', async () => {
+  it('when a log has a sequence gap despite valid checksums', async () => {
     await saved({ append: [batch(1)] });
     const header = sealed(1, 0, JSON.stringify({ format: 1, kind: 'tail', ip: IP }));
     const record = { committedSeq: 0, append: [batch(2)] };

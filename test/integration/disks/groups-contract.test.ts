@@ -11,7 +11,7 @@ const memory: StoreHarness<GroupStore> = {
   create: async () => ({ open: () => new MemoryGroupStore(), dispose: async () => {} }),
 };
 
-/** A file store with the given compaction threshold. */
+/** Returns a harness for a file store with the given compaction threshold. */
 const file = (compactAfterBytes: number): StoreHarness<GroupStore> => ({
   create: async () => {
     const [directory, dispose] = await makeDirectory();
@@ -53,37 +53,40 @@ const OVERLAP = 'applies concurrent saves in call order';
 const faults = {
   'forgets voteFor': [EACH, LAST, 'preserves special characters in a vote'],
   'forgets learner': [EACH],
-  'keeps the learner that is gone': [LAST],
+  'keeps a learner field that a later save omits': [LAST],
   'rounds promisedMs': ['preserves fractional milliseconds'],
   'truncates terms to 32 bits': ['preserves the largest safe integer as a term'],
   'supports only ASCII': ['preserves special characters in a vote', NAMES],
   'treats a state of zeros as empty': ['distinguishes a state of zeros from an empty store'],
-  'has a group when empty': [
+  'returns a group although it is empty': [
     'open() returns null for an empty store',
     'stays empty when opened and closed without a save',
   ],
   'keeps only one group of a save': [EACH, MANY],
   'forgets the groups that a save does not name': [LAST, 'saving an empty map changes nothing'],
-  'takes a save of no groups for a reset': ['saving an empty map changes nothing'],
+  'deletes all groups when an empty map is saved': ['saving an empty map changes nothing'],
   'keeps the first save of a group': [LAST, FIELDS, HUNDRED],
   'loses every hundredth save': [HUNDRED, 'keeps the latest state of each group after 1,000 saves'],
   'cuts names to 255 characters': [NAMES],
-  'takes letters for their lower case': [NAMES],
-  'keeps names in an object': [NAMES],
-  'has room for 9,999 groups': [MANY],
+  'converts names to lower case': [NAMES],
+  'loses names that Object.prototype also has': [NAMES],
+  'holds at most 9,999 groups': [MANY],
   'reorders overlapping saves': [OVERLAP],
   'drops a save that overlaps another': [OVERLAP],
-  'keeps the mutable object': [STATE_SAVED, STATE_READ],
+  'keeps the object passed to save() without copying it': [STATE_SAVED, STATE_READ],
   'copies its input too late': [STATE_SAVED],
   'returns its internal state object': [STATE_READ],
   'returns nothing when corrupt': [DAMAGE],
   'reports corruption only once': [DAMAGE],
-  'allows two openers': [SECOND_STORE, 'closing a rejected instance does not release the lock'],
+  'lets two instances open it at once': [
+    SECOND_STORE,
+    'closing a rejected instance does not release the lock',
+  ],
   'never releases the lock': ['close() releases the lock'],
   'releases the lock when a rejected instance closes': [
     'closing a rejected instance does not release the lock',
   ],
-  'ignores the ip': [ANOTHER_IP],
+  'ignores the node id': [ANOTHER_IP],
   'stays locked after rejecting a node id': [ANOTHER_IP],
   'fails to close twice': ['close() is idempotent and allowed before open()'],
   'cannot be reopened': ['a reopened store keeps its state and can save again'],
@@ -120,7 +123,8 @@ class FaultyStore implements GroupStore {
 
   async open(ip: string): Promise<ReadonlyMap<string, StoredState>> {
     const [disk, fault] = [this.#disk, this.#fault];
-    if (disk.holder !== null && fault !== 'allows two openers') throw new RaftError('STORE_IN_USE', 'in use');
+    if (disk.holder !== null && fault !== 'lets two instances open it at once')
+      throw new RaftError('STORE_IN_USE', 'in use');
     if (fault === 'cannot be reopened' && this.#closed)
       throw new RaftError('STORE_FAILED', 'closed for good');
     disk.holder = this;
@@ -139,13 +143,16 @@ class FaultyStore implements GroupStore {
       if (fault === 'reports corruption only once') disk.isDamaged = false;
       throw new RaftError('STORE_CORRUPT', 'damaged');
     }
-    if (fault !== 'ignores the ip' && disk.ip !== null && disk.ip !== ip)
+    if (fault !== 'ignores the node id' && disk.ip !== null && disk.ip !== ip)
       throw new RaftError('STORE_MISMATCH', 'of another');
     disk.ip = ip;
-    if (fault === 'keeps the mutable object' || fault === 'returns its internal state object')
+    if (
+      fault === 'keeps the object passed to save() without copying it' ||
+      fault === 'returns its internal state object'
+    )
       return disk.states;
     const read = structuredClone(disk.states);
-    if (fault === 'has a group when empty' && read.size === 0)
+    if (fault === 'returns a group although it is empty' && read.size === 0)
       read.set('', { term: 0, voteFor: null, promisedMs: 0 });
     if (fault !== 'treats a state of zeros as empty') return read;
     return new Map([...read].filter(([, { term }]) => term > 0));
@@ -153,7 +160,9 @@ class FaultyStore implements GroupStore {
 
   save(states: ReadonlyMap<string, StoredState>): Promise<void> {
     const fault = this.#fault;
-    const isByReference = fault === 'keeps the mutable object' || fault === 'copies its input too late';
+    const isByReference =
+      fault === 'keeps the object passed to save() without copying it' ||
+      fault === 'copies its input too late';
     const own = isByReference ? states : structuredClone(states);
     if (fault === 'drops a save that overlaps another' && this.#underWay > 0) return Promise.resolve();
     this.#underWay += 1;
@@ -165,7 +174,7 @@ class FaultyStore implements GroupStore {
     return this.#saving;
   }
 
-  /** Takes longer for more groups. */
+  /** Delays a save in proportion to its number of groups, so that a later, smaller save overtakes it. */
   async #later({ size }: ReadonlyMap<string, StoredState>): Promise<void> {
     if (this.#underWay > 1 || size === 20) for (let turns = 0; turns < size; turns += 1) await null;
   }
@@ -176,13 +185,13 @@ class FaultyStore implements GroupStore {
     if (fault === 'loses every hundredth save' && disk.saves % 100 === 0) return;
     const isReset =
       fault === 'forgets the groups that a save does not name' ||
-      (fault === 'takes a save of no groups for a reset' && states.size === 0);
+      (fault === 'deletes all groups when an empty map is saved' && states.size === 0);
     if (isReset) disk.states = new Map();
     for (const [name, state] of states) {
       const kept = this.#nameOf(name);
       if (fault === 'keeps the first save of a group' && disk.states.has(kept)) continue;
-      if (fault === 'has room for 9,999 groups' && disk.states.size === 9_999) continue;
-      if (fault === 'keeps names in an object' && kept in {}) continue;
+      if (fault === 'holds at most 9,999 groups' && disk.states.size === 9_999) continue;
+      if (fault === 'loses names that Object.prototype also has' && kept in {}) continue;
       disk.states.set(kept, this.#bend(state, disk.states.get(kept)));
       if (fault === 'keeps only one group of a save') break;
     }
@@ -192,7 +201,7 @@ class FaultyStore implements GroupStore {
     switch (this.#fault) {
       case 'cuts names to 255 characters':
         return name.slice(0, 255);
-      case 'takes letters for their lower case':
+      case 'converts names to lower case':
         return name.toLowerCase();
       case 'supports only ASCII':
         return name.replace(/[^\x20-\x7e]/g, '?');
@@ -208,7 +217,7 @@ class FaultyStore implements GroupStore {
         return { ...state, voteFor: null };
       case 'forgets learner':
         return others;
-      case 'keeps the learner that is gone':
+      case 'keeps a learner field that a later save omits':
         return { ...former, ...state };
       case 'rounds promisedMs':
         return { ...state, promisedMs: Math.round(state.promisedMs) };

@@ -32,7 +32,7 @@ afterEach(async () => {
   await removeDirectory();
 });
 
-/** Returns a few groups. Their names and states show which save they belong to. */
+/** Returns the group states for save number `save`. Each has that number as its term. `more` is appended to the names. */
 function statesOf(save: number, more = ''): States {
   const names = ['a', 'b', 'c', 'd', 'e'].filter((_, at) => (save + at) % 3 !== 0);
   const state = { term: save, voteFor: null, promisedMs: 0 };
@@ -95,7 +95,7 @@ async function record(more = ''): Promise<Recorder> {
   return recorder;
 }
 
-/** Runs a callback with a store opened on `image`. */
+/** Runs `work` with a store opened on `image`. */
 async function withStore(
   image: Image,
   work: (store: FileGroupStore, read: States) => Promise<void>,
@@ -201,7 +201,7 @@ async function expectRefused(log: Buffer, what: string): Promise<void> {
   expect(readdirSync(place), what).toEqual(['groups']);
 }
 
-describe('a group log', () => {
+describe("FileGroupStore's log", () => {
   it('tolerates a truncated save but not a truncated snapshot', async () => {
     const { log, live, points } = await written();
     for (let length = 0; length <= log.length; length += 1) {
@@ -232,7 +232,7 @@ describe('a group log', () => {
     const { log } = await written();
     const lines = log.toString().split(/(?<=\n)/);
     for (const [at, line] of lines.entries()) {
-      // A missing final line is undetectable.
+      // Keep the final line, because its absence cannot be detected.
       if (at < lines.length - 1) await expectRefused(Buffer.from(lines.toSpliced(at, 1).join('')), 'missing');
       await expectRefused(Buffer.from(lines.toSpliced(at, 0, line).join('')), 'twice');
     }
@@ -281,7 +281,7 @@ async function failsAt(failing: number): Promise<DiskStep['type'] | null> {
   return failed;
 }
 
-describe('a save', () => {
+describe('a FileGroupStore save', () => {
   it('is rejected after any I/O failure until the store is reopened, with no acknowledged save lost', async () => {
     disk.bytesAtOnce = 100_000;
     const failed = new Set<unknown>();
@@ -359,24 +359,27 @@ describe('log compaction', () => {
     expect(steps).not.toContain('rename');
   });
 
-  it.each(['open', 'sync', 'rename'])('is awaited or aborted by close at its %s', async (step) => {
-    const store = new FileGroupStore(directory, { compactAfterBytes: 0 });
-    await store.open(IP);
-    let closing: Promise<void> | null = null;
-    disk.note = ({ type }) => {
-      if (type === step) closing ??= store.close();
-    };
-    let acknowledged: States = new Map();
-    for (let save = 1; closing === null; save += 1) {
-      await store.save(statesOf(save));
-      acknowledged = new Map([...acknowledged, ...statesOf(save)]);
-    }
-    await closing;
-    const late: string[] = [];
-    disk.note = ({ type }) => late.push(type);
-    for (let turns = 0; turns < 1_000; turns += 1) await turn();
-    expect(late).toEqual([]);
-    expect(textOf(await store.open(IP))).toBe(textOf(acknowledged));
-    await store.close();
-  });
+  it.each(['open', 'sync', 'rename'])(
+    'writes nothing after close() resolves, if close() is called at its %s step',
+    async (step) => {
+      const store = new FileGroupStore(directory, { compactAfterBytes: 0 });
+      await store.open(IP);
+      let closing: Promise<void> | null = null;
+      disk.note = ({ type }) => {
+        if (type === step) closing ??= store.close();
+      };
+      let acknowledged: States = new Map();
+      for (let save = 1; closing === null; save += 1) {
+        await store.save(statesOf(save));
+        acknowledged = new Map([...acknowledged, ...statesOf(save)]);
+      }
+      await closing;
+      const late: string[] = [];
+      disk.note = ({ type }) => late.push(type);
+      for (let turns = 0; turns < 1_000; turns += 1) await turn();
+      expect(late).toEqual([]);
+      expect(textOf(await store.open(IP))).toBe(textOf(acknowledged));
+      await store.close();
+    },
+  );
 });

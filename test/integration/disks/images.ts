@@ -67,8 +67,7 @@ export class DiskModel {
   }
 
   /**
-   * Returns the possible images after a process kill or power failure. Unsynced directory entries
-   * survive all or not at all, as do unsynced contents.
+   * Returns the possible images after a process kill or power failure. Either all unsynced directory entries survive or none does, and the same holds for unsynced file contents.
    */
   images(): readonly Image[] {
     return [this.#names, this.#durableNames].flatMap((names) => [
@@ -77,7 +76,7 @@ export class DiskModel {
     ]);
   }
 
-  /** Returns the contents if only those bytes of `write` reached the disk for which `reached` is true. */
+  /** Returns the image after a partial `write`. `reached` says whether the byte at an offset reached the disk. */
   torn({ file, bytes, position }: DiskWrite, reached: (place: number) => boolean): Image {
     const inode = this.#inodeOf(file);
     const begin = position ?? inode.content.length;

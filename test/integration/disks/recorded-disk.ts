@@ -12,7 +12,7 @@ interface Disk {
   files: number;
 }
 
-/** Settings for watching the files of a store. */
+/** Lets a test observe the store's file operations and inject faults. */
 export const disk: Disk = { note: null, bytesAtOnce: Number.POSITIVE_INFINITY, files: 0 };
 
 /**
@@ -55,7 +55,7 @@ export function recorded(real: FileSystem, isOfStore: (name: string) => boolean)
     };
   };
   const rename: FileSystem['rename'] = async (from, to) => {
-    // As on Windows.
+    // Reject a rename over an open file, as Windows does.
     if ([...opened.values()].includes(String(to))) throw new Error(`EPERM: ${to} is open`);
     await real.rename(from, to);
     note({ type: 'rename', from: basename(String(from)), to: basename(String(to)) });

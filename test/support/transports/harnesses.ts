@@ -14,7 +14,7 @@ export function overTcp(make: () => Transport): TransportHarness {
   };
 }
 
-/** A harness whose transports share a fresh medium from `make`. */
+/** A harness whose transports share one channel or hub, which `make` creates for each case. */
 export function overMedium(
   make: () => { newTransport: () => Transport; dispose: () => unknown },
 ): TransportHarness {

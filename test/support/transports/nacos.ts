@@ -39,7 +39,7 @@ export function recordingsIn(folder: string): readonly Recording[] {
   }));
 }
 
-/** The sample in this repository. */
+/** The sample of recordings that is checked into this repository. */
 export const SAMPLE = recordingsIn(join(root, 'test/support/fixtures/nacos-wire'));
 
 /** Returns the path without the Nacos prefix. */

@@ -46,7 +46,7 @@ export async function dialed(ip: string, headers: Record<string, string>, path =
   return { socket, status };
 }
 
-/** The next message of a connection. */
+/** Waits for the next message on `socket`, and parses it. */
 export async function next(socket: WebSocket): Promise<unknown> {
   const [data] = await once(socket, 'message');
   return JSON.parse(String(data));

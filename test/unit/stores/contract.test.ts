@@ -62,7 +62,7 @@ const DAMAGE = 'rejects corrupt data with STORE_CORRUPT on every open()';
 const HUNDRED = 'keeps the last of 100 sequential saves';
 const REOPENED = 'a reopened store keeps its state and can save again';
 
-/** Faults of a store, and the cases that must notice them. */
+/** Injected store faults, and the contract cases that must detect them. */
 const faults = {
   'forgets voteFor': ['reads back the saved state', 'preserves special characters in a vote'],
   'saves a null vote as a string': ['preserves a null vote', 'a save replaces every field'],
@@ -78,14 +78,17 @@ const faults = {
   'reports corruption only once': [DAMAGE],
   'loses the last save': ['the last save wins', 'reads back the saved state', REOPENED],
   'keeps the first save': ['the last save wins', HUNDRED, REOPENED],
-  'allows two openers': [SECOND_STORE, 'closing a rejected instance does not release the lock'],
+  'lets two instances open it at once': [
+    SECOND_STORE,
+    'closing a rejected instance does not release the lock',
+  ],
   'never releases the lock': ['close() releases the lock'],
   'releases the lock when a rejected instance closes': [
     'closing a rejected instance does not release the lock',
   ],
-  'ignores the ip': [ANOTHER_IP],
+  'ignores the node id': [ANOTHER_IP],
   'stays locked after rejecting a node id': [ANOTHER_IP],
-  'keeps the mutable object': [STATE_SAVED, STATE_READ],
+  'keeps the object passed to save() without copying it': [STATE_SAVED, STATE_READ],
   'returns its internal state object': [STATE_READ],
   'fails to close twice': ['close() is idempotent and allowed before open()'],
   'cannot be reopened': [REOPENED, 'close() releases the lock'],
@@ -121,7 +124,8 @@ class FaultyStore implements RaftStore {
 
   async open(ip: string): Promise<StoredState | null> {
     const [disk, fault] = [this.#disk, this.#fault];
-    if (disk.holder !== null && fault !== 'allows two openers') throw new RaftError('STORE_IN_USE', 'in use');
+    if (disk.holder !== null && fault !== 'lets two instances open it at once')
+      throw new RaftError('STORE_IN_USE', 'in use');
     if (fault === 'cannot be reopened' && this.#closed)
       throw new RaftError('STORE_FAILED', 'closed for good');
     disk.holder = this;
@@ -144,8 +148,12 @@ class FaultyStore implements RaftStore {
       if (fault === 'reports corruption only once') disk.text = null;
       throw new RaftError('STORE_CORRUPT', 'damaged');
     }
-    if (disk.ip !== ip && fault !== 'ignores the ip') throw new RaftError('STORE_MISMATCH', 'of another');
-    if (fault === 'keeps the mutable object' || fault === 'returns its internal state object')
+    if (disk.ip !== ip && fault !== 'ignores the node id')
+      throw new RaftError('STORE_MISMATCH', 'of another');
+    if (
+      fault === 'keeps the object passed to save() without copying it' ||
+      fault === 'returns its internal state object'
+    )
       return disk.kept;
     const state = JSON.parse(text) as StoredState;
     return fault === 'treats a state of zeros as empty' && state.term === 0 ? null : state;
@@ -156,7 +164,7 @@ class FaultyStore implements RaftStore {
     if (this.#fault === 'keeps the first save' && disk.text !== null) return;
     disk.former = disk.text;
     disk.ip = this.#ip;
-    disk.kept = this.#fault === 'keeps the mutable object' ? state : { ...state };
+    disk.kept = this.#fault === 'keeps the object passed to save() without copying it' ? state : { ...state };
     disk.text = JSON.stringify(this.#bend({ ...state }));
   }
 
@@ -203,7 +211,7 @@ function harnessOf(fault: Fault | null): StoreHarness {
   };
 }
 
-describe('the contract', () => {
+describe('the store contract', () => {
   testAgainstFaultyStores(faults, (fault) =>
     storeContract(harnessOf(fault)).filter(({ name }) => Object.hasOwn(stateRules, name)),
   );
@@ -218,7 +226,7 @@ describe('the contract', () => {
     }
     const harness: StoreHarness = {
       create: async () => ({
-        open: () => new Forgetful(emptyDisk(), 'ignores the ip'),
+        open: () => new Forgetful(emptyDisk(), 'ignores the node id'),
         dispose: async () => {},
       }),
     };
@@ -257,11 +265,13 @@ describe('the contract', () => {
     await expect(failed?.run()).rejects.toThrow(
       'expected {"term":9,"voteFor":"c:1","promisedMs":750} after 2 saves and a close, read {"term":9,"voteFor":null,"promisedMs":750}',
     );
-    const locked = storeContract(harnessOf('allows two openers')).find(({ name }) => name === SECOND_STORE);
+    const locked = storeContract(harnessOf('lets two instances open it at once')).find(
+      ({ name }) => name === SECOND_STORE,
+    );
     await expect(locked?.run()).rejects.toThrow(/STORE_IN_USE.*empty.*null/);
   });
 
-  it('throws the message of a failed check', () => {
+  it('fails a check with an error that has the given message', () => {
     expect(() => check(true, 'unseen')).not.toThrow();
     expect(() => check(false, 'seen')).toThrow(new Error('seen'));
   });

@@ -19,42 +19,47 @@ const KEYS = 'preserves special characters in keys';
 const VALUES = 'preserves values verbatim';
 const MANY = 'stores 1,000 keys and 100 batches';
 
-/** Faults of a store with data, and the cases that must notice them. */
+/** Injected faults in the handling of registry data, and the contract cases that must detect them. */
 const faults = {
-  'gives data where none was saved': ['returns no registry data if none was saved'],
+  'returns data although none was saved': ['returns no registry data if none was saved'],
   'keeps no data': [ORDER, FOLDED, MANY],
-  'appends before the tail': [ORDER],
+  'inserts new batches at the start of the log': [ORDER],
   'appends only the first batch of a save': [SEVERAL, MANY],
   'loses the last save': [ORDER, SEVERAL, REOPENED],
   'drops batches without ops': ['preserves an empty batch'],
-  'ignores cuts': [CUT, 'truncates before appending within one save'],
-  'cuts one batch too many': [CUT, REOPENED],
-  'cuts all when the cut is beyond the end': ['cutFrom beyond the end of the log removes nothing'],
-  'cuts after it appends': ['truncates before appending within one save'],
-  'counts a cut from the first batch': ['truncation preserves applied batches', REOPENED],
-  'keeps the tail when the base is replaced': [REPLACED, NEW_BASE],
-  'keeps former datums when the base is replaced': [REPLACED],
-  'replaces the base after it appends': [NEW_BASE],
-  'loses what it folds': [FOLDED, REOPENED],
-  'keeps in the tail what it folds': [FOLDED, REOPENED],
-  'folds one batch too many': [FOLDED, 'a repeated or outdated fold() changes nothing'],
-  'folds a count of batches': ['a repeated or outdated fold() changes nothing'],
-  'gives folded datums the revision of the base': [REPLACED, FOLDED],
+  'ignores cutFrom': [CUT, 'truncates before appending within one save'],
+  'truncates one batch too many': [CUT, REOPENED],
+  'clears the log if cutFrom is beyond its end': ['cutFrom beyond the end of the log removes nothing'],
+  'truncates after appending': ['truncates before appending within one save'],
+  'treats cutFrom as a position in the log instead of a seq': [
+    'truncation preserves applied batches',
+    REOPENED,
+  ],
+  'keeps the log when the snapshot is replaced': [REPLACED, NEW_BASE],
+  'keeps old keys when the snapshot is replaced': [REPLACED],
+  'replaces the snapshot after appending': [NEW_BASE],
+  'drops committed batches without applying them': [FOLDED, REOPENED],
+  'keeps applied batches in the log': [FOLDED, REOPENED],
+  'applies one batch too many': [FOLDED, 'a repeated or outdated fold() changes nothing'],
+  'treats the argument of fold() as a count instead of a seq': [
+    'a repeated or outdated fold() changes nothing',
+  ],
+  'gives every datum the revision of the snapshot': [REPLACED, FOLDED],
   'keeps removed keys': [REMOVAL],
   'forgets the timestamps of removals': [REMOVAL],
-  'forgets the stamp floor of a base': [REPLACED],
+  'forgets the stampFloor of a snapshot': [REPLACED],
   'trims keys': [KEYS],
-  'keeps keys in UTF-8': [KEYS],
+  'corrupts keys that are not valid Unicode': [KEYS],
   'keeps datums in a plain object': [KEYS],
-  'parses values': [VALUES],
-  'keeps values in ASCII': [VALUES],
-  'cuts values at 64 KiB': [VALUES],
-  'cuts numbers to 32 bits': ['preserves the largest safe integers'],
-  'has room for a hundred datums': [MANY],
+  'reformats the JSON of values': [VALUES],
+  'supports only ASCII values': [VALUES],
+  'truncates values at 64 KiB': [VALUES],
+  'truncates numbers to 32 bits': ['preserves the largest safe integers'],
+  'holds at most 100 datums': [MANY],
   'forgets the data when the state is saved alone': ['saving only the state preserves the registry data'],
-  'forgets the state that comes with data': ['saves the state and registry data together'],
-  'saves what it was given when it comes to it': ['copies the snapshot and log passed to save()'],
-  'lends its map': ['returns a copy of the snapshot and log from open()'],
+  'forgets the state when it is saved together with data': ['saves the state and registry data together'],
+  'copies its input too late': ['copies the snapshot and log passed to save()'],
+  'returns its internal map of datums': ['returns a copy of the snapshot and log from open()'],
 } as const;
 type Fault = keyof typeof faults;
 
@@ -65,7 +70,7 @@ interface Data {
   tail: readonly Batch[];
 }
 
-/** The contents of a place, as text. */
+/** The contents of a storage location. The data is kept as JSON. */
 interface Disk {
   state: StoredState | null;
   data: string | null;
@@ -89,10 +94,10 @@ class FaultyStore implements RaftStore {
   async open(): Promise<Stored | null> {
     const [disk, fault] = [this.#disk, this.#fault];
     if (disk.state === null) return null;
-    if (fault === 'gives data where none was saved') disk.data ??= JSON.stringify(NOTHING);
+    if (fault === 'returns data although none was saved') disk.data ??= JSON.stringify(NOTHING);
     const text = fault === 'loses the last save' ? disk.former : disk.data;
     if (text === null || fault === 'keeps no data') return { ...disk.state };
-    if (fault === 'lends its map' && disk.lent !== null) return disk.lent;
+    if (fault === 'returns its internal map of datums' && disk.lent !== null) return disk.lent;
     const { revision, stampFloor, datums, tail } = JSON.parse(text) as Data;
     const entries = datums.map((datum) => [datum.key, this.#shown(datum, revision)] as const);
     const map = fault === 'keeps datums in a plain object' ? objectOf(entries) : entries;
@@ -102,8 +107,8 @@ class FaultyStore implements RaftStore {
 
   async save(state: StoredState, changes?: DataChanges): Promise<void> {
     const [disk, fault] = [this.#disk, this.#fault];
-    if (fault === 'saves what it was given when it comes to it') await Promise.resolve();
-    if (fault !== 'forgets the state that comes with data' || changes === undefined)
+    if (fault === 'copies its input too late') await Promise.resolve();
+    if (fault !== 'forgets the state when it is saved together with data' || changes === undefined)
       disk.state = { ...state };
     disk.former = disk.data;
     if (changes !== undefined) disk.data = JSON.stringify(this.#changed(changes));
@@ -116,17 +121,18 @@ class FaultyStore implements RaftStore {
     if (disk.data === null) return;
     const data = JSON.parse(disk.data) as Data;
     const first = data.revision.seq + 1;
-    const count = fault === 'folds a count of batches' ? seq : seq - first + 1;
-    const reach = Math.max(0, fault === 'folds one batch too many' ? count + 1 : count);
+    const count =
+      fault === 'treats the argument of fold() as a count instead of a seq' ? seq : seq - first + 1;
+    const reach = Math.max(0, fault === 'applies one batch too many' ? count + 1 : count);
     const folded = data.tail.slice(0, reach).reduce((former, batch) => this.#folded(former, batch), data);
-    const tail = fault === 'keeps in the tail what it folds' ? data.tail : data.tail.slice(reach);
+    const tail = fault === 'keeps applied batches in the log' ? data.tail : data.tail.slice(reach);
     disk.data = JSON.stringify({ ...folded, tail });
   }
 
   async close(): Promise<void> {}
 
   #shown(datum: StoredDatum, revision: Revision): StoredDatum {
-    return this.#fault === 'gives folded datums the revision of the base' ? { ...datum, revision } : datum;
+    return this.#fault === 'gives every datum the revision of the snapshot' ? { ...datum, revision } : datum;
   }
 
   #changed(changes: DataChanges): Data {
@@ -139,30 +145,31 @@ class FaultyStore implements RaftStore {
       (data: Data): Data => this.#appended(data, append),
     ] as const;
     const [replace, cut, add] = steps;
-    if (fault === 'cuts after it appends') return cut(add(replace(former)));
-    if (fault === 'replaces the base after it appends') return replace(add(cut(former)));
+    if (fault === 'truncates after appending') return cut(add(replace(former)));
+    if (fault === 'replaces the snapshot after appending') return replace(add(cut(former)));
     return add(cut(replace(former)));
   }
 
   #replaced(former: Data, { revision, stampFloor, datums }: NonNullable<DataChanges['base']>): Data {
     const fault = this.#fault;
-    const kept = fault === 'keeps former datums when the base is replaced' ? former.datums : [];
+    const kept = fault === 'keeps old keys when the snapshot is replaced' ? former.datums : [];
     const all = new Map([...kept.map((datum) => [datum.key, datum] as const), ...datums]);
     const bent = [...all.values()].map((datum) => ({ ...datum, ...this.#bent(datum) }) as StoredDatum);
     return {
       revision,
-      stampFloor: fault === 'forgets the stamp floor of a base' ? 0 : stampFloor,
-      datums: fault === 'has room for a hundred datums' ? bent.slice(0, 100) : bent,
-      tail: fault === 'keeps the tail when the base is replaced' ? former.tail : [],
+      stampFloor: fault === 'forgets the stampFloor of a snapshot' ? 0 : stampFloor,
+      datums: fault === 'holds at most 100 datums' ? bent.slice(0, 100) : bent,
+      tail: fault === 'keeps the log when the snapshot is replaced' ? former.tail : [],
     };
   }
 
   #cut(data: Data, cutFrom: number): Data {
     const fault = this.#fault;
-    if (fault === 'ignores cuts') return data;
-    const first = fault === 'counts a cut from the first batch' ? 1 : data.revision.seq + 1;
-    const keep = cutFrom - first - (fault === 'cuts one batch too many' ? 1 : 0);
-    const beyond = fault === 'cuts all when the cut is beyond the end' && keep > data.tail.length;
+    if (fault === 'ignores cutFrom') return data;
+    const first =
+      fault === 'treats cutFrom as a position in the log instead of a seq' ? 1 : data.revision.seq + 1;
+    const keep = cutFrom - first - (fault === 'truncates one batch too many' ? 1 : 0);
+    const beyond = fault === 'clears the log if cutFrom is beyond its end' && keep > data.tail.length;
     return { ...data, tail: beyond ? [] : data.tail.slice(0, Math.max(0, keep)) };
   }
 
@@ -172,7 +179,10 @@ class FaultyStore implements RaftStore {
     const added = some
       .filter(({ ops }) => fault !== 'drops batches without ops' || ops.length > 0)
       .map(({ revision, ops }) => ({ revision, ops: ops.map((op) => this.#bent(op)) }));
-    const tail = fault === 'appends before the tail' ? [...added, ...data.tail] : [...data.tail, ...added];
+    const tail =
+      fault === 'inserts new batches at the start of the log'
+        ? [...added, ...data.tail]
+        : [...data.tail, ...added];
     return { ...data, tail };
   }
 
@@ -180,7 +190,9 @@ class FaultyStore implements RaftStore {
     const fault = this.#fault;
     const datums = new Map(data.datums.map((datum) => [datum.key, datum]));
     let { stampFloor } = data;
-    for (const { key, value, timestamp } of fault === 'loses what it folds' ? [] : ops) {
+    for (const { key, value, timestamp } of fault === 'drops committed batches without applying them'
+      ? []
+      : ops) {
       if (value !== null) datums.set(key, { key, value, timestamp, revision });
       else if (fault !== 'keeps removed keys') datums.delete(key);
       if (value === null && fault !== 'forgets the timestamps of removals') {
@@ -195,15 +207,15 @@ class FaultyStore implements RaftStore {
     switch (this.#fault) {
       case 'trims keys':
         return { ...op, key: key.trim() };
-      case 'keeps keys in UTF-8':
+      case 'corrupts keys that are not valid Unicode':
         return { ...op, key: Buffer.from(key).toString() };
-      case 'parses values':
+      case 'reformats the JSON of values':
         return { ...op, value: value === null ? null : JSON.stringify(JSON.parse(value)) };
-      case 'keeps values in ASCII':
+      case 'supports only ASCII values':
         return { ...op, value: value?.replace(/[^\x20-\x7e]/g, '?') ?? null };
-      case 'cuts values at 64 KiB':
+      case 'truncates values at 64 KiB':
         return { ...op, value: value?.slice(0, 65_536) ?? null };
-      case 'cuts numbers to 32 bits':
+      case 'truncates numbers to 32 bits':
         return { ...op, timestamp: timestamp >>> 0 };
       default:
         return op;
@@ -211,7 +223,7 @@ class FaultyStore implements RaftStore {
   }
 }
 
-/** Returns the entries in the order that an object gives them when they are added one by one. */
+/** Passes the entries through a plain object, which reorders numeric keys and loses `__proto__`. */
 function objectOf(entries: readonly (readonly [string, StoredDatum])[]): [string, StoredDatum][] {
   const object: Record<string, StoredDatum> = {};
   for (const [key, datum] of entries) object[key] = datum;
@@ -227,7 +239,7 @@ function harnessOf(fault: Fault | null): StoreHarness {
   };
 }
 
-/** A store from before there was data. */
+/** A harness for a store without registry support. */
 const withoutData: StoreHarness = {
   create: async () => ({
     open: () => ({
@@ -240,11 +252,11 @@ const withoutData: StoreHarness = {
   }),
 };
 
-describe('the contract about data', async () => {
+describe('the registry part of the store contract', async () => {
   const reasons = await skippedCases(storeContract(withoutData));
   const names = new Set(reasons.keys());
 
-  it('is skipped for a store without `fold`, and says so', () => {
+  it('is skipped, with a reason, for a store without `fold`', () => {
     expect(new Set(reasons.values())).toEqual(
       new Set(['the store does not support the registry: it has no `fold` method']),
     );

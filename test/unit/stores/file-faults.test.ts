@@ -6,26 +6,26 @@ import type { Batch } from '../../../src/core/registry/datum.js';
 import { FileStore } from '../../../src/stores/file/file.js';
 import { makeDirectory } from '../../support/temp-directory.js';
 
-interface Asked {
+interface InjectedFaults {
   failAt: number | null;
   code: string;
   noHardLinks: boolean;
-  /** How much a write takes at most. */
+  /** The maximum number of bytes that one write accepts. */
   bytesAtOnce: number;
 }
 
-/** The file system as the store sees it: notes every step, and fails the one that is asked for. */
+/** Records each file system operation of the store, and fails the one at the index `failAt`. */
 const disk = vi.hoisted(() => {
   const steps: string[] = [];
-  const asked: Asked = {
+  const faults: InjectedFaults = {
     failAt: null,
     code: 'EIO',
     noHardLinks: false,
     bytesAtOnce: 1_000_000,
   };
-  const begin = (what: string): boolean => steps.push(what) - 1 !== asked.failAt;
+  const begin = (what: string): boolean => steps.push(what) - 1 !== faults.failAt;
   const failure = (what: string): Error =>
-    Object.assign(new Error(`${asked.code}: ${what}`), { code: asked.code });
+    Object.assign(new Error(`${faults.code}: ${what}`), { code: faults.code });
   const step = async <T>(
     what: string,
     action: () => Promise<T>,
@@ -35,7 +35,7 @@ const disk = vi.hoisted(() => {
     await half?.();
     throw failure(what);
   };
-  return { steps, asked, step };
+  return { steps, faults, step };
 });
 
 vi.mock('node:fs/promises', async (original) => {
@@ -54,7 +54,7 @@ vi.mock('node:fs/promises', async (original) => {
       write: (bytes: Buffer, offset: number, length: number, position: number) =>
         disk.step(
           `write ${name(path)}`,
-          () => handle.write(bytes, offset, Math.min(length, disk.asked.bytesAtOnce), position),
+          () => handle.write(bytes, offset, Math.min(length, disk.faults.bytesAtOnce), position),
           () => handle.write(bytes, offset, length >> 1, position),
         ),
       datasync: () => disk.step(`sync data of ${name(path)}`, () => handle.datasync()),
@@ -83,7 +83,7 @@ vi.mock('node:fs/promises', async (original) => {
         ? disk.step('check state.lock', () => real.stat(path, options))
         : real.stat(path, options),
     link: async (from: string, to: string) => {
-      if (disk.asked.noHardLinks) throw Object.assign(new Error('EPERM: link'), { code: 'EPERM' });
+      if (disk.faults.noHardLinks) throw Object.assign(new Error('EPERM: link'), { code: 'EPERM' });
       await real.link(from, to);
     },
   };
@@ -103,7 +103,7 @@ const SAVE = [
   'sync directory',
   'close directory',
 ];
-/** Each step that a vote waits for costs an event-loop turn. Both opens share one. */
+/** The shorter save on Linux. Each step delays a vote by one event-loop turn, except that the two opens run concurrently. */
 const LINUX_SAVE = [
   'check state.lock',
   'open state.tmp',
@@ -131,11 +131,11 @@ let removeDirectory: () => Promise<void>;
 beforeEach(async () => {
   [directory, removeDirectory] = await makeDirectory();
   path = join(directory, 'state');
-  // A lock is touched now and then: that would be a step, too.
+  // Fake the timer that touches the lock, or the touches would be recorded as steps too.
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
 });
 afterEach(async () => {
-  Object.assign(disk.asked, {
+  Object.assign(disk.faults, {
     failAt: null,
     code: 'EIO',
     noHardLinks: false,
@@ -155,7 +155,7 @@ async function openedWithOld(): Promise<FileStore> {
 
 function failAt(step: number | null): void {
   disk.steps.length = 0;
-  disk.asked.failAt = step;
+  disk.faults.failAt = step;
 }
 
 function termOnDisk(): unknown {
@@ -165,7 +165,7 @@ function termOnDisk(): unknown {
 describe.each([
   ['linux', LINUX_SAVE, LINUX_CLEANUP],
   ['darwin', SAVE, []],
-] as const)('a save on %s', (platform, steps, cleanup) => {
+] as const)('a FileStore save on %s', (platform, steps, cleanup) => {
   beforeEach(() => void vi.spyOn(process, 'platform', 'get').mockReturnValue(platform));
 
   it('writes, syncs, renames, and syncs the directory, in this order', async () => {
@@ -176,7 +176,7 @@ describe.each([
   });
 
   it.each(steps.map((step, index) => ({ step, index })))(
-    'that fails at $step rejects and leaves an intact state',
+    'rejects and leaves an intact state if it fails at $step',
     async ({ step, index }) => {
       const store = await openedWithOld();
       failAt(index);
@@ -194,7 +194,7 @@ describe.each([
   );
 
   it.each(steps.map((step, index) => ({ step, index })))(
-    'succeeds after a failure at $step',
+    'succeeds after an earlier save failed at $step',
     async ({ index }) => {
       const store = await openedWithOld();
       failAt(index);
@@ -232,7 +232,7 @@ function batch(seq: number): Batch {
   return { revision: { term: 1, seq }, ops: [] };
 }
 
-describe('a save of data', () => {
+describe('a save of registry data', () => {
   const base = { revision: { term: 1, seq: 9 }, stampFloor: 0, datums: new Map() };
   const former = [batch(1)];
 
@@ -244,15 +244,15 @@ describe('a save of data', () => {
   }
 
   it.each([
+    ['appends with a single durable write', OLD, { append: [batch(2)] }, [...SAVE.slice(0, 1), ...APPEND]],
     [
-      'appends with one write that is durable at once',
-      OLD,
+      'writes a changed state before the data',
+      NEW,
       { append: [batch(2)] },
-      [...SAVE.slice(0, 1), ...APPEND],
+      [...LINUX_SAVE, ...LINUX_CLEANUP, ...APPEND],
     ],
-    ['saves a new state first', NEW, { append: [batch(2)] }, [...LINUX_SAVE, ...LINUX_CLEANUP, ...APPEND]],
     [
-      'begins a generation for a new base, its tail file first',
+      'starts a new generation for a new snapshot, and creates the log before the snapshot',
       OLD,
       { base },
       [...SAVE.slice(0, 1), ...SWAP],
@@ -272,7 +272,7 @@ describe('a save of data', () => {
       next: { tail: [batch(1), batch(2)] },
     })),
     ...SWAP.map((step, index) => ({ step, index, changes: { base }, next: { base } })),
-  ])('that fails at $step rejects, and so do later ones, until the store is opened again', async (each) => {
+  ])('rejects if it fails at $step, and so do later saves until the store is reopened', async (each) => {
     const store = await openedWithData();
     failAt(each.index + 1);
     await expect(store.save(OLD, each.changes)).rejects.toMatchObject({
@@ -312,7 +312,7 @@ describe('a save of data', () => {
 
   it('continues after a partial write', async () => {
     const store = await openedWithData();
-    disk.asked.bytesAtOnce = 50;
+    disk.faults.bytesAtOnce = 50;
     await store.save(OLD, { append: [batch(2)] });
     expect(disk.steps).toEqual([...SAVE.slice(0, 1), ...APPEND, ...APPEND]);
     await store.close();
@@ -363,8 +363,8 @@ describe('a save of data', () => {
   });
 });
 
-describe('an open', () => {
-  it('syncs the directory before it returns what a killed process may not have synced', async () => {
+describe('FileStore.open()', () => {
+  it('syncs the directory, because a killed process may have left its last save unsynced', async () => {
     const store = await openedWithOld();
     await store.close();
     failAt(null);
@@ -373,7 +373,7 @@ describe('an open', () => {
     await store.close();
   });
 
-  it('syncs each directory that it makes into its parent', async () => {
+  it('syncs the parent of each directory that it creates', async () => {
     const store = new FileStore(join(directory, 'one', 'two', 'state'));
     failAt(null);
     await store.open(IP);
@@ -386,7 +386,7 @@ describe('an open', () => {
   });
 
   it.each(OPEN.map((step, index) => ({ step, index })))(
-    'that fails at $step rejects, leaves no lock, and can be repeated',
+    'rejects, leaves no lock and can be retried if it fails at $step',
     async ({ step, index }) => {
       const store = await openedWithOld();
       await store.close();
@@ -400,8 +400,8 @@ describe('an open', () => {
     },
   );
 
-  it('on a file system without hard links is STORE_FAILED, and leaves nothing behind', async () => {
-    disk.asked.noHardLinks = true;
+  it('fails with STORE_FAILED and leaves no file behind on a file system without hard links', async () => {
+    disk.faults.noHardLinks = true;
     await expect(new FileStore(path).open(IP)).rejects.toMatchObject({
       code: 'STORE_FAILED',
       cause: { code: 'EPERM' },
@@ -410,8 +410,8 @@ describe('an open', () => {
   });
 });
 
-describe('a close', () => {
-  it('that cannot remove the lock rejects, and the store can be opened again', async () => {
+describe('FileStore.close()', () => {
+  it('rejects if it cannot remove the lock, and the store can still be reopened', async () => {
     const store = await openedWithOld();
     failAt(0);
     await expect(store.close()).rejects.toMatchObject({ code: 'STORE_FAILED', cause: { code: 'EIO' } });
@@ -424,7 +424,7 @@ describe('a close', () => {
   });
 });
 
-it('retries on Windows while another program has a file open', async () => {
+it('FileStore retries on Windows while another program has a file open', async () => {
   const platform = Object.getOwnPropertyDescriptor(process, 'platform') as PropertyDescriptor;
   Object.defineProperty(process, 'platform', { value: 'win32' });
   const session = async (failing: number | null): Promise<readonly string[]> => {
@@ -437,7 +437,7 @@ it('retries on Windows while another program has a file open', async () => {
   };
   try {
     await session(null);
-    disk.asked.code = 'EBUSY';
+    disk.faults.code = 'EBUSY';
     for (const [index, step] of (await session(null)).entries())
       if (/^(open|remove|rename) |state\.lock$/.test(step)) expect(await session(index)).toContain(step);
   } finally {

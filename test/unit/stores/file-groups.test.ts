@@ -16,7 +16,7 @@ beforeEach(async () => {
 });
 afterEach(() => removeDirectory());
 
-/** How much of the log was written, without the room for more. */
+/** Returns the length of the log, excluding its preallocated space. */
 const lengthOf = ({ path }: FileGroupStore): number => readFileSync(path).lastIndexOf('\n') + 1;
 
 describe('FileGroupStore', () => {
@@ -41,12 +41,12 @@ describe('FileGroupStore', () => {
   });
 
   it.each([
-    ['a name that is empty', '', STATE],
+    ['an empty name', '', STATE],
     ['a name of 257 characters', 'n'.repeat(257), STATE],
     ['a name with a control character', 'a\nb', STATE],
-    ['a name with the control character of another set', 'a\u0085b', STATE],
-    ['a term below 0', 'a', { ...STATE, term: -1 }],
-    ['a promise without end', 'a', { ...STATE, promisedMs: Number.POSITIVE_INFINITY }],
+    ['a name with a non-ASCII control character', 'a\u0085b', STATE],
+    ['a negative term', 'a', { ...STATE, term: -1 }],
+    ['an infinite promisedMs', 'a', { ...STATE, promisedMs: Number.POSITIVE_INFINITY }],
   ])('rejects %s without saving anything', async (_, name, state) => {
     const store = new FileGroupStore(directory);
     await store.open(IP);
@@ -71,8 +71,8 @@ describe('FileGroupStore', () => {
   });
 
   it.each([
-    ['beyond the option', 1, 20_000],
-    ['beyond what is live', 200, 100],
+    ['by more than compactAfterBytes', 1, 20_000],
+    ['by more than its compacted size', 200, 100],
   ])('compacts only once the log has grown %s', async (_, groups, compactAfterBytes) => {
     const store = new FileGroupStore(directory, { compactAfterBytes });
     await store.open(IP);

@@ -10,7 +10,7 @@ import { RaftError, type RaftErrorCode } from '../../../src/core/errors.js';
 import type { StoredState } from '../../../src/core/outputs.js';
 import { FileStore } from '../../../src/stores/file/file.js';
 import { makeDirectory } from '../../support/temp-directory.js';
-import { type Opener, withOpeners } from './store-process.js';
+import { type StoreProcess, withStoreProcesses } from './store-process.js';
 
 const IP = 'a:1';
 const STATE: StoredState = { term: 7, voteFor: 'b:1', promisedMs: 0.5 };
@@ -55,7 +55,7 @@ async function codeOf(action: Promise<unknown>): Promise<RaftErrorCode> {
   return (await failure(action)).code;
 }
 
-/** A file with arbitrary content and a valid checksum. */
+/** Builds a state file with arbitrary content and a valid checksum. */
 function sealed(content: string): string {
   return `{"checksum":"${createHash('sha256').update(content).digest('hex')}","content":${content}}\n`;
 }
@@ -64,7 +64,7 @@ function content(changes: object): string {
   return sealed(JSON.stringify({ format: 1, ip: IP, ...STATE, ...changes }));
 }
 
-describe('the file', () => {
+describe("FileStore's state file", () => {
   it('is JSON with the format, the ip, the state and a checksum', async () => {
     await saved();
     const text = await readFile(path, 'utf8');
@@ -93,7 +93,7 @@ describe('the file', () => {
     }
   });
 
-  it('keeps its state when fields are added that this version does not know', async () => {
+  it('is still readable if it has fields that this version does not know', async () => {
     await writeFile(path, content({ members: ['a:1'], later: { deep: null } }));
     expect(await read()).toEqual(STATE);
   });
@@ -106,11 +106,11 @@ describe('the file', () => {
   });
 });
 
-describe('reports STORE_CORRUPT instead of an empty store', () => {
+describe('FileStore reports STORE_CORRUPT instead of an empty store', () => {
   it('when any bit is flipped', async () => {
     await saved();
     const intact = await readFile(path);
-    // Covers every byte and every bit position. All combinations would take eight times as long.
+    // Flipping every seventh bit covers every byte and every bit position. Flipping all bits would take seven times as long.
     for (let bit = 0; bit < intact.length * 8; bit += 7) {
       const tampered = Buffer.from(intact);
       tampered[bit >> 3] = (tampered[bit >> 3] ?? 0) ^ (1 << (bit & 7));
@@ -140,7 +140,7 @@ describe('reports STORE_CORRUPT instead of an empty store', () => {
     }
   });
 
-  it('when its tail is zeros, or something follows it', async () => {
+  it('when the end of the file is zeroed, or extra data follows it', async () => {
     await saved();
     const intact = await readFile(path);
     for (let length = 0; length < intact.length; length += 1) {
@@ -165,7 +165,7 @@ describe('reports STORE_CORRUPT instead of an empty store', () => {
     ['no promise', { promisedMs: undefined }],
     ['no ip', { ip: undefined }],
     ['an ip that is not a string', { ip: 7 }],
-  ])('when it has %s, despite a valid checksum', async (_, changes) => {
+  ])('when the file has %s, despite a valid checksum', async (_, changes) => {
     await writeFile(path, content(changes));
     expect(await failure(read())).toMatchObject({
       code: 'STORE_CORRUPT',
@@ -173,7 +173,7 @@ describe('reports STORE_CORRUPT instead of an empty store', () => {
     });
   });
 
-  it.each([0, 1.5, '1', null, undefined])('when its format is %s', async (format) => {
+  it.each([0, 1.5, '1', null, undefined])('when the format number is %s', async (format) => {
     await writeFile(path, content({ format }));
     expect(await failure(read())).toMatchObject({
       code: 'STORE_CORRUPT',
@@ -181,12 +181,12 @@ describe('reports STORE_CORRUPT instead of an empty store', () => {
     });
   });
 
-  it.each(['{}', '{{}', '{"format":1}'])('when its content is %s, despite a valid checksum', async (text) => {
+  it.each(['{}', '{{}', '{"format":1}'])('when the content is %s, despite a valid checksum', async (text) => {
     await writeFile(path, sealed(text));
     expect(await codeOf(read())).toBe('STORE_CORRUPT');
   });
 
-  it('and the message names the file, says why, and what to do', async () => {
+  it('with a message that gives the file, the reason and the remedy', async () => {
     await writeFile(path, '');
     const { message } = await failure(read());
     for (const fact of [path, 'is empty', 'Move all', 'Do not restore']) expect(message).toContain(fact);
@@ -203,7 +203,7 @@ describe('reports STORE_CORRUPT instead of an empty store', () => {
   });
 });
 
-describe('reports STORE_FAILED with the file system error', () => {
+describe('FileStore reports STORE_FAILED with the file system error', () => {
   it('when the path is a directory', async () => {
     await mkdir(path);
     const error = await failure(read());
@@ -228,7 +228,7 @@ describe('reports STORE_FAILED with the file system error', () => {
     expect(await failure(read())).toMatchObject({ code: 'STORE_FAILED', cause: expect.any(Error) });
   });
 
-  it('when a save cannot write, after which the former state is read', async () => {
+  it('when a save cannot write, and keeps the previous state', async () => {
     await saved();
     const store = new FileStore(path);
     await store.open(IP);
@@ -242,7 +242,7 @@ describe('reports STORE_FAILED with the file system error', () => {
     expect(await read()).toEqual(STATE);
   });
 
-  it('and a failed open leaves neither a lock nor another file behind', async () => {
+  it('and leaves no lock or other file behind after any failed open', async () => {
     await saved();
     await codeOf(read('b:1'));
     expect(await readdir(directory)).toEqual(['state']);
@@ -256,7 +256,7 @@ describe('reports STORE_FAILED with the file system error', () => {
   });
 });
 
-describe('open, save and close', () => {
+describe('FileStore', () => {
   it('removes the temporary file of a crashed save', async () => {
     await saved();
     await writeFile(`${path}.tmp`, content({ term: 99 }));
@@ -297,7 +297,7 @@ describe('open, save and close', () => {
     expect(await read()).toEqual(STATE);
   });
 
-  it('a store that is not open does not save', async () => {
+  it('rejects a save while it is not open', async () => {
     const store = new FileStore(path);
     expect(await codeOf(store.save(STATE))).toBe('STORE_FAILED');
     await store.open(IP);
@@ -306,7 +306,7 @@ describe('open, save and close', () => {
     expect(existsSync(path)).toBe(false);
   });
 
-  it('close waits for a pending save or open', async () => {
+  it('waits for a pending save or open before it closes', async () => {
     const store = new FileStore(path);
     const opening = store.open(IP);
     const saving = store.save(STATE);
@@ -316,7 +316,7 @@ describe('open, save and close', () => {
     expect(await read()).toEqual(STATE);
   });
 
-  it('an open store is not opened again, and stays open', async () => {
+  it('rejects a second open() and stays open', async () => {
     const store = new FileStore(path);
     await store.open(IP);
     expect(await codeOf(store.open(IP))).toBe('STORE_IN_USE');
@@ -334,7 +334,7 @@ describe('open, save and close', () => {
   });
 });
 
-/** The contents of a lock file created by this process. */
+/** Returns the contents of a lock file created by this process. */
 async function ownLock(): Promise<Record<string, unknown>> {
   const store = new FileStore(path);
   await store.open(IP);
@@ -347,7 +347,7 @@ async function leaveLock(lock: unknown): Promise<void> {
   await writeFile(`${path}.lock`, JSON.stringify(lock));
 }
 
-describe('the lock', () => {
+describe("FileStore's lock", () => {
   it('names the process, and is gone after close', async () => {
     expect(await ownLock()).toMatchObject({ pid: process.pid, token: expect.any(String) });
     expect(await readdir(directory)).toEqual([]);
@@ -361,7 +361,7 @@ describe('the lock', () => {
     });
   });
 
-  it('keeps a second store of this process out, naming the pid', async () => {
+  it('rejects a second store in the same process with an error that names the pid', async () => {
     const store = new FileStore(path);
     await store.open(IP);
     const error = await failure(read());
@@ -375,15 +375,15 @@ describe('the lock', () => {
     expect(await codeOf(read())).toBe('STORE_IN_USE');
   });
 
-  linuxOnly('of an earlier process with our pid is taken over', async () => {
+  linuxOnly('is taken over if it belongs to an earlier process that had our pid', async () => {
     await leaveLock({ ...(await ownLock()), start: '1' });
     expect(await read()).toBe(null);
   });
 
   describe.each([
-    ['of another boot, or another host', { boot: 'another' }],
-    ['of another pid namespace, as that of a container', { namespace: 'pid:[1]' }],
-    ['of a pid that a later process may have, as after a reboot on macOS or Windows', { start: null }],
+    ['from another boot or another host', { boot: 'another' }],
+    ['from another pid namespace, such as a container', { namespace: 'pid:[1]' }],
+    ['without a process start time, as on macOS or Windows,', { start: null }],
   ])('%s', (_, elsewhere) => {
     const lockOf = async (beatMs?: number) => ({
       ...(await ownLock()),
@@ -426,7 +426,7 @@ describe('the lock', () => {
     expect(await readdir(directory)).toEqual([]);
   });
 
-  it('that a closed store could not remove is taken over', async () => {
+  it('is taken over if a closed store could not remove it', async () => {
     const store = new FileStore(path);
     await store.open(IP);
     const lock = await readFile(`${path}.lock`);
@@ -471,7 +471,7 @@ describe('the lock', () => {
     await store.close();
   });
 
-  it('waits for a takeover in progress', async () => {
+  it('is not acquired until a takeover in progress has finished', async () => {
     await writeFile(`${path}.lock`, '');
     await mkdir(`${path}.lock.takeover`);
     const store = new FileStore(path);
@@ -479,7 +479,7 @@ describe('the lock', () => {
     const opening = store.open(IP).then(() => {
       opened = true;
     });
-    // Its temporary lock file shows that it has tried to acquire the lock.
+    // Wait for a third file, the store's temporary lock file, which shows that the store has tried to acquire the lock.
     while ((await readdir(directory)).length < 3) await tick();
     expect(opened).toBe(false);
     await rmdir(`${path}.lock.takeover`);
@@ -498,14 +498,14 @@ describe('the lock', () => {
   });
 });
 
-/** A zombie process, which its parent never reaps; `parent` must be killed afterwards. */
+/** Creates a zombie process, which its parent never reaps. The caller must kill `parent` afterwards. */
 async function zombie(): Promise<{ pid: number; parent: ChildProcess }> {
   const parent = spawn('sh', ['-c', 'sleep 60 & echo $!; exec sleep 61'], {
     stdio: ['ignore', 'pipe', 'ignore'],
   });
   const [line] = await once(parent.stdout, 'data');
   const pid = Number(String(line));
-  // A shell would reap its child, but the program that it execs does not.
+  // Wait until the shell has replaced itself with `sleep`. The shell would reap its child, but `sleep` does not.
   while (readFileSync(`/proc/${parent.pid}/comm`, 'utf8') !== 'sleep\n') await tick();
   process.kill(pid, 'SIGKILL');
   while (statOf(pid)[0] !== 'Z') await tick();
@@ -518,24 +518,24 @@ function statOf(pid: number): readonly string[] {
     .split(' ');
 }
 
-describe('between processes', () => {
-  it('rejects a second process until the owner closes, naming the pid of the owner', async () => {
-    await withOpeners(2, async ([first, second]) => {
+describe('When several processes use one FileStore,', () => {
+  it('a second process is rejected with the pid of the owner until the owner closes the store', async () => {
+    await withStoreProcesses(2, async ([first, second]) => {
       const order = { type: 'open', path, ip: IP } as const;
-      expect(await first!.bid(order)).toEqual({ ok: true, state: null });
-      const refused = await second!.bid(order);
+      expect(await first!.send(order)).toEqual({ ok: true, state: null });
+      const refused = await second!.send(order);
       expect(refused).toMatchObject({ ok: false, error: expect.stringContaining('STORE_IN_USE') });
       expect(refused).toMatchObject({ error: expect.stringContaining(`held by process ${first!.pid}:`) });
-      await first!.bid({ type: 'close' });
-      expect(await second!.bid(order)).toEqual({ ok: true, state: null });
+      await first!.send({ type: 'close' });
+      expect(await second!.send(order)).toEqual({ ok: true, state: null });
     });
   });
 
   it('an owner killed during a save leaves an intact state and a stale lock', async () => {
-    await withOpeners(5, async (openers) => {
+    await withStoreProcesses(5, async (processes) => {
       let least = 0;
-      for (const opener of openers) {
-        const answer = await opener.bid({ type: 'open', path, ip: IP });
+      for (const storeProcess of processes) {
+        const answer = await storeProcess.send({ type: 'open', path, ip: IP });
         const found = (answer as unknown as { state: StoredState | null }).state;
         expect(answer.ok).toBe(true);
         if (least > 0) {
@@ -543,7 +543,7 @@ describe('between processes', () => {
           expect(found?.term).toBeGreaterThanOrEqual(least);
           expect(found).toEqual({ term: found?.term, voteFor: 'b:1', promisedMs: (found?.term ?? 0) / 8 });
         }
-        least = await killedWhileSaving(opener, found?.term ?? 0);
+        least = await killedWhileSaving(storeProcess, found?.term ?? 0);
       }
       expect((await read())?.term).toBeGreaterThanOrEqual(least);
       expect(await readdir(directory)).toEqual(['state']);
@@ -551,8 +551,8 @@ describe('between processes', () => {
   });
 
   it('exactly one of six contenders takes over a stale lock, with or without an abandoned guard', async () => {
-    await withOpeners(7, async ([dying, ...racers]) => {
-      await dying!.bid({ type: 'open', path, ip: IP });
+    await withStoreProcesses(7, async ([dying, ...contenders]) => {
+      await dying!.send({ type: 'open', path, ip: IP });
       await dying!.kill();
       const stale = await readFile(`${path}.lock`);
       for (let round = 0; round < 60; round += 1) {
@@ -563,14 +563,14 @@ describe('between processes', () => {
           await utimes(`${place}.lock.takeover`, 0, 0);
         }
         const answers = await Promise.all(
-          racers.map((racer) => racer.bid({ type: 'open', path: place, ip: IP })),
+          contenders.map((contender) => contender.send({ type: 'open', path: place, ip: IP })),
         );
-        const winners = racers.filter((_, i) => answers[i]?.ok);
+        const winners = contenders.filter((_, i) => answers[i]?.ok);
         expect(winners, JSON.stringify(answers)).toHaveLength(1);
         for (const answer of answers) {
           if (!answer.ok) expect(answer.error).toContain(`held by process ${winners[0]?.pid}:`);
         }
-        await winners[0]?.bid({ type: 'close' });
+        await winners[0]?.send({ type: 'close' });
       }
       expect((await readdir(directory)).filter((name) => name.startsWith('round'))).toEqual([]);
     });
@@ -587,14 +587,14 @@ describe('between processes', () => {
   });
 });
 
-/** Kills the opener during a save, and returns the last term that it reported as saved. */
-async function killedWhileSaving(opener: Opener, found: number): Promise<number> {
+/** Kills the process during a save, and returns the last term that it reported as saved. */
+async function killedWhileSaving(storeProcess: StoreProcess, found: number): Promise<number> {
   let last = 0;
-  opener.child.on('message', (message) => {
+  storeProcess.child.on('message', (message) => {
     if (typeof message === 'number') last = message;
   });
-  opener.child.send({ type: 'saveForEver', voteFor: 'b:1' });
-  while (last < found + 20) await once(opener.child, 'message');
-  await opener.kill();
+  storeProcess.child.send({ type: 'saveForever', voteFor: 'b:1' });
+  while (last < found + 20) await once(storeProcess.child, 'message');
+  await storeProcess.kill();
   return last;
 }

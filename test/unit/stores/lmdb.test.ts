@@ -56,9 +56,9 @@ describe('a save in LMDB', () => {
 
   it.each([
     ['appends', { append: [batch(4)] }],
-    ['cuts and appends', { cutFrom: 3, append: [batch(3), batch(4)] }],
-    ['replaces the base', anew],
-  ])('that fails when it %s is rolled back, and later saves are rejected', async (_, changes) => {
+    ['truncates and appends', { cutFrom: 3, append: [batch(3), batch(4)] }],
+    ['replaces the snapshot', anew],
+  ])('is rolled back if it fails while it %s, and later saves are rejected', async (_, changes) => {
     const store = await saved(three);
     store.fold(1);
     const put = vi.spyOn(opened.root as RootDatabase, 'putSync').mockImplementation(() => {
@@ -78,8 +78,8 @@ describe('a save in LMDB', () => {
 
   it.each([
     ['leaves a gap', { append: [batch(5)] }],
-    ['cuts what is committed', { cutFrom: 2 }],
-  ])('that %s is INTERNAL, and changes nothing', async (_, changes) => {
+    ['truncates committed batches', { cutFrom: 2 }],
+  ])('fails with INTERNAL and changes nothing if it %s', async (_, changes) => {
     const store = await saved(three);
     store.fold(2);
     await expect(store.save(LATER, changes)).rejects.toMatchObject({ code: 'INTERNAL' });

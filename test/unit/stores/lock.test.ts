@@ -30,7 +30,7 @@ test('stores import nothing synchronous from node:fs', async () => {
   expect(new Set(imports)).toEqual(new Set(["import { constants } from 'node:fs'"]));
 });
 
-test('a stalled volume occupies one thread, and a touch that ends after release reports no loss', async () => {
+test('a lock runs one touch at a time on a stalled volume, and reports no loss if that touch ends after the release', async () => {
   const onLost = vi.fn();
   const lock = await FileLock.acquire(path, onLost);
   let resume = (_text: string): void => {};
@@ -49,7 +49,7 @@ test('a stalled volume occupies one thread, and a touch that ends after release 
 test.each([
   ['immediately', false],
   ['after a pause, even if stat is cached', true],
-])('detects a takeover %s', async (_, isCached) => {
+])('a lock detects a takeover %s', async (_, isCached) => {
   const lock = await FileLock.acquire(path, () => {});
   expect(await lock.isHeld()).toBe(true);
   const before = await fs.stat(path, { bigint: true });
@@ -81,7 +81,7 @@ test.each([[[]], [['takeover']], [['takeover', 'takeover.1']]])(
   },
 );
 
-test('a lock stays held until its release ends, which would otherwise remove the next lock', async () => {
+test('a lock stays held until its release has finished, so that the release cannot remove the next lock', async () => {
   const lock = await FileLock.acquire(path, () => {});
   const text = await fs.readFile(path, 'utf8');
   let outcome: unknown;

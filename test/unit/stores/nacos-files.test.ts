@@ -115,7 +115,7 @@ describe('a node in Nacos mode', () => {
     await node.stop();
   });
 
-  test('is the only kind that accepts the nacosDatums option', () => {
+  test('is required for the nacosDatums option, which must be a datum store', () => {
     const nacosDatums = new NacosDatumFiles(folder);
     expect(() => new RaftNode({ ip: 'a', nacosDatums })).toThrow('nacosDatums: expected');
     expect(() => new RaftNode({ ip: 'a', rules: 'nacos', nacosDatums: {} as never })).toThrow(

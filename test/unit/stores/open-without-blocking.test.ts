@@ -7,9 +7,9 @@ import { makeDirectory } from '../../support/temp-directory.js';
 
 const DATUMS = 60_000;
 
-/** Calls `action`, and returns how many entries were put into maps in one turn of the event loop, at most. */
+/** Calls `action`, and returns the largest number of entries that were added to maps within one turn of the event loop. */
 async function mostInOneTurn(action: () => Promise<unknown>): Promise<number> {
-  // Maps that are made from others call it, too.
+  // The `Map` constructor also calls `set`, so copying a map is counted too.
   const set = vi.spyOn(Map.prototype, 'set');
   let most = 0;
   const look = (): NodeJS.Immediate => {

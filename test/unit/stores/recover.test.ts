@@ -15,14 +15,14 @@ afterEach(async () => {
 describe.each([
   ['file', (path: string): RaftStore => new FileStore(path)],
   ['LMDB', (path: string): RaftStore => new LmdbStore(path)],
-])('A cluster whose only peer has a %s store', (_, open) => {
+])('recoverCluster with the %s store', (_, open) => {
   async function place(): Promise<RaftStore> {
     const [directory, remove] = await makeDirectory();
     cleanups.push(remove);
     return open(join(directory, 'state'));
   }
 
-  test('goes on from it, again and again, with a higher token and all data', async () => {
+  test('keeps all data and raises the fencing token on each recovery', async () => {
     const store = await place();
     let last = 0;
     for (const round of [0, 1, 2]) {
@@ -38,7 +38,7 @@ describe.each([
     }
   });
 
-  test('is not recovered from an empty one, which stays empty and free', async () => {
+  test('rejects an empty store, and leaves it empty and unlocked', async () => {
     const store = await place();
     await expect(recoverCluster(store, 'a')).rejects.toMatchObject({ code: 'BAD_TARGET' });
     expect(await store.open('a')).toBeNull();
@@ -46,14 +46,14 @@ describe.each([
   });
 });
 
-describe('A cluster of hosts whose only host is left', () => {
+describe('recoverGroups', () => {
   async function place(): Promise<FileGroupStore> {
     const [directory, remove] = await makeDirectory();
     cleanups.push(remove);
     return new FileGroupStore(directory);
   }
 
-  test('goes on with all its groups, each with a higher token', async () => {
+  test('keeps all groups and raises their fencing tokens on each recovery', async () => {
     const store = await place();
     for (const round of [0, 1, 2]) {
       const now = Date.now();
@@ -67,7 +67,7 @@ describe('A cluster of hosts whose only host is left', () => {
     }
   });
 
-  test('is not recovered from an empty store', async () => {
+  test('rejects an empty store', async () => {
     const store = await place();
     await expect(recoverGroups(store, 'a')).rejects.toMatchObject({ code: 'BAD_TARGET' });
     expect((await store.open('a')).size).toBe(0);

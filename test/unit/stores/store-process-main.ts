@@ -1,10 +1,10 @@
 import { FileStore } from '../../../src/stores/file/file.js';
 import { endWithParent } from '../../support/parent.js';
 
-/** A process that opens, saves and closes file stores as its parent bids. Each order gets one answer. */
-export type Order =
+/** A command from the parent. This process opens, saves and closes file stores on command, and answers each command once. */
+export type Command =
   | { readonly type: 'open'; readonly path: string; readonly ip: string }
-  | { readonly type: 'saveForEver'; readonly voteFor: string }
+  | { readonly type: 'saveForever'; readonly voteFor: string }
   | { readonly type: 'close' };
 
 export type Answer =
@@ -14,16 +14,16 @@ export type Answer =
 let store: FileStore | null = null;
 let found = 0;
 
-async function obey(order: Order): Promise<unknown> {
-  if (order.type === 'open') {
-    const opening = new FileStore(order.path);
-    const state = await opening.open(order.ip);
+async function execute(command: Command): Promise<unknown> {
+  if (command.type === 'open') {
+    const opening = new FileStore(command.path);
+    const state = await opening.open(command.ip);
     store = opening;
     found = state?.term ?? 0;
     return state;
   }
-  if (order.type === 'saveForEver') {
-    void saveForEver(order.voteFor);
+  if (command.type === 'saveForever') {
+    void saveForever(command.voteFor);
     return null;
   }
   await store?.close();
@@ -31,15 +31,15 @@ async function obey(order: Order): Promise<unknown> {
   return null;
 }
 
-async function saveForEver(voteFor: string): Promise<void> {
+async function saveForever(voteFor: string): Promise<void> {
   for (let term = found + 1; ; term += 1) {
     await store?.save({ term, voteFor, promisedMs: term / 8 });
     process.send?.(term);
   }
 }
 
-process.on('message', async (order: Order) => {
-  const answer: Answer = await obey(order).then(
+process.on('message', async (command: Command) => {
+  const answer: Answer = await execute(command).then(
     (state) => ({ ok: true, state }),
     (error: unknown) => ({
       ok: false,

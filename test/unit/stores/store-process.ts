@@ -1,29 +1,29 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { compiled } from '../../support/compiled.js';
-import type { Answer, Order } from './store-process-main.js';
+import type { Answer, Command } from './store-process-main.js';
 
-/** A child process that holds stores, see `store-process-main.ts`. */
-export class Opener {
+/** A child process that opens stores on command; see `store-process-main.ts`. */
+export class StoreProcess {
   readonly child: ChildProcess;
 
   private constructor(child: ChildProcess) {
     this.child = child;
   }
 
-  static async start(): Promise<Opener> {
+  static async start(): Promise<StoreProcess> {
     const child = fork(await compiled(new URL('store-process-main.ts', import.meta.url)));
     await once(child, 'message');
-    return new Opener(child);
+    return new StoreProcess(child);
   }
 
   get pid(): number {
     return this.child.pid as number;
   }
 
-  async bid(order: Order): Promise<Answer> {
+  async send(command: Command): Promise<Answer> {
     const answered = once(this.child, 'message');
-    this.child.send(order);
+    this.child.send(command);
     const [answer] = await answered;
     return answer as Answer;
   }
@@ -36,15 +36,15 @@ export class Opener {
   }
 }
 
-/** Runs `body` with `count` child processes, which are gone afterwards. */
-export async function withOpeners<T>(
+/** Runs `body` with `count` child processes, and kills them afterwards. */
+export async function withStoreProcesses<T>(
   count: number,
-  body: (openers: readonly Opener[]) => Promise<T>,
+  body: (processes: readonly StoreProcess[]) => Promise<T>,
 ): Promise<T> {
-  const openers = await Promise.all(Array.from({ length: count }, () => Opener.start()));
+  const processes = await Promise.all(Array.from({ length: count }, () => StoreProcess.start()));
   try {
-    return await body(openers);
+    return await body(processes);
   } finally {
-    await Promise.all(openers.map((opener) => opener.kill()));
+    await Promise.all(processes.map((storeProcess) => storeProcess.kill()));
   }
 }

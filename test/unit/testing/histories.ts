@@ -4,7 +4,7 @@ import { SimRandom } from '../../../src/testing/sim/random.js';
 /** Options for a random linearizable history. */
 export interface HistoryOptions {
   readonly seed: number;
-  /** How many operations. */
+  /** The number of operations. */
   readonly count: number;
   readonly keys: number;
   readonly clients: number;
@@ -17,11 +17,11 @@ export interface HistoryOptions {
 /** An operation, and when it takes effect. */
 interface Planned {
   readonly op: RegistryOperation;
-  /** Null: never. */
+  /** Null if the operation never takes effect. */
   readonly at: number | null;
 }
 
-/** Times are integers, and each client's calls are sequential. */
+/** Generates a linearizable history. Times are integers, and each client's calls are sequential. */
 export function randomHistory(options: HistoryOptions): RegistryOperation[] {
   const random = new SimRandom(options.seed, 'history');
   const free = Array.from({ length: options.clients }, () => 0);

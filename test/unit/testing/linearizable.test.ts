@@ -36,8 +36,8 @@ const BROKEN: Record<string, readonly RegistryOperation[]> = {
   'a stale read': [first, second, read([4, 5], 'a', 1)],
   'a lost write': [first, read([2, 3])],
   'a lost write whose timestamp was reused': [first, publish([2, 3], 'b', 1)],
-  'a value from nowhere': [first, read([2, 3], 'x', 1)],
-  'a timestamp from nowhere': [first, read([2, 3], 'a', 2)],
+  'a read of a value that was never written': [first, read([2, 3], 'x', 1)],
+  'a read of a timestamp that was never assigned': [first, read([2, 3], 'a', 2)],
   'a non-monotonic read': [first, publish([2, 9], 'b', 2), read([3, 4], 'b', 2), read([5, 6], 'a', 1)],
   'a failed write that is visible': [publish([0, 1], 'a', 'FAILED'), read([2, 3], 'a', 1)],
   'an unknown write that takes effect twice': [
@@ -58,22 +58,22 @@ const BROKEN: Record<string, readonly RegistryOperation[]> = {
   'a spurious CONFLICT': [first, publish([2, 3], 'b', 'CONFLICT', 1)],
   'a spurious CONFLICT on an absent key': [publish([2, 3], 'b', 'CONFLICT', 0)],
   'a CONFLICT without a condition': [first, remove([2, 3], 'CONFLICT')],
-  'a condition that did not hold': [first, publish([2, 3], 'b', 2, 7)],
+  'a write that succeeded although its condition did not hold': [first, publish([2, 3], 'b', 2, 7)],
   'a reused timestamp': [first, remove([2, 3], true), publish([4, 5], 'a', 1)],
   'a skipped timestamp': [first, publish([2, 3], 'b', 3)],
-  'remove answered true on an absent key': [first, remove([2, 3], true), remove([4, 5], true)],
-  'remove answered false on a present key': [first, remove([2, 3], false)],
-  'the very timestamp that a CONFLICT ruled out': [
+  'a removal that returned true for an absent key': [first, remove([2, 3], true), remove([4, 5], true)],
+  'a removal that returned false for a present key': [first, remove([2, 3], false)],
+  'a write that follows a timestamp which a CONFLICT ruled out': [
     ...unseen,
     remove([3, 4], 'CONFLICT', 5),
     publish([5, 6], 'b', 6),
   ],
-  'the least timestamp, which a CONFLICT ruled out': [
+  'a write that follows the lowest possible timestamp, which a CONFLICT ruled out': [
     ...unseen,
     remove([3, 4], 'CONFLICT', 1),
     publish([5, 6], 'b', 2),
   ],
-  'one above a timestamp that a CONFLICT ruled out': [
+  'a read of an unknown write that follows a timestamp which a CONFLICT ruled out': [
     ...unseen,
     remove([3, 4], 'CONFLICT', 5),
     publish([5, null], 'y'),
@@ -82,43 +82,60 @@ const BROKEN: Record<string, readonly RegistryOperation[]> = {
   ],
 };
 
-describe('rejects non-linearizable histories', () => {
-  test.each(Object.entries(BROKEN))('%s', (_, history) => {
+describe('checkLinearizable', () => {
+  test.each(Object.entries(BROKEN))('rejects a history with %s', (_, history) => {
     const verdict = checkLinearizable(history);
     expect(verdict).toMatchObject({ ok: false, key: 'k' });
     expect(hasOrder(history)).toBe(false);
   });
 
-  test.each(Object.entries(BROKEN))('%s, caused by the last result alone', (_, history) => {
-    expect(checkLinearizable(history.slice(0, -1))).toEqual({ ok: true });
-  });
+  test.each(Object.entries(BROKEN))(
+    'accepts the history with %s once its last operation is removed',
+    (_, history) => {
+      expect(checkLinearizable(history.slice(0, -1))).toEqual({ ok: true });
+    },
+  );
 });
 
 /** Histories that look wrong, but are not. */
 const SOUND: Record<string, readonly RegistryOperation[]> = {
-  'concurrent reads may see a write or not': [publish([0, 9], 'a', 1), read([1, 2]), read([3, 4], 'a', 1)],
-  'an unknown write may take effect late': [publish([0, null], 'a'), read([5, 6]), read([7, 8], 'a', 1)],
-  'an unknown write may never take effect': [publish([0, null], 'a'), read([5, 6]), publish([7, 8], 'b', 1)],
-  'an unknown write may be overwritten unseen': [first, publish([2, null], 'x'), publish([3, 4], 'b', 3)],
-  'a new key starts anywhere above its former timestamps': [
-    first,
-    remove([2, 3], true),
-    publish([4, 5], 'a', 40),
+  'only the later of two reads sees a concurrent write': [
+    publish([0, 9], 'a', 1),
+    read([1, 2]),
+    read([3, 4], 'a', 1),
   ],
-  'a key created by an unknown write may start at any higher timestamp': [
+  'an unknown write takes effect late': [publish([0, null], 'a'), read([5, 6]), read([7, 8], 'a', 1)],
+  'an unknown write never takes effect': [publish([0, null], 'a'), read([5, 6]), publish([7, 8], 'b', 1)],
+  'an unknown write is overwritten before anyone reads it': [
+    first,
+    publish([2, null], 'x'),
+    publish([3, 4], 'b', 3),
+  ],
+  'a new key starts far above its former timestamps': [first, remove([2, 3], true), publish([4, 5], 'a', 40)],
+  'a key created by an unknown write starts at a high timestamp': [
     publish([0, null], 'a'),
     publish([1, 2], 'b', 41),
     read([3, 4], 'b', 41),
   ],
-  'a key removed by an unknown removal': [first, remove([2, null]), read([3, 4]), publish([5, 6], 'b', 9)],
-  'a condition that an unknown write fulfils': [first, publish([2, null], 'x'), publish([3, 4], 'b', 3, 2)],
-  'a condition of an unknown write that never holds': [
+  'an unknown removal deletes the key': [first, remove([2, null]), read([3, 4]), publish([5, 6], 'b', 9)],
+  'an unknown write fulfills the condition of a later write': [
+    first,
+    publish([2, null], 'x'),
+    publish([3, 4], 'b', 3, 2),
+  ],
+  'the condition of an unknown write never holds': [
     first,
     publish([2, null], 'x', undefined, 7),
     read([3, 4], 'a', 1),
   ],
-  'a conditional removal may report an absent key': [remove([0, 1], false, 5), remove([2, 3], 'CONFLICT', 5)],
-  'a return at the time of a call is concurrent': [publish([1, 2], 'a', 1), read([0, 1], 'a', 1)],
+  'a conditional removal of an absent key returns false or CONFLICT': [
+    remove([0, 1], false, 5),
+    remove([2, 3], 'CONFLICT', 5),
+  ],
+  'a read sees a write that was called at the moment the read returned': [
+    publish([1, 2], 'a', 1),
+    read([0, 1], 'a', 1),
+  ],
   'the value null differs from an absent key': [
     publish([0, 1], 'null', 1),
     remove([2, 9], true),
@@ -127,8 +144,8 @@ const SOUND: Record<string, readonly RegistryOperation[]> = {
   ],
 };
 
-describe('accepts linearizable histories', () => {
-  test.each(Object.entries(SOUND))('%s', (_, history) => {
+describe('checkLinearizable accepts', () => {
+  test.each(Object.entries(SOUND))('a history in which %s', (_, history) => {
     expect(checkLinearizable(history)).toEqual({ ok: true });
     expect(hasOrder(history)).toBe(true);
   });
@@ -138,12 +155,15 @@ describe('accepts linearizable histories', () => {
     [0.1, 20],
     [0.3, 20],
     [0.3, 1],
-  ])('random histories of 2,000 operations, with %f of unknown outcome, on %i keys', (unknown, keys) => {
-    for (let seed = 1; seed <= 10; seed++) {
-      const history = randomHistory({ seed, count: 2_000, keys, clients: 10, unknown });
-      expect(checkLinearizable(history)).toEqual({ ok: true });
-    }
-  });
+  ])(
+    'random histories of 2,000 operations, a fraction %f of them with an unknown outcome, on %i keys',
+    (unknown, keys) => {
+      for (let seed = 1; seed <= 10; seed++) {
+        const history = randomHistory({ seed, count: 2_000, keys, clients: 10, unknown });
+        expect(checkLinearizable(history)).toEqual({ ok: true });
+      }
+    },
+  );
 
   test('histories with many repeated values', () => {
     for (let seed = 1; seed <= 20; seed++) {
@@ -153,8 +173,8 @@ describe('accepts linearizable histories', () => {
   });
 });
 
-describe('random histories', () => {
-  test('agree with the brute-force oracle', () => {
+describe('on random histories, checkLinearizable', () => {
+  test('agrees with the brute-force oracle', () => {
     const verdicts = { true: 0, false: 0 };
     for (let seed = 1; seed <= 4_000; seed++) {
       const history = smallHistory(seed);
@@ -165,7 +185,7 @@ describe('random histories', () => {
     expect(Math.min(verdicts.true, verdicts.false)).toBeGreaterThan(1_000);
   });
 
-  test('are almost always rejected after corrupting one result', () => {
+  test('almost always detects one corrupted result', () => {
     let rejected = 0;
     for (let seed = 1; seed <= 100; seed++) {
       const history = randomHistory({ seed, count: 200, keys: 4, clients: 5, unknown: 0.02 });
@@ -184,7 +204,7 @@ function smallHistory(seed: number): RegistryOperation[] {
   return history;
 }
 
-describe('the verdict', () => {
+describe('the result of checkLinearizable', () => {
   test('names the key, the invalid result and a linearization of the earlier ones', () => {
     const other = { ...read([0, 1]), key: 'other' };
     const history = [other, second, first, read([4, 5], 'a', 1), read([6, 7], 'z', 9)];

@@ -33,7 +33,7 @@ async function bundled(program: URL): Promise<string> {
   return outputFiles[0]?.text ?? '';
 }
 
-test('works over a MessagePort and leaves it open on stop', async () => {
+test('BroadcastTransport works over a MessagePort and leaves it open on stop', async () => {
   const { port1, port2 } = pair();
   const [a, b] = [await peer('a', port1), await peer('b', port2)];
   expect(await a.ask('b')).toEqual(SNAPSHOT);
@@ -42,7 +42,7 @@ test('works over a MessagePort and leaves it open on stop', async () => {
   await expect.poll(() => a.ask('b').catch(() => null)).toEqual(SNAPSHOT);
 });
 
-test('fails pending requests when the peer stops', async () => {
+test('BroadcastTransport fails pending requests when the peer stops', async () => {
   const { port1, port2 } = pair();
   let asked = (): void => {};
   const arrived = new Promise<void>((resolve) => {
@@ -59,7 +59,7 @@ test('fails pending requests when the peer stops', async () => {
   expect((await answer).code).toBe('UNREACHABLE');
 });
 
-test('fails pending requests when the peer restarts', async () => {
+test('BroadcastTransport fails pending requests when the peer restarts', async () => {
   const { port1, port2 } = pair();
   const a = await peer('a', port1);
   const asked = new Promise<void>((resolve) => {
@@ -73,7 +73,7 @@ test('fails pending requests when the peer restarts', async () => {
   expect((await first).code).toBe('UNREACHABLE');
 });
 
-test('keeps a request pending while the peer answers pings, and fails it when they stop', async () => {
+test('BroadcastTransport keeps a request pending while the peer answers pings, and fails it when the answers stop', async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   let isResponsive = true;
@@ -105,7 +105,7 @@ test.each([
   { from: 'b', process: '1', to: null, frame: null },
   { from: 'b', process: '1', to: ['c'], frame: { q: 1, m: PEER } },
   { from: 'b', process: '1', to: null, frame: { q: '1', a: null } },
-])('ignores the malformed or misaddressed message %j', async (message) => {
+])('BroadcastTransport ignores the malformed or misaddressed message %j', async (message) => {
   const { port1, port2 } = pair();
   const received: unknown[] = [];
   await peer('a', port1, async (request) => {
@@ -121,13 +121,13 @@ test.each([
   expect(received).toEqual([{ ...PEER, id: 2 }]);
 });
 
-test('rejects a channel without postMessage', () => {
+test('BroadcastTransport rejects a channel without postMessage', () => {
   expect(() => new BroadcastTransport({ channel: {} as never })).toThrow(
     expect.objectContaining({ code: 'BAD_OPTION' }),
   );
 });
 
-test('worker threads elect a leader and fail over when it terminates', async () => {
+test('worker threads elect a leader and fail over when its thread terminates', async () => {
   const members = ['one', 'two', 'three'];
   const code = await bundled(new URL('broadcast-peer.ts', import.meta.url));
   const threads = new Map(
@@ -149,7 +149,7 @@ test('worker threads elect a leader and fail over when it terminates', async () 
   await expect.poll(() => agreed().has(first) || agreed().size > 1).toBe(false);
 });
 
-test('reports a duplicate node id, and notifies the other process instead of serving it', async () => {
+test('BroadcastTransport reports a duplicate node id, and sends the duplicate a hello instead of a reply', async () => {
   const { port1, port2 } = pair();
   const transport = new BroadcastTransport({ channel: port1 });
   cleanups.push(() => transport.stop());

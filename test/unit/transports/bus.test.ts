@@ -5,9 +5,9 @@ import { heapBytes } from '../../support/heap.js';
 import { answerPeer, cleanups, PEER } from '../../support/transports/http.js';
 
 /** More than two liveness check intervals. */
-const LOOK_MS = 600;
+const EVICTION_WAIT_MS = 600;
 
-test('evicts idle senders, so that arbitrary ids cannot accumulate', async () => {
+test('a bus transport evicts idle senders, so that arbitrary ids cannot accumulate', async () => {
   let listener: BusListener | null = null;
   let answers = 0;
   const transport = new BusTransport({
@@ -24,7 +24,7 @@ test('evicts idle senders, so that arbitrary ids cannot accumulate', async () =>
   const publishRaw = async (count: number): Promise<void> => {
     for (let at = 0; at < count; at++)
       listener?.onMessage({ from: `nobody ${at}`, process: '1', to: null, frame: { q: 1, m: PEER } });
-    await delay(LOOK_MS);
+    await delay(EVICTION_WAIT_MS);
   };
   await publishRaw(100);
   const before = heapBytes();

@@ -61,7 +61,7 @@ test('the hub announces a process exit exactly once', () => {
 });
 
 test.each([null, 'text', {}, { raftbeat: null }, { raftbeat: { from: 'a', to: 'b' } }])(
-  'the hub ignores the foreign message %j',
+  'the hub ignores the unrelated or malformed message %j',
   (message) => {
     const { ports } = hubOf(2);
     const [a, b] = ports as [Port, Port];
@@ -124,13 +124,13 @@ test('the exit of an old process does not affect its replacement', async () => {
   expect(await asked).toEqual(SNAPSHOT);
 });
 
-test('rejects a process without an IPC channel', () => {
+test('ClusterTransport rejects a process without an IPC channel', () => {
   expect(() => new ClusterTransport({ port: new EventEmitter() })).toThrow(
     expect.objectContaining({ code: 'BAD_OPTION' }),
   );
 });
 
-test('child processes elect a leader and fail over as soon as it is killed', async () => {
+test('child processes elect a leader and fail over as soon as the leader is killed', async () => {
   const members = ['one', 'two', 'three'];
   const hub = new ClusterHub();
   const program = await compiled(new URL('cluster-peer.ts', import.meta.url));
@@ -154,7 +154,7 @@ test('child processes elect a leader and fail over as soon as it is killed', asy
   await expect.poll(() => known().has(first) || known().size > 1).toBe(false);
 });
 
-test('drops messages after a second of backpressure, until the process reads again', () => {
+test('the hub drops messages to a process after a second of backpressure, until that process reads again', () => {
   vi.useFakeTimers({ toFake: ['performance'] });
   cleanups.push(() => vi.useRealTimers());
   const { ports } = hubOf(2);

@@ -83,7 +83,7 @@ class DeafToAbort extends Wrapped {
   }
 }
 
-/** Passes a disconnect signal that is `never` or `always` aborted. */
+/** Gives the receiver a disconnect signal that is either never or always aborted. */
 class SignalsNothing extends Wrapped {
   readonly #when: 'never' | 'always';
 
@@ -279,7 +279,7 @@ class Restarts extends Wrapped {
   }
 }
 
-/** Accepts a second start, and leaks that address on stop. */
+/** Accepts a second start, and keeps listening at the second address after a stop. */
 class StartsTwice extends Wrapped {
   readonly #network: MemoryNetwork;
   #isStarted = false;
@@ -363,22 +363,22 @@ const NO_WAIT = 'stop() does not wait for pending replies';
 
 /** Each faulty transport, and the rules that it must fail. It may fail others too. */
 const BROKEN: readonly (readonly [what: string, make: Make, rules: readonly string[]])[] = [
-  ['answers in the order of the requests', (network) => new InOrder(network), [OWN_REPLY]],
+  ['matches replies to requests by their order', (network) => new InOrder(network), [OWN_REPLY]],
   ['ignores the abort signal', (network) => new DeafToAbort(network), [ABORT, NO_WAIT]],
   ['sends aborted requests', (network) => new SendsAborted(network), [ABORTED]],
   ['delivers to every node', (network) => new Broadcasts(network), [REACHES]],
   ['delivers to the wrong peer', (network) => new Misdelivers(network), [REACHES]],
-  ['loses nulls of the request', lossy(dropsNulls, 'request'), [UNCHANGED]],
-  ['loses nulls of the reply', lossy(dropsNulls, 'reply'), [REACHES, UNCHANGED]],
+  ['drops null fields from the request', lossy(dropsNulls, 'request'), [UNCHANGED]],
+  ['drops null fields from the reply', lossy(dropsNulls, 'reply'), [REACHES, UNCHANGED]],
   ['loses the term of an error reply', lossy(dropsTerm, 'reply'), [UNCHANGED, REFUSAL]],
-  ['rounds fractions of the request', lossy(roundsFractions, 'request'), [UNCHANGED]],
-  ['rounds fractions of the reply', lossy(roundsFractions, 'reply'), [UNCHANGED]],
-  ['loses precision of the request', lossy(singlePrecision, 'request'), [UNCHANGED]],
-  ['loses precision of the reply', lossy(singlePrecision, 'reply'), [UNCHANGED]],
+  ['rounds the numbers in the request', lossy(roundsFractions, 'request'), [UNCHANGED]],
+  ['rounds the numbers in the reply', lossy(roundsFractions, 'reply'), [UNCHANGED]],
+  ['loses the precision of integers in the request', lossy(singlePrecision, 'request'), [UNCHANGED]],
+  ['loses the precision of integers in the reply', lossy(singlePrecision, 'reply'), [UNCHANGED]],
   ['corrupts Unicode in the request', lossy(isAscii, 'request'), [UNCHANGED]],
   ['corrupts Unicode in the reply', lossy(isAscii, 'reply'), [UNCHANGED]],
-  ['shares the request', (network) => new Shares(network, 'request'), [COPY]],
-  ['shares the reply', (network) => new Shares(network, 'reply'), [COPY]],
+  ['delivers the request without copying it', (network) => new Shares(network, 'request'), [COPY]],
+  ['delivers the reply without copying it', (network) => new Shares(network, 'reply'), [COPY]],
   ['waits for a peer that is gone', (network) => new WaitsForTheGone(network), [GONE, NOTHING, SECOND]],
   ['hangs on stop', (network) => new NeverStops(network), [IDEMPOTENT, GONE, AGAIN, NO_WAIT]],
   ['waits for all answers when it stops', (network) => new DrainsForever(network), [NO_WAIT]],
@@ -401,7 +401,7 @@ const BROKEN: readonly (readonly [what: string, make: Make, rules: readonly stri
     [ALL],
   ],
   [
-    'mixes up who answered',
+    'attributes broadcast replies to the wrong peers',
     broadcasting((to, send) => to.map((ip, at) => send(ip, to.at(-1 - at) ?? ''))),
     [ALL],
   ],
@@ -443,8 +443,8 @@ describe('The default contract', () => {
   });
 });
 
-describe('The contract', () => {
-  test('has a faulty transport for every rule', () => {
+describe('The transport contract', () => {
+  test('has no case that lacks a faulty transport to test it', () => {
     const refuted = new Set(BROKEN.flatMap(([, , rules]) => rules));
     const rules = transportContract(
       overMemory((network) => network.transport()),
@@ -453,14 +453,13 @@ describe('The contract', () => {
     expect([...refuted].sort()).toEqual([...rules].sort());
   });
 
-  test('accepts the correct base transport', async () => {
+  test('accepts the correct transport from which the faulty ones derive', async () => {
     expect(await brokenRules((network) => new Wrapped(network))).toEqual([]);
   });
 });
 
 /**
- * Returns the rules that a transport fails. In-memory delivery is immediate, so no case needs to
- * wait.
+ * Returns the rules that a transport fails. Timeouts fire at once, because in-memory delivery is immediate and no case needs to wait.
  */
 async function brokenRules(make: Make, strict = true): Promise<string[]> {
   const { setTimeout: setTimer } = globalThis;

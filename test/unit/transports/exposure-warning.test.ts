@@ -17,24 +17,30 @@ describe.each(HTTP_BASED)('The NO_AUTHENTICATION warning of %s', (_, Transport) 
     ['::', 'a secret', 0, { secret: SECRET }],
     ['127.0.0.2', 'nothing', 0, {}],
     ['::1', 'nothing', 0, {}],
-  ])('on %s with %s is emitted %i times across restarts', async (address, _, count, options) => {
-    const { warnings, restart } = await start(options);
-    vi.spyOn(Server.prototype, 'address').mockReturnValue({ address, family: '', port: 7001 });
-    await restart();
-    await restart();
-    expect(warnings).toEqual(Array(count).fill('NO_AUTHENTICATION'));
-  });
+  ])(
+    'for a server on %s that is protected by %s is emitted %i times across restarts',
+    async (address, _, count, options) => {
+      const { warnings, restart } = await start(options);
+      vi.spyOn(Server.prototype, 'address').mockReturnValue({ address, family: '', port: 7001 });
+      await restart();
+      await restart();
+      expect(warnings).toEqual(Array(count).fill('NO_AUTHENTICATION'));
+    },
+  );
 
-  test.each(['before', 'after'])('is emitted for a shared server that listens %s the start', async (when) => {
-    const server = http.createServer();
-    vi.spyOn(server, 'address').mockReturnValue({ address: '::', family: 'IPv6', port: 7001 });
-    if (when === 'before') await listening(server);
-    const { warnings } = await start({ server });
-    if (when === 'after') await listening(server);
-    expect(warnings).toEqual(['NO_AUTHENTICATION']);
-  });
+  test.each(['before', 'after'])(
+    'is emitted for a shared server that starts listening %s the transport starts',
+    async (when) => {
+      const server = http.createServer();
+      vi.spyOn(server, 'address').mockReturnValue({ address: '::', family: 'IPv6', port: 7001 });
+      if (when === 'before') await listening(server);
+      const { warnings } = await start({ server });
+      if (when === 'after') await listening(server);
+      expect(warnings).toEqual(['NO_AUTHENTICATION']);
+    },
+  );
 
-  test('is emitted for a mounted handler by the first request on another interface', async () => {
+  test('is emitted when a mounted handler first receives a request on a non-loopback address', async () => {
     const { transport, warnings } = await start({ listen: false });
     const server = http.createServer(transport.handler);
     const ip = await listening(server);

@@ -33,7 +33,7 @@ describe.each(HTTP_BASED)('When a request fails, %s', (_, Transport) => {
     expect((await rejection(ask(transport, elsewhere.ip))).code).toBe('BAD_REPLY');
   });
 
-  test('keeps the reason when a host has several addresses', async () => {
+  test('reports the error of each address if the host has several', async () => {
     const { transport } = await start();
     const failures = ['ECONNREFUSED', 'ENETUNREACH'].map((code) => new Error(code));
     vi.spyOn(dns.promises, 'lookup').mockRejectedValue(new AggregateError(failures));

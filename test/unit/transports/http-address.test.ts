@@ -52,7 +52,7 @@ test('node ids may contain any Unicode characters', async () => {
   expect(await ask(transport, name)).toEqual(SNAPSHOT);
 });
 
-test('accepts a request without a recipient header', async () => {
+test('a node accepts a request without a recipient header', async () => {
   const { ip } = await serve();
   expect((await post(ip, 'peer', PEER)).status).toBe(200);
 });

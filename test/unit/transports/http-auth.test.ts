@@ -103,7 +103,7 @@ describe('With a secret', () => {
     ['without a signature', () => ({})],
     ['with an empty signature', () => ({ 'x-raftbeat-auth': '' })],
     [
-      'with a signature cut short',
+      'with a truncated signature',
       (ip) => ({ 'x-raftbeat-auth': String(sign(ip)['x-raftbeat-auth']).slice(0, -1) }),
     ],
     ['with text before its signature', (ip) => ({ 'x-raftbeat-auth': `x${sign(ip)['x-raftbeat-auth']}` })],
@@ -118,13 +118,13 @@ describe('With a secret', () => {
       (ip) => ({ 'x-raftbeat-auth': [sign(ip), sign(ip)].map((h) => String(h['x-raftbeat-auth'])) }),
     ],
     [
-      'with another time than was signed',
+      'whose timestamp was changed after signing',
       (ip) => ({
         'x-raftbeat-auth': String(sign(ip)['x-raftbeat-auth']).replace(/^t=\d+/, `t=${Date.now() + 1_000}`),
       }),
     ],
     [
-      'with another nonce than was signed',
+      'whose nonce was changed after signing',
       (ip) => ({ 'x-raftbeat-auth': String(sign(ip)['x-raftbeat-auth']).replace(/n=0/, 'n=1') }),
     ],
   ])('a request %s is rejected before it reaches the node', async (_, headers) => {
@@ -183,7 +183,7 @@ describe('With a secret', () => {
     expect((await post(ip, 'peer', PEER, sign(ip, { time: now + ms }))).status).toBe(status);
   });
 
-  test('the window defaults to 30 s', async () => {
+  test('authWindowMs defaults to 30 s', async () => {
     const { ip } = await serve({ secret: SECRET });
     fakeLongUptime();
     const now = Date.now();

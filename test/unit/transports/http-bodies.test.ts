@@ -17,7 +17,7 @@ function piece(length: number): Buffer {
 /** Lets the stream deliver the pushed chunks. */
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-test('reassembles a body from any number of chunks', async () => {
+test('BodyReader reassembles a body from any number of chunks', async () => {
   const bodies = new BodyReader(LIMIT);
   for (const sizes of [[], [LIMIT], [1, 2, 3_000, 1, 6_996], Array.from({ length: 900 }, () => 11)]) {
     const one = message();
@@ -29,7 +29,7 @@ test('reassembles a body from any number of chunks', async () => {
   }
 });
 
-test('aborts a body that arrives in too many tiny chunks', async () => {
+test('BodyReader aborts a body that arrives in too many tiny chunks', async () => {
   const one = message();
   const read = rejection(new BodyReader(LIMIT).read(one));
   for (let count = 0; count < 1_100; count++) one.push(piece(1));
@@ -37,7 +37,7 @@ test('aborts a body that arrives in too many tiny chunks', async () => {
   expect(one.destroyed).toBe(true);
 });
 
-test('evicts the oldest partial body when the total exceeds eight times the limit', async () => {
+test('BodyReader evicts the oldest partial body when the total exceeds eight times the limit', async () => {
   const bodies = new BodyReader(LIMIT);
   const slow = Array.from({ length: 8 }, message);
   const reads = slow.map((each) => bodies.read(each));

@@ -36,7 +36,7 @@ function app(name: string): http.RequestListener {
   };
 }
 
-describe('The handler', () => {
+describe('transport.handler', () => {
   test('works as the only listener of a plain server', async () => {
     const transport = await client();
     const ip = await listening(http.createServer(transport.handler));
@@ -185,7 +185,7 @@ describe('A shared server', () => {
     expect(first).toHaveBeenCalledTimes(1);
   });
 
-  test('preserves `this` and once() for its listeners', async () => {
+  test('still calls its own listeners with the right `this`, and honors once()', async () => {
     const seen: unknown[] = [];
     const server = http.createServer();
     await serve({ server });

@@ -2,7 +2,7 @@ import * as http from 'node:http';
 import { describe, expect, test } from 'vitest';
 import { HttpTransport, type HttpTransportOptions } from '../../../src/transports/http/http.js';
 
-describe('The error names the invalid option', () => {
+describe('The BAD_OPTION error of HttpTransport', () => {
   const server = http.createServer();
   test.each<[string, unknown]>([
     ['path', { path: 'raft' }],
@@ -30,7 +30,7 @@ describe('The error names the invalid option', () => {
     ['tls', { tls: {} }],
     ['tls', { tls: { key: 'key' } }],
     ['tls.ca', { tls: { key: 'key', cert: 'cert', requestCert: true } }],
-  ])('%s', (name, options) => {
+  ])('names the invalid option %s', (name, options) => {
     const make = (): unknown => new HttpTransport(options as HttpTransportOptions);
     const start = new RegExp(`^${name.replace('.', '\\.')}(?:: | must )`);
     expect(make).toThrow(
@@ -38,7 +38,7 @@ describe('The error names the invalid option', () => {
     );
   });
 
-  test('but the secret is not shown', () => {
+  test('does not reveal an invalid secret', () => {
     expect(() => new HttpTransport({ secret: 'hunter2' })).not.toThrow(/hunter2/);
   });
 });

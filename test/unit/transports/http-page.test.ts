@@ -211,7 +211,7 @@ describe('The status event stream', () => {
   });
 });
 
-describe('Status page access', () => {
+describe('Access to the status page', () => {
   const CASES: readonly (readonly [string, HttpTransportOptions, number])[] = [
     ['all clients if no secret is set', {}, 200],
     ['no client if a secret is set', { secret: SECRET }, 404],
@@ -244,7 +244,7 @@ describe('Status page access', () => {
     ['a truncated token', plain.slice(1)],
     ['a token with extra characters', `${plain}s`],
     ['the secret', SECRET],
-    ['none', ''],
+    ['an empty token', ''],
   ])('is denied with %s', async (_, token) => {
     const { ip } = await serve({ secret: SECRET, ui: { token: plain } }, answerMetrics);
     const answers = [
@@ -271,7 +271,7 @@ describe('Status page access', () => {
   );
 });
 
-test('there is no separate metrics endpoint', async () => {
+test('HttpTransport has no separate metrics endpoint', async () => {
   const { ip } = await serve({}, answerMetrics);
   expect((await send(ip, '/raft/metrics')).status).toBe(404);
   expect((await post(ip, 'metrics', { type: 'metrics' })).status).toBe(404);

@@ -51,7 +51,7 @@ describe('With TLS', () => {
     expect((await send(ip, '/raft/peer', { ca: pem('ca.crt') })).status).toBe(200);
   });
 
-  test('and requestCert, trusted client certificates are accepted', async () => {
+  test('requestCert accepts trusted client certificates', async () => {
     const { ip } = await serve(mutual);
     const other = await serve(mutual);
     expect(await ask(other.transport, ip)).toEqual(SNAPSHOT);
@@ -59,7 +59,7 @@ describe('With TLS', () => {
     expect((await send(ip, '/raft/peer', known)).status).toBe(200);
   });
 
-  test('and requestCert, missing and untrusted client certificates are rejected', async () => {
+  test('requestCert rejects missing and untrusted client certificates', async () => {
     const receive = vi.fn(answerPeer);
     const { ip } = await serve(mutual, receive);
     const ca = pem('ca.crt');
@@ -71,7 +71,7 @@ describe('With TLS', () => {
     expect(receive).not.toHaveBeenCalled();
   });
 
-  test('and a secret, both are needed', async () => {
+  test('a trusted certificate does not replace the secret', async () => {
     const { ip } = await serve({ ...mutual, secret: SECRET });
     const other = await serve({ ...mutual, secret: SECRET });
     const half = await serve(mutual);

@@ -62,15 +62,12 @@ describe('A request between peers', () => {
     ['INTERNAL', 500],
     ['REJOINING', 503],
     ['NOT_RUNNING', 503],
-  ] as const)(
-    'that fails with %s gets status %i, and the caller receives the error reply',
-    async (code, status) => {
-      const refusal = { code, message: 'no', term: 9 };
-      const { ip } = await serve({}, async () => refusal);
-      expect((await post(ip, 'peer', PEER)).status).toBe(status);
-      expect(await ask(await client(), ip)).toEqual(refusal);
-    },
-  );
+  ] as const)('gets the error reply %s with status %i', async (code, status) => {
+    const refusal = { code, message: 'no', term: 9 };
+    const { ip } = await serve({}, async () => refusal);
+    expect((await post(ip, 'peer', PEER)).status).toBe(status);
+    expect(await ask(await client(), ip)).toEqual(refusal);
+  });
 
   test('gets status 500 for an unknown error code', async () => {
     const { ip } = await serve({}, async () => ({ code: 'toString' as 'INTERNAL', message: '' }));
@@ -86,7 +83,7 @@ describe('A request between peers', () => {
   });
 
   test.each(['application/json', 'text/plain', undefined])(
-    'with media type %s is rejected, so that web pages cannot send it',
+    'is rejected if its media type is %s, so that web pages cannot send one',
     async (type) => {
       const receive = vi.fn(answerPeer);
       const { ip } = await serve({}, receive);
@@ -142,12 +139,14 @@ describe('A request between peers', () => {
     expect(connections).toHaveBeenCalledTimes(1);
   });
 
-  test("gets a keep-alive timeout longer than the client's", async () => {
+  test('leaves no listener on its abort signal, whether it succeeds or fails', async () => {
     const { ip } = await serve();
-    const agent = new http.Agent({ keepAlive: true });
-    const { headers } = await send(ip, '/raft/peer', { agent });
-    agent.destroy();
-    expect(headers['keep-alive']).toBe(`timeout=${(2 * CLIENT_IDLE_MS) / 1_000}`);
+    const caller = await client();
+    const { signal } = new AbortController();
+    const [add, remove] = [vi.spyOn(signal, 'addEventListener'), vi.spyOn(signal, 'removeEventListener')];
+    for (const to of [ip, 'b', ip]) await caller.request(to, PEER, { signal }).catch(() => {});
+    expect(remove.mock.calls.length).toBe(add.mock.calls.length);
+    expect(add).toHaveBeenCalled();
   });
 
   test('is routed by the address option', async () => {
@@ -199,7 +198,7 @@ describe('A request fails', () => {
   });
 
   test.each(['content-length', 'transfer-encoding'])(
-    'with BAD_REPLY and closes the connection if the response is oversized (%s)',
+    'with BAD_REPLY if the response is oversized (%s), and its connection is closed',
     async (header) => {
       const closed = new EventEmitter();
       const ip = await impostor((req, res) => {
@@ -259,7 +258,7 @@ describe('A request fails', () => {
     await closed;
   });
 
-  test('after stop, which also closes idle connections', async () => {
+  test('with NOT_RUNNING after stop(), which also closes idle connections', async () => {
     const server = http.createServer();
     const ip = await listening(server);
     const closed = new Promise((resolve) => server.on('connection', (socket) => socket.on('close', resolve)));
@@ -271,23 +270,13 @@ describe('A request fails', () => {
     expect(await rejection(ask(caller, ip))).toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('with NOT_RUNNING before the start', async () => {
+  test('with NOT_RUNNING before start()', async () => {
     expect(await rejection(ask(new HttpTransport(), 'b:1'))).toMatchObject({ code: 'NOT_RUNNING' });
-  });
-
-  test('without leaking listeners on a shared signal', async () => {
-    const { ip } = await serve();
-    const caller = await client();
-    const { signal } = new AbortController();
-    const [add, remove] = [vi.spyOn(signal, 'addEventListener'), vi.spyOn(signal, 'removeEventListener')];
-    for (const to of [ip, 'b', ip]) await caller.request(to, PEER, { signal }).catch(() => {});
-    expect(remove.mock.calls.length).toBe(add.mock.calls.length);
-    expect(add).toHaveBeenCalled();
   });
 });
 
-describe('A GET', () => {
-  test.each(['peer', 'leader', 'state'])('of %s returns application/json', async (type) => {
+describe('A GET request', () => {
+  test.each(['peer', 'leader', 'state'])('for /%s returns application/json', async (type) => {
     const receive = vi.fn<Receive>(async () => SNAPSHOT);
     const { ip } = await serve({}, receive);
     const { status, headers, body } = await send(ip, `/raft/${type}?verbose`);
@@ -299,13 +288,13 @@ describe('A GET', () => {
   test.each([
     ['b', 200],
     [null, 503],
-  ])('of state with leader %s returns %i and the state', async (leader, status) => {
+  ])('for /state, when the leader is %s, returns %i and the state', async (leader, status) => {
     const { ip } = await serve({}, async () => state(leader));
     const answer = await send(ip, '/raft/state');
     expect([answer.status, answer.body]).toEqual([status, state(leader)]);
   });
 
-  test('of leader returns 200 even if there is no leader', async () => {
+  test('for /leader returns 200 even if there is no leader', async () => {
     const { ip } = await serve({}, async () => ({ leader: null }));
     expect((await send(ip, '/raft/leader')).status).toBe(200);
   });
@@ -318,7 +307,7 @@ describe('A GET', () => {
   });
 
   test.each(['/raft', '/raft/', '/raft/nothing', '/raft/peer/', '/raft/toString', '/raft/__proto__'])(
-    'of %s returns a JSON 404 and keeps the connection',
+    'for %s returns a JSON 404 and keeps the connection',
     async (path) => {
       const { ip } = await serve();
       const agent = new http.Agent({ keepAlive: true });
@@ -330,29 +319,37 @@ describe('A GET', () => {
   );
 
   test.each(['/', '/rafting', '/other/raft/peer', '/RAFT/peer'])(
-    'of %s, outside the prefix, returns 404',
+    'for %s, outside the prefix, returns 404',
     async (path) => {
       const { ip } = await serve();
       expect((await send(ip, path)).status).toBe(404);
     },
   );
+});
 
+describe('The HTTP server', () => {
   test.each([
     ['GET', 'vote', 'POST'],
     ['HEAD', 'beat', 'POST'],
     ['DELETE', 'transfer', 'POST'],
     ['PUT', 'peer', 'GET, HEAD, POST'],
     ['OPTIONS', 'state', 'GET, HEAD, POST'],
-  ])('has no side effects: %s of %s returns 405 with Allow: %s', async (method, type, allowed) => {
+  ])('answers %s /%s with 405 and Allow: %s, without calling the node', async (method, type, allowed) => {
     const receive = vi.fn(answerPeer);
     const { ip } = await serve({}, receive);
     const answer = await send(ip, `/raft/${type}`, { method });
     expect([answer.status, answer.headers.allow]).toEqual([405, allowed]);
     expect(receive).not.toHaveBeenCalled();
   });
-});
 
-describe('The server', () => {
+  test('keeps idle connections open longer than the client does', async () => {
+    const { ip } = await serve();
+    const agent = new http.Agent({ keepAlive: true });
+    const { headers } = await send(ip, '/raft/peer', { agent });
+    agent.destroy();
+    expect(headers['keep-alive']).toBe(`timeout=${(2 * CLIENT_IDLE_MS) / 1_000}`);
+  });
+
   test.each([
     ['an error', () => Promise.reject(new Error('broken')), 'broken'],
     ['a string', () => Promise.reject('broken'), 'broken'],
@@ -425,7 +422,7 @@ describe('The server', () => {
     expect((await send(ip, '/raft/peer')).status).toBe(200);
   });
 
-  test('allows only reads for requests with an Origin header', async () => {
+  test('rejects a POST with an Origin header, but serves a GET', async () => {
     const receive = vi.fn(answerPeer);
     const { ip } = await serve({}, receive);
     const origin = `http://${ip}`;

@@ -23,7 +23,7 @@ test('many concurrent requests cause no max-listeners warning', async () => {
   expect(new Set(outcomes.map(({ status }) => status))).toEqual(new Set(['rejected']));
 });
 
-test('serves concurrent requests without starting an interval timer', async () => {
+test('MemoryTransport serves concurrent requests without starting an interval timer', async () => {
   const setTimer = vi.spyOn(globalThis, 'setInterval');
   onTestFinished(() => setTimer.mockRestore());
   const network = new MemoryNetwork();
@@ -66,8 +66,11 @@ test('isolation drops a reply that is in flight', async () => {
   });
 });
 
-test.each(['isolate', 'heal'] as const)('%s rejects a node in place of its id', (method) => {
-  expect(() => new MemoryNetwork()[method](new RaftNode({ ip: 'a' }) as never)).toThrow(
-    expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringMatching(/^ip: /) }),
-  );
-});
+test.each(['isolate', 'heal'] as const)(
+  '%s() rejects a RaftNode that is passed instead of a node id',
+  (method) => {
+    expect(() => new MemoryNetwork()[method](new RaftNode({ ip: 'a' }) as never)).toThrow(
+      expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringMatching(/^ip: /) }),
+    );
+  },
+);

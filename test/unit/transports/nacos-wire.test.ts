@@ -26,13 +26,13 @@ const UNKNOWN = ['get-nothing-err404-0', 'get-listeners-ok-0'];
 const recordings = isAtHand ? recordingsIn(recordingsOf('wire')) : SAMPLE;
 const readable = recordings.filter(({ name }) => ![...UNREADABLE, ...UNKNOWN].includes(name));
 
-test('loads all available recordings', (context) => {
+test('the full set of Nacos recordings has 39 exchanges', (context) => {
   needsRecordings(context);
   expect(recordings.length).toBe(39);
 });
 
 /** Builds the expected request from the recording's pre-decoded fields. */
-function saidIn({ method, path, queryDecoded, bodyDecoded, beatDecoded }: Recording): unknown {
+function expectedRequest({ method, path, queryDecoded, bodyDecoded, beatDecoded }: Recording): unknown {
   switch (`${method} ${path.slice(BASE.length + 1)}`) {
     case 'POST vote':
       return { type: 'vote', peer: JSON.parse(queryDecoded?.['vote'] ?? '') };
@@ -55,11 +55,11 @@ function saidIn({ method, path, queryDecoded, bodyDecoded, beatDecoded }: Record
   }
 }
 
-describe('a recorded request', () => {
+describe('the recorded Nacos request', () => {
   test.each(readable.map((recording) => [recording.name, recording] as const))(
-    '%s is read field by field',
+    '%s is decoded with all of its fields',
     async (_, recording) => {
-      expect(await requestOf(recording)).toEqual(saidIn(recording));
+      expect(await requestOf(recording)).toEqual(expectedRequest(recording));
     },
   );
 
@@ -100,7 +100,7 @@ function decodeReply(type: RaftRequest['type'], raw: unknown): unknown {
 }
 
 /** Builds the expected reply from a recording. */
-function meantBy(request: RaftRequest, recording: Recording): unknown {
+function expectedReply(request: RaftRequest, recording: Recording): unknown {
   const decoded = recording.responseDecoded;
   switch (request.type) {
     case 'vote': {
@@ -128,13 +128,13 @@ const answerOf = ({ status, responseHeaders, responseBody }: Recording) => ({
   body: responseBody,
 });
 
-describe('a recorded response', () => {
+describe('a Nacos response', () => {
   test.each(
     readable.filter(({ status }) => status === 200).map((recording) => [recording.name, recording] as const),
-  )('%s is read field by field', async (_, recording) => {
+  )('%s is decoded with all of its fields', async (_, recording) => {
     const request = await requestOf(recording);
     const reply = decodeReply(request.type, readReply(request, answerOf(recording)));
-    expect(reply).toEqual(meantBy(request, recording));
+    expect(reply).toEqual(expectedReply(request, recording));
   });
 
   test.each([
@@ -153,7 +153,7 @@ describe('a recorded response', () => {
     expect(thrown?.message.startsWith(message)).toBe(true);
   });
 
-  test('has the exception class of Nacos 1.2.1 stripped', () => {
+  test('is decoded without the exception class that Nacos 1.2.1 puts before an error message', () => {
     const body = 'java.lang.IllegalStateException: can not find peer: b:1';
     const answer = { status: 500, type: 'text/plain', body };
     expect(readReply({ type: 'peer' }, answer)).toEqual({
@@ -163,11 +163,11 @@ describe('a recorded response', () => {
   });
 
   test.each([
-    ['a publish that came back without a charset', { type: 'nacosRemove', key: 'k' }, 'text/plain', 'ok'],
+    ['a reply to a forwarded write without a charset', { type: 'nacosRemove', key: 'k' }, 'text/plain', 'ok'],
     ['invalid JSON', { type: 'peer' }, 'text/html', '<html>'],
     ['a leader that is not a string', { type: 'leader' }, 'application/json', '{"leader":{}}'],
     ['a leader that is not even an object', { type: 'leader' }, 'application/json', '7'],
-  ] as const)('is BAD_REPLY if it is malformed: %s', (_, request, type, body) => {
+  ] as const)('is rejected with BAD_REPLY if it is malformed: %s', (_, request, type, body) => {
     const thrown = attempt(() => readReply(request, { status: 200, type, body }));
     expect(thrown).toMatchObject({ code: 'BAD_REPLY' });
   });
@@ -190,15 +190,18 @@ describe('a recorded response', () => {
     expect(readReply({ type: 'vote', peer }, answer(8))).toMatchObject({ granted: false });
   });
 
-  test.each(['vote', 'beat', 'peer'] as const)('to %s treats an empty voteFor as no vote', (type) => {
-    const peer = { ip: 'a:1', voteFor: 'a:1', term: 1, leaderDueMs: 1, heartbeatDueMs: 1, state: 'LEADER' };
-    const request = { type, peer, datums: [] } as unknown as RaftRequest;
-    const body = JSON.stringify({ ...peer, ip: 'b:1', voteFor: '', state: 'FOLLOWER' });
-    const reply = decodeReply(type, readReply(request, { status: 200, type: '', body }));
-    expect(reply).toMatchObject({ ip: 'b:1', voteFor: null });
-  });
+  test.each(['vote', 'beat', 'peer'] as const)(
+    'to a %s request counts as no vote if its voteFor is empty',
+    (type) => {
+      const peer = { ip: 'a:1', voteFor: 'a:1', term: 1, leaderDueMs: 1, heartbeatDueMs: 1, state: 'LEADER' };
+      const request = { type, peer, datums: [] } as unknown as RaftRequest;
+      const body = JSON.stringify({ ...peer, ip: 'b:1', voteFor: '', state: 'FOLLOWER' });
+      const reply = decodeReply(type, readReply(request, { status: 200, type: '', body }));
+      expect(reply).toMatchObject({ ip: 'b:1', voteFor: null });
+    },
+  );
 
-  test('yields null if there is no leader', () => {
+  test('is decoded to a null leader if there is no leader', () => {
     expect(readReply({ type: 'leader' }, { status: 200, type: '', body: '{"leader":"null"}' })).toEqual({
       leader: null,
     });
@@ -206,7 +209,7 @@ describe('a recorded response', () => {
 });
 
 /** Decodes a request as Nacos does in the recordings. */
-function asOriginal({ method, path, body }: HttpOutgoing): unknown {
+function decodeLikeNacos({ method, path, body }: HttpOutgoing): unknown {
   const [end = '', query = ''] = path.slice(BASE.length + 1).split('?');
   const params = new URLSearchParams(query);
   switch (`${method} ${end}`) {
@@ -238,12 +241,12 @@ function asOriginal({ method, path, body }: HttpOutgoing): unknown {
   }
 }
 
-describe('an outgoing request', () => {
+describe('a request to Nacos', () => {
   test.each(readable.map((recording) => [recording.name, recording] as const))(
     'is equivalent to the recording %s',
     async (_, recording) => {
       const outgoing = await writeRequest(BASE, await requestOf(recording));
-      expect(asOriginal(outgoing)).toEqual(saidIn(recording));
+      expect(decodeLikeNacos(outgoing)).toEqual(expectedRequest(recording));
       expect(outgoing.method).toBe(recording.method);
       expect(outgoing.headers['user-agent']).toMatch(/^Nacos-Server:/);
     },
@@ -288,7 +291,7 @@ describe('an outgoing request', () => {
     } as const;
     const datum = { key, value, timestamp: 1 };
     const whole = { ip: 'a:1', term: 1, leaderDueMs: 1, heartbeatDueMs: 3, state: 'LEADER' };
-    const ask = async (request: RaftRequest) => asOriginal(await writeRequest(BASE, request));
+    const ask = async (request: RaftRequest) => decodeLikeNacos(await writeRequest(BASE, request));
     expect(await ask({ type: 'nacosCommit', datum, source })).toEqual({
       type: 'nacosCommit',
       datum,
@@ -314,7 +317,7 @@ describe('an outgoing request', () => {
     for (const { headers } of [publish, remove]) expect(headers['raftbeat-forwarded']).toBe('1');
   });
 
-  test('is UNSUPPORTED if Nacos has no such type', async () => {
+  test('fails with UNSUPPORTED if Nacos has no such request type', async () => {
     const peer = {
       ip: 'a:1',
       voteFor: null,
@@ -329,7 +332,7 @@ describe('an outgoing request', () => {
   });
 });
 
-describe('an outgoing reply', () => {
+describe('a reply to Nacos', () => {
   test.each(
     readable
       .filter(({ path, status }) => status === 200 && /\/(vote|beat|peer|leader|state)$/.test(path))
@@ -343,7 +346,7 @@ describe('an outgoing reply', () => {
     expect(type.replace(/\s/g, '')).toBe(recording.responseHeaders['Content-Type']?.replace(/\s/g, ''));
   });
 
-  test('to a data request is an array or ok', () => {
+  test('is an array for a read, and "ok" for a write', () => {
     const datums = [{ key: 'k', value: { a: 1 }, timestamp: 2 }, null];
     expect(JSON.parse(writeReply('nacosGet', { datums }).body.toString())).toEqual(datums);
     const { body, type } = writeReply('nacosPublish', { done: true });
@@ -361,13 +364,13 @@ describe('an outgoing reply', () => {
     ['UNKNOWN_PEER', 'can not find peer: b:1', 500, 'caused: can not find peer: b:1;'],
     ['NOT_RUNNING', 'this peer stops', 503, 'this peer stops'],
     ['TOO_LARGE', 'the body', 413, 'the body'],
-  ] as const)('for %s has the status and message of Nacos', (code, message, status, text) => {
+  ] as const)('reports %s with the status and message that Nacos uses', (code, message, status, text) => {
     const reply = writeRefusal({ code, message });
     expect([reply.status, reply.body.toString()]).toEqual([status, text]);
   });
 });
 
-describe('an incoming request', () => {
+describe('a request from Nacos', () => {
   const gzipBomb = incomingOf({ ...(SAMPLE[0] as Recording), bodyBase64: bomb() });
 
   test('is limited by its decompressed size', async () => {
@@ -382,7 +385,7 @@ describe('an incoming request', () => {
     ['POST', 'beat', Buffer.from('{}')],
     ['POST', 'vote?', Buffer.alloc(0)],
     ['__proto__', 'constructor', Buffer.alloc(0)],
-  ])('%s %s with a broken body is BAD_REQUEST', async (method, path, body) => {
+  ])('is rejected with BAD_REQUEST if it is a malformed %s %s', async (method, path, body) => {
     const incoming = { ...gzipBomb, body };
     await expect(readRequest(method, path, incoming)).rejects.toMatchObject({ code: 'BAD_REQUEST' });
   });
@@ -393,12 +396,12 @@ describe('an incoming request', () => {
     ['beat', Buffer.from('{}')],
     ['beat', Buffer.from([0x1f, 0x8b, 1, 2])],
     ['beat', gzipSync('{"beat":"{"}')],
-  ])('for %s gets status 500 if it is unparsable, as in Nacos', async (path, body) => {
+  ])('gets status 500, as in Nacos, if its body for %s cannot be parsed', async (path, body) => {
     const error = await readRequest('POST', path, { ...gzipBomb, body }).catch((thrown: RaftError) => thrown);
     expect(writeRefusal(error as RaftError).status).toBe(500);
   });
 
-  test('may have a key encoded up to three times', async () => {
+  test('may have a key that is URL-encoded up to three times', async () => {
     for (const key of ['a#b', 'a%23b', 'a%2523b', 'a%252523b']) {
       const incoming = { ...gzipBomb, query: new URLSearchParams({ keys: key }) };
       expect(await readRequest('GET', 'datum', incoming)).toEqual({ type: 'nacosGet', keys: ['a#b'] });

@@ -215,7 +215,7 @@ describe('recorded Nacos requests', () => {
     ['datum', 4_194_304, 500],
     ['datum/commit', 4_194_304, 500],
     ['beat', 8_388_608, 500],
-  ])('for %s may have a body of %i bytes, and no more', async (path, limit, status) => {
+  ])('to /%s may have a body of at most %i bytes', async (path, limit, status) => {
     const ip = await freeAddress();
     await start({ ip, rules: 'nacos', transport: new NacosTransport() });
     const largest = await send(ip, 'POST', `${BASE}/${path}`, { body: Buffer.alloc(limit, ' ') });
@@ -256,13 +256,13 @@ describe('a forwarded request', () => {
   });
 });
 
-describe('the transport', () => {
+describe('NacosTransport', () => {
   test('rejects the secret option', () => {
     const options = { secret: 'a secret of some length' } as NacosTransportOptions;
     expect(() => new NacosTransport(options)).toThrow('secret: not supported');
   });
 
-  test('opens no connection for a heartbeat that was being compressed during close', async () => {
+  test('opens no connection for a request that is sent after its client has closed, such as a heartbeat that was still being compressed', async () => {
     const exchange = new RawHttpClient({ address: (ip) => ip, bodyLimitBytes: 1, tls: null });
     exchange.close();
     const request = { method: 'GET', path: '/', headers: {}, body: Buffer.alloc(0) };

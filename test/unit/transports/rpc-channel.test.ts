@@ -11,13 +11,13 @@ function conversation() {
   return { sent, idle, talk };
 }
 
-test('does not send a request whose signal is already aborted', async () => {
+test('RpcChannel does not send a request whose signal is already aborted', async () => {
   const { sent, talk } = conversation();
   expect((await rejection(talk.ask(PEER, AbortSignal.abort()))).code).toBe('ABORTED');
   expect(sent).toEqual([]);
 });
 
-test('becomes idle when the last pending request is aborted', async () => {
+test('RpcChannel becomes idle when the last pending request is aborted', async () => {
   const { sent, idle, talk } = conversation();
   const abort = new AbortController();
   const asked = rejection(talk.ask(PEER, abort.signal));

@@ -11,7 +11,7 @@ describe.each(HTTP_BASED)('With a list of secrets, %s', (_, Transport) => {
     ['old', 'old,new'],
     ['old,new', 'new,old'],
     ['new,old', 'new'],
-  ])('connects [%s] and [%s], whichever dials', async (one, other) => {
+  ])('connects nodes with the secrets [%s] and [%s], whichever of them dials', async (one, other) => {
     for (const [from, to] of [
       [one, other],
       [other, one],

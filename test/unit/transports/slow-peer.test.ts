@@ -62,7 +62,7 @@ describe('HttpTransport with overdue requests', () => {
     expect(sockets.map(({ destroyed }) => destroyed)).toEqual(Array(THROTTLE_AT).fill(false));
   });
 
-  test('replaces dead connections, and closes them later', async () => {
+  test('opens a new connection when the existing ones may be dead, and closes those later', async () => {
     const { ip, transport, sockets, allClosed } = await throttled();
     const replies = Promise.all([ask(transport, ip), ask(transport, ip)]);
     vi.advanceTimersByTime(PROBE_MS);
@@ -113,7 +113,7 @@ describe('RequestLimiter', () => {
     expect(counts.open).toBeLessThan(MAX_OVERDUE);
   });
 
-  test('does not delay a burst, but keeps only part of it open past the deadline', async () => {
+  test('sends a burst of requests at once, but limits how many stay open past their deadline', async () => {
     const { counts, send } = silentPeer();
     for (let sent = 0; sent < 100; sent++) send();
     await vi.advanceTimersByTimeAsync(500);

@@ -109,7 +109,7 @@ describe('With a secret', () => {
     expect(await statusAt(2_500, used), 'the replay').toBe(401);
   });
 
-  test('a handshake replayed after a restart never receives requests', async () => {
+  test('a connection opened by replaying a handshake after a restart is never sent requests', async () => {
     const b = await peer({ secret: SECRET });
     const { a, proxy } = await peerViaProxy(b.ip, { secret: SECRET });
     let call = Buffer.alloc(0);
@@ -130,7 +130,7 @@ describe('With a secret', () => {
     expect(await b.ask(a.ip)).toEqual(SNAPSHOT);
   });
 
-  test('the dialer authenticates immediately, even if its request was aborted', async () => {
+  test('the dialing node authenticates as soon as it connects, even if its request was aborted', async () => {
     const a = await peer({ secret: SECRET });
     const b = await peer({ secret: SECRET, address: (ip) => (ip === a.ip ? 'nowhere' : ip) });
     const abort = new AbortController();

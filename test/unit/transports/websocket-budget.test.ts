@@ -10,7 +10,7 @@ const MIB = 1_048_576;
 const OPTIONS = { bodyLimitBytes: 70_000, pingMs: 600_000 };
 const LONG = 'x'.repeat(69_000);
 
-test('the budget terminates only the largest holder, and ignores its later refunds', () => {
+test('the message budget terminates only the connection that holds the most, and ignores the bytes that it frees afterwards', () => {
   const budget = new MessageBudget(MIB);
   const [small, large] = [{ terminate: vi.fn() }, { terminate: vi.fn() }];
   budget.add(small);
@@ -28,18 +28,21 @@ test('the budget terminates only the largest holder, and ignores its later refun
 test.each([
   ['incomplete', false],
   ['unparsed', true],
-])('%s messages share one limit, and a peer is still served', async (_, fin) => {
-  const [a, b] = [await peer(OPTIONS), await peer(OPTIONS)];
-  await a.ask(b.ip);
-  vi.spyOn(MessageBudget.prototype, 'enqueueParse').mockImplementation(() => {});
-  const clients = await Promise.all(
-    Array.from({ length: 66 }, (_, at) => dialed(b.ip, introduction(b.ip, `client-${at}`))),
-  );
-  for (const { socket } of clients) socket.send(JSON.stringify({ m: LONG }), { fin });
-  const [code] = await Promise.any(clients.map(({ socket }) => once(socket, 'close')));
-  expect(code).toBe(1006);
-  expect(await a.ask(b.ip)).toEqual(SNAPSHOT);
-});
+])(
+  'a client is disconnected when %s messages exceed the shared budget, and a peer is still served',
+  async (_, fin) => {
+    const [a, b] = [await peer(OPTIONS), await peer(OPTIONS)];
+    await a.ask(b.ip);
+    vi.spyOn(MessageBudget.prototype, 'enqueueParse').mockImplementation(() => {});
+    const clients = await Promise.all(
+      Array.from({ length: 66 }, (_, at) => dialed(b.ip, introduction(b.ip, `client-${at}`))),
+    );
+    for (const { socket } of clients) socket.send(JSON.stringify({ m: LONG }), { fin });
+    const [code] = await Promise.any(clients.map(({ socket }) => once(socket, 'close')));
+    expect(code).toBe(1006);
+    expect(await a.ask(b.ip)).toEqual(SNAPSHOT);
+  },
+);
 
 test('handled messages free their share of the budget', async () => {
   const reply = { ...SNAPSHOT, voteFor: LONG };
@@ -47,7 +50,7 @@ test('handled messages free their share of the budget', async () => {
   for (let sent = 0; sent < 70; sent++) expect(await a.ask(b.ip, { type: 'read', key: LONG })).toEqual(reply);
 });
 
-test('unread replies share the limit, and a peer is still served', async () => {
+test('a client is disconnected when unread replies exceed the shared budget, and a peer is still served', async () => {
   const reply = { ...SNAPSHOT, voteFor: LONG };
   const [a, b] = [await peer(OPTIONS), await peer(OPTIONS, async () => reply)];
   await a.ask(b.ip);

@@ -10,7 +10,7 @@ const LESSER = '!';
 const GREATER = '~';
 
 /** Starts a fake peer `ip` that the test controls, and a real transport that can reach it. */
-async function handmade(ip: string) {
+async function fakePeer(ip: string) {
   const server = http.createServer();
   const taker = new WebSocketServer({ server, autoPong: false });
   taker.on('headers', (lines) => lines.push(`x-raftbeat-ip: ${ip}`, 'x-raftbeat-process: 1'));
@@ -31,7 +31,7 @@ function heard(socket: WebSocket): Promise<unknown> {
 
 describe('When two peers dialed each other', () => {
   test('the side that accepted the winning connection does not close the other one', async () => {
-    const { b, called, call } = await handmade(LESSER);
+    const { b, called, call } = await fakePeer(LESSER);
     const [{ socket }, asked] = await Promise.all([
       called().then((first) => {
         first.socket.send(JSON.stringify({ a: 0, m: SNAPSHOT }));
@@ -40,7 +40,7 @@ describe('When two peers dialed each other', () => {
       b.ask(LESSER),
     ]);
     expect(asked).toEqual(SNAPSHOT);
-    socket.on('ping', (bearing) => socket.pong(bearing));
+    socket.on('ping', (payload) => socket.pong(payload));
     expect((await call()).status).toBe(101);
     socket.ping();
     await once(socket, 'pong');
@@ -49,7 +49,7 @@ describe('When two peers dialed each other', () => {
   });
 
   test('the dialer of the winning connection drains and closes the other one after both sides have switched', async () => {
-    const { b, called } = await handmade(GREATER);
+    const { b, called } = await fakePeer(GREATER);
     void rejection(b.ask(GREATER));
     const { socket } = await called();
     const headers = introduction(b.ip, GREATER);
@@ -62,16 +62,16 @@ describe('When two peers dialed each other', () => {
     expect(await heard(other)).toEqual({ a: 1, m: SNAPSHOT });
     expect(pings).toBe(0);
     socket.pong(mark);
-    const [bearing] = await once(other, 'ping');
+    const [payload] = await once(other, 'ping');
     other.send(JSON.stringify({ q: 2, m: PEER }));
-    other.pong(bearing);
+    other.pong(payload);
     expect(await heard(other)).toEqual({ a: 2, m: SNAPSHOT });
     await once(other, 'close');
   });
 });
 
 test.each([LESSER, GREATER])('A second connection from the same peer (%s) replaces the first', async (ip) => {
-  const { b, call } = await handmade(ip);
+  const { b, call } = await fakePeer(ip);
   const [first, second] = [await call(), await call()];
   const asked = b.ask(ip);
   const over = await Promise.race([

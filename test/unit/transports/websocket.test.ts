@@ -110,7 +110,7 @@ describe('A pair of peers', () => {
   });
 });
 
-describe('A request', () => {
+describe('A WebSocket request', () => {
   test('fails immediately when the connection is lost', async () => {
     const { receive, first } = silent();
     const b = await peer({}, receive);
@@ -181,7 +181,7 @@ describe('A request', () => {
     expect((await rejection(a.ask('b%zz:1'))).code).toBe('UNREACHABLE');
   });
 
-  test('that is oversized fails without closing the connection', async () => {
+  test('fails with TOO_LARGE if it is oversized, and the connection stays open', async () => {
     const b = await peer();
     const a = await peer({ bodyLimitBytes: 1_000 });
     const large = { ...HOLD, ip: 'ü'.repeat(600) };
@@ -189,7 +189,7 @@ describe('A request', () => {
     expect(await a.ask(b.ip)).toEqual(SNAPSHOT);
   });
 
-  test('that is long is served, as is the next one, with and without a secret', async () => {
+  test('is served if it is long, and so is the next request, with and without a secret', async () => {
     for (const options of [{}, { secret: 'the secret of all members' }]) {
       const { receive, requests } = counting();
       const b = await peer(options, receive);
@@ -206,7 +206,7 @@ describe('A request', () => {
     }
   });
 
-  test('with an oversized reply gets TOO_LARGE without closing the connection', async () => {
+  test('gets TOO_LARGE if its reply is oversized, and the connection stays open', async () => {
     const large = { ...SNAPSHOT, voteFor: 'x'.repeat(1_000) };
     const answers: RaftReply[] = [large, SNAPSHOT];
     const b = await peer({ bodyLimitBytes: 1_000 }, async () => answers.shift() ?? SNAPSHOT);
@@ -230,7 +230,7 @@ describe('A request', () => {
   });
 });
 
-test('An in-flight reply is delivered during shutdown, even over an outbound connection', async () => {
+test('An in-flight reply is delivered during shutdown, even over a connection that the stopping node dialed', async () => {
   const answers: ((reply: RaftReply) => void)[] = [];
   const a = await peer({}, () => new Promise((resolve) => answers.push(resolve)));
   const b = await peer();
@@ -244,7 +244,7 @@ test('An in-flight reply is delivered during shutdown, even over an outbound con
   await stopped;
 });
 
-test('A self-connection closes after one reply, but peer connections stay open', async () => {
+test('A connection from a node to itself closes after one reply, but connections to peers stay open', async () => {
   const { server, ip, ask, upgrades } = await mounted(async () => {
     for (let turns = 0; turns < 50; turns++) await turn();
     return SNAPSHOT;
@@ -407,7 +407,7 @@ test('A burst of messages is handled in order, a few hundred per event loop turn
   expect(most).toBe(250);
 });
 
-describe('The server', () => {
+describe("WebSocketTransport's server", () => {
   test('also serves the GET endpoints', async () => {
     const b = await peer({}, async () => state('b'));
     expect(await send(b.ip, '/raft/state')).toMatchObject({ status: 200, body: { leader: 'b' } });

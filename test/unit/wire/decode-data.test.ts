@@ -177,15 +177,18 @@ describe.each(SHAPES)('%s', (_name, decode, whole, root) => {
       : OPTIONAL.has(`${path} of ${type}`);
   const named = (path: string): string => `${code} ${root}${path.replace(/(keys)\[\d+\]$/, '$1')}`;
 
-  test('is decoded without unknown fields', () => {
+  test('is decoded, and its unknown fields are dropped', () => {
     expect(decode(whole)).toStrictEqual(whole);
     expect(decode({ ...whole, noise: 1 })).toStrictEqual(whole);
   });
 
-  test.each(pathsIn(whole))('names %s if it has the wrong type', (path) => {
-    for (const value of [Symbol('a'), () => 1])
-      expect(objection(decode, changed({ ...whole }, path, set(value)))).toBe(named(path));
-  });
+  test.each(pathsIn(whole))(
+    'is rejected with an error that names %s if that field has the wrong type',
+    (path) => {
+      for (const value of [Symbol('a'), () => 1])
+        expect(objection(decode, changed({ ...whole }, path, set(value)))).toBe(named(path));
+    },
+  );
 
   test.each(pathsIn(whole))('requires %s unless it is optional', (path) => {
     const without = changed(whole, path, (holder, key) => {
@@ -204,7 +207,7 @@ describe.each(SHAPES)('%s', (_name, decode, whole, root) => {
 
 const writesWith = (fields: object): object => ({ ...WRITES, writes: [{ ...WRITE, ...fields }] });
 
-describe('validation', () => {
+describe('message validation', () => {
   const beatWith = (batches: unknown) => ({ peer: PEER, datums: [], data: { ...DATA, batches } });
   const op = (key: string, value: string | null) =>
     beatWith([{ revision: REVISION, ops: [{ key, value, timestamp: 1 }] }]);
@@ -245,7 +248,7 @@ describe('validation', () => {
       expect(objection(decodeRequest, { type: 'nacosGet', keys })).toBe('BAD_REQUEST request.keys');
   });
 
-  test('a priority is at most 1000', () => {
+  test('rejects a priority above 1000', () => {
     const add = (priority: number) => ({ ...ADD, change: { ...ADD.change, priority } });
     expect(objection(decodeRequest, add(1_000))).toBeNull();
     expect(objection(decodeRequest, add(1_001))).toBe('BAD_REQUEST request.change.priority');
@@ -256,7 +259,7 @@ describe('validation', () => {
     expect(objection(decodeRequest, raw)).toBe('BAD_REQUEST request.action');
   });
 
-  test('a metrics request has no other fields', () => {
+  test('drops all other fields of a metrics request', () => {
     expect(decodeRequest({ type: 'metrics', to: 'd:1' })).toStrictEqual({ type: 'metrics' });
   });
 
@@ -276,7 +279,7 @@ describe('validation', () => {
     { revisions: ['0/2'], fits: false },
     { revisions: ['2/2', '1/3'], fits: false },
   ])(
-    'requires consecutive batches after 1/1 with non-decreasing terms: $revisions',
+    'accepts the batches $revisions (term/seq) after 1/1 only if they are consecutive and their terms do not decrease',
     ({ revisions, fits }) => {
       const batches = revisions.map((text) => {
         const [term, seq] = text.split('/').map(Number);
@@ -329,7 +332,7 @@ describe('a Nacos value', () => {
     const added = { value: () => {}, enumerable: true, configurable: true };
     Object.defineProperty(Object.prototype, 'added', added);
     let wrong: unknown;
-    // Nothing else may run meanwhile, not even an assertion.
+    // No other code, not even an assertion, may run while Object.prototype is modified.
     try {
       wrong = objection(decodeRequest, publish({ a: { b: 1 } }));
     } finally {

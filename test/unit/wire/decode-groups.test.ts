@@ -29,7 +29,7 @@ const REPLY = {
   refused: [{ group: 'g', code: 'OUT_OF_DATE', term: 9 }],
 };
 const VOTE = { type: 'vote', peer: peer('b:1') };
-const LETTERS = { type: 'groups', requests: [{ group: 'g', request: VOTE }] };
+const BATCH = { type: 'groups', requests: [{ group: 'g', request: VOTE }] };
 
 /** Values that are not non-negative integers. */
 const NO_INTEGERS = [undefined, null, '1', -1, 1.5, 2 ** 53, Number.NaN, {}, [1]];
@@ -37,7 +37,7 @@ const NO_INTEGERS = [undefined, null, '1', -1, 1.5, 2 ** 53, Number.NaN, {}, [1]
 const NO_NAMES = [undefined, null, '', 1, 'a\n', '\u0007', 'x'.repeat(257), {}, ['a']];
 
 describe('a coalesced heartbeat', () => {
-  test('is decoded without unknown fields', () => {
+  test('is decoded, and its unknown fields are dropped', () => {
     expect(decodeRequest({ ...BEATS, more: 1, led: [{ ...LED, more: 1 }] })).toEqual(BEATS);
   });
 
@@ -71,7 +71,7 @@ describe('a coalesced heartbeat', () => {
 });
 
 describe('a reply to a coalesced heartbeat', () => {
-  test('is decoded without unknown fields', () => {
+  test('is decoded, and its unknown fields are dropped', () => {
     expect(decodeBeatsReply({ ...REPLY, more: 1 })).toEqual(REPLY);
     const refused = [{ group: 'g', code: 'UNKNOWN_GROUP' }];
     expect(decodeBeatsReply({ ...REPLY, refused })).toEqual({ ...REPLY, refused });
@@ -87,7 +87,7 @@ describe('a reply to a coalesced heartbeat', () => {
       expect(objection(decodeBeatsReply, { ...REPLY, [field]: value })).toBe(`BAD_REPLY reply.${field}`);
   });
 
-  test('is rejected with the path of an invalid rejection entry', () => {
+  test('is rejected with the path of an invalid entry in `refused`', () => {
     const refused = (fields: object) => ({ ...REPLY, refused: [{ ...REPLY.refused[0], ...fields }] });
     for (const group of NO_NAMES)
       expect(objection(decodeBeatsReply, refused({ group }))).toBe('BAD_REPLY reply.refused[0].group');
@@ -132,21 +132,21 @@ describe('a batch of group requests', () => {
   });
 
   test('is rejected with the path of an invalid request', () => {
-    const [letter] = LETTERS.requests;
+    const [item] = BATCH.requests;
     for (const group of NO_NAMES)
-      expect(objection(decodeRequest, { type: 'groups', requests: [letter, { ...letter, group }] })).toBe(
+      expect(objection(decodeRequest, { type: 'groups', requests: [item, { ...item, group }] })).toBe(
         'BAD_REQUEST request.requests[1].group',
       );
     for (const request of [undefined, null, 1, 'vote'])
       expect(objection(decodeRequest, { type: 'groups', requests: [{ group: 'g', request }] })).toBe(
         'BAD_REQUEST request.requests[0].request',
       );
-    for (const requests of [undefined, null, {}, Array(MAX_GROUP_REQUESTS + 1).fill(letter)])
+    for (const requests of [undefined, null, {}, Array(MAX_GROUP_REQUESTS + 1).fill(item)])
       expect(objection(decodeRequest, { type: 'groups', requests })).toBe('BAD_REQUEST request.requests');
   });
 });
 
-test('a reply batch must match the request count, and leaves its items to be validated separately', () => {
+test('a batch of replies must have one item per request, and its items are not validated yet', () => {
   const decode = (raw: unknown): unknown => decodeGroupReplies(raw, 2);
   expect(decode({ replies: [1, { code: 'x' }] })).toEqual([1, { code: 'x' }]);
   for (const replies of [[], [1], [1, 2, 3], undefined, null, {}, 'ab'])

@@ -24,7 +24,7 @@ function refusal(decode: Decode, raw: unknown): RaftError {
     expect(error).toBeInstanceOf(RaftError);
     return error as RaftError;
   }
-  throw new Error('it was taken');
+  throw new Error('the value was accepted');
 }
 
 const PEER = {
@@ -290,7 +290,7 @@ function keysOf(path: string): readonly string[] {
   return path.split(/[.[\]]+/).filter((part) => part !== '');
 }
 
-/** Returns a copy of `whole` after `put` has changed the object with the last key of `path`. */
+/** Returns a copy of `whole` in which `put` has changed the field at `path`. `put` receives the enclosing object and the field's name. */
 function changed(
   whole: object,
   path: string,
@@ -304,7 +304,7 @@ function changed(
   return copy;
 }
 
-/** A copy of `value` with unknown fields in each object. */
+/** Returns a copy of `value` with unknown fields in each object. */
 function withNoise(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withNoise);
   if (typeof value !== 'object' || value === null) return value;
@@ -314,7 +314,7 @@ function withNoise(value: unknown): unknown {
 
 const CASES = SHAPES.flatMap((shape) => pathsIn(shape.whole).map((path) => ({ ...shape, path })));
 
-describe.each(CASES)('$path of $name', ({ decode, whole, code, root, path }) => {
+describe.each(CASES)('the field $path of $name', ({ decode, whole, code, root, path }) => {
   const name = keysOf(path).at(-1) as string;
   const field = FIELDS[name];
   if (field === undefined) throw new Error(`no rule for ${path}`);
@@ -457,7 +457,7 @@ describe.each([
   ['vote', decodeVoteReply],
   ['beat', decodeBeatReply],
   ['peer', decodePeerReply],
-] as const)('an error reply in place of a %s', (_, decode) => {
+] as const)('an error reply to a %s request', (_, decode) => {
   test('is thrown as a RaftError with its term', () => {
     const error = refusal(decode, REFUSAL);
     expect([error.code, error.message, error.term]).toEqual(['OUT_OF_DATE', 'over', 8]);
@@ -523,7 +523,7 @@ describe.each([
   );
 });
 
-test('rejects a sparse array', () => {
+test('decodeBeat rejects a sparse array', () => {
   expect(refusal(decodeBeat, { ...BEAT, datums: Array(1) })).toMatchObject({
     code: 'BAD_REQUEST',
     message: expect.stringContaining('beat.datums[0]'),

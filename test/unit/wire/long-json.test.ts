@@ -3,7 +3,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { readLongJson } from '../../../src/wire/long-json.js';
 import { FUZZ } from '../../stress/fuzz/hostile.js';
 
-/** Padding, because the limit on arrays is relative to the input length. */
+/** Pads short inputs, because the number of arrays allowed depends on the length of the input. */
 const ROOM = `"${'x'.repeat(500)}"`;
 const withRoom = (json: string): string => `[${ROOM},${json}]`;
 
@@ -26,7 +26,7 @@ function outcome(parse: () => unknown): unknown {
   }
 }
 
-describe('for any part length', () => {
+describe('with any part length, readLongJson', () => {
   const lengths = Array.from({ length: 80 }, (_, at) => at);
 
   test.each([
@@ -69,18 +69,18 @@ describe('for any part length', () => {
   });
 });
 
-test('rejects zero or two top-level values', () => {
+test('readLongJson rejects zero or two top-level values', () => {
   for (const text of [`${ROOM},${ROOM}`, `${ROOM} 1`, ' '.repeat(500)])
     for (const length of [1, 100, 10_000]) expect(() => read(text, length)).toThrow(SyntaxError);
 });
 
-test('yields in proportion to length for small items, one long string and whitespace', () => {
+test('readLongJson yields once per part, whether the input is small items, one long string or whitespace', () => {
   const many = (count: number, item: string): string => `[${Array(count).fill(item).join()}]`;
   for (const text of [many(5_000, '1'), JSON.stringify('"'.repeat(5_000)), `1${' '.repeat(10_000)}`])
     expect(read(text, 1_000)[1]).toBeOneOf([10, 11]);
 });
 
-test('keeps parts close to the requested length at any nesting', () => {
+test('readLongJson keeps parts close to the requested length at any nesting', () => {
   const fields = (count: number): string => Array.from({ length: count }, (_, at) => `"${at}":${at}`).join();
   const inside = (levels: number): string => `{${fields(100)},"in":`.repeat(levels) + 0 + '}'.repeat(levels);
   const parse = vi.spyOn(JSON, 'parse');
@@ -94,14 +94,14 @@ test('keeps parts close to the requested length at any nesting', () => {
   parse.mockRestore();
 });
 
-test('does not parse invalid input in one large part', () => {
+test('readLongJson keeps its parts short even if the input is invalid', () => {
   const long = `[${Array(9_000).fill('100').join()}]`;
   const parse = vi.spyOn(JSON, 'parse');
   for (const text of [`[1,${long}`, `[${long}${long}]`]) expect(() => read(text, 1_000)).toThrow(SyntaxError);
   expect(Math.max(...parse.mock.calls.map(([part]) => part.length))).toBeLessThan(2_100);
 });
 
-test('treats __proto__ as an ordinary property', () => {
+test('readLongJson treats __proto__ as an ordinary property', () => {
   const text = withRoom('{"__proto__":[1,2,3]}');
   const fields = (value: unknown) => Object.getOwnPropertyDescriptors((value as object[])[1]);
   expect(fields(read(text, 1)[0])).toEqual(fields(JSON.parse(text)));
@@ -127,12 +127,12 @@ test.each([
     `[${named(11)},${texts(250_000, 1)}]`,
     `[${named(11)},${texts(250_001, 1)}]`,
   ],
-])('enforces the limit of %s', (_, most, tooMuch) => {
+])('readLongJson enforces the limit of %s', (_, most, tooMuch) => {
   expect(() => read(most, Infinity)).not.toThrow();
   expect(() => read(tooMuch, Infinity)).toThrow(SyntaxError);
 });
 
-test('does not limit long strings, and counts a string with escaped quotes once', () => {
+test('readLongJson does not limit the number of long strings, and counts a string with escaped quotes once', () => {
   for (const text of [`[${texts(250_001, 11)}]`, JSON.stringify(Array(130_000).fill('""'))])
     expect(() => read(text, Infinity)).not.toThrow();
 });
@@ -151,7 +151,7 @@ const broken = fc
   .tuple(json, fc.nat(), fc.constantFrom('', ',', '[', ']', '{', '}', '"', ':', ' ', '0'))
   .map(([text, at, letter]) => text.slice(0, at % text.length) + letter + text.slice((at % text.length) + 1));
 
-test('agrees with JSON.parse on valid and invalid input', () => {
+test('readLongJson agrees with JSON.parse on valid and invalid input', () => {
   fc.assert(
     fc.property(fc.oneof(json, broken), fc.nat(60), (text, partLength) => {
       expect(outcome(() => read(text, partLength)[0])).toEqual(outcome(() => JSON.parse(text)));

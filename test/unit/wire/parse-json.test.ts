@@ -4,9 +4,9 @@ import { long, nameOf } from '../../stress/security/long.js';
 
 const LENGTH = 1_000_000;
 
-describe('parses large protocol messages', () => {
+describe('parseJson accepts large input that consists of', () => {
   test.each([
-    ['keys with their times', long(LENGTH, (at) => `{"key":"${at}","timestamp":${at}}`)],
+    ['keys with their timestamps', long(LENGTH, (at) => `{"key":"${at}","timestamp":${at}}`)],
     ['batches without writes', long(LENGTH, (at) => `{"revision":{"term":1,"seq":${at}},"ops":[]}`)],
     ['names of groups', long(LENGTH, (at) => `"${at}"`)],
     ['pairs of numbers', long(LENGTH, () => '[0,1]')],
@@ -21,7 +21,7 @@ describe('parses large protocol messages', () => {
   });
 });
 
-test('yields repeatedly while parsing large input', async () => {
+test('parseJsonIncrementally yields repeatedly while parsing large input', async () => {
   const text = long(LENGTH, (at) => `{"key":"${at}","timestamp":${at}}`);
   let turns = 0;
   const value = await parseJsonIncrementally(text, async () => turns++);
@@ -29,7 +29,7 @@ test('yields repeatedly while parsing large input', async () => {
   expect(turns).toBe(Math.floor(LENGTH / 65_536));
 });
 
-describe('rejects input that is expensive to parse', () => {
+describe('parseJson rejects large input that is expensive to parse:', () => {
   test.each([
     ['nested lists', '['.repeat(LENGTH / 2) + ']'.repeat(LENGTH / 2), 'nested deeper than 110'],
     ['nested objects', `${'{"a":'.repeat(LENGTH / 6)}1${'}'.repeat(LENGTH / 6)}`, 'nested deeper than 110'],
@@ -66,14 +66,14 @@ describe('rejects input that is expensive to parse', () => {
   });
 });
 
-test('limits large input to 110 levels of nesting', () => {
+test('parseJson limits large input to 110 levels of nesting', () => {
   const nested = (depth: number) =>
     `["${'x'.repeat(LENGTH)}",${'['.repeat(depth - 1)}${']'.repeat(depth - 1)}]`;
   expect(parseJson(nested(110))).toEqual(JSON.parse(nested(110)));
   expect(() => parseJson(nested(111))).toThrow('nested deeper than 110');
 });
 
-test('applies no complexity limits to short input', () => {
+test('parseJson applies no complexity limits to short input', () => {
   const text = `[${'{},'.repeat(21_000)}{}]`;
   expect(JSON.stringify(parseJson(text))).toBe(text);
 });
