@@ -3,19 +3,19 @@ import type { GroupStore } from '../host/group-store.js';
 import { isBuiltIn } from '../runtime/built-in.js';
 import { type ContractCase, check } from './contract.js';
 import {
-  type Bench,
   casesOf,
   expectState,
   IP,
   LATER,
   type Rules,
   STATE,
+  type StoreFixture,
   type StoreHarness,
 } from './store-bench.js';
 import { type StateStore, stateRules } from './store-contract.js';
 
 type States = ReadonlyMap<string, StoredState>;
-type GroupBench = Bench<GroupStore>;
+type GroupFixture = StoreFixture<GroupStore>;
 
 const FIRST: States = new Map([
   ['one', STATE],
@@ -62,34 +62,34 @@ function stateStore(store: GroupStore): StateStore {
 }
 
 const rules: Rules<GroupStore> = {
-  'reads back the state of each group': (bench) => readsBack(bench, [FIRST]),
-  'the last save of each group wins': (bench) => readsBack(bench, [FIRST, SECOND]),
-  'saving an empty map changes nothing': (bench) => readsBack(bench, [FIRST, new Map()]),
-  'distinguishes arbitrary group names of up to 256 characters': (bench) =>
-    readsBack(bench, [new Map(ODD_NAMES.map((name, at) => [name, stateAt(at)]))]),
-  'keeps the latest state of each group after 1,000 saves': (bench) =>
+  'reads back the state of each group': (fixture) => readsBack(fixture, [FIRST]),
+  'the last save of each group wins': (fixture) => readsBack(fixture, [FIRST, SECOND]),
+  'saving an empty map changes nothing': (fixture) => readsBack(fixture, [FIRST, new Map()]),
+  'distinguishes arbitrary group names of up to 256 characters': (fixture) =>
+    readsBack(fixture, [new Map(ODD_NAMES.map((name, at) => [name, stateAt(at)]))]),
+  'keeps the latest state of each group after 1,000 saves': (fixture) =>
     readsBack(
-      bench,
+      fixture,
       Array.from({ length: 1_000 }, (_, at) => new Map([[`group-${at % 7}`, stateAt(at)]])),
     ),
-  'stores 10,000 groups': (bench) => readsBack(bench, [groups(10_000, 0), groups(3_000, 10_000)]),
-  'applies concurrent saves in call order': async (bench) => {
-    const store = await bench.opened();
+  'stores 10,000 groups': (fixture) => readsBack(fixture, [groups(10_000, 0), groups(3_000, 10_000)]),
+  'applies concurrent saves in call order': async (fixture) => {
+    const store = await fixture.opened();
     const saves = Array.from({ length: 20 }, (_, at) => groups(20 - at, at));
     await Promise.all(saves.map((states) => store.save(states)));
-    await expectKept(bench, store, saves, 'after 20 concurrent saves');
+    await expectKept(fixture, store, saves, 'after 20 concurrent saves');
   },
-  'copies the states passed to save()': async (bench) => {
-    const store = await bench.opened();
+  'copies the states passed to save()': async (fixture) => {
+    const store = await fixture.opened();
     const mutable = new Map([...FIRST].map(([name, state]) => [name, { ...state }]));
     const saving = store.save(mutable);
     for (const state of mutable.values()) Object.assign(state, LATER);
     mutable.clear();
     await saving;
-    await expectKept(bench, store, [FIRST], 'after mutating the argument of save()');
+    await expectKept(fixture, store, [FIRST], 'after mutating the argument of save()');
   },
-  'returns a copy of the states from open()': async (bench) => {
-    const store = await bench.opened();
+  'returns a copy of the states from open()': async (fixture) => {
+    const store = await fixture.opened();
     await store.save(FIRST);
     await store.close();
     const read = await store.open(IP);
@@ -107,19 +107,19 @@ function groups(count: number, from: number): States {
   return new Map(Array.from({ length: count }, (_, at) => [`group-${at}`, stateAt(from + at)]));
 }
 
-async function readsBack(bench: GroupBench, saves: readonly States[]): Promise<void> {
-  const store = await bench.opened();
+async function readsBack(fixture: GroupFixture, saves: readonly States[]): Promise<void> {
+  const store = await fixture.opened();
   for (const states of saves) await store.save(states);
-  await expectKept(bench, store, saves, `after ${saves.length} saves and a close`);
+  await expectKept(fixture, store, saves, `after ${saves.length} saves and a close`);
 }
 
 async function expectKept(
-  bench: GroupBench,
+  fixture: GroupFixture,
   store: GroupStore,
   saves: readonly States[],
   when: string,
 ): Promise<void> {
-  expectStates(await bench.readAfter(store), new Map(saves.flatMap((states) => [...states])), when);
+  expectStates(await fixture.readAfter(store), new Map(saves.flatMap((states) => [...states])), when);
 }
 
 function expectStates(actual: States, expected: States, when: string): void {

@@ -32,19 +32,19 @@ export function problem(
 ): Problem {
   const answered = new Set(known);
   const end = known.at(-1)?.return ?? 0;
-  const sights = firstSights(known);
+  const firstReads = findFirstReads(known);
   const effective = operations.filter((op) => !answered.has(op) || op.output !== 'CONFLICT');
   const publishers = groupBy(effective, (op) => (op.type === 'publish' ? op.value : null));
   const steps: Step[] = [];
   const unknown: RegistryOperation[] = [];
   for (const op of operations.toSorted((one, other) => one.call - other.call)) {
-    const seen = op.type === 'publish' && publishers.get(op.value)?.length === 1 && sights.get(op.value);
+    const seen = op.type === 'publish' && publishers.get(op.value)?.length === 1 && firstReads.get(op.value);
     if (answered.has(op)) steps.push(step(op, op, op.return ?? end));
     else if (seen) steps.push(step(op, { ...op, output: seen.timestamp }, seen.by));
     else if (op.type !== 'read' && op.call <= end) unknown.push(op);
   }
   const ranks = steps.flatMap(({ rank }) => rank ?? []).toSorted((one, other) => one - other);
-  const pools = groupBy(unknown, (op) => poolKey(op, sights));
+  const pools = groupBy(unknown, (op) => poolKey(op, firstReads));
   return { steps, ranks, pools: [...pools.values()] };
 }
 
@@ -60,7 +60,7 @@ export function groupBy<T, K>(items: readonly T[], keyOf: (item: T) => K): Map<K
 }
 
 /** The first read of a value: the value had `timestamp`, and was published no later than the time `by`. */
-interface Sight {
+interface FirstRead {
   readonly timestamp: number;
   readonly by: number;
 }
@@ -69,13 +69,13 @@ interface Sight {
  * Finds the first read of each value. If only one write could have produced the value, that read settles the
  * write's outcome and timestamp without a search.
  */
-function firstSights(known: readonly RegistryOperation[]): ReadonlyMap<string, Sight> {
-  const sights = new Map<string, Sight>();
+function findFirstReads(known: readonly RegistryOperation[]): ReadonlyMap<string, FirstRead> {
+  const firstReads = new Map<string, FirstRead>();
   for (const { output, return: by } of known) {
     if (typeof output !== 'object' || output === null || by === null) continue;
-    if (!sights.has(output.value)) sights.set(output.value, { timestamp: output.timestamp, by });
+    if (!firstReads.has(output.value)) firstReads.set(output.value, { timestamp: output.timestamp, by });
   }
-  return sights;
+  return firstReads;
 }
 
 function step(source: RegistryOperation, op: RegistryOperation, by: number): Step {
@@ -88,7 +88,7 @@ function rankOf({ output }: RegistryOperation): number | null {
 }
 
 /** Returns the same key for writes that no read can tell apart. */
-function poolKey(op: RegistryOperation, sights: ReadonlyMap<string, Sight>): string {
-  const value = op.type === 'publish' && sights.has(op.value) ? op.value : null;
+function poolKey(op: RegistryOperation, firstReads: ReadonlyMap<string, FirstRead>): string {
+  const value = op.type === 'publish' && firstReads.has(op.value) ? op.value : null;
   return JSON.stringify([op.type, op.type === 'read' ? null : op.ifTimestamp, value]);
 }

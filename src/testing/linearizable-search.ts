@@ -1,5 +1,11 @@
 import type { Problem, Step } from './linearizable-problem.js';
-import { afterAnswer, afterEffect, type KeyState, type RegistryOperation, UNUSED } from './registry-model.js';
+import {
+  applyCompleted,
+  applyUnknown,
+  type KeyState,
+  type RegistryOperation,
+  UNUSED,
+} from './registry-model.js';
 
 /** A search position: the operations linearized so far, and the resulting state of the key. */
 interface Position {
@@ -66,7 +72,7 @@ function nextPositions(position: Position, { steps, ranks, pools }: Problem): Po
     if ((position.ahead >> BigInt(at - position.from)) & 1n) continue;
     end = Math.min(end, step.by);
     if (step.rank !== null && step.rank !== ranks[position.ranked]) continue;
-    const state = afterAnswer(position.state, step.op);
+    const state = applyCompleted(position.state, step.op);
     if (state === undefined || isNeedless(position, step.op)) continue;
     const next = positionAfterStep(position, at, step, state);
     if (state === position.state) return [next];
@@ -74,7 +80,7 @@ function nextPositions(position: Position, { steps, ranks, pools }: Problem): Po
   }
   pools.forEach((pool, at) => {
     const op = pool[position.used[at] ?? 0];
-    const state = op && op.call <= end ? afterEffect(position.state, op) : undefined;
+    const state = op && op.call <= end ? applyUnknown(position.state, op) : undefined;
     if (op && state) nexts.push(positionAfterWrite(position, at, op, state));
   });
   return nexts.filter((next) => isViable(next, ranks)).reverse();
@@ -107,7 +113,7 @@ function positionAfterWrite(
  * Whether the preceding write with an unknown outcome is unnecessary, because `op` was already valid before it. The search can then defer or drop that write. If `op` is a conflict, it must also leave the possible timestamps unchanged.
  */
 function isNeedless({ unwritten }: Position, op: RegistryOperation): boolean {
-  const after = unwritten === null ? undefined : afterAnswer(unwritten, op);
+  const after = unwritten === null ? undefined : applyCompleted(unwritten, op);
   return op.output === 'CONFLICT' ? after !== undefined && after === unwritten : after !== undefined;
 }
 

@@ -39,24 +39,24 @@ export function checkLinearizable(
   const keys: string[] = [];
   const effective = history.filter((op) => op.return === null || op.output !== 'FAILED');
   for (const [key, operations] of groupBy(effective, (op) => op.key)) {
-    const found = search(problem(operations, answers(operations)), budget);
+    const found = search(problem(operations, completedOperations(operations)), budget);
     if (found === null) return { ok: false, key, ...explained(operations, budget) };
     if (found === 'unknown') keys.push(key);
   }
   return keys.length === 0 ? { ok: true } : { ok: 'unknown', keys };
 }
 
-function answers(operations: readonly RegistryOperation[]): RegistryOperation[] {
+function completedOperations(operations: readonly RegistryOperation[]): RegistryOperation[] {
   const returned = operations.filter((op) => op.return !== null);
   return returned.sort((one, other) => Number(one.return) - Number(other.return));
 }
 
 /** Bisects for the longest linearizable prefix. */
-function explained(
+function explainFailure(
   operations: readonly RegistryOperation[],
   budget: number,
 ): { longest: readonly RegistryOperation[]; explanation: string } {
-  const known = answers(operations);
+  const known = completedOperations(operations);
   let order: Order = { operations: [], state: UNUSED };
   let good = 0;
   for (let bad = known.length; bad - good > 1; ) {
@@ -67,7 +67,7 @@ function explained(
   }
   const [culprit] = known.slice(good);
   const answer = culprit === undefined ? '' : describe(culprit);
-  const explanation = `result ${good + 1} of ${known.length} cannot be linearized: ${answer}; the previous ${good} can leave ${present(order.state)}`;
+  const explanation = `result ${good + 1} of ${known.length} cannot be linearized: ${answer}; the previous ${good} can leave ${formatState(order.state)}`;
   return { longest: order.operations, explanation };
 }
 
@@ -78,7 +78,7 @@ function describe(op: RegistryOperation): string {
   return `${op.type}${value}${condition} of client ${op.client} in ${times} -> ${JSON.stringify(op.output)}`;
 }
 
-function present({ value, timestamp, except }: KeyState): string {
+function formatState({ value, timestamp, except }: KeyState): string {
   if (value === null) return `nothing (highest timestamp: ${timestamp})`;
   return `${JSON.stringify(value)} at ${timestamp}${except === null ? '' : ' or later'}`;
 }

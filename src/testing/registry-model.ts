@@ -65,20 +65,20 @@ export const UNUSED: KeyState = { value: null, timestamp: 0, except: null };
  * Applies a completed operation. Returns the same object if nothing changed, or undefined if its result is
  * impossible.
  */
-export function afterAnswer(state: KeyState, op: RegistryOperation): KeyState | undefined {
+export function applyCompleted(state: KeyState, op: RegistryOperation): KeyState | undefined {
   if (op.type === 'read') return afterRead(state, op);
-  if (op.output === 'CONFLICT') return without(state, op.ifTimestamp);
+  if (op.output === 'CONFLICT') return whereConditionFails(state, op.ifTimestamp);
   if (op.type === 'remove' && op.output === false) return state.value === null ? state : undefined;
-  const before = only(state, op.ifTimestamp);
+  const before = whereConditionHolds(state, op.ifTimestamp);
   if (before === undefined) return undefined;
   if (op.type === 'remove') return afterRemoval(before);
   return typeof op.output === 'number' ? afterPublication(before, op.value, op.output) : undefined;
 }
 
 /** Applies a write with an unknown outcome. Returns undefined if it would have no effect. */
-export function afterEffect(state: KeyState, op: RegistryOperation): KeyState | undefined {
+export function applyUnknown(state: KeyState, op: RegistryOperation): KeyState | undefined {
   if (op.type === 'read') return undefined;
-  const before = only(state, op.ifTimestamp);
+  const before = whereConditionHolds(state, op.ifTimestamp);
   if (before === undefined) return undefined;
   if (op.type === 'remove') return afterRemoval(before);
   const except = before.value === null ? [] : (before.except?.map((timestamp) => timestamp + 1) ?? null);
@@ -88,7 +88,7 @@ export function afterEffect(state: KeyState, op: RegistryOperation): KeyState | 
 function afterRead(state: KeyState, { output }: ReadOperation): KeyState | undefined {
   if (output === null) return state.value === null ? state : undefined;
   if (typeof output !== 'object' || output.value !== state.value) return undefined;
-  return only(state, output.timestamp);
+  return whereConditionHolds(state, output.timestamp);
 }
 
 function afterRemoval({ value, timestamp }: KeyState): KeyState | undefined {
@@ -97,11 +97,13 @@ function afterRemoval({ value, timestamp }: KeyState): KeyState | undefined {
 
 function afterPublication(before: KeyState, value: string, timestamp: number): KeyState | undefined {
   const fits =
-    before.value === null ? timestamp > before.timestamp : only(before, timestamp - 1) !== undefined;
+    before.value === null
+      ? timestamp > before.timestamp
+      : whereConditionHolds(before, timestamp - 1) !== undefined;
   return fits ? { value, timestamp, except: null } : undefined;
 }
 
-function only(state: KeyState, ifTimestamp: number | undefined): KeyState | undefined {
+function whereConditionHolds(state: KeyState, ifTimestamp: number | undefined): KeyState | undefined {
   if (ifTimestamp === undefined) return state;
   if (ifTimestamp === 0 || state.value === null)
     return ifTimestamp === 0 && state.value === null ? state : undefined;
@@ -110,9 +112,9 @@ function only(state: KeyState, ifTimestamp: number | undefined): KeyState | unde
   return { value: state.value, timestamp: ifTimestamp, except: null };
 }
 
-function without(state: KeyState, ifTimestamp: number | undefined): KeyState | undefined {
+function whereConditionFails(state: KeyState, ifTimestamp: number | undefined): KeyState | undefined {
   if (ifTimestamp === undefined) return undefined;
-  const matching = only(state, ifTimestamp);
+  const matching = whereConditionHolds(state, ifTimestamp);
   if (matching === undefined) return state;
   if (state.except === null || matching === state) return undefined;
   const except = new Set([...state.except, ifTimestamp]);

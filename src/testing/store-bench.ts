@@ -34,33 +34,33 @@ interface AnyStore<Read> {
 
 /** Test functions by title. */
 export type Rules<Store extends AnyStore<unknown> = RaftStore> = Readonly<
-  Record<string, (bench: Bench<Store>) => Promise<void>>
+  Record<string, (fixture: StoreFixture<Store>) => Promise<void>>
 >;
 
-/** Turns `rules` into cases. They are skipped if `whyNot` returns a reason. */
+/** Turns `rules` into cases. They are skipped if `skipReason` returns a reason. */
 export function casesOf<Store extends AnyStore<unknown>>(
   rules: Rules<Store>,
   harness: StoreHarness<Store>,
-  whyNot: (store: Store) => string | null = () => null,
+  skipReason: (store: Store) => string | null = () => null,
 ): readonly ContractCase[] {
   return Object.entries(rules).map(([name, rule]) => ({
     name,
     run: async (runner = {}) => {
-      const bench = new Bench(harness);
+      const fixture = new StoreFixture(harness);
       try {
-        await bench.newPlace();
-        const reason = whyNot(bench.newStore());
-        if (reason === null) await rule(bench);
+        await fixture.newPlace();
+        const reason = skipReason(fixture.newStore());
+        if (reason === null) await rule(fixture);
         else runner.skip?.(reason);
       } finally {
-        await bench.clear();
+        await fixture.clear();
       }
     },
   }));
 }
 
 /** Tracks the locations and stores of one case for cleanup. */
-export class Bench<Store extends AnyStore<unknown> = RaftStore> {
+export class StoreFixture<Store extends AnyStore<unknown> = RaftStore> {
   readonly #harness: StoreHarness<Store>;
   readonly #places: StorePlace<Store>[] = [];
   readonly #stores: Store[] = [];

@@ -10,7 +10,7 @@ import {
 import type { Stored } from '../runtime/store/store.js';
 import { check, show } from './contract.js';
 import { HeldData } from './sim/held-data.js';
-import { type Bench, expectState, IP, LATER, type Rules, STATE } from './store-bench.js';
+import { expectState, IP, LATER, type Rules, STATE, type StoreFixture } from './store-bench.js';
 
 const MAX = Number.MAX_SAFE_INTEGER;
 const ODD_TEXTS = ['', ' ', '"\\\'`', '\r\n\t\0', 'ü名🙂\u2028', '\ud800', '__proto__', 'k'.repeat(5_000)];
@@ -117,45 +117,48 @@ const POINTS: Readonly<Record<string, readonly Point[]>> = {
 };
 
 export const dataRules: Rules = {
-  'returns no registry data if none was saved': async (bench) => {
-    const store = await bench.opened();
+  'returns no registry data if none was saved': async (fixture) => {
+    const store = await fixture.opened();
     await store.save(STATE);
     store.fold?.(1);
-    const read = await bench.readAfter(store);
+    const read = await fixture.readAfter(store);
     check(read?.data === undefined, `expected no data where none was saved, read ${show(read?.data)}`);
   },
   ...Object.fromEntries(
-    Object.entries(POINTS).map(([name, points]) => [name, (bench: Bench) => passes(bench, points)]),
+    Object.entries(POINTS).map(([name, points]) => [
+      name,
+      (fixture: StoreFixture) => checkPoints(fixture, points),
+    ]),
   ),
-  'saving only the state preserves the registry data': async (bench) => {
-    const store = await bench.opened();
+  'saving only the state preserves the registry data': async (fixture) => {
+    const store = await fixture.opened();
     await store.save(STATE, { append: batches(1, 2) });
     await store.save(LATER);
-    const read = await bench.readAfter(store);
+    const read = await fixture.readAfter(store);
     expectState(read, LATER, 'after saving only the state');
     expectData(read, NOTHING, batches(1, 2), 'after saving only the state');
   },
-  'saves the state and registry data together': async (bench) => {
-    const store = await bench.opened();
+  'saves the state and registry data together': async (fixture) => {
+    const store = await fixture.opened();
     await store.save(STATE);
     await store.save(LATER, { append: batches(1, 2) });
-    const read = await bench.readAfter(store);
+    const read = await fixture.readAfter(store);
     expectState(read, LATER, 'when it was saved with data');
     expectData(read, NOTHING, batches(1, 2), 'when it was saved with a new state');
   },
-  'copies the snapshot and log passed to save()': async (bench) => {
-    const store = await bench.opened();
+  'copies the snapshot and log passed to save()': async (fixture) => {
+    const store = await fixture.opened();
     const [datums, append] = [new Map([['a', datum('a', 1)]]), [batch(2)]];
     const saving = store.save(STATE, { base: { ...base(1, []), datums }, append });
     datums.clear();
     append.pop();
     await saving;
-    const read = await bench.readAfter(store);
+    const read = await fixture.readAfter(store);
     const when = 'after mutating the arguments of save()';
     expectData(read, base(1, [datum('a', 1)]), [batch(2)], when);
   },
-  'returns a copy of the snapshot and log from open()': async (bench) => {
-    const store = await bench.opened();
+  'returns a copy of the snapshot and log from open()': async (fixture) => {
+    const store = await fixture.opened();
     await store.save(STATE, { base: base(1, [datum('a', 1)]), append: [batch(2)] });
     await store.close();
     const read = await store.open(IP);
@@ -220,14 +223,14 @@ function manyPoints(): readonly Point[] {
   return [[[{ base: next }, { append: batches(1_001, 1_100) }], next, batches(1_001, 1_100)]];
 }
 
-async function passes(bench: Bench, points: readonly Point[]): Promise<void> {
-  let store = await bench.opened();
+async function checkPoints(fixture: StoreFixture, points: readonly Point[]): Promise<void> {
+  let store = await fixture.opened();
   for (const [steps, expected, tail] of points) {
     for (const step of steps) {
       if ('fold' in step) store.fold?.(step.fold);
       else await store.save(STATE, step);
     }
-    store = await bench.successorOf(store);
+    store = await fixture.successorOf(store);
     const list = tail.map((each) => (typeof each === 'number' ? batch(each) : each));
     expectData(await store.open(IP), expected, list, `after ${short(show(steps))}`);
   }

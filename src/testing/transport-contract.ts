@@ -71,11 +71,11 @@ const RULES: Rules = {
     );
   },
   'delivers requests and replies unchanged': async ([a, b]) => {
-    b.receive = async () => EVERYTHING_REPLIED;
-    const request: RaftRequest = { type: 'beat', ...EVERYTHING_ASKED };
+    b.receive = async () => EDGE_CASE_REPLY;
+    const request: RaftRequest = { type: 'beat', ...EDGE_CASE_REQUEST };
     const reply = await a.ask(b, request);
     checkSame(b.received, [request], 'the request');
-    checkSame(reply, EVERYTHING_REPLIED, 'the reply');
+    checkSame(reply, EDGE_CASE_REPLY, 'the reply');
   },
   'resolves with an error reply instead of rejecting': async ([a, b]) => {
     const refusals: readonly RaftReply[] = [
@@ -120,16 +120,16 @@ const RULES: Rules = {
     checkSame(replies.map(idOf), ids, 'the ids of the replies');
   },
   'copies requests and replies': async ([a, b]) => {
-    const kept = structuredClone(EVERYTHING_REPLIED);
+    const kept = structuredClone(EDGE_CASE_REPLY);
     b.receive = async (request) => {
-      deface(request);
+      overwriteFields(request);
       return kept;
     };
-    const request: RaftRequest = { type: 'beat', ...structuredClone(EVERYTHING_ASKED) };
+    const request: RaftRequest = { type: 'beat', ...structuredClone(EDGE_CASE_REQUEST) };
     for (const _ of ['first', 'second']) {
-      deface(await a.ask(b, request));
-      checkSame(request, { type: 'beat', ...EVERYTHING_ASKED }, "the sender's request object");
-      checkSame(kept, EVERYTHING_REPLIED, "the receiver's reply object");
+      overwriteFields(await a.ask(b, request));
+      checkSame(request, { type: 'beat', ...EDGE_CASE_REQUEST }, "the sender's request object");
+      checkSame(kept, EDGE_CASE_REPLY, "the receiver's reply object");
     }
   },
   'receives nothing after stop()': async ([a, b]) => {
@@ -374,10 +374,10 @@ function isSame(a: unknown, b: unknown): boolean {
 }
 
 /** Overwrites every writable property, recursively. */
-function deface(value: unknown): void {
+function overwriteFields(value: unknown): void {
   if (typeof value !== 'object' || value === null) return;
   for (const [key, inner] of Object.entries(value)) {
-    deface(inner);
+    overwriteFields(inner);
     Reflect.set(value, key, 'defaced');
   }
 }
@@ -400,7 +400,7 @@ function snapshot(ip: string): PeerSnapshot {
 }
 
 /** Values that a lossy encoding would corrupt. */
-const HARD_PEER: PeerSnapshot = {
+const EDGE_CASE_PEER: PeerSnapshot = {
   ip: 'Zürich-节点-🛰️-"\\\u0000\n\u2028\ud800',
   state: 'LEADER',
   term: Number.MAX_SAFE_INTEGER,
@@ -409,8 +409,8 @@ const HARD_PEER: PeerSnapshot = {
   heartbeatDueMs: -1.5e-7,
 };
 
-const EVERYTHING_ASKED: Beat = {
-  peer: HARD_PEER,
+const EDGE_CASE_REQUEST: Beat = {
+  peer: EDGE_CASE_PEER,
   datums: [
     { key: '', timestamp: 0 },
     { key: '__proto__', timestamp: Number.MAX_SAFE_INTEGER },
@@ -420,7 +420,7 @@ const EVERYTHING_ASKED: Beat = {
   sentAt: Number.MAX_SAFE_INTEGER - 1,
 };
 
-const EVERYTHING_REPLIED: StateReply = {
+const EDGE_CASE_REPLY: StateReply = {
   ip: '2001:db8::1',
   state: 'CANDIDATE',
   term: Number.MAX_SAFE_INTEGER,
@@ -428,5 +428,5 @@ const EVERYTHING_REPLIED: StateReply = {
   isLeader: false,
   rejoining: true,
   votes: true,
-  peers: [HARD_PEER, { ...snapshot('b:1'), voteFor: 'née' }, { ...snapshot(''), term: 0 }],
+  peers: [EDGE_CASE_PEER, { ...snapshot('b:1'), voteFor: 'née' }, { ...snapshot(''), term: 0 }],
 };

@@ -41,8 +41,8 @@ export class HttpAuth {
   readonly #signingSecret: string;
   readonly #windowMs: number;
   readonly #createdAt = performance.now();
-  #seen = new Set<string>();
-  #seenBefore = new Set<string>();
+  #currentDigests = new Set<string>();
+  #previousDigests = new Set<string>();
   #rotatedAt = 0;
 
   constructor(secrets: string | readonly string[], windowMs: number) {
@@ -93,10 +93,10 @@ export class HttpAuth {
       throw new RaftError('UNAUTHORIZED', 'request was signed before this node started');
     this.#rotateCache(now);
     const cacheKey = cacheKeyOf(verified.digest);
-    if (this.#seen.has(cacheKey) || this.#seenBefore.has(cacheKey)) {
+    if (this.#currentDigests.has(cacheKey) || this.#previousDigests.has(cacheKey)) {
       throw new RaftError('UNAUTHORIZED', 'request is a replay: its signature was already used');
     }
-    this.#seen.add(cacheKey);
+    this.#currentDigests.add(cacheKey);
   }
 
   /** Signs a reply, binding it to its request. */
@@ -129,8 +129,8 @@ export class HttpAuth {
   #rotateCache(now: number): void {
     const ageMs = Math.abs(now - this.#rotatedAt);
     if (ageMs <= 2 * this.#windowMs) return;
-    this.#seenBefore = ageMs <= 4 * this.#windowMs ? this.#seen : new Set();
-    this.#seen = new Set();
+    this.#previousDigests = ageMs <= 4 * this.#windowMs ? this.#currentDigests : new Set();
+    this.#currentDigests = new Set();
     this.#rotatedAt = now;
   }
 }

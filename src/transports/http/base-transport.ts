@@ -84,7 +84,7 @@ export abstract class BaseHttpTransport implements Transport {
   };
 
   /** @internal Accepts upgrades at `{path}/link`. */
-  protected readonly takeLink: UpgradeHandler = (req, socket, head) => {
+  protected readonly acceptLink: UpgradeHandler = (req, socket, head) => {
     if (this.#typeOf(req) !== 'link') return false;
     this.#checkConnection(req);
     if (this.#running === null) rejectUpgrade(socket, NOT_RUNNING);
@@ -134,7 +134,7 @@ export abstract class BaseHttpTransport implements Transport {
       settings,
       warn,
     );
-    const upgrade = parts.inbound.upgrade === undefined ? undefined : this.takeLink;
+    const upgrade = parts.inbound.upgrade === undefined ? undefined : this.acceptLink;
     const onListening = (server: Server): void => this.#warnIfExposed(exposedAddressOfServer(server));
     const { maxHeaderSize } = parts;
     const mounted = { path: this.path, handler: this.handler, upgrade, onListening, maxHeaderSize };

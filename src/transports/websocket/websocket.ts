@@ -49,7 +49,7 @@ export class WebSocketTransport extends BaseHttpTransport {
    * Accepts a WebSocket upgrade at `{path}/link`, and returns false for any other path. Use it when
    * you mount the transport yourself: `server.on('upgrade', transport.upgrade)`.
    */
-  readonly upgrade: UpgradeHandler = this.takeLink;
+  readonly upgrade: UpgradeHandler = this.acceptLink;
 
   /** @throws RaftError `BAD_OPTION` naming the option */
   constructor({ pingMs = 1_000, ...options }: WebSocketTransportOptions = {}) {
