@@ -2,6 +2,7 @@ import type { StoredState } from 'raftbeat';
 
 /** The election timeout, in ms. It is a round number, so that tests can predict exact times. */
 export const L = 1_000;
+/** The heartbeat interval, in ms. */
 export const H = 100;
 export const TIMING = {
   leaderTimeoutMs: L,
@@ -15,7 +16,7 @@ export const TIMING = {
 export const LEASE = (L * 0.95) / 1.05;
 /** The one-way network latency, in ms. */
 export const LATENCY = 1;
-/** The request timeout. */
+/** The time after which an unanswered request is aborted, in ms. */
 export const DEADLINE = Math.floor(LEASE);
 
 export const A = 'a:1';

@@ -11,7 +11,7 @@ export const SEED = 7_001;
 const ms = (min: number): fc.Arbitrary<number> =>
   fc.double({ min, max: MAX_MS, noNaN: true }).filter((value) => !Object.is(value, -0));
 
-/** Any peer that a message may contain. Some are members of a cluster of `a:1`, `b:1` and `c:1`. */
+/** Generates any valid peer snapshot. Some have the ids of the test cluster: `a:1`, `b:1` and `c:1`. */
 export const arbitraryPeer: fc.Arbitrary<PeerSnapshot> = fc.record({
   ip: fc.oneof(
     fc.constantFrom('a:1', 'b:1', 'c:1', 'd:1', '__proto__'),
@@ -36,14 +36,14 @@ const arbitraryWrite = fc.record(
 
 const arbitraryGroup = fc.oneof(fc.constantFrom('g0', '__proto__'), fc.stringMatching(/^[\w /-]{1,256}$/));
 
-/** A request between the peers of one group. */
-const arbitraryLetter: fc.Arbitrary<GroupRequest> = fc.oneof(
+/** Generates a request between the nodes of one group. */
+const arbitraryGroupRequest: fc.Arbitrary<GroupRequest> = fc.oneof(
   fc.record({ type: fc.constant('vote' as const), peer: arbitraryPeer }),
   fc.record({ type: fc.constant('transfer' as const), peer: arbitraryPeer }),
   fc.record({ type: fc.constant('peer' as const), id: fc.maxSafeNat() }, { requiredKeys: ['type'] }),
 );
 
-/** Any valid request of a peer. */
+/** Generates any valid request that a node or host can send. */
 export const arbitraryRequest: fc.Arbitrary<RaftRequest> = fc.oneof(
   fc.record(
     {
@@ -87,7 +87,9 @@ export const arbitraryRequest: fc.Arbitrary<RaftRequest> = fc.oneof(
   }),
   fc.record({
     type: fc.constant('groups' as const),
-    requests: fc.array(fc.record({ group: arbitraryGroup, request: arbitraryLetter }), { maxLength: 3 }),
+    requests: fc.array(fc.record({ group: arbitraryGroup, request: arbitraryGroupRequest }), {
+      maxLength: 3,
+    }),
   }),
   fc.record({ type: fc.constantFrom('leader' as const, 'state' as const, 'metrics' as const) }),
 );
@@ -95,7 +97,7 @@ export const arbitraryRequest: fc.Arbitrary<RaftRequest> = fc.oneof(
 /** A decoder for untrusted data. */
 export type Decode = (raw: unknown) => unknown;
 
-/** Returns the code of the error that `decode` throws for `raw`, with the field that it names; null if it accepts `raw`. */
+/** Returns null if `decode` accepts `raw`. Otherwise returns the error's code, followed by the field that its message names. */
 export function objection(decode: Decode, raw: unknown): string | null {
   try {
     decode(raw);

@@ -2,7 +2,7 @@ import { afterAll, afterEach, beforeAll, expect } from 'vitest';
 
 const realCalls = new Set<Promise<unknown>>();
 
-/** Keeps virtual time still until a call to a real server has settled. */
+/** Stops virtual time from advancing until a call to a real server has settled. */
 export function withoutVirtualTime<T>(call: Promise<T>): Promise<T> {
   const settled: Promise<unknown> = Promise.allSettled([call]).then(() => realCalls.delete(settled));
   realCalls.add(settled);
@@ -16,7 +16,7 @@ export function settle(): Promise<void> {
   );
 }
 
-/** Whether `promise` has settled by now, and how. */
+/** Runs pending callbacks, then returns the state of `promise`. */
 export async function outcome(promise: Promise<unknown>): Promise<'pending' | 'resolved' | 'rejected'> {
   let result: 'pending' | 'resolved' | 'rejected' = 'pending';
   promise.then(
@@ -31,7 +31,7 @@ export async function outcome(promise: Promise<unknown>): Promise<'pending' | 'r
   return result;
 }
 
-/** Fails the tests of a file on an unhandled rejection. */
+/** Makes each test in the file fail if a rejection goes unhandled. */
 export function forbidUnhandledRejections(): void {
   const unhandled: unknown[] = [];
   const note = (cause: unknown): void => {
@@ -49,7 +49,7 @@ export function forbidUnhandledRejections(): void {
   });
 }
 
-/** Returns a gate: a promise to wait for, and `open`, which resolves it. */
+/** Returns a pending promise, `shut`, and a function, `open`, that resolves it. */
 export function gate(): { readonly shut: Promise<void>; readonly open: () => void } {
   let open = (): void => {};
   const shut = new Promise<void>((resolve) => {

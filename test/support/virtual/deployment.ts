@@ -8,7 +8,7 @@ import { World } from './time.js';
 
 type Options = Partial<RaftNodeOptions>;
 
-/** Nodes or hosts on virtual time. Each start is a new process, with an empty store unless one is passed or stores are kept. */
+/** Runs nodes or hosts on virtual time. Each start creates a new process. Its store is empty, unless the test passes a store or has called `keepStores()`. */
 export class Deployment {
   readonly world = new World();
   readonly network = new Network(this.world);
@@ -98,7 +98,7 @@ export class Deployment {
     return [...this.#running.keys()].filter((ip) => this.peer(ip).isLeader());
   }
 
-  /** Waits until every running node knows the leader, and returns its id. */
+  /** Waits until every running node knows the leader, and returns the leader's id. */
   async leader(): Promise<string> {
     const isKnown = (ip: string): boolean => this.peer(ip).leader?.ip === this.leaders[0];
     await this.until(() => this.leaders.length === 1 && [...this.#running.keys()].every(isKnown));

@@ -1,4 +1,4 @@
-/** A failure that is repeated at each call. */
+/** An injected failure, which applies to every call until the test clears it. */
 export interface Fault {
   readonly how: 'reject' | 'throw';
   readonly cause: unknown;

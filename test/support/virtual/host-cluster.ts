@@ -17,16 +17,16 @@ import { Network, type Sent, TestTransport } from './network.js';
 import { HangingSaves } from './store.js';
 import { type VirtualProcess, World } from './time.js';
 
-/** A store of groups that can be made to fail or to hang. */
+/** A `GroupStore` that a test can make fail or hang. */
 export class TestGroupStore extends HangingSaves implements GroupStore {
   readonly durable = false;
-  /** A missing group counts as initialized, unless the store is `empty`. */
+  /** The saved state of each group. */
   readonly states = new Map<string, StoredState>();
-  /** All writes that were requested, whether they succeeded or not. */
+  /** Every requested write, including those that failed. */
   readonly writes: ReadonlyMap<string, StoredState>[] = [];
   openFault: unknown = null;
   saveFault: unknown = null;
-  /** Whether to throw an error at once instead of rejecting. */
+  /** Whether `save` throws `saveFault` synchronously instead of rejecting with it. */
   throws = false;
   isOpen = false;
   closes = 0;
@@ -41,7 +41,7 @@ export class TestGroupStore extends HangingSaves implements GroupStore {
     this.writes.push(states);
     if (this.saveFault !== null && this.throws) throw this.saveFault;
     if (this.saveFault !== null) return Promise.reject(this.saveFault);
-    return this.whenLetGo(() => {
+    return this.whenReleased(() => {
       for (const [group, state] of states) this.states.set(group, state);
     });
   }
@@ -59,7 +59,7 @@ export interface Site {
   readonly process: VirtualProcess;
   readonly store: TestGroupStore;
   readonly transport: TestTransport;
-  /** Events of its groups in their order: `g1 makeLeader b:1 2`. */
+  /** The events of the host's groups, in order, formatted like `g1 makeLeader b:1 2`. */
   readonly events: string[];
   readonly errors: RaftError[];
 }
@@ -67,11 +67,11 @@ export interface Site {
 export interface HostClusterOptions extends Partial<RaftHostOptions> {
   /** How many groups each host has from the start. @default 12 */
   readonly groups?: number;
-  /** Whether the stores are empty. @default false: they were in use */
+  /** Whether the stores start empty, rather than initialized at term 0. @default false */
   readonly empty?: boolean;
 }
 
-/** The names of `count` groups. */
+/** Returns `count` group names: `g0`, `g1` and so on. */
 export function namesOf(count: number): readonly string[] {
   return Array.from({ length: count }, (_, at) => `g${at}`);
 }
@@ -79,13 +79,13 @@ export function namesOf(count: number): readonly string[] {
 /** The messages in the current test that revealed unsaved state. */
 const tooEarly: string[] = [];
 
-/** Fails the tests of a file on a message that reveals unsaved state (D4), or on an unhandled rejection. */
+/** Makes each test in the file fail if a host sends state that it has not yet saved (protocol rule D4), or if a rejection goes unhandled. */
 export function checkHosts(): void {
   forbidUnhandledRejections();
   afterEach(() => expect(tooEarly.splice(0)).toEqual([]));
 }
 
-/** Hosts on virtual time. Each outbound message is checked against the sender's store (D4). */
+/** A cluster of hosts on virtual time. It checks that each outbound message contains only state that the sender has saved (protocol rule D4). */
 export class HostCluster {
   readonly world = new World();
   readonly network = new Network(this.world);
@@ -147,14 +147,14 @@ export class HostCluster {
     return sites.every(({ raft }) => raft.groups.every(({ leader }) => leader !== null));
   }
 
-  /** Elects, and waits until the leaderships are spread evenly. */
+  /** Elects a leader for every group, then waits until leadership is balanced across the hosts. */
   async spread(): Promise<void> {
     await this.elect();
     await this.until(() => this.isLed() && this.isEven(), 20 * L);
     await this.advance(2 * L);
   }
 
-  /** Whether the hosts `sites` lead all groups, and the numbers of their groups differ by one at most. */
+  /** Whether `sites` together lead every group, and their group counts differ by at most one. */
   isEven(sites: readonly Site[] = this.sites): boolean {
     const counts = sites.map(({ raft }) => leads(raft).length);
     const total = counts.reduce((sum, count) => sum + count, 0);
@@ -166,7 +166,7 @@ export class HostCluster {
     return this.sites.filter(({ raft }) => raft.group(name).isLeader()).map(({ ip }) => ip);
   }
 
-  /** The host that leads `name`, and the others. */
+  /** Returns the host that leads the group `name`, and the remaining hosts. */
   rolesOf(name: string): { readonly leader: Site; readonly others: readonly [Site, Site, ...Site[]] } {
     const [ip] = this.leadersOf(name);
     if (ip === undefined) throw new Error(`group ${name} has no leader`);
@@ -174,7 +174,7 @@ export class HostCluster {
     return { leader: this.site(ip), others: others as unknown as readonly [Site, Site, ...Site[]] };
   }
 
-  /** Stops a host, while time passes for the others. */
+  /** Stops a host, advancing virtual time until the shutdown completes. */
   async stop({ raft }: Site): Promise<void> {
     let isStopped = false;
     const stopping = raft.stop().finally(() => {
@@ -184,7 +184,7 @@ export class HostCluster {
     await stopping;
   }
 
-  /** Returns the answer of the host `ip` to a request for the group `name`. */
+  /** Sends `request` to the group `name` on the host `ip`, and returns the reply. */
   async ask(ip: string, name: string, request: GroupRequest): Promise<unknown> {
     const reply = await this.network.receive(ip, { type: 'groups', requests: [{ group: name, request }] });
     return (reply as GroupReplies).replies[0];
@@ -200,7 +200,7 @@ export class HostCluster {
     const store = new TestGroupStore();
     const transport = new TestTransport(this.network, process);
     let drawn = ip.charCodeAt(0);
-    // Each process gets a different number. All numbers are small, so that they matter little otherwise.
+    // The sequence depends on the host's id, so each process gets its own id. The values are small, so they barely affect timing.
     const random = (): number => ((drawn++ * 7_919) % 97) / 1_000;
     const clock: Clock = process;
     const raft = new RaftHost({ ...TIMING, ip, store, transport, clock, random, ...options });
@@ -221,11 +221,11 @@ export class HostCluster {
   }
 }
 
-/** The part of its state that a sender reveals by a message, and must have saved before. */
+/** The state that a message reveals about its sender. The sender must have saved it before sending. */
 interface Told {
   readonly group: string;
   readonly term: number;
-  /** Missing if the message does not contain it. */
+  /** Undefined if the message does not reveal a vote. */
   readonly voteFor?: string | null;
   readonly promisedMs?: number;
 }

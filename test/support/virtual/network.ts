@@ -5,7 +5,7 @@ import type { VirtualProcess, World } from './time.js';
 
 /** How the network treats a request. */
 export type Treatment =
-  /** Delivers it `times` times, and passes the reply through `alter`. */
+  /** Delivers the request `times` times. Each reply passes through `alter` and takes `replyMs` to arrive. */
   | {
       readonly does: 'carry';
       readonly times?: number;
@@ -16,7 +16,7 @@ export type Treatment =
   | { readonly does: 'lose' }
   /** Delivers the request and drops the reply. */
   | { readonly does: 'loseReply' }
-  /** It waits for `Network.release`. */
+  /** Holds the request until the test calls `Network.release`. */
   | { readonly does: 'hold' }
   /** Returns `reply` without delivering the request. */
   | { readonly does: 'answer'; readonly reply: unknown; readonly replyMs?: number }
@@ -50,9 +50,9 @@ export interface Answered {
 /** A scriptable network. By default it delivers every request unchanged. */
 export class Network {
   readonly world: World;
-  /** Requests in the order in which nodes gave them to their transports. */
+  /** Every request to another node, in the order in which it was passed to a transport. */
   readonly sent: Sent[] = [];
-  /** Replies in the order in which nodes gave them. */
+  /** Every reply, in the order in which it was produced. */
   readonly answered: Answered[] = [];
   /** Called when a request or a reply leaves `ip`. */
   onLeaving: (ip: string, request: RaftRequest, reply: unknown) => void = () => {};
@@ -94,7 +94,7 @@ export class Network {
     return this.#serving.has(ip);
   }
 
-  /** Gives `request` to `to` as if it came from the wire. */
+  /** Delivers `request` to the node `to` immediately, bypassing the network's rules, and returns the reply. */
   receive(to: string, request: unknown, gone?: AbortSignal): Promise<unknown> {
     const serving = this.#serving.get(to);
     if (serving === undefined) throw new Error(`${to} does not serve`);
@@ -108,7 +108,7 @@ export class Network {
     request: RaftRequest,
     signal: AbortSignal,
   ): Promise<unknown> {
-    // A node also probes its own id, to detect a duplicate.
+    // Do not record the probes that a node sends to its own id to detect a duplicate.
     if (from !== to) this.sent.push({ at: this.world.now, from, to, request, signal });
     this.onLeaving(from, request, undefined);
     const treatment = this.#treats.map((treat) => treat(from, to, request)).find((t) => t !== null) ?? CARRY;
@@ -168,9 +168,9 @@ export class TestTransport implements Transport {
   stopFault: Fault | null = null;
   starts = 0;
   stops = 0;
-  /** The receiver of inbound requests. It stays here after a stop. */
+  /** The node's handler for inbound requests. It is kept after `stop()`, so that tests can call a stopped node. */
   receive: Receive | null = null;
-  /** While set, `start` waits for it. */
+  /** If set, `start()` does not resolve until this promise does. */
   startGate: Promise<void> | null = null;
   readonly #network: Network;
   readonly #host: VirtualProcess;

@@ -19,12 +19,12 @@ export interface Peer {
   readonly host: VirtualProcess;
   readonly store: TestStore;
   readonly transport: TestTransport;
-  /** Events in their order: `makeLeader b:1 2`. */
+  /** The node's events, in order, formatted like `makeLeader b:1 2`. */
   readonly events: string[];
   readonly errors: RaftError[];
 }
 
-/** Returns random numbers that differ, so that each process has its own id, but are too small to matter otherwise. */
+/** Returns a deterministic substitute for `Math.random`. Its values differ, so each process gets its own id, but they are too small to affect timing. */
 export function smallNumbers(): () => number {
   let draws = 0;
   return () => (++draws % 1_000) / 1_000_000;
@@ -38,8 +38,8 @@ export interface NodeClusterOptions extends Partial<RaftNodeOptions> {
 }
 
 /**
- * A cluster on virtual time. Each outbound message is checked against the sender's store (D4), and `tooEarly` collects
- * those that reveal unsaved state.
+ * A cluster of nodes on virtual time. Each outbound message must contain only state that the sender has saved (protocol rule D4).
+ * `tooEarly` collects the messages that break this rule.
  */
 export class NodeCluster {
   readonly world = new World();
@@ -101,7 +101,7 @@ export class NodeCluster {
     return this.network.sent.filter((sent) => sent.from === from && typeOf(sent.request) === type);
   }
 
-  /** Returns the answers of `from` to one type of request. */
+  /** Returns the replies that `from` has sent to requests of one type. */
   answered(from: string, type: RaftRequest['type'] | 'preVote'): readonly Answered[] {
     return this.network.answered.filter((reply) => reply.from === from && typeOf(reply.request) === type);
   }

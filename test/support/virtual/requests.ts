@@ -1,7 +1,7 @@
 import type { PeerSnapshot, RaftRequest } from 'raftbeat';
 import { H, L } from '../constants.js';
 
-/** Returns a peer as it would describe itself. */
+/** Returns the snapshot that a node sends about itself in a message. By default it describes a follower at term 0. */
 export function peer(ip: string, fields: Partial<PeerSnapshot> = {}): PeerSnapshot {
   return { ip, state: 'FOLLOWER', term: 0, voteFor: null, leaderDueMs: L, heartbeatDueMs: H, ...fields };
 }

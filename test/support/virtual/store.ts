@@ -5,17 +5,17 @@ import type { Stored } from '../../../src/runtime/store/store.js';
 import { IN_USE } from '../constants.js';
 import { type Fault, failing } from './fault.js';
 
-/** Saves that hang until a test decides how they end. */
+/** A base class for stores whose saves can hang until the test releases or fails them. */
 export class HangingSaves {
   /** While true, saves hang until `release` or `fail`. */
   hangs = false;
   #hanging: { readonly done: () => void; readonly failed: (cause: unknown) => void }[] = [];
 
-  /** Calls `keep` at once. Resolves then, or when the hanging saves are released. */
-  protected whenLetGo(keep: () => void): Promise<void> {
+  /** Calls `commit` and resolves. While `hangs` is set, both wait until `release()` is called. */
+  protected whenReleased(commit: () => void): Promise<void> {
     return new Promise((resolve, reject) => {
       const done = (): void => {
-        keep();
+        commit();
         resolve();
       };
       if (this.hangs) this.#hanging.push({ done, failed: reject });
@@ -23,13 +23,13 @@ export class HangingSaves {
     });
   }
 
-  /** Lets the hanging saves become durable. */
+  /** Completes the hanging saves, and stops later ones from hanging. */
   release(): void {
     this.hangs = false;
     for (const { done } of this.#hanging.splice(0)) done();
   }
 
-  /** Lets the hanging saves fail. */
+  /** Rejects the hanging saves with `cause`, and stops later ones from hanging. */
   fail(cause: unknown): void {
     this.hangs = false;
     for (const { failed } of this.#hanging.splice(0)) failed(cause);
@@ -44,15 +44,15 @@ export class TestStore extends HangingSaves implements RaftStore {
   openFault: Fault | null = null;
   saveFault: Fault | null = null;
   closeFault: Fault | null = null;
-  /** While set, `open` or `close` waits for it. */
+  /** If set, `open()` waits for `openGate`, and `close()` waits for `closeGate`. */
   openGate: Promise<void> | null = null;
   closeGate: Promise<void> | null = null;
   opens = 0;
   closes = 0;
   isOpen = false;
-  /** All states that were to be saved, whether that succeeded or not. */
+  /** The state passed to each `save()` call, including the calls that failed. */
   readonly asked: StoredState[] = [];
-  /** The stored data of the registry. */
+  /** The stored registry data. */
   kept: RegistryState | null = null;
 
   constructor(state: StoredState | null = IN_USE, durable = false) {
@@ -73,7 +73,7 @@ export class TestStore extends HangingSaves implements RaftStore {
   save(state: StoredState, data?: DataChanges): Promise<void> {
     this.asked.push(state);
     if (this.saveFault !== null) return failing(this.saveFault);
-    return this.whenLetGo(() => this.#keep(state, data));
+    return this.whenReleased(() => this.#keep(state, data));
   }
 
   fold(seq: number): void {

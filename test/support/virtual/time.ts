@@ -68,7 +68,7 @@ export class VirtualProcess implements Clock {
     this.#suspendedAt = null;
   }
 
-  /** Suspends the host. Nothing runs, and its monotonic clock stands still while the wall clock goes on. */
+  /** Suspends the machine. Nothing runs and the monotonic clock stops, but the wall clock keeps advancing. */
   suspend(): void {
     this.stall();
     this.#suspendedAt = this.#time();
@@ -84,7 +84,7 @@ export class VirtualProcess implements Clock {
     this.#mail.push({ at, run });
   }
 
-  /** When something will happen next; infinity while it stalls. */
+  /** Returns the time of the next timer, I/O or callback, or infinity while the process is stalled. */
   nextAt(): number {
     if (this.#isStalled) return Number.POSITIVE_INFINITY;
     if (this.#checks.length > 0) return Number.NEGATIVE_INFINITY;
@@ -114,7 +114,7 @@ export class VirtualProcess implements Clock {
   }
 }
 
-/** The time that all hosts share. */
+/** The virtual time that all processes of a test share. */
 export class World {
   now = 0;
   readonly hosts: VirtualProcess[] = [];
@@ -130,7 +130,7 @@ export class World {
     await this.until(() => false, ms);
   }
 
-  /** Advances time by up to `ms` until `holds` is true, and returns whether it is. */
+  /** Advances time until `holds` returns true, but by at most `ms`. Returns whether the condition was met. */
   async until(holds: () => boolean, ms: number): Promise<boolean> {
     const end = this.now + ms;
     let turns = 0;
@@ -142,7 +142,7 @@ export class World {
         return holds();
       }
       turns = at > this.now ? 0 : turns + 1;
-      if (turns > 1_000) throw new Error(`something goes round in circles at ${this.now} ms`);
+      if (turns > 1_000) throw new Error(`virtual time is stuck in a busy loop at ${this.now} ms`);
       this.now = Math.max(this.now, at);
       for (const host of this.hosts) await host.turn();
     }

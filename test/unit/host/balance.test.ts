@@ -15,11 +15,11 @@ const IPS = ['a:1', 'b:1', 'c:1', 'd:1', 'e:1', 'f:1', 'g:1'];
 interface Known {
   readonly priority?: number;
   readonly count: number;
-  /** Whether it has answered for long enough. @default true */
+  /** Whether the host has been responsive for long enough to receive transfers. @default true */
   readonly isStable?: boolean;
 }
 
-/** The transfers that host `at` plans for the distribution in `hosts`. */
+/** Returns the transfers that the host at index `at` plans, given how many groups each host leads. */
 function moves(hosts: readonly Known[], at: number): readonly PlannedTransfer[] {
   const able = hosts.map(({ priority = 1 }, host) => ({ ip: IPS[host]!, priority, observer: false }));
   const steady = able.filter((_, host) => host !== at && hosts[host]!.isStable !== false);
@@ -47,7 +47,7 @@ function moved(hosts: readonly Known[]): readonly Known[] {
 const counts = (hosts: readonly Known[]) => hosts.map(({ count }) => count);
 const leading = (...each: readonly number[]): readonly Known[] => each.map((count) => ({ count }));
 
-describe('planned transfers', () => {
+describe('planned leadership transfers', () => {
   test('give every host its share when all hosts execute them concurrently', () => {
     const hosts = fc.array(fc.nat(60), { minLength: 1, maxLength: IPS.length });
     fc.assert(
@@ -128,10 +128,10 @@ describe('planned transfers', () => {
   });
 });
 
-describe('hosts', () => {
+describe('leadership balancing', () => {
   const options = { groups: 12 };
 
-  test('with the highest priority end up leading all groups, and priority 0 never leads', async () => {
+  test('moves all groups to the hosts with the highest priority, and none to a host with priority 0', async () => {
     const members = [
       { ip: A, priority: 5 },
       { ip: B, priority: 5 },
@@ -143,14 +143,14 @@ describe('hosts', () => {
     expect(hosts.site(A).events.some((event) => event.includes(`makeLeader ${C}`))).toBe(false);
   });
 
-  test('that are observers know every leader and never lead', async () => {
+  test('gives no groups to an observer, which still knows every leader', async () => {
     const hosts = new HostCluster([A, B, { ip: C, observer: true }], options);
     await hosts.spread().catch(() => {});
     expect(hosts.isLed()).toBe(true);
     expect(hosts.sites.map(({ raft }) => leads(raft).length)).toEqual([6, 6, 0]);
   });
 
-  test('do not rebalance with `balance: false`', async () => {
+  test('is disabled by `balance: false`', async () => {
     const hosts = new HostCluster([A, B, C], { ...options, balance: false });
     await hosts.site(A).raft.start();
     await hosts.site(B).raft.start();
@@ -160,7 +160,7 @@ describe('hosts', () => {
     expect(leads(hosts.site(C).raft)).toEqual([]);
   });
 
-  test('do not transfer to a host that misses heartbeats', async () => {
+  test('does not transfer groups to a host that misses heartbeats', async () => {
     const hosts = new HostCluster([A, B, C], options);
     await hosts.site(A).raft.start();
     await hosts.site(B).raft.start();

@@ -5,8 +5,8 @@ import { checkHosts, HostCluster, leads } from '../../support/virtual/host-clust
 
 checkHosts();
 
-describe('hosts that start', () => {
-  test('elect exactly one leader for each group, which all of them know', async () => {
+describe('newly started hosts', () => {
+  test('elect exactly one leader per group, and agree on that leader', async () => {
     const hosts = new HostCluster();
     await hosts.elect();
     for (const name of hosts.names) {
@@ -16,20 +16,20 @@ describe('hosts that start', () => {
     }
   });
 
-  test('finish within one election timeout plus a few round trips', async () => {
+  test('elect leaders for 300 groups within two election timeouts', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 300 });
     await hosts.start();
     expect(await hosts.until(() => hosts.isLed())).toBeLessThan(2 * L);
   });
 
-  test('balance leadership to within one group', async () => {
+  test('balance leadership until their group counts differ by at most one', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 40 });
     await hosts.spread();
     expect(hosts.sites.map(({ raft }) => leads(raft).length).toSorted()).toEqual([13, 13, 14]);
   });
 });
 
-test('sends one heartbeat per peer and interval for any number of groups', async () => {
+test('a host sends one heartbeat per peer per interval, regardless of the number of groups', async () => {
   for (const groups of [3, 300]) {
     const hosts = new HostCluster([A, B, C], { groups });
     await hosts.spread();
@@ -42,7 +42,7 @@ test('sends one heartbeat per peer and interval for any number of groups', async
   }
 });
 
-test('batches the saves of one turn into a single write', async () => {
+test('a host batches the saves of one event loop turn into a single write', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 100 });
   await hosts.elect();
   for (const { store } of hosts.sites) {
@@ -51,8 +51,8 @@ test('batches the saves of one turn into a single write', async () => {
   }
 });
 
-describe('until a save is durable (D4)', () => {
-  test('no vote request or vote is sent', async () => {
+describe('while its save is pending, a host', () => {
+  test('sends no vote requests and grants no votes', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 30 });
     for (const { store } of hosts.sites) store.hangs = true;
     await hosts.start();
@@ -63,7 +63,7 @@ describe('until a save is durable (D4)', () => {
     await hosts.until(() => hosts.isLed());
   });
 
-  test('the first heartbeat is not acknowledged', async () => {
+  test('cannot take over the groups of a stalled leader', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 30 });
     await hosts.elect();
     const { leader, others } = hosts.rolesOf('g0');

@@ -13,7 +13,7 @@ import { forbidUnhandledRejections, settle } from '../../support/promises.js';
 
 forbidUnhandledRejections();
 
-/** A standalone group driver with a stub host. */
+/** Returns a standalone group driver with a stub host. */
 function driverOf(core: object, driver: object = {}): GroupDriver {
   const group = { name: 'g' } as unknown as RaftGroup;
   return new GroupDriver(
@@ -60,7 +60,7 @@ describe('a core that rejects a coalesced heartbeat', () => {
     expect(failures).toMatchObject([{ code: 'INTERNAL', cause: { code: 'OUT_OF_DATE' } }]);
   });
 
-  test('receives no further input', async () => {
+  test('receives no further input once its group has stopped', async () => {
     const host: { groupDriver: GroupDriver | null } = { groupDriver: null };
     let inputs = 0;
     host.groupDriver = driverOf(
@@ -72,8 +72,8 @@ describe('a core that rejects a coalesced heartbeat', () => {
   });
 });
 
-describe('queued requests', () => {
-  test('are sent together at the end of the turn, unless the host has stopped', async () => {
+describe('requests in an outbox', () => {
+  test('are sent together at the end of the event loop turn, unless the host has stopped', async () => {
     const { begun, requests } = noted();
     const driver = {
       options: { timing: resolveTiming() },

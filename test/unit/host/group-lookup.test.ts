@@ -12,29 +12,32 @@ const CALLBACKS: Record<string, (group: RaftGroup, callback: () => void) => unkn
   'leaderLost listener': (group, callback) => group.once('leaderLost', callback),
 };
 
-describe.each(Object.entries(CALLBACKS))("host.group() in a leaving group's own %s", (_, register) => {
-  async function groupsAfterLeave(use: (group: RaftGroup) => unknown): Promise<number> {
-    const hosts = new HostCluster([A, B], { groups: 1 });
-    await hosts.elect();
-    const { raft } = hosts.rolesOf('g0').leader;
-    register(raft.group('g0'), () => void use(raft.group('g0')));
-    await settle();
-    void raft.group('g0').leave();
-    await hosts.advance(3 * L);
-    // Return leadership to the host if it has rejoined, so that a new job can run.
-    const other = hosts.group(raft.ip === A ? B : A);
-    if (other.isLeader()) other.resign().catch(() => {});
-    await hosts.advance(3 * L);
-    return raft.groups.length;
-  }
+describe.each(Object.entries(CALLBACKS))(
+  'calling host.group() from the %s of a group that is being left',
+  (_, register) => {
+    async function groupsAfterLeave(use: (group: RaftGroup) => unknown): Promise<number> {
+      const hosts = new HostCluster([A, B], { groups: 1 });
+      await hosts.elect();
+      const { raft } = hosts.rolesOf('g0').leader;
+      register(raft.group('g0'), () => void use(raft.group('g0')));
+      await settle();
+      void raft.group('g0').leave();
+      await hosts.advance(3 * L);
+      // Return leadership to the host if it has rejoined, so that a new job can run.
+      const other = hosts.group(raft.ip === A ? B : A);
+      if (other.isLeader()) other.resign().catch(() => {});
+      await hosts.advance(3 * L);
+      return raft.groups.length;
+    }
 
-  test('does not undo leave()', async () => {
-    let reads = 0;
-    expect([await groupsAfterLeave(() => reads++), reads]).toEqual([0, 1]);
-  });
+    test('does not undo leave()', async () => {
+      let reads = 0;
+      expect([await groupsAfterLeave(() => reads++), reads]).toEqual([0, 1]);
+    });
 
-  test('rejoins if a new job is registered', async () => {
-    let runs = 0;
-    expect([await groupsAfterLeave((group) => group.whileLeader(() => runs++)), runs]).toEqual([1, 1]);
-  });
-});
+    test('rejoins the group if the caller registers a new job', async () => {
+      let runs = 0;
+      expect([await groupsAfterLeave((group) => group.whileLeader(() => runs++)), runs]).toEqual([1, 1]);
+    });
+  },
+);

@@ -5,7 +5,7 @@ import { peer } from '../../support/virtual/requests.js';
 
 checkHosts();
 
-/** Has a host leave a group whose vote in term 7 is being saved. */
+/** Makes a host leave a group while the group's vote in term 7 is still being saved. */
 async function leftDuringSave() {
   const hosts = new HostCluster([A, B, C], { groups: 1 });
   const { raft, store } = hosts.site(A);
@@ -20,7 +20,7 @@ async function leftDuringSave() {
   return { raft, store, granted, left };
 }
 
-describe('a group that is left and opened again', () => {
+describe('a group that is left and then reopened', () => {
   test('keeps its term and its vote', async () => {
     const hosts = new HostCluster();
     await hosts.elect();
@@ -89,7 +89,7 @@ describe('a group that is left and opened again', () => {
     expect(hosts.group(leader.ip)).not.toBe(old);
   });
 
-  test('stays inactive if it is left during start(), and can be reopened immediately', async () => {
+  test('stays inactive after being left during start(), unless it is reopened', async () => {
     const hosts = new HostCluster();
     const site = hosts.site(A);
     let open = (): void => {};
@@ -110,7 +110,7 @@ describe('a group that is left and opened again', () => {
 });
 
 describe('a group that only some hosts have opened', () => {
-  test('elects a leader if they form a quorum', async () => {
+  test('elects a leader if those hosts form a quorum', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 3 });
     await hosts.site(C).raft.group('g0').leave();
     await hosts.start();
@@ -132,8 +132,8 @@ describe('a group that only some hosts have opened', () => {
   });
 });
 
-describe('a host with a wiped store', () => {
-  test('stays inactive until it has recovered, then follows', async () => {
+describe('a host with an empty store', () => {
+  test('rejects heartbeats until it has recovered its state, then follows the leaders', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 3 });
     await hosts.spread();
     const { leader, others } = hosts.rolesOf('g0');
@@ -163,7 +163,7 @@ describe('a host with a wiped store', () => {
     await hosts.until(() => hosts.isLed([hosts.site(A), hosts.site(B)]));
   });
 
-  test('can bootstrap a single group', async () => {
+  test('bootstraps only the groups that are opened with bootstrap: true', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 0, empty: true });
     await Promise.all([A, B].map((ip) => hosts.site(ip).raft.start()));
     const groups = [A, B].map((ip) => hosts.site(ip).raft.group('new', { bootstrap: true }));
@@ -173,7 +173,7 @@ describe('a host with a wiped store', () => {
   });
 });
 
-test("a rejection with a higher term deposes only that group's leader", async () => {
+test('a heartbeat rejection with a higher term deposes the leader of that group only', async () => {
   const hosts = new HostCluster();
   await hosts.spread();
   const { leader, others } = hosts.rolesOf('g0');

@@ -7,7 +7,7 @@ import { LOSE } from '../../support/virtual/network.js';
 
 checkHosts();
 
-/** Hosts whose groups have been idle for many leases, and the groups that A leads. */
+/** Returns hosts whose groups have been idle for ten election timeouts, and the groups that host A leads. */
 async function resting(members: ConstructorParameters<typeof HostCluster>[0] = [A, B, C]) {
   const hosts = new HostCluster(members, { groups: 30, balance: false });
   await hosts.elect();
@@ -15,7 +15,7 @@ async function resting(members: ConstructorParameters<typeof HostCluster>[0] = [
   expect(led).not.toEqual([]);
   await hosts.advance(10 * L);
   for (const { events } of hosts.sites) events.length = 0;
-  /** Uses events only, because querying a group would sync it. */
+  /** Returns the groups for which `ip` has lost A as leader. It reads only events, because querying an idle group would wake it. */
   const lostAt = (ip: string) =>
     led.filter((name) => hosts.site(ip).events.some((event) => event.startsWith(`${name} leaderLost ${A}`)));
   return { hosts, led, lostAt };
@@ -32,7 +32,7 @@ test('idle groups keep their leases without being processed while all hosts resp
   expect(hosts.sites.flatMap(({ events }) => events)).toEqual([]);
 });
 
-test('idle groups lose a partitioned leader within one election timeout, on both sides', async () => {
+test('when the leader of idle groups is partitioned, both sides emit leaderLost within one election timeout', async () => {
   const { hosts, led, lostAt } = await resting();
   hosts.network.treat((from, to) => (from === A || to === A ? LOSE : null));
   await hosts.advance(L / 2);
@@ -42,8 +42,8 @@ test('idle groups lose a partitioned leader within one election timeout, on both
 });
 
 test.each([
-  ['one of four voters', [A, B, C, 'd:1', 'e:1']],
-  ['an observer', [A, { ip: B, observer: true }, C, 'd:1']],
+  ['only one of four other voters', [A, B, C, 'd:1', 'e:1']],
+  ['only an observer', [A, { ip: B, observer: true }, C, 'd:1']],
 ])('replies from %s do not renew the leases of idle groups', async (_, members) => {
   const { hosts, led, lostAt } = await resting(members);
   hosts.network.treat((from, to) => ([from, to].includes(A) && ![from, to].includes(B) ? LOSE : null));
@@ -59,7 +59,7 @@ test('an idle group loses its lease when the other hosts leave it but still ackn
   expect(lostAt(A)).toEqual([led[0]]);
 });
 
-test('an idle group loses its leader when that host stops listing it', async () => {
+test("an idle group loses its leader when the leader's heartbeats stop listing the group", async () => {
   const { hosts, led, lostAt } = await resting();
   hosts.network.treat((_from, _to, { type }) => (type === 'groups' ? LOSE : null));
   await hosts.group(A, led[0]).leave();

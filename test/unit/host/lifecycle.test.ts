@@ -6,12 +6,12 @@ import { LOSE } from '../../support/virtual/network.js';
 
 checkHosts();
 
-/** The hosts that are not `site`. */
+/** Returns every host except `site`. */
 function others(hosts: HostCluster, site: Site): readonly Site[] {
   return hosts.sites.filter((other) => other !== site);
 }
 
-describe('stop()', () => {
+describe('RaftHost.stop()', () => {
   test("distributes the host's groups over its peers before shutting down", async () => {
     const hosts = new HostCluster([A, B, C], { groups: 30, balance: false });
     await hosts.elect();
@@ -27,7 +27,7 @@ describe('stop()', () => {
     expect(rest.flatMap(({ errors }) => errors)).toEqual([]);
   });
 
-  test('ends whileLeader and waitForLeader of all groups, and their signals', async () => {
+  test("ends the whileLeader and waitForLeader calls of every group, and aborts the jobs' signals", async () => {
     const hosts = new HostCluster([A, B, C], { groups: 3 });
     await hosts.spread();
     const { leader } = hosts.rolesOf('g0');
@@ -46,7 +46,7 @@ describe('stop()', () => {
     await expect(waiting).rejects.toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('rejects pending elect() calls, while elect() on a leader resolves immediately', async () => {
+  test('rejects pending elect() calls, and aborts the signal of a resolved one', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 3 });
     await hosts.spread();
     const { leader, others } = hosts.rolesOf('g0');
@@ -117,7 +117,7 @@ describe('stop()', () => {
 });
 
 describe('a restarted host', () => {
-  test('regains its share after being responsive for two election timeouts', async () => {
+  test('regains its share of the groups after being responsive for two election timeouts', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 40 });
     await hosts.spread();
     const site = hosts.site(A);
@@ -131,7 +131,7 @@ describe('a restarted host', () => {
     expect(hosts.now - from).toBeLessThan(6 * L);
   });
 
-  test('regains its share even if its peers have groups without a quorum', async () => {
+  test('regains its share of the groups even if its peers have groups without a quorum', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 40 });
     for (const { ip, raft, store } of hosts.sites) {
       for (let at = 0; at < 300; at++) {
@@ -170,7 +170,7 @@ test('all groups of a crashed host fail over within two election timeouts', asyn
   expect(leads(site.raft)).toEqual([]);
 });
 
-describe('a save that fails', () => {
+describe('a failed save', () => {
   test('stops the host, ends all its leaderships and is reported once', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 30 });
     await hosts.spread();
@@ -197,7 +197,7 @@ describe('a save that fails', () => {
     await hosts.until(() => hosts.isLed(others(hosts, site)));
   });
 
-  test('allows a restart once the store recovers', async () => {
+  test('does not prevent the host from restarting once the store works again', async () => {
     const hosts = new HostCluster();
     await hosts.site(A).raft.start();
     hosts.site(A).store.saveFault = new Error('the disk is full');
@@ -209,7 +209,7 @@ describe('a save that fails', () => {
     await hosts.until(() => hosts.isLed());
   });
 
-  test('discards messages queued in the same turn', async () => {
+  test('discards the messages that were waiting for it', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 30 });
     await hosts.site(A).raft.start();
     const site = hosts.site(A);
@@ -223,7 +223,7 @@ describe('a save that fails', () => {
     expect(site.process.timers).toBe(0);
   });
 
-  test('is not written if it is still queued when the host stops', async () => {
+  test('is not attempted if it is still queued when the host stops', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 1 });
     hosts.site(A).store.hangs = true;
     const [site] = hosts.sites as [Site];
@@ -250,9 +250,9 @@ describe('a save that fails', () => {
   });
 });
 
-describe('a start that fails', () => {
+describe('RaftHost.start()', () => {
   test.each(['store', 'transport'] as const)(
-    'because of its %s cleans up and can be retried',
+    'cleans up if the %s fails, and can be retried',
     async (what) => {
       const hosts = new HostCluster();
       const site = hosts.site(A);
@@ -271,7 +271,7 @@ describe('a start that fails', () => {
   );
 });
 
-describe('resign', () => {
+describe('RaftGroup.resign()', () => {
   test('transfers one group to the requested host without affecting others', async () => {
     const hosts = new HostCluster([A, B, C], { balance: false });
     await hosts.elect();

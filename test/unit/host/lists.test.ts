@@ -22,8 +22,8 @@ function beats(fields: Partial<Beats>): Beats {
 
 const led = (...names: readonly string[]) => names.map((group) => ({ group, term: 1 }));
 
-describe('the list of led groups', () => {
-  test('is capped at the maximum number of groups on the receiver', () => {
+describe('the list of groups that a host leads', () => {
+  test('is capped at 100,000 groups by the host that receives it', () => {
     const host = new RemoteLeader(A);
     const names = Array.from({ length: 100_001 }, (_, at) => `group ${at}`);
     host.applyChanges(beats({ led: led(...names) }), (group) => group);
@@ -65,8 +65,8 @@ describe('the list of led groups', () => {
   });
 });
 
-describe("the local copy of a remote leader's list", () => {
-  /** Version 3 of a list with the confirmed groups a and b. */
+describe("a follower's copy of the list of groups that another host leads", () => {
+  /** Returns a copy at version 3, in which the groups a and b are confirmed. */
   function held(): RemoteLeader {
     const host = new RemoteLeader(A);
     expect(host.applyChanges(beats({ version: 3, led: led('a', 'b') }), (group) => group)).toBe(true);
@@ -160,7 +160,7 @@ describe("the local copy of a remote leader's list", () => {
     });
   });
 
-  test('is discarded on a heartbeat from a new process, whatever its version', () => {
+  test("is discarded when a heartbeat comes from a new process, whatever the heartbeat's version", () => {
     for (const version of [2, 3, 4])
       expect(taken(held(), { process: 2, since: 0, version, led: led('b') })).toEqual({
         counts: true,
@@ -178,7 +178,7 @@ describe("the local copy of a remote leader's list", () => {
   });
 
   test("matches the leader's list whenever a heartbeat is accepted, despite loss, duplication and reordering", () => {
-    // Two of these fill a message, so that the list goes out in pieces.
+    // Two of these names fill a message, so the list is sent in several parts.
     const names = ['a', 'b', 'c', 'd', 'e'].map((name) => name.repeat(100_000));
     const change = fc.record({
       name: fc.constantFrom(...names),
@@ -227,7 +227,7 @@ describe('a reply to a coalesced heartbeat', () => {
     ...fields,
   });
 
-  /** A host that has acknowledged the heartbeat sent at time 10, with version 5. */
+  /** Returns a follower that has acknowledged version 5, in a heartbeat that was sent at time 10. */
   function heard(): RemoteFollower {
     const host = new RemoteFollower(A);
     expect(host.onReply(answer({}), 5, 20)).toBe(true);
@@ -250,7 +250,7 @@ describe('a reply to a coalesced heartbeat', () => {
     expect(host.version).toBe(3);
   });
 
-  test('from a new process updates the version, but does not count for an older heartbeat', () => {
+  test('updates the version if it comes from a new process, but never counts for an older heartbeat', () => {
     const host = heard();
     expect(host.onReply(answer({ process: 2, sentAt: 9, version: 0 }), 5, 21)).toBe(false);
     expect(host.version).toBe(0);

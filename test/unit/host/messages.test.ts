@@ -27,15 +27,15 @@ const beats = (fields: Partial<Beats> = {}): RaftRequest => ({
 const vote = (ip: string, term: number) =>
   ({ type: 'vote', peer: peer(ip, { term, state: 'CANDIDATE', voteFor: ip }) }) as const;
 
-describe('a host rejects', () => {
-  test('heartbeats from an unknown peer or its own id', async () => {
+describe('a host', () => {
+  test('rejects heartbeats from an unknown peer or from its own id', async () => {
     const hosts = new HostCluster();
     await hosts.start();
     expect(await hosts.network.receive(A, beats({ ip: 'x:1' }))).toMatchObject({ code: 'UNKNOWN_PEER' });
     expect(await hosts.network.receive(A, beats({ ip: A }))).toMatchObject({ code: 'DUPLICATE_PEER' });
   });
 
-  test('each group request from an unknown peer or its own id', async () => {
+  test('rejects group requests from an unknown peer or from its own id', async () => {
     const hosts = new HostCluster();
     await hosts.start();
     expect(await hosts.ask(A, 'g0', vote('x:1', 1))).toMatchObject({ code: 'UNKNOWN_PEER' });
@@ -43,7 +43,7 @@ describe('a host rejects', () => {
     expect(hosts.site(A).errors.map(({ code }) => code)).toEqual(['DUPLICATE_PEER']);
   });
 
-  test('requests for groups that are not open, but answers the rest of the batch', async () => {
+  test('rejects requests for groups that are not open, but answers the rest of the batch', async () => {
     const hosts = new HostCluster();
     await hosts.start();
     const requests = ['x', 'g0', 'y'].map((group) => ({ group, request: { type: 'peer' } as const }));
@@ -52,7 +52,7 @@ describe('a host rejects', () => {
     });
   });
 
-  test('request types that only nodes support', async () => {
+  test('rejects request types that only nodes support', async () => {
     const hosts = new HostCluster();
     await hosts.start();
     const requests: readonly RaftRequest[] = [
@@ -70,7 +70,7 @@ describe('a host rejects', () => {
     }
   });
 
-  test('malformed requests, and all requests while it is stopped', async () => {
+  test('rejects malformed requests, and rejects all requests while it is stopped', async () => {
     const hosts = new HostCluster();
     await hosts.start();
     expect(await hosts.network.receive(A, { ...beats(), version: 'x' })).toMatchObject({
@@ -140,7 +140,7 @@ describe('a coalesced heartbeat', () => {
       return answer;
     }
 
-    test('yields to other messages before it is answered', async () => {
+    test('lets other messages be handled before it is answered', async () => {
       const hosts = new HostCluster();
       const answer = await sent(hosts);
       expect(await hosts.network.receive(A, { type: 'state' })).toMatchObject({ ip: A });
@@ -150,7 +150,7 @@ describe('a coalesced heartbeat', () => {
       expect(hosts.group(A, 'g0').leader).toMatchObject({ ip: B, term: 1 });
     });
 
-    test('skips groups that are removed from the list meanwhile', async () => {
+    test('skips groups that a later heartbeat removes from the list', async () => {
       const hosts = new HostCluster();
       const answer = await sent(hosts);
       void hosts.network.receive(A, beats({ since: 1, version: 2, led: [], unled: ['g0'] }));
@@ -161,7 +161,7 @@ describe('a coalesced heartbeat', () => {
     });
   });
 
-  test('from an older term is rejected with the current term', async () => {
+  test('is rejected with the current term if it comes from an older term', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 1 });
     hosts.site(A).store.states.set('g0', { ...IN_USE, term: 9 });
     await hosts.start();
@@ -170,7 +170,7 @@ describe('a coalesced heartbeat', () => {
     });
   });
 
-  test('immediately resends the full list to a restarted host', async () => {
+  test('carries the full list of groups to a restarted host without delay', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 9, balance: false });
     await hosts.elect();
     const [first] = hosts.sites.filter(({ raft }) => leads(raft).length > 0);
@@ -183,7 +183,7 @@ describe('a coalesced heartbeat', () => {
   });
 });
 
-test('a restarted host learns every leader from a list that spans several messages', async () => {
+test('a restarted host learns every leader even if the list of groups spans several messages', async () => {
   const followers = [B, C].map((ip) => ({ ip, priority: 0 }));
   const hosts = new HostCluster([A, ...followers], { groups: 0 });
   for (const name of namesOf(1_500).map((each) => `${each}${'\u7d44'.repeat(250)}`))
@@ -230,7 +230,7 @@ describe('groups that start simultaneously', () => {
   test.each<readonly [string, readonly (string | Member)[]]>([
     ['three hosts', [A, B, C]],
     [
-      'three hosts and two that observe',
+      'three hosts and two observers',
       [A, B, C, { ip: 'd:1', observer: true }, { ip: 'e:1', observer: true }],
     ],
   ])('campaign in batches, so that their elections do not time out: %s', async (_, members) => {

@@ -68,7 +68,7 @@ test('a host answers a metrics request', async () => {
   expect(hosts.site(A).raft.metrics().received.unknown).toEqual({ answered: 0, refused: 1 });
 });
 
-test('a lone host counts the groups that it leads', async () => {
+test('a single host counts the groups that it leads', async () => {
   const cluster = new Deployment({ members: [A] }, 'group');
   await cluster.start([A]);
   await cluster.leader();

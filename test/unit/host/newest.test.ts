@@ -47,7 +47,7 @@ const other = fc.oneof(
   fc.record({ ...common, does: fc.constant('failed' as const), terms }),
   fc.record({ ...common, does: fc.constant('gain' as const), ms: fc.nat(L) }),
 );
-/** Mostly `news`. */
+/** Generates up to 60 steps, of which about five in six come from `news`. */
 function stepsOf(news: fc.Arbitrary<Step>): fc.Arbitrary<readonly Step[]> {
   return fc.array(fc.oneof({ weight: 5, arbitrary: news }, { weight: 1, arbitrary: other }), {
     maxLength: 60,
@@ -56,7 +56,7 @@ function stepsOf(news: fc.Arbitrary<Step>): fc.Arbitrary<readonly Step[]> {
 
 type Input = (host: CoreNode) => unknown;
 
-/** Two cores with the same inputs. The eager one gets them at once, and the lazy one as late as possible. */
+/** Two cores that get the same inputs. The eager core gets each input immediately, and the lazy core as late as possible. */
 class Pair {
   now = 0;
   /** How many inputs the lazy core skipped. */
@@ -103,7 +103,7 @@ class Pair {
     else this.both(this.#inputOf(step));
   }
 
-  /** Makes this core the leader of the next term. */
+  /** Makes both cores the leader of the next term. */
   lead(): void {
     const former = this.#term;
     const term = former + 1;
@@ -120,7 +120,7 @@ class Pair {
     return this.#lazy.self.term;
   }
 
-  /** The eager core's deadline, which is never earlier than the one IdleGroups assumes for the lazy core. */
+  /** Returns the eager core's next deadline. It is never earlier than the deadline that IdleGroups assumes for the lazy core. */
   #due(): number {
     return this.#eager.core.nextDeadline();
   }
@@ -145,7 +145,7 @@ class Pair {
     const term = this.#term;
     const sentAt = now + this.#aheadMs - agoMs;
     const heard = this.#heard.get(`${from} ${term}`);
-    // Neither core receives an out-of-order reply (RemoteFollower.onReply).
+    // Drop an out-of-order reply for both cores, as RemoteFollower.onReply does.
     if (heard !== undefined && sentAt < heard) return;
     this.#heard.set(`${from} ${term}`, sentAt);
     const reply = { ...peer(from, { term }), requestTerm: term, sentAt };
@@ -190,7 +190,7 @@ class Pair {
     }
   }
 
-  /** Delivers a heartbeat or reply to the eager core, which must not react. */
+  /** Delivers a heartbeat or reply to the eager core, which must produce no output, and defers it for the lazy core. */
   #tell(from: From, input: Input): void {
     if (this.#untold.has(from)) this.spared++;
     input(this.#eager);
@@ -198,7 +198,7 @@ class Pair {
     this.#untold.set(from, input);
   }
 
-  /** Syncs the lazy core, then checks that both cores react identically to `input`. */
+  /** Delivers the lazy core's deferred inputs, then checks that both cores react identically to `input`. */
   both(input: Input): void {
     this.#catchUp();
     expect(this.#take(this.#lazy, input)).toEqual(this.#take(this.#eager, input));
@@ -210,7 +210,7 @@ class Pair {
     this.#untold.clear();
   }
 
-  /** The observable state of a core after `input`. */
+  /** Applies `input`, and returns the core's observable state. */
   #take(host: CoreNode, input: Input): unknown {
     const { core, events, errors } = host;
     const reply = attempt(() => input(host));
@@ -249,7 +249,7 @@ const draws = fc.record({
   theirs: fc.constantFrom(L / 2, L, 3 * L),
 });
 
-describe('a core that gets only the newest message right before any other input', () => {
+describe('a core that receives only the latest message, just before its next input,', () => {
   test('behaves as if it had received every heartbeat', () => {
     let spared = 0;
     fc.assert(

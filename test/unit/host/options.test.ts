@@ -41,7 +41,7 @@ describe('host options', () => {
     ['sendBeatOnly', true],
     ['releaseOnDisconnect', false],
     ['colour', 'red'],
-  ])('%s may not be %j, and the error names it', (name, value) => {
+  ])('reject %s: %j with an error that names the option', (name, value) => {
     const error = refusal(() => new RaftHost({ ...GIVEN, [name]: value }));
     expect(error.code).toBe('BAD_OPTION');
     expect(error.message).toContain(name);
@@ -76,7 +76,7 @@ describe('host options', () => {
   });
 });
 
-describe('group()', () => {
+describe('RaftHost.group()', () => {
   test('requires a name of 1 to 256 characters without control characters', () => {
     const host = new RaftHost(GIVEN);
     for (const name of ['', 'a\n', 'x'.repeat(257), 1, null, undefined])

@@ -14,7 +14,7 @@ checkHosts();
 
 type Message = [string[], GroupRequests, (reply: unknown) => void, (error: RaftError) => void, number];
 
-/** An outbox with a 500 ms deadline and two messages in flight. */
+/** Returns an outbox with a 500 ms request deadline and two messages in flight. */
 async function busy(isAnyDown = false) {
   const messages: Message[] = [];
   const clock = { ms: 0, now: () => clock.ms, afterMail: (run: () => void) => queueMicrotask(run) };
@@ -63,7 +63,7 @@ describe('with two messages in flight to a host, further requests', () => {
     expect(later()).toEqual(['x,y in 500 ms']);
   });
 
-  test('are sent by the next heartbeat, and queueing counts toward their deadline', async () => {
+  test('are sent with the next heartbeat, and their time in the queue counts toward their deadline', async () => {
     const { ask, receivedAt, later } = await busy();
     await ask('x');
     await receivedAt(80);
@@ -92,15 +92,18 @@ describe('with two messages in flight to a host, further requests', () => {
 
 test.each([
   ['UNREACHABLE', 'only after the next heartbeat', ['y in 500 ms']],
-  ['TIMEOUT', 'as before', ['x in 500 ms', 'y in 500 ms']],
-] as const)('After %s a host is asked for votes %s', async (code, _, expected) => {
-  const { ask, receivedAt, fail, later } = await busy();
-  fail(new RaftError(code, 'no answer'));
-  await ask('x');
-  await receivedAt(100);
-  await ask('y');
-  expect(later()).toEqual(expected);
-});
+  ['TIMEOUT', 'without delay', ['x in 500 ms', 'y in 500 ms']],
+] as const)(
+  'after a request fails with %s, vote requests to that host resume %s',
+  async (code, _, expected) => {
+    const { ask, receivedAt, fail, later } = await busy();
+    fail(new RaftError(code, 'no answer'));
+    await ask('x');
+    await receivedAt(100);
+    await ask('y');
+    expect(later()).toEqual(expected);
+  },
+);
 
 test('a dead host gets only periodic heartbeats, however many groups are elected', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 60 });
@@ -112,7 +115,7 @@ test('a dead host gets only periodic heartbeats, however many groups are elected
   expect(hosts.sent(A, 'beats').filter(({ to, at }) => to === C && at > since)).toHaveLength((2 * L) / H);
 });
 
-test('groups wait for capacity on a slow host instead of sending vote requests only to a dead one', async () => {
+test('groups wait for capacity on a slow host rather than send vote requests only to a dead host', async () => {
   const hosts = new HostCluster([{ ip: A, priority: 9 }, { ip: B, priority: 0 }, C], { groups: 400 });
   hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : HOLD));
   await hosts.start();
@@ -156,7 +159,7 @@ test('a host that has missed two heartbeats still gets vote requests', async () 
   expect(hosts.group(A, name).state).toBe('LEADER');
 });
 
-test('groups elected while a long list is in flight share one heartbeat after its reply', async () => {
+test('groups that are elected while a large heartbeat is in flight are announced together after its reply', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 300, balance: false });
   await hosts.elect();
   const heartbeats = () => hosts.sent(A, 'beats').filter(({ to }) => to === C);

@@ -5,7 +5,7 @@ import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.js';
 
 checkHosts();
 
-test('recovers from a permanent loss of quorum with one surviving store and empty replacements', async () => {
+test('recoverGroups() restores a cluster from one surviving store and empty replacements', async () => {
   const hosts = new HostCluster([A, B, C], { empty: true });
   const { store } = hosts.site(A);
   for (const name of hosts.names) store.states.set(name, IN_USE);

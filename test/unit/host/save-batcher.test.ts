@@ -13,7 +13,7 @@ function written({ writes }: TestGroupStore): readonly string[] {
   return writes.map((states) => [...states].map(([group, { term }]) => `${group} ${term}`).join(', '));
 }
 
-/** A batcher whose first write hangs. */
+/** Returns a batcher whose first write is hanging. */
 async function writing() {
   const store = new TestGroupStore();
   const saveBatcher = new SaveBatcher(store);
@@ -23,8 +23,8 @@ async function writing() {
   return { store, saveBatcher, first };
 }
 
-describe('saves', () => {
-  test('in the same turn share one write', async () => {
+describe('SaveBatcher', () => {
+  test('combines the saves of one event loop turn into one write', async () => {
     const store = new TestGroupStore();
     const saveBatcher = new SaveBatcher(store);
     await Promise.all([
@@ -35,7 +35,7 @@ describe('saves', () => {
     expect(written(store)).toEqual(['a 1, b 2, c 3']);
   });
 
-  test('during a write are batched into the next one', async () => {
+  test('batches the saves that arrive during a write into the next write', async () => {
     const { store, saveBatcher, first } = await writing();
     const later = [saveBatcher.save('b', state(2))];
     await settle();
@@ -49,7 +49,7 @@ describe('saves', () => {
     expect(written(store).at(-1)).toBe('a 4');
   });
 
-  test('resolve only when their own write is durable', async () => {
+  test('resolves each save only when its own write is durable', async () => {
     const { store, saveBatcher, first } = await writing();
     const second = saveBatcher.save('b', state(2));
     expect([await outcome(first), await outcome(second)]).toEqual(['pending', 'pending']);
@@ -61,10 +61,10 @@ describe('saves', () => {
   });
 });
 
-describe('a write that fails', () => {
+describe('a failed write', () => {
   test.each([
     ['rejects', false],
-    ['throws at once', true],
+    ['throws synchronously', true],
   ])('rejects all its saves with STORE_FAILED and the cause if the store %s', async (_, throws) => {
     const store = new TestGroupStore();
     const saveBatcher = new SaveBatcher(store);

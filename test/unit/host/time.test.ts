@@ -5,7 +5,7 @@ import { LOSE } from '../../support/virtual/network.js';
 
 checkHosts();
 
-/** Balanced hosts with a few groups, and one host that leads some of them. */
+/** Returns balanced hosts, the host B, and the groups that B leads. */
 async function spread(
   groups = 6,
 ): Promise<{ readonly hosts: HostCluster; readonly site: Site; readonly led: readonly string[] }> {
@@ -28,8 +28,8 @@ async function signalsOf(
   return signals;
 }
 
-describe('a host loses all its groups', () => {
-  test('at the first isLeader() call after a stall longer than the lease', async () => {
+describe('a host', () => {
+  test('loses all its groups at the first isLeader() call after a stall longer than the lease', async () => {
     const { hosts, site, led } = await spread();
     const signals = await signalsOf(hosts, site, led);
     site.process.stall();
@@ -43,7 +43,7 @@ describe('a host loses all its groups', () => {
     expect(signals.every(({ aborted }) => aborted)).toBe(true);
   });
 
-  test('at the first isLeader() call after a suspend that stopped its monotonic clock', async () => {
+  test('loses all its groups at the first isLeader() call after a suspend that stopped its monotonic clock', async () => {
     const { hosts, site, led } = await spread();
     const signals = await signalsOf(hosts, site, led);
     site.process.suspend();
@@ -53,7 +53,7 @@ describe('a host loses all its groups', () => {
     expect(signals.every(({ aborted }) => aborted)).toBe(true);
   });
 
-  test('exactly at lease expiry if no peer responds, and aborts their signals', async () => {
+  test('loses all its groups and aborts their jobs at lease expiry if no peer responds', async () => {
     const { hosts, site, led } = await spread();
     const signals = await signalsOf(hosts, site, led);
     hosts.network.isolate(B);
@@ -66,7 +66,7 @@ describe('a host loses all its groups', () => {
     expect(site.raft.groups.some(({ state }) => state === 'LEADER')).toBe(false);
   });
 
-  test('without any group having two leaders', async () => {
+  test('loses all its groups in a network partition, and no group ever has two leaders', async () => {
     const { hosts, site } = await spread(20);
     hosts.network.isolate(B);
     for (let time = 0; time < 3 * L; time += 7) {
@@ -126,7 +126,7 @@ describe('replies that arrive after lease expiry', () => {
   });
 });
 
-test('a new leader whose first replies are too late gets its lease from the next reply', async () => {
+test('a new leader whose first heartbeat replies arrive too late gains its lease from the next reply', async () => {
   const clockDrift = 0.4;
   const leaseMs = (L * (1 - clockDrift)) / (1 + clockDrift);
   const hosts = new HostCluster([A, B, C], { groups: 1, clockDrift });
@@ -204,7 +204,7 @@ test('leadership survives any stall shorter than the remaining lease', async () 
   const events = hosts.sites.map((one) => one.events.length);
   for (let time = 0; time < 15; time++) {
     await hosts.advance(L + 37);
-    // The latest replies are still queued, so the lease comes from the previous heartbeat.
+    // Stall just after a heartbeat is sent. Its replies stay unread, so the lease dates from the previous heartbeat.
     await hosts.until(() => hosts.sent(B, 'beats').at(-1)?.at === hosts.now);
     site.process.stall();
     await hosts.advance(L / 2 - 20);

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { withoutAdminCommands } from '../../../src/node/controller.js';
 
 test.each([{ type: 'resign' }, { type: 'members' }, { type: 'resign', to: 7, v: 99 }])(
-  'rejects the unauthorized admin command %j, even if it is malformed',
+  'withoutAdminCommands rejects %j as unauthorized, even if the command is malformed',
   async (order) => {
     const receive = vi.fn();
     expect(await withoutAdminCommands(receive)(order, 'b')).toMatchObject({ code: 'UNAUTHORIZED' });
@@ -11,7 +11,7 @@ test.each([{ type: 'resign' }, { type: 'members' }, { type: 'resign', to: 7, v: 
 );
 
 test.each([{ type: 'beat' }, { type: ['resign'] }, {}, null])(
-  'passes on %j, which is not an admin command',
+  'withoutAdminCommands passes on %j, which is not an admin command',
   async (raw) => {
     const receive = vi.fn();
     const gone = new AbortController().signal;

@@ -6,7 +6,7 @@ import { NodeCluster, type NodeClusterOptions, type Peer } from '../../support/v
 
 forbidUnhandledRejections();
 
-/** A node's broadcast and unicast requests. */
+/** The requests that a node has broadcast, and those that it has sent to a single peer. */
 interface Sendings {
   readonly published: { readonly to: readonly string[]; readonly request: RaftRequest }[];
   readonly direct: RaftRequest[];
@@ -14,7 +14,7 @@ interface Sendings {
 
 type Broadcast = (to: readonly string[], request: RaftRequest, options: BroadcastOptions) => void;
 
-/** Adds a reliable broadcast to the transport. */
+/** Adds a reliable `broadcast` to the node's transport, and records the requests that the node sends. */
 function publishing({ transport }: Peer): Sendings {
   const sendings: Sendings = { published: [], direct: [] };
   const request = transport.request.bind(transport);
@@ -118,7 +118,7 @@ describe('with a transport that supports broadcast', () => {
     ],
     ['is answered by unknown peers', (_to, _request, { answered }) => answered('x:1', {})],
     ['gets malformed replies', (to, _request, { answered }) => to.map((ip) => answered(ip, undefined))],
-  ])('a broadcast that %s ends leadership like a partition', async (_, broadcast) => {
+  ])('a broadcast that %s ends leadership as a network partition would', async (_, broadcast) => {
     let breaks = false;
     const { cluster } = labThatPublishes();
     const { leader } = await cluster.elect();

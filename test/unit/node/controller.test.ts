@@ -23,7 +23,7 @@ import { beat, peer } from '../../support/virtual/requests.js';
 
 forbidUnhandledRejections();
 
-/** A controller over a bare core, past its startup wait. `inputs` counts the calls that reach the core. */
+/** Returns a controller for a core that has no driver and is past its startup wait. `inputs` counts the calls that reach the core. */
 function bare() {
   const peers = new RaftPeerSet({ local: A, members: [{ ip: A, priority: 0 }, B, C] });
   const core = new RaftCore({ peers, random: () => 0, timing: TIMING, stored: IN_USE });
@@ -49,7 +49,7 @@ function isRefusal(reply: RaftReply): reply is ErrorReply {
   return 'code' in reply;
 }
 
-describe('getPeer', () => {
+describe('RaftController.getPeer()', () => {
   test('returns the local state and echoes the request id', async () => {
     const { controller } = bare();
     const own = { ip: A, state: 'FOLLOWER', term: 0, voteFor: null, empty: false };
@@ -60,7 +60,7 @@ describe('getPeer', () => {
     expect(await controller.receive({ type: 'peer' })).not.toHaveProperty('id');
   });
 
-  test('returns remaining times that count down', async () => {
+  test('returns timer values that count down as time passes', async () => {
     const cluster = new NodeCluster();
     await cluster.elect();
     await cluster.advance(H / 2);
@@ -70,7 +70,7 @@ describe('getPeer', () => {
     expect(first.heartbeatDueMs - second.heartbeatDueMs).toBe(10);
   });
 
-  test('says whether the store was empty', async () => {
+  test('reports whether the store was empty', async () => {
     const cluster = new NodeCluster([A, B, C], { stored: null });
     await cluster.node(A).start();
     expect(await cluster.network.receive(A, { type: 'peer', id: 3 })).toMatchObject({
@@ -81,8 +81,8 @@ describe('getPeer', () => {
   });
 });
 
-describe('getLeader', () => {
-  test('returns null before there is a leader, and then the same one on all peers', async () => {
+describe('RaftController.getLeader()', () => {
+  test('returns null before an election, and the same leader on every node afterwards', async () => {
     const cluster = new NodeCluster();
     await cluster.node(A).start();
     expect(await cluster.network.receive(A, { type: 'leader' })).toEqual({ leader: null });
@@ -109,7 +109,7 @@ describe('getLeader', () => {
     expect(await cluster.network.receive(winner.ip, { type: 'leader' })).toEqual({ leader: null });
   });
 
-  test('returns a snapshot', async () => {
+  test('returns a copy, so changing it does not affect the node', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const reply = (await leader.transport.receive?.({ type: 'leader' }, 'test')) as LeaderReply;
@@ -137,7 +137,7 @@ describe('a members admin command', () => {
   });
 });
 
-describe('getState', () => {
+describe('RaftController.getState()', () => {
   test("returns the node's view of itself and the cluster", async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
@@ -209,7 +209,7 @@ describe('getState', () => {
   });
 });
 
-describe('receive', () => {
+describe('RaftController.receive()', () => {
   test('converts a core error to a reply with its code, message and term', async () => {
     const { controller } = bare();
     await controller.receive(beat(B, 5));
@@ -276,7 +276,7 @@ describe('receive', () => {
     expect(core.peers.leader?.ip).toBe(B);
   });
 
-  test('returns valid replies even after the longest possible promise', async () => {
+  test('returns valid replies after a heartbeat with the largest possible leaderTimeoutMs', async () => {
     const { controller } = bare();
     const request = { ...beat(B, 2), leaderTimeoutMs: 2 ** 31 - 1 };
     expect(decodeBeatReply(await controller.receive(request))).toMatchObject({ requestTerm: 2 });
@@ -285,7 +285,7 @@ describe('receive', () => {
     expect(decodeVoteReply(refused)).toMatchObject({ granted: false, promiseMs: 2 ** 31 - 1 });
   });
 
-  test("makes an eligible node a candidate on a transfer, counting the sender's vote", async () => {
+  test('makes an eligible node a candidate when it receives a leadership transfer', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const [{ ip }] = followers;
@@ -313,8 +313,8 @@ test('a controller without a Nacos registry rejects publish and remove', async (
     expect(await controller.receive(request)).toMatchObject({ code: 'UNSUPPORTED' });
 });
 
-describe('vote and beat', () => {
-  test('return the reply or throw the error', async () => {
+describe('RaftController.vote() and beat()', () => {
+  test('resolve with the reply, or reject with the error', async () => {
     const { controller } = bare();
     expect(
       await controller.vote({ peer: peer(B, { term: 2, state: 'CANDIDATE', voteFor: B }) }),
@@ -330,7 +330,7 @@ describe('vote and beat', () => {
 });
 
 describe('untrusted input', () => {
-  /** Malformed requests, some of them almost valid. */
+  /** Generates arbitrary values, valid requests, and requests with one corrupted field. */
   const raw = fc.oneof(
     fc.anything({ withBigInt: true, withNullPrototype: true, withSparseArray: true }),
     fc.json().map((text) => JSON.parse(text) as unknown),
@@ -354,7 +354,7 @@ describe('untrusted input', () => {
       })),
   );
 
-  test('gets an error or a valid reply, and BAD_REQUEST changes no state', async () => {
+  test('gets an error or a valid reply, and changes no state if it is rejected with BAD_REQUEST', async () => {
     const seen = new Set<string>();
     await fc.assert(
       fc.asyncProperty(fc.array(raw, { maxLength: 8 }), async (requests) => {
@@ -382,7 +382,7 @@ describe('untrusted input', () => {
     expect([...seen]).not.toContain('INTERNAL');
   });
 
-  test("never stops a node, and only a member's valid request can depose the leader", async () => {
+  test('never stops a node, and does not depose the leader if it is malformed', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(raw, { minLength: 5, maxLength: 20 }), async (requests) => {
         const cluster = new NodeCluster();

@@ -17,7 +17,7 @@ interface Asked {
   readonly fail: (cause: unknown) => void;
 }
 
-/** A DisconnectWatch for A, whose peers reply when the test tells them to. */
+/** Returns a DisconnectWatch for node A, whose peers reply only when the test says so. */
 function holds() {
   const world = new World();
   const asked: Asked[] = [];
@@ -46,7 +46,7 @@ function holds() {
 
 const lostConnection = new RaftError('UNREACHABLE', 'the connection was closed');
 
-describe('a follower', () => {
+describe("a follower's DisconnectWatch", () => {
   test('probes the leader before sending a long-poll request', async () => {
     const { own, asked, answer } = holds();
     own.follow(B);
@@ -87,7 +87,7 @@ describe('a follower', () => {
     },
   );
 
-  test('sets no deadline, and retries if the transport times out', async () => {
+  test('sets no deadline on the long poll, and retries if the transport times out', async () => {
     const { own, lost, asked, answer, fail, world } = holds();
     own.follow(B);
     await answer(HELD);
@@ -158,7 +158,7 @@ describe('a follower', () => {
   });
 });
 
-describe('a leader', () => {
+describe("a leader's DisconnectWatch", () => {
   const wait = { ip: B, wait: true } as const;
 
   test('answers a probe immediately, and holds a long poll until the follower disconnects', async () => {

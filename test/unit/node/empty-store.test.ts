@@ -7,7 +7,7 @@ import { NodeCluster } from '../../support/virtual/node-cluster.js';
 forbidUnhandledRejections();
 
 describe('a node with an empty store', () => {
-  test('retries soon after a rejection, but waits four election timeouts for a silent peer', async () => {
+  test('retries soon after a failed request, but waits four election timeouts for a silent peer', async () => {
     const cluster = new NodeCluster([A, B, C], { stored: null });
     cluster.network.treat((_, to) =>
       to === B ? LOSE : { does: 'reject', cause: new Error('not there yet') },
@@ -29,7 +29,7 @@ describe('a node with an empty store', () => {
       type === 'peer' ? { does: 'carry', replyMs: 3.9 * L } : null,
     );
     await cluster.start();
-    // The startup wait, one round to found the cluster, and one to confirm that the others have.
+    // Allow for the startup wait, one round trip to found the cluster, and another to confirm that the peers have founded it too.
     await cluster.until(() => cluster.leaders.length === 1, 9.5 * L);
     expect(cluster.leaders).toHaveLength(1);
   });

@@ -50,7 +50,7 @@ describe('event order', () => {
     ]);
   });
 
-  test("each stateChange starts from the previous one's state", async () => {
+  test('each stateChange starts from the state in which the previous one ended', async () => {
     const cluster = new NodeCluster();
     await cluster.elect();
     for (let round = 0; round < 5; round++) {
@@ -169,8 +169,8 @@ describe('warnings', () => {
   });
 });
 
-describe('an error event', () => {
-  test('reports a second leader in one term, on the peer that sees it', async () => {
+describe('the error event', () => {
+  test('reports a second leader in the same term on the follower that detects it', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const reply = await cluster.network.receive(followers[0].ip, beat(followers[1].ip, 1));
@@ -179,7 +179,7 @@ describe('an error event', () => {
     expect(followers[0].node.leader?.ip).toBe(leader.ip);
   });
 
-  test('reports the conflict on the rejected leader too', async () => {
+  test('reports a second leader in the same term on the leader whose heartbeat is rejected', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     cluster.network.treat((from, to, { type }) =>
@@ -191,17 +191,20 @@ describe('an error event', () => {
     expect(leader.errors).toMatchObject([{ code: 'CONFLICTING_LEADER' }]);
   });
 
-  test.each(['beat', 'vote', 'transfer'] as const)('reports a duplicate node id (%s)', async (type) => {
-    const cluster = new NodeCluster();
-    await cluster.elect();
-    const { errors } = cluster.peer(A);
-    const reply = await cluster.network.receive(A, { ...beat(A, 3), type });
-    expect(reply).toMatchObject({ code: 'DUPLICATE_PEER' });
-    expect(errors).toMatchObject([{ code: 'DUPLICATE_PEER' }]);
-    expect(cluster.node(A).term).toBe(1);
-  });
+  test.each(['beat', 'vote', 'transfer'] as const)(
+    'reports a duplicate node id in a %s request',
+    async (type) => {
+      const cluster = new NodeCluster();
+      await cluster.elect();
+      const { errors } = cluster.peer(A);
+      const reply = await cluster.network.receive(A, { ...beat(A, 3), type });
+      expect(reply).toMatchObject({ code: 'DUPLICATE_PEER' });
+      expect(errors).toMatchObject([{ code: 'DUPLICATE_PEER' }]);
+      expect(cluster.node(A).term).toBe(1);
+    },
+  );
 
-  test('does not throw without a listener', async () => {
+  test('does not throw if it has no listener', async () => {
     const cluster = new NodeCluster([A, B, C], { listens: false });
     for (const { node } of cluster.peers) {
       node.on('makeLeader', () => {
@@ -265,7 +268,7 @@ const BAD_LISTENERS: readonly (readonly [string, Listener])[] = [
   [
     'returns a thenable that throws',
     () => ({
-      // biome-ignore lint/suspicious/noThenProperty: that is the point
+      // biome-ignore lint/suspicious/noThenProperty: the test needs a thenable
       then() {
         throw new Error('a listener');
       },
@@ -273,30 +276,33 @@ const BAD_LISTENERS: readonly (readonly [string, Listener])[] = [
   ],
 ];
 
-describe.each(BAD_LISTENERS)('a listener that %s', (_, fail) => {
-  test.each(NAMES)('on %s is reported without affecting the node or other listeners', async (name) => {
-    const cluster = new NodeCluster();
-    const after: string[] = [];
-    for (const { node } of cluster.peers) {
-      node.on(name, () => fail(node) as undefined);
-      node.on(name, () => void after.push(node.ip));
-    }
-    const { leader } = await cluster.elect();
-    const heal = cluster.network.isolate(leader.ip);
-    await cluster.advance(3 * L);
-    heal();
-    await cluster.advance(L);
-    expect(cluster.leaders).toHaveLength(1);
-    expect(new Set(cluster.peers.map(({ node }) => node.leader?.ip))).toEqual(new Set(cluster.leaders));
-    for (const { ip, events, errors } of cluster.peers) {
-      const told = events.filter((event) => event.startsWith(name)).length;
-      expect(errors.map(({ code }) => code)).toEqual(Array(told).fill('LISTENER_FAILED'));
-      expect(after.filter((other) => other === ip)).toHaveLength(told);
-    }
-    expect(after.length).toBeGreaterThan(0);
-  });
+describe.each(BAD_LISTENERS)('when a listener %s', (_, fail) => {
+  test.each(NAMES)(
+    'during %s, the failure is reported and affects neither the node nor other listeners',
+    async (name) => {
+      const cluster = new NodeCluster();
+      const after: string[] = [];
+      for (const { node } of cluster.peers) {
+        node.on(name, () => fail(node) as undefined);
+        node.on(name, () => void after.push(node.ip));
+      }
+      const { leader } = await cluster.elect();
+      const heal = cluster.network.isolate(leader.ip);
+      await cluster.advance(3 * L);
+      heal();
+      await cluster.advance(L);
+      expect(cluster.leaders).toHaveLength(1);
+      expect(new Set(cluster.peers.map(({ node }) => node.leader?.ip))).toEqual(new Set(cluster.leaders));
+      for (const { ip, events, errors } of cluster.peers) {
+        const told = events.filter((event) => event.startsWith(name)).length;
+        expect(errors.map(({ code }) => code)).toEqual(Array(told).fill('LISTENER_FAILED'));
+        expect(after.filter((other) => other === ip)).toHaveLength(told);
+      }
+      expect(after.length).toBeGreaterThan(0);
+    },
+  );
 
-  test('on error is ignored', async () => {
+  test('during an error event, the failure is ignored', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     followers[0].node.on('error', () => fail(followers[0].node) as undefined);
@@ -308,7 +314,7 @@ describe.each(BAD_LISTENERS)('a listener that %s', (_, fail) => {
 });
 
 describe('a listener', () => {
-  test('that fails is reported with its cause and the event', async () => {
+  test("that throws is reported with the cause and the event's name", async () => {
     const cluster = new NodeCluster([A]);
     const { node, errors } = cluster.peer(A);
     const cause = new Error('a listener');
@@ -377,7 +383,7 @@ describe('a listener', () => {
     expect(cluster.peers.map(({ store }) => store.opens)).toEqual([1, 1, 1]);
   });
 
-  test.each(NAMES)('for %s can stop its own node without affecting others', async (name) => {
+  test.each(NAMES)('for %s can stop its own node without affecting other nodes', async (name) => {
     const cluster = new NodeCluster();
     const stopped = new Set<string>();
     const stops: Promise<void>[] = [];
@@ -438,7 +444,7 @@ describe('a listener', () => {
     expect(order).toEqual(['first 5', 'second 5', 'first 6', 'second 6']);
   });
 
-  test('that fails on a single node does not block waitForLeader or whileLeader', async () => {
+  test('that throws does not block waitForLeader or whileLeader in a single-node cluster', async () => {
     const cluster = new NodeCluster([A]);
     const { node } = cluster.peer(A);
     node.on('makeLeader', () => {

@@ -9,13 +9,13 @@ forbidUnhandledRejections();
 
 const THREE = [A, B, C];
 const FIVE = [...THREE, 'd:1', 'e:1'];
-/** The proportions of the presets. */
+/** Timing in the same proportions to the election timeout as in the presets. */
 const DEFAULT_TIMING = { heartbeatMs: L / 5, randomMs: L / 5, staggerMs: L / 10, requestTimeoutMs: L / 10 };
 
 describe.each([
   ['nodes', 'node', {}],
   ['nodes with a registry', 'node', { registry: true }],
-  ['a group', 'group', {}],
+  ['hosts with one group', 'group', {}],
 ] as const)('a new cluster of %s', (_name, kind, options) => {
   function deployment(more = {}, seed = 1) {
     const random = new SimRandom(seed, 'nodes');
@@ -23,14 +23,14 @@ describe.each([
     return new Deployment(all, kind).keepStores();
   }
 
-  /** Waits for the moment at which a leader appears, before the others know of it. */
+  /** Returns the first leader as soon as it is elected, before the other nodes know about it. */
   async function firstLeader(cluster: Deployment, ms = 1.5 * L) {
     await cluster.until(() => cluster.leaders.length > 0, ms);
     return cluster.leaders[0] as string;
   }
 
   test.each([[THREE], [FIVE]])(
-    'survives the loss of its first leader, however %j start and restart',
+    'survives the loss of its first leader after random starts and restarts of %j',
     async (members) => {
       for (let seed = 1; seed <= 15; seed++) {
         const random = new SimRandom(seed, 'operator');
@@ -54,7 +54,7 @@ describe.each([
     },
   );
 
-  test('elects within 1.5 timeouts of the last start even if earlier queries were dropped', async () => {
+  test('elects a leader within 1.5 election timeouts of the last start, even if earlier requests were dropped', async () => {
     const cluster = deployment();
     cluster.network.treat((_, to) => (cluster.network.serves(to) ? null : LOSE));
     await cluster.start([A, B]);
@@ -64,7 +64,7 @@ describe.each([
   });
 
   test.each([0, 0.03, 0.5, 2])(
-    'elects the highest priority if a node starts %f timeouts late',
+    'elects the node with the highest priority if any node starts %f election timeouts late',
     async (delay) => {
       for (const late of THREE) {
         const cluster = deployment({ members: [A, { ip: B, priority: 3 }, { ip: C, priority: 2 }] });
@@ -76,7 +76,7 @@ describe.each([
     },
   );
 
-  test('elects in time when the last node is a witness', async () => {
+  test('elects a leader in time, and survives its loss, if the last node to start is a witness', async () => {
     const cluster = deployment({ members: [A, B, { ip: C, priority: 0 }] });
     await cluster.start([A, B]);
     await cluster.world.advance(10 * L);
@@ -85,7 +85,7 @@ describe.each([
     expect([A, B]).toContain(await cluster.leader());
   });
 
-  test('keeps waiting for a node that stopped before it saved its store, even after a restart', async () => {
+  test('keeps waiting, even across a restart, for a node that stopped before its first save', async () => {
     const cluster = deployment();
     await cluster.start([A, B]);
     await cluster.world.advance(2 * L);
@@ -106,19 +106,24 @@ describe.each([
 
   test.each([
     ['refuses connections', false],
-    ['drops them', true],
-  ])('names a missing node after about one timeout if its address %s', async (_name, isSilent) => {
-    const cluster = deployment();
-    cluster.network.treat((_, to) => (isSilent && to === C ? LOSE : null));
-    await cluster.start([A, B]);
-    await cluster.world.advance(1.3 * L);
-    expect(cluster.messages(A, 'NO_LEADER')).toEqual([expect.stringContaining(`${A} is waiting for ${C}.`)]);
-    await cluster.world.advance(30 * L);
-    expect(cluster.messages(A, 'NO_LEADER')).toHaveLength(2);
-    expect(cluster.messages(A, 'NO_LEADER').join()).not.toContain('recover');
-  });
+    ['drops packets', true],
+  ])(
+    'names a missing node in a warning after about one election timeout if its address %s',
+    async (_name, isSilent) => {
+      const cluster = deployment();
+      cluster.network.treat((_, to) => (isSilent && to === C ? LOSE : null));
+      await cluster.start([A, B]);
+      await cluster.world.advance(1.3 * L);
+      expect(cluster.messages(A, 'NO_LEADER')).toEqual([
+        expect.stringContaining(`${A} is waiting for ${C}.`),
+      ]);
+      await cluster.world.advance(30 * L);
+      expect(cluster.messages(A, 'NO_LEADER')).toHaveLength(2);
+      expect(cluster.messages(A, 'NO_LEADER').join()).not.toContain('recover');
+    },
+  );
 
-  test('does not warn if the nodes start within one timeout', async () => {
+  test('does not warn if the nodes start within one election timeout', async () => {
     const cluster = deployment();
     for (const ip of THREE) {
       await cluster.start([ip]);
@@ -128,8 +133,8 @@ describe.each([
     expect(cluster.warnings.filter(({ code }) => code === 'NO_LEADER')).toEqual([]);
   });
 
-  describe('with bootstrap', () => {
-    test.each([[THREE], [FIVE]])('starts in time with any quorum of %j', async (members) => {
+  describe('with bootstrap: true', () => {
+    test.each([[THREE], [FIVE]])('elects a leader in time with any quorum of %j', async (members) => {
       for (const first of members.keys()) {
         const quorum = [...members, ...members].slice(first, first + (members.length + 1) / 2);
         const cluster = deployment({ members, bootstrap: true });
@@ -138,14 +143,14 @@ describe.each([
       }
     });
 
-    test('starts in time if the missing node drops connections', async () => {
+    test('elects a leader in time if requests to the missing node are dropped', async () => {
       const cluster = deployment({ bootstrap: true });
       cluster.network.treat((_, to) => (to === C ? LOSE : null));
       await cluster.start([A, B]);
       expect([A, B]).toContain(await firstLeader(cluster));
     });
 
-    test('waits for a node that is already running', async () => {
+    test('waits for a late node that is already running, and so survives the loss of its first leader', async () => {
       const cluster = deployment({ bootstrap: true });
       await cluster.start([A, B]);
       await cluster.world.advance(0.9 * L);
@@ -155,7 +160,7 @@ describe.each([
     });
 
     test.each([0.5, 1.2, 4])(
-      'on one node only, survives the first leader if the last node starts %f timeouts late',
+      'on only one node, survives the loss of its first leader if the last node starts %f election timeouts late',
       async (delay) => {
         for (const first of THREE) {
           const cluster = deployment();
@@ -170,7 +175,7 @@ describe.each([
       },
     );
 
-    test('on one node only, names the missing node without suggesting recovery', async () => {
+    test('on only one node, names the missing node without suggesting recovery', async () => {
       const cluster = deployment();
       await cluster.start([A], { bootstrap: true });
       await cluster.start([B]);
@@ -192,7 +197,7 @@ describe.each([
       expect(THREE).toContain(await cluster.leader());
     });
 
-    test('on any minority, survives the loss of the first leader and another node', async () => {
+    test('on any minority of five nodes, survives the loss of its first leader and another node', async () => {
       for (let seed = 1; seed <= 40; seed++) {
         const random = new SimRandom(seed, 'operator');
         const cluster = deployment({ members: FIVE }, seed);
@@ -207,7 +212,7 @@ describe.each([
       }
     });
 
-    test('stops waiting for a node that stops', async () => {
+    test('stops waiting for a late node that shuts down again', async () => {
       const cluster = deployment({ bootstrap: true });
       await cluster.start([A, B]);
       await cluster.world.advance(0.9 * L);
@@ -217,29 +222,32 @@ describe.each([
       expect([A, B]).toContain(await firstLeader(cluster, 0.6 * L));
     });
 
-    test('stops waiting for a node that responds but cannot finish', async () => {
+    test('stops waiting for a node that responds but whose own requests are dropped', async () => {
       const cluster = deployment({ bootstrap: true });
       cluster.network.treat((from) => (from === C ? LOSE : null));
       await cluster.start(THREE);
       expect([A, B]).toContain(await firstLeader(cluster, 3 * L));
     });
 
-    test.each([A, B])('starts with a quorum although %s restarts before the election', async (restarted) => {
-      const cluster = deployment({ bootstrap: true });
-      await cluster.start([A]);
-      await cluster.world.advance(0.6 * L);
-      await cluster.start([B]);
-      await cluster.world.advance(0.7 * L);
-      await cluster.start([restarted]);
-      expect([A, B]).toContain(await firstLeader(cluster));
-    });
+    test.each([A, B])(
+      'elects a leader with only a quorum even if %s restarts before the election',
+      async (restarted) => {
+        const cluster = deployment({ bootstrap: true });
+        await cluster.start([A]);
+        await cluster.world.advance(0.6 * L);
+        await cluster.start([B]);
+        await cluster.world.advance(0.7 * L);
+        await cluster.start([restarted]);
+        expect([A, B]).toContain(await firstLeader(cluster));
+      },
+    );
   });
 });
 
-describe('with a registry', () => {
+describe('the first election with a registry', () => {
   const deployment = () => new Deployment({ members: THREE, registry: true }).keepStores();
 
-  test('learners that version 0.3.0 created before the first election found the cluster after all', async () => {
+  test('counts as voters the learners that version 0.3.0 created before any election', async () => {
     const cluster = deployment();
     await cluster.store(A).save({ term: 0, voteFor: A, promisedMs: L });
     for (const ip of [B, C])
@@ -250,7 +258,7 @@ describe('with a registry', () => {
     expect(cluster.warnings.filter(({ code }) => code === 'LEARNING')).toEqual([]);
   });
 
-  test('such a learner saves nothing until every peer has answered', async () => {
+  test('leaves the store of a version 0.3.0 learner unchanged until every peer has answered', async () => {
     const cluster = deployment();
     const state = { term: 0, voteFor: B, promisedMs: L, learner: 7 };
     await cluster.store(B).save(state);
@@ -259,7 +267,7 @@ describe('with a registry', () => {
     expect(await cluster.store(B).open()).toEqual(state);
   });
 
-  test('empty nodes vote beside a node that has a term but no data', async () => {
+  test('lets empty nodes vote if the only non-empty node has a term but no data', async () => {
     const cluster = deployment();
     await cluster.store(A).save({ term: 9, voteFor: A, promisedMs: L });
     await cluster.start(THREE);
@@ -267,7 +275,7 @@ describe('with a registry', () => {
     expect(cluster.node(leader).fencingToken).toBeGreaterThan(9);
   });
 
-  test('a wiped node does not vote on the word of a quorum without data', async () => {
+  test('does not let a wiped node vote just because a quorum reports having no data', async () => {
     const cluster = new Deployment({ members: FIVE, registry: true }).keepStores();
     for (const ip of [B, C, 'd:1']) await cluster.store(ip).save({ term: 1, voteFor: 'e:1', promisedMs: L });
     cluster.network.treat((_from, _to, { type }) => (type === 'vote' ? LOSE : null));

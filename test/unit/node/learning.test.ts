@@ -6,7 +6,7 @@ import { NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.js
 
 forbidUnhandledRejections();
 
-/** A new cluster with data, bootstrapped by two of its three members. */
+/** Bootstraps a registry on A and B, then starts C late and advances time by `ms`. */
 async function begun(ms = 3 * L): Promise<NodeCluster> {
   const random = smallNumbers();
   const cluster = new NodeCluster([A, B, C], {
@@ -26,7 +26,7 @@ async function begun(ms = 3 * L): Promise<NodeCluster> {
 const warnings = (cluster: NodeCluster, ip: string): readonly string[] =>
   cluster.peer(ip).events.filter((event) => event.startsWith('warning'));
 
-test('a member that joins a cluster with data late emits LEARNING once per start', async () => {
+test('a member that starts after its cluster already has data emits LEARNING once per start', async () => {
   const cluster = await begun();
   expect(
     [A, B, C].map((ip) => warnings(cluster, ip).filter((it) => it === 'warning LEARNING').length),
@@ -46,7 +46,7 @@ test('LEARNING is emitted as soon as the learner state is saved', async () => {
   expect(warnings(cluster, C)).toContain('warning LEARNING');
 });
 
-test('following the advice in LEARNING restores the vote', async () => {
+test('following the advice in the LEARNING warning makes the node a voter again', async () => {
   const cluster = await begun();
   const messages: string[] = [];
   cluster.node(C).on('warning', ({ message }) => messages.push(message));
@@ -65,7 +65,7 @@ test('following the advice in LEARNING restores the vote', async () => {
   expect(cluster.leaders).toEqual([leader]);
 });
 
-test('a joining node does not emit LEARNING', async () => {
+test('a node that joins through addPeer() does not emit LEARNING', async () => {
   const network = new MemoryNetwork();
   const [leader, joiner] = ['a', 'd'].map(
     (ip) =>

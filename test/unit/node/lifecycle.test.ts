@@ -20,7 +20,7 @@ function expectClosed(cluster: NodeCluster, ip: string): void {
   });
 }
 
-describe('start', () => {
+describe('RaftNode.start()', () => {
   test('opens the store and starts the transport once for repeated calls', async () => {
     const cluster = new NodeCluster();
     const { node, store, transport } = cluster.peer(A);
@@ -78,7 +78,7 @@ describe('start', () => {
     expect(cluster.peer(A).store.opens).toBe(0);
   });
 
-  test('during a stop waits for it, and then starts', async () => {
+  test('waits for a pending stop() before it starts the node', async () => {
     const cluster = new NodeCluster([A]);
     const { node, store, transport } = cluster.peer(A);
     const closing = gate();
@@ -94,7 +94,7 @@ describe('start', () => {
     await cluster.until(() => node.isLeader());
   });
 
-  test('during a stop starts once, however often it is called', async () => {
+  test('starts the node only once, however often it is called during a stop()', async () => {
     const { node, store, transport } = new NodeCluster([A]).peer(A);
     const serving = gate();
     transport.startGate = serving.shut;
@@ -107,7 +107,7 @@ describe('start', () => {
     expect([store.opens, transport.starts]).toEqual([1, 1]);
   });
 
-  test('between two stops leaves the node stopped', async () => {
+  test('leaves the node stopped if it is called between two stop() calls', async () => {
     const cluster = new NodeCluster([A]);
     const { node, store } = cluster.peer(A);
     const closing = gate();
@@ -122,7 +122,7 @@ describe('start', () => {
     expect(node.isLeader()).toBe(false);
   });
 
-  test('succeeds after waiting for a stop that fails', async () => {
+  test('succeeds after waiting for a stop() that fails', async () => {
     const cluster = new NodeCluster([A]);
     const { node, transport } = cluster.peer(A);
     transport.stopFault = { how: 'reject', cause: new Error('stuck') };
@@ -151,7 +151,7 @@ describe('start', () => {
   });
 });
 
-describe('stop', () => {
+describe('RaftNode.stop()', () => {
   test('closes the store and transport once for concurrent calls, and can be repeated', async () => {
     const cluster = new NodeCluster();
     const { node, store, transport } = cluster.peer(A);
@@ -229,7 +229,7 @@ describe('stop', () => {
     },
   );
 
-  test('rejects with the first error if both fail', async () => {
+  test("rejects with the transport's error if both the transport and the store fail", async () => {
     const { node, store, transport } = new NodeCluster().peer(A);
     await node.start();
     transport.stopFault = { how: 'reject', cause: new Error('of the transport') };
@@ -319,7 +319,7 @@ describe('stop', () => {
   });
 });
 
-describe('a restart', () => {
+describe('a restarted node', () => {
   test('resumes from the stored term, and leads with a higher fencing token', async () => {
     const cluster = new NodeCluster([A]);
     const { node } = cluster.peer(A);
@@ -333,7 +333,7 @@ describe('a restart', () => {
     expect(tokens).toEqual([1, 2, 3]);
   });
 
-  test('of a member brings it back into the cluster', async () => {
+  test('rejoins its cluster and follows the leader', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const { node } = followers[0];
@@ -347,7 +347,7 @@ describe('a restart', () => {
   });
 });
 
-test('a node needs neither a transport nor a store to lead a cluster of one', async () => {
+test('a single-node cluster needs neither a transport nor a store', async () => {
   const cluster = new NodeCluster([A]);
   const node = new RaftNode({ ip: 'me', clock: cluster.world.host() });
   await node.start();
@@ -357,7 +357,7 @@ test('a node needs neither a transport nor a store to lead a cluster of one', as
   expect(node.isLeader()).toBe(false);
 });
 
-describe('a start queued behind a stop', () => {
+describe('a start() that is queued behind a stop()', () => {
   /** Calls start, stop and start again while the first start is still pending. */
   function restarting() {
     let isListening = false;
@@ -373,14 +373,14 @@ describe('a start queued behind a stop', () => {
     return { lifecycle, first, stop, failing, stopping, starting, listens: () => isListening };
   }
 
-  test('survives the failure of the previous start', async () => {
+  test('stays queued when the previous start() fails', async () => {
     const { lifecycle, first, failing, starting, listens } = restarting();
     first.open();
     await expect(failing).rejects.toThrow('too late');
     expect([lifecycle.start(async () => {}) === starting, listens()]).toEqual([true, true]);
   });
 
-  test('is stopped once, even if the previous stop finishes meanwhile', async () => {
+  test('is stopped only once, even if the previous stop() finishes in the meantime', async () => {
     const { lifecycle, stop, stopping } = restarting();
     const later = lifecycle.stop(() => new Promise(() => {}));
     stop.open();
@@ -388,7 +388,7 @@ describe('a start queued behind a stop', () => {
     expect(lifecycle.stop(async () => {}) === later).toBe(true);
   });
 
-  test('survives the failure of the previous run', async () => {
+  test('stays queued when the previous run fails', async () => {
     const { lifecycle, first, stop, failing, stopping, starting } = restarting();
     lifecycle.fail(() => Promise.reject(new Error('closed twice')));
     expect(lifecycle.start(async () => {})).toBe(starting);
@@ -398,7 +398,7 @@ describe('a start queued behind a stop', () => {
     expect(lifecycle.start(async () => {})).toBe(starting);
   });
 
-  test('still handles signals after that stop finishes', async () => {
+  test('keeps listening for exit signals after the stop() finishes', async () => {
     const { stop, stopping, listens } = restarting();
     stop.open();
     await stopping;

@@ -32,7 +32,7 @@ test('rejects a member id that contains whitespace', () => {
   expect(() => new RaftNode({ ip: OWN, members, transport: new HttpTransport() })).toThrow('whitespace');
 });
 
-/** Starts the nodes and returns a live list of their warnings. */
+/** Starts the nodes, and returns them with lists that collect their warnings and errors. */
 async function warned(all: readonly RaftNodeOptions[]) {
   const nodes = all.map((options) => new RaftNode({ bootstrap: true, ...options }));
   const warnings: RaftWarning[] = [];
@@ -52,7 +52,7 @@ describe('a single-node cluster', () => {
   });
 
   test.each([{ members: ['a:1'], transport: new MemoryNetwork().transport() }, {}])(
-    'does not warn if it is intentional: %j',
+    'does not warn if running alone is intentional: %j',
     async (options) => {
       await using run = await warned([{ ip: 'a:1', ...options }]);
       expect(run.warnings).toEqual([]);

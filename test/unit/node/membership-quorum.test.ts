@@ -8,7 +8,7 @@ forbidUnhandledRejections();
 
 const D = 'd:1';
 
-/** A cluster that a:1 leads. */
+/** Starts a cluster with a registry, in which a:1 is the leader. */
 async function led(others: readonly (string | { ip: string; priority: number })[] = [B, C], options = {}) {
   const members = [{ ip: A, priority: 9 }, ...others];
   const cluster = new Deployment({ members, registry: true, ...options }).keepStores();
@@ -27,20 +27,23 @@ async function addObserver(cluster: Deployment, ip: string) {
 const votersOf = (cluster: Deployment) =>
   cluster.node(A).members.flatMap(({ ip, observer }) => (observer ? [] : ip));
 
-describe('a change that cannot commit', () => {
-  test.each([A, B])('called on %s is rejected after one timeout, with the reason', async (caller) => {
-    const cluster = await led();
-    await cluster.crash(C);
-    const began = cluster.world.now;
-    await expect(cluster.settle(cluster.node(caller).removePeer(B))).rejects.toMatchObject({
-      code: 'BUSY',
-      message:
-        'cannot remove b:1 now: only 1 of 2 voters could vote, which is not a quorum (c:1 is not responding); retry later',
-    });
-    expect(cluster.world.now - began).toBeGreaterThanOrEqual(L);
-    expect(cluster.world.now - began).toBeLessThan(L + H / 2);
-    expect([cluster.leaders, votersOf(cluster)]).toEqual([[A], [A, B, C]]);
-  });
+describe('a membership change that cannot commit', () => {
+  test.each([A, B])(
+    'is rejected with the reason after one election timeout when it is called on %s',
+    async (caller) => {
+      const cluster = await led();
+      await cluster.crash(C);
+      const began = cluster.world.now;
+      await expect(cluster.settle(cluster.node(caller).removePeer(B))).rejects.toMatchObject({
+        code: 'BUSY',
+        message:
+          'cannot remove b:1 now: only 1 of 2 voters could vote, which is not a quorum (c:1 is not responding); retry later',
+      });
+      expect(cluster.world.now - began).toBeGreaterThanOrEqual(L);
+      expect(cluster.world.now - began).toBeLessThan(L + H / 2);
+      expect([cluster.leaders, votersOf(cluster)]).toEqual([[A], [A, B, C]]);
+    },
+  );
 
   test('succeeds if the missing voter returns in time', async () => {
     const cluster = await led();
@@ -54,10 +57,10 @@ describe('a change that cannot commit', () => {
   });
 
   test.each([
-    ['is unreachable', { does: 'reject', cause: new Error('down') } as const],
-    ['is silent', LOSE],
+    ['becomes unreachable', { does: 'reject', cause: new Error('down') } as const],
+    ['falls silent', LOSE],
   ])(
-    'does not count a voter that answered first, and %s by the time another returns',
+    'does not count a voter that replies at first but %s before a missing voter returns',
     async (_name, treatment) => {
       const cluster = await led([B, C, D, 'e:1']);
       for (const ip of [D, 'e:1']) await cluster.stop(ip);
@@ -82,7 +85,7 @@ describe('a change that cannot commit', () => {
     expect(cluster.leaders).toEqual([A]);
   });
 
-  test('does not hold up the readmission that it is waiting for', async () => {
+  test('does not block the readmission that it is waiting for', async () => {
     const cluster = await led();
     await cluster.wipe(C);
     await cluster.start([C]);
@@ -101,8 +104,8 @@ describe('a change that cannot commit', () => {
   });
 });
 
-describe('a dead node can be removed', () => {
-  test('within two round trips if the rest are a quorum', async () => {
+describe('removing a dead node', () => {
+  test('commits without delay if the remaining voters form a quorum', async () => {
     const cluster = await led();
     await cluster.crash(C);
     const began = cluster.world.now;
@@ -110,7 +113,7 @@ describe('a dead node can be removed', () => {
     expect(cluster.world.now - began).toBeLessThan(H / 2);
   });
 
-  test('by the last remaining voter, while its lease lasts', async () => {
+  test('succeeds on the last remaining voter while its lease is valid', async () => {
     const cluster = await led([B]);
     await cluster.crash(B);
     await cluster.settle(cluster.node(A).removePeer(B));
@@ -129,7 +132,7 @@ describe('a leader that removes itself', () => {
     expect([signal.aborted, cluster.leaders]).toEqual([false, [A]]);
   });
 
-  test('hands over its aborted job if a voter failed just before the call', async () => {
+  test('hands over leadership if a voter failed just before the call and its job was already aborted', async () => {
     const cluster = await led();
     const { signal } = await cluster.node(A).elect();
     await cluster.crash(C);
@@ -138,7 +141,7 @@ describe('a leader that removes itself', () => {
     expect([signal.aborted, cluster.leaders, votersOf(cluster)]).toEqual([true, [B], [A, B, C]]);
   });
 
-  test('waits for its job if the missing voter returns in time', async () => {
+  test('waits for its job to finish if a missing voter returns in time', async () => {
     const cluster = await led();
     let finish = () => {};
     void cluster.node(A).whileLeader(() => new Promise<void>((resolve) => (finish = resolve)));
@@ -165,7 +168,7 @@ describe('a leader that removes itself', () => {
     expect(votersOf(cluster)).toEqual([A, B, C]);
   });
 
-  test('is rejected while only witnesses are available', async () => {
+  test('gets an error if the only available voters are witnesses', async () => {
     const cluster = await led([B, { ip: C, priority: 0 }, { ip: D, priority: 0 }]);
     await cluster.crash(B);
     await expect(cluster.settle(cluster.node(A).removePeer(A))).rejects.toThrow(
@@ -174,9 +177,9 @@ describe('a leader that removes itself', () => {
   });
 });
 
-describe('a leader that removes itself while witnesses have newer data than its only successor', () => {
+describe('a leader that removes itself while its only successor lags behind the witnesses', () => {
   const WITH_WITNESSES = [B, { ip: C, priority: 0 }, { ip: D, priority: 0 }];
-  /** Gives b:1 heartbeats at once, but each batch only after `ms`. */
+  /** Delays by `ms` the reply to each heartbeat that carries batches to b:1. Other heartbeats are unaffected. */
   const delayData = (cluster: Deployment, ms: number) =>
     cluster.network.treat((_, to, request) =>
       to === B && request.type === 'beat' && request.data?.batches?.length
@@ -184,7 +187,7 @@ describe('a leader that removes itself while witnesses have newer data than its 
         : null,
     );
 
-  /** b:1 has just restarted, and lacks `batches` batches that take `ms` each. */
+  /** Returns a cluster in which b:1 has just restarted and is `batches` batches behind. Each batch takes `ms` to replicate. */
   async function withLaggingSuccessor(batches: number, ms: number, sendBeatOnly = false) {
     const cluster = await led(WITH_WITNESSES, { registry: { maxMessageSize: 100 }, sendBeatOnly });
     await cluster.stop(B);
@@ -195,7 +198,7 @@ describe('a leader that removes itself while witnesses have newer data than its 
   }
 
   test.each([false, true])(
-    'hands over once that voter has caught up (sendBeatOnly: %s)',
+    'hands over once the successor has caught up (sendBeatOnly: %s)',
     async (sendBeatOnly) => {
       const cluster = await withLaggingSuccessor(20, 10, sendBeatOnly);
       await cluster.settle(cluster.node(A).removePeer(A));
@@ -206,7 +209,7 @@ describe('a leader that removes itself while witnesses have newer data than its 
   );
 
   test.each([60, 200])(
-    'appends the removal after one timeout if that voter still lacks %i batches',
+    'appends the removal after one election timeout if the successor is %i batches behind',
     async (lag) => {
       const cluster = await withLaggingSuccessor(lag, H / 2);
       const removed = cluster.node(A).removePeer(A);
@@ -219,7 +222,7 @@ describe('a leader that removes itself while witnesses have newer data than its 
     },
   );
 
-  test('does not wait for a second successor', async () => {
+  test('does not wait if another successor is up to date', async () => {
     const cluster = await led([B, C, { ip: D, priority: 0 }]);
     delayData(cluster, H);
     await cluster.settle(cluster.node(A).publish('k', 1));
@@ -229,7 +232,7 @@ describe('a leader that removes itself while witnesses have newer data than its 
   });
 
   test.each([
-    ['another node is removed', WITH_WITNESSES, D],
+    ['it removes another node instead', WITH_WITNESSES, D],
     ['the only node that cannot lead is an observer', [B, C, { ip: D, observer: true }], A],
   ])('does not reject writes if %s', async (_, others, removed) => {
     const cluster = await led(others as never);
@@ -240,7 +243,7 @@ describe('a leader that removes itself while witnesses have newer data than its 
     expect(outcome).not.toBe('NO_LEADER');
   });
 
-  test('takes no more writes, and keeps leading until that voter has the removal', async () => {
+  test('rejects further writes, and remains the leader until the successor has the removal', async () => {
     const cluster = await led(WITH_WITNESSES);
     const heal = cluster.network.treat((_, to, request) =>
       to === B && request.type === 'beat' && request.data?.batches?.length ? LOSE : null,
@@ -257,8 +260,8 @@ describe('a leader that removes itself while witnesses have newer data than its 
   });
 });
 
-describe('promote', () => {
-  test('waits until a new node has replayed the log up to its own entry', async () => {
+describe('promote()', () => {
+  test('waits until the new node has replayed the log up to the entry that added it', async () => {
     const cluster = await led([], { registry: { maxMessageSize: 100 } });
     for (let key = 0; key < 60; key++) await cluster.settle(cluster.node(A).publish(`k${key}`, key));
     await cluster.start([B], { members: [] });
@@ -271,7 +274,7 @@ describe('promote', () => {
     expect(cluster.leaders).toEqual([A]);
   });
 
-  test('rejects an observer that was wiped a moment ago', async () => {
+  test('rejects an observer whose store has just been wiped', async () => {
     const cluster = await led();
     await addObserver(cluster, D);
     await cluster.wipe(D);

@@ -82,7 +82,7 @@ describe('metrics()', () => {
     expect(leader.node.metrics()).not.toEqual(copy);
   });
 
-  test('reports the leader and its start time, and the remaining lease only on the leader', async () => {
+  test('reports the leader and when it was elected on every node, and the remaining lease only on the leader', async () => {
     const cluster = new NodeCluster();
     const heardAt = new Map<string, number>();
     for (const { ip, node, host } of cluster.peers)
@@ -120,7 +120,7 @@ describe('metrics()', () => {
 
   test.each([
     ['alone', {}],
-    ['by the rules of Nacos', { rules: 'nacos' } as const],
+    ['under the Nacos rules', { rules: 'nacos' } as const],
   ])('reports an unlimited lease for a node that leads %s', async (_, options) => {
     const cluster = new NodeCluster([A], options);
     await cluster.elect();
@@ -171,7 +171,7 @@ describe('metrics()', () => {
     expect(cluster.node(A).metrics().rejoining).toBe(true);
   });
 
-  test('reports a learner both on that node and on the leader', async () => {
+  test('reports a learner both on the learner itself and on the leader', async () => {
     const random = smallNumbers();
     const cluster = new NodeCluster([A, B, C], {
       stored: null,
@@ -314,7 +314,7 @@ describe('store metrics', () => {
   });
 });
 
-test('counts errors by code, with or without a listener', async () => {
+test('metrics() counts errors by code, with or without an error listener', async () => {
   const { cluster, leader, followers } = await elected({ listens: false });
   const [{ node, ip }] = followers;
   node.on('leaderLost', () => {

@@ -10,7 +10,7 @@ forbidUnhandledRejections();
 const KEY = 'com.alibaba.nacos.naming.domains.meta.public##a';
 const VALUE = { name: 'a' };
 
-/** Records the calls of the stores of all peers. */
+/** A datum store that all nodes share, and that records their calls. */
 class Stores implements NacosDatumStore {
   readonly calls: string[] = [];
   fault: Error | null = null;
@@ -45,7 +45,7 @@ async function newCluster(options: Partial<RaftNodeOptions> = {}) {
   return { cluster, leader, followers, nacosDatums };
 }
 
-/** Waits for the answer of `ip` to `request`. */
+/** Sends `request` to `ip`, and advances time until the reply arrives. */
 async function ask(cluster: NodeCluster, ip: string, request: RaftRequest): Promise<unknown> {
   let reply: unknown;
   void cluster.network.receive(ip, request).then((answer) => {
@@ -217,9 +217,9 @@ describe('with the Nacos rules', () => {
   test.each([
     ['connections fail', { does: 'reject', cause: new Error('reset') }],
     ['requests time out', LOSE],
-    ['peers reject it', { does: 'answer', reply: { code: 'NOT_LEADER', message: 'deposed' } }],
+    ['peers reject its requests', { does: 'answer', reply: { code: 'NOT_LEADER', message: 'deposed' } }],
   ] as const)(
-    "a deposed leader gains 100 terms per 5 s and keeps its successor's writes when %s",
+    "a partitioned leader's term grows by at most 100 per 5 s, and its successor's writes survive, when %s",
     async (_, fault) => {
       const { cluster, leader, followers } = await newCluster();
       await ask(cluster, leader.ip, publish);
@@ -243,7 +243,7 @@ describe('with the Nacos rules', () => {
     },
   );
 
-  test('malformed acknowledgements do not count', async () => {
+  test('malformed acknowledgements do not count toward a quorum', async () => {
     const { cluster, leader } = await newCluster();
     cluster.network.treat((_from, _to, request) =>
       request.type === 'nacosCommit' ? { does: 'answer', reply: { done: false } } : null,

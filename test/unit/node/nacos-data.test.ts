@@ -21,7 +21,7 @@ async function newCluster() {
   return { cluster, leader, follower };
 }
 
-/** Records the subsequent changes on `node`. */
+/** Returns a list that collects the node's `nacosDatum` events from now on. */
 function changesOf({ node }: Peer): readonly NacosChange[] {
   const changes: NacosChange[] = [];
   node.on('nacosDatum', (change) => changes.push(change));
@@ -123,7 +123,7 @@ describe('node.nacos', () => {
     await expect(nacos.remove(KEY)).rejects.toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('requires the Nacos rules, which exclude the registry', async () => {
+  test('is unsupported without the Nacos rules, and publish() is unsupported with them', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const { nacos } = leader.node;

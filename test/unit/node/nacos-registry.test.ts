@@ -8,7 +8,7 @@ const key = 'com.alibaba.nacos.naming.domains.meta.a';
 const value = { name: 'a' };
 const refused = new RaftError('TIMEOUT', 'no majority', { cause: new Error('refused') });
 
-/** A registry over a core whose outputs are not executed, and the requests that it forwards. */
+/** Returns a NacosRegistry whose core has no driver, and the requests that the registry forwards to the leader. */
 function registry(leader: string | null, rules: RulesName = 'nacos') {
   const peers = new RaftPeerSet({ local: A, members: [A, B, C], rules });
   const core = new RaftCore({
@@ -33,7 +33,7 @@ function registry(leader: string | null, rules: RulesName = 'nacos') {
   const answerWith = (next: () => unknown): void => {
     answer = next;
   };
-  /** The terms of the local publishes. */
+  /** Returns the term of each commit request that the core has produced so far. */
   const terms = (): readonly number[] =>
     (published = published.concat(
       core
@@ -45,7 +45,7 @@ function registry(leader: string | null, rules: RulesName = 'nacos') {
   return { nacos, asked, answerWith, terms };
 }
 
-describe('a publish', () => {
+describe('a Nacos publish', () => {
   test('is forwarded to the leader at most once', async () => {
     const { nacos, asked } = registry(B);
     await nacos.publish({ key, value });
@@ -62,7 +62,7 @@ describe('a publish', () => {
     [{ code: 'BAD_OPTION', message: 'what no peer says' }, 'BAD_REPLY'],
     [{ done: false }, 'BAD_REPLY'],
     [null, 'BAD_REPLY'],
-  ])('that the leader answers with %j fails with %s', async (answer, code) => {
+  ])('that gets the reply %j from the leader fails with %s', async (answer, code) => {
     const { nacos, answerWith } = registry(B);
     answerWith(() => answer);
     await expect(nacos.publish({ key, value })).rejects.toMatchObject({ code });
@@ -77,7 +77,7 @@ describe('a publish', () => {
     },
   );
 
-  test('starts only after the previous one has finished', async () => {
+  test('starts only after the previous publish has finished', async () => {
     const { nacos, terms } = registry(A);
     const first = nacos.publish({ key, value });
     const second = nacos.publish({ key, value });
@@ -109,14 +109,18 @@ describe('a publish', () => {
   });
 
   test.each([
-    ['all queued writes fail', new RaftError('TIMEOUT', 'no peer responded'), 'rejected'],
     [
-      'the queue fails if peers are unreachable',
+      'fails the queued writes too if no peer responded',
+      new RaftError('TIMEOUT', 'no peer responded'),
+      'rejected',
+    ],
+    [
+      'fails the queued writes too if peers are unreachable',
       new RaftError('TIMEOUT', '', { cause: new RaftError('UNREACHABLE', '') }),
       'rejected',
     ],
-    ['the next write runs if it was rejected', refused, 'pending'],
-  ])('fails without a quorum, and %s', async (_what, error, next) => {
+    ['lets the next write run if peers rejected it', refused, 'pending'],
+  ])('that fails without a quorum %s', async (_what, error, next) => {
     const { nacos } = registry(A);
     const first = nacos.publish({ key, value });
     const second = nacos.publish({ key, value });
@@ -126,20 +130,20 @@ describe('a publish', () => {
     expect(await outcome(second)).toBe(next);
   });
 
-  test('fails with BUSY when 1,000 are queued', async () => {
+  test('fails with BUSY when 1,000 others are queued', async () => {
     const { nacos } = registry(A);
     for (let count = 0; count < 1_000; count++) void nacos.publish({ key, value });
     await expect(nacos.publish({ key, value })).rejects.toMatchObject({ code: 'BUSY' });
   });
 
-  test('under the rules of raftbeat is UNSUPPORTED', async () => {
+  test('fails with UNSUPPORTED under the raftbeat rules, as does a removal', async () => {
     const { nacos } = registry(null, 'raftbeat');
     await expect(nacos.publish({ key, value })).rejects.toMatchObject({ code: 'UNSUPPORTED' });
     await expect(nacos.remove({ key })).rejects.toMatchObject({ code: 'UNSUPPORTED' });
   });
 });
 
-test('a removal runs on the leader, or fails with NO_LEADER', async () => {
+test('a Nacos removal runs on the leader, or fails with NO_LEADER if there is none', async () => {
   const { nacos, asked } = registry(C);
   await nacos.remove({ key });
   expect(asked).toEqual([[C, { type: 'nacosRemove', key, forwarded: true }]]);

@@ -10,7 +10,7 @@ forbidUnhandledRejections();
 const members = [A, B, C];
 
 describe.each(['node', 'group'] as const)('a %s with an empty store', (kind) => {
-  test('keeps fencing tokens rising when all nodes restart within one start-up wait', async () => {
+  test('keeps fencing tokens increasing when all nodes restart within one startup wait', async () => {
     const cluster = new Deployment({ members }, kind);
     await cluster.start(members);
     for (let deploy = 0; deploy < 3; deploy++) {
@@ -23,7 +23,7 @@ describe.each(['node', 'group'] as const)('a %s with an empty store', (kind) => 
     }
   });
 
-  test('can still bootstrap without the leader whose term it remembers', async () => {
+  test('bootstraps with a higher fencing token if the leader stops during the startup wait', async () => {
     const cluster = new Deployment({ members, bootstrap: true }, kind);
     await cluster.start(members);
     const leader = await cluster.leader();
@@ -37,10 +37,10 @@ describe.each(['node', 'group'] as const)('a %s with an empty store', (kind) => 
   });
 
   test.each([
-    ['does not list it', [A], false],
-    ['does not list it, even with bootstrap', [A], true],
+    ['does not list it as a member', [A], false],
+    ['does not list it as a member, even with bootstrap: true', [A], true],
     ['lists it as an observer', [A, { ip: B, observer: true }, { ip: C, observer: true }], false],
-  ])('waits while the running node %s', async (_name, running, bootstrap) => {
+  ])('does not start a second cluster while a running node %s', async (_name, running, bootstrap) => {
     const cluster = new Deployment({ members, bootstrap }, kind);
     await cluster.start([A], { members: running });
     const token = cluster.peer(await cluster.leader()).term;
@@ -53,7 +53,7 @@ describe.each(['node', 'group'] as const)('a %s with an empty store', (kind) => 
     expect(cluster.peer(await cluster.leader()).fencingToken).toBeGreaterThan(token);
   });
 
-  test('counts answers from older versions, which report no role', async () => {
+  test("accepts replies from older versions, which do not report the sender's role", async () => {
     const cluster = new Deployment({ members }, kind);
     const alter = (reply: unknown): unknown =>
       JSON.parse(JSON.stringify(reply, (key, value) => (key === 'senderRole' ? undefined : value)));
@@ -81,11 +81,11 @@ describe('with a registry', () => {
   });
 
   test.each([
-    ['other nodes', members, 1],
-    ['another priority', [{ ip: A, priority: 2 }], 1],
-    ['the same nodes', [A], 0],
-    ['no nodes', [], 0],
-  ])('MEMBERS_IGNORED after a restart with %s', async (_name, configured, count) => {
+    ['emitted once after a restart with other members', members, 1],
+    ['emitted once after a restart with another priority', [{ ip: A, priority: 2 }], 1],
+    ['not emitted after a restart with the same members', [A], 0],
+    ['not emitted after a restart with an empty member list', [], 0],
+  ])('MEMBERS_IGNORED is %s', async (_name, configured, count) => {
     const cluster = new Deployment({ registry: true, store: new MemoryStore() });
     await cluster.start([A], { members: [A] });
     await cluster.leader();
@@ -94,7 +94,7 @@ describe('with a registry', () => {
     expect(cluster.messages(A, 'MEMBERS_IGNORED')).toHaveLength(count);
   });
 
-  test('MEMBERS_IGNORED names both lists when the stored one comes from the leader', async () => {
+  test('MEMBERS_IGNORED shows both the configured member list and the one replicated from the leader', async () => {
     const cluster = new Deployment({ members, registry: true });
     await cluster.start(members);
     await cluster.leader();
@@ -106,13 +106,13 @@ describe('with a registry', () => {
   });
 
   test.each<[string, Partial<RaftNodeOptions>, boolean]>([
-    ['three nodes in memory', {}, true],
-    ['a joining node in memory', { members: [] }, true],
-    ['a single node', { members: [A] }, false],
-    ['a durable store', { store: new TestStore(null, true) }, false],
-    ['a MemoryNetwork', { transport: new MemoryNetwork().transport() }, false],
-    ['no registry', { registry: false }, false],
-  ])('VOLATILE_REGISTRY with %s', async (_name, options, warns) => {
+    ['emitted for three nodes with memory stores', {}, true],
+    ['emitted for a joining node with a memory store', { members: [] }, true],
+    ['not emitted for a single node', { members: [A] }, false],
+    ['not emitted for a durable store', { store: new TestStore(null, true) }, false],
+    ['not emitted on a MemoryNetwork', { transport: new MemoryNetwork().transport() }, false],
+    ['not emitted if the registry is disabled', { registry: false }, false],
+  ])('VOLATILE_REGISTRY is %s', async (_name, options, warns) => {
     const transport = {
       start: async () => {},
       stop: async () => {},

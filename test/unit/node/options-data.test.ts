@@ -17,7 +17,7 @@ function refusal(options: unknown): RaftError {
   throw new Error('these options were taken');
 }
 
-describe('the registry', () => {
+describe('the registry option', () => {
   const BOUNDS = Object.keys(REGISTRY_LIMITS) as (keyof RegistryLimits)[];
 
   test('is disabled by default', () => {
@@ -99,12 +99,12 @@ test.each([null, 0, 'true', {}])('sendBeatOnly must be true or false, not %s', (
   expect(refusal({ ip: IP, sendBeatOnly }).message).toMatch(/^sendBeatOnly: expected/);
 });
 
-describe('nacosDatums', () => {
+describe('the nacosDatums option', () => {
   const METHODS = ['open', 'write', 'remove', 'close'];
   const half = (missing?: string) =>
     Object.fromEntries(METHODS.filter((name) => name !== missing).map((name) => [name, () => {}]));
 
-  test('must have all of its methods', () => {
+  test('must implement every method of NacosDatumStore', () => {
     const nacosDatums = half() as never;
     expect(resolveOptions({ ip: IP, rules: 'nacos', nacosDatums }).nacosDatums).toBe(nacosDatums);
     expect(resolveOptions({ ip: IP, rules: 'nacos' }).nacosDatums).toBeNull();

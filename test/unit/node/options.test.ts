@@ -25,7 +25,7 @@ function refusal(options: unknown): RaftError {
   throw new Error(`these options were taken: ${Object.keys(options as object)}`);
 }
 
-/** An object that cannot be serialized. */
+/** Returns an object that cannot be serialized. */
 function circular(): object {
   const object: { self?: object } = {};
   object.self = object;
@@ -43,8 +43,8 @@ const TIMES = [
   'clockDrift',
 ] as const satisfies readonly (keyof Timing)[];
 
-describe('the defaults', () => {
-  test('are a single in-memory node with the lan preset and the raftbeat rules', () => {
+describe('the default options', () => {
+  test('describe a single in-memory node with the lan preset and the raftbeat rules', () => {
     const options = resolveOptions({ ip: IP });
     expect(options).toMatchObject({
       ip: IP,
@@ -72,7 +72,7 @@ describe('the defaults', () => {
     expect(options.store).toBeInstanceOf(MemoryStore);
   });
 
-  test('apply to options that are explicitly undefined', () => {
+  test('also apply when an option is explicitly undefined', () => {
     const names = [
       ...TIMES,
       'members',
@@ -183,7 +183,7 @@ describe('a preset', () => {
   );
 });
 
-describe('ip', () => {
+describe('the ip option', () => {
   test.each(['a', 'a:1', '[::1]:7001', 'naïve-名前', 'x'.repeat(300)])('may be %s', (ip) => {
     expect(new RaftNode({ ip }).ip).toBe(ip);
   });
@@ -199,7 +199,7 @@ describe('ip', () => {
   });
 });
 
-describe('members', () => {
+describe('the members option', () => {
   const transport = new MemoryNetwork().transport();
 
   test('accepts ids, and objects with a priority or an observer flag', () => {
@@ -218,26 +218,26 @@ describe('members', () => {
   });
 
   test.each([
-    ['nothing', []],
+    ['an empty list', []],
     ['a list without this node', ['b:1']],
-    ['not this peer, but its name', [{ name: IP }, 'b:1']],
+    ['a list that has this node under `name` instead of `ip`', [{ name: IP }, 'b:1']],
     ['a string', 'a:1,b:1'],
     ['null', null],
     ['an object', { 0: IP, length: 1 }],
     ['a list with a duplicate', [IP, 'b:1', 'b:1']],
-    ['this peer twice', [IP, { ip: IP }]],
-    ['null beside it', [IP, null]],
-    ['null before it', [null, IP]],
-    ['undefined', [IP, undefined]],
-    ['a number', [IP, 5]],
-    ['an empty ip', [IP, '']],
-    ['an ip with a blank', [IP, 'b 1']],
-    ['a member without ip', [IP, {}]],
-    ['a bigint', [IP, 5n]],
-    ['something circular', [IP, circular()]],
+    ['a list with this node twice', [IP, { ip: IP }]],
+    ['a list that ends with null', [IP, null]],
+    ['a list that starts with null', [null, IP]],
+    ['a list that contains undefined', [IP, undefined]],
+    ['a list that contains a number', [IP, 5]],
+    ['a list with an empty id', [IP, '']],
+    ['a list with a space in an id', [IP, 'b 1']],
+    ['a list with a member that has no ip', [IP, {}]],
+    ['a list that contains a bigint', [IP, 5n]],
+    ['a list that contains a circular object', [IP, circular()]],
     ['a list without voters', [{ ip: IP, observer: true }]],
     [
-      'only observers',
+      'a list of only observers',
       [
         { ip: IP, observer: true },
         { ip: 'b:1', observer: true },
@@ -248,7 +248,7 @@ describe('members', () => {
   });
 
   test.each([-1, 1_001, 1.5, Number.NaN, Number.POSITIVE_INFINITY, '1', null, true])(
-    'must not have the priority %s',
+    'rejects the priority %s',
     (priority) => {
       const members = [IP, { ip: 'b:1', priority }];
       expect(refusal({ ip: IP, members, transport }).message).toMatch(/^members\[1\]\.priority: expected/);
@@ -261,7 +261,7 @@ describe('members', () => {
   });
 });
 
-describe('timing options', () => {
+describe('timing validation', () => {
   test.each([
     ['leaderTimeoutMs', 9.9, { leaderTimeoutMs: 10 }],
     ['heartbeatMs', 0, { heartbeatMs: 0.001 }],
@@ -310,7 +310,7 @@ describe('timing options', () => {
     expect(resolveOptions({ ip: IP, ...times }).timing).toMatchObject(times);
   });
 
-  test('two heartbeat intervals plus a round trip must be strictly shorter than the lease', () => {
+  test('requires two heartbeat intervals plus a round trip to be strictly shorter than the lease', () => {
     const times = { leaderTimeoutMs: 1_000, clockDrift: 0, requestTimeoutMs: 100 };
     expect(refusal({ ip: IP, ...times, heartbeatMs: 450 }).message).toContain('heartbeatMs');
     expect(resolveOptions({ ip: IP, ...times, heartbeatMs: 449 }).timing.heartbeatMs).toBe(449);
@@ -325,56 +325,68 @@ describe('option validation', () => {
     [Symbol('odd'), 'Symbol(odd)'],
     [{ a: 1 }, '{"a":1}'],
     ['x'.repeat(1_000), `"${'x'.repeat(199)}`],
-  ])('quotes an invalid value of any type in shortened form: %#', (bootstrap, shown) => {
-    expect(refusal({ ip: IP, bootstrap }).message).toBe(`bootstrap: expected true or false, got ${shown}`);
-  });
+  ])(
+    'quotes an invalid value of any type in the error, shortened if necessary (case %#)',
+    (bootstrap, shown) => {
+      expect(refusal({ ip: IP, bootstrap }).message).toBe(`bootstrap: expected true or false, got ${shown}`);
+    },
+  );
 
   test.each([null, 'nacos1', 'toString', '__proto__', 5, {}, circular()])(
-    'rules must be known: %s',
+    'rejects the unknown rules %s',
     (rules) => {
       expect(refusal({ ip: IP, rules }).message).toMatch(/^rules: expected one of raftbeat, nacos, got /);
     },
   );
 
-  test.each([null, 0, 1, 'true', {}, circular()])('bootstrap must be true or false, not %s', (bootstrap) => {
-    expect(refusal({ ip: IP, bootstrap }).message).toMatch(/^bootstrap: expected true or false/);
-  });
+  test.each([null, 0, 1, 'true', {}, circular()])(
+    'requires bootstrap to be true or false, not %s',
+    (bootstrap) => {
+      expect(refusal({ ip: IP, bootstrap }).message).toMatch(/^bootstrap: expected true or false/);
+    },
+  );
 
   test.each([null, 'all', true, 5, {}, circular()])(
-    "rejoin must be 'majority' or 'strict', not %s",
+    "requires rejoin to be 'majority' or 'strict', not %s",
     (rejoin) => {
       expect(refusal({ ip: IP, rejoin }).message).toMatch(/^rejoin: expected/);
     },
   );
 
-  test.each([null, 0.5, 'random', {}, circular(), 5n])('random must be a function, not %s', (random) => {
-    expect(refusal({ ip: IP, random }).message).toMatch(/^random: expected a function/);
-  });
+  test.each([null, 0.5, 'random', {}, circular(), 5n])(
+    'requires random to be a function, not %s',
+    (random) => {
+      expect(refusal({ ip: IP, random }).message).toMatch(/^random: expected a function/);
+    },
+  );
 
   test.each([
     ['clock', systemClock, ['now', 'wallNow', 'setTimer', 'afterMail']],
     ['store', new MemoryStore(), ['open', 'save', 'close']],
     ['transport', new MemoryNetwork().transport(), ['start', 'request', 'stop']],
-  ] as const)('%s must have all of its methods, its own or inherited', (name, whole, methods) => {
-    expect(resolveOptions({ ip: IP, [name]: whole })[name]).toBe(whole);
-    for (const missing of methods) {
-      const half = Object.fromEntries(
-        methods.filter((method) => method !== missing).map((method) => [method, () => {}]),
-      );
-      expect(refusal({ ip: IP, [name]: half }).message).toMatch(new RegExp(`^${name}: expected`));
-      expect(refusal({ ip: IP, [name]: { ...half, [missing]: 5 } }).message).toMatch(
-        new RegExp(`^${name}: expected`),
-      );
-      expect(refusal({ ip: IP, [name]: Object.assign(circular(), half) }).message).toMatch(
-        new RegExp(`^${name}: expected`),
-      );
-    }
-    for (const value of NO_OBJECTS) {
-      expect(refusal({ ip: IP, [name]: value }).message).toMatch(new RegExp(`^${name}: expected`));
-    }
-  });
+  ] as const)(
+    'requires a %s to have all of its methods, whether own or inherited',
+    (name, whole, methods) => {
+      expect(resolveOptions({ ip: IP, [name]: whole })[name]).toBe(whole);
+      for (const missing of methods) {
+        const half = Object.fromEntries(
+          methods.filter((method) => method !== missing).map((method) => [method, () => {}]),
+        );
+        expect(refusal({ ip: IP, [name]: half }).message).toMatch(new RegExp(`^${name}: expected`));
+        expect(refusal({ ip: IP, [name]: { ...half, [missing]: 5 } }).message).toMatch(
+          new RegExp(`^${name}: expected`),
+        );
+        expect(refusal({ ip: IP, [name]: Object.assign(circular(), half) }).message).toMatch(
+          new RegExp(`^${name}: expected`),
+        );
+      }
+      for (const value of NO_OBJECTS) {
+        expect(refusal({ ip: IP, [name]: value }).message).toMatch(new RegExp(`^${name}: expected`));
+      }
+    },
+  );
 
-  test('transport must be given when there are other members', () => {
+  test('requires a transport when there are other members', () => {
     expect(refusal({ ip: IP, members: [IP, 'b:1'] }).message).toMatch(/^transport\b/);
   });
 

@@ -10,7 +10,7 @@ forbidUnhandledRejections();
 const [D, E] = ['d:1', 'e:1'];
 const FIRST = { ip: A, priority: 9 };
 
-/** A cluster that holds data and is led by a. */
+/** Starts a cluster that holds data, and in which a:1 is the leader. */
 async function running(options: Partial<RaftNodeOptions> = {}): Promise<Deployment> {
   const { members = [FIRST, B, { ip: C, priority: 3 }] } = options;
   const cluster = new Deployment({ registry: true, members, ...options });
@@ -32,7 +32,7 @@ const suspended = (cluster: Deployment, ip: string = A): readonly string[] =>
     .members.filter((member) => 'readmit' in member)
     .map((member) => member.ip);
 
-/** Wipes c, and stops time when the leader has appended the first step of its readmission. */
+/** Wipes c:1, and advances time only until the leader has appended the first step of its readmission. */
 async function midway(options: Partial<RaftNodeOptions> = {}): Promise<Deployment> {
   const cluster = await running(options);
   await cluster.start([C]);
@@ -44,19 +44,22 @@ test.each<[string, Partial<RaftNodeOptions>]>([
   ['from the log', {}],
   ['from a snapshot', { registry: { maxHistorySize: 1 } }],
   ['with sendBeatOnly', { sendBeatOnly: true }],
-])('restores the vote and priority within 1.5 timeouts of catching up %s', async (_name, options) => {
-  const cluster = await running(options);
-  await cluster.start([C], { members: [A, B, C] });
-  await cluster.until(() => cluster.node(C).getDatum('key') !== null);
-  expect(votes(cluster, C)).toBe(false);
-  await cluster.until(() => votes(cluster, C), 1.5 * L);
-  expect(cluster.node(A).members[2]).toMatchObject({ ip: C, priority: 3, observer: false });
-  await cluster.stop(A);
-  await cluster.leader();
-  expect(await cluster.settle(cluster.node(C).readDatum('key'))).toMatchObject({ value: 'kept' });
-});
+])(
+  'a wiped node regains its vote and priority within 1.5 election timeouts of catching up %s',
+  async (_name, options) => {
+    const cluster = await running(options);
+    await cluster.start([C], { members: [A, B, C] });
+    await cluster.until(() => cluster.node(C).getDatum('key') !== null);
+    expect(votes(cluster, C)).toBe(false);
+    await cluster.until(() => votes(cluster, C), 1.5 * L);
+    expect(cluster.node(A).members[2]).toMatchObject({ ip: C, priority: 3, observer: false });
+    await cluster.stop(A);
+    await cluster.leader();
+    expect(await cluster.settle(cluster.node(C).readDatum('key'))).toMatchObject({ value: 'kept' });
+  },
+);
 
-test('ten gated rolling restarts that wipe every store lose no acknowledged write', async () => {
+test('ten rolling restarts that wipe each store and wait for health.ok lose no acknowledged write', async () => {
   const cluster = await running();
   const keys = ['key'];
   for (let deploy = 0; deploy < 10; deploy++) {
@@ -70,7 +73,7 @@ test('ten gated rolling restarts that wipe every store lose no acknowledged writ
   for (const ip of [A, B, C]) expect(cluster.node(ip).keys()).toEqual(keys.toSorted());
 });
 
-test('readmits two nodes one at a time', async () => {
+test('the leader readmits two wiped nodes one at a time', async () => {
   const cluster = await running({ members: [FIRST, B, C, D, E] });
   await cluster.start([D, E]);
   const seen = new Set<string>();
@@ -81,21 +84,21 @@ test('readmits two nodes one at a time', async () => {
   expect([...seen].sort()).toEqual(['', D, E]);
 });
 
-test('readmits a node that is wiped again midway', async () => {
+test('the leader readmits a node that is wiped again during its readmission', async () => {
   const cluster = await midway();
   await cluster.start([C]);
   await cluster.until(() => votes(cluster, C));
   expect(cluster.node(C).keys()).toEqual(['key']);
 });
 
-test('a new leader finishes a readmission, and a transfer avoids the learner', async () => {
+test('a leadership transfer skips a node that is being readmitted, and the new leader finishes the readmission', async () => {
   const cluster = await midway({ members: [FIRST, C, B] });
   expect(await cluster.settle(cluster.node(A).resign())).toBe(B);
   await cluster.until(() => votes(cluster, C), L / 2);
 });
 
 test.each([A, B])(
-  'a removal at %s cancels a readmission, and the re-added node awaits promotion',
+  'removePeer() on %s cancels a readmission, and the node does not vote again until it is added and promoted',
   async (ip) => {
     const cluster = await midway();
     await cluster.settle(cluster.node(ip).removePeer(C));
@@ -108,7 +111,7 @@ test.each([A, B])(
   },
 );
 
-test('the manual procedure still works after the node was readmitted', async () => {
+test('removePeer(), addPeer() and promote() still work on a node that was readmitted automatically', async () => {
   const cluster = await midway();
   await cluster.until(() => votes(cluster, C));
   for (const action of ['removePeer', 'addPeer', 'promote'] as const)
@@ -117,7 +120,7 @@ test('the manual procedure still works after the node was readmitted', async () 
   expect([B, C]).toContain(await cluster.leader());
 });
 
-test('a manual change that waits for a readmission step fails if leadership is lost', async () => {
+test('a membership change that is waiting for a readmission step fails if leadership is lost', async () => {
   const cluster = await running();
   await cluster.start([C]);
   cluster.network.treat(() => (suspended(cluster).length > 0 ? HOLD : null));
@@ -127,10 +130,10 @@ test('a manual change that waits for a readmission step fails if leadership is l
 
 test.each<[string, Partial<RaftNodeOptions>, readonly string[]]>([
   ['with readmit: false', { readmit: false }, [C]],
-  ['for an observer', { members: [FIRST, B, { ip: C, observer: true }] }, [C]],
+  ['if it is an observer', { members: [FIRST, B, { ip: C, observer: true }] }, [C]],
   ['when two of three stores are lost', {}, [B, C]],
   ['when one of two stores is lost', { members: [FIRST, C] }, [C]],
-])('leaves the member list unchanged %s', async (_name, options, wiped) => {
+])('a wiped node is not readmitted %s', async (_name, options, wiped) => {
   const cluster = await running(options);
   const before = cluster.node(A).members;
   await cluster.start(wiped);
@@ -139,7 +142,7 @@ test.each<[string, Partial<RaftNodeOptions>, readonly string[]]>([
   expect(votes(cluster, C)).toBe(false);
 });
 
-test('a learner does not sustain the lease with sendBeatOnly', async () => {
+test("a learner's replies do not renew the lease with sendBeatOnly", async () => {
   const cluster = await running({ sendBeatOnly: true, readmit: false });
   await cluster.start([C]);
   await cluster.leader();
@@ -148,7 +151,7 @@ test('a learner does not sustain the lease with sendBeatOnly', async () => {
   expect(cluster.leaders).toEqual([]);
 });
 
-test('a store that comes back after it was replaced must be readmitted again', async () => {
+test('a node that returns to its old store after it was readmitted with a new one must be readmitted again', async () => {
   const cluster = await running();
   const store = new MemoryStore();
   for (const options of [{ store }, {}]) {
@@ -161,7 +164,7 @@ test('a store that comes back after it was replaced must be readmitted again', a
   await cluster.until(() => votes(cluster, C));
 });
 
-test('saves the member list before it drops the learner id, so a crash between the two is harmless', async () => {
+test('a readmitted node saves the member list before dropping its learner id, so a crash in between is harmless', async () => {
   const cluster = await running();
   const store = new MemoryStore();
   const save = vi.spyOn(store, 'save');
@@ -180,7 +183,7 @@ test('health reports a wiped voter even if heartbeats carry no data', async () =
   expect(cluster.node(A).metrics().health).toMatchObject({ ok: false, failuresTolerated: 0, nonVoting: [C] });
 });
 
-test('a vote names the store that cast it', async () => {
+test("a vote reply includes the id of the voter's store", async () => {
   const cluster = await running();
   const request = {
     type: 'vote',

@@ -16,7 +16,7 @@ async function withData(members: readonly (string | { ip: string; priority: numb
   return cluster;
 }
 
-/** Recovers the node that the health of `adviser` names, and returns the data that it leads with. */
+/** Runs `recoverCluster` on the node that the health text of `adviser` recommends. Restarts that node alone, and returns its keys. */
 async function followAdvice(cluster: Deployment, adviser: string) {
   const { text } = cluster.health(adviser);
   const ip = text.match(/raftbeat recover (\S+) PATH/)?.[1];
@@ -27,7 +27,7 @@ async function followAdvice(cluster: Deployment, adviser: string) {
   return cluster.node(await cluster.leader()).keys();
 }
 
-test('health advises recovery when the only voter that may lead has lost its data', async () => {
+test('health advises recovery when the only electable voter has lost its data', async () => {
   const cluster = await withData([A, { ip: B, priority: 0 }, { ip: C, priority: 0 }]);
   await cluster.wipe(A);
   await cluster.start([A]);
@@ -47,14 +47,14 @@ test('health advises recovery when a quorum restarts with empty stores and no me
   expect(await followAdvice(cluster, A)).toEqual(['k']);
 });
 
-/** Publishes a key through `ip` once that node follows a leader, and waits until every running member has it. */
+/** Waits for a leader, publishes a key through `ip`, and waits until every running member has the key. */
 async function publishVia(cluster: Deployment, ip: string) {
   await cluster.world.advance(3 * L);
   await cluster.settle(cluster.node(ip).publish('later', 2));
   await cluster.world.advance(L);
 }
 
-test('a removed node names the member that has newer data', async () => {
+test('a removed node advises recovering the member that has newer data', async () => {
   const cluster = await withData([A, B, C]);
   await cluster.settle(cluster.node(B).removePeer(A));
   await publishVia(cluster, B);
@@ -66,7 +66,7 @@ test('a removed node names the member that has newer data', async () => {
   expect((await followAdvice(cluster, B)).toSorted()).toEqual(['k', 'later']);
 });
 
-test.each([A, D])('%s names an observer that has the newest data', async (adviser) => {
+test.each([A, D])('%s advises recovering an observer that has the newest data', async (adviser) => {
   const cluster = await withData([A, B, C]);
   await cluster.start([D], { members: [] });
   await cluster.settle(cluster.node(B).addPeer(D));
@@ -79,7 +79,7 @@ test.each([A, D])('%s names an observer that has the newest data', async (advise
   expect((await followAdvice(cluster, adviser)).toSorted()).toEqual(['k', 'later']);
 });
 
-test('the advice allows for survivors that a stale member list does not name', async () => {
+test('the recovery advice asks the operator to check for survivors with newer data', async () => {
   const cluster = await withData([A, B, C]);
   for (const ip of [B, C]) await cluster.crash(ip);
   await cluster.world.advance(6 * L);
@@ -88,7 +88,7 @@ test('the advice allows for survivors that a stale member list does not name', a
   );
 });
 
-test('the last survivor says what to do about a wiped founder that leads alone', async () => {
+test('the last survivor explains how to fix a wiped founder that has become the leader of its own cluster', async () => {
   const cluster = new Deployment({ members: [], registry: true }).keepStores();
   await cluster.start([A], { members: [A] });
   await cluster.settle(cluster.node(await cluster.leader()).publish('k', 1));
@@ -121,7 +121,7 @@ test('health advises recovery when a quorum restarts with empty stores and an ou
   expect(await followAdvice(cluster, D)).toEqual(['k']);
 });
 
-test('a node that was removed while it was down is not told to wipe the members', async () => {
+test('a node that was removed while it was down says so, and does not advise wiping or recovering the members', async () => {
   const cluster = await withData([A, B, C]);
   await cluster.stop(C);
   await cluster.settle(cluster.node(await cluster.leader()).removePeer(C));
@@ -131,7 +131,7 @@ test('a node that was removed while it was down is not told to wipe the members'
   expect(cluster.health(C).text).not.toMatch(/aside|recover/);
 });
 
-test('a new leader does not count a voter that it has never reached', async () => {
+test('a new leader reports a voter that it has never reached as missing', async () => {
   const cluster = await withData([A, B, C]);
   const leader = await cluster.leader();
   const [down, next] = [A, B, C].filter((ip) => ip !== leader) as [string, string];
@@ -142,7 +142,7 @@ test('a new leader does not count a voter that it has never reached', async () =
   expect(cluster.health(next)).toMatchObject({ ok: false, missing: [down], failuresTolerated: 0 });
 });
 
-test('one lost heartbeat does not make a voter missing, whatever the wall clock does', async () => {
+test('one lost heartbeat does not mark a voter as missing, even after a wall clock jump', async () => {
   const cluster = new Deployment({ members: [A, B, C] });
   const clock = cluster.world.host();
   await cluster.start([A], { clock, members: [{ ip: A, priority: 9 }, B, C] });
@@ -158,7 +158,7 @@ test('one lost heartbeat does not make a voter missing, whatever the wall clock 
 const ONE_ELECTABLE = [A, { ip: B, priority: 0 }, { ip: C, priority: 0 }];
 
 test.each([A, B])(
-  'removing the last electable voter through %s succeeds, warns, and can be undone',
+  'removing the last electable voter through %s succeeds with a warning, and recovery restores a leader',
   async (via) => {
     const cluster = await withData(ONE_ELECTABLE);
     await cluster.settle(cluster.node(via).removePeer(A));
@@ -175,7 +175,7 @@ test.each([A, B])(
   },
 );
 
-test('recovery is advised at once if no voter is electable, even while a quorum is down', async () => {
+test('health advises recovery immediately if no voter is electable, even while a quorum is down', async () => {
   const cluster = await withData(ONE_ELECTABLE);
   await cluster.settle(cluster.node(A).removePeer(A));
   for (const ip of [A, C]) await cluster.stop(ip);

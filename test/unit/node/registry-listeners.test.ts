@@ -12,7 +12,7 @@ forbidUnhandledRejections();
 type Pattern = Parameters<RaftNode['listen']>[0];
 type Listener = Parameters<RaftNode['listen']>[1];
 
-/** Adds a listener and returns its call log: `k=1@1`, `k gone`. */
+/** Adds a listener, and returns a log of its calls. `k=1@2` means key k, value 1, timestamp 2; `k gone` is a removal. */
 function listen(node: RaftNode, pattern: Pattern = { prefix: '' }): string[] {
   const heard: string[] = [];
   node.listen(pattern, noting(heard));
@@ -42,7 +42,7 @@ async function done(cluster: NodeCluster, promise: Promise<unknown>): Promise<vo
   await cluster.until(() => isDone);
 }
 
-/** A heartbeat from b:1 that carries an already committed write to `k`. */
+/** Returns a heartbeat from b:1 that carries an already committed write to `k`. */
 function committing(): unknown {
   const peer = { ip: B, state: 'LEADER', term: 1, voteFor: B, leaderDueMs: 0, heartbeatDueMs: 0 };
   const batch = { revision: { term: 1, seq: 1 }, ops: [{ key: 'k', value: '1', timestamp: 1 }] };
@@ -55,7 +55,7 @@ function committing(): unknown {
   return { type: 'beat', peer, datums: [], data };
 }
 
-describe('a listener', () => {
+describe('a registry listener', () => {
   test('receives the current data immediately, then each change once and in order', async () => {
     const { cluster, leader, followers } = await newCluster();
     await done(cluster, leader.node.publish('a', 1));
@@ -102,7 +102,7 @@ describe('a listener', () => {
     expect(all[0]).toEqual([]);
   });
 
-  test('added during a save receives that data once, on commit', async () => {
+  test('that is added during a save receives the data being saved exactly once', async () => {
     const cluster = new NodeCluster([A, B, C], { registry: true });
     const { node, store, transport } = cluster.peer(A);
     const early = listen(node);
@@ -149,7 +149,7 @@ describe('a listener', () => {
     expect(inner[0]?.slice(1).sort()).toEqual(['echo=1@1', 'k=2@2']);
   });
 
-  test('is not called after unlisten, which returns whether it was registered', async () => {
+  test('is not called after unlisten(), which returns whether the listener was registered', async () => {
     const { cluster, leader } = await newCluster();
     const heard: string[] = [];
     const listener = noting(heard);
@@ -174,8 +174,8 @@ describe('a listener', () => {
   });
 });
 
-describe('across restarts, a listener', () => {
-  test('gets the stored data before anything that comes while the transport starts', async () => {
+describe('across restarts, a registry listener', () => {
+  test('receives the stored data before any change that arrives while the transport starts', async () => {
     const datum = { key: 'old', value: '1', timestamp: 1, revision: NO_REVISION };
     const base = { revision: NO_REVISION, stampFloor: 0, datums: new Map([['old', datum]]) };
     const store = new MemoryStore();
@@ -192,7 +192,7 @@ describe('across restarts, a listener', () => {
     await node.stop();
   });
 
-  test('that was added before the start gets the stored data', async () => {
+  test('that was added before start() receives the stored data', async () => {
     const { cluster, leader } = await newCluster();
     await done(cluster, leader.node.publish('k', 1));
     await done(cluster, leader.node.stop());
@@ -217,7 +217,7 @@ describe('across restarts, a listener', () => {
     expect(heard).toEqual(['old=1@1', 'gone=1@1', 'new=1@1', 'gone gone']);
   });
 
-  test('gets nothing twice if the store is behind what it has seen', async () => {
+  test('receives no duplicates if the store is behind what the listener has already seen', async () => {
     const { cluster, leader, followers } = await newCluster();
     const [follower] = followers;
     follower.store.fold = () => {};
@@ -234,7 +234,7 @@ describe('across restarts, a listener', () => {
     expect(heard).toEqual(['k=1@1', 'k=2@2', 'k=3@3', 'k gone', 'k=4@4']);
   });
 
-  test('receives the data of a failed save', async () => {
+  test('receives a change whose first save failed', async () => {
     const { cluster, leader, followers } = await newCluster();
     const [follower] = followers;
     const heard = listen(follower.node);
@@ -249,7 +249,7 @@ describe('across restarts, a listener', () => {
     expect(heard).toEqual(['k=1@1', 'k=2@2']);
   });
 
-  test('misses no stored change, wherever a stop interrupts a message', async () => {
+  test('misses no stored change, no matter when stop() interrupts the handling of a message', async () => {
     for (let steps = 0; steps < 25; steps++) {
       const cluster = new NodeCluster([A, B, C], { registry: true });
       const { node, transport } = cluster.peer(A);
@@ -266,7 +266,7 @@ describe('across restarts, a listener', () => {
     }
   });
 
-  test('receives the differences after catching up from a snapshot', async () => {
+  test('receives only the differences after its node catches up from a snapshot', async () => {
     const { cluster, leader, followers } = await newCluster({ registry: { maxHistorySize: 500 } });
     const [follower] = followers;
     const heard = listen(follower.node);
@@ -298,9 +298,9 @@ describe('across restarts, a listener', () => {
   });
 
   test.each([
-    ['is kept', (store: TestStore) => store.release()],
-    ['is lost', (store: TestStore) => store.fail(new Error('gone'))],
-  ])('receives a snapshot once if its save hung during stop() and then %s', async (_, end) => {
+    ['succeeded', (store: TestStore) => store.release()],
+    ['failed', (store: TestStore) => store.fail(new Error('gone'))],
+  ])("receives a snapshot once if the snapshot's save hung during stop() and then %s", async (_, end) => {
     const { cluster, leader, followers } = await newCluster({ registry: { maxHistorySize: 500 } });
     const [follower] = followers;
     const heard = listen(follower.node);
@@ -323,7 +323,7 @@ describe('across restarts, a listener', () => {
     expect(heard).toEqual(['gone=1@1', 'gone gone', 'k=19@21', 'k=20@22']);
   });
 
-  test('receives each change once, even if a visible change failed to save', async () => {
+  test('receives each change once, even if a change was visible to getDatum() but failed to save', async () => {
     const { cluster, leader, followers } = await newCluster();
     const [{ ip, node, store }] = followers;
     const heard = listen(node);
@@ -361,10 +361,10 @@ describe('across restarts, a listener', () => {
   });
 });
 
-describe('getDatum and keys', () => {
+describe('getDatum() and keys()', () => {
   /**
-   * Restarts a follower that has exposed `k` = 2, after `spoil` modifies its store. Returns the values visible
-   * afterwards.
+   * Stops a follower that has already returned `k` = 2, lets `spoil` modify its store, and restarts it. Returns every
+   * distinct result of `getDatum()` and `keys()` from the stop onward.
    */
   async function shownBy(spoil: (store: TestStore) => void) {
     const { cluster, leader, followers } = await newCluster({ registry: { maxHistorySize: 500 } });
@@ -388,7 +388,7 @@ describe('getDatum and keys', () => {
   }
 
   test.each<[string, (store: TestStore) => void]>([
-    ['has the data but not its commit', () => {}],
+    ['has the data but no record that it was committed', () => {}],
     [
       'lost everything',
       (store) => {
@@ -396,7 +396,7 @@ describe('getDatum and keys', () => {
         store.state = null;
       },
     ],
-  ])('stay monotonic across a restart when the store %s', async (_, spoil) => {
+  ])('never return older data after a restart in which the store %s', async (_, spoil) => {
     expect(await shownBy(spoil)).toEqual(['2 k', '3 k']);
   });
 });

@@ -10,7 +10,7 @@ forbidUnhandledRejections();
 
 const D = 'd:1';
 
-/** A cluster and a joining node `d:1`, which answers only peer requests, with `view`. */
+/** Returns a cluster and simulates a joining node, `d:1`. That node answers only `peer` requests, and adds the fields of `view` to its reply. */
 async function newCluster(view: object = {}) {
   let draws = 0;
   const cluster = new NodeCluster([A, B, C], { registry: true, random: () => (++draws % 1_000) / 1_000_000 });
@@ -41,7 +41,7 @@ async function came(cluster: NodeCluster, promise: Promise<unknown>): Promise<st
 const ipsOf = (cluster: NodeCluster, ip: string): readonly string[] =>
   cluster.node(ip).peers.map((known) => known.ip);
 
-/** The entries for `d:1` in the member lists that the leader sent. */
+/** Returns the entry for `d:1` in the latest member list that the leader has sent. */
 function listed(cluster: NodeCluster, leader: string): unknown {
   const ops = cluster
     .sent(leader, 'beat')
@@ -51,15 +51,18 @@ function listed(cluster: NodeCluster, leader: string): unknown {
   return (JSON.parse(newest) as { ip: string }[]).find(({ ip }) => ip === D);
 }
 
-describe('addPeer', () => {
-  test.each(['leader', 'follower'] as const)('on a %s adds an observer on every node', async (role) => {
-    const { cluster, leader, follower } = await newCluster();
-    const { node } = role === 'leader' ? leader : follower;
-    expect(await came(cluster, node.addPeer(D))).toBe('done');
-    await cluster.advance(H);
-    for (const ip of [A, B, C]) expect(ipsOf(cluster, ip)).toEqual([A, B, C, D]);
-    expect(listed(cluster, leader.ip)).toEqual({ ip: D, priority: 1, voter: false });
-  });
+describe('addPeer()', () => {
+  test.each(['leader', 'follower'] as const)(
+    'called on a %s adds an observer to the member list of every node',
+    async (role) => {
+      const { cluster, leader, follower } = await newCluster();
+      const { node } = role === 'leader' ? leader : follower;
+      expect(await came(cluster, node.addPeer(D))).toBe('done');
+      await cluster.advance(H);
+      for (const ip of [A, B, C]) expect(ipsOf(cluster, ip)).toEqual([A, B, C, D]);
+      expect(listed(cluster, leader.ip)).toEqual({ ip: D, priority: 1, voter: false });
+    },
+  );
 
   test("records the priority and the new node's learner id", async () => {
     for (const [view, learner] of [
@@ -102,9 +105,9 @@ describe('addPeer', () => {
   });
 });
 
-describe('promote and removePeer', () => {
+describe('membership changes', () => {
   test.each(['leader', 'follower'] as const)(
-    'on a %s reject an invalid change with a definite error',
+    'that are invalid fail with a definite error on a %s',
     async (role) => {
       const { cluster, leader, follower } = await newCluster();
       const { node } = role === 'leader' ? leader : follower;
@@ -115,7 +118,7 @@ describe('promote and removePeer', () => {
     },
   );
 
-  test('removePeer takes effect on all remaining nodes', async () => {
+  test('made with removePeer() take effect on all remaining nodes', async () => {
     const { cluster, leader, follower } = await newCluster();
     const others = [A, B, C].filter((ip) => ip !== follower.ip);
     expect(await came(cluster, leader.node.removePeer(follower.ip))).toBe('done');
@@ -149,7 +152,7 @@ describe('promote and removePeer', () => {
   });
 });
 
-describe("a leader's error for forwarded writes", () => {
+describe('when the leader rejects a forwarded write', () => {
   const certain: readonly RaftErrorCode[] = [
     'BAD_REQUEST',
     'BAD_TARGET',
@@ -168,15 +171,20 @@ describe("a leader's error for forwarded writes", () => {
       code,
       told: 'OUTCOME_UNKNOWN',
     })),
-  ])('$code is reported as $told, per write and per request', async ({ code, told }) => {
-    for (const reply of [{ outcomes: [{ code, message: 'no' }] }, { code, message: 'no' }]) {
-      const { cluster, follower } = await newCluster();
-      cluster.network.treat((_from, _to, { type }) => (type === 'writes' ? { does: 'answer', reply } : null));
-      expect(await came(cluster, follower.node.publish('k', 1))).toBe(told);
-    }
-  });
+  ])(
+    '$code is reported as $told, whether it applies to one write or to the whole request',
+    async ({ code, told }) => {
+      for (const reply of [{ outcomes: [{ code, message: 'no' }] }, { code, message: 'no' }]) {
+        const { cluster, follower } = await newCluster();
+        cluster.network.treat((_from, _to, { type }) =>
+          type === 'writes' ? { does: 'answer', reply } : null,
+        );
+        expect(await came(cluster, follower.node.publish('k', 1))).toBe(told);
+      }
+    },
+  );
 
-  test('a forwarded write that is too large for the transport fails with a definite error', async () => {
+  test('as too large for the transport, the caller gets the original TOO_LARGE error', async () => {
     const { cluster, follower } = await newCluster();
     const cause = new RaftError('TOO_LARGE', 'too long');
     cluster.network.treat((_from, _to, request) =>
@@ -193,8 +201,8 @@ describe("a leader's error for forwarded writes", () => {
   });
 });
 
-describe('a driver with many callers', () => {
-  test('rejects with BUSY beyond 10,000 pending calls, and recovers when they settle', async () => {
+describe('a node with many concurrent callers', () => {
+  test('rejects with BUSY beyond 10,000 pending calls, and accepts calls again once they settle', async () => {
     const { cluster, leader } = await newCluster();
     const release = cluster.network.treat((from, to) =>
       from === leader.ip || to === leader.ip ? LOSE : null,

@@ -47,9 +47,9 @@ function treat(
   );
 }
 
-describe('publish', () => {
+describe('publish()', () => {
   test.each(['leader', 'follower'])(
-    'on the %s resolves once a quorum has the write, which then reaches every node',
+    'called on the %s resolves once a quorum has the write, which then reaches every node',
     async (role) => {
       const { cluster, leader, followers } = await newCluster();
       const { node } = role === 'leader' ? leader : followers[0];
@@ -72,9 +72,9 @@ describe('publish', () => {
   );
 
   test.each([
-    { who: 'followers', hang: [false, true, true] },
-    { who: 'leader and a follower', hang: [true, true, false] },
-  ])('stays pending and invisible while the stores of $who have not saved it', async ({ hang }) => {
+    { who: 'both followers', hang: [false, true, true] },
+    { who: 'the leader and a follower', hang: [true, true, false] },
+  ])('stays pending, and the write stays invisible, until $who have saved it', async ({ hang }) => {
     const { cluster, leader, followers } = await newCluster();
     const hanging = [leader, ...followers].filter((_, at) => hang[at]);
     for (const { store } of hanging) store.hangs = true;
@@ -105,7 +105,7 @@ describe('publish', () => {
     expect(await came(cluster, leader.node.publish('of-raftbeat:', 1))).toMatchObject({ timestamp: 1 });
   });
 
-  test('the leader also rejects reserved and empty keys in forwarded writes', async () => {
+  test('rejects reserved and empty keys in forwarded writes too', async () => {
     const { cluster, leader } = await newCluster();
     for (const key of ['raftbeat:members', '']) {
       const request = { type: 'writes', process: 1, term: 1, writes: [{ number: 1, key, value: '1' }] };
@@ -142,7 +142,7 @@ describe('publish', () => {
     );
   });
 
-  test('rejects a large value with too many property names on every node', async () => {
+  test('rejects a large value with too many property names, on both the leader and a follower', async () => {
     const { cluster, leader, followers } = await newCluster({ registry: { maxValueLength: 1_000_000 } });
     const named = (count: number) =>
       Object.fromEntries(Array.from({ length: count }, (_, at) => [`n${at}`, 1]));
@@ -156,7 +156,7 @@ describe('publish', () => {
     ['x', 993],
     ['€', 331],
     ['"', 248],
-  ])("rejects a value of %s that exceeds the transport's byte limit", async (letter, most) => {
+  ])("rejects a string of %s characters that exceeds the transport's byte limit", async (letter, most) => {
     const cluster = new NodeCluster([A], { registry: true });
     Object.assign(cluster.peer(A).transport, { maxRequestBytes: MESSAGE_FRAME_BYTES + 1_000 });
     const { node } = (await cluster.elect()).leader;
@@ -173,7 +173,7 @@ describe('publish', () => {
       expect(await came(cluster, node.publish('k', '123456789'))).toBe('TOO_LARGE');
       expect(await came(cluster, node.publish('12345', '12345678'))).toMatchObject({ key: '12345' });
     }
-    // Writes that are too long are not sent anywhere.
+    // The follower rejected the oversized writes itself, so it forwarded only the valid one.
     expect(cluster.sent(followers[0].ip, 'writes')).toHaveLength(1);
     const writes = ['123456', 'k'].map((key, at) => ({ number: at + 1, key, value: '1' }));
     const request = { type: 'writes', process: 1, term: 1, writes };
@@ -223,7 +223,7 @@ describe('publish', () => {
     expect(await came(cluster, node.publish('d', value))).toMatchObject({ key: 'd' });
   });
 
-  test('rejects with NO_LEADER without a leader', async () => {
+  test('rejects with NO_LEADER if there is no leader', async () => {
     const { cluster, followers } = await newCluster();
     const [follower] = followers;
     cluster.network.isolate(follower.ip);
@@ -248,7 +248,7 @@ describe('publish', () => {
     await came(cluster, stopped);
   });
 
-  test('is saved on the leader without waiting for earlier commits', async () => {
+  test('saves each write on the leader without waiting for earlier writes to commit', async () => {
     const { cluster, leader } = await newCluster();
     const release = treat(cluster, 'beat', () => HOLD);
     const { length } = leader.store.asked;
@@ -295,8 +295,8 @@ describe('publish', () => {
       expect(await came(cluster, cluster.network.receive(leader.ip, request))).toMatchObject(refusal);
   });
 
-  test("a failed save stops the node, leaves a write's outcome unknown and fails a read", async () => {
-    // With this option a read waits for the answers of other peers.
+  test('rejects with OUTCOME_UNKNOWN if a failed save stops the node, and a pending read fails too', async () => {
+    // With releaseOnDisconnect, a read stays pending until other nodes have replied.
     const { cluster, leader } = await newCluster({ releaseOnDisconnect: true });
     const read = leader.node.readDatum('k');
     read.catch(() => {});
@@ -309,13 +309,13 @@ describe('publish', () => {
 });
 
 describe('forwarded writes', () => {
-  /** The keys of each request with writes that `peer` has sent. */
+  /** Returns the keys in each `writes` request that the node has sent. */
   const sentBy = (cluster: NodeCluster, { ip }: Peer): readonly (readonly string[])[] =>
     cluster.sent(ip, 'writes').map(({ request }) => {
       return request.type === 'writes' ? request.writes.map(({ key }) => key) : [];
     });
 
-  test('share a request when concurrent, with separate outcomes', async () => {
+  test('share one request when they are concurrent, but keep separate outcomes', async () => {
     const { cluster, leader, followers } = await newCluster();
     const [follower] = followers;
     await came(cluster, leader.node.publish('b', 0));
@@ -352,7 +352,7 @@ describe('forwarded writes', () => {
     expect(sentBy(cluster, follower)).toEqual([['a'], ['b'], ['c', 'd']]);
   });
 
-  test('are batched again when one reply resumes several writers', async () => {
+  test('share a request again when one reply resumes several writers', async () => {
     const { cluster, followers } = await newCluster();
     const [follower] = followers;
     const writer = async (key: string): Promise<void> => {
@@ -362,7 +362,7 @@ describe('forwarded writes', () => {
     expect(sentBy(cluster, follower)).toEqual(Array(3).fill(['a', 'b', 'c']));
   });
 
-  test('are split into requests of at most 65,536 characters, or of a single write', async () => {
+  test('are split into requests of at most 65,536 characters, unless a single write is larger', async () => {
     const { cluster, followers } = await newCluster({ registry: { maxValueLength: 100_000 } });
     const [follower] = followers;
     const MAX = 65_536;
@@ -452,8 +452,8 @@ describe('a forwarded write', () => {
 
   test.each([
     { what: 'is lost', treatment: LOSE },
-    { what: 'loses its answer', treatment: { does: 'loseReply' } as const },
-    { what: 'is answered by nonsense', treatment: { does: 'answer', reply: 7 } as const },
+    { what: 'loses its reply', treatment: { does: 'loseReply' } as const },
+    { what: 'gets a malformed reply', treatment: { does: 'answer', reply: 7 } as const },
     { what: 'fails in the transport', treatment: { does: 'reject', cause: new Error('reset') } as const },
   ])('that $what is not retried, and rejects with OUTCOME_UNKNOWN', async ({ treatment }) => {
     const { cluster, followers } = await newCluster();
@@ -463,7 +463,7 @@ describe('a forwarded write', () => {
     expect(cluster.sent(followers[0].ip, 'writes')).toHaveLength(1);
   });
 
-  test('names the leader and the cause in OUTCOME_UNKNOWN', async () => {
+  test('that fails with OUTCOME_UNKNOWN names the leader and the cause', async () => {
     const { cluster, leader, followers } = await newCluster();
     const cause = new Error('reset');
     treat(cluster, 'writes', () => ({ does: 'reject', cause }));
@@ -508,7 +508,7 @@ describe('a forwarded write', () => {
   });
 });
 
-describe('remove', () => {
+describe('remove()', () => {
   test('returns whether the key existed', async () => {
     const { cluster, leader, followers } = await newCluster();
     await came(cluster, leader.node.publish('k', 1));
@@ -519,7 +519,7 @@ describe('remove', () => {
   });
 });
 
-describe('reads', () => {
+describe('registry reads', () => {
   test('readDatum reflects acknowledged writes on every node, even where getDatum lags', async () => {
     const { cluster, leader, followers } = await newCluster();
     const [follower] = followers;
@@ -571,7 +571,7 @@ describe('reads', () => {
   });
 });
 
-describe('restarts', () => {
+describe('registry restarts', () => {
   test('acknowledged writes survive a full cluster restart', async () => {
     const { cluster, leader } = await newCluster();
     for (let at = 0; at < 5; at++) await came(cluster, leader.node.publish(`k${at}`, at));
@@ -584,7 +584,7 @@ describe('restarts', () => {
 });
 
 describe('sendBeatOnly', () => {
-  test('writes and reads work while heartbeats carry no data', async () => {
+  test('still allows writes and reads, while idle heartbeats carry no data', async () => {
     const { cluster, leader, followers } = await newCluster({ sendBeatOnly: true });
     await cluster.advance(L);
     expect(await came(cluster, followers[0].node.readDatum('k'))).toBeNull();

@@ -9,19 +9,19 @@ forbidUnhandledRejections();
 
 const hold = (ip: string, wait = true) => ({ type: 'hold', ip, wait });
 
-/** A cluster with a leader, and a helper that sends hold requests to its nodes. */
+/** Returns a cluster with a leader, and `ask`, which sends a request to one of its nodes. */
 async function newCluster(options: { releaseOnDisconnect?: boolean } = { releaseOnDisconnect: true }) {
   const cluster = new NodeCluster([A, B, C], options);
   const { leader } = await cluster.elect();
   const [follower, other] = cluster.peers.filter((peer) => peer !== leader);
-  if (follower === undefined || other === undefined) throw new Error('there are three');
+  if (follower === undefined || other === undefined) throw new Error('expected two followers');
   const gone = new AbortController();
   const ask = (to: string, request: object) => cluster.network.receive(to, request, gone.signal);
   return { cluster, leader, follower, other, gone, ask };
 }
 
-describe('a hold request (D17)', () => {
-  test('is kept open by the leader, which answers a probe immediately', async () => {
+describe('a hold request, which followers use to detect a disconnect,', () => {
+  test('is kept open by the leader, unless it is only a probe', async () => {
     const { leader, follower, ask } = await newCluster();
     expect(await ask(leader.ip, hold(follower.ip, false))).toEqual({ held: true });
     expect(await outcome(ask(leader.ip, hold(follower.ip)))).toBe('pending');
@@ -39,7 +39,7 @@ describe('a hold request (D17)', () => {
       { code: 'UNSUPPORTED' },
       (it) => it.cluster.network.receive(it.leader.ip, hold(it.follower.ip)),
     ],
-  ])('%s is rejected', async (_what, refusal, asked) => {
+  ])('is rejected when it is sent %s', async (_what, refusal, asked) => {
     expect(await asked(await newCluster())).toMatchObject(refusal);
   });
 
@@ -78,7 +78,7 @@ describe('a hold request (D17)', () => {
   });
 });
 
-describe('followers with releaseOnDisconnect (D17)', () => {
+describe('followers with releaseOnDisconnect', () => {
   const isHold = ({ request }: Sent): boolean => request.type === 'hold';
   const held: Treatment = { does: 'answer', reply: { held: true } };
 
@@ -116,7 +116,7 @@ describe('followers with releaseOnDisconnect (D17)', () => {
   });
 });
 
-test('sends no hold requests without releaseOnDisconnect', async () => {
+test('followers send no hold requests without releaseOnDisconnect', async () => {
   const { cluster } = await newCluster({});
   await cluster.advance(10 * H);
   expect(cluster.network.sent.filter(({ request }) => request.type === 'hold')).toEqual([]);

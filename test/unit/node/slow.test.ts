@@ -6,7 +6,7 @@ import { NodeCluster } from '../../support/virtual/node-cluster.js';
 forbidUnhandledRejections();
 
 test.each([150, 250, 350, 450])(
-  'elects a stable leader when replies take %i ms instead of the expected 100',
+  'a cluster elects a stable leader when replies take %i ms instead of the expected 100 ms',
   async (replyMs) => {
     let draw = 1;
     const random = (): number => {

@@ -21,7 +21,7 @@ function deployment(options = {}) {
 
 const startAlone = (cluster: Deployment) => cluster.start([A], { members: [A] });
 
-/** Grows a cluster from a:1 to three voters, and by default stops a:1. */
+/** Starts a:1 alone and grows the cluster to three voters. Then stops a:1, unless `stopsFounder` is false. */
 async function grown(cluster = deployment(), stopsFounder = true) {
   await startAlone(cluster);
   await cluster.leader();
@@ -37,7 +37,7 @@ async function grown(cluster = deployment(), stopsFounder = true) {
   return cluster;
 }
 
-/** Starts a:1 alone where no heartbeat reaches it, and writes to it. Returns a function that ends the partition. */
+/** Starts a:1 as a single-node cluster that heartbeats cannot reach, and writes to it. Returns a function that heals the partition. */
 async function writeInIsolation(cluster: Deployment) {
   const heal = cluster.network.treat((_, to) => (to === A ? LOSE : null));
   await startAlone(cluster);
@@ -48,7 +48,7 @@ async function writeInIsolation(cluster: Deployment) {
 
 describe('a founder that lost its store and lists only itself', () => {
   test.each([false, true])(
-    'yields to the next heartbeat and keeps its writes (sendBeatOnly: %s)',
+    "steps down at the original cluster's next heartbeat, and keeps its own writes (sendBeatOnly: %s)",
     async (sendBeatOnly) => {
       const cluster = await grown(deployment({ sendBeatOnly }));
       const [leader] = cluster.leaders;
@@ -74,10 +74,10 @@ describe('a founder that lost its store and lists only itself', () => {
     },
   );
 
-  test('does not lead again after a restart, and still serves its writes', async () => {
+  test('does not become the leader again after a restart, but still serves its own writes', async () => {
     const cluster = await grown();
     await cluster.wipe(A);
-    // A store may compact its log at any time, or never.
+    // Simulate a store that never compacts its log, which the store contract allows.
     cluster.store(A).fold = () => {};
     (await writeInIsolation(cluster))();
     await cluster.world.advance(2 * H);
@@ -88,7 +88,7 @@ describe('a founder that lost its store and lists only itself', () => {
     expect(cluster.messages(A, 'SECOND_CLUSTER')).toHaveLength(2);
   });
 
-  test('votes again once its advice is followed', async () => {
+  test('votes again after it is wiped and restarted with an empty member list, as its warning advises', async () => {
     const cluster = await grown();
     await cluster.wipe(A);
     await startAlone(cluster);
@@ -101,7 +101,7 @@ describe('a founder that lost its store and lists only itself', () => {
     expect(cluster.node(A).keys()).toEqual(['original']);
   });
 
-  test('yields in a cluster that an older version founded, if it grew afterwards', async () => {
+  test('steps down even if an older version founded the cluster, provided that the cluster grew after the upgrade', async () => {
     const cluster = deployment();
     const op = {
       key: MEMBERS_KEY,
@@ -121,7 +121,7 @@ describe('a founder that lost its store and lists only itself', () => {
     expect(cluster.node(A).isLeader()).toBe(false);
   });
 
-  test('serves no call that a member of the original cluster forwards to it as the former leader', async () => {
+  test('rejects calls forwarded by members of the original cluster, which still consider it their leader', async () => {
     const cluster = await grown(deployment(), false);
     await cluster.crash(A);
     await cluster.wipe(A);
@@ -138,7 +138,7 @@ describe('a founder that lost its store and lists only itself', () => {
     expect(cluster.node(A).keys()).toEqual([]);
   });
 
-  test('yields although it has promoted an empty node meanwhile, which then advises no recovery', async () => {
+  test('steps down even after promoting an empty node, and that node does not advise recovery', async () => {
     const D = 'd:1';
     const cluster = await grown();
     const [leader] = cluster.leaders;
@@ -197,7 +197,7 @@ describe.each([
       return cluster;
     },
   ],
-])('a cluster that %s, beside a wiped member that lists only itself', (_name, found) => {
+])('when a cluster %s, and a wiped member restarts with only itself in its member list', (_name, found) => {
   async function ledByA() {
     const cluster = await found();
     const leader = await cluster.leader();
@@ -211,7 +211,7 @@ describe.each([
     return cluster;
   }
 
-  test('stays apart when that node adds the others, and neither side loses a write', async () => {
+  test('the two clusters stay separate even if the wiped node adds the others, and neither loses a write', async () => {
     const cluster = await ledByA();
     await cluster.settle(cluster.node(A).publish('second', 2));
     for (const ip of [B, C]) await cluster.settle(cluster.node(A).addPeer(ip));
@@ -222,7 +222,7 @@ describe.each([
     await expect(cluster.settle(cluster.node(A).promote(B))).rejects.toMatchObject({ code: 'BUSY' });
   });
 
-  test('has no forwarded call served by that node', async () => {
+  test('the wiped node rejects calls that the other members forward to it', async () => {
     const cluster = await ledByA();
     await expect(cluster.settle(cluster.node(B).readDatum('original'))).rejects.toMatchObject({
       code: 'NOT_LEADER',
@@ -236,7 +236,7 @@ test('a cluster that grew from one node serves forwarded calls', async () => {
   expect(await cluster.settle(cluster.node(C).readDatum('k'))).toMatchObject({ value: 1 });
 });
 
-describe('an observer of a sole voter that lost its store', () => {
+describe('an observer whose only voter has lost its store', () => {
   async function observed(options = {}) {
     const cluster = deployment(options);
     await startAlone(cluster);
@@ -256,17 +256,20 @@ describe('an observer of a sole voter that lost its store', () => {
     await cluster.world.advance(4 * L);
   }
 
-  test.each([false, true])('still follows it and forwards calls (sendBeatOnly: %s)', async (sendBeatOnly) => {
-    const cluster = await observed({ sendBeatOnly });
-    await cluster.wipe(A);
-    await foundAgain(cluster);
-    const observer = cluster.node(B);
-    expect(observer.leader?.ip).toBe(A);
-    await cluster.settle(observer.publish('third', 3));
-    expect(await cluster.settle(observer.readDatum('third'))).toMatchObject({ value: 3 });
-  });
+  test.each([false, true])(
+    'still follows that voter and forwards calls to it (sendBeatOnly: %s)',
+    async (sendBeatOnly) => {
+      const cluster = await observed({ sendBeatOnly });
+      await cluster.wipe(A);
+      await foundAgain(cluster);
+      const observer = cluster.node(B);
+      expect(observer.leader?.ip).toBe(A);
+      await cluster.settle(observer.publish('third', 3));
+      expect(await cluster.settle(observer.readDatum('third'))).toMatchObject({ value: 3 });
+    },
+  );
 
-  test('keeps its data apart, says so, and is not promoted until it starts over', async () => {
+  test('keeps its old data and warns, and catches up only after its own store is wiped', async () => {
     const cluster = await observed();
     await cluster.wipe(A);
     await foundAgain(cluster);
@@ -310,7 +313,7 @@ describe('an observer of a sole voter that lost its store', () => {
   });
 });
 
-describe('a single node keeps leading, keeps its data and warns', () => {
+describe('a single node that another cluster lists', () => {
   async function expectUndisturbed(cluster: Deployment, keys: readonly string[]) {
     await cluster.world.advance(3 * L);
     expect(cluster.node(A).isLeader()).toBe(true);
@@ -319,7 +322,7 @@ describe('a single node keeps leading, keeps its data and warns', () => {
     expect(cluster.messages(A, 'STRANGER')[0]).toContain('If this node belonged to that cluster');
   }
 
-  test('if it founded the other cluster together with other nodes', async () => {
+  test('keeps its leadership and data, and warns, if it was one of several founders of that cluster', async () => {
     const cluster = deployment();
     await cluster.start([A, B, C], { members: [A, B, C] });
     await cluster.leader();
@@ -329,7 +332,7 @@ describe('a single node keeps leading, keeps its data and warns', () => {
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('if another node founded the cluster that lists it', async () => {
+  test('keeps its leadership and data, and warns, if another node founded that cluster', async () => {
     const cluster = deployment();
     await cluster.start([B], { members: [B] });
     (await writeInIsolation(cluster))();
@@ -337,7 +340,7 @@ describe('a single node keeps leading, keeps its data and warns', () => {
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('if it was removed from the cluster that it founded, and is now an observer', async () => {
+  test('keeps its leadership and data, and warns, if it founded that cluster but is now only an observer there', async () => {
     const cluster = await grown();
     const leader = cluster.node(cluster.leaders[0]!);
     await cluster.settle(leader.removePeer(A));
@@ -347,14 +350,14 @@ describe('a single node keeps leading, keeps its data and warns', () => {
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('if its store was recovered', async () => {
+  test('keeps its leadership and data, and warns, if its store was recovered', async () => {
     const cluster = await grown();
     await recoverCluster(cluster.store(A), A);
     await startAlone(cluster);
     await expectUndisturbed(cluster, ['original']);
   });
 
-  test('if its store was recovered after it had yielded', async () => {
+  test('keeps its leadership and data, and warns, if its store was recovered after it had stepped down', async () => {
     const cluster = await grown();
     await cluster.wipe(A);
     (await writeInIsolation(cluster))();
@@ -366,7 +369,7 @@ describe('a single node keeps leading, keeps its data and warns', () => {
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('if its store was recovered before it held any data', async () => {
+  test('keeps its leadership, and warns, if its store was recovered before it held any data', async () => {
     const cluster = await grown();
     await cluster.wipe(A);
     await cluster.store(A).save({ term: 0, voteFor: A, promisedMs: 0 });
@@ -375,7 +378,7 @@ describe('a single node keeps leading, keeps its data and warns', () => {
     await expectUndisturbed(cluster, []);
   });
 
-  test("if the other cluster's heartbeat arrives before its own election", async () => {
+  test("still becomes the leader and keeps its data if that cluster's heartbeat arrives first", async () => {
     const cluster = deployment();
     await cluster.start([B], { members: [B] });
     (await writeInIsolation(cluster))();
@@ -396,7 +399,7 @@ describe('a single node keeps leading, keeps its data and warns', () => {
   });
 });
 
-test('a founder that kept its store rejoins although it lists only itself', async () => {
+test('a founder that kept its store rejoins its cluster even though it lists only itself', async () => {
   const cluster = await grown();
   await startAlone(cluster);
   await cluster.world.advance(2 * L);

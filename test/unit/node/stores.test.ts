@@ -12,7 +12,7 @@ function vote(ip: string, term: number): unknown {
   return { type: 'vote', peer: peer(ip, { state: 'CANDIDATE', term, voteFor: ip }) };
 }
 
-/** A node with silent peers that is past its startup wait, and so free to vote. */
+/** Returns a node that is past its startup wait, and can therefore vote. Its peers are not running. */
 async function voter(): Promise<{ readonly cluster: NodeCluster; readonly own: Peer }> {
   const cluster = new NodeCluster([{ ip: A, priority: 0 }, B, C]);
   const own = cluster.peer(A);
@@ -62,7 +62,7 @@ describe('until a save is durable', () => {
     expect(await reply).toMatchObject({ granted: true, term: 4, voteFor: B });
   });
 
-  test('no rejection reveals the new term', async () => {
+  test('a vote rejection that would reveal the new term is not sent', async () => {
     const { cluster, own } = await voter();
     await cluster.network.receive(A, vote(B, 4));
     own.store.hangs = true;
@@ -91,7 +91,7 @@ describe('until a save is durable', () => {
     expect((await waiting).ip).toBe(B);
   });
 
-  test('a heartbeat that needs a longer promise is not acknowledged', async () => {
+  test('a heartbeat that raises the stored promise duration is not acknowledged', async () => {
     const { cluster, own } = await voter();
     await cluster.network.receive(A, beat(B, 4));
     own.store.hangs = true;
@@ -135,7 +135,7 @@ describe('until a save is durable', () => {
     expect(cluster.tooEarly).toEqual([]);
   });
 
-  test('saves do not overlap', async () => {
+  test('no other save starts', async () => {
     const { cluster, own } = await voter();
     own.store.hangs = true;
     void cluster.network.receive(A, vote(B, 4));
@@ -149,27 +149,30 @@ describe('until a save is durable', () => {
   });
 });
 
-describe('a save that fails', () => {
-  test.each(['reject', 'throw'] as const)('stops the node and emits an error (%s)', async (how) => {
-    const { cluster, own } = await voter();
-    const cause = new Error('the disk is full');
-    own.store.saveFault = { how, cause };
-    const reply = await cluster.network.receive(A, vote(B, 4));
-    expect(reply).toMatchObject({ code: 'STORE_FAILED' });
-    expect(reply).not.toHaveProperty('granted');
-    expect(own.errors).toMatchObject([{ code: 'STORE_FAILED', cause }]);
-    await settle();
-    expect([own.node.isLeader(), own.transport.isServing, own.store.isOpen, own.host.timers]).toEqual([
-      false,
-      false,
-      false,
-      0,
-    ]);
-    await expect(own.node.resign()).rejects.toMatchObject({ code: 'NOT_RUNNING' });
-    expect(await own.transport.receive?.(vote(B, 4), 'test')).toMatchObject({ code: 'NOT_RUNNING' });
-  });
+describe('a failed save', () => {
+  test.each(['reject', 'throw'] as const)(
+    'stops the node and emits an error (failure mode: %s)',
+    async (how) => {
+      const { cluster, own } = await voter();
+      const cause = new Error('the disk is full');
+      own.store.saveFault = { how, cause };
+      const reply = await cluster.network.receive(A, vote(B, 4));
+      expect(reply).toMatchObject({ code: 'STORE_FAILED' });
+      expect(reply).not.toHaveProperty('granted');
+      expect(own.errors).toMatchObject([{ code: 'STORE_FAILED', cause }]);
+      await settle();
+      expect([own.node.isLeader(), own.transport.isServing, own.store.isOpen, own.host.timers]).toEqual([
+        false,
+        false,
+        false,
+        0,
+      ]);
+      await expect(own.node.resign()).rejects.toMatchObject({ code: 'NOT_RUNNING' });
+      expect(await own.transport.receive?.(vote(B, 4), 'test')).toMatchObject({ code: 'NOT_RUNNING' });
+    },
+  );
 
-  test('with a RaftError reports it unchanged', async () => {
+  test('is reported unchanged if the store rejects with a RaftError', async () => {
     const { cluster, own } = await voter();
     const cause = new RaftError('STORE_CORRUPT', 'it holds something else');
     own.store.saveFault = { how: 'reject', cause };
@@ -178,7 +181,7 @@ describe('a save that fails', () => {
     expect(own.errors[0]).toBe(cause);
   });
 
-  test('with an unprintable value still reports STORE_FAILED', async () => {
+  test('is reported as STORE_FAILED even if the store rejects with an unprintable value', async () => {
     const { cluster, own } = await voter();
     own.store.saveFault = { how: 'reject', cause: Object.create(null) };
     expect(await cluster.network.receive(A, vote(B, 4))).toMatchObject({ code: 'STORE_FAILED' });
@@ -202,7 +205,7 @@ describe('a save that fails', () => {
     expect(candidate.transport.isServing).toBe(false);
   });
 
-  test('does not expose or announce an unacknowledged leader', async () => {
+  test('does not expose or announce the leader whose heartbeat was being saved', async () => {
     const { cluster, own } = await voter();
     const waiting = own.node.waitForLeader();
     waiting.catch(() => {});
@@ -214,7 +217,7 @@ describe('a save that fails', () => {
     await expect(waiting).rejects.toMatchObject({ code: 'STORE_FAILED' });
   });
 
-  test('on the leader notifies listeners that leadership is lost', async () => {
+  test('makes the leader emit leaderLost', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     leader.store.saveFault = { how: 'reject', cause: new Error('full') };
@@ -226,7 +229,7 @@ describe('a save that fails', () => {
     await cluster.until(() => cluster.leaders.length === 1);
   });
 
-  test('leaves a node that can be stopped, and started again', async () => {
+  test('leaves the node able to stop and start again', async () => {
     const { cluster, own } = await voter();
     own.store.saveFault = { how: 'reject', cause: new Error('full') };
     await cluster.network.receive(A, vote(B, 4));
@@ -238,7 +241,7 @@ describe('a save that fails', () => {
     expect(await cluster.network.receive(A, vote(B, 4))).toMatchObject({ granted: true });
   });
 
-  test('during a restart does not affect the new run', async () => {
+  test('does not affect the new run if it happens during a restart', async () => {
     const cluster = new NodeCluster([A], { registry: true });
     const { node, store, errors } = cluster.peer(A);
     await cluster.elect();
@@ -283,7 +286,7 @@ describe('a save that fails', () => {
   });
 });
 
-describe('a save that hangs', () => {
+describe('a hanging save', () => {
   test('blocks neither isLeader() nor stop()', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
@@ -298,7 +301,7 @@ describe('a save that hangs', () => {
     expect([leader.transport.isServing, leader.store.isOpen, leader.host.timers]).toEqual([false, false, 0]);
   });
 
-  test('has its queued requests rejected by stop()', async () => {
+  test('does not keep stop() from rejecting the requests that are waiting for it', async () => {
     const { cluster, own } = await voter();
     own.store.hangs = true;
     const reply = cluster.network.receive(A, vote(B, 4));
@@ -308,7 +311,7 @@ describe('a save that hangs', () => {
     expect(await reply).toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('queues 1,000 inputs and rejects the next with BUSY', async () => {
+  test('lets 1,000 inputs queue behind it, after which requests are rejected with BUSY', async () => {
     const { cluster, own } = await voter();
     own.store.hangs = true;
     const first = cluster.network.receive(A, vote(B, 4));
@@ -344,7 +347,7 @@ describe('a save that hangs', () => {
     expect([own.node.leader, own.events, own.errors]).toEqual([null, [], []]);
   });
 
-  test('wins no election if it completes after stop()', async () => {
+  test('does not make the node the leader if it completes after stop()', async () => {
     const cluster = new NodeCluster([A]);
     const { node, store, events } = cluster.peer(A);
     store.hangs = true;
@@ -369,9 +372,9 @@ describe('a save that hangs', () => {
   });
 
   test.each([
-    ['ends', (own: Peer) => own.store.release()],
+    ['completes', (own: Peer) => own.store.release()],
     ['fails', (own: Peer) => own.store.fail(new Error('closed'))],
-  ])('and %s after a restart does nothing to the new run', async (_, end) => {
+  ])('does not affect the new run if it %s after a restart', async (_, end) => {
     const { cluster, own } = await voter();
     own.store.hangs = true;
     void cluster.network.receive(A, beat(B, 4));
@@ -386,14 +389,14 @@ describe('a save that hangs', () => {
   });
 });
 
-describe('an empty store', () => {
-  test('on every node still allows an election', async () => {
+describe('empty stores', () => {
+  test('a new cluster in which every store is empty elects a leader', async () => {
     const cluster = new NodeCluster([A, B, C], { stored: null });
     await cluster.elect();
     expect(cluster.leaders).toHaveLength(1);
   });
 
-  test('on one node keeps it out until it has heard from its peers', async () => {
+  test('a wiped node rejects heartbeats and vote requests until it has heard from its peers', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const [{ ip, node, store }] = followers;
@@ -412,7 +415,7 @@ describe('an empty store', () => {
     expect(cluster.leaders).toEqual([leader.ip]);
   });
 
-  test('on a single node starts a new cluster', async () => {
+  test('a single node with an empty store starts a new cluster', async () => {
     const cluster = new NodeCluster([A], { stored: null, durable: true });
     await cluster.elect();
     expect(cluster.node(A).fencingToken).toBe(1);

@@ -17,8 +17,8 @@ async function replace(cluster: NodeCluster, leader: Peer): Promise<Peer> {
   return others.find(({ node }) => node.isLeader())!;
 }
 
-describe('a leader whose event loop was blocked beyond its lease', () => {
-  test('returns false from isLeader() before any timer or I/O runs', async () => {
+describe('a leader whose event loop was blocked', () => {
+  test('returns false from isLeader() after its lease has expired, before any timer or I/O runs', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await replace(cluster, leader);
@@ -30,7 +30,7 @@ describe('a leader whose event loop was blocked beyond its lease', () => {
     ]);
   });
 
-  test('returns false from isLeader() in an application timer that fires first', async () => {
+  test('returns false from isLeader() in an application timer that fires before its own timer', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const answers: boolean[] = [];
@@ -47,7 +47,7 @@ describe('a leader whose event loop was blocked beyond its lease', () => {
     expect(answers.slice(0, -1)).not.toContain(false);
   });
 
-  test('steps down and follows the new leader', async () => {
+  test('steps down and follows the leader that was elected in the meantime', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const other = await replace(cluster, leader);
@@ -61,7 +61,7 @@ describe('a leader whose event loop was blocked beyond its lease', () => {
     );
   });
 
-  test('does not send its overdue heartbeat', async () => {
+  test('does not send its overdue heartbeat after its lease has expired', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(H);
@@ -72,7 +72,7 @@ describe('a leader whose event loop was blocked beyond its lease', () => {
     expect(cluster.sent(leader.ip, 'beat').at(-1)!.at).toBe(last);
   });
 
-  test('does not regain the lease from queued acknowledgements', async () => {
+  test('does not regain an expired lease from queued acknowledgements', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.until(() => cluster.sent(leader.ip, 'beat').at(-1)!.at === cluster.now);
@@ -87,7 +87,7 @@ describe('a leader whose event loop was blocked beyond its lease', () => {
     expect(answers).not.toContain(true);
   });
 
-  test('aborts its jobs in the first event loop turn', async () => {
+  test('aborts its jobs in the first event loop turn after its lease has expired', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     let signal: AbortSignal | null = null;
@@ -103,7 +103,7 @@ describe('a leader whose event loop was blocked beyond its lease', () => {
     expect(aborted).toEqual([true]);
   });
 
-  test('aborts its jobs before reading any message', async () => {
+  test('aborts its jobs before reading any message if its lease has expired', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     let signal: AbortSignal | null = null;
@@ -120,7 +120,7 @@ describe('a leader whose event loop was blocked beyond its lease', () => {
     expect(aborted).toEqual([true]);
   });
 
-  test('is still the leader after a stall that is shorter than its lease', async () => {
+  test('is still the leader if the stall was shorter than its lease', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(5 * H);
@@ -245,7 +245,7 @@ describe('a leader whose machine was suspended', () => {
     expect(cluster.tooEarly).toEqual([]);
   });
 
-  test('adds up several short suspends', async () => {
+  test('loses its lease after several short suspends that together exceed it', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     cluster.network.isolate(leader.ip);
@@ -275,8 +275,8 @@ test('a clock that runs backwards does not revive an expired lease', async () =>
   expect(terms).not.toContain(1);
 });
 
-describe('a wall clock', () => {
-  test('that jumps past the lease ends it, and jumping back does not revive it', async () => {
+describe('the wall clock', () => {
+  test('ends the lease by jumping past its expiry, and does not revive it by jumping back', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     leader.host.stepWall(2 * L);
@@ -290,7 +290,7 @@ describe('a wall clock', () => {
     expect(leader.node.state).toBe('FOLLOWER');
   });
 
-  test('that jumps back does not extend the lease', async () => {
+  test('does not extend the lease by jumping back', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(H + 4 * LATENCY);
@@ -304,7 +304,7 @@ describe('a wall clock', () => {
     expect(leader.node.isLeader()).toBe(false);
   });
 
-  test('that jumps back does not mask a later forward jump', async () => {
+  test('still reveals a suspend after it has jumped back', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     leader.host.stepWall(-100 * L);
@@ -315,7 +315,7 @@ describe('a wall clock', () => {
     expect(leader.node.isLeader()).toBe(false);
   });
 
-  test('with 1 ms of jitter or rounding does not end leadership', async () => {
+  test('does not end leadership with 1 ms of jitter or rounding', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     for (let round = 0; round < 2_000; round++) {
@@ -327,7 +327,7 @@ describe('a wall clock', () => {
     expect(leader.node.term).toBe(1);
   });
 
-  test('that jumps ahead on followers does not shorten their promises', async () => {
+  test("does not shorten a follower's promise to withhold its vote by jumping ahead", async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     await cluster.advance(H + 4 * LATENCY);
@@ -349,7 +349,7 @@ describe('a wall clock', () => {
     await cluster.until(() => followers.some(({ node }) => node.isLeader()));
   });
 
-  test('that jumps ahead does not shorten the startup wait', async () => {
+  test('does not shorten the startup wait by jumping ahead', async () => {
     const cluster = new NodeCluster();
     await cluster.start();
     await cluster.advance(L / 2);

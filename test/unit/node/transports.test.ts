@@ -12,21 +12,21 @@ const refusal: ErrorReply = { code: 'OUT_OF_DATE', message: 'over', term: 1 };
 
 /** The ways in which a transport can fail to return a reply. */
 const FAILURES: readonly (readonly [string, Treatment])[] = [
-  ['never answers', LOSE],
-  ['answers after the deadline', { does: 'carry', replyMs: DEADLINE + 1 }],
-  ['answers undefined', { does: 'answer', reply: undefined }],
-  ['answers null', { does: 'answer', reply: null }],
+  ['never replies', LOSE],
+  ['replies after the deadline', { does: 'carry', replyMs: DEADLINE + 1 }],
+  ['returns undefined', { does: 'answer', reply: undefined }],
+  ['returns null', { does: 'answer', reply: null }],
   ['returns a string', { does: 'answer', reply: 'ok' }],
   ['returns a list', { does: 'answer', reply: [] }],
-  ['answers an empty object', { does: 'answer', reply: {} }],
+  ['returns an empty object', { does: 'answer', reply: {} }],
   ['returns an incomplete reply', { does: 'answer', reply: { ip: B, term: 1 } }],
   ['returns an error reply', { does: 'answer', reply: refusal }],
   [
     'returns an unknown error code',
     { does: 'answer', reply: { code: 'TEAPOT', message: 'short and stout' } },
   ],
-  ['throws at once', { does: 'throw', cause: new Error('not connected') }],
-  ['throws undefined at once', { does: 'throw', cause: undefined }],
+  ['throws synchronously', { does: 'throw', cause: new Error('not connected') }],
+  ['throws undefined synchronously', { does: 'throw', cause: undefined }],
   ['rejects', { does: 'reject', cause: new Error('reset') }],
   ['rejects with undefined', { does: 'reject', cause: undefined }],
   ['rejects with a string', { does: 'reject', cause: 'reset' }],
@@ -35,7 +35,7 @@ const FAILURES: readonly (readonly [string, Treatment])[] = [
 ];
 
 describe.each(FAILURES)('a transport that %s', (_, treatment) => {
-  test('ends leadership like a partition, without failing the node', async () => {
+  test('ends leadership as a network partition would, without stopping the node', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(2 * H);
@@ -50,7 +50,7 @@ describe.each(FAILURES)('a transport that %s', (_, treatment) => {
     expect(cluster.tooEarly).toEqual([]);
   });
 
-  test('for only one of two peers does not end leadership', async () => {
+  test('does not end leadership if only one of two peers is affected', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     cluster.network.treat((from, to) => (from === leader.ip && to === followers[0].ip ? treatment : null));
@@ -69,7 +69,7 @@ describe.each(FAILURES)('a transport that %s', (_, treatment) => {
     expect(leader.host.timers).toBeLessThanOrEqual(3);
   });
 
-  test('leaves no timers and no requests behind when the node stops', async () => {
+  test('does not delay stop() or leave timers behind', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     cluster.network.treat((from) => (from === leader.ip ? treatment : null));
@@ -129,7 +129,7 @@ describe('a request', () => {
 });
 
 describe('a reply', () => {
-  test('after the deadline does not renew the lease', async () => {
+  test('that arrives after the deadline does not renew the lease', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(H);
@@ -141,7 +141,7 @@ describe('a reply', () => {
     expect(cluster.now - last).toBeLessThan(L);
   });
 
-  test('after the deadline does not change the term', async () => {
+  test('that arrives after the deadline does not change the term', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(H);
@@ -160,7 +160,7 @@ describe('a reply', () => {
     expect(cluster.leaders).toEqual([leader.ip]);
   });
 
-  test('to a vote or heartbeat counts for the addressed peer, whatever id it claims (D6)', async () => {
+  test('to a vote request or heartbeat counts for the peer that was asked, whatever id the reply claims', async () => {
     const cluster = new NodeCluster([A, B, C, 'd:1', 'e:1']);
     // Every peer claims the same id, so counting by claimed id would not reach a quorum.
     cluster.network.treat((_from, to) => ({
@@ -174,7 +174,7 @@ describe('a reply', () => {
     expect(leader.errors).toEqual([]);
   });
 
-  test('counts as one vote or acknowledgement even if its sender claims several ids (D6)', async () => {
+  test('counts as only one vote or acknowledgement even if its sender claims several ids', async () => {
     const cluster = new NodeCluster([A, B, C, 'd:1', 'e:1']);
     const others = [B, C, 'd:1', 'e:1'];
     let turn = 0;
@@ -193,7 +193,7 @@ describe('a reply', () => {
     expect(cluster.leaders).toEqual([]);
   });
 
-  test('with a higher term deposes the leader, even if it is an error reply (D1)', async () => {
+  test('with a higher term deposes the leader, even if it is an error reply', async () => {
     for (const alter of [
       (reply: unknown) => ({ ...(reply as PeerSnapshot), term: 8 }),
       () => ({ ...refusal, term: 8 }),
@@ -240,8 +240,8 @@ describe('a reply', () => {
   });
 });
 
-describe('a request that arrives', () => {
-  test('twice is answered twice and changes nothing the second time', async () => {
+describe('an inbound request', () => {
+  test('has no further effect if the network duplicates it', async () => {
     const cluster = new NodeCluster();
     cluster.network.treat(() => ({ does: 'carry', times: 3 }));
     const { leader } = await cluster.elect();
@@ -254,7 +254,7 @@ describe('a request that arrives', () => {
     expect(cluster.tooEarly).toEqual([]);
   });
 
-  test('long after it was sent changes nothing', async () => {
+  test('changes nothing if it was delayed until after a failover', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const [vote] = cluster.sent(leader.ip, 'vote');
@@ -271,7 +271,7 @@ describe('a request that arrives', () => {
     expect(cluster.leaders).toHaveLength(1);
   });
 
-  test('from an unknown peer is rejected without changing state (D6)', async () => {
+  test('from an unknown peer is rejected without changing state', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     for (const { ip } of [leader, followers[0]]) {

@@ -20,7 +20,7 @@ function processWarnings() {
   return () => spy.mock.calls.map(([message]) => message);
 }
 
-/** Passes the checks for a broker client or an IPC channel. */
+/** A stub that passes validation as a broker client or an IPC channel. */
 const client = new Proxy({}, { get: (_, name) => (name === 'isCluster' ? false : () => {}) }) as never;
 
 async function registry() {
@@ -49,7 +49,7 @@ test.each<[string, (extra: object) => unknown]>([
     async (extra) =>
       expect((await registry()).addPeer('b', extra)).rejects.toHaveProperty('code', 'UNREACHABLE'),
   ],
-])('%s accepts an unknown field and warns once, without its value', async (name, use) => {
+])('%s accepts an unknown field and warns once, without printing the value', async (name, use) => {
   const warnings = processWarnings();
   await use({ [`extra of ${name}`]: SECRET });
   await use({ [`extra of ${name}`]: SECRET });
@@ -67,7 +67,7 @@ test.each(['secrt', 'Secret', 'secrets', 'secert', 'TLS', 'tsl', 'mtls', 'remote
   },
 );
 
-test('fields that merely resemble a protective option are accepted', async () => {
+test('unknown fields that only loosely resemble a safety option, such as secret or tls, are accepted', async () => {
   const warnings = processWarnings();
   new HttpTransport({ ttl: 1, tld: 1, ts: 1, urls: 1, socket: 1, jwtSecret: 1 } as object);
   new HttpTransport({ secret: SECRET, secrets: {} } as object);
@@ -93,7 +93,7 @@ test('a string passed for a numeric option is quoted in the error', () => {
   expect(() => new RaftNode({ ip: 'a', members })).toThrow('got "true"');
 });
 
-test('strips a trailing newline from the secret', () => {
+test('a transport strips a trailing newline from its secret', () => {
   const request = { method: 'POST', path: '/raft/vote', to: 'a', body: Buffer.from('{}') };
   const [one, other] = [SECRET, `${SECRET}\r\n`].map((secret) => settingsOf({ secret }).auth);
   expect(other?.verify(request, one?.sign(request).header ?? '')).not.toBeNull();

@@ -4,7 +4,7 @@ import type { Op } from '../../../src/core/registry/datum.js';
 import { Datums } from '../../../src/core/registry/datums.js';
 import { type KeyPattern, Watchers } from '../../../src/node/registry/watchers.js';
 
-/** Returns the data of a peer after each of `batches` was committed. */
+/** Returns a node's registry data with all of `batches` committed. */
 function holding(...batches: readonly (readonly Op[])[]): Datums {
   const base = { revision: { term: 0, seq: 0 }, stampFloor: 0, datums: new Map() };
   const tail = batches.map((ops, at) => ({ revision: { term: 1, seq: at + 1 }, ops }));
@@ -15,7 +15,7 @@ function holding(...batches: readonly (readonly Op[])[]): Datums {
 
 const put = (key: string, timestamp = 1): Op => ({ key, value: '1', timestamp });
 
-/** A Watchers instance and a listener that records its calls. */
+/** Returns a Watchers instance, and a listener that records its calls. */
 function noting() {
   const errors: RaftError[] = [];
   const listeners = new Watchers((error) => errors.push(error));
@@ -26,7 +26,7 @@ function noting() {
   return { listeners, heard, note, errors };
 }
 
-describe('remove', () => {
+describe('Watchers.remove()', () => {
   const same: readonly (readonly [KeyPattern, KeyPattern])[] = [
     ['a', 'a'],
     [{ prefix: 'a' }, { prefix: 'a' }],
@@ -83,8 +83,8 @@ describe('remove', () => {
   });
 });
 
-describe('a start', () => {
-  test('reports what has changed since the last stop, and nothing else', () => {
+describe('Watchers.attach()', () => {
+  test('reports only what has changed since the node last stopped', () => {
     const { listeners, heard, note } = noting();
     listeners.add({ prefix: '' }, note);
     listeners.attach(holding([put('a'), put('b'), put('c')]));
@@ -93,7 +93,7 @@ describe('a start', () => {
     expect(heard.toSorted()).toEqual(['b', 'c gone', 'd']);
   });
 
-  test('without a registry reports nothing', () => {
+  test('reports nothing if the node has no registry', () => {
     const { listeners, heard, note } = noting();
     listeners.add({ prefix: '' }, note);
     listeners.attach(null);
@@ -101,7 +101,7 @@ describe('a start', () => {
   });
 });
 
-describe('a pattern', () => {
+describe('the key pattern', () => {
   test.each<[KeyPattern, readonly string[]]>([
     ['a', ['a']],
     [{ prefix: 'a' }, ['a', 'ab']],
@@ -110,7 +110,7 @@ describe('a pattern', () => {
     [{ prefix: 'raftbeat:' }, ['raftbeat:members']],
     [{ prefix: 'raftbeat:m' }, ['raftbeat:members']],
     ['raftbeat:members', ['raftbeat:members']],
-  ])('%j matches %j, hiding reserved keys unless requested', (pattern, keys) => {
+  ])('%j matches %j, and includes reserved keys only if it asks for them', (pattern, keys) => {
     const { listeners, heard, note } = noting();
     listeners.attach(holding(['a', 'ab', 'b', 'raftbeat:members'].map((key) => put(key))));
     listeners.add(pattern, note);

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { suspendAwareNow, systemClock } from '../../../src/runtime/clock.js';
 
-/** A manual clock, and the jumps reported so far. */
+/** Returns a function that sets both clocks and reads `suspendAwareNow`, and a list of the jumps reported so far. */
 function host() {
   const shown = { now: 1_000, wall: 50_000 };
   const clock = { ...systemClock, now: () => shown.now, wallNow: () => shown.wall };
@@ -43,7 +43,7 @@ describe('suspendAwareNow', () => {
   test.each([
     [0, []],
     [30, [30]],
-  ])('ignores a pause between its reads, but still detects a jump of %d ms', (aheadMs, expected) => {
+  ])('ignores a pause between its two clock reads, with a real jump of %d ms', (aheadMs, expected) => {
     const shown = { now: 1_000, pauseMs: 0, aheadMs: 0 };
     const wallNow = () => {
       shown.now += shown.pauseMs;
@@ -64,7 +64,7 @@ describe('suspendAwareNow', () => {
   });
 });
 
-test('never mistakes a pause between clock reads for a jump', () => {
+test('suspendAwareNow never mistakes a pause between clock reads for a jump', () => {
   const gains: number[] = [];
   for (let pauses = 0; pauses < 2 ** 8; pauses++) {
     let [ms, readings] = [0, 0];
@@ -92,7 +92,7 @@ describe('the system clock', () => {
     expect(systemClock.now()).toBeGreaterThan(before);
   });
 
-  test('runs afterMail from an I/O callback before an earlier zero-delay timer', async () => {
+  test('runs an afterMail callback before a zero-delay timer when both are set during I/O', async () => {
     const order: string[] = [];
     await new Promise<void>((resolve) => {
       readFile(import.meta.filename, () => {

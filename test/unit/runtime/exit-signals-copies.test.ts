@@ -1,7 +1,7 @@
 import { RaftNode } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
 
-test('exits only after the nodes of every loaded copy of the package have stopped', async () => {
+test('the process exits on a signal only after the nodes of every loaded copy of the package have stopped', async () => {
   const kill = vi.spyOn(process, 'kill').mockReturnValue(true);
   const node = new RaftNode({ ip: 'a', stopOnSignals: ['SIGUSR2'] });
   await node.start();
@@ -16,7 +16,7 @@ test('exits only after the nodes of every loaded copy of the package have stoppe
   await slow.start();
   process.emit('SIGUSR2', 'SIGUSR2');
   await node.stop();
-  await node.start(); // Like a program that restarts stopped nodes.
+  await node.start(); // Simulate a program that restarts stopped nodes.
   process.emit('SIGUSR2', 'SIGUSR2');
   await node.stop();
   expect(kill).not.toHaveBeenCalled();

@@ -13,10 +13,10 @@ afterEach(() => {
   vi.unstubAllGlobals();
 });
 
-/** A fake process that records what happens to it and its nodes. */
+/** Returns a fake process with two nodes. It records each node that stops and each attempt to exit. */
 function newProcess({ pid = 7 } = {}) {
   const done: string[] = [];
-  // The test runner may use and restore `nextTick` meanwhile.
+  // Keep the real `nextTick`, because the test runner may use and restore it while the fake process is installed.
   const { getBuiltinModule, nextTick } = process;
   const own = Object.assign(new EventEmitter(), {
     pid,
@@ -80,21 +80,26 @@ const ENDED = ['ended by SIGTERM'];
 const FORCED = ['not ended', 'after 1000 ms', 'exit 143'];
 
 test.each<[others: string, process: string, then: readonly string[], add: (own: Own) => unknown]>([
-  ['nobody', 'ends', ENDED, () => {}],
-  ['a listener', 'goes on', [], (own) => own.on('SIGTERM', () => {})],
-  ['a listener of `once`', 'goes on', [], (own) => own.once('SIGTERM', () => {})],
-  ['an earlier listener of `once`', 'goes on', [], (own) => own.prependOnceListener('SIGTERM', () => {})],
+  ['no other listener', 'ends', ENDED, () => {}],
+  ['an `on` listener', 'keeps running', [], (own) => own.on('SIGTERM', () => {})],
+  ['a `once` listener', 'keeps running', [], (own) => own.once('SIGTERM', () => {})],
+  ['a prepended `once` listener', 'keeps running', [], (own) => own.prependOnceListener('SIGTERM', () => {})],
   [
-    'no listener, after a SIGINT listener was removed,',
+    'only a SIGINT listener that has since been removed',
     'ends',
     ENDED,
     (own) => own.once('SIGINT', () => {}).emit('SIGINT'),
   ],
   ['signal-exit 3', 'ends', FORCED, signalExit3],
   ['signal-exit 4', 'ends', FORCED, signalExit4],
-  ['signal-exit in two versions', 'ends', FORCED, (own) => [signalExit3(own), signalExit4(own)]],
-  ['signal-exit with a listener', 'goes on', [], (own) => signalExit4(own.on('SIGTERM', () => {}))],
-])('if %s also handles the signal, the process %s after the nodes stop', async (_, _process, then, add) => {
+  ['two versions of signal-exit', 'ends', FORCED, (own) => [signalExit3(own), signalExit4(own)]],
+  [
+    'signal-exit and another listener',
+    'keeps running',
+    [],
+    (own) => signalExit4(own.on('SIGTERM', () => {})),
+  ],
+])('on SIGTERM with %s, the process %s after the nodes stop', async (_, _process, then, add) => {
   const { own, signal } = newProcess();
   add(own);
   expect(await signal()).toEqual(['a stopped', 'b stopped', ...then]);
@@ -107,7 +112,7 @@ test('a cleanup handler can exit by re-raising the signal, even after the nodes 
   expect(await signal()).toEqual(ENDED);
 });
 
-test('removes its signal listeners when the last node stops', async () => {
+test('the signal listeners are removed when the last node stops', async () => {
   const { own, nodes } = newProcess();
   nodes[0]?.unlisten();
   expect(own.listenerCount('SIGTERM')).toBe(1);
@@ -119,7 +124,7 @@ test('PID 1 exits with 128 + the signal number', async () => {
   expect(await newProcess({ pid: 1 }).signal()).toEqual(['a stopped', 'b stopped', 'exit 143']);
 });
 
-/** A node with stopOnSignals, and a record of the calls on the process. */
+/** Starts a node with stopOnSignals, and replaces `process.kill` with a spy. */
 async function listening() {
   const kill = vi.spyOn(process, 'kill').mockReturnValue(true);
   const node = new RaftNode({ ip: 'a', stopOnSignals: ['SIGUSR2'] });
@@ -127,7 +132,7 @@ async function listening() {
   return { kill, node };
 }
 
-test('re-raises the received signal after the node has stopped', async () => {
+test('stopOnSignals re-raises the received signal after the node has stopped', async () => {
   const { kill, node } = await listening();
   const wasRunning: boolean[] = [];
   kill.mockImplementation(() => {

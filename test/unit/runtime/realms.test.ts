@@ -66,7 +66,7 @@ test('a driver error from another realm is recognized by its message', () => {
   expect(isMisconfigured(error)).toBe(true);
 });
 
-test('the contracts compare the contents of a Map from another realm', () => {
+test('the contract suites print the contents of a Map from another realm', () => {
   expect(show(runInNewContext("new Map([['a', 1]])"))).toBe('[["a",1]]');
 });
 

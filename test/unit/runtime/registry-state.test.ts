@@ -3,25 +3,25 @@ import type { Base, Batch, DataChanges, StoredData } from '../../../src/core/reg
 import { Datums } from '../../../src/core/registry/datums.js';
 import { copyIncrementally, RegistryState } from '../../../src/runtime/store/registry-state.js';
 
-/** The batch that writes the key `seq`. */
+/** Returns the batch with the sequence number `seq`. It writes one key, which is also named `seq`. */
 const batch = (seq: number): Batch => ({
   revision: { term: 1, seq },
   ops: [{ key: String(seq), value: '1', timestamp: 1 }],
 });
 
-/** The data after the batches up to `seq`. */
+/** Returns an empty snapshot whose revision is at `seq`. */
 function baseAt(seq: number): Base {
   return { revision: { term: 1, seq }, stampFloor: 0, datums: new Map() };
 }
 
-/** Holds the batches 1 to 4, of which 2 are committed. */
+/** Returns a state with the batches 1 to 4, of which 1 and 2 are committed. */
 function filled(): RegistryState {
   const data = new RegistryState().change({ append: [1, 2, 3, 4].map(batch) });
   data.fold(2);
   return data;
 }
 
-/** The keys in the snapshot and in the log. */
+/** Returns the keys in the snapshot and the keys in the log. */
 function keysIn({ base, tail }: StoredData): readonly [base: string, tail: string] {
   return [[...base.datums.keys()].join(), tail.flatMap(({ ops }) => ops.map(({ key }) => key)).join()];
 }
@@ -33,7 +33,7 @@ test.each<[DataChanges, tail: string]>([
   [{ cutFrom: 4, append: [batch(4)] }, '3,4'],
   [{ base: baseAt(9), append: [batch(10)] }, '10'],
   [{ base: baseAt(9), cutFrom: 10 }, ''],
-])('truncates and appends uncommitted batches: %j', (changes, tail) => {
+])('RegistryState truncates and appends uncommitted batches: %j', (changes, tail) => {
   const data = filled();
   data.check(changes);
   expect(keysIn(data.change(changes as object).copy())[1]).toBe(tail);
@@ -47,7 +47,7 @@ test.each<DataChanges>([
   { append: [batch(5), batch(7)] },
   { cutFrom: 3, append: [batch(4)] },
   { base: baseAt(9), append: [batch(5)] },
-])('rejects truncating committed batches or leaving a gap: %j', (changes) => {
+])('RegistryState rejects a change that truncates committed batches or leaves a gap: %j', (changes) => {
   expect(() => filled().check(changes)).toThrow(expect.objectContaining({ code: 'INTERNAL' }));
 });
 
@@ -55,11 +55,14 @@ test.each([
   [1, '1,2', '3,4'],
   [3, '1,2,3', '4'],
   [9, '1,2,3,4', ''],
-])('fold(%i) applies the available batches to the snapshot and never moves it back', (seq, base, tail) => {
-  const data = filled();
-  data.fold(seq);
-  expect(keysIn(data.copy())).toEqual([base, tail]);
-});
+])(
+  'fold(%i) applies the available batches to the snapshot, and never reverts the snapshot',
+  (seq, base, tail) => {
+    const data = filled();
+    data.fold(seq);
+    expect(keysIn(data.copy())).toEqual([base, tail]);
+  },
+);
 
 test('commits do not change frozen data until thaw()', () => {
   const data = filled();

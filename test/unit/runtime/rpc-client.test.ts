@@ -21,7 +21,7 @@ function silent(): { transport: Transport; options: RequestOptions[] } {
 
 const ignore = (): void => {};
 
-test('aborts the signal of an abandoned request, whether it was read before or after', async () => {
+test("RpcClient aborts an abandoned request's signal, whether the transport reads it before or afterwards", async () => {
   const { transport, options } = silent();
   const requests = new RpcClient(transport, systemClock, 1_000);
   const error = new RaftError('NOT_RUNNING', 'over');
@@ -33,7 +33,7 @@ test('aborts the signal of an abandoned request, whether it was read before or a
   expect([before?.aborted, options[0]?.signal, options[1]?.signal.reason]).toEqual([true, before, error]);
 });
 
-test('shares a signal among at most five peers, to avoid MaxListenersExceededWarning', () => {
+test('RpcClient shares a signal among at most five peers, to avoid MaxListenersExceededWarning', () => {
   const { transport, options } = silent();
   const to = Array.from({ length: 12 }, (_, at) => `p${at}:1`);
   new RpcClient(transport, systemClock, 1).begin(to, { type: 'peer' }, ignore, ignore);
@@ -44,7 +44,7 @@ test('shares a signal among at most five peers, to avoid MaxListenersExceededWar
   ]);
 });
 
-test('the options of a request can be copied', () => {
+test('a transport can copy the options of a request without losing the signal', () => {
   const { transport, options } = silent();
   const requests = new RpcClient(transport, systemClock, 1_000);
   const asked = requests.ask('b:1', { type: 'peer' });
@@ -66,7 +66,7 @@ test('a timeout names the peer', async () => {
   await expect(asked).rejects.toMatchObject({ code: 'TIMEOUT', ip: 'b:1' });
 });
 
-test('sets no timer for an infinite deadline', () => {
+test('RpcClient sets no timer for an infinite deadline', () => {
   const timed: number[] = [];
   const setTimer = (_run: () => void, ms: number) => {
     timed.push(ms);
@@ -78,7 +78,7 @@ test('sets no timer for an infinite deadline', () => {
   expect(timed).toEqual([1_000]);
 });
 
-test('a broadcast settles and is counted once per peer', () => {
+test('a broadcast settles once per peer, and is counted once per peer', () => {
   let heard = (_from: string, _reply: unknown): void => {};
   let ring = (): void => {};
   const transport: Transport = {
@@ -131,7 +131,7 @@ test('a broadcast is cleaned up once all peers have replied', () => {
   expect(options[0]?.signal.reason).toMatchObject({ code: 'ABORTED' });
 });
 
-test("aborts a broadcast's signal only after the last reply", () => {
+test("RpcClient aborts a broadcast's signal only after the last reply", () => {
   const { transport } = silent();
   const before: boolean[] = [];
   let signal: AbortSignal | undefined;
@@ -164,7 +164,7 @@ test('a broadcast that throws fails immediately for every peer, with the cause',
   ]);
 });
 
-test('ignores a reply to an abandoned request', async () => {
+test('RpcClient ignores a reply to an abandoned request', async () => {
   let reply = (_reply: unknown): void => {};
   const late = new Promise<unknown>((resolve) => {
     reply = resolve;

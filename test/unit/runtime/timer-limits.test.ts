@@ -8,7 +8,7 @@ import { systemClock } from '../../../src/runtime/clock.js';
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-test('the system clock waits longer than a Node timer can', () => {
+test('the system clock supports delays beyond the limit of a Node timer', () => {
   const run = vi.fn();
   systemClock.setTimer(run, 2 * MAX_MS + 10);
   vi.advanceTimersByTime(2 * MAX_MS + 9);

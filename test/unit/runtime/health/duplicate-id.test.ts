@@ -6,7 +6,7 @@ import { World } from '../../../support/virtual/time.js';
 
 type Question = Extract<RaftRequest, { readonly type: 'peer' }>;
 
-/** A detector for the id `a`. `carry` receives its probe and returns the reply. */
+/** Returns a detector for the id `a`. `carry` receives each probe and returns the reply. */
 function looking(carry: (question: Question) => unknown) {
   const found: RaftError[] = [];
   const asked: Question[] = [];
@@ -28,14 +28,14 @@ const OTHER = { ip: 'a', state: 'FOLLOWER' };
 test.each<
   [what: string, arrives: (id: number) => readonly (number | undefined)[], reply: unknown, isFound: boolean]
 >([
-  ['the probe is answered without arriving here', () => [], OTHER, true],
-  ['the probe arrives here', (id) => [id], OTHER, false],
-  ['the probe arrives here without its id', () => [undefined], OTHER, false],
-  ['only a foreign probe arrives here', () => [7], OTHER, true],
-  ['the reply is an error', () => [], { code: 'BUSY', message: '' }, false],
-  ['the reply is empty', () => [], null, false],
-  ['the reply is a string', () => [], 'ip', false],
-])('decides whether the id is duplicated when %s', async (_, arrives, reply, isFound) => {
+  ['reports a duplicate if its probe is answered without reaching this node', () => [], OTHER, true],
+  ['reports nothing if its probe reaches this node', (id) => [id], OTHER, false],
+  ['reports nothing if its probe reaches this node without the request id', () => [undefined], OTHER, false],
+  ["reports a duplicate if only another process's probe reaches this node", () => [7], OTHER, true],
+  ['reports nothing if the reply is an error', () => [], { code: 'BUSY', message: '' }, false],
+  ['reports nothing if the reply is empty', () => [], null, false],
+  ['reports nothing if the reply is a string', () => [], 'ip', false],
+])('DuplicateIdDetector %s', async (_, arrives, reply, isFound) => {
   const { detector, found } = looking(({ id }) => {
     for (const came of arrives(id ?? 0)) detector.onPeerRequest(came);
     return reply;
@@ -44,18 +44,18 @@ test.each<
   expect(found).toMatchObject(isFound ? [{ code: 'DUPLICATE_PEER', ip: 'a' }] : []);
 });
 
-test('sends one probe at a time until it finds a duplicate', async () => {
+test('DuplicateIdDetector sends one probe at a time until it finds a duplicate', async () => {
   let reply: Promise<unknown> = Promise.reject(new Error('no node is listening'));
   const { detector, found, asked } = looking(() => reply);
   await Promise.all([detector.check(), detector.check()]);
   expect(asked).toMatchObject([{ type: 'peer', id: 2 ** 47 }]);
   reply = Promise.resolve(OTHER);
-  detector.onPeerRequest(asked[0]?.id); // late
+  detector.onPeerRequest(asked[0]?.id); // The first probe arrives too late to count.
   for (let time = 0; time < 3; time++) await detector.check();
   expect([found.length, asked.length]).toEqual([1, 2]);
 });
 
-test('neither probes nor reports after stop()', async () => {
+test('DuplicateIdDetector neither probes nor reports after stop()', async () => {
   let answer = (_: unknown): void => {};
   const { detector, found, asked } = looking(() => new Promise((resolve) => (answer = resolve)));
   void detector.check();

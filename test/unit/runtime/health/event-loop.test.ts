@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { resolveTiming } from '../../../../src/core/timing.js';
 import { EventLoopMonitor } from '../../../../src/runtime/health/event-loop.js';
 
-/** An event loop whose turns take as long as the test says. */
+/** Returns a monitor on a fake event loop, in which the test sets the duration of each turn. */
 function setUp(leaderTimeoutMs: number) {
   let now = 0;
   let timer: { due: number; run: () => void } | null = null;
@@ -44,11 +44,14 @@ test.each([
   [50, 16],
   [500, 30],
   [5_000, 280],
-])('stays silent with a timeout of %i ms and turns of %i ms', (timeoutMs, turnMs) => {
-  const { monitor, warnings, turns } = setUp(timeoutMs);
-  turns(5_000, turnMs);
-  expect([warnings, monitor.delay]).toEqual([[], null]);
-});
+])(
+  'EventLoopMonitor does not warn with an election timeout of %i ms and turns of %i ms',
+  (timeoutMs, turnMs) => {
+    const { monitor, warnings, turns } = setUp(timeoutMs);
+    turns(5_000, turnMs);
+    expect([warnings, monitor.delay]).toEqual([[], null]);
+  },
+);
 
 test.each([
   [500, 80],
@@ -56,7 +59,7 @@ test.each([
   [500, 850],
   [5_000, 570],
 ])(
-  'with a timeout of %i ms, measures turns of %i ms and suggests a timeout that holds',
+  'with an election timeout of %i ms, EventLoopMonitor warns about turns of %i ms and suggests a sufficient timeout',
   (timeoutMs, turnMs) => {
     const { monitor, warnings, turns } = setUp(timeoutMs);
     turns(50, turnMs);
@@ -70,7 +73,7 @@ test.each([
 );
 
 test.each([0, 50, 199, 200])(
-  'detects a block that can end a lease, starting %i ms into an interval',
+  'EventLoopMonitor detects a block long enough to end a lease, starting %i ms into its sampling interval',
   (offset) => {
     const { monitor, warnings, turns, block } = setUp(1_000);
     turns(offset, 1);
@@ -80,13 +83,13 @@ test.each([0, 50, 199, 200])(
   },
 );
 
-test('ignores a block that cannot end a lease', () => {
+test('EventLoopMonitor ignores a block that is too short to end a lease', () => {
   const { warnings, block } = setUp(1_000);
   for (let time = 0; time < 20; time++) block(450);
   expect(warnings).toEqual([]);
 });
 
-test('warns once a minute unless the delay doubles, and forgets after a quiet minute', () => {
+test('EventLoopMonitor warns once a minute unless the delay doubles, and resets after a minute without delays', () => {
   const { monitor, warnings, turns, block } = setUp(1_000);
   for (let time = 0; time < 60; time++) block(1_500);
   expect(warnings).toHaveLength(2);
@@ -96,7 +99,7 @@ test('warns once a minute unless the delay doubles, and forgets after a quiet mi
   expect(monitor.delay).toBeNull();
 });
 
-test('stops in the middle of a measurement', () => {
+test('EventLoopMonitor does not warn if it is stopped in the middle of a measurement', () => {
   const { monitor, warnings, turns } = setUp(1_000);
   turns(3, 300);
   monitor.stop();

@@ -30,7 +30,7 @@ const down = (ip: string, code: RaftErrorCode = 'UNREACHABLE') =>
 const wiped = (ip: string) => up(ip, { noVote: 'lostData' });
 const witness = (ip: string) => up(ip, { priority: 0 });
 
-/** The health of `a` at 09:07 on 5 January. */
+/** Returns the health of node `a` at 09:07 on 5 January 2026. */
 const assess = (overrides: Partial<HealthInput>) =>
   healthOf({
     role: 'leader',
@@ -46,7 +46,7 @@ const assess = (overrides: Partial<HealthInput>) =>
     ...overrides,
   });
 
-describe('a leader', () => {
+describe("a leader's health", () => {
   test.each<[string, readonly MemberStatus[], ok: boolean, tolerated: number]>([
     ['no peers', [], true, 0],
     ['two voters', [up('b')], true, 0],
@@ -58,12 +58,12 @@ describe('a leader', () => {
     ['one of three wiped', [wiped('b'), up('c')], false, 0],
     ['an observer down', [up('b'), up('c'), { ...down('d'), observer: true }], false, 1],
     ['one witness', [up('b'), witness('c')], true, 1],
-    ['no other node that may lead', [witness('b'), witness('c')], true, 0],
+    ['no other electable node', [witness('b'), witness('c')], true, 0],
   ])('counts the failures tolerated with %s', (_, peers, ok, failuresTolerated) => {
     expect(assess({ peers })).toMatchObject({ ok, failuresTolerated });
   });
 
-  test('gives a peer one election timeout for its first reply', () => {
+  test('allows a peer one election timeout to reply before listing it as missing', () => {
     const peers = [up('b', { silentMs: null })];
     expect(assess({ peers, leadingMs: SECOND }).missing).toEqual([]);
     expect(assess({ peers, leadingMs: SECOND + 1 }).missing).toEqual(['b']);
@@ -75,12 +75,12 @@ describe('a leader', () => {
     ['since 2026-01-04 21:07', up('b', { silentMs: 12 * HOUR })],
     ['since 09:06 (reason of b)', down('b', 'TIMEOUT')],
     ['rejects requests from this node (reason of b)', down('b', 'UNSUPPORTED')],
-  ])('explains a missing peer: %s', (fact, peer) => {
+  ])('explains a missing peer with the text: %s', (fact, peer) => {
     expect(assess({ peers: [peer, up('c')] }).text).toContain(fact);
   });
 });
 
-describe('without a leader', () => {
+describe('the health of a node without a leader', () => {
   const at = (seq: number) => ({ revision: { term: 1, seq } });
   const eventLoopDelay = { delayMs: 300, suggestedTimeoutMs: 5_000 };
 
@@ -106,7 +106,7 @@ describe('without a leader', () => {
     [/b reports c as the leader/, false, { self: wiped('a'), peers: [up('b', { leader: 'c' }), down('c')] }],
     [/300 ms on a.*5000/, false, { self: up('a', { eventLoopDelay }), peers: [down('b', 'TIMEOUT')] }],
     [/300 ms on b.*5000/, false, { peers: [up('b', { eventLoopDelay })] }],
-  ])('names the cause: %s', (cause, suggestsRecovery, input) => {
+  ])('names the cause with text that matches %s', (cause, suggestsRecovery, input) => {
     const health = assess({ ...input, role: 'leaderless' });
     expect(health).toMatchObject({ ok: false, failuresTolerated: 0, text: expect.stringMatching(cause) });
     expect(health.text.includes('raftbeat recover')).toBe(suggestsRecovery);
@@ -118,19 +118,34 @@ describe('without a leader', () => {
   const run = (ip: string) => `run \`raftbeat recover ${ip} PATH\` on ${ip}`;
 
   test.each<[string, MemberStatus, MemberStatus, string]>([
-    ['the newest data', up('b', at(1)), up('c', at(2)), `${run('c')}, ${ADD}`],
+    ['the node with the newest data', up('b', at(1)), up('c', at(2)), `${run('c')}, ${ADD}`],
     [
-      'the newest data, even on a learner',
+      'the node with the newest data, even if it is a learner',
       up('b', at(1)),
       { ...wiped('c'), ...at(2) },
       `${run('c')}, ${ADD}`,
     ],
-    ['an intact store among equals', { ...wiped('b'), ...at(2) }, up('c', at(2)), `${run('c')}, ${ADD}`],
-    ['the lowest id among equals', up('c', at(2)), up('b', at(2)), `${run('b')}, ${ADD}`],
-    ['a learner if none has data', up('b', noData), { ...wiped('c'), ...noData }, `${run('c')}, ${ADD}`],
-    ['any store if none has data', up('b', noData), up('c', noData), `${run('b')}, ${START}`],
-    ['a store without a registry', up('b', { noVote: 'emptyStore' }), up('c'), `${run('c')}, ${START}`],
-  ])('every survivor advises recovering the node with %s', (_name, one, other, advice) => {
+    [
+      'the node with an intact store if revisions are equal',
+      { ...wiped('b'), ...at(2) },
+      up('c', at(2)),
+      `${run('c')}, ${ADD}`,
+    ],
+    [
+      'the node with the lowest id if revisions are equal',
+      up('c', at(2)),
+      up('b', at(2)),
+      `${run('b')}, ${ADD}`,
+    ],
+    ['a learner if no node has data', up('b', noData), { ...wiped('c'), ...noData }, `${run('c')}, ${ADD}`],
+    ['any node if no node has data', up('b', noData), up('c', noData), `${run('b')}, ${START}`],
+    [
+      'a node with a non-empty store if there is no registry',
+      up('b', { noVote: 'emptyStore' }),
+      up('c'),
+      `${run('c')}, ${START}`,
+    ],
+  ])('advises, on every survivor, recovering %s', (_name, one, other, advice) => {
     for (const [self, peer] of [
       [one, other],
       [other, one],
@@ -150,7 +165,7 @@ describe('without a leader', () => {
   test.each([
     [false, 'A new cluster needs every member running'],
     [true, 'A new group must be opened on every host'],
-  ])('names only the absent voters that a first election waits for (host: %s)', (isHost, rule) => {
+  ])('names only the absent voters while it waits for the first election (host: %s)', (isHost, rule) => {
     const awaited = [
       { ip: 'b', isRunning: true },
       { ip: 'c', isRunning: false },
@@ -167,7 +182,7 @@ test.each([
   [down('b', 'UNAUTHORIZED'), false],
   [down('b', 'UNKNOWN_PEER'), false],
   [up('b'), false],
-])('suggests bootstrap only if the cluster may be new (%#)', (peer, isSuggested) => {
+])('health suggests bootstrap only if the cluster may be new (case %#)', (peer, isSuggested) => {
   const { text } = assess({
     role: 'leaderless',
     self: up('a', { noVote: 'emptyStore' }),
@@ -176,7 +191,7 @@ test.each([
   expect(text.includes('bootstrap')).toBe(isSuggested);
 });
 
-describe('with a registry', () => {
+describe('health with a registry', () => {
   const health = ({ node }: Peer) => node.metrics().health;
 
   async function wipe({ node, store }: Peer): Promise<void> {
@@ -193,7 +208,7 @@ describe('with a registry', () => {
     return { cluster, ...roles };
   }
 
-  test('a wiped voter does not count until it is readmitted', async () => {
+  test('does not count a wiped voter until it is readmitted', async () => {
     const { cluster, leader, followers } = await elected();
     const [victim] = followers;
     await wipe(victim);
@@ -211,7 +226,7 @@ describe('with a registry', () => {
     await cluster.until(() => followers.some(({ node }) => node.isLeader()));
   });
 
-  test('every node names the recovery command when a quorum has lost its data', async () => {
+  test('names the recovery command on every node when a quorum has lost its data', async () => {
     const { cluster, followers } = await elected({ readmit: false });
     for (const follower of followers) await wipe(follower);
     await cluster.advance(6 * L);
@@ -221,7 +236,7 @@ describe('with a registry', () => {
     }
   });
 
-  test('an observer in a new cluster has not lost its data', async () => {
+  test('does not report an observer in a new cluster as having lost its data', async () => {
     const cluster = new NodeCluster([A, { ip: B, observer: true }], { stored: null, registry: true });
     await cluster.start();
     await cluster.until(() => cluster.node(B).leader !== null, 20 * L);

@@ -21,17 +21,20 @@ test.each([
   ['node', (logger: Logger) => new RaftNode({ ip: 'a', logger })],
   ['host', (logger: Logger) => new RaftHost({ ip: 'a', logger })],
   ['replica', (logger: Logger) => new Replica({ record: new MemoryRecord(), logger })],
-])("a %s writes messages, codes and stacks to Nest's Logger, and keeps its context", (_, create) => {
-  const { calls, logger } = nestLogger();
-  const raft = create(logger) as RaftNode;
-  const cause = new Error('boom');
-  raft.emit('warning', { code: 'SLOW_JOB', message: 'it is slow' });
-  raft.emit('error', new RaftError('JOB_FAILED', 'it failed', { cause }));
-  expect(calls).toEqual([
-    ['warn', 'raftbeat: it is slow (SLOW_JOB)', 'Raft'],
-    ['error', 'raftbeat: it failed (JOB_FAILED)', cause.stack, 'Raft'],
-  ]);
-});
+])(
+  "a %s writes messages, codes and stacks to Nest's Logger, and preserves the logger's context",
+  (_, create) => {
+    const { calls, logger } = nestLogger();
+    const raft = create(logger) as RaftNode;
+    const cause = new Error('boom');
+    raft.emit('warning', { code: 'SLOW_JOB', message: 'it is slow' });
+    raft.emit('error', new RaftError('JOB_FAILED', 'it failed', { cause }));
+    expect(calls).toEqual([
+      ['warn', 'raftbeat: it is slow (SLOW_JOB)', 'Raft'],
+      ['error', 'raftbeat: it failed (JOB_FAILED)', cause.stack, 'Raft'],
+    ]);
+  },
+);
 
 test("leader changes go to the log method of Nest's Logger", async () => {
   const { calls, logger } = nestLogger();

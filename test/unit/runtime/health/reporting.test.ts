@@ -147,7 +147,7 @@ describe.each([
     expect(await network.receive(B, { type: 'state' })).toMatchObject({ rejoining: false, startupWaitMs: 0 });
   });
 
-  test('reports a job fault without changing ok, and keeps its message off the network', async () => {
+  test('reports a job fault without changing health.ok, and never sends the error message over the network', async () => {
     const { world, network, add } = setUp();
     const a = await add(A, { members: [A] });
     void a.elector.whileLeader(() => Promise.reject(new Error('hunter2')), { retry: true });
@@ -170,7 +170,7 @@ describe.each([
     expect([...b.problems, ...c.problems]).toEqual([]);
   });
 
-  test('warns about a lost quorum with backoff, and recovers', async () => {
+  test('warns about a lost quorum at growing intervals, and is healthy again once the quorum returns', async () => {
     const { world, a, b, c } = await elected();
     await Promise.all([b.raft.stop(), c.raft.stop()]);
     await world.advance(24 * L);
@@ -192,7 +192,7 @@ describe.each([
     expect(c.health().missing).toEqual([A, B]);
   });
 
-  test('explains the first start of a cluster', async () => {
+  test('names the missing nodes and suggests bootstrap while a new cluster waits for its first election', async () => {
     const { world, add } = setUp();
     const a = await add(A);
     await world.advance(5 * L);
@@ -205,7 +205,7 @@ describe.each([
     ['UNAUTHORIZED', 'same secret'],
     ['UNKNOWN_PEER', 'same list'],
     ['REJOINING', `${B} has an empty store`],
-  ])('explains a rejection with %s', async (code, advice) => {
+  ])('explains in its NO_LEADER warning why peers reject it with %s', async (code, advice) => {
     const { world, network, add } = setUp();
     network.treat(() => ({ does: 'answer', reply: { code, message: 'no' } }));
     const a = await add(A);
@@ -252,31 +252,34 @@ describe.each([
   test.each([
     [[A, B], ['EVENT_LOOP_DELAY']],
     [[A], []],
-  ])('with members %j, a blocked event loop emits %j and does not change ok', async (members, expected) => {
-    vi.useFakeTimers();
-    let blockedMs = 0;
-    const now = performance.now.bind(performance);
-    vi.spyOn(performance, 'now').mockImplementation(() => now() + blockedMs);
-    const network = new MemoryNetwork();
-    const all = members.map((ip) => observed({ ...TIMING, ip, members, transport: network.transport() }));
-    await Promise.all(all.map(({ raft }) => raft.start()));
-    await vi.advanceTimersByTimeAsync(4 * L);
-    expect(all.flatMap(({ codes }) => codes())).toEqual([]);
-    blockedMs = 1.5 * L;
-    await vi.advanceTimersByTimeAsync(5 * L);
-    for (const { codes, health } of all) {
-      const isDelayed = expected.length > 0;
-      const { ok, eventLoopDelay, text } = health();
-      expect(codes()).toEqual(expected);
-      expect([ok, eventLoopDelay !== null, text.includes('event loop')]).toEqual([
-        true,
-        isDelayed,
-        isDelayed,
-      ]);
-    }
-  });
+  ])(
+    'with members %j, emits %j after a blocked event loop, and keeps health.ok true',
+    async (members, expected) => {
+      vi.useFakeTimers();
+      let blockedMs = 0;
+      const now = performance.now.bind(performance);
+      vi.spyOn(performance, 'now').mockImplementation(() => now() + blockedMs);
+      const network = new MemoryNetwork();
+      const all = members.map((ip) => observed({ ...TIMING, ip, members, transport: network.transport() }));
+      await Promise.all(all.map(({ raft }) => raft.start()));
+      await vi.advanceTimersByTimeAsync(4 * L);
+      expect(all.flatMap(({ codes }) => codes())).toEqual([]);
+      blockedMs = 1.5 * L;
+      await vi.advanceTimersByTimeAsync(5 * L);
+      for (const { codes, health } of all) {
+        const isDelayed = expected.length > 0;
+        const { ok, eventLoopDelay, text } = health();
+        expect(codes()).toEqual(expected);
+        expect([ok, eventLoopDelay !== null, text.includes('event loop')]).toEqual([
+          true,
+          isDelayed,
+          isDelayed,
+        ]);
+      }
+    },
+  );
 
-  describe('logger', () => {
+  describe('logging', () => {
     async function unobserved(logger: Logger | undefined) {
       const stderr = vi.spyOn(console, 'error').mockImplementation(() => {});
       const world = new World();
@@ -290,7 +293,7 @@ describe.each([
       return { stderr, elector };
     }
 
-    test('logs leader changes but no heartbeats', async () => {
+    test('covers leader changes but not heartbeats', async () => {
       const { entries, logger } = recordingLogger();
       const { world, network } = await elected({ logger });
       network.isolate(B);
@@ -301,7 +304,7 @@ describe.each([
       ]);
     });
 
-    test('replaces stderr, and omits the properties of a cause', async () => {
+    test("goes to the logger instead of stderr, and omits the properties of an error's cause", async () => {
       const { entries, logger } = recordingLogger();
       const { stderr } = await unobserved(logger);
       expect(entries.filter(({ level }) => level !== 'info')).toMatchObject([
@@ -319,7 +322,7 @@ describe.each([
       ['is absent', undefined],
       ['throws', fail],
       ['rejects', async () => fail()],
-    ])('falls back to stderr if it %s', async (_, log) => {
+    ])('falls back to stderr if the logger %s', async (_, log) => {
       const { stderr, elector } = await unobserved(log && { info: log, warn: log, error: log });
       expect(elector.isLeader()).toBe(true);
       expect(stderr.mock.calls).toEqual([
@@ -328,7 +331,7 @@ describe.each([
       ]);
     });
 
-    test('must have the three methods', () => {
+    test('rejects a logger that lacks info, warn or error', () => {
       expect(() => create({ ip: A, logger: { info() {} } as never })).toThrow(/logger.*warn/);
     });
   });

@@ -16,7 +16,7 @@ test('vote requests do not affect the round-trip time', () => {
   });
 });
 
-test('counts each reply to a broadcast, and each peer that does not reply', () => {
+test('RpcStats counts each reply to a broadcast, and each peer that does not reply', () => {
   let now = 0;
   let heard = (_from: string, _reply: unknown): void => {};
   const transport: Transport = {

@@ -14,7 +14,7 @@ test.each([
   ['did not send its member list', {}],
   ['did not send its member list', { members: 'c' }],
   ['lists c, b', { members: ['c', 'b', 'two words', 'two\nlines', 'end '] }],
-])('reports an unknown peer once, at its third request: it %s', (what, request) => {
+])('an unknown peer that is rejected three times is reported once, saying that it %s', (what, request) => {
   const { warnings, reject } = setUp();
   reject('c', 2, request);
   expect(warnings).toEqual([]);
@@ -22,7 +22,7 @@ test.each([
   expect(warnings).toEqual([expect.stringContaining(`it ${what}; this node lists a, b.`)]);
 });
 
-test('reports at most 20 unknown peers', () => {
+test('at most 20 unknown peers are reported', () => {
   const { warnings, reject } = setUp();
   const names = Array.from({ length: 30 }, (_, at) => `unknown-${at}`);
   for (const name of names) reject(name, 1);
