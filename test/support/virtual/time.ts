@@ -130,6 +130,16 @@ export class World {
     await this.until(() => false, ms);
   }
 
+  /** Advances time until `promise` settles, and returns its value. Throws if that takes longer than `ms`. */
+  async settle<T>(promise: Promise<T>, ms: number): Promise<T> {
+    let isSettled = false;
+    void Promise.allSettled([promise]).then(() => {
+      isSettled = true;
+    });
+    if (!(await this.until(() => isSettled, ms))) throw new Error(`a promise did not settle within ${ms} ms`);
+    return promise;
+  }
+
   /** Advances time until `holds` returns true, but by at most `ms`. Returns whether the condition was met. */
   async until(holds: () => boolean, ms: number): Promise<boolean> {
     const end = this.now + ms;

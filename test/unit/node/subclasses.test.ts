@@ -4,6 +4,7 @@ import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
+import { World } from '../../support/virtual/time.js';
 
 test.each([
   ['RaftNode', RaftNode, { ip: 'a' }],
@@ -12,9 +13,13 @@ test.each([
   class Service extends (Base as typeof RaftNode) {
     scheduling = 'round-robin';
   }
-  const raft = Object.assign(new Service(options as never), { hasFailedJob: 'never' });
-  cleanups.push(() => raft.stop());
-  await raft.elect();
+  const world = new World();
+  const raft = Object.assign(new Service({ ...options, clock: world.host() } as never), {
+    hasFailedJob: 'never',
+  });
+  cleanups.push(() => world.settle(raft.stop(), 10_000));
+  // A replica waits one election timeout, 5 s by default, before it takes a new record.
+  await world.settle(raft.elect(), 10_000);
   void schedule(raft, { name: 'report', cron: '0 3 * * *', record: new MemoryRecord() }, () => {});
   expect(raft.metrics().schedules).toMatchObject([{ name: 'report' }]);
   expect(raft).toMatchObject({ scheduling: 'round-robin', hasFailedJob: 'never' });
