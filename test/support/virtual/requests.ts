@@ -1,5 +1,6 @@
 import type { PeerSnapshot, RaftRequest } from 'raftbeat';
-import { H, L } from '../constants.js';
+import type { Beats } from '../../../src/core/messages.js';
+import { B, H, L } from '../constants.js';
 
 /** Returns the snapshot that a node sends about itself in a message. By default it describes a follower at term 0. */
 export function peer(ip: string, fields: Partial<PeerSnapshot> = {}): PeerSnapshot {
@@ -14,5 +15,21 @@ export function beat(ip: string, term: number): RaftRequest {
     datums: [],
     leaderTimeoutMs: L,
     sentAt: 0,
+  };
+}
+
+/** A coalesced heartbeat. By default, it is the first one from b:1, which leads the group `g0` in term 1. */
+export function beats(fields: Partial<Beats> = {}): RaftRequest {
+  return {
+    type: 'beats',
+    ip: B,
+    process: 1,
+    leaderTimeoutMs: L,
+    sentAt: 0,
+    since: 0,
+    version: 1,
+    led: [{ group: 'g0', term: 1 }],
+    unled: [],
+    ...fields,
   };
 }

@@ -1,7 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import type { Beats } from '../../../src/core/messages.js';
 import { A, B, C, H, L } from '../../support/constants.js';
+import { outcome } from '../../support/promises.js';
 import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.js';
+import { beats } from '../../support/virtual/requests.js';
 
 checkHosts();
 
@@ -67,12 +69,29 @@ describe('while its save is pending, a host', () => {
     const hosts = new HostCluster([A, B, C], { groups: 30 });
     await hosts.elect();
     const { leader, others } = hosts.rolesOf('g0');
+    const led = leads(leader.raft);
     for (const { store } of others) store.hangs = true;
     leader.process.stall();
     await hosts.advance(3 * L);
     leader.process.resume();
     await hosts.advance(H);
+    expect(led.flatMap((name) => hosts.leadersOf(name))).toEqual([]);
     for (const { store } of others) store.release();
     await hosts.until(() => hosts.isLed(), 10 * L);
+    expect(hosts.names.map((name) => hosts.leadersOf(name).length)).toEqual(Array(30).fill(1));
+  });
+
+  test('does not acknowledge the first heartbeat of a new leader', async () => {
+    const hosts = new HostCluster([A, B, C], { groups: 1 });
+    const { raft, store } = hosts.site(A);
+    await raft.start();
+    store.hangs = true;
+    const reply = hosts.network.receive(A, beats());
+    await hosts.advance(H / 2);
+    expect(await outcome(reply)).toBe('pending');
+    store.release();
+    await hosts.advance(0);
+    expect(await reply).toMatchObject({ version: 1, refused: [] });
+    expect(store.states.get('g0')).toMatchObject({ term: 1, promisedMs: L });
   });
 });

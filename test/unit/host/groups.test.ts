@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import type { BeatsReply } from '../../../src/wire/replies.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.js';
 import { peer } from '../../support/virtual/requests.js';
@@ -145,12 +146,10 @@ describe('a host with an empty store', () => {
     await emptied.raft.start();
     await hosts.advance(L - 10);
     const answers = hosts.network.answered.slice(from).filter((reply) => reply.from === emptied.ip);
-    expect(answers.length).toBeGreaterThan(0);
-    for (const { request, reply } of answers) {
-      if (request.type !== 'beats') continue;
-      const { refused } = reply as { refused: readonly { code: string }[] };
-      expect(refused.every(({ code }) => code === 'REJOINING')).toBe(true);
-    }
+    const rejections = answers.flatMap(({ request, reply }) =>
+      request.type === 'beats' ? (reply as BeatsReply).refused : [],
+    );
+    expect(new Set(rejections.map(({ code }) => code))).toEqual(new Set(['REJOINING']));
     expect(hosts.group(leader.ip).isLeader()).toBe(false);
     other.process.resume();
     await hosts.until(() => hosts.isLed(), 10 * L);
@@ -161,6 +160,7 @@ describe('a host with an empty store', () => {
     const hosts = new HostCluster([A, B, C], { groups: 5, empty: true, bootstrap: true });
     await Promise.all([A, B].map((ip) => hosts.site(ip).raft.start()));
     await hosts.until(() => hosts.isLed([hosts.site(A), hosts.site(B)]));
+    expect(hosts.names.map((name) => hosts.leadersOf(name).length)).toEqual([1, 1, 1, 1, 1]);
   });
 
   test('bootstraps only the groups that are opened with bootstrap: true', async () => {

@@ -207,6 +207,8 @@ describe('a failed save', () => {
     hosts.site(A).store.saveFault = null;
     await hosts.site(A).raft.start();
     await hosts.until(() => hosts.isLed());
+    expect(hosts.site(A).raft.metrics()).toMatchObject({ isRunning: true, leaderless: 0 });
+    expect(hosts.site(A).errors.map(({ code }) => code)).toEqual(['STORE_FAILED']);
   });
 
   test('discards the messages that were waiting for it', async () => {

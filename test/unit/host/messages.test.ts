@@ -198,6 +198,7 @@ test('a restarted host learns every leader even if the list of groups spans seve
   await hosts.stop(back);
   await back.raft.start();
   await hosts.until(() => hosts.isLed(), L);
+  expect(back.raft.groups.map(({ leader }) => leader?.ip)).toEqual(Array(1_500).fill(A));
 });
 
 describe('groups that start simultaneously', () => {
@@ -246,6 +247,8 @@ describe('groups that start simultaneously', () => {
     const hosts = new HostCluster([A, B, C], { groups: 1_500 });
     hosts.network.treat((from, to) => (from === C || to === C ? LOSE : null));
     await hosts.start();
-    await hosts.until(() => hosts.isLed([hosts.site(A), hosts.site(B)]), 10 * L);
+    const responsive = [hosts.site(A), hosts.site(B)];
+    await hosts.until(() => hosts.isLed(responsive), 10 * L);
+    expect(responsive.flatMap(({ raft }) => leads(raft))).toHaveLength(1_500);
   });
 });

@@ -113,6 +113,11 @@ describe('replies that arrive after lease expiry', () => {
       from === B && to === C && type === 'beats' ? { does: 'carry', replyMs: 20 } : null,
     );
     await hosts.advance(50);
+    // Make the jump while C's reply to the latest heartbeat is in flight.
+    await hosts.until(() => hosts.sent(B, 'beats').at(-1)!.at === hosts.now);
+    await hosts.advance(2);
+    expect(hosts.network.answered.at(-1)).toMatchObject({ from: C, to: B, at: hosts.now - LATENCY });
+    expect(leads(site.raft)).toEqual(led);
     const from = site.events.length;
     site.process.stepWall(2 * L);
     const sent = hosts.sent(B, 'beats').length;
@@ -120,8 +125,7 @@ describe('replies that arrive after lease expiry', () => {
     expect(leads(site.raft)).toEqual([]);
     const lost = site.events.slice(from).filter((event) => event.includes('leaderLost'));
     expect(lost.map((event) => event.split(' ')[0]).toSorted()).toEqual([...led].toSorted());
-    for (const { request } of hosts.sent(B, 'beats').slice(sent))
-      if (request.type === 'beats') expect(request.led).toEqual([]);
+    expect(hosts.sent(B, 'beats').slice(sent)).toEqual([]);
     expect(site.raft.groups.some(({ state }) => state === 'LEADER')).toBe(false);
   });
 });

@@ -162,8 +162,8 @@ describe('RaftController.getState()', () => {
     const { leader } = await cluster.elect();
     for (const { ip } of cluster.peers) {
       const { leaseMs } = (await cluster.network.receive(ip, { type: 'state' })) as StateReply;
-      if (ip !== leader.ip) expect(leaseMs).toBeUndefined();
-      else expect(leaseMs).toSatisfy((ms: number) => ms > 0 && ms < L);
+      if (ip === leader.ip) expect(leaseMs).toSatisfy((ms: number) => ms > 0 && ms < L);
+      else expect(leaseMs).toBeUndefined();
     }
   });
 

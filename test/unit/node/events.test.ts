@@ -411,7 +411,7 @@ describe('a listener', () => {
       0,
     ]);
     expect(cluster.peers.flatMap(({ errors }) => errors)).toEqual([]);
-    if (first !== undefined && name !== 'leaderLost') expect(cluster.leaders).toHaveLength(1);
+    expect(cluster.leaders).toHaveLength(1);
   });
 
   test('for makeLeader can resign immediately, every time', async () => {

@@ -165,9 +165,11 @@ describe('RaftNode.stop()', () => {
   test('is safe before start()', async () => {
     const cluster = new NodeCluster([A]);
     const { node } = cluster.peer(A);
-    await node.stop();
+    await expect(node.stop()).resolves.toBeUndefined();
+    expectClosed(cluster, A);
     await node.start();
     await cluster.until(() => node.isLeader());
+    expect(node.metrics()).toMatchObject({ isRunning: true, isLeader: true, errors: {} });
   });
 
   test('waits for a pending start, then closes everything', async () => {
@@ -252,7 +254,6 @@ describe('RaftNode.stop()', () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     void leader.node.stop();
-    await settle();
     expect(leader.node.isLeader()).toBe(false);
   });
 

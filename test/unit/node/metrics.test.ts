@@ -100,9 +100,10 @@ describe('metrics()', () => {
       ]);
       expect(leaderSinceMs).toBe(heardAt.get(ip));
       if (ip !== leader.ip) expect(leaseLeftMs).toBe(0);
-      else expect(leaseLeftMs).toBeGreaterThan(LEASE - H - 2 * LATENCY);
-      if (ip === leader.ip) expect(leaseLeftMs).toBeLessThanOrEqual(LEASE);
     }
+    const { leaseLeftMs } = leader.node.metrics();
+    expect(leaseLeftMs).toBeGreaterThan(LEASE - H - 2 * LATENCY);
+    expect(leaseLeftMs).toBeLessThanOrEqual(LEASE);
   });
 
   test('reports no lease and no leader as soon as the lease expires', async () => {

@@ -387,13 +387,16 @@ describe('a single node that another cluster lists', () => {
     const { request } = cluster.network.sent.findLast(
       ({ to, request }) => to === A && request.type === 'beat',
     )!;
+    let reply: unknown;
     const transport = {
-      start: async (_ip: string, receive: (raw: unknown, from: string) => Promise<unknown>) =>
-        void expect(await receive(request, B)).toMatchObject({ code: 'UNKNOWN_PEER' }),
+      start: async (_ip: string, receive: (raw: unknown, from: string) => Promise<unknown>) => {
+        reply = await receive(request, B);
+      },
       request: () => Promise.reject(new Error('down')),
       stop: async () => {},
     };
     await cluster.start([A], { members: [A], transport });
+    expect(reply).toMatchObject({ code: 'UNKNOWN_PEER' });
     await cluster.until(() => cluster.node(A).isLeader(), H);
     expect(cluster.node(A).keys()).toEqual(['second']);
   });

@@ -10,10 +10,16 @@ forbidUnhandledRejections();
 
 const refusal: ErrorReply = { code: 'OUT_OF_DATE', message: 'over', term: 1 };
 
-/** The ways in which a transport can fail to return a reply. */
-const FAILURES: readonly (readonly [string, Treatment])[] = [
+type Failure = readonly [string, Treatment];
+
+/** The transport failures that leave a request open until its deadline. */
+const TIMEOUTS: readonly Failure[] = [
   ['never replies', LOSE],
   ['replies after the deadline', { does: 'carry', replyMs: DEADLINE + 1 }],
+];
+
+/** The transport failures that end a request within one round trip. */
+const IMMEDIATE_FAILURES: readonly Failure[] = [
   ['returns undefined', { does: 'answer', reply: undefined }],
   ['returns null', { does: 'answer', reply: null }],
   ['returns a string', { does: 'answer', reply: 'ok' }],
@@ -34,7 +40,7 @@ const FAILURES: readonly (readonly [string, Treatment])[] = [
   ['throws an unprintable value', { does: 'throw', cause: Object.create(null) }],
 ];
 
-describe.each(FAILURES)('a transport that %s', (_, treatment) => {
+describe.each([...TIMEOUTS, ...IMMEDIATE_FAILURES])('a transport that %s', (_, treatment) => {
   test('ends leadership as a network partition would, without stopping the node', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
@@ -60,15 +66,6 @@ describe.each(FAILURES)('a transport that %s', (_, treatment) => {
     expect(leader.errors).toEqual([]);
   });
 
-  test('leaves no timer for a request that has ended', async () => {
-    if (treatment.does === 'lose' || treatment.does === 'carry') return;
-    const cluster = new NodeCluster();
-    const { leader } = await cluster.elect();
-    cluster.network.treat((from) => (from === leader.ip ? treatment : null));
-    await cluster.advance(5 * H - LATENCY);
-    expect(leader.host.timers).toBeLessThanOrEqual(3);
-  });
-
   test('does not delay stop() or leave timers behind', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
@@ -80,6 +77,45 @@ describe.each(FAILURES)('a transport that %s', (_, treatment) => {
     expect(leader.host.timers).toBe(0);
   });
 });
+
+test.each(IMMEDIATE_FAILURES)(
+  "a request's timer is cancelled immediately if the transport %s",
+  async (_, treatment) => {
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    await cluster.advance(H / 2);
+    const { timers } = leader.host;
+    const before = cluster.sent(leader.ip, 'beat').length;
+    cluster.network.treat((from) => (from === leader.ip ? treatment : null));
+    await cluster.advance(3 * H);
+    expect(cluster.sent(leader.ip, 'beat').slice(before)).toHaveLength(6);
+    expect(leader.host.timers).toBe(timers);
+  },
+);
+
+test.each(TIMEOUTS)(
+  'a request is aborted at its deadline and leaves no timer if the transport %s',
+  async (_, treatment) => {
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    await cluster.advance(H / 2);
+    const { timers } = leader.host;
+    const before = cluster.sent(leader.ip, 'beat').length;
+    const heal = cluster.network.treat((from) => (from === leader.ip ? treatment : null));
+    await cluster.advance(3 * H);
+    heal();
+    const signals = cluster
+      .sent(leader.ip, 'beat')
+      .slice(before)
+      .map(({ signal }) => signal);
+    expect(signals.map(({ aborted }) => aborted)).toEqual(Array(6).fill(false));
+    // The two requests of each heartbeat round share one timer.
+    expect(leader.host.timers).toBe(timers + 3);
+    await cluster.advance(L);
+    expect(signals.map(({ reason }) => reason?.code)).toEqual(Array(6).fill('TIMEOUT'));
+    expect(leader.host.timers).toBe(timers);
+  },
+);
 
 describe('a request', () => {
   test('is aborted with TIMEOUT at its deadline, before the election timeout', async () => {
@@ -125,6 +161,7 @@ describe('a request', () => {
     );
     await cluster.start();
     await cluster.until(() => cluster.leaders.length === 1);
+    expect(cluster.node(cluster.leaders[0]!).metrics().sent.beat).toMatchObject({ answered: 2, timedOut: 0 });
   });
 });
 
