@@ -40,7 +40,7 @@ export function checkLinearizable(
   const effective = history.filter((op) => op.return === null || op.output !== 'FAILED');
   for (const [key, operations] of groupBy(effective, (op) => op.key)) {
     const found = search(problem(operations, completedOperations(operations)), budget);
-    if (found === null) return { ok: false, key, ...explained(operations, budget) };
+    if (found === null) return { ok: false, key, ...explainFailure(operations, budget) };
     if (found === 'unknown') keys.push(key);
   }
   return keys.length === 0 ? { ok: true } : { ok: 'unknown', keys };
