@@ -20,7 +20,7 @@ export function testAgainstFaultyStores<Fault extends string>(
 
   for (const fault of allFaults) {
     test(`rejects a store that ${fault}`, async () => {
-      expect(await failingCases(casesFor(fault))).toEqual(expect.arrayContaining([...faults[fault]]));
+      expect(await failingCases(casesFor(fault))).toEqual(expect.arrayContaining<string>([...faults[fault]]));
     });
   }
 
