@@ -12,7 +12,7 @@ import { Run, until } from '../../support/runs.js';
 import { Worker } from '../../support/worker.js';
 import type { MemberCalls } from './member.js';
 
-const CALM = { rounds: [], taken: [], refused: 0, undone: [], accidents: [] };
+const EMPTY_REPORT = { rounds: [], accepted: [], rejected: 0, failedFaults: [], unexpectedEvents: [] };
 
 const NEW = fileURLToPath(new URL('../../../dist', import.meta.url));
 const ips = await freeAddresses(3);
@@ -85,5 +85,5 @@ test.each(RECENT)('a rolling upgrade from %s and a rollback lose nothing', async
     for (const member of members.values()) expect(await member.ask('read', key)).toMatchObject({ value });
   for (const ip of ips) await stop(ip);
   const journals = new Map(ips.map((ip) => [ip, readLines(join(directory, `${ip}.jsonl`))]));
-  expect(check(journals, CALM)).toEqual({ violations: [], undecided: 0 });
+  expect(check(journals, EMPTY_REPORT)).toEqual({ violations: [], undecided: 0 });
 });

@@ -1,29 +1,29 @@
 import { expect, test } from 'vitest';
-import { isPossible, runStorm } from './launch.js';
+import { canRunChaos, runChaos } from './launch.js';
 import { assertNoViolations } from './summary.js';
 
 const MS = 60_000;
 
-test.runIf(await isPossible()).each(['http', 'websocket'] as const)(
+test.runIf(await canRunChaos()).each(['http', 'websocket'] as const)(
   'five processes on %s keep every guarantee under process, disk, clock and network faults',
   async (transport) => {
     const seed = Math.floor(Math.random() * 2 ** 31);
     // Recovery time is not checked, because the machine may be loaded.
-    const result = await runStorm({ seed, ms: MS, transport, recoveryBoundMs: Number.POSITIVE_INFINITY });
+    const result = await runChaos({ seed, ms: MS, transport, recoveryBoundMs: Number.POSITIVE_INFINITY });
     assertNoViolations(result, seed);
     expect(result.report.rounds.length).toBeGreaterThan(1);
-    expect(result.report.taken.length).toBeGreaterThan(0);
+    expect(result.report.accepted.length).toBeGreaterThan(0);
     expect(result.undecided).toBe(0);
   },
   10 * MS,
 );
 
-test.runIf(await isPossible())(
+test.runIf(await canRunChaos())(
   'nodes that lose their disks vote again with no operator, and no acknowledged write is lost',
   async () => {
-    const faults = ['lost disk', 'lost disk', 'resign', 'cut in two'];
+    const faults = ['lost disk', 'lost disk', 'resign', 'full partition'];
     const seed = 1;
-    const result = await runStorm({
+    const result = await runChaos({
       seed,
       ms: MS / 3,
       transport: 'http',

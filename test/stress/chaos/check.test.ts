@@ -2,11 +2,17 @@ import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import type { StormReport } from './chaos-run.js';
+import type { ChaosReport } from './chaos-run.js';
 import { check } from './check.js';
 import { type Entry, Journal, type Line, readLines } from './records.js';
 
-const CALM: StormReport = { rounds: [], taken: [], refused: 0, undone: [], accidents: [] };
+const EMPTY_REPORT: ChaosReport = {
+  rounds: [],
+  accepted: [],
+  rejected: 0,
+  failedFaults: [],
+  unexpectedEvents: [],
+};
 
 /** Builds journals with entries one microsecond apart. */
 function journals(lines: readonly (readonly [ip: string, entry: Entry])[]): Map<string, Line[]> {
@@ -16,8 +22,11 @@ function journals(lines: readonly (readonly [ip: string, entry: Entry])[]): Map<
   return all;
 }
 
-function found(lines: Parameters<typeof journals>[0], report: Partial<StormReport> = {}): readonly string[] {
-  return check(journals(lines), { ...CALM, ...report }).violations;
+function violationsIn(
+  lines: Parameters<typeof journals>[0],
+  report: Partial<ChaosReport> = {},
+): readonly string[] {
+  return check(journals(lines), { ...EMPTY_REPORT, ...report }).violations;
 }
 
 const leads = (ip: string, token: number, at: number) =>
@@ -26,53 +35,53 @@ const term = (ip: string, term: number) => [ip, { is: 'term', term }] as const;
 const vote = (ip: string, term: number, candidate: string) => [ip, { is: 'vote', term, candidate }] as const;
 const start = (ip: string, disk = 0) => [ip, { is: 'start', disk }] as const;
 
-describe('the chaos checker detects', () => {
-  test('two leaders of one term', () => {
-    expect(found([leads('a', 1, 0), leads('b', 1, 90)])).toEqual(['S1: a and b both led in term 1']);
-    expect(found([['a', { is: 'beats', term: 1 }], leads('b', 1, 90)])).toHaveLength(1);
+describe('the chaos checker', () => {
+  test('detects two leaders in one term', () => {
+    expect(violationsIn([leads('a', 1, 0), leads('b', 1, 90)])).toEqual(['S1: a and b both led in term 1']);
+    expect(violationsIn([['a', { is: 'beats', term: 1 }], leads('b', 1, 90)])).toHaveLength(1);
   });
 
-  test('split brain, even when one leadership interval contains the other', () => {
-    expect(found([leads('a', 1, 0), leads('a', 1, 50), leads('b', 2, 20), leads('b', 2, 40)])).toHaveLength(
-      1,
-    );
-    expect(found([leads('a', 1, 0), leads('a', 1, 30), leads('b', 2, 20), leads('b', 2, 40)])).toHaveLength(
-      1,
-    );
+  test('detects split brain, even when one leadership interval contains the other', () => {
+    expect(
+      violationsIn([leads('a', 1, 0), leads('a', 1, 50), leads('b', 2, 20), leads('b', 2, 40)]),
+    ).toHaveLength(1);
+    expect(
+      violationsIn([leads('a', 1, 0), leads('a', 1, 30), leads('b', 2, 20), leads('b', 2, 40)]),
+    ).toHaveLength(1);
   });
 
-  test('a term that decreases over a restart', () => {
-    expect(found([start('a'), term('a', 5), start('a'), term('a', 4)])).toEqual([
+  test('detects a term that decreases across a restart', () => {
+    expect(violationsIn([start('a'), term('a', 5), start('a'), term('a', 4)])).toEqual([
       'S3: a reported term 4 after term 5',
     ]);
   });
 
-  test('a second vote in one term, even across a restart', () => {
-    expect(found([start('a'), vote('a', 3, 'b'), start('a'), vote('a', 3, 'c')])).toEqual([
+  test('detects a second vote in one term, even across a restart', () => {
+    expect(violationsIn([start('a'), vote('a', 3, 'b'), start('a'), vote('a', 3, 'c')])).toEqual([
       'S4: a voted for b and for c in term 3',
     ]);
   });
 
-  test('a term that must have come from a forged message', () => {
-    expect(found([term('a', 1_000_000_000)])).toEqual(['a accepted a forged message']);
+  test('detects a term that must have come from a forged message', () => {
+    expect(violationsIn([term('a', 1_000_000_000)])).toEqual(['a accepted a forged message']);
   });
 
-  test('an error code that must never occur', () => {
-    expect(found([['a', { is: 'error', code: 'STORE_CORRUPT', message: 'it lies' }]])).toEqual([
-      'a: STORE_CORRUPT: it lies',
+  test('detects an error code that must never occur', () => {
+    expect(violationsIn([['a', { is: 'error', code: 'STORE_CORRUPT', message: 'bad checksum' }]])).toEqual([
+      'a: STORE_CORRUPT: bad checksum',
     ]);
   });
 
-  test("a ledger write with a stale token or another leader's token", () => {
-    const taken = [
+  test("detects a ledger write with a stale token or another leader's token", () => {
+    const accepted = [
       { ip: 'b', token: 2 },
       { ip: 'a', token: 1 },
     ];
-    expect(found([], { taken })).toEqual(['the ledger took a write of token 1 after one of 2']);
-    expect(found([leads('a', 2, 0)], { taken: [{ ip: 'b', token: 2 }] })).toHaveLength(1);
+    expect(violationsIn([], { accepted })).toEqual(['the ledger accepted token 1 after token 2']);
+    expect(violationsIn([leads('a', 2, 0)], { accepted: [{ ip: 'b', token: 2 }] })).toHaveLength(1);
   });
 
-  test('a lost acknowledged write', () => {
+  test('detects a lost acknowledged write', () => {
     const call = { type: 'publish', key: 'k', value: 'v' } as const;
     const read = { type: 'read', key: 'k' } as const;
     const written = [
@@ -80,25 +89,27 @@ describe('the chaos checker detects', () => {
       ['a', { is: 'return', id: 1, output: 1 }],
       ['b', { is: 'call', id: 1, call: read }],
     ] as const;
-    expect(found([...written, ['b', { is: 'return', id: 1, output: null }]])).toHaveLength(1);
-    expect(found([...written, ['b', { is: 'return', id: 1, output: { value: 'v', timestamp: 1 } }]])).toEqual(
+    expect(violationsIn([...written, ['b', { is: 'return', id: 1, output: null }]])).toHaveLength(1);
+    expect(
+      violationsIn([...written, ['b', { is: 'return', id: 1, output: { value: 'v', timestamp: 1 } }]]),
+    ).toEqual([]);
+  });
+
+  test('detects slow recovery after the faults end', () => {
+    const rounds = [{ faults: ['SIGKILL'], recoveryMs: 60_000 }];
+    expect(violationsIn([], { rounds })).toEqual(['L1: 60000 ms without a leader after SIGKILL']);
+  });
+});
+
+describe('the chaos checker', () => {
+  test('allows consecutive leaders', () => {
+    expect(violationsIn([leads('a', 1, 0), leads('a', 1, 20), leads('b', 2, 21), leads('a', 3, 30)])).toEqual(
       [],
     );
   });
 
-  test('slow recovery after the faults end', () => {
-    const rounds = [{ faults: ['SIGKILL'], recoveryMs: 60_000 }];
-    expect(found([], { rounds })).toEqual(['L1: 60000 ms without a leader after SIGKILL']);
-  });
-});
-
-describe('the chaos checker allows', () => {
-  test('consecutive leaders', () => {
-    expect(found([leads('a', 1, 0), leads('a', 1, 20), leads('b', 2, 21), leads('a', 3, 30)])).toEqual([]);
-  });
-
-  test('a repeated vote, and state lost in a disk wipe', () => {
-    expect(found([start('a'), vote('a', 3, 'b'), vote('a', 3, 'b')])).toEqual([]);
+  test('allows a repeated vote for the same candidate, and a lower term or another vote after a disk wipe', () => {
+    expect(violationsIn([start('a'), vote('a', 3, 'b'), vote('a', 3, 'b')])).toEqual([]);
     const lines = [
       start('a'),
       term('a', 3),
@@ -107,10 +118,10 @@ describe('the chaos checker allows', () => {
       term('a', 0),
       vote('a', 3, 'c'),
     ];
-    expect(found(lines)).toEqual([]);
+    expect(violationsIn(lines)).toEqual([]);
   });
 
-  test('a call whose process died before the reply', () => {
+  test('allows a registry call whose process died before the reply', () => {
     const call = { type: 'publish', key: 'k', value: 'v' } as const;
     const lines = [
       start('a'),
@@ -119,7 +130,7 @@ describe('the chaos checker allows', () => {
       ['a', { is: 'call', id: 1, call: { type: 'read', key: 'k' } }],
       ['a', { is: 'return', id: 1, output: null }],
     ] as const;
-    expect(found(lines)).toEqual([]);
+    expect(violationsIn(lines)).toEqual([]);
   });
 });
 

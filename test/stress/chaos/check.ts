@@ -1,12 +1,12 @@
 import { checkLinearizable, type RegistryOperation } from 'raftbeat/testing';
-import type { StormReport } from './chaos-run.js';
+import type { ChaosReport } from './chaos-run.js';
 import type { Line } from './records.js';
 import { FORGED_TERM, LEADER_TIMEOUT_MS } from './settings.js';
 
-/** L1: the time limit for agreeing on a leader after the faults end. */
+/** The time limit for agreeing on a leader after the faults end (guarantee L1). */
 const RECOVERY_BOUND_MS = 10 * LEADER_TIMEOUT_MS;
 /** Codes of errors that must never occur. */
-const IMPOSSIBLE = new Set(['CONFLICTING_LEADER', 'INTERNAL', 'STORE_CORRUPT', 'STORE_MISMATCH']);
+const FORBIDDEN_CODES = new Set(['CONFLICTING_LEADER', 'INTERNAL', 'STORE_CORRUPT', 'STORE_MISMATCH']);
 /** The linearizability search budget per key. */
 const BUDGET = 2_000_000;
 
@@ -15,7 +15,7 @@ export type Journals = ReadonlyMap<string, readonly Line[]>;
 
 export interface Findings {
   readonly violations: readonly string[];
-  /** Keys whose history is too long to be searched. */
+  /** The number of keys whose history was too long to check for linearizability. */
   readonly undecided: number;
 }
 
@@ -26,27 +26,27 @@ export interface Findings {
  */
 export function check(
   journals: Journals,
-  report: StormReport,
+  report: ChaosReport,
   recoveryBoundMs: number = RECOVERY_BOUND_MS,
 ): Findings {
   const linear = checkLinearizable(history(journals), { budget: BUDGET });
   const violations = [
-    ...leadersOfATerm(journals),
-    ...leadersAtATime(journals),
-    ...terms(journals),
-    ...votes(journals),
-    ...impossible(journals),
-    ...forged(journals),
-    ...ledgerOrder(report, journals),
-    ...recoveries(report, recoveryBoundMs),
-    ...report.accidents,
+    ...checkOneLeaderPerTerm(journals),
+    ...checkNoOverlap(journals),
+    ...checkTermsNeverDecrease(journals),
+    ...checkOneVotePerTerm(journals),
+    ...checkErrorCodes(journals),
+    ...checkNoForgedTerm(journals),
+    ...checkLedgerOrder(report, journals),
+    ...checkRecoveryTimes(report, recoveryBoundMs),
+    ...report.unexpectedEvents,
     ...(linear.ok === false ? [`the history of key ${linear.key}: ${linear.explanation}`] : []),
   ];
   return { violations, undecided: linear.ok === 'unknown' ? linear.keys.length : 0 };
 }
 
-/** S1: at most one peer leads in a term. */
-function leadersOfATerm(journals: Journals): string[] {
+/** Checks that each term has at most one leader (guarantee S1). */
+function checkOneLeaderPerTerm(journals: Journals): string[] {
   const leaders = new Map<number, string>();
   const violations = new Set<string>();
   for (const [ip, lines] of journals) {
@@ -61,7 +61,7 @@ function leadersOfATerm(journals: Journals): string[] {
   return [...violations];
 }
 
-/** A proven leadership interval: from the end of the first positive poll to the start of the last. */
+/** An interval in which a node was certainly the leader. It runs from the end of the first poll that saw a fencing token to the start of the last such poll. */
 interface Leadership {
   readonly ip: string;
   readonly token: number;
@@ -69,14 +69,14 @@ interface Leadership {
   to: number;
 }
 
-/** S2: leadership intervals never overlap. A lease never resumes within a term, so each interval is continuous. */
-function leadersAtATime(journals: Journals): string[] {
+/** Checks that leadership intervals never overlap (guarantee S2). A lease never resumes within a term, so each interval is continuous. */
+function checkNoOverlap(journals: Journals): string[] {
   const all = [...journals].flatMap(([ip, lines]) => leaderships(ip, lines)).sort((a, b) => a.from - b.from);
   const violations: string[] = [];
   let latest: Leadership | undefined;
   for (const each of all) {
     if (latest !== undefined && each.from < latest.to && each.from < each.to)
-      violations.push(`S2: ${told(latest)} and ${told(each)} led at the same time`);
+      violations.push(`S2: ${formatLeadership(latest)} and ${formatLeadership(each)} led at the same time`);
     if (latest === undefined || each.to > latest.to) latest = each;
   }
   return violations;
@@ -93,12 +93,12 @@ export function leaderships(ip: string, lines: readonly Line[]): Leadership[] {
   return found;
 }
 
-function told({ ip, token, from, to }: Leadership): string {
+function formatLeadership({ ip, token, from, to }: Leadership): string {
   return `${ip} (term ${token}, from ${from} to ${to} us)`;
 }
 
-/** Splits a journal by disk wipe, then by process. */
-function disks(lines: readonly Line[]): Line[][][] {
+/** Splits a journal at each disk wipe, and then splits each part at each process start. */
+function splitByDisk(lines: readonly Line[]): Line[][][] {
   const found = new Map<number, Line[][]>();
   let run: Line[] = [];
   for (const line of lines) {
@@ -111,28 +111,28 @@ function disks(lines: readonly Line[]): Line[][][] {
   return [...found.values()];
 }
 
-/** S3: no process reports a lower term than one before it did. */
-function terms(journals: Journals): string[] {
+/** Checks that a restarted node never reports a lower term than it did before the restart (guarantee S3). */
+function checkTermsNeverDecrease(journals: Journals): string[] {
   const violations: string[] = [];
   for (const [ip, lines] of journals) {
-    for (const runs of disks(lines)) {
+    for (const runs of splitByDisk(lines)) {
       let highest = 0;
       for (const run of runs) {
-        const told = run.flatMap((line) => (line.is === 'term' ? [line.term] : []));
-        const lower = told.find((term) => term < highest);
+        const terms = run.flatMap((line) => (line.is === 'term' ? [line.term] : []));
+        const lower = terms.find((term) => term < highest);
         if (lower !== undefined) violations.push(`S3: ${ip} reported term ${lower} after term ${highest}`);
-        highest = Math.max(highest, ...told);
+        highest = Math.max(highest, ...terms);
       }
     }
   }
   return violations;
 }
 
-/** S4: one vote per term, even across restarts. */
-function votes(journals: Journals): string[] {
+/** Checks that a node votes for only one candidate per term, even across restarts (guarantee S4). */
+function checkOneVotePerTerm(journals: Journals): string[] {
   const violations: string[] = [];
   for (const [ip, lines] of journals) {
-    for (const runs of disks(lines)) {
+    for (const runs of splitByDisk(lines)) {
       const given = new Map<number, string>();
       for (const line of runs.flat()) {
         if (line.is !== 'vote') continue;
@@ -146,16 +146,16 @@ function votes(journals: Journals): string[] {
   return violations;
 }
 
-function impossible(journals: Journals): string[] {
+function checkErrorCodes(journals: Journals): string[] {
   return [...journals].flatMap(([ip, lines]) =>
     lines.flatMap((line) =>
-      line.is === 'error' && IMPOSSIBLE.has(line.code) ? [`${ip}: ${line.code}: ${line.message}`] : [],
+      line.is === 'error' && FORBIDDEN_CODES.has(line.code) ? [`${ip}: ${line.code}: ${line.message}`] : [],
     ),
   );
 }
 
-/** No node accepted an unauthenticated term. A forged write would fail the linearizability check. */
-function forged(journals: Journals): string[] {
+/** Checks that no node adopted the term of a forged message. The linearizability check detects forged writes. */
+function checkNoForgedTerm(journals: Journals): string[] {
   return [...journals].flatMap(([ip, lines]) =>
     lines.some((line) => line.is === 'term' && line.term >= FORGED_TERM)
       ? [`${ip} accepted a forged message`]
@@ -163,24 +163,26 @@ function forged(journals: Journals): string[] {
   );
 }
 
-/** Accepted writes have nondecreasing tokens, and each comes from its token's leader. */
-function ledgerOrder({ taken }: StormReport, journals: Journals): string[] {
+/** Checks that the tokens of accepted writes never decrease, and that each write came from the leader that held its token. */
+function checkLedgerOrder({ accepted }: ChaosReport, journals: Journals): string[] {
   const leaders = new Map(
     [...journals].flatMap(([ip, lines]) => leaderships(ip, lines).map(({ token }) => [token, ip] as const)),
   );
   const violations = new Set<string>();
   let highest = 0;
-  for (const { ip, token } of taken) {
-    if (token < highest) violations.add(`the ledger took a write of token ${token} after one of ${highest}`);
+  for (const { ip, token } of accepted) {
+    if (token < highest) violations.add(`the ledger accepted token ${token} after token ${highest}`);
     const leader = leaders.get(token) ?? ip;
     if (leader !== ip)
-      violations.add(`the ledger took a write of ${ip} with the token ${token} of ${leader}`);
+      violations.add(
+        `the ledger accepted a write from ${ip} with token ${token}, which belongs to ${leader}`,
+      );
     highest = Math.max(highest, token);
   }
   return [...violations];
 }
 
-function recoveries({ rounds }: StormReport, boundMs: number): string[] {
+function checkRecoveryTimes({ rounds }: ChaosReport, boundMs: number): string[] {
   return rounds
     .filter(({ recoveryMs }) => recoveryMs > boundMs)
     .map(({ faults, recoveryMs }) => `L1: ${recoveryMs} ms without a leader after ${faults.join(', ')}`);

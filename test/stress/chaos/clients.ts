@@ -1,18 +1,18 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { RaftError, RaftNode } from 'raftbeat';
 import type { RegistryOperation } from 'raftbeat/testing';
-import { type Called, type Journal, nowUs } from './records.js';
+import { type Journal, nowUs, type RegistryCall } from './records.js';
 import { FORGED_KEY } from './settings.js';
 
 const CLIENTS = 2;
 const PAUSE_MS = 60;
-/** Clients move to a new set of keys after each era, which keeps each key's history short. */
-const ERA_US = 4_000_000;
+/** Clients move to a new set of keys at this interval, which keeps each key's history short. */
+const KEY_ROTATION_US = 4_000_000;
 const KEYS = 3;
-/** How many eras back a client may look. */
-const PAST = 8;
+/** The number of recent key sets, including the current set, that a client may use. */
+const MAX_PAST_ROTATIONS = 8;
 /** Error codes that guarantee that nothing was written. */
-const HARMLESS = new Set([
+const NO_EFFECT_CODES = new Set([
   'NO_LEADER',
   'NOT_LEADER',
   'BUSY',
@@ -25,23 +25,23 @@ const HARMLESS = new Set([
 /** Makes random registry calls, and logs each one before it starts and after it returns. */
 export function useRegistry(raft: RaftNode, journal: Journal): void {
   let calls = 0;
-  const live = async (): Promise<never> => {
+  const runClient = async (): Promise<never> => {
     for (;;) {
       await delay(Math.random() * PAUSE_MS);
-      const call = anyCall(raft);
+      const call = randomCall(raft);
       const id = ++calls;
       journal.write({ is: 'call', id, call });
       const output = await outcome(raft, call);
       if (output !== undefined) journal.write({ is: 'return', id, output });
     }
   };
-  for (let client = 0; client < CLIENTS; client++) void live();
+  for (let client = 0; client < CLIENTS; client++) void runClient();
 }
 
-function anyCall(raft: RaftNode): Called {
+function randomCall(raft: RaftNode): RegistryCall {
   if (Math.random() < 0.02) return { type: 'read', key: FORGED_KEY };
-  const past = Math.random() < 0.1 ? Math.floor(Math.random() * PAST) : 0;
-  const key = `${Math.floor(nowUs() / ERA_US) - past}-${Math.floor(Math.random() * KEYS)}`;
+  const past = Math.random() < 0.1 ? Math.floor(Math.random() * MAX_PAST_ROTATIONS) : 0;
+  const key = `${Math.floor(nowUs() / KEY_ROTATION_US) - past}-${Math.floor(Math.random() * KEYS)}`;
   const kind = Math.random();
   if (kind < 0.4) return { type: 'read', key };
   const condition = Math.random() < 0.3 ? { ifTimestamp: raft.getDatum(key)?.timestamp ?? 0 } : {};
@@ -49,20 +49,20 @@ function anyCall(raft: RaftNode): Called {
   return { type: 'publish', key, value: `${raft.ip} ${process.pid} ${nowUs()}`, ...condition };
 }
 
-/** Resolves with undefined if the outcome is unknown. */
-async function outcome(raft: RaftNode, call: Called): Promise<RegistryOperation['output']> {
+/** Makes a call and resolves with its output for the history, or with undefined if the outcome is unknown. */
+async function outcome(raft: RaftNode, call: RegistryCall): Promise<RegistryOperation['output']> {
   try {
-    return await answer(raft, call);
+    return await execute(raft, call);
   } catch (error) {
     const { code } = error as RaftError;
     if (code === 'CONFLICT') return code;
-    return call.type === 'read' || HARMLESS.has(code) ? 'FAILED' : undefined;
+    return call.type === 'read' || NO_EFFECT_CODES.has(code) ? 'FAILED' : undefined;
   }
 }
 
-async function answer(
+async function execute(
   raft: RaftNode,
-  { type, key, value, ifTimestamp }: Called,
+  { type, key, value, ifTimestamp }: RegistryCall,
 ): Promise<RegistryOperation['output']> {
   const options = ifTimestamp === undefined ? {} : { ifTimestamp };
   if (type === 'publish') return (await raft.publish(key, value, options)).timestamp;

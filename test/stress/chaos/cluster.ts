@@ -23,14 +23,14 @@ export class ChaosCluster {
     return this.hosts[leads.indexOf(true)] ?? null;
   }
 
-  /** Resolves when all processes run. */
-  async run(): Promise<void> {
-    await until('all processes run', async () => this.hosts.every((host) => host.isReady));
+  /** Waits until every host's node has started. */
+  async waitUntilRunning(): Promise<void> {
+    await until('all processes are running', async () => this.hosts.every((host) => host.isReady));
   }
 
   /** Waits until all hosts, except those being replaced, agree on an active leader. */
-  async agree(): Promise<void> {
-    await until('all know one leader', async () => {
+  async waitForAgreement(): Promise<void> {
+    await until('all nodes agree on a leader', async () => {
       const members = this.hosts.filter((host) => !host.isReplaced);
       const states = await Promise.all(members.map((host) => host.ask('state').catch(() => null)));
       const [leader] = members.filter((_, at) => states[at]?.leads);
@@ -41,7 +41,7 @@ export class ChaosCluster {
   /** Resolves when a wiped or removed host votes again. */
   async restore(host: Host): Promise<void> {
     if (host.hasOperator) await this.#followRunbook(host);
-    else await until(`${host.ip} is readmitted`, () => votes(host));
+    else await until(`${host.ip} is readmitted`, () => isVoter(host));
     host.isReplaced = false;
     host.hasOperator = false;
   }
@@ -54,7 +54,7 @@ export class ChaosCluster {
       if (leader === null || view === undefined) return false;
       if (member === undefined) await leader.ask('add', host.ip);
       else if (member.observer) await leader.ask('promote', host.ip);
-      else if (await votes(host)) return true;
+      else if (await isVoter(host)) return true;
       else if ((await host.ask('state')).learns) await leader.ask('remove', host.ip);
       return false;
     });
@@ -67,7 +67,7 @@ export class ChaosCluster {
   }
 }
 
-async function votes(host: Host): Promise<boolean> {
+async function isVoter(host: Host): Promise<boolean> {
   const { rejoining, learns, members } = await host.ask('state');
   return !rejoining && !learns && members.some(({ ip, observer }) => ip === host.ip && !observer);
 }

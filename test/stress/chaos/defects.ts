@@ -1,5 +1,5 @@
 import type { Patch } from '../../support/bundled.js';
-import type { StormOptions } from './launch.js';
+import type { ChaosOptions } from './launch.js';
 import type { TransportName } from './settings.js';
 
 const FILES = 'stores/file/files.ts';
@@ -7,12 +7,12 @@ const FILES = 'stores/file/files.ts';
 const patch = (file: string, find: string, replace: string): Patch => ({ file, find, replace });
 
 /** A seeded bug that the chaos test must detect. */
-export interface PlantedDefect extends Pick<StormOptions, 'patches' | 'checksTokens' | 'faults'> {
+export interface SeededBug extends Pick<ChaosOptions, 'patches' | 'checksTokens' | 'faults'> {
   readonly name: string;
   readonly transport: TransportName;
 }
 
-export const DEFECTS: readonly PlantedDefect[] = [
+export const DEFECTS: readonly SeededBug[] = [
   {
     name: 'no fsync',
     transport: 'websocket',
@@ -34,7 +34,7 @@ export const DEFECTS: readonly PlantedDefect[] = [
         "if (JSON.parse(opened.saved ?? 'null') !== null) return; const format = opened.data",
       ),
     ],
-    // A single restarted node relearns the term from its peers, which can hide the bug.
+    // Restart all nodes together, because a single restarted node relearns the term from its peers, which can hide the bug.
     faults: ['SIGKILL of all', 'resign'],
   },
   {
@@ -47,7 +47,7 @@ export const DEFECTS: readonly PlantedDefect[] = [
         'acknowledged(ip: string, _: number, now: number): void { const sentAt = this.timeOf(now);',
       ),
     ],
-    faults: ['SIGSTOP, then cut off'],
+    faults: ['SIGSTOP, then partition'],
   },
   { name: 'token not checked', transport: 'http', checksTokens: false },
   {

@@ -11,7 +11,7 @@ export class Disk {
   readonly path: string;
   readonly #image: string;
   /** Whether the file system is healthy. It may still be full. */
-  isSound = true;
+  isHealthy = true;
 
   constructor(path: string) {
     this.path = path;
@@ -35,26 +35,26 @@ export class Disk {
     for (const name of [FILLER, `${FILLER}-2`]) await rm(join(this.path, name), { force: true });
   }
 
-  /** Makes it read-only, as ext4 does by itself when it finds an error. */
+  /** Makes the file system read-only, as ext4 does by itself when it finds an error. */
   async turnReadOnly(): Promise<void> {
-    this.isSound = false;
+    this.isHealthy = false;
     const [device = ''] = (await run('findmnt', '--noheadings', '--output', 'SOURCE', this.path)).split('\n');
     await run('sh', '-c', `echo 1 > /sys/fs/ext4/${basename(device.trim())}/trigger_fs_error`);
   }
 
   /** Makes all reads and writes fail from now on. Data that was not synced is lost, as in a power failure. */
   async losePower(): Promise<void> {
-    this.isSound = false;
+    this.isHealthy = false;
     await run('xfs_io', '-x', '-c', 'shutdown', this.path);
   }
 
-  /** Repairs it. No process may use it meanwhile. */
+  /** Repairs and remounts the file system. No process may use the disk in the meantime. */
   async repair(): Promise<void> {
     await run('umount', this.path);
-    // Its exit code is not 0 if it corrected something.
+    // Ignore the exit code, which is nonzero whenever fsck has corrected an error.
     await run('fsck.ext4', '-p', this.#image).catch(() => {});
     await this.#mount();
-    this.isSound = true;
+    this.isHealthy = true;
     await this.empty();
   }
 

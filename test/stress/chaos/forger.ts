@@ -1,15 +1,15 @@
-/** Sends the test cluster every request type under members' ids, without the right secret. */
+/** Sends forged requests of every type to the test cluster. It uses the members' ids, but does not have their secret. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { RaftRequest } from '../../../src/core/messages.js';
 import { serve } from '../../support/worker.js';
 import { forged } from '../security/forged.js';
-import { addressOf, type EnemySettings, FORGED_KEY, FORGED_TERM, ipOf } from './settings.js';
+import { addressOf, FORGED_KEY, FORGED_TERM, type ForgerSettings, ipOf } from './settings.js';
 import { transportOf } from './transport.js';
 
-const EVERY_MS = 40;
-const PATIENCE_MS = 1_000;
+const INTERVAL_MS = 40;
+const TIMEOUT_MS = 1_000;
 
-const { members, secret, transport: name }: EnemySettings = JSON.parse(process.argv[2] ?? '');
+const { members, secret, transport: name }: ForgerSettings = JSON.parse(process.argv[2] ?? '');
 const ips = members.map(ipOf);
 const transport = transportOf(name, {
   address: addressOf,
@@ -17,25 +17,28 @@ const transport = transportOf(name, {
   ...(secret === null ? {} : { secret }),
 });
 
-let refusals = 0;
+let rejections = 0;
 const calls = {
   /** The number of requests rejected as unauthorized. */
-  refusals: async () => refusals,
+  rejections: async () => rejections,
 };
-export type EnemyCalls = typeof calls;
+export type ForgerCalls = typeof calls;
 serve(calls);
 
 const [self = ''] = ips;
 await transport.start(self, async () => ({ code: 'NOT_RUNNING', message: 'there is no peer here' }));
 for (let count = 0; ; count++) {
-  const [as = '', to = ''] = [ips[count % ips.length], ips[(count + 1 + Math.floor(count / 7)) % ips.length]];
-  const kinds = forged(as, FORGED_TERM, FORGED_KEY);
-  void ask(to, kinds[count % kinds.length] as RaftRequest);
-  await delay(EVERY_MS);
+  const [sender = '', to = ''] = [
+    ips[count % ips.length],
+    ips[(count + 1 + Math.floor(count / 7)) % ips.length],
+  ];
+  const requests = forged(sender, FORGED_TERM, FORGED_KEY);
+  void send(to, requests[count % requests.length] as RaftRequest);
+  await delay(INTERVAL_MS);
 }
 
-async function ask(to: string, request: RaftRequest): Promise<void> {
-  const signal = AbortSignal.timeout(PATIENCE_MS);
+async function send(to: string, request: RaftRequest): Promise<void> {
+  const signal = AbortSignal.timeout(TIMEOUT_MS);
   const answer = await transport.request(to, request, { signal }).catch((error: unknown) => error);
-  if ((answer as { readonly code?: unknown }).code === 'UNAUTHORIZED') refusals++;
+  if ((answer as { readonly code?: unknown }).code === 'UNAUTHORIZED') rejections++;
 }

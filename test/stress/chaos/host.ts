@@ -15,17 +15,17 @@ const RESTART_MS = 300;
 const NOTICE_MS = 2_000;
 /** Node's exit code for an uncaught exception. */
 const CRASHED = 1;
-/** Calls need a timeout, because a paused process never replies. */
-const PATIENCE_MS = 2_000;
+/** The default timeout for calls to the process. Calls need a timeout, because a paused process never replies. */
+const TIMEOUT_MS = 2_000;
 
 /** Settings shared by all hosts. */
-export interface Site {
+export interface HostSettings {
   readonly network: Network;
   /** Holds disk images and sockets. */
   readonly directory: string;
   /** The journal directory. */
   readonly records: string;
-  /** The program of a member. */
+  /** The path of the program that each host runs. */
   readonly program: string;
   /** The path of libfaketime. */
   readonly fakeClock: string;
@@ -38,25 +38,25 @@ export class Host {
   readonly number: number;
   readonly disk: Disk;
   /** Unexpected process exits. */
-  readonly accidents: string[] = [];
-  /** Whether its disk was emptied, or it was removed from the members, and it does not vote yet. */
+  readonly unexpectedExits: string[] = [];
+  /** True from when the host's disk is wiped or its node is removed from the cluster, until the node votes again. */
   isReplaced = false;
-  /** Whether an operator restores its vote. Otherwise the cluster must readmit it automatically. */
+  /** Whether an operator restores the node's vote. Otherwise the cluster must readmit the node automatically. */
   hasOperator = false;
-  readonly #site: Site;
+  readonly #settings: HostSettings;
   #members: readonly number[];
   #worker: Worker<MemberCalls> | null = null;
   #isReady = false;
-  #holds = 0;
-  #emptied = 0;
-  #troubles = 0;
-  #troubledAt = Number.NEGATIVE_INFINITY;
+  #restartBlocks = 0;
+  #wipes = 0;
+  #exitsExpected = 0;
+  #lastFaultAt = Number.NEGATIVE_INFINITY;
 
-  constructor(number: number, site: Site) {
+  constructor(number: number, settings: HostSettings) {
     this.number = number;
-    this.#site = site;
-    this.#members = site.members;
-    this.disk = new Disk(join(site.directory, `disk-${number}`));
+    this.#settings = settings;
+    this.#members = settings.members;
+    this.disk = new Disk(join(settings.directory, `disk-${number}`));
   }
 
   get ip(): string {
@@ -68,37 +68,37 @@ export class Host {
     return this.#isReady;
   }
 
-  async begin(): Promise<void> {
+  async start(): Promise<void> {
     await this.disk.make();
     await this.setClock(0);
     void this.#supervise();
   }
 
   /** Kills the process and keeps it down while `task` runs. */
-  async down<T>(task: () => Promise<T>): Promise<T> {
-    this.#holds++;
+  async keepDown<T>(task: () => Promise<T>): Promise<T> {
+    this.#restartBlocks++;
     try {
       await this.#worker?.killed();
       return await task();
     } finally {
-      this.#holds--;
+      this.#restartBlocks--;
     }
   }
 
   /** Runs `task`, during which a process exit is expected. */
-  async troubled(task: () => Promise<unknown>): Promise<void> {
-    this.#troubles++;
+  async expectingExit(task: () => Promise<unknown>): Promise<void> {
+    this.#exitsExpected++;
     try {
       await task();
     } finally {
-      this.#troubles--;
-      this.#troubledAt = performance.now();
+      this.#exitsExpected--;
+      this.#lastFaultAt = performance.now();
     }
   }
 
   /** Signals the process, if it is running. */
   signal(signal: NodeJS.Signals): void {
-    this.#troubledAt = performance.now();
+    this.#lastFaultAt = performance.now();
     if (this.#worker !== null && this.#isReady) process.kill(this.#worker.pid, signal);
   }
 
@@ -106,14 +106,14 @@ export class Host {
   async ask<Name extends keyof MemberCalls & string>(
     name: Name,
     argument?: Parameters<MemberCalls[Name]>[0],
-    patienceMs = PATIENCE_MS,
+    timeoutMs = TIMEOUT_MS,
   ): Promise<Awaited<ReturnType<MemberCalls[Name]>>> {
     const worker = this.#worker;
     if (worker === null || !this.#isReady) throw new Error(`${this.ip} is not running`);
-    const late = delay(patienceMs, undefined, { ref: false }).then(() => {
+    const timeout = delay(timeoutMs, undefined, { ref: false }).then(() => {
       throw new Error(`${this.ip} timed out on ${name}`);
     });
-    return Promise.race([worker.ask(name, argument), late]);
+    return Promise.race([worker.ask(name, argument), timeout]);
   }
 
   /** Offsets the wall clock. */
@@ -122,23 +122,23 @@ export class Host {
     await rename(`${this.#clock}.new`, this.#clock);
   }
 
-  /** Wipes the disk. The node restarts as a joiner if `knowsIt`, otherwise with its usual member list. */
-  async lose(knowsIt: boolean): Promise<void> {
+  /** Wipes the disk. The node restarts as a joiner if `asJoiner` is true, otherwise with its usual member list. */
+  async wipeDisk(asJoiner: boolean): Promise<void> {
     this.isReplaced = true;
-    await this.down(async () => {
+    await this.keepDown(async () => {
       await this.disk.wipe();
-      this.#emptied++;
-      this.#members = knowsIt ? [] : this.#site.members;
+      this.#wipes++;
+      this.#members = asJoiner ? [] : this.#settings.members;
     });
   }
 
   get #clock(): string {
-    return join(this.#site.directory, `clock-${this.number}`);
+    return join(this.#settings.directory, `clock-${this.number}`);
   }
 
   async #supervise(): Promise<never> {
     for (;;) {
-      await until(`${this.ip} may run`, async () => this.#holds === 0);
+      await until(`${this.ip} may run`, async () => this.#restartBlocks === 0);
       this.#worker = this.#launch();
       await this.#worker.ask('start').then(
         () => {
@@ -146,30 +146,31 @@ export class Host {
         },
         () => this.#worker?.kill(),
       );
-      const how = await this.#worker.ended();
+      const exit = await this.#worker.ended();
       this.#isReady = false;
-      const isQuiet = performance.now() - this.#troubledAt > NOTICE_MS;
-      const isForNothing = this.#holds === 0 && this.#troubles === 0 && isQuiet;
-      if (isForNothing || how === CRASHED) this.accidents.push(`${this.ip} exited unexpectedly with ${how}`);
+      const isQuiet = performance.now() - this.#lastFaultAt > NOTICE_MS;
+      const isUnprovoked = this.#restartBlocks === 0 && this.#exitsExpected === 0 && isQuiet;
+      if (isUnprovoked || exit === CRASHED)
+        this.unexpectedExits.push(`${this.ip} exited unexpectedly with ${exit}`);
       await delay(RESTART_MS);
     }
   }
 
   #launch(): Worker<MemberCalls> {
-    const { network, records, program, fakeClock, settings } = this.#site;
-    const own: MemberSettings = {
+    const { network, records, program, fakeClock, settings } = this.#settings;
+    const memberSettings: MemberSettings = {
       ...settings,
       host: this.number,
       members: this.#members,
       disk: this.disk.path,
-      emptied: this.#emptied,
+      wipes: this.#wipes,
       journal: join(records, `${this.ip}.jsonl`),
     };
     const [enter, ...arguments_] = network.inside(this.number);
     const errors = openSync(join(records, `${this.ip}.log`), 'a');
     const worker = new Worker<MemberCalls>(
       program,
-      [JSON.stringify(own)],
+      [JSON.stringify(memberSettings)],
       [...arguments_, process.execPath],
       {
         execPath: enter,

@@ -6,7 +6,7 @@ import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Patch } from '../../support/bundled.js';
 import { areInstalled } from '../../support/debian.js';
-import type { StormReport, StormSettings } from './chaos-run.js';
+import type { ChaosReport, DriverSettings } from './chaos-run.js';
 import { check, type Findings, type Journals } from './check.js';
 import { run } from './commands.js';
 import { FAULTS } from './faults.js';
@@ -14,8 +14,8 @@ import { buildPrograms } from './programs.js';
 import { readLines } from './records.js';
 import type { TransportName } from './settings.js';
 
-/** Inside node_modules, so that the programs can resolve their dependencies. */
-const PLACE = fileURLToPath(new URL('../../../node_modules/.cache/raftbeat/', import.meta.url));
+/** The directory for each run's files. It is inside node_modules, so that the programs can resolve their dependencies. */
+const CACHE_DIR = fileURLToPath(new URL('../../../node_modules/.cache/raftbeat/', import.meta.url));
 /** Required programs and their Debian packages. */
 const PROGRAMS: readonly (readonly [program: string, packageName: string])[] = [
   ['ip', 'iproute2'],
@@ -27,39 +27,39 @@ const PROGRAMS: readonly (readonly [program: string, packageName: string])[] = [
   ['faketime', 'faketime'],
 ];
 /** Private mount, network and pid namespaces guarantee cleanup however the run ends. */
-const APART = ['--mount', '--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
+const UNSHARE_FLAGS = ['--mount', '--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
 
-export interface StormOptions {
+export interface ChaosOptions {
   readonly seed: number;
   readonly ms: number;
   readonly transport: TransportName;
   /** Seeded bugs to build into the nodes. */
   readonly patches?: readonly Patch[];
-  /** Whether the ledger checks tokens. @default true */
+  /** Whether the ledger checks fencing tokens. @default true */
   readonly checksTokens?: boolean;
   /** The names of the faults that may happen. @default all */
   readonly faults?: readonly string[];
-  /** See `check`. */
+  /** The time limit for agreeing on a leader after the faults end. @default ten election timeouts */
   readonly recoveryBoundMs?: number;
 }
 
 /** The records and findings of a chaos run. */
-export interface StormResult extends Findings {
-  readonly report: StormReport;
+export interface ChaosResult extends Findings {
+  readonly report: ChaosReport;
   readonly journals: Journals;
-  /** Where the records are. They are kept only after a violation. */
+  /** The directory with the report and the journals. Null if there was no violation, because the directory is then deleted. */
   readonly records: string | null;
 }
 
 /** Whether chaos tests can run on this machine. If not, prints why. */
-export async function isPossible(): Promise<boolean> {
+export async function canRunChaos(): Promise<boolean> {
   if (process.platform === 'linux' && process.getuid?.() === 0) return areInstalled(PROGRAMS);
   process.stderr.write('skipped: chaos tests need Linux, and root for network namespaces and file systems\n');
   return false;
 }
 
 /** Runs a chaos test and checks its records. */
-export async function runStorm({
+export async function runChaos({
   seed,
   ms,
   transport,
@@ -67,11 +67,11 @@ export async function runStorm({
   checksTokens = true,
   faults = Object.keys(FAULTS),
   recoveryBoundMs,
-}: StormOptions): Promise<StormResult> {
-  await mkdir(PLACE, { recursive: true });
-  const records = await mkdtemp(join(PLACE, 'storm-'));
+}: ChaosOptions): Promise<ChaosResult> {
+  await mkdir(CACHE_DIR, { recursive: true });
+  const records = await mkdtemp(join(CACHE_DIR, 'chaos-'));
   const programs = await buildPrograms(records, patches);
-  const settings: StormSettings = {
+  const settings: DriverSettings = {
     seed,
     ms,
     transport,
@@ -81,10 +81,10 @@ export async function runStorm({
     fakeClock: await fakeClock(),
     ...programs,
   };
-  const [code] = await once(apart(programs.storm, settings), 'exit');
+  const [code] = await once(spawnIsolated(programs.driver, settings), 'exit');
   if (code !== 0)
     throw new Error(`the chaos run with seed ${seed} exited with ${code}; its records are in ${records}`);
-  const report: StormReport = JSON.parse(readFileSync(join(records, 'report.json'), 'utf8'));
+  const report: ChaosReport = JSON.parse(readFileSync(join(records, 'report.json'), 'utf8'));
   const journals = readJournals(records);
   const findings = check(journals, report, recoveryBoundMs);
   const isKept = findings.violations.length > 0;
@@ -92,8 +92,8 @@ export async function runStorm({
   return { ...findings, report, journals, records: isKept ? records : null };
 }
 
-function apart(program: string, settings: StormSettings): ChildProcess {
-  const args = [...APART, process.execPath, program, JSON.stringify(settings)];
+function spawnIsolated(program: string, settings: DriverSettings): ChildProcess {
+  const args = [...UNSHARE_FLAGS, process.execPath, program, JSON.stringify(settings)];
   return spawn('unshare', args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
 }
 

@@ -1,14 +1,14 @@
 import type { RaftNode } from 'raftbeat';
 import { type Journal, nowUs } from './records.js';
 
-const EVERY_MS = 2;
+const INTERVAL_MS = 2;
 
-/** Polls for leadership and logs each positive result with the times before and after the call. */
+/** Polls the node's fencing token. Whenever the node is the leader, logs the token with the times before and after the poll. */
 export function logLeadership(raft: RaftNode, journal: Journal): void {
   setInterval(() => {
     const at = nowUs();
     const token = raft.fencingToken;
     const until = nowUs();
     if (token !== null) journal.write({ at, is: 'leads', token, until });
-  }, EVERY_MS);
+  }, INTERVAL_MS);
 }

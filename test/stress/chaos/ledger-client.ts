@@ -2,17 +2,17 @@ import { connect } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { RaftNode } from 'raftbeat';
 
-const EVERY_MS = 10;
+const INTERVAL_MS = 10;
 /** The longest time between reading the token and writing, in ms. */
 const WORK_MS = 40;
 
 /** The leader's job: writes to the ledger with its fencing token. */
-export function work(raft: RaftNode, path: string): void {
+export function writeToLedger(raft: RaftNode, path: string): void {
   const ledger = connect(path);
   setInterval(async () => {
     const token = raft.fencingToken;
     if (token === null) return;
     await delay(Math.random() * WORK_MS);
     ledger.write(`${JSON.stringify({ ip: raft.ip, token })}\n`);
-  }, EVERY_MS);
+  }, INTERVAL_MS);
 }

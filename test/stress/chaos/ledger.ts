@@ -1,18 +1,18 @@
 import { createServer } from 'node:net';
 import { createInterface } from 'node:readline';
 
-export interface Written {
+export interface LedgerWrite {
   readonly ip: string;
   readonly token: number;
 }
 
-/** The store that all leaders write to. It accepts a write only if no earlier one had a higher token. */
+/** The store that all leaders write to. It rejects a write if an earlier write had a higher fencing token. */
 export class Ledger {
   readonly #checks: boolean;
   #highest = 0;
-  /** The accepted writes, in their order. */
-  readonly taken: Written[] = [];
-  refused = 0;
+  /** The accepted writes, in the order of their arrival. */
+  readonly accepted: LedgerWrite[] = [];
+  rejected = 0;
 
   /** @param checks Pass false to ignore tokens, as a seeded bug. */
   constructor(checks = true) {
@@ -27,12 +27,12 @@ export class Ledger {
     await new Promise<void>((resolve) => server.listen(path, resolve));
   }
 
-  #write(written: Written): void {
+  #write(written: LedgerWrite): void {
     if (this.#checks && written.token < this.#highest) {
-      this.refused++;
+      this.rejected++;
       return;
     }
     this.#highest = Math.max(this.#highest, written.token);
-    this.taken.push(written);
+    this.accepted.push(written);
   }
 }

@@ -7,24 +7,30 @@ import { FileStore } from 'raftbeat/file';
 import { serve } from '../../support/worker.js';
 import { useRegistry } from './clients.js';
 import { logLeadership } from './leadership-log.js';
-import { work } from './ledger-client.js';
+import { writeToLedger } from './ledger-client.js';
 import { withMessageLog } from './message-log.js';
 import { Journal } from './records.js';
-import { addressOf, GIVES_UP, ipOf, LEADER_TIMEOUT_MS, type MemberSettings } from './settings.js';
+import {
+  addressOf,
+  ipOf,
+  LEADER_TIMEOUT_MS,
+  type MemberSettings,
+  STORE_FAILURE_EXIT_CODE,
+} from './settings.js';
 import { breakableSyncs } from './syncs.js';
 import { transportOf } from './transport.js';
 
 const settings: MemberSettings = JSON.parse(process.argv[2] ?? '');
 const ip = ipOf(settings.host);
 const journal = new Journal(settings.journal);
-const place = join(settings.disk, 'raft');
+const directory = join(settings.disk, 'raft');
 
-journal.write({ is: 'start', disk: settings.emptied });
+journal.write({ is: 'start', disk: settings.wipes });
 const syncs = await breakableSyncs();
 try {
-  mkdirSync(place, { recursive: true });
+  mkdirSync(directory, { recursive: true });
 } catch {
-  process.exit(GIVES_UP);
+  process.exit(STORE_FAILURE_EXIT_CODE);
 }
 const raft = new RaftNode({
   ip,
@@ -34,21 +40,21 @@ const raft = new RaftNode({
     transportOf(settings.transport, { address: addressOf, secret: settings.secret }),
     journal,
   ),
-  store: new FileStore(join(place, 'state')),
+  store: new FileStore(join(directory, 'state')),
   leaderTimeoutMs: LEADER_TIMEOUT_MS,
   registry: true,
   stopOnSignals: true,
 });
-raft.on('error', (error) => failed(error as RaftError));
+raft.on('error', (error) => onError(error as RaftError));
 
 const calls = {
   start: async () => {
     await raft.start().catch((error) => {
-      failed(error);
+      onError(error);
       throw error;
     });
     logLeadership(raft, journal);
-    work(raft, settings.ledger);
+    writeToLedger(raft, settings.ledger);
     useRegistry(raft, journal);
   },
   state: async () => ({
@@ -76,8 +82,8 @@ const calls = {
   block: async (ms: number) => {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
   },
-  /** Allocates and drops as much memory as it can for `ms`. */
-  press: async (ms: number) => {
+  /** Creates memory pressure by continuously allocating and releasing memory for `ms`. */
+  allocate: async (ms: number) => {
     const until = performance.now() + ms;
     for (let held: object[] = []; performance.now() < until; await delay(1)) {
       if (held.length > 20) held = [];
@@ -89,7 +95,7 @@ export type MemberCalls = typeof calls;
 serve(calls);
 
 /** Exits on a store failure, so that the supervisor restarts the process. */
-function failed({ code, message }: RaftError): void {
+function onError({ code, message }: RaftError): void {
   journal.write({ is: 'error', code, message });
-  if (code.startsWith('STORE_') || code === 'INTERNAL') process.exit(GIVES_UP);
+  if (code.startsWith('STORE_') || code === 'INTERNAL') process.exit(STORE_FAILURE_EXIT_CODE);
 }

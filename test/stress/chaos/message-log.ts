@@ -13,16 +13,16 @@ interface LoggedFields {
 
 /** Wraps a transport to journal each term, vote and leadership claim before it is sent. */
 export function withMessageLog(ip: string, transport: Transport, journal: Journal): Transport {
-  const notes = new MessageLog(ip, journal);
+  const log = new MessageLog(ip, journal);
   return {
     start: (local, receive) =>
       transport.start(local, async (request, from, gone) => {
         const reply = await receive(request, from, gone);
-        notes.replied(request as LoggedFields, reply as LoggedFields);
+        log.onReply(request as LoggedFields, reply as LoggedFields);
         return reply;
       }),
     request: (to, request, options) => {
-      notes.asked(request as LoggedFields);
+      log.onRequest(request as LoggedFields);
       return transport.request(to, request, options);
     },
     stop: () => transport.stop(),
@@ -41,28 +41,28 @@ class MessageLog {
     this.#journal = journal;
   }
 
-  asked({ type, peer, preVote }: LoggedFields): void {
+  onRequest({ type, peer, preVote }: LoggedFields): void {
     if (peer === undefined || (type !== 'vote' && type !== 'beat') || preVote === true) return;
-    this.#toldTerm(peer.term);
-    if (type === 'vote') this.#voted(peer.term, this.#ip);
+    this.#logTerm(peer.term);
+    if (type === 'vote') this.#logVote(peer.term, this.#ip);
     else if (this.#ledIn !== peer.term) this.#journal.write({ is: 'beats', term: peer.term });
     if (type === 'beat') this.#ledIn = peer.term;
   }
 
-  replied({ type, peer, preVote }: LoggedFields, { code, term, granted }: LoggedFields): void {
+  onReply({ type, peer, preVote }: LoggedFields, { code, term, granted }: LoggedFields): void {
     if ((type !== 'vote' && type !== 'beat') || code !== undefined || term === undefined) return;
-    this.#toldTerm(term);
+    this.#logTerm(term);
     if (type === 'vote' && preVote !== true && granted === true && peer !== undefined)
-      this.#voted(term, peer.ip);
+      this.#logVote(term, peer.ip);
   }
 
-  #toldTerm(term: number): void {
+  #logTerm(term: number): void {
     if (term === this.#term) return;
     this.#term = term;
     this.#journal.write({ is: 'term', term });
   }
 
-  #voted(term: number, candidate: string): void {
+  #logVote(term: number, candidate: string): void {
     if (candidate === this.#ip && this.#votedIn === term) return;
     if (candidate === this.#ip) this.#votedIn = term;
     this.#journal.write({ is: 'vote', term, candidate });

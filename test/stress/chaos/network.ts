@@ -4,7 +4,7 @@ import { feed, run } from './commands.js';
 import { until } from './until.js';
 
 /** The conditions on a host's link, in both directions. */
-export interface Wire {
+export interface LinkConditions {
   readonly delayMs: number;
   /** Delay variation, which reorders packets. */
   readonly jitterMs: number;
@@ -12,11 +12,11 @@ export interface Wire {
   readonly duplicatePercent: number;
 }
 
-/** Where `ip netns` keeps its names. */
+/** The directory in which `ip netns` keeps named network namespaces. */
 const NAMESPACES = '/run/netns';
 /** Matches any wirefilter status except 1000, which means success. */
-const REFUSED = /\n1(?!000 )\d{3} /;
-const TABLE = 'table inet storm { chain input { type filter hook input priority 0; }; }';
+const ERROR_STATUS = /\n1(?!000 )\d{3} /;
+const TABLE = 'table inet partitions { chain input { type filter hook input priority 0; }; }';
 
 /**
  * Connects hosts 1 to `count`, each in a network namespace, to a switch. Links delay, drop, duplicate and
@@ -55,9 +55,9 @@ export class Network {
   }
 
   /** Sets a link's conditions. Omitted properties are reset. */
-  async shape(host: number, wire: Partial<Wire>): Promise<void> {
+  async shape(host: number, wire: Partial<LinkConditions>): Promise<void> {
     const { delayMs = 0, jitterMs = 0, lossPercent = 0, duplicatePercent = 0 } = wire;
-    await this.#order(host, [
+    await this.#sendCommands(host, [
       `delay ${delayMs}+${jitterMs}`,
       `loss ${lossPercent}`,
       `dup ${duplicatePercent}`,
@@ -66,11 +66,11 @@ export class Network {
 
   /** Drops everything that host `from` sends to host `to`. */
   async cut(from: number, to: number): Promise<void> {
-    await this.#firewall(to, `add rule inet storm input ip saddr ${this.addressOf(from)} drop`);
+    await this.#firewall(to, `add rule inet partitions input ip saddr ${this.addressOf(from)} drop`);
   }
 
-  async uncut(to: number): Promise<void> {
-    await this.#firewall(to, 'flush chain inet storm input');
+  async heal(to: number): Promise<void> {
+    await this.#firewall(to, 'flush chain inet partitions input');
   }
 
   async #addHost(host: number): Promise<void> {
@@ -95,18 +95,18 @@ export class Network {
   }
 
   /** Sends commands to wirefilter, one at a time. */
-  async #order(host: number, orders: readonly string[]): Promise<void> {
+  async #sendCommands(host: number, commands: readonly string[]): Promise<void> {
     const control = connect(this.#controlOf(host));
-    const left = [...orders];
-    let heard = '';
+    const remaining = [...commands];
+    let received = '';
     for await (const chunk of control.setEncoding('latin1')) {
-      heard += chunk;
-      if (!heard.endsWith('VDEwf$ ')) continue;
-      if (REFUSED.test(heard)) throw new Error(`wirefilter rejected ${orders}: ${heard}`);
-      heard = '';
-      const order = left.shift();
-      if (order === undefined) break;
-      control.write(`${order}\n`);
+      received += chunk;
+      if (!received.endsWith('VDEwf$ ')) continue;
+      if (ERROR_STATUS.test(received)) throw new Error(`wirefilter rejected ${commands}: ${received}`);
+      received = '';
+      const command = remaining.shift();
+      if (command === undefined) break;
+      control.write(`${command}\n`);
     }
   }
 }

@@ -8,16 +8,16 @@ const HERE = fileURLToPath(new URL('.', import.meta.url));
 export async function buildPrograms(
   directory: string,
   patches: readonly Patch[] = [],
-): Promise<{ readonly storm: string; readonly member: string; readonly enemy: string }> {
+): Promise<{ readonly driver: string; readonly member: string; readonly forger: string }> {
   const built = async (name: string, patches: readonly Patch[] = []): Promise<string> => {
     const program = join(directory, `${name}.mjs`);
     await buildProgram(join(HERE, `${name}.ts`), program, patches);
     return program;
   };
-  const [storm, member, enemy] = await Promise.all([
+  const [driver, member, forger] = await Promise.all([
     built('chaos-run'),
     built('member', patches),
     built('forger'),
   ]);
-  return { storm, member, enemy };
+  return { driver, member, forger };
 }

@@ -1,39 +1,39 @@
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
-import { runStorm, type StormResult } from './launch.js';
+import { type ChaosResult, runChaos } from './launch.js';
 
 /** Named runs with a fixed seed and conditions. */
-export const REGRESSIONS: ReadonlyMap<string, () => Promise<StormResult>> = new Map([
+export const REGRESSIONS: ReadonlyMap<string, () => Promise<ChaosResult>> = new Map([
   ['cpu-starvation', cpuStarvation],
 ]);
 
-/** With every core busy, badly tuned election timing leaves this run without a leader for a minute. */
-async function cpuStarvation(): Promise<StormResult> {
+/** Runs a fixed seed while every core is busy. If the election timing is badly tuned, the cluster has no leader for a minute. */
+async function cpuStarvation(): Promise<ChaosResult> {
   const busyLoops = Array.from(
     { length: availableParallelism() },
     () => new Worker('for (;;);', { eval: true }),
   );
   try {
-    return await runStorm({
+    return await runChaos({
       seed: 83_895_701,
       ms: 60_000,
       transport: 'http',
       recoveryBoundMs: 30_000,
-      // Pinned, because adding a fault would change the sequence that the seed selects.
+      // The faults are listed explicitly, because adding a fault would change the sequence that the seed selects.
       faults: [
         'SIGKILL',
-        'SIGKILL of most',
+        'SIGKILL of a quorum',
         'SIGKILL of all',
         'SIGSTOP',
         'SIGSTOP of two',
-        'SIGSTOP, then cut off',
+        'SIGSTOP, then partition',
         'restarts',
         'resign',
-        'cut in two',
-        'cut one way',
-        'cut in part',
-        'slow wires',
-        'bad wires',
+        'full partition',
+        'one-way partition',
+        'partial partition',
+        'slow links',
+        'lossy links',
         'full disk',
         'read-only disk',
         'dead disk',

@@ -5,7 +5,7 @@
 import { parseArgs } from 'node:util';
 import { DEFECTS } from './defects.js';
 import { findDefect } from './find-defect.js';
-import { isPossible, runStorm } from './launch.js';
+import { canRunChaos, runChaos } from './launch.js';
 import { REGRESSIONS } from './regressions.js';
 import type { TransportName } from './settings.js';
 import { summary } from './summary.js';
@@ -20,10 +20,10 @@ const { values } = parseArgs({
     only: { type: 'string', default: '' },
   },
 });
-if (!(await isPossible())) process.exit(2);
+if (!(await canRunChaos())) process.exit(2);
 const hasPassed = await main();
 process.exitCode = hasPassed ? 0 : 1;
-// After a failure, the violations must remain the last lines.
+// Print the hints only after a pass, so that the output of a failed run ends with its violations.
 if (hasPassed && process.argv.length === 2)
   console.log(
     `\nLonger runs:  npm run chaos -- --minutes 10 --seed 2 [--transport websocket]\nSeeded bugs:  npm run chaos -- --defects`,
@@ -31,7 +31,7 @@ if (hasPassed && process.argv.length === 2)
 
 function main(): Promise<boolean> {
   if (values.regression !== undefined) return regression(values.regression);
-  return values.defects ? findAll() : storm();
+  return values.defects ? findAllDefects() : runOnce();
 }
 
 async function regression(name: string): Promise<boolean> {
@@ -44,12 +44,12 @@ async function regression(name: string): Promise<boolean> {
 }
 
 /** @returns whether the run passed */
-async function storm(): Promise<boolean> {
+async function runOnce(): Promise<boolean> {
   const { transport } = values;
   const [minutes, seed] = [Number(values.minutes ?? 2), Number(values.seed)];
   if (transport !== 'http' && transport !== 'websocket')
     throw new Error(`--transport must be http or websocket, got ${transport}`);
-  const result = await runStorm({ seed, ms: minutes * 60_000, transport });
+  const result = await runChaos({ seed, ms: minutes * 60_000, transport });
   const { rounds } = result.report;
   const faults = rounds.flatMap((round) => round.faults).length;
   const counts = `${rounds.length} rounds, ${faults} faults, ${result.violations.length} violations`;
@@ -59,7 +59,7 @@ async function storm(): Promise<boolean> {
 }
 
 /** @returns whether every seeded bug was detected */
-async function findAll(): Promise<boolean> {
+async function findAllDefects(): Promise<boolean> {
   let found = 0;
   const defects = DEFECTS.filter(({ name }) => name.includes(values.only));
   for (const defect of defects) {

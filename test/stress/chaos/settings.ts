@@ -8,18 +8,18 @@ export interface MemberSettings {
   readonly members: readonly number[];
   readonly transport: TransportName;
   readonly secret: string;
-  /** The directory of its own disk. */
+  /** The mount point of the host's disk. */
   readonly disk: string;
-  /** How often that disk was emptied. */
-  readonly emptied: number;
-  /** The file of its journal. */
+  /** The number of times that the disk has been wiped. */
+  readonly wipes: number;
+  /** The path of the node's journal. */
   readonly journal: string;
-  /** The socket of the ledger. */
+  /** The path of the ledger's Unix socket. */
   readonly ledger: string;
 }
 
-/** Passed to enemy.ts as a JSON argument. */
-export interface EnemySettings extends Pick<MemberSettings, 'transport' | 'members'> {
+/** Passed to forger.ts as a JSON argument. */
+export interface ForgerSettings extends Pick<MemberSettings, 'transport' | 'members'> {
   /** The wrong secret to sign with, or null to send unsigned requests. */
   readonly secret: string | null;
 }
@@ -30,7 +30,7 @@ export const FORGED_TERM = 1_000_000_000;
 /** The key of forged writes. */
 export const FORGED_KEY = 'forged';
 /** The exit code after a store failure. */
-export const GIVES_UP = 3;
+export const STORE_FAILURE_EXIT_CODE = 3;
 const PORT = 7_000;
 
 export function ipOf(host: number): string {

@@ -1,23 +1,23 @@
 import { expect, test } from 'vitest';
-import type { StormResult } from './launch.js';
+import type { ChaosResult } from './launch.js';
 import { assertNoViolations, summary } from './summary.js';
 
 const SPLIT_BRAIN = 'S1: a and b both led in term 1';
 const LOWER_TERM = 'S3: a reported term 4 after term 5';
 
-function resultWith(...violations: string[]): StormResult {
+function resultWith(...violations: string[]): ChaosResult {
   return {
-    report: { rounds: [], taken: [], refused: 0, undone: ['full disk'], accidents: [] },
+    report: { rounds: [], accepted: [], rejected: 0, failedFaults: ['full disk'], unexpectedEvents: [] },
     journals: new Map(),
     undecided: 0,
     violations,
-    records: violations.length === 0 ? null : 'storm-1',
+    records: violations.length === 0 ? null : 'chaos-1',
   };
 }
 
 test('the summary of a failed run ends with its violations', () => {
   expect(summary(resultWith(SPLIT_BRAIN, LOWER_TERM), 'the verdict').split('\n').slice(-4)).toEqual([
-    'the records are in storm-1',
+    'the records are in chaos-1',
     'the verdict',
     `violation: ${SPLIT_BRAIN}`,
     `violation: ${LOWER_TERM}`,

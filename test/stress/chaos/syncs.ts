@@ -1,8 +1,7 @@
 import { open } from 'node:fs/promises';
 
 /**
- * While `fail` is true, every sync in this process fails. Writes, which may use O_DSYNC, fail after taking
- * effect.
+ * Patches Node's file handles, so that every sync in this process fails while `fail` is true. Writes fail too, because they may use O_DSYNC, but only after they have taken effect.
  */
 export async function breakableSyncs(): Promise<{ fail: boolean }> {
   const syncs = { fail: false };

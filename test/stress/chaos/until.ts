@@ -1,23 +1,23 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
 const POLL_MS = 10;
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 /** Polls until the condition holds. Throws on timeout. */
 export async function until(
   what: string,
-  isSo: () => Promise<boolean>,
-  patienceMs: number = PATIENCE_MS,
+  condition: () => Promise<boolean>,
+  timeoutMs: number = TIMEOUT_MS,
 ): Promise<void> {
-  const end = performance.now() + patienceMs;
+  const end = performance.now() + timeoutMs;
   let problem: unknown = 'not yet';
   while (performance.now() < end) {
     try {
-      if (await isSo()) return;
+      if (await condition()) return;
     } catch (error) {
       problem = error;
     }
     await delay(POLL_MS);
   }
-  throw new Error(`timed out after ${patienceMs} ms waiting until ${what} (${problem})`);
+  throw new Error(`timed out after ${timeoutMs} ms waiting until ${what} (${problem})`);
 }

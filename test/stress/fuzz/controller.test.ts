@@ -5,20 +5,20 @@ import { H, IN_USE, L, peer, TIMING } from '../../support/core/cluster.js';
 import { arbitraryRequest } from '../../support/messages.js';
 import { anyJson, FUZZ, prototypes } from './hostile.js';
 
-/** The roles of a peer. Members of its cluster are `a:1`, `b:1` and `c:1`, which also occur in the arbitrary messages. */
+/** The roles in which a node is tested. Its cluster consists of `a:1`, `b:1` and `c:1`, and the generated messages use these ids too. */
 const ROLES = ['starting', 'follower', 'following', 'candidate', 'leader', 'rejoining'] as const;
 type Role = (typeof ROLES)[number];
 
 const NOW = 2 * L;
 
-/** Returns a node in `role` with its controller. `look` snapshots its observable state. */
+/** Returns a node in `role` with its controller. `captureState` returns a copy of the node's observable state. */
 function peerIn(role: Role) {
   const peers = new RaftPeerSet({ local: 'a:1', members: ['a:1', 'b:1', 'c:1'] });
   const stored: StoredState | null = role === 'rejoining' ? null : { ...IN_USE, term: 3 };
   const core = new RaftCore({ peers, random: () => 0, timing: TIMING, stored });
-  const told: string[] = [];
+  const events: string[] = [];
   for (const name of ['stateChange', 'leaderLost', 'leaderElectFinished', 'makeLeader'] as const) {
-    peers.on(name, () => told.push(name));
+    peers.on(name, () => events.push(name));
   }
   core.tick(role === 'starting' ? NOW : 0);
   if (role === 'following') {
@@ -28,7 +28,7 @@ function peerIn(role: Role) {
     core.receivedTransfer({ peer: peer('b:1', { term: 3 }) }, NOW);
   if (role === 'leader') lead(core);
   settle(core);
-  const look = () =>
+  const captureState = () =>
     structuredClone({
       peers: peers.allPeers().map((known) => known.snapshot()),
       leader: peers.leader === null ? null : { ...peers.leader },
@@ -38,14 +38,14 @@ function peerIn(role: Role) {
       isLeader: core.isLeader(NOW),
       rejoining: core.rejoining,
       outputs: core.takeOutputs(),
-      told,
-      // Probes the promise with a pre-vote, which has no side effects.
+      events,
+      // A pre-vote has no side effects, and reveals whether the node is still bound by its promise not to vote.
       promise: promiseOf(core),
     });
   // The first call refreshes the lazily computed remaining times.
-  look();
+  captureState();
   const controller = new RaftController(async (input) => input(core, NOW));
-  return { core, controller, look };
+  return { core, controller, captureState };
 }
 
 function promiseOf(core: RaftCore): unknown {
@@ -68,14 +68,14 @@ function lead(core: RaftCore): void {
 }
 
 /** Whether the reply says that the request had no effect. */
-function refuses(reply: RaftReply): boolean {
+function isRejection(reply: RaftReply): boolean {
   return 'code' in reply || ('granted' in reply && !reply.granted);
 }
 
 const role = fc.constantFrom(...ROLES);
 
-describe(`controller, seed ${FUZZ.seed}`, () => {
-  test('the fixtures are in the expected roles', () => {
+describe(`RaftController (seed ${FUZZ.seed})`, () => {
+  test('is tested with nodes that are in the intended roles', () => {
     expect(ROLES.map((name) => peerIn(name).core.peers.self.state)).toEqual([
       ...['FOLLOWER', 'FOLLOWER', 'FOLLOWER', 'CANDIDATE', 'LEADER', 'FOLLOWER'],
     ]);
@@ -87,13 +87,13 @@ describe(`controller, seed ${FUZZ.seed}`, () => {
     const codes = new Set<string>();
     await fc.assert(
       fc.asyncProperty(role, fc.oneof(anyJson, arbitraryRequest), async (name, raw) => {
-        const { controller, look } = peerIn(name);
-        const seen = look();
+        const { controller, captureState } = peerIn(name);
+        const seen = captureState();
         const reply = await controller.receive(raw);
         if ('code' in reply) codes.add(reply.code);
         expect('code' in reply ? reply.code : '').not.toBe('INTERNAL');
         expect(JSON.stringify(reply).length).toBeLessThan(3_000);
-        // The one exception: a node with an empty store remembers a member's term, so that fencing tokens keep rising.
+        // Only one rejection changes state: a node with an empty store remembers the sender's term, so that fencing tokens keep rising.
         if ('code' in reply && reply.code === 'REJOINING') {
           const {
             type,
@@ -102,7 +102,7 @@ describe(`controller, seed ${FUZZ.seed}`, () => {
           } = raw as { type: string; peer: { term: number }; preVote?: boolean };
           if (!(type === 'vote' && preVote)) seen.answer = { ...seen.answer, term: sender.term };
         }
-        if (refuses(reply)) expect(look()).toEqual(seen);
+        if (isRejection(reply)) expect(captureState()).toEqual(seen);
       }),
       FUZZ,
     );
@@ -110,7 +110,7 @@ describe(`controller, seed ${FUZZ.seed}`, () => {
     expect([...codes]).toContain('BAD_REQUEST');
   });
 
-  test('no request sequence lowers the term or changes the vote within a term', async () => {
+  test('never lowers the term or changes the vote within a term, for any sequence of requests', async () => {
     await fc.assert(
       fc.asyncProperty(
         role,
@@ -139,10 +139,10 @@ describe(`controller, seed ${FUZZ.seed}`, () => {
     });
     await fc.assert(
       fc.asyncProperty(role, anything, async (name, raw) => {
-        const { controller, look } = peerIn(name);
-        const seen = look();
+        const { controller, captureState } = peerIn(name);
+        const seen = captureState();
         expect(await controller.receive(raw)).toMatchObject({ code: 'BAD_REQUEST' });
-        expect(look()).toEqual(seen);
+        expect(captureState()).toEqual(seen);
       }),
       FUZZ,
     );

@@ -49,20 +49,20 @@ function expectPlain(value: unknown): void {
   for (const part of Object.values(value)) expectPlain(part);
 }
 
-describe(`decoders, seed ${FUZZ.seed}`, () => {
-  test('return a complete plain request, or throw a short BAD_REQUEST', () => {
+describe(`the decoders (seed ${FUZZ.seed})`, () => {
+  test('either return a request of plain objects with only known fields, or throw BAD_REQUEST or UNSUPPORTED with a short message', () => {
     fc.assert(
       fc.property(anyJson, fc.constantFrom(...REQUESTS), (raw, decode) => {
-        expectTakenOrRefused(decode, raw, new Set(['BAD_REQUEST', 'UNSUPPORTED']));
+        expectDecodedOrRejected(decode, raw, new Set(['BAD_REQUEST', 'UNSUPPORTED']));
       }),
       FUZZ,
     );
   });
 
-  test('return a complete plain reply, or throw the remote error or a short BAD_REPLY', () => {
+  test('either return a reply of plain objects with only known fields, or throw a RaftError with a short message', () => {
     fc.assert(
       fc.property(anyJson, fc.constantFrom(...REPLIES), (raw, decode) => {
-        expectTakenOrRefused(decode, raw, null);
+        expectDecodedOrRejected(decode, raw, null);
       }),
       FUZZ,
     );
@@ -94,7 +94,11 @@ describe(`decoders, seed ${FUZZ.seed}`, () => {
   });
 });
 
-function expectTakenOrRefused(decode: Decode, raw: unknown, codes: ReadonlySet<RaftErrorCode> | null): void {
+function expectDecodedOrRejected(
+  decode: Decode,
+  raw: unknown,
+  codes: ReadonlySet<RaftErrorCode> | null,
+): void {
   const result = outcome(decode, raw);
   if (result instanceof RaftError) {
     if (codes !== null) expect(codes).toContain(result.code);

@@ -9,8 +9,8 @@ export interface Piece {
   readonly bytes: Buffer;
   /** The message that these bytes complete, if any. */
   readonly text: string | null;
-  /** Whether they end the connection. */
-  readonly isLast: boolean;
+  /** Whether these bytes make the server close the connection. */
+  readonly closesConnection: boolean;
 }
 
 const [CONTINUATION, TEXT, BINARY, CLOSE, PING, PONG] = [0, 1, 2, 8, 9, 10] as const;
@@ -40,8 +40,12 @@ export function message(text: string): Buffer {
 }
 
 /** Returns the piece for a complete text message. */
-function said(text: string, bytes = message(text)): Piece {
-  return { bytes, text, isLast: Buffer.byteLength(text) > BODY_LIMIT + FRAME_BYTES || !isObject(text) };
+function textPiece(text: string, bytes = message(text)): Piece {
+  return {
+    bytes,
+    text,
+    closesConnection: Buffer.byteLength(text) > BODY_LIMIT + FRAME_BYTES || !isObject(text),
+  };
 }
 
 function isObject(text: string): boolean {
@@ -53,9 +57,12 @@ function isObject(text: string): boolean {
   }
 }
 
-/** Returns the request in a message, as JSON; null if there is none. */
-export function asked({ text, isLast }: Piece): { readonly id: number; readonly request: string } | null {
-  if (text === null || isLast) return null;
+/** Returns the id and the JSON of the request that a piece carries, or null if it carries no request. */
+export function requestIn({
+  text,
+  closesConnection,
+}: Piece): { readonly id: number; readonly request: string } | null {
+  if (text === null || closesConnection) return null;
   const { q, m } = JSON.parse(text) as { readonly q?: unknown; readonly m?: unknown };
   return Number.isSafeInteger(q) ? { id: q as number, request: JSON.stringify(m) ?? '' } : null;
 }
@@ -89,9 +96,9 @@ const texts = fc.oneof(
   hostile.map((value) => JSON.stringify(value)),
 );
 
-const little = fc.uint8Array({ maxLength: 125 }).map((bytes) => Buffer.from(bytes));
-const unheard = (bytes: Buffer): Piece => ({ bytes, text: null, isLast: false });
-const last = (bytes: Buffer): Piece => ({ bytes, text: null, isLast: true });
+const shortPayloads = fc.uint8Array({ maxLength: 125 }).map((bytes) => Buffer.from(bytes));
+const controlPiece = (bytes: Buffer): Piece => ({ bytes, text: null, closesConnection: false });
+const closingPiece = (bytes: Buffer): Piece => ({ bytes, text: null, closesConnection: true });
 
 /** A message in fragments, with a ping between them. */
 const fragments = fc
@@ -108,43 +115,45 @@ const fragments = fc
       }),
       { sent: [], left: Buffer.from(text) },
     );
-    return said(text, Buffer.concat([...rest.sent, frame(FINAL | CONTINUATION, rest.left)]));
+    return textPiece(text, Buffer.concat([...rest.sent, frame(FINAL | CONTINUATION, rest.left)]));
   });
 
 /** Protocol violations, close frames and non-text messages. */
-const ends = fc.oneof(
-  texts.map((text) => last(frame(FINAL | BINARY, Buffer.from(text)))),
+const closingPieces = fc.oneof(
+  texts.map((text) => closingPiece(frame(FINAL | BINARY, Buffer.from(text)))),
   fc
     .constantFrom('fe', 'c080', 'eda080', 'f8')
-    .map((hex) => last(frame(FINAL | TEXT, Buffer.from(`7b${hex}7d`, 'hex')))),
+    .map((hex) => closingPiece(frame(FINAL | TEXT, Buffer.from(`7b${hex}7d`, 'hex')))),
   fc
-    .tuple(fc.constantFrom(0x10, 0x20, 0x40), little)
-    .map(([bit, bytes]) => last(frame(FINAL | bit | TEXT, bytes))),
-  fc.tuple(fc.constantFrom(3, 4, 7, 11, 15), little).map(([code, bytes]) => last(frame(FINAL | code, bytes))),
-  fc.constantFrom(PING, PONG, CLOSE).map((code) => last(frame(code, Buffer.alloc(0)))),
-  fc.constantFrom(PING, PONG, CLOSE).map((code) => last(frame(FINAL | code, Buffer.alloc(126)))),
-  little.map((bytes) => last(frame(FINAL | CONTINUATION, bytes))),
-  texts.map((text) => last(Buffer.concat([frame(TEXT, Buffer.from('{')), message(text)]))),
+    .tuple(fc.constantFrom(0x10, 0x20, 0x40), shortPayloads)
+    .map(([bit, bytes]) => closingPiece(frame(FINAL | bit | TEXT, bytes))),
+  fc
+    .tuple(fc.constantFrom(3, 4, 7, 11, 15), shortPayloads)
+    .map(([code, bytes]) => closingPiece(frame(FINAL | code, bytes))),
+  fc.constantFrom(PING, PONG, CLOSE).map((code) => closingPiece(frame(code, Buffer.alloc(0)))),
+  fc.constantFrom(PING, PONG, CLOSE).map((code) => closingPiece(frame(FINAL | code, Buffer.alloc(126)))),
+  shortPayloads.map((bytes) => closingPiece(frame(FINAL | CONTINUATION, bytes))),
+  texts.map((text) => closingPiece(Buffer.concat([frame(TEXT, Buffer.from('{')), message(text)]))),
   fc
     .constantFrom(BODY_LIMIT + FRAME_BYTES + 1, 2 ** 31, 2 ** 45)
-    .map((size) => last(frame(FINAL | TEXT, Buffer.alloc(0), size))),
+    .map((size) => closingPiece(frame(FINAL | TEXT, Buffer.alloc(0), size))),
   texts.map((text) =>
-    last(Buffer.concat([Buffer.from([FINAL | TEXT, Math.min(125, text.length)]), Buffer.from(text)])),
+    closingPiece(Buffer.concat([Buffer.from([FINAL | TEXT, Math.min(125, text.length)]), Buffer.from(text)])),
   ),
   fc
     .constantFrom('', '03e8', '03e97b', '0000', '03e8fe')
-    .map((hex) => last(frame(FINAL | CLOSE, Buffer.from(hex, 'hex')))),
+    .map((hex) => closingPiece(frame(FINAL | CLOSE, Buffer.from(hex, 'hex')))),
 );
 
 /** Any bytes that may arrive over a connection. */
 export const piece: fc.Arbitrary<Piece> = fc.oneof(
-  { weight: 10, arbitrary: texts.map((text) => said(text)) },
+  { weight: 10, arbitrary: texts.map((text) => textPiece(text)) },
   { weight: 2, arbitrary: fragments },
   {
     weight: 1,
     arbitrary: fc
-      .tuple(fc.constantFrom(PING, PONG), little)
-      .map(([code, bytes]) => unheard(frame(FINAL | code, bytes))),
+      .tuple(fc.constantFrom(PING, PONG), shortPayloads)
+      .map(([code, bytes]) => controlPiece(frame(FINAL | code, bytes))),
   },
-  { weight: 1, arbitrary: ends },
+  { weight: 1, arbitrary: closingPieces },
 );

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { arbitraryRequest, SEED } from '../../support/messages.js';
 
-/** How many runs each property has; `FUZZ_RUNS=100000` for a long one. */
+/** The number of runs per property. For a long test, set `FUZZ_RUNS=100000`. */
 export const RUNS = Number(process.env['FUZZ_RUNS'] ?? 200);
 
 /** Set `FUZZ_SEED` to the seed that fast-check reports to reproduce a failure. */
@@ -67,10 +67,10 @@ const change: fc.Arbitrary<Change> = fc.record({
 export const mutated: fc.Arbitrary<unknown> = fc
   .tuple(arbitraryRequest, fc.array(change, { minLength: 1, maxLength: 3 }))
   .map(([request, changes]) =>
-    JSON.parse(JSON.stringify(changes.reduce<unknown>(applied, structuredClone(request)))),
+    JSON.parse(JSON.stringify(changes.reduce<unknown>(applyChange, structuredClone(request)))),
   );
 
-function applied(message: unknown, { steps, how, key, value }: Change): unknown {
+function applyChange(message: unknown, { steps, how, key, value }: Change): unknown {
   let place = message as Record<string, unknown>;
   let last = 'type';
   for (const step of steps) {
@@ -82,12 +82,12 @@ function applied(message: unknown, { steps, how, key, value }: Change): unknown 
     last = Object.keys(place)[0] ?? last;
   }
   if (how === 'remove') delete place[last];
-  else own(place, how === 'add' ? key : last, value);
+  else setOwn(place, how === 'add' ? key : last, value);
   return message;
 }
 
 /** Sets an own property, even one named `__proto__`. */
-function own(target: object, key: string, value: unknown): void {
+function setOwn(target: object, key: string, value: unknown): void {
   Object.defineProperty(target, key, { value, writable: true, enumerable: true, configurable: true });
 }
 

@@ -4,31 +4,31 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { AUTH_HEADER, HttpAuth } from '../../../src/transports/http/auth.js';
 import { heapBytes } from '../../support/heap.js';
 import { freeAddress } from '../../support/ports.js';
-import { victim } from '../security/victim.js';
+import { startNodeUnderTest } from '../security/node-under-test.js';
 import { anyJson, FUZZ, prototypes } from './hostile.js';
 import { exchange, post, type RawResponse, responses } from './raw.js';
 import { type Attack, attack, BODY_LIMIT, pieces, TYPE } from './requests.js';
 
 const SECRET = 'a secret of some length';
-/** Fewer than usual, because each attack takes a connection, and many last until the client gives up. */
+/** Half the usual number of runs, because each attack needs its own connection, and many stay open until the client times out. */
 const ATTACKS = Math.ceil(FUZZ.numRuns / 2);
 /** Concurrent connections. */
-const TOGETHER = 16;
+const CONCURRENCY = 16;
 
-const strays: unknown[] = [];
-const stray = (error: unknown): void => {
-  strays.push(error);
+const uncaught: unknown[] = [];
+const onUncaught = (error: unknown): void => {
+  uncaught.push(error);
 };
-process.on('unhandledRejection', stray).on('uncaughtException', stray);
+process.on('unhandledRejection', onUncaught).on('uncaughtException', onUncaught);
 
 afterEach(() => {
-  expect(strays.splice(0)).toEqual([]);
+  expect(uncaught.splice(0)).toEqual([]);
 });
 
-/** Starts a peer to attack. It does not know the senders of the arbitrary messages. */
+/** Starts the node under test. The senders in the generated messages are not members of its cluster. */
 async function target(secret?: string) {
   const options = { bodyLimitBytes: BODY_LIMIT, ...(secret === undefined ? {} : { secret }) };
-  return victim(await freeAddress(), new HttpTransport(options));
+  return startNodeUnderTest(await freeAddress(), new HttpTransport(options));
 }
 
 /** The acceptable error codes. */
@@ -46,8 +46,8 @@ const CODES: ReadonlySet<string> = new Set([
   ...['REFUSED_TRANSFER', 'NOT_A_VOTER', 'BUSY', 'UNREACHABLE'],
 ]);
 
-/** Node's HTTP server rejects some requests itself, with an empty or non-JSON body. */
-function expectHarmless({ status, head, body }: RawResponse): void {
+/** Checks a response's status or error code. Node's HTTP server rejects some requests itself, with an empty or non-JSON body. */
+function expectAcceptable({ status, head, body }: RawResponse): void {
   if (!/content-type: application\//i.test(head)) {
     expect([100, 400, 408, 413, 417, 431, 505]).toContain(status);
     return;
@@ -62,22 +62,22 @@ async function expectServed(ip: string): Promise<void> {
   expect(responses(answer.text)).toMatchObject([{ status: 200 }]);
 }
 
-/** Returns `count` values, the same ones for the same seed. */
-function drawn<T>(arbitrary: fc.Arbitrary<T>, count: number, seed = FUZZ.seed): readonly T[] {
+/** Generates `count` values. The same seed yields the same values. */
+function sampleOf<T>(arbitrary: fc.Arbitrary<T>, count: number, seed = FUZZ.seed): readonly T[] {
   return fc.sample(arbitrary, { numRuns: count, seed });
 }
 
-async function inGroups<T>(all: readonly T[], run: (one: T) => Promise<void>): Promise<void> {
-  for (let at = 0; at < all.length; at += TOGETHER) {
-    await Promise.all(all.slice(at, at + TOGETHER).map(run));
+async function inBatches<T>(all: readonly T[], run: (one: T) => Promise<void>): Promise<void> {
+  for (let at = 0; at < all.length; at += CONCURRENCY) {
+    await Promise.all(all.slice(at, at + CONCURRENCY).map(run));
   }
 }
 
-async function carryOut(ip: string, one: Attack): Promise<void> {
+async function send(ip: string, one: Attack): Promise<void> {
   const { text } = await exchange(ip, pieces(one), { ends: one.ends, gapMs: one.cuts.length > 0 ? 2 : 0 });
   try {
     for (const response of responses(text, /^HEAD /.test(one.bytes.toString('latin1'))))
-      expectHarmless(response);
+      expectAcceptable(response);
   } catch (cause) {
     const what = `${one.name}, ends ${one.ends}: ${JSON.stringify(one.bytes.toString('latin1').slice(0, 300))}`;
     throw new Error(`${what} got ${JSON.stringify(text.slice(0, 300))}`, { cause });
@@ -87,35 +87,35 @@ async function carryOut(ip: string, one: Attack): Promise<void> {
 describe.each([
   ['without a secret', undefined],
   ['with a secret', SECRET],
-])(`http %s, seed ${FUZZ.seed}`, (_, secret) => {
+])(`HttpTransport %s (seed ${FUZZ.seed})`, (_, secret) => {
   test('rejects arbitrary bytes without side effects, and serves the next request', async () => {
-    const { ip, look } = await target(secret);
-    const before = { peer: look(), prototypes: prototypes() };
-    await inGroups(drawn(attack, ATTACKS), async (one) => {
-      await carryOut(ip, one);
+    const { ip, captureState } = await target(secret);
+    const before = { peer: captureState(), prototypes: prototypes() };
+    await inBatches(sampleOf(attack, ATTACKS), async (one) => {
+      await send(ip, one);
     });
-    expect({ peer: look(), prototypes: prototypes() }).toEqual(before);
+    expect({ peer: captureState(), prototypes: prototypes() }).toEqual(before);
     await expectServed(ip);
   });
 
-  test('slow clients do not block others', async () => {
-    const { ip, look } = await target(secret);
-    const before = look();
-    const slow = drawn(attack, 20, FUZZ.seed + 1).map(async ({ bytes }) => {
+  test('keeps serving other clients while slow clients are connected', async () => {
+    const { ip, captureState } = await target(secret);
+    const before = captureState();
+    const slow = sampleOf(attack, 20, FUZZ.seed + 1).map(async ({ bytes }) => {
       const drips = [...bytes.subarray(0, 60)].map((byte) => Buffer.from([byte]));
       await exchange(ip, drips, { ends: false, gapMs: 5 });
     });
     for (let count = 0; count < 10; count++) await expectServed(ip);
     await Promise.all(slow);
     await expectServed(ip);
-    expect(look()).toEqual(before);
+    expect(captureState()).toEqual(before);
   });
 });
 
 test('rejects replayed and tampered requests', async () => {
-  const { ip, look } = await target(SECRET);
+  const { ip, captureState } = await target(SECRET);
   const auth = new HttpAuth(SECRET, 30_000);
-  const before = look();
+  const before = captureState();
   const signed = (body: Buffer, to = ip): Buffer => {
     const { header } = auth.sign({ method: 'POST', path: '/raft/peer', to, body });
     const headers = { 'content-type': TYPE, [AUTH_HEADER]: header, 'content-length': String(body.length) };
@@ -127,28 +127,28 @@ test('rejects replayed and tampered requests', async () => {
   expect(await statusOf(good)).toBe(200);
   expect(await statusOf(good)).toBe(401);
   expect(await statusOf(signed(Buffer.from('{"type":"peer"}'), 'm:1'))).toBe(401);
-  const flips = drawn(fc.tuple(fc.nat(), fc.integer({ min: 1, max: 255 })), Math.min(FUZZ.numRuns, 200));
-  await inGroups(flips, async ([place, mask]) => {
+  const flips = sampleOf(fc.tuple(fc.nat(), fc.integer({ min: 1, max: 255 })), Math.min(FUZZ.numRuns, 200));
+  await inBatches(flips, async ([place, mask]) => {
     const body = Buffer.from('{"type":"peer","id":12345}');
     const bytes = signed(body);
     const at = bytes.length - 1 - (place % body.length);
     bytes[at] = (bytes[at] ?? 0) ^ mask;
     expect(await statusOf(bytes)).toBe(401);
   });
-  const bodies = drawn(anyJson, Math.min(FUZZ.numRuns, 200)).map((value) => JSON.stringify(value));
-  await inGroups(bodies, async (text) => {
+  const bodies = sampleOf(anyJson, Math.min(FUZZ.numRuns, 200)).map((value) => JSON.stringify(value));
+  await inBatches(bodies, async (text) => {
     for (const response of responses((await exchange(ip, [signed(Buffer.from(text))])).text)) {
-      expectHarmless(response);
+      expectAcceptable(response);
     }
   });
-  expect(look()).toEqual(before);
+  expect(captureState()).toEqual(before);
   await expectServed(ip);
 });
 
 test('memory stays bounded over many requests', async () => {
   const { ip } = await target();
-  const attacks = drawn(attack, 200, FUZZ.seed + 2).filter(({ ends }) => ends);
-  const round = (): Promise<void> => inGroups(attacks, (one) => carryOut(ip, { ...one, cuts: [] }));
+  const attacks = sampleOf(attack, 200, FUZZ.seed + 2).filter(({ ends }) => ends);
+  const round = (): Promise<void> => inBatches(attacks, (one) => send(ip, { ...one, cuts: [] }));
   await round();
   const before = heapBytes();
   for (let count = 0; count < 8; count++) await round();

@@ -17,18 +17,18 @@ import { BASE, endOf, requestOf, SAMPLE, urlDecode } from '../../support/transpo
 import { anyJson, FUZZ, hostile, prototypes } from './hostile.js';
 
 const LIMIT = 10_000;
-const ENDS = ['vote', 'beat', 'peer', 'leader', 'state', 'datum', 'datum/commit', 'nothing'];
-const refusals: ReadonlySet<string> = new Set(['BAD_REQUEST', 'TOO_LARGE']);
+const ENDPOINTS = ['vote', 'beat', 'peer', 'leader', 'state', 'datum', 'datum/commit', 'nothing'];
+const REJECTION_CODES: ReadonlySet<string> = new Set(['BAD_REQUEST', 'TOO_LARGE']);
 
 /** Malformed bodies: truncated, compressed twice, binary, or arbitrary JSON. */
 const bodies: fc.Arbitrary<Buffer> = fc.oneof(
   fc.uint8Array({ maxLength: 200 }).map((bytes) => Buffer.from(bytes)),
   fc.oneof(hostile, anyJson).map((value) => Buffer.from(JSON.stringify(value) ?? '')),
-  fc.tuple(hostile, hostile).map(([peer, datums]) => packed({ beat: JSON.stringify({ peer, datums }) })),
+  fc.tuple(hostile, hostile).map(([peer, datums]) => gzipJson({ beat: JSON.stringify({ peer, datums }) })),
   fc.tuple(hostile, hostile).map(([datum, source]) => Buffer.from(JSON.stringify({ datum, source }))),
   fc.tuple(hostile, hostile).map(([key, value]) => Buffer.from(JSON.stringify({ key, value }))),
-  hostile.map((value) => packed(value)),
-  fc.tuple(hostile, fc.nat(100)).map(([value, cut]) => packed(value).subarray(0, cut)),
+  hostile.map((value) => gzipJson(value)),
+  fc.tuple(hostile, fc.nat(100)).map(([value, cut]) => gzipJson(value).subarray(0, cut)),
 );
 
 const incoming: fc.Arbitrary<NacosIncoming> = fc.record({
@@ -49,19 +49,19 @@ const incoming: fc.Arbitrary<NacosIncoming> = fc.record({
   parse: fc.constant(async (text) => parseJson(text)),
 });
 
-test('any request is either fully decoded or rejected', async () => {
+test('any Nacos request is either fully decoded or rejected', async () => {
   const before = prototypes();
   const methods = fc.constantFrom('GET', 'POST', 'DELETE', 'PUT');
   let read = 0;
   await fc.assert(
-    fc.asyncProperty(methods, fc.constantFrom(...ENDS), incoming, async (method, end, given) => {
+    fc.asyncProperty(methods, fc.constantFrom(...ENDPOINTS), incoming, async (method, end, given) => {
       try {
         const request = decodeRequest(await readRequest(method, end, given));
         expect(typeof request.type).toBe('string');
         read++;
       } catch (error) {
         expect(error).toBeInstanceOf(RaftError);
-        expect(refusals.has((error as RaftError).code)).toBe(true);
+        expect(REJECTION_CODES.has((error as RaftError).code)).toBe(true);
       }
     }),
     FUZZ,
@@ -81,7 +81,7 @@ const decoders: Readonly<Partial<Record<RaftRequest['type'], (raw: unknown) => u
   nacosRemove: decodeDoneReply,
 };
 
-test('any reply is either fully decoded or a RaftError', async () => {
+test('any Nacos reply is either fully decoded or rejected with a RaftError', async () => {
   const before = prototypes();
   const requests = await Promise.all(
     SAMPLE.filter(({ status }) => status === 200)
@@ -122,7 +122,7 @@ test('outgoing JSON survives the double URL decoding in Nacos', () => {
   );
 });
 
-test('messages round-trip between raftbeat nodes', async () => {
+test('a request is unchanged after it is encoded in the Nacos format and decoded again', async () => {
   const keys = fc.stringMatching(/^com\.alibaba\.nacos\.naming\.(domains\.meta|iplist)\.[a-z#@ü]{0,20}$/);
   const values = fc.dictionary(fc.string(), fc.jsonValue({ maxDepth: 3 }));
   await fc.assert(
@@ -149,7 +149,7 @@ test('messages round-trip between raftbeat nodes', async () => {
         const { method, path, body, headers } = await writeRequest(BASE, request);
         const [pathname = '', query = ''] = path.split('?');
         const isForwarded = headers['raftbeat-forwarded'] !== undefined;
-        const came = {
+        const received = {
           query: new URLSearchParams(query),
           body: Buffer.from(body),
           isForm: false,
@@ -157,13 +157,15 @@ test('messages round-trip between raftbeat nodes', async () => {
           bodyLimitBytes: 1_000_000,
           parse: async (text: string) => parseJson(text),
         };
-        expect(decodeRequest(await readRequest(method, endOf({ path: pathname }), came))).toEqual(request);
+        expect(decodeRequest(await readRequest(method, endOf({ path: pathname }), received))).toEqual(
+          request,
+        );
       }
     }),
     FUZZ,
   );
 });
 
-function packed(value: unknown): Buffer {
+function gzipJson(value: unknown): Buffer {
   return gzipSync(JSON.stringify(value) ?? '');
 }

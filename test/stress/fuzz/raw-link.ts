@@ -24,18 +24,18 @@ export function rawConnection(ip: string): RawConnection {
   const [host, port] = ip.split(':');
   const socket = connect(Number(port), host);
   let read = '';
-  let isOver = false;
-  let look = (): void => {};
+  let isClosed = false;
+  let onProgress = (): void => {};
   socket
     .setEncoding('latin1')
     .on('data', (text: string) => {
       read += text;
-      look();
+      onProgress();
     })
     .on('error', () => {})
     .on('close', () => {
-      isOver = true;
-      look();
+      isClosed = true;
+      onProgress();
     });
   return {
     send: async (pieces) => {
@@ -46,11 +46,11 @@ export function rawConnection(ip: string): RawConnection {
     },
     until: (find) =>
       new Promise((resolve) => {
-        look = () => {
+        onProgress = () => {
           const found = find(read);
-          if (found !== null || isOver) resolve(found);
+          if (found !== null || isClosed) resolve(found);
         };
-        look();
+        onProgress();
       }),
     end: () => socket.end(),
     destroy: () => socket.destroy(),
@@ -79,7 +79,7 @@ export function headersIn(read: string): Record<string, string> {
   );
 }
 
-/** The whole frames that came after the first response. */
+/** Returns the complete WebSocket frames that arrived after the first HTTP response. */
 export function framesIn(read: string): readonly ServerFrame[] {
   const bytes = Buffer.from(read.slice(read.indexOf('\r\n\r\n') + 4), 'latin1');
   const frames: ServerFrame[] = [];
@@ -98,8 +98,8 @@ export function framesIn(read: string): readonly ServerFrame[] {
 
 const CLOSE = 8;
 
-/** Matches a close frame. */
-export function farewellIn(read: string): true | null {
+/** Returns true if a close frame has arrived, and null otherwise. */
+export function closeFrameIn(read: string): true | null {
   return framesIn(read).some(({ opcode }) => opcode === CLOSE) || null;
 }
 

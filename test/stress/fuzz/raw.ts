@@ -8,9 +8,9 @@ export interface Exchange {
 }
 
 /** How long a client that keeps the connection open waits for a response that may never come. */
-const PATIENCE_MS = 150;
-/** The wait after a half-close. It can be generous, because the server always responds and closes. */
-const END_PATIENCE_MS = 10_000;
+const IDLE_TIMEOUT_MS = 150;
+/** How long a client waits for the server after a half-close. The timeout can be generous, because the server always responds and closes. */
+const CLOSE_TIMEOUT_MS = 10_000;
 
 /** Sends `chunks` on a new connection, and reads until the server closes it or goes silent. */
 export function exchange(
@@ -22,8 +22,8 @@ export function exchange(
   const socket = connect({ host: host ?? '', port: Number(port), allowHalfOpen: true });
   const read: Buffer[] = [];
   return new Promise((resolve) => {
-    const patienceMs = ends ? END_PATIENCE_MS : PATIENCE_MS;
-    let timer = setTimeout(() => finish(false), 10 * patienceMs);
+    const timeoutMs = ends ? CLOSE_TIMEOUT_MS : IDLE_TIMEOUT_MS;
+    let timer = setTimeout(() => finish(false), 10 * timeoutMs);
     const finish = (isClosed: boolean): void => {
       clearTimeout(timer);
       socket.destroy();
@@ -31,7 +31,7 @@ export function exchange(
     };
     const wait = (): void => {
       clearTimeout(timer);
-      timer = setTimeout(() => finish(false), patienceMs);
+      timer = setTimeout(() => finish(false), timeoutMs);
     };
     socket.on('data', (chunk) => {
       read.push(chunk);

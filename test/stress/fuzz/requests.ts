@@ -11,7 +11,7 @@ export const BODY_LIMIT = 8_192;
 export interface Attack {
   readonly name: string;
   readonly bytes: Buffer;
-  /** Where it is cut into pieces. */
+  /** The offsets at which `bytes` is split into separate writes. */
   readonly cuts: readonly number[];
   readonly ends: boolean;
 }
@@ -166,7 +166,7 @@ const kinds: Readonly<Record<string, fc.Arbitrary<Buffer>>> = {
   'random bytes': bytes,
   'hostile body': whole,
   'wrong content-length': wrongLength,
-  'packed body': gzipped,
+  'compressed body': gzipped,
   'chunked garbage': chunked,
   'endless chunks': endless,
   'oversized body': oversized,
@@ -176,7 +176,7 @@ const kinds: Readonly<Record<string, fc.Arbitrary<Buffer>>> = {
   pipelining: pipelined,
 };
 
-/** Any of the above, possibly truncated and fragmented. */
+/** An attack of any kind, possibly truncated and fragmented. */
 export const attack: fc.Arbitrary<Attack> = fc
   .tuple(
     fc

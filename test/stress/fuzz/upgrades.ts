@@ -6,13 +6,13 @@ export const SECRET = 'a secret of some length';
 /** One part of an upgrade request, and whether it is valid. A part without a value is omitted. */
 interface Part {
   readonly value: string | null;
-  readonly isProper: boolean;
+  readonly isValid: boolean;
 }
 
-function part(proper: readonly (string | null)[], improper: readonly (string | null)[]): fc.Arbitrary<Part> {
+function part(valid: readonly (string | null)[], invalid: readonly (string | null)[]): fc.Arbitrary<Part> {
   return fc.oneof(
-    { weight: 12, arbitrary: fc.constantFrom(...proper).map((value) => ({ value, isProper: true })) },
-    { weight: 1, arbitrary: fc.constantFrom(...improper).map((value) => ({ value, isProper: false })) },
+    { weight: 12, arbitrary: fc.constantFrom(...valid).map((value) => ({ value, isValid: true })) },
+    { weight: 1, arbitrary: fc.constantFrom(...invalid).map((value) => ({ value, isValid: false })) },
   );
 }
 
@@ -52,34 +52,34 @@ const parts = fc.record({
   key: part(['dGhlIHNhbXBsZSBub25jZQ=='], [null, 'x', 'dGhlIHNhbXBsZSBub25jZQ', '='.repeat(24)]),
   version: part(['13', '8'], [null, '7', 'x', '-13', '13, 13']),
   protocol: part([null, 'a, b'], ['a,a', '"', 'a b', ',']),
-  // The receiver ignores them.
+  // Any extensions are valid, because the receiver ignores them.
   extensions: fc
     .constantFrom(null, 'permessage-deflate', 'x; y="', 'permessage-deflate; server_max_window_bits=1')
-    .map((value) => ({ value, isProper: true })),
-  ip: part(['stranger', 'm%3A1', '%C3%BC', '__proto__', 'x'.repeat(9_000)], [null, '', '%', '%FF']),
+    .map((value) => ({ value, isValid: true })),
+  ip: part(['unknown', 'm%3A1', '%C3%BC', '__proto__', 'x'.repeat(9_000)], [null, '', '%', '%FF']),
   process: part(['1', 'constructor', '%0D%0A'], [null, '', '%zz']),
-  to: part(['itself'], [null, '', '%', 'm%3A1', 'stranger']),
+  to: part(['itself'], [null, '', '%', 'm%3A1', 'unknown']),
   signature,
 });
 
-/** An upgrade request, the bytes that follow at once, and where everything is cut into pieces. */
+/** An upgrade request, the bytes that immediately follow it, and the positions at which the data is split into separate writes. */
 export const upgrade = fc.record({
   parts,
   tail: fc.uint8Array({ maxLength: 40 }),
   places: fc.array(fc.double({ min: 0, max: 1, noNaN: true }), { maxLength: 4 }),
-  /** How much of it is sent. */
+  /** The fraction of the request that is sent. */
   share: fc.oneof({ weight: 8, arbitrary: fc.constant(1) }, fc.double({ min: 0, max: 0.99, noNaN: true })),
 });
 
 type Parts = typeof parts extends fc.Arbitrary<infer T> ? T : never;
 
 /** Whether the upgrade should be accepted. */
-export function isProper({ signature: signed, ...others }: Parts, hasSecret: boolean): boolean {
-  return Object.values(others).every((one) => one.isProper) && (signed.isProper || !hasSecret);
+export function isValid({ signature: signed, ...others }: Parts, hasSecret: boolean): boolean {
+  return Object.values(others).every((one) => one.isValid) && (signed.isValid || !hasSecret);
 }
 
 /** Returns the bytes of the request to the peer `to`. */
-export function written({ extensions, process, ip, ...given }: Parts, to: string): string {
+export function formatUpgrade({ extensions, process, ip, ...given }: Parts, to: string): string {
   const headers = {
     upgrade: given.upgrade.value,
     connection: given.connection.value,

@@ -7,27 +7,27 @@ import { MessageSigner } from '../../../src/transports/websocket/message-signer.
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
 import { cleanups, listening, PEER, SNAPSHOT } from '../../support/transports/http.js';
 import { introduction, peer } from '../../support/transports/websocket.js';
-import { asked, BODY_LIMIT, message, type Piece, piece } from './frames.js';
+import { BODY_LIMIT, message, type Piece, piece, requestIn } from './frames.js';
 import { FUZZ, prototypes } from './hostile.js';
 import {
+  closeFrameIn,
   cutAt,
-  farewellIn,
   headersIn,
   type RawConnection,
   rawConnection,
   statusIn,
   textsIn,
 } from './raw-link.js';
-import { isProper, SECRET, upgrade, written } from './upgrades.js';
+import { formatUpgrade, isValid, SECRET, upgrade } from './upgrades.js';
 
-const strays: unknown[] = [];
-const stray = (error: unknown): void => {
-  strays.push(error);
+const uncaught: unknown[] = [];
+const onUncaught = (error: unknown): void => {
+  uncaught.push(error);
 };
-process.on('unhandledRejection', stray).on('uncaughtException', stray);
+process.on('unhandledRejection', onUncaught).on('uncaughtException', onUncaught);
 
 afterEach(() => {
-  expect(strays.splice(0)).toEqual([]);
+  expect(uncaught.splice(0)).toEqual([]);
 });
 
 const places = fc.array(fc.double({ min: 0, max: 1, noNaN: true }), { maxLength: 4 });
@@ -57,8 +57,8 @@ async function target(secret?: string) {
   return { ip, received, ask, expectServing };
 }
 
-/** Connects as a peer does. */
-async function called(ip: string, headers: Readonly<Record<string, string>>): Promise<RawConnection> {
+/** Opens a raw connection and completes the WebSocket upgrade, as a peer would. */
+async function connectAsPeer(ip: string, headers: Readonly<Record<string, string>>): Promise<RawConnection> {
   const connection = rawConnection(ip);
   const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
   const head = 'host: x\r\nupgrade: websocket\r\nconnection: upgrade\r\nsec-websocket-version: 13\r\n';
@@ -71,13 +71,13 @@ async function called(ip: string, headers: Readonly<Record<string, string>>): Pr
 describe.each([
   ['without a secret', undefined],
   ['with a secret', SECRET],
-])(`websocket %s, seed ${FUZZ.seed}`, (_, secret) => {
+])(`WebSocketTransport %s (seed ${FUZZ.seed})`, (_, secret) => {
   test('accepts only valid upgrade requests', async () => {
     const { ip, expectServing } = await target(secret);
     const before = prototypes();
     await fc.assert(
       fc.asyncProperty(upgrade, async ({ parts, tail, places, share }) => {
-        const request = Buffer.from(written(parts, ip), 'latin1');
+        const request = Buffer.from(formatUpgrade(parts, ip), 'latin1');
         const sent = share < 1 ? request.subarray(0, share * request.length) : Buffer.concat([request, tail]);
         const call = async (): Promise<number | null> => {
           const connection = rawConnection(ip);
@@ -87,9 +87,9 @@ describe.each([
           connection.destroy();
           return status;
         };
-        const isTaken = share === 1 && isProper(parts, secret !== undefined);
-        expect((await call()) === 101).toBe(isTaken);
-        if (secret !== undefined && isTaken) expect(await call()).toBe(401);
+        const isAccepted = share === 1 && isValid(parts, secret !== undefined);
+        expect((await call()) === 101).toBe(isAccepted);
+        if (secret !== undefined && isAccepted) expect(await call()).toBe(401);
       }),
       FUZZ,
     );
@@ -98,24 +98,28 @@ describe.each([
   });
 });
 
-test(`delivers requests unchanged until the first protocol error, seed ${FUZZ.seed}`, async () => {
+test(`WebSocketTransport delivers requests unchanged until the first protocol error (seed ${FUZZ.seed})`, async () => {
   const { ip, received, ask, expectServing } = await target();
   const before = prototypes();
-  let strangers = 0;
+  let connectionCount = 0;
   const attack = async (pieces: readonly Piece[], places: readonly number[]): Promise<void> => {
-    const name = `stranger ${strangers++}`;
-    const connection = await called(ip, introduction(ip, encodeURIComponent(name)));
+    const name = `unknown ${connectionCount++}`;
+    const connection = await connectAsPeer(ip, introduction(ip, encodeURIComponent(name)));
     const answered = ask(name);
     const end = { q: Number.MIN_SAFE_INTEGER, m: 'the end' };
-    const last: Piece = { bytes: message(JSON.stringify(end)), text: JSON.stringify(end), isLast: false };
+    const last: Piece = {
+      bytes: message(JSON.stringify(end)),
+      text: JSON.stringify(end),
+      closesConnection: false,
+    };
     const all = [...pieces, last];
     await connection.send(cutAt(Buffer.concat(all.map(({ bytes }) => bytes)), places));
-    const faulty = all.findIndex(({ isLast }) => isLast);
-    if (faulty >= 0) await connection.until(farewellIn);
+    const faulty = all.findIndex(({ closesConnection }) => closesConnection);
+    if (faulty >= 0) await connection.until(closeFrameIn);
     else
       await connection.until((read) => textsIn(read).some((text) => text.includes(`"a":${end.q}`)) || null);
-    const questions = all.slice(0, faulty < 0 ? all.length : faulty).flatMap((one) => asked(one) ?? []);
-    expectAsked(received.get(name) ?? [], questions);
+    const sent = all.slice(0, faulty < 0 ? all.length : faulty).flatMap((one) => requestIn(one) ?? []);
+    expectDelivered(received.get(name) ?? [], sent);
     connection.end();
     await connection.until(() => null);
     await answered;
@@ -125,14 +129,14 @@ test(`delivers requests unchanged until the first protocol error, seed ${FUZZ.se
   await expectServing();
 });
 
-/** A request that reuses an id may be rejected, depending on whether the earlier one is still pending. */
-function expectAsked(
+/** Checks that the requests were delivered in order. A request that reuses an id may be missing, because it is rejected while the earlier request is pending. */
+function expectDelivered(
   received: readonly string[],
-  questions: readonly { readonly id: number; readonly request: string }[],
+  sent: readonly { readonly id: number; readonly request: string }[],
 ): void {
-  const requests = questions.map(({ request }) => request);
-  const isEachOnce = new Set(questions.map(({ id }) => id)).size === questions.length;
-  if (isEachOnce) expect(received).toEqual(requests);
+  const requests = sent.map(({ request }) => request);
+  const hasUniqueIds = new Set(sent.map(({ id }) => id)).size === sent.length;
+  if (hasUniqueIds) expect(received).toEqual(requests);
   const rest = requests[Symbol.iterator]();
   for (const request of received) {
     let next = rest.next();
@@ -142,7 +146,7 @@ function expectAsked(
 }
 
 const tampering = fc.record({
-  how: fc.constantFrom('change', 'repeat', 'swap', 'drop', 'cut', 'unseal', 'reseal', 'reflect'),
+  how: fc.constantFrom('change', 'repeat', 'swap', 'drop', 'cut', 'strip signature', 'wrong key', 'reflect'),
   at: fc.nat(),
   place: fc.nat(),
   by: fc.integer({ min: 1, max: 93 }),
@@ -151,65 +155,67 @@ type Tampering = typeof tampering extends fc.Arbitrary<infer T> ? T : never;
 
 /** Returns the messages after tampering in transit. `back` is the traffic in the other direction. */
 function tampered(
-  sealed: readonly string[],
+  signed: readonly string[],
   { how, at, place, by }: Tampering,
   back: string,
 ): readonly string[] {
-  const index = at % sealed.length;
-  const one = sealed[index] ?? '';
-  const other = (index + place) % sealed.length;
-  const instead = (...texts: readonly string[]) => sealed.toSpliced(index, 1, ...texts);
+  const index = at % signed.length;
+  const one = signed[index] ?? '';
+  const other = (index + place) % signed.length;
+  const replaceWith = (...texts: readonly string[]) => signed.toSpliced(index, 1, ...texts);
   const changed = place % Math.max(1, one.length);
   switch (how) {
     case 'change':
-      return instead(one.slice(0, changed) + turned(one.charAt(changed), by) + one.slice(changed + 1));
+      return replaceWith(
+        one.slice(0, changed) + shiftCharacter(one.charAt(changed), by) + one.slice(changed + 1),
+      );
     case 'repeat':
-      return sealed.toSpliced(other, 0, one);
+      return signed.toSpliced(other, 0, one);
     case 'swap':
-      return instead(sealed[other] ?? '').with(other, one);
+      return replaceWith(signed[other] ?? '').with(other, one);
     case 'drop':
-      return instead();
+      return replaceWith();
     case 'cut':
-      return instead(one.slice(0, changed));
-    case 'unseal':
-      return instead(one.slice(43));
-    case 'reseal':
-      return instead(new MessageSigner(Buffer.alloc(32), 'dialer').sign(one.slice(43)));
+      return replaceWith(one.slice(0, changed));
+    case 'strip signature':
+      return replaceWith(one.slice(43));
+    case 'wrong key':
+      return replaceWith(new MessageSigner(Buffer.alloc(32), 'dialer').sign(one.slice(43)));
     case 'reflect':
-      return instead(back);
+      return replaceWith(back);
   }
 }
 
-/** Another visible character. */
-function turned(character: string, by: number): string {
+/** Returns a different printable ASCII character. */
+function shiftCharacter(character: string, by: number): string {
   return String.fromCharCode(33 + ((character.charCodeAt(0) - 33 + by) % 94));
 }
 
-test(`delivers signed messages only if they were not tampered with, seed ${FUZZ.seed}`, async () => {
+test(`WebSocketTransport delivers signed messages only if they were not tampered with (seed ${FUZZ.seed})`, async () => {
   const { ip, received, ask, expectServing } = await target(SECRET);
   let members = 0;
   const attack = async (count: number, all: readonly Tampering[]): Promise<void> => {
     const name = `m${members++}`;
     const auth = new HttpAuth(SECRET, 30_000);
     const { headers, complete } = new Handshake('/raft/link', { ip: name, process: '1' }, auth).call(ip);
-    const connection = await called(ip, headers);
+    const connection = await connectAsPeer(ip, headers);
     const answer = await connection.until((read) => ({ headers: headersIn(read) }));
     const { signer } = complete(answer as http.IncomingMessage);
     await connection.send([message(signer?.sign('{"q":-1,"m":{"id":-1}}') ?? '')]);
     const back = (await connection.until((read) => textsIn(read)[0] ?? null)) ?? '';
     const answered = ask(name);
     const frames = Array.from({ length: count }, (_, id) => JSON.stringify({ q: id, m: { id } }));
-    const sealed = frames.map((frame) => signer?.sign(frame) ?? '');
+    const signed = frames.map((frame) => signer?.sign(frame) ?? '');
     const sent = all.reduce<readonly string[]>(
       (texts, one) => (texts.length > 0 ? tampered(texts, one, back) : texts),
-      sealed,
+      signed,
     );
-    const proven = [...sent, null].findIndex((text, at) => text !== sealed[at]);
-    const isTampered = proven < sent.length;
+    const intactCount = [...sent, null].findIndex((text, at) => text !== signed[at]);
+    const isTampered = intactCount < sent.length;
     await connection.send([Buffer.concat(sent.map(message))]);
-    if (isTampered) await connection.until(farewellIn);
-    else await connection.until((read) => textsIn(read).length > 1 + proven || null);
-    const ids = [-1, ...sealed.slice(0, proven).keys()];
+    if (isTampered) await connection.until(closeFrameIn);
+    else await connection.until((read) => textsIn(read).length > 1 + intactCount || null);
+    const ids = [-1, ...signed.slice(0, intactCount).keys()];
     expect(received.get(name)).toEqual(ids.map((id) => JSON.stringify({ id })));
     connection.end();
     await connection.until(() => null);

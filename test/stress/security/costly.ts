@@ -6,11 +6,11 @@ import { post } from '../fuzz/raw.js';
 import { long, nameOf } from './long.js';
 
 /** A resource exhaustion case: input that is cheap to send and expensive to process. */
-export interface Costly {
+export interface CostlyInput {
   readonly name: string;
   readonly over: 'http' | 'host' | 'websocket' | 'nacos';
-  /** Resolves when everything is sent and any reply has arrived. */
-  readonly carryOut: (ip: string) => Promise<unknown>;
+  /** Sends the input to the node at `ip`. Resolves when the node has responded or closed the connection. */
+  readonly send: (ip: string) => Promise<unknown>;
 }
 
 /** Just below the default body limit, in bytes. */
@@ -25,24 +25,24 @@ function body(type: string, text: string, path = '/raft'): Buffer {
   return post(`${path}/${type}`, { 'content-type': TYPE, 'content-length': String(text.length) }, text);
 }
 
-/** Returns the largest list of these parts that fits into a body. */
+/** Returns the longest JSON list of generated parts that fits into a request body. */
 function largest(part: (at: number) => string, head = '[', tail = ']'): string {
   return long(LARGEST - head.length - tail.length - part(999_999).length, part, head, tail);
 }
 
-/** Returns wide nested objects that all close at the same position. */
+/** Returns JSON objects nested `levels` deep. Each has many fields, and all of the closing braces come at the end. */
 function nested(levels: number): string {
   const fields = long(60_000, (at) => `"${nameOf(at)}":0`, '', '');
   return `{${fields},"in":`.repeat(levels) + 0 + '}'.repeat(levels);
 }
 
-/** Bodies of requests, named after what is wrong with them. */
+/** Request bodies, each named after the content that makes it expensive. */
 const BODIES: readonly (readonly [name: string, type: string, text: string])[] = [
   ['nested lists', 'beat', '['.repeat(LARGEST / 2) + ']'.repeat(LARGEST / 2)],
   ['objects, each with a new field', 'beat', largest((at) => `{"${nameOf(at)}":0}`)],
   ['empty objects', 'beat', largest(() => '{}')],
   ['large nested objects', 'beat', nested(16)],
-  ['short texts', 'beat', largest((at) => `"${nameOf(at)}"`)],
+  ['short strings', 'beat', largest((at) => `"${nameOf(at)}"`)],
   [
     'keys',
     'beat',
@@ -63,14 +63,14 @@ const BODIES: readonly (readonly [name: string, type: string, text: string])[] =
     long(215_000, () => '{"number":1,"key":"a"}', '{"type":"writes","process":1,"term":3,"writes":[', ']}'),
   ],
 ];
-const LED = largest(
+const UNKNOWN_GROUPS = largest(
   (at) => `{"group":"${at}","term":1}`,
   `{"type":"beats",${BEATS},"unled":[],"led":[`,
   ']}',
 );
 
-/** Sends `data`, and waits for the beginning of an answer, or for the end of the connection. */
-async function sent(ip: string, data: string | Buffer): Promise<void> {
+/** Sends `data`, and waits until a response begins or the connection closes. */
+async function sendRaw(ip: string, data: string | Buffer): Promise<void> {
   const [host, port] = ip.split(':');
   const socket = connect(Number(port), host).on('error', () => {});
   const over = new Promise<unknown>((resolve) => socket.once('data', resolve).once('close', resolve));
@@ -79,7 +79,7 @@ async function sent(ip: string, data: string | Buffer): Promise<void> {
   socket.destroy();
 }
 
-async function linked(ip: string): Promise<WebSocket> {
+async function openWebSocket(ip: string): Promise<WebSocket> {
   const headers = {
     'x-raftbeat-ip': 'x',
     'x-raftbeat-process': '1',
@@ -91,10 +91,10 @@ async function linked(ip: string): Promise<WebSocket> {
   return socket;
 }
 
-/** Sends many messages over one connection, and checks that all of them have arrived, unless the connection was cut. */
-function flood(count: number, send: (socket: WebSocket) => void): Costly['carryOut'] {
+/** Returns a function that sends `count` messages over one connection, then waits until all have arrived or the connection closes. */
+function flood(count: number, send: (socket: WebSocket) => void): CostlyInput['send'] {
   return async (ip) => {
-    const socket = await linked(ip);
+    const socket = await openWebSocket(ip);
     const over = Promise.race([once(socket, 'pong'), once(socket, 'close')]);
     for (let at = 0; at < count && socket.readyState === socket.OPEN; at++) send(socket);
     if (socket.readyState === socket.OPEN) socket.ping();
@@ -104,27 +104,29 @@ function flood(count: number, send: (socket: WebSocket) => void): Costly['carryO
 }
 
 /** Just below the default limit for a decompressed Nacos body, in bytes. */
-const LARGEST_OF_NACOS = 8_380_000;
+const LARGEST_NACOS_BODY = 8_380_000;
 const key = (at: number) => `com.alibaba.nacos.naming.iplist.public##DEFAULT_GROUP@@service-${at}`;
 const value = (items: string) =>
   `{"datum":{"key":"${key(0)}","timestamp":1,"value":{"a":${items}}},"source":${PEER}}`;
-const beatOfNacos = (datums: string) =>
+const nacosHeartbeat = (datums: string) =>
   gzipSync(JSON.stringify({ beat: `{"peer":${PEER},"datums":${datums}}` }));
 
 /** Expensive requests in the Nacos wire format. */
-const BODIES_OF_NACOS: readonly (readonly [name: string, path: string, body: Buffer])[] = [
-  ['8 kB that decompress to 8 MB', 'beat', gzipSync(Buffer.alloc(LARGEST_OF_NACOS, '['))],
+const NACOS_BODIES: readonly (readonly [name: string, path: string, body: Buffer])[] = [
+  ['8 kB that decompress to 8 MB', 'beat', gzipSync(Buffer.alloc(LARGEST_NACOS_BODY, '['))],
   [
     'a heartbeat with 60,000 keys',
     'beat',
-    beatOfNacos(JSON.stringify(Array.from({ length: 60_000 }, (_, at) => ({ key: key(at), timestamp: at })))),
+    nacosHeartbeat(
+      JSON.stringify(Array.from({ length: 60_000 }, (_, at) => ({ key: key(at), timestamp: at }))),
+    ),
   ],
   [
     'a heartbeat of large nested objects',
     'beat',
     gzipSync(JSON.stringify({ beat: `{"peer":${PEER},"datums":${nested(100)}}` })),
   ],
-  ['a heartbeat of short strings', 'beat', beatOfNacos(long(5_500_000, (at) => `"${nameOf(at)}"`))],
+  ['a heartbeat of short strings', 'beat', nacosHeartbeat(long(5_500_000, (at) => `"${nameOf(at)}"`))],
   ['a value of two million numbers', 'datum/commit', Buffer.from(value(`[${'0,'.repeat(2_000_000)}0]`))],
   ['a value of small objects', 'datum/commit', Buffer.from(value(long(4_194_000, () => '{"a":1}')))],
   [
@@ -134,54 +136,54 @@ const BODIES_OF_NACOS: readonly (readonly [name: string, path: string, body: Buf
   ],
 ];
 
-export const COSTLY: readonly Costly[] = [
+export const COSTLY_INPUTS: readonly CostlyInput[] = [
   ...BODIES.map(([name, type, text]) => ({
     name: `a body of ${name}`,
     over: 'http' as const,
-    carryOut: (ip: string) => sent(ip, body(type, text)),
+    send: (ip: string) => sendRaw(ip, body(type, text)),
   })),
   {
     name: 'a body of unknown groups',
     over: 'host',
-    carryOut: (ip) => sent(ip, body('beats', LED)),
+    send: (ip) => sendRaw(ip, body('beats', UNKNOWN_GROUPS)),
   },
   {
     name: 'a body in one-byte chunks',
     over: 'http',
-    carryOut: (ip) =>
-      sent(ip, post('/raft/beat', { 'transfer-encoding': 'chunked' }, '1\r\nx\r\n'.repeat(LARGEST))),
+    send: (ip) =>
+      sendRaw(ip, post('/raft/beat', { 'transfer-encoding': 'chunked' }, '1\r\nx\r\n'.repeat(LARGEST))),
   },
   {
     name: '20,000 requests at once',
     over: 'http',
-    carryOut: (ip) => sent(ip, 'GET / HTTP/1.1\r\nhost:\r\n\r\n'.repeat(20_000)),
+    send: (ip) => sendRaw(ip, 'GET / HTTP/1.1\r\nhost:\r\n\r\n'.repeat(20_000)),
   },
   {
-    name: '50,000 small questions',
+    name: '50,000 small requests',
     over: 'websocket',
-    carryOut: flood(50_000, (socket) => socket.send('{"q":1}')),
+    send: flood(50_000, (socket) => socket.send('{"q":1}')),
   },
   {
     name: 'ten messages of large nested objects',
     over: 'websocket',
-    carryOut: flood(10, (socket) => socket.send(nested(16))),
+    send: flood(10, (socket) => socket.send(nested(16))),
   },
   {
     name: 'a message in fragments of one byte',
     over: 'websocket',
-    carryOut: flood(50_000, (socket) => socket.send(' ', { fin: false })),
+    send: flood(50_000, (socket) => socket.send(' ', { fin: false })),
   },
-  { name: '50,000 pings', over: 'websocket', carryOut: flood(50_000, (socket) => socket.ping()) },
-  ...BODIES_OF_NACOS.map(([name, path, body]) => ({
+  { name: '50,000 pings', over: 'websocket', send: flood(50_000, (socket) => socket.ping()) },
+  ...NACOS_BODIES.map(([name, path, body]) => ({
     name,
     over: 'nacos' as const,
-    carryOut: (ip: string) =>
-      sent(ip, post(`/nacos/v1/ns/raft/${path}`, { 'content-length': String(body.length) }, body)),
+    send: (ip: string) =>
+      sendRaw(ip, post(`/nacos/v1/ns/raft/${path}`, { 'content-length': String(body.length) }, body)),
   })),
   {
     name: 'a form of fields',
     over: 'nacos',
-    carryOut: (ip) => sent(ip, FORM),
+    send: (ip) => sendRaw(ip, FORM),
   },
 ];
 

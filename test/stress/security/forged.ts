@@ -1,6 +1,6 @@
 import type { PeerSnapshot, RaftRequest } from 'raftbeat';
 
-/** Every request from `ip` that would change the term, vote, leader or data if accepted. */
+/** Returns requests that claim to come from `ip`. Each would change the term, vote, leader or data if it were accepted. */
 export function forged(ip: string, term: number, key: string): readonly RaftRequest[] {
   const peer = { ip, term, state: 'LEADER', voteFor: ip, leaderDueMs: 0, heartbeatDueMs: 0 } as const;
   const candidate = { ...peer, state: 'CANDIDATE' } as const;
@@ -17,8 +17,8 @@ export function forged(ip: string, term: number, key: string): readonly RaftRequ
   ];
 }
 
-/** The equivalent requests under Nacos rules. */
-export function forgedAsOriginal(ip: string, term: number, key: string): readonly RaftRequest[] {
+/** Like `forged`, but returns the requests of a cluster with Nacos rules. */
+export function forgedForNacos(ip: string, term: number, key: string): readonly RaftRequest[] {
   const source: PeerSnapshot = {
     ip,
     term,

@@ -1,8 +1,9 @@
-// Measures what attacks cost a peer: npx tsx test/stress/security/run.ts [--only TEXT] [--rounds N]
+// Measures how long expensive requests block a node's event loop, and how much memory they use.
+//   npx tsx test/stress/security/run.ts [--only TEXT] [--rounds N]
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { parseArgs } from 'node:util';
-import { COSTLY, type Costly } from './costly.js';
+import { COSTLY_INPUTS, type CostlyInput } from './costly.js';
 import type { Cost } from './target.js';
 
 const { values } = parseArgs({
@@ -11,22 +12,22 @@ const { values } = parseArgs({
 
 const rows: object[] = [];
 for (const over of ['http', 'host', 'websocket', 'nacos'] as const) {
-  const attacks = COSTLY.filter((attack) => attack.over === over && attack.name.includes(values.only));
+  const attacks = COSTLY_INPUTS.filter((attack) => attack.over === over && attack.name.includes(values.only));
   if (attacks.length === 0) continue;
   const target = fork(new URL('target.ts', import.meta.url), [over], { execArgv: ['--import', 'tsx'] });
   const [ip] = (await once(target, 'message')) as [string];
-  for (const attack of attacks) rows.push(await measured(attack, target, ip));
+  for (const attack of attacks) rows.push(await measure(attack, target, ip));
   target.disconnect();
 }
 console.table(rows);
 
-/** The first round is a warm-up and is discarded. */
-async function measured({ name, over, carryOut }: Costly, target: ChildProcess, ip: string): Promise<object> {
+/** Sends an input repeatedly and returns its row of the results table. The first round is a warm-up, so its time is discarded. */
+async function measure({ name, over, send }: CostlyInput, target: ChildProcess, ip: string): Promise<object> {
   const costs: Cost[] = [];
   for (let round = 0; round <= Number(values.rounds); round++) {
-    await told(target, 'begin');
-    await carryOut(ip);
-    costs.push((await told(target, 'end')) as Cost);
+    await sendCommand(target, 'begin');
+    await send(ip);
+    costs.push((await sendCommand(target, 'end')) as Cost);
   }
   const longest = costs
     .slice(1)
@@ -41,8 +42,8 @@ async function measured({ name, over, carryOut }: Costly, target: ChildProcess, 
   };
 }
 
-async function told(target: ChildProcess, what: string): Promise<unknown> {
-  target.send(what);
+async function sendCommand(target: ChildProcess, command: string): Promise<unknown> {
+  target.send(command);
   const [answer] = await once(target, 'message');
   return answer;
 }

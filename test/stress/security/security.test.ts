@@ -6,21 +6,25 @@ import { PATIENCE_MS } from '../../support/patience.js';
 import { answerPeer, cleanups, dial, PEER, received, SNAPSHOT } from '../../support/transports/http.js';
 import { proxyTo } from '../../support/transports/proxy.js';
 import { prototypes } from '../fuzz/hostile.js';
-import { forged, forgedAsOriginal } from './forged.js';
+import { forged, forgedForNacos } from './forged.js';
 import { withInvalidValues } from './invalid-values.js';
-import { SETUPS, type Setup, type Sides } from './setups.js';
-import { OTHERS, victim } from './victim.js';
+import { OTHERS, startNodeUnderTest } from './node-under-test.js';
+import { SETUPS, type Setup, type TransportFactory } from './setups.js';
 
 const TERM = 1_000_000;
 const KEY = 'com.alibaba.nacos.naming.domains.meta.forged';
 
-/** The state-changing requests that this transport can carry. */
-function asked({ rules }: Setup, ip: string): readonly RaftRequest[] {
-  return (rules === 'nacos' ? forgedAsOriginal : forged)(ip, TERM, KEY);
+/** Returns the state-changing requests that the setup's transport can carry. */
+function forgedRequests({ rules }: Setup, ip: string): readonly RaftRequest[] {
+  return (rules === 'nacos' ? forgedForNacos : forged)(ip, TERM, KEY);
 }
 
 /** Starts a transport for use as a client. */
-async function started(transport: Transport, ip: string, receive: Receive = answerPeer): Promise<Transport> {
+async function startTransport(
+  transport: Transport,
+  ip: string,
+  receive: Receive = answerPeer,
+): Promise<Transport> {
   cleanups.push(() => transport.stop());
   await transport.start(ip, receive);
   return transport;
@@ -33,47 +37,47 @@ function ask(transport: Transport, to: string, request: RaftRequest = PEER): Pro
 }
 
 /** Starts the node under test and a legitimate member. */
-async function attacked(ground: Setup) {
-  const sides = await ground.open();
-  const options = ground.rules === 'nacos' ? { rules: ground.rules } : { registry: true };
-  const target = await victim(await sides.newIp(), await sides.newMember(), options);
-  const friend = await started(await sides.newMember(), await sides.newIp());
+async function startWithMember(setup: Setup) {
+  const factory = await setup.open();
+  const options = setup.rules === 'nacos' ? { rules: setup.rules } : { registry: true };
+  const target = await startNodeUnderTest(await factory.newIp(), await factory.newMember(), options);
+  const member = await startTransport(await factory.newMember(), await factory.newIp());
   // Retries, because the test's own load can make a connection or broker reply time out.
-  const isServed = (): Promise<void> =>
+  const expectServing = (): Promise<void> =>
     vi.waitFor(async () => {
-      expect(await ask(friend, target.ip, { type: 'peer' })).toMatchObject({ ip: target.ip });
+      expect(await ask(member, target.ip, { type: 'peer' })).toMatchObject({ ip: target.ip });
     }, PATIENCE_MS);
-  return { ...target, sides, friend, isServed };
+  return { ...target, factory, member, expectServing };
 }
 
-const all = SETUPS.map((ground) => [ground.name, ground] as const);
+const all = SETUPS.map((setup) => [setup.name, setup] as const);
 
-describe.each(all.filter(([, { lacking }]) => lacking !== null))('Over %s', (_, ground) => {
-  test(`a client without ${ground.lacking} cannot change the term, vote, leader or data under any id`, async () => {
-    const { ip, look, sides, isServed } = await attacked(ground);
-    const before = look();
-    for (const enemy of await sides.newEnemies()) {
-      await started(enemy, 'an-enemy');
+describe.each(all.filter(([, { credential }]) => credential !== null))('over %s,', (_, setup) => {
+  test(`a client without ${setup.credential} cannot change the term, vote, leader or data, whichever node id it claims`, async () => {
+    const { ip, captureState, factory, expectServing } = await startWithMember(setup);
+    const before = captureState();
+    for (const outsider of await factory.newOutsiders()) {
+      await startTransport(outsider, 'an-outsider');
       for (const name of [...OTHERS, ip, 'x:1'])
-        for (const request of asked(ground, name)) {
-          const answer = await ask(enemy, ip, request);
+        for (const request of forgedRequests(setup, name)) {
+          const answer = await ask(outsider, ip, request);
           const code = typeof answer === 'string' ? answer : (answer as { code?: string }).code;
           expect(['UNAUTHORIZED', 'UNREACHABLE', 'BAD_REPLY']).toContain(code);
         }
     }
-    expect(look()).toEqual(before);
-    await isServed();
+    expect(captureState()).toEqual(before);
+    await expectServing();
   });
 
   test('a captured request cannot be replayed to the same node, to another, or after a restart', async () => {
-    const sides = await ground.open();
-    const { ips, bytes, askedOf, restart } = await overheard(ground, sides);
-    const [asker, target, other] = ips;
-    expect(askedOf).toEqual([target]);
-    for (const to of [target, other, asker]) await replay(to);
+    const factory = await setup.open();
+    const { ips, bytes, receivers, restart } = await captureRequest(setup, factory);
+    const [sender, target, other] = ips;
+    expect(receivers).toEqual([target]);
+    for (const to of [target, other, sender]) await replay(to);
     await restart();
     await replay(target);
-    expect(askedOf).toEqual([target]);
+    expect(receivers).toEqual([target]);
 
     async function replay(to: string): Promise<void> {
       const socket = dial(to);
@@ -83,55 +87,58 @@ describe.each(all.filter(([, { lacking }]) => lacking !== null))('Over %s', (_, 
   });
 });
 
-/** Captures a request between two members. A third member is not involved. */
-async function overheard(ground: Setup, sides: Sides) {
-  const ips = [await sides.newIp(), await sides.newIp(), await sides.newIp()] as const;
-  const askedOf: string[] = [];
+/** Starts three members, and captures the bytes of a request from the first to the second. */
+async function captureRequest(setup: Setup, factory: TransportFactory) {
+  const ips = [await factory.newIp(), await factory.newIp(), await factory.newIp()] as const;
+  const receivers: string[] = [];
   const bytes: Buffer[] = [];
   const receiveAs =
     (ip: string): Receive =>
     async () => {
-      askedOf.push(ip);
+      receivers.push(ip);
       return SNAPSHOT;
     };
   const [, target, other] = ips;
-  const way = await proxyTo(target);
-  way.passed = (data) => bytes.push(data);
-  const asker = await sides.newMember((ip) => (ip === target ? way.ip : ip));
-  const taker = await started(await sides.newMember(), target, receiveAs(target));
-  await started(await sides.newMember(), other, receiveAs(other));
-  await started(asker, ips[0], receiveAs(ips[0]));
-  const request = ground.rules === 'nacos' ? asked(ground, ips[0])[0] : PEER;
-  await ask(asker, target, request);
+  const proxy = await proxyTo(target);
+  proxy.passed = (data) => bytes.push(data);
+  const sender = await factory.newMember((ip) => (ip === target ? proxy.ip : ip));
+  const receiver = await startTransport(await factory.newMember(), target, receiveAs(target));
+  await startTransport(await factory.newMember(), other, receiveAs(other));
+  await startTransport(sender, ips[0], receiveAs(ips[0]));
+  const request = setup.rules === 'nacos' ? forgedRequests(setup, ips[0])[0] : PEER;
+  await ask(sender, target, request);
   const restart = async (): Promise<void> => {
-    await taker.stop();
-    await taker.start(target, receiveAs(target));
+    await receiver.stop();
+    await receiver.start(target, receiveAs(target));
   };
-  return { ips, bytes, askedOf, restart };
+  return { ips, bytes, receivers, restart };
 }
 
-describe.each(all)('Over %s', (_, ground) => {
+describe.each(all)('over %s,', (_, setup) => {
   test('requests from non-members and malformed requests change nothing', async () => {
-    const { ip, look, friend, isServed } = await attacked(ground);
-    const before = { look: look(), prototypes: prototypes() };
-    for (const request of [...asked(ground, 'x:1'), ...withInvalidValues(asked(ground, OTHERS[0]))])
-      expect(await ask(friend, ip, request)).not.toMatchObject({ granted: true });
-    expect({ look: look(), prototypes: prototypes() }).toEqual(before);
-    await isServed();
+    const { ip, captureState, member, expectServing } = await startWithMember(setup);
+    const before = { state: captureState(), prototypes: prototypes() };
+    for (const request of [
+      ...forgedRequests(setup, 'x:1'),
+      ...withInvalidValues(forgedRequests(setup, OTHERS[0])),
+    ])
+      expect(await ask(member, ip, request)).not.toMatchObject({ granted: true });
+    expect({ state: captureState(), prototypes: prototypes() }).toEqual(before);
+    await expectServing();
   });
 });
 
-test.each(all.filter(([, { lacking }]) => lacking === null))(
+test.each(all.filter(([, { credential }]) => credential === null))(
   '%s trusts any client that claims a member id, so it needs a private network',
-  async (_, ground) => {
-    const { ip, node, friend } = await attacked(ground);
-    await ask(friend, ip, asked(ground, OTHERS[0])[0]);
+  async (_, setup) => {
+    const { ip, node, member } = await startWithMember(setup);
+    await ask(member, ip, forgedRequests(setup, OTHERS[0])[0]);
     expect(node.leader?.ip).toBe(OTHERS[0]);
   },
 );
 
 /** Incomplete requests. */
-const BEGINNINGS = [
+const PARTIAL_REQUESTS = [
   '',
   'GET /raft',
   'GET /raft/peer HTTP/1.1\r\nhost: x\r\nx-slow: ',
@@ -139,27 +146,29 @@ const BEGINNINGS = [
   'POST /nacos/v1/ns/raft/beat HTTP/1.1\r\nhost: x\r\ncontent-length: 99\r\n\r\n{',
   '\x16\x03\x01\x02\x00\x01',
 ];
-const EACH = 4;
+const CLIENTS_PER_REQUEST = 4;
 
-test('silent and stalled clients are disconnected and do not block others', async () => {
-  const open = SETUPS.filter(({ hasAddress }) => hasAddress).map(async (ground) => {
-    const { ip, isServed } = await attacked(ground);
-    const sockets = Array.from({ length: EACH }, () => BEGINNINGS.map((text) => begin(ip, text))).flat();
-    for (let count = 0; count < EACH; count++) await isServed();
+test('a node disconnects silent and stalled clients, and keeps serving other clients meanwhile', async () => {
+  const open = SETUPS.filter(({ hasAddress }) => hasAddress).map(async (setup) => {
+    const { ip, expectServing } = await startWithMember(setup);
+    const sockets = Array.from({ length: CLIENTS_PER_REQUEST }, () =>
+      PARTIAL_REQUESTS.map((text) => sendPartialRequest(ip, text)),
+    ).flat();
+    for (let count = 0; count < CLIENTS_PER_REQUEST; count++) await expectServing();
     await Promise.all(sockets);
-    await isServed();
+    await expectServing();
   });
   await Promise.all(open);
 });
 
-let begun = 0;
+let clientCount = 0;
 
-/** Sends `text`; every second client then half-closes. Resolves when the server disconnects. */
-function begin(ip: string, text: string): Promise<unknown> {
+/** Sends `text` on a new connection, and resolves when the server disconnects. Every second client half-closes its connection after sending. */
+function sendPartialRequest(ip: string, text: string): Promise<unknown> {
   const [host, port] = ip.split(':');
   const socket = connect({ host: host ?? '', port: Number(port), allowHalfOpen: true });
   cleanups.push(() => socket.destroy());
   socket.on('end', () => socket.end()).write(text, 'latin1');
-  if (begun++ % 2 === 0) socket.end();
+  if (clientCount++ % 2 === 0) socket.end();
   return received(socket);
 }

@@ -13,41 +13,41 @@ import { cleanups, member, pem, SECRET } from '../../support/transports/http.js'
 export interface Setup {
   readonly name: string;
   /** The credential that outsiders lack. Null means that there is no authentication. */
-  readonly lacking: 'the secret' | 'a certificate' | null;
+  readonly credential: 'the secret' | 'a certificate' | null;
   readonly rules: 'raftbeat' | 'nacos';
   /** Whether each node listens on its own address. */
   readonly hasAddress: boolean;
-  /** Makes the transports of one test. */
-  open(): Promise<Sides>;
+  /** Returns a factory for the transports of one test. */
+  open(): Promise<TransportFactory>;
 }
 
-/** The transports of both sides, not started yet. */
-export interface Sides {
+/** Creates transports for members and for outsiders, without starting them. */
+export interface TransportFactory {
   /** Returns an unused node id. */
   newIp(): Promise<string>;
-  /** @param address Maps node ids to addresses, if they differ. */
+  /** Returns a transport with valid credentials. `address` maps node ids to addresses, if they differ. */
   newMember(address?: (ip: string) => string): Promise<Transport>;
   /** Returns one transport for each missing or wrong credential. */
-  newEnemies(): Promise<readonly Transport[]>;
+  newOutsiders(): Promise<readonly Transport[]>;
 }
 
 type OverTcp = new (options: HttpTransportOptions) => Transport;
 
 /** The credentials of members and outsiders, by authentication method. */
-const SHARED: readonly (Pick<Setup, 'lacking'> & {
-  readonly ours: HttpTransportOptions;
-  readonly theirs: readonly HttpTransportOptions[];
+const AUTH_METHODS: readonly (Pick<Setup, 'credential'> & {
+  readonly memberOptions: HttpTransportOptions;
+  readonly outsiderOptions: readonly HttpTransportOptions[];
 })[] = [
-  { lacking: null, ours: {}, theirs: [] },
+  { credential: null, memberOptions: {}, outsiderOptions: [] },
   {
-    lacking: 'the secret',
-    ours: { secret: SECRET },
-    theirs: [{}, { secret: 'a secret that is not theirs' }],
+    credential: 'the secret',
+    memberOptions: { secret: SECRET },
+    outsiderOptions: [{}, { secret: 'a secret that is not theirs' }],
   },
   {
-    lacking: 'a certificate',
-    ours: { tls: { ...member(), requestCert: true } },
-    theirs: [
+    credential: 'a certificate',
+    memberOptions: { tls: { ...member(), requestCert: true } },
+    outsiderOptions: [
       {},
       { tls: { ca: pem('ca.crt') } },
       { tls: { ca: pem('ca.crt'), key: pem('stranger.key'), cert: pem('stranger.crt') } },
@@ -55,42 +55,47 @@ const SHARED: readonly (Pick<Setup, 'lacking'> & {
   },
 ];
 
-function overTcp(name: string, Made: OverTcp, rules: Setup['rules'] = 'raftbeat'): readonly Setup[] {
+function overTcp(
+  name: string,
+  TransportClass: OverTcp,
+  rules: Setup['rules'] = 'raftbeat',
+): readonly Setup[] {
   // Nacos peers do not support a secret.
-  const shared = SHARED.filter(({ lacking }) => rules === 'raftbeat' || lacking !== 'the secret');
-  return shared.map(({ lacking, ours, theirs }) => ({
-    name: lacking === null ? name : `${name} with ${lacking}`,
-    lacking,
+  const shared = AUTH_METHODS.filter(({ credential }) => rules === 'raftbeat' || credential !== 'the secret');
+  return shared.map(({ credential, memberOptions, outsiderOptions }) => ({
+    name: credential === null ? name : `${name} with ${credential}`,
+    credential,
     rules,
     hasAddress: true,
     open: async () => ({
       newIp: freeAddress,
-      newMember: async (address = (ip) => ip) => new Made({ ...ours, address }),
-      newEnemies: async () => theirs.map((options) => new Made({ ...options, listen: false })),
+      newMember: async (address = (ip) => ip) => new TransportClass({ ...memberOptions, address }),
+      newOutsiders: async () =>
+        outsiderOptions.map((options) => new TransportClass({ ...options, listen: false })),
     }),
   }));
 }
 
-let grounds = 0;
+let nextId = 0;
 
-/** A shared bus, on which every client sees all messages. */
+/** Returns the setup for a shared bus, on which every client sees all messages. */
 function onMedium(name: string, open: () => Promise<() => Promise<Transport>>): Setup {
   return {
     name,
-    lacking: null,
+    credential: null,
     rules: 'raftbeat',
     hasAddress: false,
     open: async () => ({
-      newIp: async () => `peer ${grounds++}`.replace(' ', '-'),
+      newIp: async () => `peer ${nextId++}`.replace(' ', '-'),
       newMember: await open(),
-      newEnemies: async () => [],
+      newOutsiders: async () => [],
     }),
   };
 }
 
 function overBroker({ name, program, newClient }: Medium): Setup {
   return onMedium(name, async () => {
-    const [server, cluster] = [await Server.start(program), `enemies-${grounds++}`];
+    const [server, cluster] = [await Server.start(program), `security-${nextId++}`];
     cleanups.push(() => server.end());
     return async () => {
       const { transport, close } = await newClient(server.address, cluster);
@@ -101,7 +106,7 @@ function overBroker({ name, program, newClient }: Medium): Setup {
 }
 
 async function openChannels(): Promise<() => Promise<Transport>> {
-  const name = `enemies-${grounds++}`;
+  const name = `security-${nextId++}`;
   return async () => {
     const channel = new BroadcastChannel(name);
     cleanups.push(() => channel.close());
@@ -114,7 +119,7 @@ async function openHub(): Promise<() => Promise<Transport>> {
   return async () => new ClusterTransport({ port: hub.ownPort() });
 }
 
-/** Every security test runs against each entry. */
+/** The transports and authentication methods that the security tests cover. */
 export const SETUPS: readonly Setup[] = [
   ...overTcp('http', HttpTransport),
   ...overTcp('websocket', WebSocketTransport),

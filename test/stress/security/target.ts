@@ -1,4 +1,5 @@
-// A peer in its own process that reports what an attack cost it: node --import tsx target.ts TRANSPORT
+// Runs a node in its own process, and reports the CPU time and memory that it spends on each input.
+//   node --import tsx target.ts TRANSPORT
 import { openSync, readSync } from 'node:fs';
 import { RaftNode, type RaftStore } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
@@ -9,7 +10,7 @@ import { endWithParent } from '../../support/parent.js';
 import { freeAddress } from '../../support/ports.js';
 
 export interface Cost {
-  /** The longest event loop block, in thread CPU time to exclude other load on the machine. */
+  /** The longest time that the event loop was blocked. It is measured in thread CPU time, to exclude other load on the machine. */
   readonly longestMs: number;
   /** How much the process has grown, in bytes. */
   readonly bytes: number;
@@ -25,8 +26,8 @@ const TRANSPORTS = {
 // The source maps that tsx enables make Node's own errors ten times slower.
 process.setSourceMapsEnabled(false);
 const name = process.argv[2] as keyof typeof TRANSPORTS;
-/** The memory sampling interval. A sample costs more than an event loop turn. */
-const LOOK_MS = 5;
+/** The interval between memory samples. Sampling on every event loop turn would cost more than the turn itself. */
+const SAMPLE_INTERVAL_MS = 5;
 
 const store: RaftStore = {
   durable: true,
@@ -46,50 +47,50 @@ const data = name === 'nacos' ? ({ rules: 'nacos' } as const) : { registry: true
 await (name === 'host' ? new RaftHost(shared) : new RaftNode({ ...shared, ...data, store })).start();
 
 const schedstat = openSync(`/proc/self/task/${process.pid}/schedstat`, 'r');
-const figures = Buffer.alloc(64);
+const buffer = Buffer.alloc(64);
 let cost: Cost | null = null;
 let before = 0;
-let lookedAt = 0;
-let startedWith = 0;
+let sampledAt = 0;
+let initialRss = 0;
 
 /** Measures each turn of the event loop during an attack. */
-function turn(): void {
+function measureTurn(): void {
   if (cost === null) return;
-  cost = look(cost);
-  before = busyMs();
-  setImmediate(turn);
+  cost = sample(cost);
+  before = cpuTimeMs();
+  setImmediate(measureTurn);
 }
 
 /** Returns the cost so far. */
-function look(cost: Cost): Cost {
-  const now = busyMs();
+function sample(cost: Cost): Cost {
+  const now = cpuTimeMs();
   const longestMs = Math.max(cost.longestMs, now - before);
   let { bytes } = cost;
-  if (performance.now() > lookedAt + LOOK_MS) {
-    lookedAt = performance.now();
-    bytes = Math.max(bytes, process.memoryUsage.rss() - startedWith);
+  if (performance.now() > sampledAt + SAMPLE_INTERVAL_MS) {
+    sampledAt = performance.now();
+    bytes = Math.max(bytes, process.memoryUsage.rss() - initialRss);
   }
   return { longestMs, bytes };
 }
 
 /** Returns this thread's CPU time. It avoids allocations, whose collection would count as blocked time. */
-function busyMs(): number {
-  // Makes the kernel update the figure, which it otherwise does only every few ms.
+function cpuTimeMs(): number {
+  // This call makes the kernel update the CPU time, which it otherwise does only every few ms.
   process.cpuUsage();
-  const length = readSync(schedstat, figures, 0, figures.length, 0);
-  return Number.parseInt(figures.toString('latin1', 0, length), 10) / 1e6;
+  const length = readSync(schedstat, buffer, 0, buffer.length, 0);
+  return Number.parseInt(buffer.toString('latin1', 0, length), 10) / 1e6;
 }
 
-process.on('message', (what) => {
-  if (what === 'begin') {
-    startedWith = process.memoryUsage.rss();
+process.on('message', (command) => {
+  if (command === 'begin') {
+    initialRss = process.memoryUsage.rss();
     cost = { longestMs: 0, bytes: 0 };
-    before = busyMs();
-    turn();
+    before = cpuTimeMs();
+    measureTurn();
     process.send?.('begun');
   } else {
     // The last part of the attack may not have been measured yet.
-    process.send?.(cost === null ? {} : look(cost));
+    process.send?.(cost === null ? {} : sample(cost));
     cost = null;
   }
 });

@@ -5,13 +5,13 @@ import { freeAddresses } from '../../support/ports.js';
 import { Worker } from '../../support/worker.js';
 import type { TransportName } from '../chaos/settings.js';
 import { until } from '../chaos/until.js';
-import type { Held, MemberCalls } from './member.js';
+import type { MemberCalls, ResourceUsage } from './member.js';
 
-/** Otherwise V8 keeps optimizing rarely used functions for hours, and the generated code looks like a leak. */
+/** Turns off V8's compilers. Otherwise V8 keeps optimizing rarely used functions for hours, and the generated code looks like a leak. */
 const FLAGS = ['--expose-gc', '--no-opt', '--no-sparkplug', '--no-flush-bytecode'];
-/** Generous, so that other load on the machine cannot abort a long run. */
-const PATIENCE_MS = 900_000;
-/** Longer than the election timeout. */
+/** The timeout is generous, so that other load on the machine cannot abort a long run. */
+const TIMEOUT_MS = 900_000;
+/** How long a leader is paused. This is longer than the election timeout. */
 const PAUSE_MS = 2_500;
 
 interface Member {
@@ -21,7 +21,7 @@ interface Member {
 }
 
 /** The memory and handles of a member, and the size of its files. */
-export type Size = Held & { readonly files: number };
+export type Size = ResourceUsage & { readonly files: number };
 
 /** Three nodes that take turns as leader. Only the third is ever killed. */
 export class SoakCluster {
@@ -44,46 +44,46 @@ export class SoakCluster {
       return { ip, directory: own, worker: newWorker(program, ip, ips, own, transport) };
     };
     const [a = '', b = '', c = ''] = ips;
-    const trio = new SoakCluster(program, transport, [launch(a, 0), launch(b, 1), launch(c, 2)]);
-    await trio.#all((worker) => worker.ask('start'));
-    await trio.#agree();
-    await trio.#all((worker) => worker.ask('work'));
-    return trio;
+    const cluster = new SoakCluster(program, transport, [launch(a, 0), launch(b, 1), launch(c, 2)]);
+    await cluster.#all((worker) => worker.ask('start'));
+    await cluster.#waitForAgreement();
+    await cluster.#all((worker) => worker.ask('startLoad'));
+    return cluster;
   }
 
-  /** Applies the next disturbance and waits for an agreed leader. */
+  /** Causes the next resignation, restart, pause or crash, and waits until the nodes agree on a leader. */
   async disturb(): Promise<void> {
-    const [, , mortal] = this.#members;
+    const [, , killable] = this.#members;
     const leader = await this.#leader();
     const kinds = [
       () => leader.worker.ask('resign').catch(() => {}),
       () => leader.worker.ask('restart'),
       () => this.#pause(leader),
-      () => this.#kill(mortal),
+      () => this.#kill(killable),
       async () => {
-        await this.#handTo(mortal);
-        await this.#kill(mortal);
+        await this.#transferTo(killable);
+        await this.#kill(killable);
       },
     ];
     await kinds[this.#disturbances++ % kinds.length]?.();
-    await this.#agree();
+    await this.#waitForAgreement();
   }
 
-  /** Measures each long-lived node while it is the idle leader, when its memory use is lowest. */
+  /** Measures the two nodes that are never killed. Each is measured as the leader of an idle cluster, when its memory use is lowest. */
   async sizes(): Promise<{
     readonly sizes: readonly Size[];
     readonly written: number;
     readonly term: number;
   }> {
     const [first, second] = this.#members;
-    const written = await this.#all((worker) => worker.ask('rest'));
+    const written = await this.#all((worker) => worker.ask('stopLoad'));
     const sizes: Size[] = [];
     for (const member of [first, second]) {
-      await this.#handTo(member);
-      sizes.push({ ...(await member.worker.ask('held')), files: bytesIn(member.directory) });
+      await this.#transferTo(member);
+      sizes.push({ ...(await member.worker.ask('usage')), files: bytesIn(member.directory) });
     }
     const { term } = await first.worker.ask('state');
-    await this.#all((worker) => worker.ask('work'));
+    await this.#all((worker) => worker.ask('startLoad'));
     return { sizes, written: written.reduce((sum, each) => sum + each, 0), term };
   }
 
@@ -91,8 +91,8 @@ export class SoakCluster {
     await this.#all((worker) => worker.killed());
   }
 
-  /** Makes `member` lead. */
-  async #handTo(member: Member): Promise<void> {
+  /** Transfers leadership to `member`. */
+  async #transferTo(member: Member): Promise<void> {
     await until(
       `${member.ip} leads`,
       async () => {
@@ -101,9 +101,9 @@ export class SoakCluster {
         await leader.worker.ask('resign', member.ip);
         return false;
       },
-      PATIENCE_MS,
+      TIMEOUT_MS,
     );
-    await this.#agree();
+    await this.#waitForAgreement();
   }
 
   async #kill(member: Member): Promise<void> {
@@ -111,7 +111,7 @@ export class SoakCluster {
     const ips = this.#members.map(({ ip }) => ip);
     member.worker = newWorker(this.#program, member.ip, ips, member.directory, this.#transport);
     await member.worker.ask('start');
-    await member.worker.ask('work');
+    await member.worker.ask('startLoad');
   }
 
   async #pause({ worker }: Member): Promise<void> {
@@ -129,19 +129,19 @@ export class SoakCluster {
         found = this.#members[leads.indexOf(true)];
         return found !== undefined;
       },
-      PATIENCE_MS,
+      TIMEOUT_MS,
     );
     return found as Member;
   }
 
-  async #agree(): Promise<void> {
+  async #waitForAgreement(): Promise<void> {
     await until(
-      'all know one leader',
+      'all nodes agree on a leader',
       async () => {
         const [first, ...others] = await this.#all((worker) => worker.ask('state'));
         return first?.leader !== null && others.every(({ leader }) => leader === first?.leader);
       },
-      PATIENCE_MS,
+      TIMEOUT_MS,
     );
   }
 
@@ -164,7 +164,7 @@ function newWorker(
   return worker;
 }
 
-/** A temporary file may be renamed away during the scan. */
+/** Returns the total size of a directory's files. Skips temporary files that are renamed during the scan. */
 function bytesIn(directory: string): number {
   const sizes = readdirSync(directory).map(
     (name) => statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0,

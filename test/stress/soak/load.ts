@@ -10,32 +10,32 @@ const PAUSE_MS = 20;
 /** Exercises the public API in a closed loop. */
 export class Load {
   readonly #raft: RaftNode;
-  /** Lives as long as the process, so that leaked abort listeners would accumulate. */
+  /** This signal lives as long as the process, so that leaked abort listeners would accumulate. */
   readonly #signal = new AbortController().signal;
   #count = 0;
   #written = 0;
   #working: readonly Promise<void>[] = [];
-  #isOver = true;
+  #isStopped = true;
 
   constructor(raft: RaftNode) {
     this.#raft = raft;
   }
 
   begin(): void {
-    this.#isOver = false;
+    this.#isStopped = false;
     this.#written = 0;
     this.#working = Array.from({ length: WRITERS }, () => this.#work());
   }
 
   /** Waits for pending calls and resolves with the number of writes. */
   async end(): Promise<number> {
-    this.#isOver = true;
+    this.#isStopped = true;
     await Promise.all(this.#working);
     return this.#written;
   }
 
   async #work(): Promise<void> {
-    while (!this.#isOver) {
+    while (!this.#isStopped) {
       try {
         await this.#call(this.#count++);
         this.#written++;
@@ -45,7 +45,7 @@ export class Load {
     }
   }
 
-  /** Mostly writes, mixed with removals, failing compare-and-swaps, reads, listeners and leader queries. */
+  /** Makes one call. Most calls are writes; the rest are removals, failing compare-and-swaps, reads, listeners and leader queries. */
   async #call(count: number): Promise<unknown> {
     const key = `soak/${count % KEYS}`;
     const raft = this.#raft;

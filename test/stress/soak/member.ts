@@ -7,9 +7,9 @@ import { serve } from '../../support/worker.js';
 import { transportOf } from '../chaos/transport.js';
 import { Load } from './load.js';
 
-/** Small, so that bounded buffers fill early and do not look like leaks. */
-const KEPT = 256 * 1_024;
-/** Long, because the load saturates the CPU. */
+/** The size limit of the history and the log file. It is small, so that these bounded buffers fill early and do not look like leaks. */
+const HISTORY_BYTES = 256 * 1_024;
+/** The election timeout is long, because the load saturates the CPU. */
 const LEADER_TIMEOUT_MS = 2_000;
 /** Time for late replies and cleanup after the load stops. */
 const SETTLE_MS = 500;
@@ -19,8 +19,8 @@ const raft = new RaftNode({
   ip,
   members: members.split(','),
   transport: transportOf(transport === 'http' ? 'http' : 'websocket', { secret: 'shared by all members' }),
-  store: new FileStore(`${directory}/state`, { compactAfterBytes: KEPT }),
-  registry: { maxHistorySize: KEPT },
+  store: new FileStore(`${directory}/state`, { compactAfterBytes: HISTORY_BYTES }),
+  registry: { maxHistorySize: HISTORY_BYTES },
   leaderTimeoutMs: LEADER_TIMEOUT_MS,
 });
 raft.on('error', (error) => {
@@ -30,7 +30,7 @@ raft.on('error', (error) => {
 const load = new Load(raft);
 
 /** The memory and handles of a process, after garbage collection. */
-export interface Held {
+export interface ResourceUsage {
   readonly heap: number;
   /** Off-heap memory owned by heap objects. */
   readonly buffers: number;
@@ -45,17 +45,17 @@ const calls = {
   leads: async () => raft.isLeader(),
   state: async () => ({ leader: raft.leader?.ip ?? null, term: raft.term }),
   resign: async (to?: string) => raft.resign(to),
-  /** Stops the node, which hands over, and starts it again. */
+  /** Stops the node gracefully, which transfers leadership, and starts it again. */
   restart: async () => {
     await raft.stop();
     await raft.start();
   },
-  work: async () => load.begin(),
-  /** Ends all work; resolves with the number of writes since it began. */
-  rest: async () => load.end(),
-  held: async (): Promise<Held> => {
+  startLoad: async () => load.begin(),
+  /** Stops the load, and resolves with the number of writes since the load started. */
+  stopLoad: async () => load.end(),
+  usage: async (): Promise<ResourceUsage> => {
     await delay(SETTLE_MS);
-    // Two passes: objects that the first one finds may be released only after their finalizers ran.
+    // Collect garbage twice, because some objects are released only after the first pass has run their finalizers.
     for (let pass = 0; pass < 2; pass++) {
       globalThis.gc?.();
       await delay(0);

@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { rises } from './slope.js';
-import { type Soaked, soak } from './soak.js';
+import { type SoakResult, soak } from './soak.js';
 
 const { values } = parseArgs({
   options: { minutes: { type: 'string', default: '120' }, json: { type: 'string' } },
@@ -18,15 +18,15 @@ const rising = results.flatMap(({ slopes }) => slopes.filter(rises));
 console.log(`soak: ${values.minutes} minutes, ${rising.length} growing metrics`);
 process.exitCode = rising.length === 0 ? 0 : 1;
 
-function print({ transport, writes, elections, slopes }: Soaked): void {
+function print({ transport, writes, elections, slopes }: SoakResult): void {
   console.log(`${transport}: ${writes} writes, ${elections} elections`);
   for (const slope of slopes) {
     const { peer, of, mean, perHour, error } = slope;
-    const figures = `${shown(perHour)} +- ${shown(error)} per hour, mean ${shown(mean)}`;
+    const figures = `${format(perHour)} +- ${format(error)} per hour, mean ${format(mean)}`;
     console.log(`  peer ${peer}, ${of}: ${figures}${rises(slope) ? ': GROWS' : ''}`);
   }
 }
 
-function shown(number: number): string {
+function format(number: number): string {
   return number.toLocaleString('en', { maximumSignificantDigits: 4 });
 }

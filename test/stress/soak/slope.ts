@@ -15,7 +15,7 @@ const HOUR_MS = 3_600_000;
 /** Samples are averaged in blocks, because autocorrelation would understate the error. */
 const BLOCKS = 20;
 /** The significance threshold, in standard errors. */
-const SURE = 4;
+const MIN_STANDARD_ERRORS = 4;
 
 /** Fits a least-squares line, ignoring the first third as warm-up. */
 export function slopeOf(points: readonly Point[]): Slope {
@@ -32,7 +32,7 @@ export function slopeOf(points: readonly Point[]): Slope {
 
 /** Whether the growth is statistically significant. */
 export function rises({ perHour, error }: Slope): boolean {
-  return perHour > SURE * error;
+  return perHour > MIN_STANDARD_ERRORS * error;
 }
 
 function means(points: readonly Point[]): readonly Point[] {

@@ -1,11 +1,12 @@
-import { expect, test } from 'vitest';
+import { test } from 'vitest';
 import { soak } from './soak.js';
 
 const SIZES = ['heap', 'buffers', 'sockets', 'handles', 'descriptors', 'files'];
 
-test.concurrent.each(['http', 'websocket'] as const)(
-  'a short soak over %s writes, changes leaders and measures resource usage',
-  async (transport) => {
+test.concurrent.for(['http', 'websocket'] as const)(
+  'a short soak run over %s performs writes, changes leaders and measures resource usage',
+  { timeout: 600_000 },
+  async (transport, { expect }) => {
     const { writes, elections, slopes } = await soak({ ms: 0, transport });
     expect(writes).toBeGreaterThan(0);
     expect(elections).toBeGreaterThan(5);
@@ -14,5 +15,4 @@ test.concurrent.each(['http', 'websocket'] as const)(
     for (const { perHour, error } of slopes) expect([perHour, error].every(Number.isFinite)).toBe(true);
     expect(slopes.find(({ of }) => of === 'heap')?.mean).toBeGreaterThan(1e6);
   },
-  600_000,
 );

@@ -6,8 +6,8 @@ import type { TransportName } from '../chaos/settings.js';
 import { type Size, SoakCluster } from './cluster.js';
 import { type Point, type Slope, slopeOf } from './slope.js';
 
-/** Inside node_modules, so that the program can resolve its dependencies. */
-const PLACE = fileURLToPath(new URL('../../../node_modules/.cache/raftbeat/', import.meta.url));
+/** The directory for each run's files. It is inside node_modules, so that the program can resolve its dependencies. */
+const CACHE_DIR = fileURLToPath(new URL('../../../node_modules/.cache/raftbeat/', import.meta.url));
 const MEMBER = fileURLToPath(new URL('member.ts', import.meta.url));
 
 export interface SoakOptions {
@@ -15,11 +15,11 @@ export interface SoakOptions {
   readonly transport: TransportName;
 }
 
-export interface Soaked {
+export interface SoakResult {
   readonly transport: TransportName;
   readonly writes: number;
   readonly elections: number;
-  /** One per metric and long-lived process. */
+  /** The growth rate of each metric in each long-lived process. */
   readonly slopes: readonly (Slope & { readonly peer: number; readonly of: keyof Size })[];
   readonly samples: readonly Sample[];
 }
@@ -31,34 +31,34 @@ export interface Sample {
 }
 
 /** Runs three processes under load and leader changes, and samples their resource usage after each round. */
-export async function soak({ ms, transport }: SoakOptions): Promise<Soaked> {
-  mkdirSync(PLACE, { recursive: true });
-  const directory = mkdtempSync(join(PLACE, 'soak-'));
+export async function soak({ ms, transport }: SoakOptions): Promise<SoakResult> {
+  mkdirSync(CACHE_DIR, { recursive: true });
+  const directory = mkdtempSync(join(CACHE_DIR, 'soak-'));
   try {
     const program = join(directory, 'member.mjs');
     await buildProgram(MEMBER, program);
-    const trio = await SoakCluster.start(program, directory, transport);
+    const cluster = await SoakCluster.start(program, directory, transport);
     try {
-      return { transport, ...(await watch(trio, ms)) };
+      return { transport, ...(await watch(cluster, ms)) };
     } finally {
-      await trio.end();
+      await cluster.end();
     }
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
 }
 
-/** Enough rounds to apply every disturbance once and fit a line. */
-const LEAST_SAMPLES = 5;
+/** The minimum number of rounds, which is enough to apply every disturbance once and fit a line. */
+const MIN_SAMPLES = 5;
 
-async function watch(trio: SoakCluster, ms: number): Promise<Omit<Soaked, 'transport'>> {
+async function watch(cluster: SoakCluster, ms: number): Promise<Omit<SoakResult, 'transport'>> {
   const begun = performance.now();
   const samples: Sample[] = [];
   let writes = 0;
   let elections = 0;
-  while (performance.now() - begun < ms || samples.length < LEAST_SAMPLES) {
-    await trio.disturb();
-    const { sizes, written, term } = await trio.sizes();
+  while (performance.now() - begun < ms || samples.length < MIN_SAMPLES) {
+    await cluster.disturb();
+    const { sizes, written, term } = await cluster.sizes();
     writes += written;
     elections = term;
     samples.push({ atMs: performance.now() - begun, sizes });
@@ -66,7 +66,7 @@ async function watch(trio: SoakCluster, ms: number): Promise<Omit<Soaked, 'trans
   return { writes, elections, slopes: slopesOf(samples), samples };
 }
 
-function slopesOf(samples: readonly Sample[]): Soaked['slopes'] {
+function slopesOf(samples: readonly Sample[]): SoakResult['slopes'] {
   return (samples[0]?.sizes ?? []).flatMap((size, peer) =>
     (Object.keys(size) as (keyof Size)[]).map((of) => {
       const points: Point[] = samples.map(({ atMs, sizes }) => ({ atMs, value: sizes[peer]?.[of] ?? 0 }));

@@ -7,9 +7,13 @@ export const OTHERS = ['m:1', 'n:1'] as const;
 /**
  * Starts a node for one test. Its startup wait outlasts the test, so only requests can change its state.
  *
- * @returns `look`, which snapshots the observable state
+ * @returns the node, and `captureState`, which returns a copy of its observable state
  */
-export async function victim(ip: string, transport: Transport, options: Partial<RaftNodeOptions> = {}) {
+export async function startNodeUnderTest(
+  ip: string,
+  transport: Transport,
+  options: Partial<RaftNodeOptions> = {},
+) {
   const saves: StoredState[] = [];
   const store: RaftStore = {
     durable: true,
@@ -29,16 +33,16 @@ export async function victim(ip: string, transport: Transport, options: Partial<
     random: () => 0.9,
     ...options,
   });
-  const told: string[] = [];
+  const events: string[] = [];
   for (const name of ['stateChange', 'leaderLost', 'leaderElectFinished', 'makeLeader', 'error'] as const)
-    node.on(name, () => told.push(name));
+    node.on(name, () => events.push(name));
   cleanups.push(() => node.stop());
   await node.start();
-  const look = (): unknown =>
+  const captureState = (): unknown =>
     structuredClone({
       peers: node.peers.map(({ ip, state, term, voteFor }) => ({ ip, state, term, voteFor })),
-      ...{ state: node.state, term: node.term, leader: node.leader, leads: node.isLeader(), saves, told },
+      ...{ state: node.state, term: node.term, leader: node.leader, leads: node.isLeader(), saves, events },
       keys: options.rules === 'nacos' ? node.nacos.keys() : node.keys(),
     });
-  return { ip, node, look };
+  return { ip, node, captureState };
 }
