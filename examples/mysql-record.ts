@@ -24,7 +24,7 @@ export class MysqlRecord implements SharedRecord {
   #socket: Socket | null = null;
   #connection: Promise<Connection> | null = null;
 
-  /** It opens its own connection. One from the application's pool could be inside a transaction that later undoes a swap. */
+  /** The record opens its own connection. A connection from the application's pool could be inside a transaction that later undoes a swap. */
   constructor(url: string, name: string) {
     if (Buffer.byteLength(name) > 255) throw new RangeError('the name must be at most 255 bytes long');
     this.#url = url;
@@ -50,13 +50,13 @@ export class MysqlRecord implements SharedRecord {
     return new MysqlRecord(this.#url, this.#name);
   }
 
-  /** Drops the connection without waiting for the server; a later call opens another. Call it yourself on a record for schedules. */
+  /** Drops the connection without waiting for the server; a later call opens another. If you use a record for schedules, call this yourself. */
   close(): void {
     this.#socket?.destroy();
     this.#connection = null;
   }
 
-  /** A plain INSERT, because ON DUPLICATE KEY can report two winners, and INSERT IGNORE truncates values. */
+  /** Creates the row with a plain INSERT, because ON DUPLICATE KEY can report two winners, and INSERT IGNORE truncates values. */
   async #insert(value: string, options: RecordCallOptions): Promise<boolean> {
     try {
       await this.#execute(
@@ -77,7 +77,7 @@ export class MysqlRecord implements SharedRecord {
     { signal }: RecordCallOptions,
   ): Promise<Result> {
     signal.throwIfAborted();
-    // A call that timed out may be on a dead connection, which would block every later call.
+    // Close the connection when a call is aborted. It may be dead, and would then block every later call.
     const close = (): void => this.close();
     signal.addEventListener('abort', close);
     try {
@@ -89,7 +89,7 @@ export class MysqlRecord implements SharedRecord {
       );
       return result as Result;
     } catch (cause) {
-      // After a failover, only a new connection reaches the new primary.
+      // Reconnect after an error, because after a failover only a new connection reaches the new primary.
       if (errnoOf(cause) !== DUPLICATE_ENTRY && !signal.aborted) this.close();
       // A RaftError in the first read fails start(). After any other error, the replica warns and keeps retrying.
       if (!MISCONFIGURED.includes(errnoOf(cause))) throw cause;
@@ -100,7 +100,7 @@ export class MysqlRecord implements SharedRecord {
   }
 
   async #connect(): Promise<Connection> {
-    // The driver's own destroy() waits for the server to close the socket, and so keeps the process alive.
+    // Create the socket here, so that close() can destroy it. The driver's destroy() waits for the server, which keeps the process alive.
     const { hostname, port } = new URL(this.#url);
     this.#socket = connect({
       host: hostname.replace(/^\[|]$/g, ''),
@@ -108,11 +108,11 @@ export class MysqlRecord implements SharedRecord {
       noDelay: true,
     });
     const connection = await createConnection({ uri: this.#url, stream: this.#socket });
-    // The next call reports a lost connection. Without a listener, it would crash the process.
+    // Without a listener, a lost connection would crash the process. The next call reports the loss instead.
     connection.on('error', () => {});
-    // The server's default may be off, and a swap would then be undone when the connection closes.
+    // Autocommit may be off by default, and a swap would then be undone when the connection closes.
     await connection.query('SET autocommit = 1');
-    // The server keeps waiting for a lock after the connection is dropped, so aborted calls would use up its connections.
+    // Limit lock waits. The server keeps waiting for a lock after the client disconnects, so aborted calls could exhaust its connections.
     await connection.query('SET innodb_lock_wait_timeout = 1, lock_wait_timeout = 1');
     return connection;
   }

@@ -13,7 +13,7 @@ import { freeAddresses } from '../src/cli/demo/addresses.js';
 import { Services } from './registry/services.js';
 
 const TIME_LIMIT_MS = 40_000;
-/** Leaves time for writes between kills and restarts. */
+/** The pause between kills and restarts, which leaves time for writes. */
 const PAUSE_MS = 300;
 const POLL_MS = 20;
 /** The number of concurrent reads. */
@@ -26,11 +26,11 @@ const watcher = new RaftNode({ ip: observer, members, transport: new HttpTranspo
 let waitsFor = '';
 
 watcher.listen({ prefix: 'service/' }, (datum, key) => {
-  say(datum === null ? `  ${key} is removed` : `  ${key} is ${JSON.stringify(datum.value)}`);
+  log(datum === null ? `  ${key} is removed` : `  ${key} is ${JSON.stringify(datum.value)}`);
 });
 
 async function runScenario(): Promise<readonly string[]> {
-  say('starting three services');
+  log('starting three services');
   const pids = new Map(services.all.map((service) => [service, service.start()]));
   await watcher.start();
   for (const { ip } of services.all) await until(`${ip} to register`, () => isRegistered(ip));
@@ -38,12 +38,12 @@ async function runScenario(): Promise<readonly string[]> {
   for (const service of services.all) {
     await delay(PAUSE_MS);
     const { ip } = service;
-    say(`${ip} is killed, pid ${pids.get(service)}${watcher.leader?.ip === ip ? ' (the leader)' : ''}`);
+    log(`${ip} is killed, pid ${pids.get(service)}${watcher.leader?.ip === ip ? ' (the leader)' : ''}`);
     await service.kill();
     await until(`${ip} to be removed`, () => succeeds(watcher.remove(`service/${ip}`)));
     await delay(PAUSE_MS);
     pids.set(service, service.start());
-    say(`${ip} restarted, pid ${pids.get(service)}`);
+    log(`${ip} restarted, pid ${pids.get(service)}`);
     await until(`${ip} to register again`, () => isRegistered(ip));
   }
 
@@ -75,7 +75,7 @@ async function lost(): Promise<readonly string[]> {
   return [];
 }
 
-/** Retries, because a read can fail during a failover. */
+/** Reads a key, and retries because a read can fail during a failover. */
 async function read(key: string): Promise<Datum | null> {
   for (;;) {
     try {
@@ -104,7 +104,7 @@ async function main(): Promise<number> {
   }
 }
 
-function say(line: string): void {
+function log(line: string): void {
   console.log(`${(performance.now() / 1_000).toFixed(2).padStart(6)} s  ${line}`);
 }
 

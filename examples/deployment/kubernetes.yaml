@@ -28,7 +28,7 @@ spec:
   serviceName: billing
   replicas: 3
   podManagementPolicy: Parallel # the first election needs every pod
-  # Paces a rollout. Peers may use a pod's old address until their DNS cache expires (30 s in CoreDNS), and it may not vote for 5 s.
+  # Paces a rollout. Peers may use a pod's old address until their DNS cache expires (30 s in CoreDNS), and a restarted pod may not vote for 5 s.
   minReadySeconds: 45
   selector:
     matchLabels: { app: billing }

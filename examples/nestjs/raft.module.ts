@@ -16,8 +16,7 @@ const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModule
 
 function createNode(options: EnvOptions): RaftNode {
   const logger = new Logger('Raft');
-  // Test suites run in parallel, so each gets a single node with no files and no port. An environment variable would also match
-  // real instances that a test starts, and make each of them a leader.
+  // Test suites run in parallel, so each gets a single node with no files and no port. Tests are detected by the global `describe`, not by an environment variable: real instances that a test starts would inherit the variable, and each would become a leader.
   if ('describe' in globalThis)
     return new RaftNode({
       ip: 'test',

@@ -41,7 +41,7 @@ function stopBeforeNext(raft: RaftNode): void {
   }
 }
 
-/** Next.js would only log the error, and keep serving without the node. Exiting lets the supervisor restart the process. */
+/** Exits, so that the supervisor restarts the process. Next.js would only log the error and keep serving without the node. */
 function exit(error: unknown): never {
   console.error(error);
   process.exit(1);

@@ -32,7 +32,7 @@ export class Service {
     this.#acknowledged = hooks.acknowledged;
   }
 
-  /** Returns the pid of its process. */
+  /** Starts the process and returns its pid. */
   start(): number | undefined {
     const started = this.#start();
     this.#process = started;
@@ -74,12 +74,12 @@ export class Service {
     type: Type,
   ): Promise<Message & { readonly type: Type }> {
     return new Promise((resolve) => {
-      const heard = (message: Message): void => {
+      const onMessage = (message: Message): void => {
         if (message.type !== type) return;
-        this.#process?.off('message', heard);
+        this.#process?.off('message', onMessage);
         resolve(message as Message & { readonly type: Type });
       };
-      this.#process?.on('message', heard);
+      this.#process?.on('message', onMessage);
       this.#process?.send(command);
     });
   }

@@ -42,8 +42,9 @@ export async function fetchState(address: Address, clientOptions: ClientOptions)
 }
 
 /**
- * Sends an admin command to the node `ip` and returns its reply. @throws RaftError if the command
- * fails
+ * Sends an admin command to the node `ip` and returns its reply.
+ *
+ * @throws RaftError if the command fails
  */
 export async function sendAdminCommand(
   address: Address,

@@ -45,9 +45,9 @@ error occurred.`,
   },
 };
 
-/** Slows the demo down enough to follow. */
+/** The pause between events, which gives a viewer time to follow the demo. */
 const PAUSE_MS = 1_000;
-/** About three lease durations. */
+/** How long the old leader stays paused after the failover. This is about three lease durations. */
 const STOPPED_MS = 1_500;
 
 /** What happens to each leader in the middle of a step of its job. */
@@ -59,13 +59,13 @@ const SCENES = [
 
 async function runScenes(cluster: DemoCluster): Promise<void> {
   const { members, ledger } = cluster;
-  const say = openScreen(cluster);
-  cluster.changed = say;
-  if (EMULATES_SIGNALS) say('Signals are emulated on Windows: SIGSTOP blocks the event loop instead.');
-  const start = (member: Member): void => say(`${member.ip} started, pid ${cluster.start(member)}`);
+  const log = openScreen(cluster);
+  cluster.changed = log;
+  if (EMULATES_SIGNALS) log('Signals are emulated on Windows: SIGSTOP blocks the event loop instead.');
+  const start = (member: Member): void => log(`${member.ip} started, pid ${cluster.start(member)}`);
   for (const member of members) start(member);
   const first = await cluster.until('a leader', () => ledger.steps[0]);
-  say(`${first.ip} is the leader and runs the job`);
+  log(`${first.ip} is the leader and runs the job`);
   // The stores start empty, so the cluster tolerates a failure only after every node has seen a
   // leader.
   await cluster.until('every node to see the leader', () =>
@@ -75,15 +75,15 @@ async function runScenes(cluster: DemoCluster): Promise<void> {
 
   for (const [signal, what] of SCENES) {
     const { member, fencingToken } = await cluster.inject(signal);
-    say(`${member.ip} ${what} in the middle of a step`);
+    log(`${member.ip} ${what} in the middle of a step`);
     const next = await cluster.until('the next leader', () =>
       ledger.steps.find((step) => step.fencingToken > fencingToken),
     );
-    say(`${next.ip} is the leader and runs the job`);
+    log(`${next.ip} is the leader and runs the job`);
     if (signal === 'SIGSTOP') {
       await cluster.pause(STOPPED_MS);
       await cluster.until("the new leader's first write", () => ledger.acceptedToken > fencingToken);
-      say(`${member.ip} receives SIGCONT (resume)`);
+      log(`${member.ip} receives SIGCONT (resume)`);
       cluster.resume(member);
       await cluster.until('the stale write', () => ledger.openStepOf(member.ip) === undefined);
     } else {
@@ -92,7 +92,7 @@ async function runScenes(cluster: DemoCluster): Promise<void> {
       start(member);
     }
     await cluster.until(`${member.ip} to become a follower`, () => follows(member));
-    say(`${member.ip} is a follower`);
+    log(`${member.ip} is a follower`);
     await cluster.pause(PAUSE_MS);
   }
 }

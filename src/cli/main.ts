@@ -22,13 +22,13 @@ ${Object.values(COMMANDS)
 `;
 
 async function main([name = '', ...args]: readonly string[]): Promise<number> {
-  if (isHelp(name)) return say(HELP);
-  if (name === '--version') return say(`${version()}\n`);
+  if (isHelp(name)) return print(HELP);
+  if (name === '--version') return print(`${version()}\n`);
   const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
   if (command === undefined)
     throw usageError(name === '' ? 'expected a command' : `unknown command '${name}'`);
   const { usage, summary, details } = command;
-  if (args.some(isHelp)) return say(`raftbeat ${usage}\n\n${summary}\n\n${details}\n`);
+  if (args.some(isHelp)) return print(`raftbeat ${usage}\n\n${summary}\n\n${details}\n`);
   return command.run(args);
 }
 
@@ -36,7 +36,7 @@ function isHelp(argument: string): boolean {
   return argument === '--help' || argument === '-h';
 }
 
-function say(text: string): number {
+function print(text: string): number {
   process.stdout.write(text);
   return 0;
 }
@@ -45,13 +45,13 @@ function version(): string {
   return JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')).version;
 }
 
-function failed(error: unknown): number {
+function reportFailure(error: unknown): number {
   const message = errorField(error, 'message') ?? textOf(error);
   const hint = isUsageError(error) ? '\nSee raftbeat --help.' : '';
   console.error(`raftbeat: ${sanitize(message)}${hint}`);
   return isUsageError(error) ? 2 : 1;
 }
 
-// The pipe was closed, for example by `head`.
+// Exit quietly if the reader closes the pipe, as `head` does.
 process.stdout.on('error', () => process.exit(1));
-process.exitCode = await main(process.argv.slice(2)).catch(failed);
+process.exitCode = await main(process.argv.slice(2)).catch(reportFailure);

@@ -98,12 +98,12 @@ async function change(
 ): Promise<void> {
   const end = performance.now() + clientOptions.timeoutMs;
   const always = (): boolean => true;
-  // The node may still be starting. A read is safe to retry after any error.
+  // Retry this read after any error, because the node may still be starting and a read changes nothing.
   const { ip } = await retryUntil(end, always, () => fetchView(address, clientOptions));
   await retryUntil(end, isSafeToRetry, () => sendAdminCommand(address, clientOptions, ip, command));
 }
 
-/** The change is committed, so the command succeeds even if the member has stopped in the meantime. */
+/** Warns if a removal has left no voter that can become the leader. A failed query is ignored, because the removal is already committed. */
 async function warnIfUnelectable(
   address: Address,
   clientOptions: ClientOptions,
@@ -135,8 +135,7 @@ async function retryUntil<T>(
 /** Whether the error is transient and the change was definitely not applied. */
 function isSafeToRetry(error: unknown): boolean {
   if (!(error instanceof RaftError)) return false;
-  // Without an `ip`, the error came from the member itself, which could not reach the node being
-  // added.
+  // UNREACHABLE without an `ip` was sent by the contacted member, and means that it could not reach the node being added.
   return RETRYABLE.has(error.code) || (error.code === 'UNREACHABLE' && error.ip === undefined);
 }
 

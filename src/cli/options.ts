@@ -23,7 +23,7 @@ export const CLIENT_HELP = `  --json            print JSON
 export interface ClientOptions {
   readonly timeoutMs: number;
   readonly tls: SecureContextOptions;
-  /** The first one signs admin commands. */
+  /** The cluster's secrets. The first secret signs admin commands. */
   readonly secret?: readonly string[] | undefined;
 }
 

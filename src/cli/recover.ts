@@ -35,7 +35,7 @@ Exit codes: 0: the store was recovered; 1: recovery failed; 2: usage error.`,
     const hasGroups = statOf(path).isDirectory();
     const file = hasGroups ? new FileGroupStore(path).path : path;
     const owner = statOf(file);
-    const recovered = hasGroups ? recoveredGroups(ip, path) : recoveredPeer(ip, path);
+    const recovered = hasGroups ? recoverGroupStore(ip, path) : recoverNodeStore(ip, path);
     const [text, result] = await recovered.finally(() => restoreOwner(file, owner));
     console.log(values.json ? JSON.stringify({ ip, ...result }) : `recovered ${ip} ${text}`);
     return 0;
@@ -44,7 +44,7 @@ Exit codes: 0: the store was recovered; 1: recovery failed; 2: usage error.`,
 
 type Recovered = readonly [text: string, result: object];
 
-async function recoveredPeer(ip: string, path: string): Promise<Recovered> {
+async function recoverNodeStore(ip: string, path: string): Promise<Recovered> {
   const { state, base } = await recoverCluster(new FileStore(path), ip);
   const { term } = state;
   if (base === undefined) return [`at term ${term}`, { term, keys: null }];
@@ -52,7 +52,7 @@ async function recoveredPeer(ip: string, path: string): Promise<Recovered> {
   return [`at term ${term} as the only member, with ${keys} keys`, { term, keys }];
 }
 
-async function recoveredGroups(ip: string, path: string): Promise<Recovered> {
+async function recoverGroupStore(ip: string, path: string): Promise<Recovered> {
   const { size } = await recoverGroups(new FileGroupStore(path), ip);
   return [`with ${size} groups`, { groups: size }];
 }

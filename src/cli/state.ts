@@ -35,10 +35,10 @@ Exit codes: 0: all members respond and agree on one leader, or the flag's condit
     const addresses = positionals.flatMap((text) => text.match(/[^\s,]+/g) ?? text).map(readAddress);
     if (addresses.length === 0) throw usageError('state: expected the URL of a member');
     if (values.voters && values.local) throw usageError('state: --voters and --local cannot be combined');
-    const given = await Promise.all(addresses.map((address) => find(address, clientOptions)));
+    const given = await Promise.all(addresses.map((address) => query(address, clientOptions)));
     const findings = values.local
       ? given
-      : [...given, ...(await findOthers(addresses, given, clientOptions))];
+      : [...given, ...(await queryOthers(addresses, given, clientOptions))];
     const agreement = values.voters ? agreementOfVoters(findings) : agreementOf(findings);
     const ok =
       agreement.problems.length === 0 && (values.local || values.voters || allRespond(agreement.health));
@@ -60,20 +60,23 @@ export interface Agreement {
   readonly leader: { readonly ip: string; readonly term: number } | null;
   /** Empty if the nodes agree. */
   readonly problems: readonly string[];
-  /** Cluster health according to the leader, or else the first node with the newest data. Null if not reported. */
+  /** The cluster's health according to the leader or, without a leader, the first node with the newest data. Null if not reported. */
   readonly health: ReportedHealth | null;
 }
 
 /** Checks that every node responded and reports the same leader and term. */
 export function agreementOf(findings: readonly Finding[]): Agreement {
   const views = findings.flatMap(({ view }) => view ?? []);
-  const ledViews = views.filter(({ leader }) => leader !== null);
+  const viewsWithLeader = views.filter(({ leader }) => leader !== null);
   const named = new Map(
-    ledViews.map(({ leader, term }) => [`${nodeIdKey(String(leader))} ${term}`, `${leader} in term ${term}`]),
+    viewsWithLeader.map(({ leader, term }) => [
+      `${nodeIdKey(String(leader))} ${term}`,
+      `${leader} in term ${term}`,
+    ]),
   );
-  const [only] = ledViews;
+  const [only] = viewsWithLeader;
   const leader = named.size === 1 && only !== undefined ? { ip: String(only.leader), term: only.term } : null;
-  // A node with older data may have an outdated member list, and advise recovering the wrong node.
+  // Prefer the node with the newest data. A node with an outdated member list could advise recovering the wrong node.
   const newestFirst = views.toSorted((a, b) =>
     compareRevisions(b.revision ?? NO_REVISION, a.revision ?? NO_REVISION),
   );
@@ -86,7 +89,7 @@ export function agreementOf(findings: readonly Finding[]): Agreement {
   return { leader, problems, health: (leading ?? newestFirst[0])?.health ?? null };
 }
 
-/** The leader's health says nothing about a node that it does not list, so that node's own is added. */
+/** Describes a node that has no leader. If the leader does not list that node, only the node's own health text can explain why, so it is used. */
 function noLeaderProblem({ ip, rejoining, health }: View, leading: View | undefined): string {
   if (rejoining) return `${ip} has no leader: its store is empty and it is waiting for its peers`;
   const isUnlisted = leading?.members.every((member) => !isSameNodeId(member, ip));
@@ -108,13 +111,16 @@ function agreementOfVoters(findings: readonly Finding[]): Agreement {
   };
 }
 
-/** A voter that lost its disk must not fail plain `state`: the runbook waits for success before it readmits that voter. */
+/**
+ * Whether every member responds to the leader. A voter that lost its disk counts as responding, because the runbook waits for plain
+ * `state` to succeed before it readmits that voter.
+ */
 function allRespond(health: ReportedHealth | null): boolean {
   return health?.missing === undefined ? health?.ok !== false : health.missing.length === 0;
 }
 
 /** Queries the members that the first reply names and that were not queried yet. */
-async function findOthers(
+async function queryOthers(
   addresses: readonly Address[],
   given: readonly Finding[],
   clientOptions: ClientOptions,
@@ -130,10 +136,10 @@ async function findOthers(
   const others = (given[first]?.status?.memberIds ?? []).filter(
     (ip) => !queried.has(nodeIdKey(ip)) && parseEndpoint(ip) !== null,
   );
-  return Promise.all(others.map((ip) => find({ ...address, url: ip, endpoint: ip }, clientOptions)));
+  return Promise.all(others.map((ip) => query({ ...address, url: ip, endpoint: ip }, clientOptions)));
 }
 
-async function find(address: Address, clientOptions: ClientOptions): Promise<Finding> {
+async function query(address: Address, clientOptions: ClientOptions): Promise<Finding> {
   let known: Pick<Finding, 'url' | 'status'> = { url: address.url };
   try {
     const reply = await fetchState(address, clientOptions);
@@ -166,7 +172,7 @@ const HEAD = ['peer', 'role', 'term', 'leader', 'lease left', 'revision', 'reach
 function print(findings: readonly Finding[], { leader, problems, health }: Agreement): void {
   process.stdout.write(tableOf([HEAD, ...findings.map(rowOf)]));
   for (const problem of problems) console.error(sanitize(problem));
-  // Only an observer itself knows that its data is no longer updated.
+  // Print the problems of observers too, because the leader cannot tell that an observer's data is no longer being updated.
   for (const { view } of health?.ok ? findings : [])
     if (view?.leader && view.votes === false && view.health?.ok === false)
       console.error(sanitize(`${view.ip}: ${view.health.text}`));

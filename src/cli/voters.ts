@@ -1,7 +1,7 @@
 import { isSameNodeId } from '../core/node-id.js';
 import type { VotingStatus } from '../wire/voting-status.js';
 
-/** The ids of all voters. If only older versions replied, which do not report roles, every member counts as one. */
+/** Returns the ids of all voters. Older versions do not report roles, so if only those replied, every member counts as a voter. */
 export function votersOf(statuses: readonly VotingStatus[]): readonly string[] {
   const withRoles = statuses.flatMap(({ members }) => members ?? []);
   const ids =
@@ -12,10 +12,9 @@ export function votersOf(statuses: readonly VotingStatus[]): readonly string[] {
 }
 
 /**
- * The deploy gate: returns the reasons why a voter cannot vote yet.
+ * Returns the reasons why any voter cannot vote yet. `raftbeat state --voters` succeeds only if there are none.
  *
- * Every voter must confirm this itself, because the leader takes an election timeout to notice that one has stopped. The leader must
- * agree, because a voter cannot tell whether its replies count.
+ * Each voter must report that it can vote, because the leader takes an election timeout to notice a stopped voter. The leader must report the same, because a voter cannot tell whether its replies count.
  */
 export function voterProblems(statuses: readonly VotingStatus[]): readonly string[] {
   if (statuses.length === 0) return ['no member responded'];

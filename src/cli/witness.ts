@@ -72,8 +72,7 @@ Exit codes: 0: this help was shown; 1: the witness failed; 2: usage error.`,
     raft.on('error', ({ code, message }) => console.error(sanitize(`${code} ${message}`)));
     await raft.start();
     console.log(`${ip} votes as a witness`);
-    // The job never runs. This waits until the node stops, and throws if it stopped because of a
-    // failure.
+    // A witness never runs the job. This call only waits until the node stops, and throws if the node failed.
     await raft.whileLeader(() => {}, { signal: registry.signal });
     await raft.stop();
     if (registry.signal.aborted) throw new RaftError('UNSUPPORTED', HAS_REGISTRY);
@@ -81,7 +80,7 @@ Exit codes: 0: this help was shown; 1: the witness failed; 2: usage error.`,
   },
 };
 
-/** An empty variable usually means that a template substituted one that was not set. */
+/** Warns about empty secret variables, which usually come from a deployment template that refers to an unset variable. */
 function warnOfEmptySecrets(hasSecret: boolean): void {
   const nonEmpty = secretVariables(process.env);
   const effect = hasSecret
@@ -96,10 +95,10 @@ function warnOfEmptySecrets(hasSecret: boolean): void {
 const HAS_REGISTRY = 'a witness cannot join a cluster with a registry; run a third server instead';
 
 /**
- * Rejects traffic from a cluster with a registry. Having no data, a witness could elect a leader
+ * Rejects traffic from a cluster with a registry. A witness stores no data, so its vote could elect a leader
  * that lacks committed writes.
  */
-function withoutRegistry(transport: Transport, found: () => void): Transport {
+function withoutRegistry(transport: Transport, onRegistryDetected: () => void): Transport {
   return {
     start: (local, receive, failed, warn) => {
       const guarded: Receive = async (request, from, gone) => {
@@ -108,7 +107,7 @@ function withoutRegistry(transport: Transport, found: () => void): Transport {
           request !== null &&
           ('membersRevision' in request || 'data' in request);
         if (!hasRegistry) return receive(request, from, gone);
-        found();
+        onRegistryDetected();
         return { code: 'UNSUPPORTED', message: HAS_REGISTRY };
       };
       return transport.start(local, guarded, failed, warn);

@@ -13,7 +13,7 @@ import { Waiters } from '../runtime/waiters.js';
 import { checkFound, type Find, type FoundPeer } from './find.js';
 
 const debug = createDebug('raftbeat:discovery');
-/** The delay between a change notification and the lookup, because the change may still be in progress. */
+/** The delay between a change notification and the lookup, which gives the change time to complete. */
 const DEBOUNCE_MS = 20;
 /** How long discovery may make no progress before it warns. Shorter delays are normal while peers start. */
 export const STALLED_AFTER_MS = 30_000;

@@ -41,7 +41,7 @@ export interface DnsOptions {
   readonly resolver?: DnsResolver;
 }
 
-/** Each lookup gets a new resolver, because a resolver reads the system configuration only when it is created. */
+/** Creates the resolver for one lookup. It is not reused, because a resolver reads the system configuration only when it is created. */
 function newResolver(): DnsResolver {
   return new Resolver({ timeout: 1_000, tries: 3 });
 }
@@ -55,8 +55,11 @@ function newResolver(): DnsResolver {
 export function byAddress(name: string, port: number, { resolver }: DnsOptions = {}): Find {
   const isPort = Number.isInteger(port) && port > 0 && port < 65_536;
   checkOption('port', isPort, 'an integer from 1 to 65535', port);
-  /** Whether an `A` and an `AAAA` query have ever been answered. Some DNS servers always ignore one of the two types. */
-  const areAnswered = [false, false];
+  /**
+   * Whether an `A` query and an `AAAA` query have ever been answered. Some DNS servers always ignore one of the two types, so a failed
+   * query is tolerated if its type has never been answered.
+   */
+  const wasEverAnswered = [false, false];
   return () =>
     search(name, async (full) => {
       const dns = resolver ?? newResolver();
@@ -64,8 +67,8 @@ export function byAddress(name: string, port: number, { resolver }: DnsOptions =
       const errors: unknown[] = [];
       const [four = [], six = []] = answers.map((answer, kind) => {
         const isAnswer = answer.status === 'fulfilled' || isNoRecords(answer.reason);
-        if (!isAnswer && areAnswered[kind]) throw answer.reason;
-        areAnswered[kind] ||= isAnswer;
+        if (!isAnswer && wasEverAnswered[kind]) throw answer.reason;
+        wasEverAnswered[kind] ||= isAnswer;
         if (answer.status === 'fulfilled') return answer.value;
         errors.push(answer.reason);
         return [];
@@ -114,7 +117,7 @@ export function byFile(path: string): Find {
   return Object.assign(find, { watch: (changed: () => void) => watchFile(path, changed) });
 }
 
-/** @throws RaftError `BAD_OPTION` */
+/** Validates a lookup result and converts it to a `FoundPeer`. @throws RaftError `BAD_OPTION` */
 export function checkFound(found: string | FoundPeer): FoundPeer {
   const { address, ...member } =
     typeof found === 'object' && found !== null ? found : { ip: found, address: found };
@@ -124,7 +127,7 @@ export function checkFound(found: string | FoundPeer): FoundPeer {
   return { ip, address: checkIp('address', address), observer };
 }
 
-/** @throws RaftError `BAD_OPTION` with the line number */
+/** Parses the JSON of a peers file. @throws RaftError `BAD_OPTION` with the line number */
 function parse(path: string, text: string): unknown {
   try {
     return JSON.parse(text);
@@ -168,7 +171,7 @@ async function search<T>(
   return [];
 }
 
-/** Per resolv.conf(5), a name with fewer than `ndots` dots is tried in the search domains first. */
+/** Returns the full names to query, in order. As in resolv.conf(5), a name with fewer than `ndots` dots is tried in the search domains first. */
 async function candidatesOf(name: string): Promise<readonly string[]> {
   if (name.endsWith('.')) return [name];
   const text = await readFile('/etc/resolv.conf', 'utf8').catch(() => '');

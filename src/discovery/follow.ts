@@ -78,7 +78,7 @@ function pendingChanges(
   ];
 }
 
-/** Promotes an observer. One that has lost its store since it was added must be added again first. */
+/** Promotes an observer. If the observer has lost its store since it was added, it is removed and added again, and promoted later. */
 async function promote(raft: RaftNode, ip: string): Promise<void> {
   try {
     await raft.promote(ip);
@@ -91,7 +91,7 @@ async function promote(raft: RaftNode, ip: string): Promise<void> {
 }
 
 /**
- * Tries the changes in order until one succeeds, and returns whether one did.
+ * Tries the changes in order until one succeeds, and returns whether any succeeded.
  *
  * @param warnAt when to warn about each change that keeps failing
  */

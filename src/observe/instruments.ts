@@ -193,7 +193,7 @@ type ScalarField<Metrics> = {
   string;
 
 /**
- * Converts a field to a sample, or to none if it is absent. Booleans become 0 or 1, and
+ * Converts a field to a sample, or returns no samples if the field is absent. Booleans become 0 or 1, and
  * milliseconds become seconds.
  */
 function sampleOf<Metrics>(
@@ -220,7 +220,7 @@ function ofFollowers(name: ScalarField<LinkMetrics>): Read {
   };
 }
 
-/** A source that was written for an older version may have no health, or only some of its fields. */
+/** Returns a source's health. A source that was written for an older version may have no health, or only some of its fields. */
 function healthOf({ health }: { readonly health?: Health }): Partial<Health> {
   return health ?? {};
 }

@@ -48,7 +48,7 @@ interface Point {
 
 function register(watched: Watched | readonly Watched[], meter: Meter): () => void {
   const observables = new Map(INSTRUMENTS.map((instrument) => [instrument, create(instrument, meter)]));
-  // With cumulative temporality the SDK repeats the last value of a series forever, so a series that ends is reset once.
+  // With cumulative temporality, the SDK repeats the last value of a series forever. When a gauge stops being reported, it is therefore set to its `absentValue` once.
   let resets = new Map<string, Point>();
   let isEnded = false;
   const remove = (): void => meter.removeBatchObservableCallback(observe, [...observables.values()]);
@@ -66,7 +66,7 @@ function register(watched: Watched | readonly Watched[], meter: Meter): () => vo
         }
     for (const { observable, value, attributes } of points.values())
       result.observe(observable, value, attributes);
-    // The SDK is still iterating over its callbacks.
+    // Defer the removal, because the SDK is still iterating over its callbacks.
     if (isEnded) queueMicrotask(remove);
   };
   meter.addBatchObservableCallback(observe, [...observables.values()]);

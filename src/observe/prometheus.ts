@@ -63,14 +63,14 @@ function nameOf({ name, unit, kind }: Instrument): string {
 
 /** Caches `read` until the next microtask, so that one scrape sees a consistent snapshot. */
 function oncePerTurn<T>(read: () => T): () => T {
-  let kept: { readonly value: T } | null = null;
+  let cached: { readonly value: T } | null = null;
   return () => {
-    if (kept === null) {
-      kept = { value: read() };
+    if (cached === null) {
+      cached = { value: read() };
       queueMicrotask(() => {
-        kept = null;
+        cached = null;
       });
     }
-    return kept.value;
+    return cached.value;
   };
 }

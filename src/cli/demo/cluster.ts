@@ -18,7 +18,7 @@ export type Message =
   /** Sent after every state change. */
   | { readonly type: 'report'; readonly state: PeerState; readonly leader: string | null }
   | { readonly type: 'begins'; readonly at: number; readonly fencingToken: number }
-  /** The step finished and writes its result. */
+  /** A step has finished and is writing its result. */
   | { readonly type: 'writes'; readonly at: number }
   /** The process is about to signal itself in the middle of a step. */
   | ({ readonly type: 'injects' } & Injection)
@@ -45,7 +45,7 @@ interface Target {
 export class DemoCluster {
   readonly members: readonly Member[];
   readonly ledger: Ledger = new Ledger();
-  /** Called after each change. */
+  /** Called whenever a member sends a message or exits. */
   changed: () => void = () => {};
   readonly #directory = mkdtempSync(join(tmpdir(), 'raftbeat-'));
   #failure: Error | null = null;
@@ -65,8 +65,9 @@ export class DemoCluster {
   }
 
   /**
-   * Polls until `probe` returns a value. @throws Error on timeout, or if a process exits
-   * unexpectedly
+   * Polls until `probe` returns a value.
+   *
+   * @throws Error on timeout, or if a process exits unexpectedly
    */
   async until<T>(what: string, probe: () => T | undefined | false): Promise<T> {
     for (const end = performance.now() + TIMEOUT_MS; ; await delay(POLL_MS)) {
@@ -130,7 +131,7 @@ export class DemoCluster {
         break;
       case 'begins':
         this.ledger.begins(ip, message.fencingToken, message.at);
-        if (this.#signal !== null) process?.send(this.#signal, () => {}); // It may have exited already.
+        if (this.#signal !== null) process?.send(this.#signal, () => {}); // Ignore errors: the process may have exited.
         break;
       case 'writes':
         this.ledger.writes(ip, message.at);

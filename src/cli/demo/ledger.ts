@@ -5,7 +5,7 @@ export interface Step {
   readonly begin: number;
   /** When the result was written, or null if it was not. */
   end: number | null;
-  /** `refused`: the write was fenced off by a newer leader. `cut`: the process exited mid-step. */
+  /** `refused` means that a newer leader had already written. `cut` means that the process exited during the step. */
   outcome: 'begun' | 'done' | 'refused' | 'cut';
 }
 
@@ -17,11 +17,10 @@ export interface Injection {
 }
 
 /**
- * Stands in for a database with fencing: it rejects writes whose token is below the highest one
- * accepted.
+ * Stands in for a database with fencing: it rejects writes whose token is below the highest token that it has accepted.
  */
 export class Ledger {
-  /** In order of arrival at the parent. */
+  /** Job steps, in the order in which the demo's main process received them. */
   readonly steps: Step[] = [];
   readonly injections: Injection[] = [];
   acceptedToken = 0;

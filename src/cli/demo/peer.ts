@@ -12,8 +12,7 @@ import { raise } from './signals.js';
 
 const STEP_MS = 100;
 /**
- * Extends the signaled step, so that a shutdown that did not wait for the job would show up as an
- * overlap.
+ * The extra duration of the step during which a signal arrives. If the shutdown did not wait for the job, this step would overlap with the next leader's first step.
  */
 const LONG_STEP_MS = 400;
 
@@ -48,7 +47,8 @@ process.on('message', (signal: Injection['signal']) => {
 
 for (const event of ['stateChange', 'leaderLost', 'makeLeader'] as const)
   raft.on(event, () => void report({ type: 'report', state: raft.state, leader: raft.leader?.ip ?? null }));
-raft.on('warning', () => {}); // NO_LEADER is expected on a busy machine, and the parent has its own timeout.
+// Ignore warnings: NO_LEADER is expected on a busy machine, and the parent has its own timeout.
+raft.on('warning', () => {});
 raft.on('error', (error) => {
   console.error(`${ip}: ${error.message}`);
   process.exit(1);
@@ -57,7 +57,7 @@ await raft.start();
 
 await raft.whileLeader(async ({ signal: leadership, fencingToken }) => {
   pendingSignal = null;
-  // Read the clock before checking the lease, so that the recorded start always falls within it.
+  // Read the clock before checking the lease, so that the recorded start time always falls within the lease.
   for (let at = now(); !leadership.aborted; at = now()) {
     await report({ type: 'begins', at, fencingToken });
     await delay(STEP_MS / 2);

@@ -14,9 +14,9 @@ export function openScreen({ members, ledger }: DemoCluster): (line?: string) =>
   let rowsDrawn = 0;
   return (line) => {
     const time = (performance.now() / 1000).toFixed(2).padStart(6);
-    const story = line === undefined ? '' : `${time} s  ${line}\n`;
+    const logLine = line === undefined ? '' : `${time} s  ${line}\n`;
     if (!process.stdout.isTTY) {
-      process.stdout.write(story);
+      process.stdout.write(logLine);
       return;
     }
     // Truncate rows, because a wrapped row would not be erased completely on the next redraw.
@@ -25,12 +25,12 @@ export function openScreen({ members, ledger }: DemoCluster): (line?: string) =>
     const head = styleText('dim', `  ${HEAD}`.slice(0, width));
     const table = ['', head, ...members.map((member) => rowOf(member, steps, width)), ''];
     const erased = rowsDrawn === 0 ? '' : `\x1b[${rowsDrawn}A\x1b[J`;
-    process.stdout.write(`${erased}${story}${table.join('\n')}\n`);
+    process.stdout.write(`${erased}${logLine}${table.join('\n')}\n`);
     rowsDrawn = table.length;
   };
 }
 
-/** One column per step, so that the rows form a timeline. */
+/** Formats a member's row of the table. Each step has its own column, so that the rows form a timeline. */
 function rowOf(member: Member, steps: readonly Step[], width: number): string {
   const state = stateOf(member);
   const marks = steps.map(({ ip, outcome }) => (ip === member.ip ? MARKS[outcome] : ' ')).join('');
