@@ -15,7 +15,7 @@ const PREFIX = 'com.alibaba.nacos.naming.';
 const KEYS = ['domains.meta.public##G@@a', 'iplist.public##G@@a', 'iplist.ephemeral.public##G@@a'] as const;
 
 /** Generates random states and steps, including unreachable states. */
-class Chance {
+class RandomCases {
   readonly #random: SimRandom;
 
   constructor(seed: number) {
@@ -91,11 +91,13 @@ class Chance {
 }
 
 test('random steps from random states match Nacos, apart from the documented deviations', () => {
+  const mismatches: object[] = [];
   for (let seed = 1; seed <= STEPS; seed++) {
-    const chance = new Chance(seed);
+    const chance = new RandomCases(seed);
     const [world, step] = [chance.world(), chance.step()];
     const ours = replay(structuredClone(world), step);
     const { outcome } = expectation(world, step, ALL_RULES);
-    if (!same(ours, outcome)) expect(show(ours), `seed ${seed}: ${JSON.stringify(step)}`).toBe(show(outcome));
+    if (!same(ours, outcome)) mismatches.push({ seed, step, actual: show(ours), expected: show(outcome) });
   }
+  expect(mismatches.slice(0, 3), `the first of ${mismatches.length} mismatches`).toEqual([]);
 });

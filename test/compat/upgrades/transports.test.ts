@@ -8,6 +8,7 @@ import { HttpTransport } from 'raftbeat/http';
 import { transportContract } from 'raftbeat/testing';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { afterAll, describe, test } from 'vitest';
+import { expectToPass } from '../../support/expect-to-pass.js';
 import { Previous } from '../../support/previous-release.js';
 import { channels, hub, overMedium, overTcp } from '../../support/transports/harnesses.js';
 import { inTurn } from './in-turn.js';
@@ -64,6 +65,7 @@ describe.each([
     'the next version',
     overMedium(() => channels((channel) => new NextBroadcast({ channel }))),
   ],
-] as const)('%s passes the contract between %s and this one:', (_transport, _version, harness) => {
-  for (const { name, run } of transportContract(harness, { strict: true })) test(name, run);
+] as const)('%s, between %s and the current version,', (_transport, _version, harness) => {
+  for (const { name, run } of transportContract(harness, { strict: true }))
+    test(name, () => expectToPass(run));
 });

@@ -22,7 +22,7 @@ test('the home page links to the quick start, a working playground, the manual a
   ] as const) {
     await page.goto(home);
     await page.locator('.col-content').getByRole('link', { name, exact: true }).click();
-    await page.locator(shown).first().waitFor();
+    await expect.poll(() => page.locator(shown).first().isVisible(), { message: name }).toBe(true);
   }
 });
 

@@ -1,12 +1,17 @@
 // Runs the documented programs that are too slow for `npm test`. The CI matrix repeats both suites on Node 20, 22 and 24.
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { type ExpectStatic, test } from 'vitest';
 import { ROOT, type Snippet, snippetsOfKind } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { until } from '../../support/runs.js';
 import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
 
-async function checkService(snippet: Snippet, env: NodeJS.ProcessEnv = {}): Promise<void> {
+/** Runs a snippet until its job has printed, and checks that it shuts down cleanly on SIGTERM. */
+async function checkService(
+  expect: ExpectStatic,
+  snippet: Snippet,
+  env: NodeJS.ProcessEnv = {},
+): Promise<void> {
   await using workspace = await Workspace.create();
   const run = workspace.run([workspace.add(snippet)], env);
   await until(
@@ -19,9 +24,9 @@ async function checkService(snippet: Snippet, env: NodeJS.ProcessEnv = {}): Prom
   expect(run.stderr).not.toMatch(/Error|_FAILED|EXIT_DURING_HANDOVER/);
 }
 
-test.concurrent.each(snippetsOfKind('cluster'))(
+test.concurrent.for(snippetsOfKind('cluster'))(
   '$name runs its job in one of three processes, and hands over on Ctrl+C',
-  async (snippet) => {
+  async (snippet, { expect }) => {
     await using workspace = await Workspace.create();
     const page = workspace.withFreePorts(snippet.page);
     const [, RAFTBEAT_MEMBERS] = /^export RAFTBEAT_MEMBERS=(\S+)/m.exec(page) ?? [];
@@ -44,20 +49,20 @@ test.concurrent.each(snippetsOfKind('cluster'))(
   },
 );
 
-test.skipIf(!(await hasPostgres())).concurrent.each(snippetsOfKind('postgres'))(
+test.skipIf(!(await hasPostgres())).concurrent.for(snippetsOfKind('postgres'))(
   '$name runs its job with PostgreSQL and shuts down cleanly',
-  async (snippet) => {
+  async (snippet, { expect }) => {
     const postgres = await startPostgres();
-    await checkService(snippet, { DATABASE_URL: postgres.url }).finally(() => postgres.end());
+    await checkService(expect, snippet, { DATABASE_URL: postgres.url }).finally(() => postgres.end());
   },
 );
 
-test.concurrent.each(snippetsOfKind('service', 'cluster'))(
+test.concurrent.for(snippetsOfKind('service', 'cluster'))(
   '$name runs its job as a single node and shuts down cleanly',
-  (snippet) => checkService(snippet),
+  (snippet, { expect }) => checkService(expect, snippet),
 );
 
-test.concurrent.each(snippetsOfKind('vitest'))('$name passes under Vitest', async (snippet) => {
+test.concurrent.for(snippetsOfKind('vitest'))('$name passes under Vitest', async (snippet, { expect }) => {
   await using workspace = await Workspace.create();
   workspace.add(snippet, 'main.test.js');
   workspace.write('vitest.config.js', 'export default { test: { testTimeout: 0 } };');

@@ -20,7 +20,7 @@ interface Store {
   end(): Promise<void>;
 }
 
-/** One object, with the conditional writes of S3. */
+/** Starts a mock of S3 that holds one object and supports conditional writes. */
 async function startS3(): Promise<Store> {
   let object: { readonly etag: string; readonly body: string } | null = null;
   let writes = 0;
@@ -46,7 +46,7 @@ async function startRedis(): Promise<Store> {
   return { url: `redis://${server.address}`, end: () => server.end() };
 }
 
-/** A TCP relay to `url`. While it is down, it drops every connection, as a restarting server does. */
+/** Starts a TCP relay to `url`. While it is down, it drops every connection, as a restarting server does. */
 async function startRelay(url: string): Promise<{ readonly url: string; setDown(isDown: boolean): void }> {
   const { port } = new URL(url);
   const sockets: Socket[] = [];
@@ -70,15 +70,16 @@ async function startRelay(url: string): Promise<{ readonly url: string; setDown(
 }
 
 const KINDS = [
-  { name: 'Redis', isThere: await isInstalled('redis-server'), start: startRedis, open: inRedis },
-  { name: 'PostgreSQL', isThere: await hasPostgres(), start: startPostgres, open: inPostgres },
-  { name: 'an object store', isThere: true, start: startS3, open: inS3 },
+  { name: 'Redis', isAvailable: await isInstalled('redis-server'), start: startRedis, open: inRedis },
+  { name: 'PostgreSQL', isAvailable: await hasPostgres(), start: startPostgres, open: inPostgres },
+  { name: 'an object store', isAvailable: true, start: startS3, open: inS3 },
 ];
 
-for (const kind of KINDS) describe.skipIf(!kind.isThere)(`fencing in ${kind.name}`, () => fences(kind));
+for (const kind of KINDS)
+  describe.skipIf(!kind.isAvailable)(`fencing in ${kind.name}`, () => fencingTests(kind));
 
 /** The tests shared by all stores. */
-function fences({ start, open }: (typeof KINDS)[number]): void {
+function fencingTests({ start, open }: (typeof KINDS)[number]): void {
   let store: Store;
   const opened: Guarded[] = [];
   const runs: Run[] = [];
@@ -128,7 +129,9 @@ function fences({ start, open }: (typeof KINDS)[number]): void {
     relay.setDown(true);
     await run.says(/could not write|Redis: /);
     relay.setDown(false);
-    await run.says(/(could not write|Redis: ).*wrote line/s);
+    const [, line] = await run.says(/(?:could not write|Redis: ).*?wrote line (\d+)\n/s);
+    const stored = await (await newReport()).read();
+    expect(Number(stored?.value.match(/^line (\d+)/)?.[1])).toBeGreaterThanOrEqual(Number(line));
   });
 
   test('rejects the write of a leader that was paused during a failover', async () => {
