@@ -1,2 +1,2 @@
-/** Run in reverse order after each test; see `setup.ts`. */
+/** Cleanup functions, which `setup.ts` calls in reverse order after each test. */
 export const cleanups: (() => unknown)[] = [];

@@ -4,8 +4,8 @@ import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
-/** Inside node_modules, so that the programs can resolve their dependencies. */
-const PLACE = fileURLToPath(new URL('../../node_modules/.cache/raftbeat/programs/', import.meta.url));
+/** The directory for bundled programs. It is inside node_modules, so that the programs can resolve their dependencies. */
+const CACHE_DIR = fileURLToPath(new URL('../../node_modules/.cache/raftbeat/programs/', import.meta.url));
 
 /** Bundles a TypeScript program once, because compiling in each child process takes longer than most tests. */
 export async function compiled(program: URL): Promise<string> {
@@ -21,10 +21,10 @@ export async function compiled(program: URL): Promise<string> {
   });
   const text = outputFiles[0]?.text ?? '';
   const hash = createHash('sha256').update(text).digest('hex').slice(0, 16);
-  const file = join(PLACE, `${basename(program.pathname, '.ts')}-${hash}.mjs`);
+  const file = join(CACHE_DIR, `${basename(program.pathname, '.ts')}-${hash}.mjs`);
   if (existsSync(file)) return file;
-  mkdirSync(PLACE, { recursive: true });
-  // Written atomically, because another test may be about to run it.
+  mkdirSync(CACHE_DIR, { recursive: true });
+  // Write the file atomically, because another test may be about to run it.
   writeFileSync(`${file}.${process.pid}`, text);
   renameSync(`${file}.${process.pid}`, file);
   return file;

@@ -23,7 +23,7 @@ export async function condaPrograms(name: string, ...packages: readonly string[]
   }
   mkdirSync(CACHE, { recursive: true });
   const install = `[ -e "$0/installed" ] || { micromamba create -yq -p "$0" -c conda-forge --override-channels "$@" && touch "$0/installed"; }`;
-  // Other test workers may want the same packages.
+  // Hold a lock, because other test workers may be installing the same packages.
   await run('flock', [join(CACHE, 'lock'), 'sh', '-c', install, prefix, ...packages]);
   return join(prefix, 'bin');
 }

@@ -7,9 +7,9 @@ import { execFile } from 'node:child_process';
  * @throws Error if the installed package does not provide the program
  */
 export async function isInstalled(program: string, packageName: string = program): Promise<boolean> {
-  if (await isThere(program)) return true;
+  if (await isOnPath(program)) return true;
   if (process.env['CI'] !== undefined && (await install(packageName))) {
-    if (await isThere(program)) return true;
+    if (await isOnPath(program)) return true;
     throw new Error(`the Debian package ${packageName} does not provide ${program}`);
   }
   process.stderr.write(
@@ -18,7 +18,7 @@ export async function isInstalled(program: string, packageName: string = program
   return false;
 }
 
-/** As {@link isInstalled}, for several programs, each with its Debian package. */
+/** Like {@link isInstalled}, but for several programs, each with its Debian package. */
 export async function areInstalled(programs: readonly (readonly [string, string?])[]): Promise<boolean> {
   let areAll = true;
   for (const [program, packageName] of programs)
@@ -26,7 +26,7 @@ export async function areInstalled(programs: readonly (readonly [string, string?
   return areAll;
 }
 
-function isThere(program: string): Promise<boolean> {
+function isOnPath(program: string): Promise<boolean> {
   return new Promise((resolve) => {
     execFile(program, ['--version'], (error) => resolve(error?.code !== 'ENOENT'));
   });
@@ -37,7 +37,7 @@ async function install(packageName: string): Promise<boolean> {
   return isDone || ((await aptGet('update')) && aptGet('install', '-y', packageName));
 }
 
-/** Waits for the dpkg lock, which another test worker may hold. */
+/** Runs apt-get and returns whether it succeeded. It waits for the dpkg lock, which another test worker may hold. */
 function aptGet(...args: readonly string[]): Promise<boolean> {
   return new Promise((resolve) => {
     execFile('apt-get', ['-o', 'DPkg::Lock::Timeout=300', ...args], (error) => resolve(error === null));

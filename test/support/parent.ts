@@ -1,4 +1,4 @@
-/** Exits when the parent does, even if that happened during startup. */
+/** Makes this process exit when its parent exits, or immediately if the parent has already exited. */
 export function endWithParent(cleanUp: () => void = () => {}): void {
   const end = (): never => {
     cleanUp();

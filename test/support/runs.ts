@@ -52,7 +52,7 @@ export class Run implements AsyncDisposable {
     );
   }
 
-  /** Waits for the end; resolves with the exit code, or null if a signal ended it. */
+  /** Waits for the process to exit. Resolves with its exit code, or with null if a signal ended it. */
   async ends(): Promise<number | null> {
     await this.#ended;
     return this.#process.exitCode;
@@ -69,14 +69,14 @@ export function runExample(example: string, args: readonly string[] = [], env: N
   return new Run(['--import', 'tsx', `examples/${example}`, ...args], env);
 }
 
-/** Waits until `look` finds something. */
+/** Polls until `probe` returns something other than null or false. `what` describes the condition for the timeout error. */
 export async function until<T>(
-  look: () => Promise<T | null | false> | T | null | false,
+  probe: () => Promise<T | null | false> | T | null | false,
   what: () => string,
 ): Promise<T> {
   const deadline = performance.now() + PATIENCE_MS;
   for (;;) {
-    const found = await look();
+    const found = await probe();
     if (found !== null && found !== false) return found;
     if (performance.now() > deadline) throw new Error(`timed out waiting for ${what()}`);
     await delay(POLL_MS);

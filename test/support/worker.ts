@@ -5,18 +5,18 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { endWithParent } from './parent.js';
 
 /** How long a process may take to write its profile, in ms. */
-const PATIENCE_MS = 5_000;
+const EXIT_TIMEOUT_MS = 5_000;
 
 /** The functions of a process that its parent can call. */
 export type Calls = Readonly<Record<string, (argument: never) => Promise<unknown>>>;
 
-interface Question {
+interface CallRequest {
   readonly id: number;
   readonly name: string;
   readonly argument: unknown;
 }
 
-interface Answer {
+interface CallReply {
   readonly id: number;
   readonly result?: unknown;
   readonly error?: string;
@@ -24,15 +24,15 @@ interface Answer {
 
 /** Serves calls from the parent. If the parent dies, deletes `directory` on its behalf and exits. */
 export function serve(calls: Calls, directory?: string): void {
-  const answer = async ({ id, name, argument }: Question): Promise<Answer> => {
+  const answer = async ({ id, name, argument }: CallRequest): Promise<CallReply> => {
     try {
       return { id, result: await calls[name]?.(argument as never) };
     } catch (error) {
       return { id, error: `${name}: ${error}` };
     }
   };
-  process.on('message', async (question: Question) => {
-    const message = await answer(question);
+  process.on('message', async (request: CallRequest) => {
+    const message = await answer(request);
     process.send?.(message, undefined, undefined, () => {});
   });
   endWithParent(() => {
@@ -42,9 +42,12 @@ export function serve(calls: Calls, directory?: string): void {
 }
 
 /** A process whose functions can be called. */
-export class Worker<Asked extends Calls> {
+export class Worker<Remote extends Calls> {
   readonly #process: ChildProcess;
-  readonly #open = new Map<number, { resolve: (result: unknown) => void; reject: (error: Error) => void }>();
+  readonly #pending = new Map<
+    number,
+    { resolve: (result: unknown) => void; reject: (error: Error) => void }
+  >();
   #lastId = 0;
 
   constructor(
@@ -54,26 +57,26 @@ export class Worker<Asked extends Calls> {
     options: Omit<ForkOptions, 'execArgv'> = {},
   ) {
     this.#process = fork(file, args, { ...options, execArgv: [...process.execArgv, ...execArgv] });
-    this.#process.on('message', ({ id, result, error }: Answer) => {
-      const open = this.#open.get(id);
-      this.#open.delete(id);
-      if (error === undefined) open?.resolve(result);
-      else open?.reject(new Error(error));
+    this.#process.on('message', ({ id, result, error }: CallReply) => {
+      const pending = this.#pending.get(id);
+      this.#pending.delete(id);
+      if (error === undefined) pending?.resolve(result);
+      else pending?.reject(new Error(error));
     });
     this.#process.once('exit', (code, signal) => {
-      for (const { reject } of this.#open.values()) reject(new Error(`${file} ended: ${signal ?? code}`));
-      this.#open.clear();
+      for (const { reject } of this.#pending.values()) reject(new Error(`${file} ended: ${signal ?? code}`));
+      this.#pending.clear();
     });
   }
 
-  ask<Name extends keyof Asked & string>(
+  ask<Name extends keyof Remote & string>(
     name: Name,
-    argument?: Parameters<Asked[Name]>[0],
-  ): Promise<Awaited<ReturnType<Asked[Name]>>> {
+    argument?: Parameters<Remote[Name]>[0],
+  ): Promise<Awaited<ReturnType<Remote[Name]>>> {
     return new Promise((resolve, reject) => {
       this.#lastId++;
-      this.#open.set(this.#lastId, { resolve: resolve as (result: unknown) => void, reject });
-      this.#process.send({ id: this.#lastId, name, argument } satisfies Question, (error) => {
+      this.#pending.set(this.#lastId, { resolve: resolve as (result: unknown) => void, reject });
+      this.#process.send({ id: this.#lastId, name, argument } satisfies CallRequest, (error) => {
         if (error !== null) reject(error);
       });
     });
@@ -97,7 +100,7 @@ export class Worker<Asked extends Calls> {
   /** Requests a clean exit, so that the process can write its profile. */
   async end(): Promise<void> {
     if (this.#process.connected) this.#process.disconnect();
-    await Promise.race([this.ended(), delay(PATIENCE_MS, undefined, { ref: false })]);
+    await Promise.race([this.ended(), delay(EXIT_TIMEOUT_MS, undefined, { ref: false })]);
     this.kill();
   }
 

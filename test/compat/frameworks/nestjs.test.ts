@@ -39,11 +39,11 @@ beforeAll(async () => {
   edit('src/main.ts', 'await app.listen', 'app.enableShutdownHooks();\nawait app.listen');
 });
 
-test('the stock unit tests pass', async () => {
+test('the unit tests that the Nest CLI generates still pass with RaftModule', async () => {
   expect(await project.exec('npm', 'test')).toMatch(/Tests: +1 passed, 1 total/);
 });
 
-test('the stock e2e test passes in parallel suites, and leaves no files', async () => {
+test('the generated e2e test passes in two parallel suites, and leaves no data directory', async () => {
   project.write('test/copy.e2e-spec.ts', project.read('test/app.e2e-spec.ts'));
   const output = await project.exec('npm', 'run', 'test:e2e', '--', '--maxWorkers=2');
   expect(output).toMatch(/Tests: +2 passed, 2 total/);
@@ -51,7 +51,7 @@ test('the stock e2e test passes in parallel suites, and leaves no files', async 
   expect(existsSync(join(project.root, '.raftbeat'))).toBe(false);
 });
 
-test('Jest finds no open handle', async () => {
+test('Jest finds no open handles after the e2e test', async () => {
   const output = await project.exec('npm', 'run', 'test:e2e', '--', '--detectOpenHandles');
   expect(output).not.toContain('open handle');
 });

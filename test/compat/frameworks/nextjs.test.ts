@@ -22,7 +22,7 @@ beforeAll(async () => {
   for (const file of ['instrumentation.ts', 'raft.ts', 'app/api/leader/route.ts'])
     project.copyExample(`nextjs/${file}`, file);
   project.write('app/api/slow/route.ts', SLOW_ROUTE);
-  // create-next-app turns on cacheComponents.
+  // Turn on cacheComponents, as create-next-app does.
   project.write('next.config.mjs', "export default { output: 'standalone', cacheComponents: true };");
   expect(await project.exec(project.bin('next'), 'build')).not.toMatch(/warning/i);
 });

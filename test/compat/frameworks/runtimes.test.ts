@@ -45,7 +45,7 @@ beforeAll(async () => {
 describe.each([
   ['Node', [process.execPath]],
   ['Bun', [project.bin('bun')]],
-  // The launcher in .bin would stand between a signal and Deno.
+  // Run the binary directly, because the launcher in .bin would receive the signals instead of Deno.
   ['Deno', [`${project.root}/node_modules/deno/deno`, 'run', '--allow-all']],
 ])('on %s', (_, runtime) => {
   test('import and require load the same copy of every subpath', async () => {
@@ -64,7 +64,7 @@ describe.each([
       const [before, after] = [leader, next].map(({ run }) => Number(JOB.exec(run.stdout)?.[1]));
       expect(after).toBeGreaterThan(before!);
       expect(leader.run.stderr).toBe('');
-      // Without a handover, the others wait for nearly the whole election timeout of 5 s.
+      // Without a handover, the other nodes would wait for nearly the whole election timeout of 5 s.
       if (signal === 'SIGTERM') expect(performance.now() - stoppedAt).toBeLessThan(3_000);
     },
   );

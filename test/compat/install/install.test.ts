@@ -92,7 +92,7 @@ test.runIf(await isInstalled('git'))('installs from a git URL and elects a leade
 });
 
 test('works with the lowest supported version of each optional peer dependency', async () => {
-  // Any croner may be installed beside raftbeat; raftbeat/schedule checks the version when it is used.
+  // The peer range allows any version of croner, so its lowest supported version is given here. raftbeat/schedule checks it at run time.
   const lowest = Object.entries<string>({ ...peerDependencies, croner: '11.0.1' }).map(
     ([name, range]) => `${name}@${/\d+\.\d+\.\d+/.exec(range)}`,
   );

@@ -13,8 +13,8 @@ export type Kind = 'original' | 'raftbeat';
 export const META = 'com.alibaba.nacos.naming.domains.meta.public##';
 
 /** The request timeout. */
-const ANSWER_MS = 10_000;
-/** A RAM disk lets concurrent writes leave close enough together to be reordered. */
+const REQUEST_TIMEOUT_MS = 10_000;
+/** The stores are on a RAM disk if possible, so that concurrent writes are sent in quick succession and can be reordered. */
 const DISKS = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 /** A build of raftbeat to use instead of these sources. */
 const { RAFTBEAT_DIST = '' } = process.env;
@@ -67,8 +67,8 @@ export class MixedCluster implements AsyncDisposable {
     if (child?.exitCode === null && child.signalCode === null) await once(child, 'exit');
   }
 
-  /** Kills `ip`, and starts it again with an empty disk. */
-  async killForGood(ip: string): Promise<void> {
+  /** Kills the node `ip` and deletes its store. */
+  async killAndWipe(ip: string): Promise<void> {
     await this.kill(ip);
     rmSync(this.#diskOf(ip), { recursive: true, force: true });
   }
@@ -81,7 +81,7 @@ export class MixedCluster implements AsyncDisposable {
     if (!response.ok) throw new Error(`${response.status} ${text}`);
   }
 
-  /** Returns the values that `ip` holds under `keys`; null for each that it lacks. */
+  /** Returns the value of each key on the node `ip`, with null for a missing key. */
   async values(ip: string, keys: readonly string[]): Promise<readonly unknown[]> {
     const values: unknown[] = [];
     for (let at = 0; at < keys.length; at += 20) {
@@ -122,7 +122,7 @@ export class MixedCluster implements AsyncDisposable {
 
   /**
    * Waits until the values of `keys` converge, and returns them. Also waits until no follower has a higher
-   * term than the leader, because it could be elected with older data.
+   * term than the leader, because such a follower could be elected with older data.
    */
   settled(keys: readonly string[]): Promise<readonly unknown[]> {
     let seen = '';
@@ -165,7 +165,7 @@ export class MixedCluster implements AsyncDisposable {
   }
 
   #ask(ip: string, path: string, init: RequestInit = {}): Promise<Response> {
-    const signal = AbortSignal.timeout(ANSWER_MS);
+    const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
     return fetch(`http://${ip}/nacos/v1/ns/raft/${path}`, { ...init, signal });
   }
 }

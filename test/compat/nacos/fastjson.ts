@@ -1,4 +1,4 @@
-/** The fields that Nacos preserves. */
+/** The fields that Nacos preserves in service metadata and in the entries of an instance list. */
 const KEPT = {
   meta: ['name', 'groupName', 'namespaceId', 'token', 'metadata', 'protectThreshold', 'enabled', 'owners'],
   list: ['ip', 'port', 'weight', 'healthy', 'enabled', 'ephemeral', 'clusterName', 'serviceName', 'metadata'],

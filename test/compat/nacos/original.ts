@@ -30,7 +30,7 @@ type Line = {
 };
 
 const world = load();
-/** Serializes writes. Each holds the lock while it waits for a quorum. */
+/** Serializes writes. Each write holds the lock while it waits for a quorum. */
 let lock: Promise<unknown> = Promise.resolve();
 let requests = 0;
 
@@ -52,10 +52,9 @@ function load(): World {
 }
 
 /**
- * Runs one step, persists its changes and sends its requests. Data changes are sent by the lock holder
- * instead.
+ * Runs one step, persists its changes and sends its requests. Commit and delete requests are not sent here: `change` sends them while it holds the lock.
  */
-function take(operation: Operation, transport: Step['transport'] = {}): Outcome {
+function runStep(operation: Operation, transport: Step['transport'] = {}): Outcome {
   const draws = Array.from({ length: 8 }, () => Math.floor(Math.random() * 5_000));
   const step = { ...operation, draws, transport, outcome: {}, after: { leader: null, peers: {} } } as Step;
   const expectation = expect(world, step, new Set());
@@ -91,16 +90,16 @@ async function ask(request: Sent, { asked, beat }: Pick<Expectation, 'asked' | '
     const response = await fetch(`http://${to}${BASE}/${pathOf(request)}`, bodyOf(request));
     const text = await response.text();
     const body = what === 'datums' && response.ok ? JSON.stringify(readDatums(text)) : text;
-    take({ op: 'peerReply', in: { request: id, status: response.status, body } });
+    runStep({ op: 'peerReply', in: { request: id, status: response.status, body } });
     return response.ok;
   } catch {
-    if (world.pending.has(id)) take({ op: 'peerReplyError', in: { request: id } });
+    if (world.pending.has(id)) runStep({ op: 'peerReplyError', in: { request: id } });
     return false;
   }
 }
 
 function pathOf({ what, peer, about }: Sent): string {
-  if (what === 'vote') return `vote?encoding=UTF-8&vote=${encodeURIComponent(written(peer))}&nofix=1&`;
+  if (what === 'vote') return `vote?encoding=UTF-8&vote=${encodeURIComponent(formatPeer(peer))}&nofix=1&`;
   if (what === 'datums') return `datum?keys=${encodeURIComponent((about as string[]).join(','))}`;
   return isChange({ what } as Sent) ? 'datum/commit' : what;
 }
@@ -109,15 +108,15 @@ function bodyOf({ what, peer, about }: Sent): RequestInit {
   const headers = { 'user-agent': 'Nacos-Server', 'content-type': 'application/json; charset=UTF-8' };
   if (what === 'vote') return { method: 'POST', headers };
   if (what === 'beat') {
-    const beat = `{"peer":${written(peer)},"datums":${JSON.stringify(about)}}`;
+    const beat = `{"peer":${formatPeer(peer)},"datums":${JSON.stringify(about)}}`;
     return { method: 'POST', headers, body: gzipSync(JSON.stringify({ beat })) };
   }
   if (!isChange({ what } as Sent)) return { headers };
-  const body = `{"datum":${writtenDatum(about as Datum)},"source":${written(peer)}}`;
+  const body = `{"datum":${formatDatum(about as Datum)},"source":${formatPeer(peer)}}`;
   return { method: what === 'commit' ? 'POST' : 'DELETE', headers, body };
 }
 
-/** The leader applies a write and waits for a quorum. A follower forwards it. */
+/** Handles a client's write. The leader applies it and waits for a quorum, and a follower forwards it to the leader. */
 async function change(method: 'POST' | 'DELETE', key: string, value: string | null): Promise<void> {
   const { leader } = world;
   if (leader === null) throw new Error('java.lang.NullPointerException: null');
@@ -128,25 +127,25 @@ async function change(method: 'POST' | 'DELETE', key: string, value: string | nu
     if (!response.ok) throw new Error(`leader failed, caused by: ${await response.text()}`);
     return;
   }
-  const taken = Object.fromEntries([...world.peers.keys()].map((peer) => [peer, '200']));
+  const allAccept = Object.fromEntries([...world.peers.keys()].map((peer) => [peer, '200']));
   const operation =
     value === null ? { op: 'signalDelete', in: { key } } : { op: 'signalPublish', in: { key, value } };
-  const { result, sent } = take(operation as never, taken);
+  const { result, sent } = runStep(operation as never, allAccept);
   if ('error' in result) throw new Error(`java.lang.IllegalStateException: ${result.error}`);
-  const told = sent.filter(isChange).map((request) => ask(request, { asked: new Map(), beat: null }));
-  if (value !== null && !(await majorityOf(told)))
+  const acks = sent.filter(isChange).map((request) => ask(request, { asked: new Map(), beat: null }));
+  if (value !== null && !(await majorityOf(acks)))
     throw new Error(
       `java.lang.IllegalStateException: data publish failed, caused failed to notify majority, key=${key}`,
     );
 }
 
-function majorityOf(told: readonly Promise<boolean>[]): Promise<boolean> {
+function majorityOf(acks: readonly Promise<boolean>[]): Promise<boolean> {
   return new Promise((resolve) => {
     let missing = Math.floor(world.peers.size / 2);
-    const count = (isTaken: boolean): void => {
-      if (isTaken && --missing === 0) resolve(true);
+    const count = (isAccepted: boolean): void => {
+      if (isAccepted && --missing === 0) resolve(true);
     };
-    for (const each of told) void each.then(count);
+    for (const each of acks) void each.then(count);
     setTimeout(() => resolve(missing <= 0), PUBLISH_TIMEOUT_MS);
   });
 }
@@ -160,70 +159,70 @@ async function answer(request: IncomingMessage): Promise<string> {
   const body = Buffer.concat(chunks);
   switch (`${request.method} ${pathname.slice(BASE.length + 1)}`) {
     case 'POST vote':
-      return replied({ op: 'receivedVote', in: { remote: JSON.parse(searchParams.get('vote') ?? '') } });
+      return runAndReply({ op: 'receivedVote', in: { remote: JSON.parse(searchParams.get('vote') ?? '') } });
     case 'POST beat': {
       const { beat } = JSON.parse(decoded(decoded(gunzipSync(body).toString()))) as { beat: string };
-      return replied({ op: 'receivedBeat', in: { beat: JSON.parse(beat) } });
+      return runAndReply({ op: 'receivedBeat', in: { beat: JSON.parse(beat) } });
     }
     case 'GET peer':
-      return replied({ op: 'getPeer' });
+      return runAndReply({ op: 'getPeer' });
     case 'GET leader':
-      return JSON.stringify({ leader: world.leader === null ? 'null' : written(world.leader) });
+      return JSON.stringify({ leader: world.leader === null ? 'null' : formatPeer(world.leader) });
     case 'GET state':
-      return `{"services":0,"peers":[${[...world.peers.values()].map(written)}]}`;
+      return `{"services":0,"peers":[${[...world.peers.values()].map(formatPeer)}]}`;
     case 'GET datum': {
-      const { result } = take({ op: 'datumGet', in: { keys: searchParams.get('keys') ?? '' } });
+      const { result } = runStep({ op: 'datumGet', in: { keys: searchParams.get('keys') ?? '' } });
       if ('error' in result) throw new Error(result.error);
-      return `[${(result.value as (Datum | null)[]).map((datum) => (datum === null ? 'null' : writtenDatum(datum)))}]`;
+      return `[${(result.value as (Datum | null)[]).map((datum) => (datum === null ? 'null' : formatDatum(datum)))}]`;
     }
     case 'POST datum/commit': {
       await delay(Math.random() * THREADS_MS);
       const { datum, source } = JSON.parse(decoded(body.toString()));
       const value = readAsFastjson(datum.key, JSON.stringify(datum.value));
-      return replied({ op: 'onPublish', in: { datum: { ...datum, value: value as never }, source } });
+      return runAndReply({ op: 'onPublish', in: { datum: { ...datum, value: value as never }, source } });
     }
     case 'DELETE datum/commit': {
       const { datum, source } = JSON.parse(decoded(decoded(body.toString())));
-      return replied({ op: 'onDelete', in: { key: datum.key, source } });
+      return runAndReply({ op: 'onDelete', in: { key: datum.key, source } });
     }
     case 'POST datum': {
       const { key, value } = JSON.parse(decoded(body.toString()));
-      return inTurn(() => change('POST', key, readAsFastjson(key, JSON.stringify(value))));
+      return withLock(() => change('POST', key, readAsFastjson(key, JSON.stringify(value))));
     }
     case 'DELETE datum':
-      return inTurn(() => change('DELETE', decoded(searchParams.get('key') ?? ''), null));
+      return withLock(() => change('DELETE', decoded(searchParams.get('key') ?? ''), null));
     default:
       throw new Error('not found');
   }
 }
 
-function replied(operation: Operation): string {
-  const { result } = take(operation);
+function runAndReply(operation: Operation): string {
+  const { result } = runStep(operation);
   if ('error' in result) throw new Error(result.error);
-  return result.value === null ? 'ok' : written(result.value as PeerSnapshot);
+  return result.value === null ? 'ok' : formatPeer(result.value as PeerSnapshot);
 }
 
-async function inTurn(act: () => Promise<void>): Promise<string> {
+async function withLock(act: () => Promise<void>): Promise<string> {
   const done = lock.then(act);
   lock = done.catch(() => {});
   await done;
   return 'ok';
 }
 
-// ---- JSON: a value is kept as its text
+// ---- JSON encoding. The value of a datum is kept as a JSON string.
 
 type Datum = { readonly key: string; readonly timestamp: number; readonly value: string | null };
 
-const writtenDatum = ({ key, timestamp, value }: Datum): string =>
+const formatDatum = ({ key, timestamp, value }: Datum): string =>
   `{"key":${JSON.stringify(key)},"timestamp":${timestamp},"value":${value}}`;
 
-/** A restarted peer that has not voted yet sends an empty string. */
-const written = (peer: PeerSnapshot | null): string =>
+/** Encodes a peer. Like a restarted Nacos peer, one that has not voted yet sends an empty string as `voteFor`. */
+const formatPeer = (peer: PeerSnapshot | null): string =>
   JSON.stringify({ ...peer, voteFor: peer?.voteFor ?? '' });
 
 const decoded = (text: string): string => decodeURIComponent(text.replaceAll('+', ' '));
 
-/** If fastjson rejects one value, the whole batch is lost. */
+/** Parses fetched datums. If fastjson rejects one value, the whole batch is lost. */
 function readDatums(text: string): readonly (Datum | null)[] {
   const datums = JSON.parse(text) as readonly ({ key: string; timestamp: number; value: unknown } | null)[];
   return datums.map((datum) =>
@@ -244,7 +243,7 @@ createServer({ maxHeaderSize: 8_192 }, async (request, response) => {
 }).listen(Number(ip.split(':')[1]), '127.0.0.1', () => process.send?.('ready'));
 
 setInterval(() => {
-  take({ op: 'masterElectionTick', in: { times: 1 } });
-  take({ op: 'heartBeatTick', in: { times: 1 } });
+  runStep({ op: 'masterElectionTick', in: { times: 1 } });
+  runStep({ op: 'heartBeatTick', in: { times: 1 } });
 }, TICK_MS);
 endWithParent();

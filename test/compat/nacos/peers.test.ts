@@ -5,12 +5,12 @@ import { Publishers } from './publishers.js';
 /** Each publish adds 100 to the term. An election adds 1, which a Nacos peer that was down may miss. */
 const TERM_STEP = 100;
 
-/** Realistically long names: 50 of them exceed Tomcat's URL limit. */
+/** Returns realistically long keys. A request for 50 of them exceeds Tomcat's URL limit. */
 const longNames = (count: number): readonly string[] =>
   Array.from({ length: count }, (_, at) => META + `${at}-`.padEnd(120, 'long.name.'));
 
 test.each<Kind>(['raftbeat', 'original'])(
-  'loses no acknowledged write when the %s leader is killed under load and returns',
+  'loses no acknowledged write when the %s leader is killed under load and restarted',
   async (kind) => {
     await using cluster = await MixedCluster.of('raftbeat', 'original', 'original');
     await cluster.start(...cluster.ips);
@@ -20,10 +20,10 @@ test.each<Kind>(['raftbeat', 'original'])(
     await cluster.kill(leader);
     await publishers.ended;
     const next = await cluster.leader();
-    const news = ['a', 'b', 'c'].map((name) => `${META}new-${name}`);
-    for (const name of news) await cluster.publish(next, name, { name });
+    const newKeys = ['a', 'b', 'c'].map((name) => `${META}new-${name}`);
+    for (const name of newKeys) await cluster.publish(next, name, { name });
     await cluster.start(leader);
-    const keys = [...publishers.acknowledged, ...news];
+    const keys = [...publishers.acknowledged, ...newKeys];
     expect(await cluster.settled(keys)).toEqual(keys.map((name) => ({ name })));
   },
 );
@@ -59,16 +59,21 @@ test('rejects values that Nacos cannot parse, so that they do not block catch-up
   const [leader = '', joiner = ''] = cluster.ips;
   await cluster.start(...cluster.ips);
   await cluster.leaderOf('raftbeat');
-  await cluster.killForGood(joiner);
+  await cluster.killAndWipe(joiner);
   const good = `${META}good`;
   await cluster.publish(leader, good, { name: 'good' });
-  const odd = {
+  const unparsable = {
     [`${META}type`]: { name: 'type', metadata: { '@type': 'java.lang.Class' } },
     [`${META}list`]: { instanceList: [] },
     [`${META}metadata`]: { name: 'metadata', metadata: ['a'] },
   };
-  for (const [key, value] of Object.entries(odd))
+  for (const [key, value] of Object.entries(unparsable))
     await expect(cluster.publish(leader, key, value)).rejects.toThrow(/^400 value/);
   await cluster.start(joiner);
-  expect(await cluster.settled([good, ...Object.keys(odd)])).toEqual([{ name: 'good' }, null, null, null]);
+  expect(await cluster.settled([good, ...Object.keys(unparsable)])).toEqual([
+    { name: 'good' },
+    null,
+    null,
+    null,
+  ]);
 });

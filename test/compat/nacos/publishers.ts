@@ -6,7 +6,7 @@ const PUBLISHERS = 10;
 /** Concurrent writers that publish through one leader until it fails. */
 export class Publishers {
   readonly acknowledged: string[] = [];
-  /** Resolved when all have failed. */
+  /** Resolves when every writer has failed. */
   readonly ended: Promise<unknown>;
   #published = 0;
 

@@ -36,7 +36,7 @@ test('every built file has a source file', () => {
   expect(sources.filter((source) => !existsSync(root + source))).toEqual([]);
 });
 
-test('every shared chunk is imported', () => {
+test('every shared chunk of the build is imported by another file', () => {
   const scripts = paths.filter((path) => path.endsWith('.js'));
   const texts = scripts.map((path) => readFileSync(root + path, 'utf8'));
   const shared = scripts.filter((path) => path.startsWith('dist/shared/'));

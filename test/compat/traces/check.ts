@@ -16,11 +16,11 @@ export interface Report {
   identical: number;
   explained: number;
   unexplained: number;
-  /** How many of the identical or explained steps saved something first (D4). */
+  /** How many of the identical or explained steps saved a term or vote, which Nacos does not do (deviation D4). */
   saves: number;
   readonly byRule: Map<Rule, number>;
   /** Descriptions of the unexplained steps. */
-  readonly complaints: string[];
+  readonly mismatches: string[];
 }
 
 /** A model of Nacos with the given deviations applied. */
@@ -35,7 +35,7 @@ export function check(scenarios: readonly Scenario[], model: Model = expect): Re
     unexplained: 0,
     saves: 0,
     byRule: new Map(),
-    complaints: [],
+    mismatches: [],
   };
   for (const scenario of scenarios) {
     const world = firstWorld(scenario);
@@ -79,7 +79,7 @@ function judge(
   }
   const saves = ours.saved.length > 0;
   if (looksSame(ours, recorded)) return { kind: 'identical', saves };
-  // A rule explains a step if something else would be expected without it.
+  // A rule explains a step if the model expects a different outcome without that rule.
   const by = [...used].filter((rule) => {
     const other = lacking(rule);
     return typeof other === 'string' || !looksSame(outcome, other.outcome);
@@ -89,7 +89,7 @@ function judge(
 
 const NO_RULES: ReadonlySet<Rule> = new Set();
 
-/** Returns what would be expected without `rule`. */
+/** Returns the model's expectation with every rule enabled except `rule`. */
 function without(rule: Rule, world: World, step: Step, model: Model): Expectation | string {
   const others = new Set([...ALL_RULES].filter((other) => other !== rule));
   return attempt(() => model(structuredClone(world), step, others));
@@ -99,9 +99,9 @@ function isSameIdentity({ leader, peers }: World, { after }: Step): boolean {
   return leader === null || (peers.get(leader.ip) === leader) === after.leaderIsMapEntry;
 }
 
-function unexplained(why: string, came: Expectation | Outcome | string, expected: Outcome): Verdict {
-  const outcome = typeof came === 'string' ? came : show('outcome' in came ? came.outcome : came);
-  return { kind: 'unexplained', why: `${why}\n  came     ${outcome}\n  expected ${show(expected)}` };
+function unexplained(why: string, actual: Expectation | Outcome | string, expected: Outcome): Verdict {
+  const outcome = typeof actual === 'string' ? actual : show('outcome' in actual ? actual.outcome : actual);
+  return { kind: 'unexplained', why: `${why}\n  actual   ${outcome}\n  expected ${show(expected)}` };
 }
 
 /** Returns the result, or the message of a thrown error. */
@@ -119,6 +119,6 @@ function count(report: Report, verdict: Verdict, where: string): void {
   if (verdict.kind === 'explained') {
     for (const rule of verdict.by) report.byRule.set(rule, (report.byRule.get(rule) ?? 0) + 1);
   }
-  if (verdict.kind === 'unexplained') report.complaints.push(`${where}: ${verdict.why}`);
+  if (verdict.kind === 'unexplained') report.mismatches.push(`${where}: ${verdict.why}`);
   else if (verdict.saves) report.saves++;
 }

@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import type { DatumKey, NacosValue, PeerSnapshot } from 'raftbeat';
 
-/** A peer as recorded, under its ip. */
+/** The recorded fields of a peer. Its ip is the key under which they are stored. */
 export type PeerFields = Omit<PeerSnapshot, 'ip'>;
 
-/** A state as recorded. `leader` and the peer with that ip may be one object or two. */
+/** The recorded state of a Nacos peer. `leaderIsMapEntry` says whether `leader` and its entry in `peers` were the same Java object. */
 export interface RecordedState {
   readonly leader: PeerSnapshot | null;
   readonly leaderIsMapEntry?: boolean;
@@ -13,13 +13,13 @@ export interface RecordedState {
   readonly datums?: Readonly<Record<string, RecordedDatum>>;
 }
 
-/** A datum in a state: its value is a mark. */
+/** A datum in a recorded state. Its value is abbreviated to a mark; see `Marked`. */
 export interface RecordedDatum {
   readonly timestamp: number;
   readonly value: string;
 }
 
-/** A request as recorded. Its values are marks. If it is `sync`, it has no id. */
+/** A recorded request, with datum values abbreviated to marks (see `Marked`). A synchronous request has no id. */
 export interface RecordedRequest {
   readonly id?: number;
   readonly method: string;
@@ -51,7 +51,7 @@ export interface ProxyReply {
   readonly error?: true;
 }
 
-/** The operations about datums, with their input. */
+/** The operations on datums, with their input. */
 export type DatumOperation =
   | {
       readonly op: 'onPublish';
@@ -96,7 +96,7 @@ export type Operation =
       readonly in: { readonly members: readonly string[]; readonly via: 'changePeers' | 'onEvent' };
     };
 
-/** One step: an operation, the random numbers that it got, and its outcome. */
+/** One step: an operation, the random numbers that it drew, and its outcome. */
 export type Step = Operation & {
   readonly transport?: Readonly<Record<string, string>>;
   readonly outcome: { readonly value?: unknown; readonly error?: string | null; readonly type?: string };
@@ -125,7 +125,7 @@ export interface Scenario {
   readonly steps: readonly Step[];
 }
 
-/** Reads a file of scenarios: gzip'd JSON, one scenario a line. */
+/** Reads a file of scenarios: gzip'd JSON, with one scenario per line. */
 export function readScenarios(file: string): readonly Scenario[] {
   const lines = gunzipSync(readFileSync(file)).toString('utf8').split('\n');
   return lines.filter((line) => line !== '').map((line) => JSON.parse(line) as Scenario);

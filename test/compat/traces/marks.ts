@@ -5,11 +5,11 @@ import { briefKey, isInstanceListKey } from '../../../src/core/nacos/keys.js';
 export interface Marked {
   readonly key: string;
   readonly timestamp: number;
-  /** The mark that recordings contain instead of a value: `I:<ips>` or `S:<token>`; null for none. */
+  /** Recordings abbreviate each value to a mark: `I:<ips>` for an instance list, or `S:<token>` for a service. Null if there is no value. */
   readonly value: string | null;
 }
 
-/** Returns the mark of a value. */
+/** Abbreviates a value to the mark that a recording would contain. */
 export function markOf(key: string, value: NacosValue | string | null | undefined): string | null {
   if (value === null || value === undefined || typeof value === 'string') return value ?? null;
   if (!isInstanceListKey(key)) return `S:${value['token']}`;
@@ -26,7 +26,7 @@ export function marked({
   return { key, timestamp, value: markOf(key, value) };
 }
 
-/** Nacos returns datums in hash order, so comparisons sort them. */
+/** Sorts datums by key for comparison, because Nacos returns them in hash order. */
 export function byKey<T extends { readonly key: string }>(datums: readonly T[]): readonly T[] {
   return datums.toSorted((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0));
 }

@@ -118,13 +118,13 @@ export class OriginalDatums {
   // ---- RaftCore
 
   #signalPublish(key: string, value: string | null, proxyReply: ProxyReply | undefined): null {
-    if (this.#isElsewhere()) return this.#forward('publish', { key, value }, proxyReply);
+    if (this.#isLeaderRemote()) return this.#forward('publish', { key, value }, proxyReply);
     const local = this.#host.local();
     const timestamp = (this.#world.datums.get(key)?.timestamp ?? 0) + 1;
     const before = clean(local);
     this.#onPublish(key, timestamp, value, local);
     const source = this.#sourceOf(local, before);
-    const acks = this.#tellOthers('commit', source, marked({ key, timestamp, value }));
+    const acks = this.#sendToOthers('commit', source, marked({ key, timestamp, value }));
     if (acks + 1 < this.#host.majority()) {
       throw new Thrown(`data publish failed, caused failed to notify majority, key=${key}`);
     }
@@ -132,11 +132,11 @@ export class OriginalDatums {
   }
 
   #signalDelete(key: string, proxyReply: ProxyReply | undefined): null {
-    if (this.#isElsewhere()) return this.#forward('remove', key, proxyReply);
+    if (this.#isLeaderRemote()) return this.#forward('remove', key, proxyReply);
     const local = this.#host.local();
     const before = clean(local);
     this.#onDelete(key, local);
-    this.#tellOthers('delete', this.#sourceOf(local, before), marked({ key, timestamp: 0 }));
+    this.#sendToOthers('delete', this.#sourceOf(local, before), marked({ key, timestamp: 0 }));
     return null;
   }
 
@@ -177,7 +177,7 @@ export class OriginalDatums {
     }
   }
 
-  /** If a fetch response arrives while there is no leader, Nacos fails silently. */
+  /** Moves the local term toward the leader's `term`. If a fetch response arrives while there is no leader, Nacos fails silently. */
   #followTerm(local: WorldPeer, term: number, hasLeader: boolean): void {
     const { leader } = this.#world;
     if (local.term + TERM_STEP <= term) local.term += TERM_STEP;
@@ -185,7 +185,7 @@ export class OriginalDatums {
     else if (hasLeader) throw new Thrown(ANY_TEXT);
   }
 
-  /** D4: a saved term never decreases. */
+  /** Adopts the leader's term. With deviation D4, the local term never decreases. */
   #takeTerm(local: WorldPeer, leader: WorldPeer, term: number): void {
     const isKept = term < local.term && this.#host.rule('D4');
     if (leader !== local || !isKept) leader.term = term;
@@ -228,7 +228,7 @@ export class OriginalDatums {
   // ---- Requests
 
   /** Whether another peer is the leader. Nacos throws if there is none. */
-  #isElsewhere(): boolean {
+  #isLeaderRemote(): boolean {
     const { leader, local } = this.#world;
     if (leader === null) throw new Thrown(ANY_TEXT);
     return leader.ip !== local;
@@ -241,14 +241,14 @@ export class OriginalDatums {
     return null;
   }
 
-  /** Version 1.3.2 writes the source of a change before it applies the change. */
+  /** Returns the `source` field of a commit or delete request. Nacos 1.3.2 serializes it before applying the change, and 1.2.1 afterwards. */
   #sourceOf(local: WorldPeer, before: PeerSnapshot): PeerSnapshot {
     const isBefore = this.#world.version === '1.3.2' && !this.#host.rule('version');
     return isBefore ? before : clean(local);
   }
 
-  /** Sends a change to all others in the recorded order, and counts who accepts it. If sending fails, the round ends there. */
-  #tellOthers(what: 'commit' | 'delete', source: PeerSnapshot, about: Marked): number {
+  /** Sends a change to the other peers in the recorded order, and returns how many accepted it. If a send throws, Nacos skips the remaining peers. */
+  #sendToOthers(what: 'commit' | 'delete', source: PeerSnapshot, about: Marked): number {
     const { world, step } = this.#host;
     let acks = 0;
     const order = (step.outgoing ?? []).map(({ target }) => target);

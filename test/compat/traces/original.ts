@@ -31,11 +31,11 @@ const LEADER_TIMEOUT_MS = 15_000;
 /** The expected result of one step. */
 export interface Expectation {
   readonly outcome: Outcome;
-  /** The entries captured by peer fetch callbacks, by ip. */
+  /** For each peer that this step asked for its state, the entry that the Nacos callback holds a reference to. */
   readonly asked: ReadonlyMap<string, WorldPeer>;
-  /** The objects captured by datum fetch callbacks. */
+  /** The peer objects that the Nacos callback of a datum fetch holds references to. */
   readonly beat: BeatParties | null;
-  /** The rules that made a difference. */
+  /** The deviations that applied during the step. */
   readonly used: ReadonlySet<Rule>;
 }
 
@@ -46,7 +46,7 @@ export function expect(world: World, step: Step, rules: ReadonlySet<Rule>): Expe
 
 /**
  * Models elections and heartbeats in Nacos 1.2.1 and 1.3.2, line by line. With no rules enabled it reproduces
- * every recorded step. Each rule switches on one of raftbeat's deliberate deviations.
+ * every recorded step. Each rule switches on one of raftbeat's deliberate deviations, which `rules.ts` lists.
  */
 class Original {
   readonly #world: World;
@@ -62,11 +62,11 @@ class Original {
   readonly #sent: Sent[] = [];
   readonly #datums: OriginalDatums;
   readonly #saved: string[] = [];
-  /** The last leader that listeners were notified of (D9). */
+  /** The last leader that listeners were notified of (deviation D9). */
   #announced: PeerSnapshot | null;
-  /** The term and vote that were saved last (D4). */
+  /** The term and vote that were saved last (deviation D4). */
   #durable: string;
-  /** The peers that voted for this candidate, in its term (D2). */
+  /** The peers that voted for this candidate in its current term (deviation D2). */
   readonly #voters: Set<string>;
 
   constructor(world: World, step: Step, rules: ReadonlySet<Rule>) {
@@ -77,7 +77,7 @@ class Original {
     this.#initDraws = [...(step.initDraws ?? [])];
     this.#announced = world.leader === null ? null : clean(world.leader);
     const self = world.peers.get(world.local);
-    // Only the votes of others can make a leader that voted for another peer. Under D2 there is no such leader.
+    // In Nacos, the votes of other peers can elect a node that voted for someone else. With deviation D2, a leader has always voted for itself.
     if (self?.state === 'LEADER' && self.voteFor !== self.ip && this.#rule('D2')) self.voteFor = self.ip;
     this.#durable = this.#voteOf(self);
     const votes = [...world.peers.values()].filter((peer) => this.#isVote(peer));
@@ -132,7 +132,7 @@ class Original {
     const world = this.#world;
     switch (step.op) {
       case 'receivedVote':
-        // A copy, because the reply must not show what its own save may decide (D18).
+        // Reply with a copy, because the save that follows may elect a single node (deviation D18), and the reply must not reflect that.
         return this.#input(() => ({ ...this.#receivedVote(step.in.remote) }));
       case 'receivedBeat':
         return this.#input(() => this.#receivedBeat(step.in.beat));
@@ -166,7 +166,7 @@ class Original {
     }
   }
 
-  /** D4: an input's changes are saved. D18: a candidate's own saved vote may complete the quorum. */
+  /** Runs an input and then saves the term and vote (deviation D4). A candidate's own saved vote may complete the quorum (deviation D18). */
   #input<T>(input: () => T): T {
     try {
       return input();
@@ -279,7 +279,7 @@ class Original {
     return null;
   }
 
-  /** D14: the local peer keeps its object identity across a fetch. */
+  /** Applies fetched datums. Nacos may update an outdated copy of the local peer; with deviation D14, the current object is updated. */
   #fetched(body: unknown, { remote, local }: BeatParties): void {
     const self = this.#self;
     const isReplaced = self !== undefined && self !== local;
@@ -321,7 +321,7 @@ class Original {
     else if (pending.captured !== null) pending.captured.state = 'FOLLOWER';
   }
 
-  /** D14: if a fetch fails in any way, that peer becomes a FOLLOWER, unless something newer was heard of it. */
+  /** Marks a peer as FOLLOWER after a failed request for its state, unless its entry has been updated since (deviation D14). */
   #fetchFailed(pending: Pending): void {
     const { target } = pending;
     const entry = this.#world.peers.get(target);
@@ -362,7 +362,7 @@ class Original {
     if (transport === 'error' && this.#rule('D14')) peer.state = 'FOLLOWER';
   }
 
-  /** Counts the votes. D8: the core announces the winner. */
+  /** Counts the votes. With deviation D8, the winner also emits `MakeLeaderEvent`. */
   #decide(reply: WorldPeer): void {
     const events = this.#events.length;
     this.#decideLeader(reply);
@@ -398,13 +398,13 @@ class Original {
     return world.leader;
   }
 
-  /** D2: a candidate counts replies of its own term that name itself. Its own vote is one of them. */
+  /** Whether a peer voted for the local candidate in the candidate's current term. With deviation D2, only such votes count, including its own. */
   #isVote({ term, voteFor }: PeerSnapshot): boolean {
     const self = this.#self;
     return self?.state === 'CANDIDATE' && term === self.term && voteFor === self.ip;
   }
 
-  /** D2: a candidate can only elect itself. */
+  /** Counts a vote for the local candidate. With deviation D2, a candidate can elect only itself. */
   #tallyOwn(voter: string): WorldPeer | null {
     const world = this.#world;
     const self = this.#self;
@@ -418,7 +418,7 @@ class Original {
     return self;
   }
 
-  /** D14: a peer ignores remote reports about itself. */
+  /** Returns the entry to store for a reported peer. With deviation D14, a node ignores reports about itself. */
   #heard(peer: WorldPeer): WorldPeer {
     const self = this.#self;
     return self !== undefined && peer.ip === self.ip && this.#rule('D14') ? self : peer;
@@ -451,7 +451,7 @@ class Original {
     return ip === this.#world.local ? this.#startedPeer(this.#world.localTerm) : this.#newPeer(ip, 0);
   }
 
-  /** Nacos forgets the term of a local peer that is not a member (D4). */
+  /** Creates the local peer when it is not a member. Nacos gives it term 0; with deviation D4, it keeps the stored term. */
   #inventedPeer(): WorldPeer {
     return this.#startedPeer(this.#rule('D4') ? this.#world.localTerm : 0);
   }
@@ -473,7 +473,7 @@ class Original {
     return this.#world.peers.get(this.#world.local);
   }
 
-  /** D18: a cluster of one elects itself, and needs no special mode. */
+  /** Whether Nacos's standalone mode applies. With deviation D18, a single node elects itself and needs no special mode. */
   get #isStandalone(): boolean {
     return this.#world.standalone && !this.#rule('D18');
   }
@@ -496,7 +496,7 @@ class Original {
     return Math.floor(this.#world.peers.size / 2) + 1;
   }
 
-  /** Forgets the leader. D9: also notifies listeners. */
+  /** Forgets the leader. With deviation D9, also notifies listeners. */
   #lose(): void {
     this.#world.leader = null;
     const lost = this.#announced;

@@ -28,18 +28,18 @@ export interface Outcome {
   readonly result: Result;
   readonly leader: PeerSnapshot | null;
   readonly peers: readonly PeerSnapshot[];
-  /** In their order: `MakeLeaderEvent ip term`. */
+  /** The emitted events in order, each in the form `MakeLeaderEvent ip term`. */
   readonly events: readonly string[];
-  /** Sorted by target, because Nacos sends in hash order. */
+  /** The sent requests. They are sorted by target, because Nacos sends in hash order. */
   readonly sent: readonly Sent[];
   readonly datums: readonly Marked[];
   /** The changes of stored datums: `write key timestamp` or `delete key`. */
   readonly stored: readonly string[];
   /** The calls of datum listeners: `CHANGE key` or `DELETE key`. */
   readonly notified: readonly string[];
-  /** The saves in their order: `term voteFor`. */
+  /** The saved states in order, each in the form `term voteFor`. */
   readonly saved: readonly string[];
-  /** How many recorded random numbers were not used. Below 0 if more were drawn than recorded; those are 0. */
+  /** How many recorded random numbers were not used. Negative if the step drew more numbers than were recorded; the extra draws return 0. */
   readonly drawsLeft: number;
 }
 
@@ -72,14 +72,15 @@ export function show(outcome: Outcome): string {
   return JSON.stringify(outcome);
 }
 
-export function same(came: Outcome, expected: Outcome): boolean {
-  const anyText = 'error' in came.result && 'error' in expected.result && expected.result.error === ANY_TEXT;
-  return show(anyText ? { ...came, result: expected.result } : came) === show(expected);
+export function same(actual: Outcome, expected: Outcome): boolean {
+  const anyText =
+    'error' in actual.result && 'error' in expected.result && expected.result.error === ANY_TEXT;
+  return show(anyText ? { ...actual, result: expected.result } : actual) === show(expected);
 }
 
 /** Compares everything but saves, because Nacos persists nothing during an election. */
-export function looksSame(came: Outcome, expected: Outcome): boolean {
-  return same({ ...came, saved: [] }, { ...expected, saved: [] });
+export function looksSame(actual: Outcome, expected: Outcome): boolean {
+  return same({ ...actual, saved: [] }, { ...expected, saved: [] });
 }
 
 /** Normalizes an event for comparison. */
@@ -160,7 +161,7 @@ function aboutOf(what: What, query: RecordedRequest['query'], body: RecordedRequ
   }
 }
 
-/** The term is saved together with the vote (D4). */
+/** Returns a step's recorded datum writes and deletions. Term updates are left out, because raftbeat saves the term with the vote (deviation D4). */
 function storedOf({ store = [] }: Step): readonly string[] {
   return store.flatMap(({ op, key, timestamp }) => {
     if (op === 'updateTerm') return [];
@@ -177,7 +178,7 @@ function datumsOf({ datums = {} }: RecordedState): readonly Marked[] {
   return byKey(Object.entries(datums).map(([key, datum]) => marked({ key, ...datum })));
 }
 
-/** Nacos callbacks return 0 or 1 to the HTTP client. raftbeat has no equivalent. */
+/** Returns a step's recorded result. The 0 or 1 that a Nacos reply callback returns is dropped, because raftbeat has no equivalent. */
 function recordedResult({ op, outcome }: Step): Result {
   if ('type' in outcome) {
     const isRuntimes = /NullPointer|Deserialization|JSONException|java\.|URLDecoder|scripted/.test(

@@ -34,7 +34,7 @@ import {
 import { isBeingAsked, isNewest, type Pending, type World } from './world.js';
 
 const TICK_MS = 500;
-/** Large enough to absorb the rounding error of a random draw, so that deadlines are whole ms. */
+/** The time at which a replay starts. It is large enough to absorb the rounding error of a random draw, so that deadlines are whole ms. */
 const START_MS = 1_000_000;
 /** How long Nacos waits for a quorum. */
 const PUBLISH_TIMEOUT_MS = 5_000;
@@ -46,7 +46,7 @@ export function replay(world: World, step: Step): Outcome {
   return new Replay(world, step).run();
 }
 
-/** One core, loaded for one step. */
+/** Loads a recorded state into a new core, and runs one step on it. */
 class Replay {
   readonly #world: World;
   readonly #step: Step;
@@ -88,7 +88,7 @@ class Replay {
     });
     this.#core = core;
     this.#peers = peers;
-    this.#shareOut();
+    this.#assignDraws();
     this.#datums.sendBeatOnly = world.sendBeatOnly;
     this.#loadOthers();
     this.#loadSelf();
@@ -144,7 +144,7 @@ class Replay {
     }
   }
 
-  /** A local peer that is not a member is treated as just started. A LEADER must have voted for itself (D2). */
+  /** Loads the local peer. If it is not a member, it is treated as just started. If it is the leader, it gets its own vote (deviation D2). */
   #loadSelf(): void {
     const { local, peers } = this.#world;
     const recorded = peers.get(local);
@@ -165,7 +165,7 @@ class Replay {
     this.#peers.state.votes = new Set(voters.map(({ ip }) => ip));
   }
 
-  /** Under Nacos rules, a leader needs no acknowledgements. */
+  /** Returns a lease that never expires, because under Nacos rules a leader needs no acknowledgements. */
   #endlessLease(): Lease {
     const lease = new Lease(this.#core.timing);
     lease.begin(this.#now, [], [], 0);
@@ -178,12 +178,12 @@ class Replay {
     const [leaderDueMs = 0, heartbeatDueMs = 0] = this.#ownDues;
     const draws = [leaderDueMs / TIMING.randomMs, heartbeatDueMs / TIMING.heartbeatMs];
     this.#random = () => draws.shift() ?? 0;
-    // An input that does nothing.
+    // The core starts at its first input, so give it an input that has no other effect.
     this.#core.disconnected(this.#world.local, this.#now);
   }
 
   /** Assigns the recorded random numbers to new peers: two deadlines each, in member order. */
-  #shareOut(): void {
+  #assignDraws(): void {
     const step = this.#step;
     const draws = [...(step.initDraws ?? [])];
     const fresh =
@@ -238,7 +238,7 @@ class Replay {
       case 'peerReply':
         return this.#answer(this.#pending(step.in.request), step.in.status, step.in.body);
       case 'peerReplyError':
-        return this.#fail(this.#pending(step.in.request), brokenOff('the connection failed'));
+        return this.#fail(this.#pending(step.in.request), badReply('the connection failed'));
       case 'makeLeader':
         return this.#peers.makeLeader(step.in.candidate);
       case 'decideLeader':
@@ -306,27 +306,27 @@ class Replay {
   #forward(to: string, what: 'publish' | 'remove', about: unknown, reply: ProxyReply = {}): null {
     this.#sent.push({ to, what, peer: null, about });
     const { status, contentType, body = '' } = reply;
-    if (status === undefined) throw brokenOff('the connection failed');
-    if (status !== 200) throw brokenOff(`leader failed, caused by: ${body}`);
-    if (contentType === null) throw brokenOff('not an answer of Nacos');
+    if (status === undefined) throw badReply('the connection failed');
+    if (status !== 200) throw badReply(`leader failed, caused by: ${body}`);
+    if (contentType === null) throw badReply('not an answer of Nacos');
     return null;
   }
 
   #getDatums(keys: string): readonly (Marked | null)[] {
-    if (keys === '') throw brokenOff(`Param 'keys' is required.`);
+    if (keys === '') throw badReply(`Param 'keys' is required.`);
     const { datums } = this.#datums.received({ keys: keys.split(',') });
     return datums.map((datum) => (datum === null ? null : marked(datum)));
   }
 
-  /** Recordings tick the election and heartbeat tasks separately, so the other deadline is frozen. */
-  #tick(times: number, standing: 'heartbeatDue' | 'electionDue'): null {
+  /** Advances the election timer or the heartbeat timer. Recordings tick them separately, so the `frozen` deadline does not come closer. */
+  #tick(times: number, frozen: 'heartbeatDue' | 'electionDue'): null {
     for (let n = 0; n < times; n++) {
       this.#now += TICK_MS;
       const { state } = this.#core;
-      const due = state[standing];
-      state[standing] = Number.POSITIVE_INFINITY;
+      const due = state[frozen];
+      state[frozen] = Number.POSITIVE_INFINITY;
       this.#core.tick(this.#now);
-      if (state[standing] === Number.POSITIVE_INFINITY) state[standing] = due + TICK_MS;
+      if (state[frozen] === Number.POSITIVE_INFINITY) state[frozen] = due + TICK_MS;
       this.#runOutputs();
     }
     return null;
@@ -337,7 +337,7 @@ class Replay {
     return this.#peers.leader;
   }
 
-  /** Marks the answered fetch as in flight. raftbeat never fetches from itself (D14). */
+  /** Returns the request that a step answers. If it asked a remote peer for its state, also marks it as in flight in the core. raftbeat never asks itself (deviation D14). */
   #pending(request: number): Pending {
     const pending = this.#world.pending.get(request);
     if (pending === undefined) throw new Error(`no request ${request} is pending`);
@@ -350,7 +350,7 @@ class Replay {
   }
 
   #answer(pending: Pending, status: number, body: string): null {
-    if (status !== 200) return this.#fail(pending, brokenOff(`status ${status}`));
+    if (status !== 200) return this.#fail(pending, badReply(`status ${status}`));
     const { target, what, term, beat } = pending;
     if (what === 'commit') return this.#acknowledged(pending);
     if (what === 'delete') return this.#deleteAcknowledged();
@@ -371,7 +371,7 @@ class Replay {
     return null;
   }
 
-  /** Publishes complete within their step, so no earlier one is pending. */
+  /** Delivers a late acknowledgement of a commit. It matches no pending publish, because each publish completes within its own step. */
   #acknowledged({ target }: Pending): null {
     const source = this.#peers.self.snapshot();
     this.#datums.receivedAck(target, { datum: { key: '', timestamp: 0, value: {} }, source }, this.#now);
@@ -404,7 +404,7 @@ class Replay {
 
   // ---- Core outputs
 
-  /** Saves complete immediately, as do the request failures in the recording. */
+  /** Carries out the core's outputs. Saves complete immediately, and so do the requests that failed in the recording. */
   #runOutputs(): void {
     for (let outputs = this.#core.takeOutputs(); outputs.length > 0; outputs = this.#core.takeOutputs()) {
       for (const output of outputs) this.#do(output);
@@ -420,7 +420,7 @@ class Replay {
     else if (output.type === 'nacosWritten') this.#written = output;
     else if (output.type === 'nacosDatum') this.#changed(output);
     else if (output.type !== 'send') throw new Error(`unexpected ${output.type}`);
-    else for (const to of output.to) this.#send(to, this.#told(output.request), output.request);
+    else for (const to of output.to) this.#send(to, this.#normalize(output.request), output.request);
   }
 
   #changed({ key, datum, isStored }: NacosDatumOutput): void {
@@ -428,27 +428,31 @@ class Replay {
     if (isStored) this.#stored.push(datum === null ? `delete ${key}` : `write ${key} ${datum.timestamp}`);
   }
 
-  /** Normalizes a request, and checks that its term and vote were saved (D4). */
-  #told(request: RaftRequest): Omit<Sent, 'to'> {
+  /** Normalizes a request, and checks that its term and vote were saved before it was sent (deviation D4). */
+  #normalize(request: RaftRequest): Omit<Sent, 'to'> {
     switch (request.type) {
       case 'vote':
-        return { what: 'vote', peer: this.#saidBy(request.peer), about: null };
+        return { what: 'vote', peer: this.#checkSaved(request.peer), about: null };
       case 'beat':
-        return { what: 'beat', peer: this.#saidBy(request.peer), about: byKey(request.datums.map(named)) };
+        return {
+          what: 'beat',
+          peer: this.#checkSaved(request.peer),
+          about: byKey(request.datums.map(named)),
+        };
       case 'nacosGet':
         return { what: 'datums', peer: null, about: request.keys };
       case 'nacosCommit':
-        return { what: 'commit', peer: this.#saidBy(request.source), about: marked(request.datum) };
+        return { what: 'commit', peer: this.#checkSaved(request.source), about: marked(request.datum) };
       case 'nacosDelete': {
         const { key, source } = request;
-        return { what: 'delete', peer: this.#saidBy(source), about: marked({ key, timestamp: 0 }) };
+        return { what: 'delete', peer: this.#checkSaved(source), about: marked({ key, timestamp: 0 }) };
       }
       default:
         throw new Error(`unexpected request type ${request.type}`);
     }
   }
 
-  #saidBy(peer: PeerSnapshot): PeerSnapshot {
+  #checkSaved(peer: PeerSnapshot): PeerSnapshot {
     if (saveText(this.#core.state.durable) === saveText(peer)) return clean(peer);
     throw new Error('a request left before the term and vote in it were saved');
   }
@@ -459,7 +463,7 @@ class Replay {
     if (transport === '200' && request.type === 'nacosCommit')
       this.#datums.receivedAck(to, request, this.#now);
     else if (transport === 'throw' || transport === 'error' || transport === '500') {
-      this.#fail({ target: to, what: sent.what }, brokenOff('the connection failed'));
+      this.#fail({ target: to, what: sent.what }, badReply('the connection failed'));
     } else if (transport !== undefined && transport !== 'never') {
       throw new Error(`unknown transport outcome ${transport} in the recording`);
     }
@@ -476,7 +480,7 @@ const EVENTS = [
   ['leaderLost', 'LeaderLostEvent'],
 ] as const;
 
-/** Nacos omits null fields. */
+/** Decodes a peer from a Nacos reply, in which null fields are omitted. */
 function decode(body: string): PeerSnapshot {
   return decodePeerReply(parse(body));
 }
@@ -485,10 +489,10 @@ function parse(body: string): unknown {
   try {
     return JSON.parse(body);
   } catch (cause) {
-    throw brokenOff(String(cause));
+    throw badReply(String(cause));
   }
 }
 
-function brokenOff(message: string): RaftError {
+function badReply(message: string): RaftError {
   return new RaftError('BAD_REPLY', message);
 }

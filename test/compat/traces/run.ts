@@ -17,9 +17,9 @@ print(report);
 if (given.length === 0) console.log("This was a sample. Other gzip'd recordings: npm run traces -- FILE...");
 process.exitCode = report.unexplained === 0 && report.steps > 0 ? 0 : 1;
 
-function print({ steps, identical, explained, unexplained, saves, byRule, complaints }: Report): void {
-  for (const complaint of complaints.slice(0, SHOWN)) console.log(complaint);
-  if (complaints.length > SHOWN) console.log(`... and ${complaints.length - SHOWN} more`);
+function print({ steps, identical, explained, unexplained, saves, byRule, mismatches }: Report): void {
+  for (const mismatch of mismatches.slice(0, SHOWN)) console.log(mismatch);
+  if (mismatches.length > SHOWN) console.log(`... and ${mismatches.length - SHOWN} more`);
   for (const [rule, text] of Object.entries(RULES)) {
     console.log(`${rule.padEnd(8)}${String(byRule.get(rule as Rule) ?? 0).padStart(6)}  ${text}`);
   }

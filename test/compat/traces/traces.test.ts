@@ -17,20 +17,20 @@ const data = (version: string, about = 'election'): string =>
   fileURLToPath(new URL(`data/${about}-${version}.jsonl.gz`, import.meta.url));
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 
-describe('Nacos recordings', () => {
+describe('replaying Nacos recordings', () => {
   test.each([
     ['1.2.1', 'election'],
     ['1.3.2', 'election'],
     ['1.2.1', 'datums'],
     ['1.3.2', 'datums'],
-  ])('the %s sample (%s) has no unexplained steps', (version, about) => {
+  ])('leaves no step of the Nacos %s sample (%s) unexplained', (version, about) => {
     const report = check(readScenarios(data(version, about)));
-    expect(report.complaints).toEqual([]);
+    expect(report.mismatches).toEqual([]);
     expect(report.steps).toBe(report.identical + report.explained);
     expect(report.identical).toBeGreaterThan(report.explained);
   });
 
-  test('the full 1.2.1 set and part of 1.3.2 have no unexplained steps, if available', (context) => {
+  test('leaves no step unexplained in all recordings of 1.2.1 and an eighth of those of 1.3.2', (context) => {
     needsRecordings(context);
     const read = (name: string) => readScenarios(recordingsOf(name));
     const share = [...read('v1.3.2/election.jsonl.gz'), ...read('v1.3.2/datums.jsonl.gz')];
@@ -39,40 +39,46 @@ describe('Nacos recordings', () => {
       ...read('v1.2.1/datums.jsonl.gz'),
       ...share.filter((_, at) => at % 8 === 0),
     ]);
-    expect(report.complaints).toEqual([]);
+    expect(report.mismatches).toEqual([]);
     expect(report.steps).toBeGreaterThan(20_000);
   });
 });
 
-describe('replay sensitivity', () => {
+describe('the replay check', () => {
   const scenarios = [data('1.2.1'), data('1.2.1', 'datums')]
     .flatMap(readScenarios)
     .filter(({ id }) => id.startsWith('x-'));
   const scenario = (id: string): Scenario => scenarios.find((known) => known.id === id) as Scenario;
 
   test.each<[string, (step: Step) => Partial<Step>]>([
-    ['another reply', ({ outcome }) => ({ outcome: { value: { ...(outcome.value as object), term: 77 } } })],
-    ['an error instead of a reply', () => ({ outcome: { error: 'no', type: 'IllegalStateException' } })],
-    ['another vote', (step) => ({ after: withLocal(step, { voteFor: '10.0.0.3:8848' }) })],
-    ['another due', (step) => ({ after: withLocal(step, { leaderDueMs: 15_001 }) })],
-    ['a leader', ({ after }) => ({ after: { ...after, leader: OTHER, leaderIsMapEntry: false } })],
-    ['an event', () => ({ events: [{ type: 'MakeLeaderEvent', ip: OTHER.ip, term: 1 }] })],
     [
-      'a request',
+      'a different reply',
+      ({ outcome }) => ({ outcome: { value: { ...(outcome.value as object), term: 77 } } }),
+    ],
+    ['an error instead of a reply', () => ({ outcome: { error: 'no', type: 'IllegalStateException' } })],
+    ['a different vote', (step) => ({ after: withLocal(step, { voteFor: '10.0.0.3:8848' }) })],
+    ['a different election deadline', (step) => ({ after: withLocal(step, { leaderDueMs: 15_001 }) })],
+    [
+      'an unexpected leader',
+      ({ after }) => ({ after: { ...after, leader: OTHER, leaderIsMapEntry: false } }),
+    ],
+    ['an extra event', () => ({ events: [{ type: 'MakeLeaderEvent', ip: OTHER.ip, term: 1 }] })],
+    [
+      'an extra request',
       () => ({ outgoing: [{ id: 99, method: 'GET', target: OTHER.ip, path: '/nacos/v1/ns/raft/peer' }] }),
     ],
     ['an extra random draw', ({ draws = [] }) => ({ draws: [...draws, 1] })],
-  ])('a step that was recorded with %s is unexplained', (_, alter) => {
+  ])('reports a step as unexplained if its recording is altered to have %s', (_, alter) => {
     const honest = scenario('x-vote-not-persisted');
     const [first, ...rest] = honest.steps as [Step];
     expect(check([honest]).unexplained).toBe(0);
     const report = check([{ ...honest, steps: [{ ...first, ...alter(first) } as Step, ...rest] }]);
     expect(report.unexplained).toBeGreaterThan(0);
-    expect(report.complaints[0]).toContain('x-vote-not-persisted (1.2.1) step 0 receivedVote');
+    expect(report.mismatches[0]).toContain('x-vote-not-persisted (1.2.1) step 0 receivedVote');
   });
 
   test.each([...ALL_RULES].filter((rule) => rule !== 'version'))(
-    'removing or altering rule %s leaves its steps unexplained',
+    'reports unexplained steps if the deviation "%s" is removed from the model or altered',
     (rule) => {
       const report = check(scenarios);
       const explained = rule === 'D4' ? report.saves : (report.byRule.get(rule) ?? 0);

@@ -13,7 +13,7 @@ export interface Pending {
   readonly captured: WorldPeer | null;
   /** The peer objects captured when a heartbeat triggered this fetch. */
   readonly beat: BeatParties | null;
-  /** Whether `target` has left the members since. */
+  /** Whether `target` has been removed from the cluster since the request was sent. */
   isForgotten: boolean;
 }
 
@@ -35,7 +35,7 @@ export interface World {
   sendBeatOnly: boolean;
   /** The term that was found in the store. */
   localTerm: number;
-  /** The members of the last membership event of 1.3.2. */
+  /** The member list of the previous membership event. Only Nacos 1.3.2 uses it. */
   oldMembers: readonly string[];
   readonly pending: Map<number, Pending>;
 }
@@ -99,7 +99,7 @@ export function isBeingAsked(world: World, ip: string): boolean {
   );
 }
 
-/** Whether nothing was heard of the peer of `pending` since it was asked. */
+/** Whether the entry of a request's target is unchanged since the request was sent. */
 export function isNewest(world: World, { target, captured, isForgotten }: Pending): boolean {
   return !isForgotten && captured !== null && world.peers.get(target) === captured;
 }

@@ -40,7 +40,7 @@ beforeEach(async () => {
 });
 afterEach(() => removeDirectory());
 
-/** Opens a store, saves `term`, and resolves with the terms previously stored. */
+/** Opens a store with one version's classes, saves `term`, and resolves with the terms that were stored before. */
 type Use = (stores: Stores, term: number) => Promise<readonly number[]>;
 
 const stateOf = (term: number) => ({ term, voteFor: IP, promisedMs: 500 });
@@ -96,7 +96,7 @@ const USES: Readonly<Record<string, Use>> = {
   },
 };
 
-describe.each(RELEASED)('This version and %s', (version) => {
+describe.each(RELEASED)('this version and release %s', (version) => {
   const old = OLD[RELEASED.indexOf(version)] as Stores;
 
   test.each(Object.keys(USES))('can take turns reading and writing %s', async (name) => {
@@ -107,17 +107,17 @@ describe.each(RELEASED)('This version and %s', (version) => {
 });
 
 /** Rewrites a file to claim a future format version. */
-type Renew = (path: string) => unknown;
+type SetFutureFormat = (path: string) => unknown;
 
 const NEXT = { format: 99, term: 'in letters', value: 7 };
 
-function renewState(path: string): void {
+function setFutureStateFormat(path: string): void {
   const content = JSON.stringify({ ...JSON.parse(readFileSync(path, 'utf8')).content, ...NEXT });
   const checksum = createHash('sha256').update(content).digest('hex');
   writeFileSync(path, `{"checksum":"${checksum}","content":${content}}\n`);
 }
 
-function renewHeader(path: string): void {
+function setFutureHeaderFormat(path: string): void {
   const bytes = readFileSync(path);
   const place = { generation: Number(/\d*$/.exec(path)), sequence: 0 };
   const reader = new LineReader(path, bytes);
@@ -125,26 +125,26 @@ function renewHeader(path: string): void {
   writeFileSync(path, Buffer.concat([header, bytes.subarray(reader.position)]));
 }
 
-async function renewDatabase(path: string): Promise<void> {
+async function setFutureDatabaseFormat(path: string): Promise<void> {
   const root = openDatabase<string, string>(path, { noSubdir: true, encoding: 'string' });
   await root.put('store', JSON.stringify({ ...JSON.parse(root.get('store') ?? ''), ...NEXT }));
   await root.close();
 }
 
-describe('a future format is rejected and left unchanged:', () => {
-  test.each<[store: string, file: RegExp, renew: Renew]>([
-    ['a state file', /^state$/, renewState],
-    ['a state file with data', /^state$/, renewState],
-    ['a state file with data', /^state\.tail/, renewHeader],
-    ['a state file with data', /^state\.base/, renewHeader],
-    ['an LMDB database', /^state$/, renewDatabase],
-    ['the log of many groups', /^groups$/, renewHeader],
+describe('a store with a future format version', () => {
+  test.each<[store: string, file: RegExp, setFutureFormat: SetFutureFormat]>([
+    ['a state file', /^state$/, setFutureStateFormat],
+    ['a state file with data', /^state$/, setFutureStateFormat],
+    ['a state file with data', /^state\.tail/, setFutureHeaderFormat],
+    ['a state file with data', /^state\.base/, setFutureHeaderFormat],
+    ['an LMDB database', /^state$/, setFutureDatabaseFormat],
+    ['the log of many groups', /^groups$/, setFutureHeaderFormat],
     ['a Nacos datum store', /json$/, (path) => writeFileSync(path, JSON.stringify(NEXT))],
-  ])('%s, %s', async (store, file, renew) => {
+  ])('is rejected and left unchanged: %s, file %s', async (store, file, setFutureFormat) => {
     const use = USES[store] as Use;
     for (const term of [1, 2, 3]) await use(NEW, term);
     const path = join(directory, readdirSync(directory).find((name) => file.test(name)) ?? '');
-    await renew(path);
+    await setFutureFormat(path);
     const all = (): unknown =>
       readdirSync(directory)
         .filter((name) => !name.endsWith('-lock'))

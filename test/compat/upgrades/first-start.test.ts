@@ -48,8 +48,8 @@ test('the old classes come from the packed release', () => {
   expect(OLD.RaftHost).not.toBe(CURRENT.RaftHost);
 });
 
-describe.each(MIXES)('a new cluster with the versions %s', (mix) => {
-  describe.each(STARTS)('started after %d, %d and %d election timeouts', (...starts) => {
+describe.each(MIXES)('a new cluster whose three nodes run the versions "%s"', (mix) => {
+  describe.each(STARTS)('and start after %d, %d and %d election timeouts', (...starts) => {
     async function elect(registry: boolean) {
       const cluster = await VirtualCluster.create();
       const nodes = await startAll(cluster, mix, starts, (version, ip) =>

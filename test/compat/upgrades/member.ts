@@ -9,7 +9,7 @@ import { withMessageLog } from '../../stress/chaos/message-log.js';
 import { Journal } from '../../stress/chaos/records.js';
 import { serve } from '../../support/worker.js';
 
-/** `dist` is the build to run. */
+/** `dist` is the build directory of the version to run. */
 const [dist = '', directory = '', ip = '', ...members] = process.argv.slice(2);
 const { exports } = JSON.parse(readFileSync(join(dist, '../package.json'), 'utf8'));
 const load = (entry: string) => import(pathToFileURL(join(dist, '..', exports[entry].default)).href);
@@ -29,10 +29,10 @@ const raft = new RaftNode({
 raft.on('error', ({ code, message }) => journal.write({ is: 'error', code, message }));
 
 /** Retries until a leader completes the call. */
-async function insist<T>(does: () => Promise<T>): Promise<T> {
+async function retry<T>(call: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
-      return await does();
+      return await call();
     } catch {
       await delay(20);
     }
@@ -46,8 +46,8 @@ const calls = {
     useRegistry(raft, journal);
   },
   stop: async () => raft.stop(),
-  publish: async (key: string) => insist(() => raft.publish(key, ip)),
-  read: async (key: string) => insist(() => raft.readDatum(key)),
+  publish: async (key: string) => retry(() => raft.publish(key, ip)),
+  read: async (key: string) => retry(() => raft.readDatum(key)),
 };
 export type MemberCalls = typeof calls;
 serve(calls);

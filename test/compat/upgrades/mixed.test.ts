@@ -6,20 +6,20 @@ import { Previous } from '../../support/previous-release.js';
 import { SMALL_MEMBERSHIP } from '../../verification/model/membership/bounds.js';
 import { exploreMembership } from '../../verification/model/membership/space.js';
 import { inTurn } from './in-turn.js';
-import { nextVersion, type Refusals } from './next.js';
+import { nextVersion, type Rejections } from './next.js';
 
 const previous = new Previous();
 const old = await previous.import<typeof import('raftbeat')>('.');
 const oldHosts = await previous.import<typeof import('raftbeat/host')>('./host');
 afterAll(() => previous[Symbol.dispose]());
 
-/** Released versions can leave a cluster without a leader, for example by promoting a learner. */
+/** The liveness checks, which may fail in a mixed cluster. Released versions can leave a cluster without a leader, for example by promoting a learner. */
 const LIVENESS = ['L1', 'L3', 'HEALTH'] as const;
-/** The previous version can also start job steps without the lease, which does not affect upgraded nodes. */
+/** The checks that may fail with the previous version. It can also start job steps without the lease, which does not affect upgraded nodes. */
 const allowed = ['JOB', ...LIVENESS] as const;
 
 /** Simulates every kind of fault and expects no violations. */
-async function unbroken(seeds: number, options: Omit<SimOptions, 'seed'>): Promise<void> {
+async function expectNoViolations(seeds: number, options: Omit<SimOptions, 'seed'>): Promise<void> {
   let elections = 0;
   for (let seed = 1; seed <= seeds; seed++) {
     const report = await simulate({ seed, ...options });
@@ -30,33 +30,33 @@ async function unbroken(seeds: number, options: Omit<SimOptions, 'seed'>): Promi
   expect(elections).toBeGreaterThan(0);
 }
 
-describe('a mixed-version cluster keeps every invariant under faults:', () => {
+describe('a mixed-version cluster keeps every invariant under faults when it consists of', () => {
   test('previous and current nodes, with and without a registry', async () => {
     expect(old.RaftNode).not.toBe(RaftNode);
     const nodes = inTurn(old.RaftNode, RaftNode);
-    await unbroken(3, { nodes, allowed });
-    await unbroken(2, { nodes, allowed, registry: true });
+    await expectNoViolations(3, { nodes, allowed });
+    await expectNoViolations(2, { nodes, allowed, registry: true });
   });
 
   test('previous and current hosts', async () => {
-    await unbroken(2, { hosts: inTurn(oldHosts.RaftHost, RaftHost), allowed, groups: 3 });
+    await expectNoViolations(2, { hosts: inTurn(oldHosts.RaftHost, RaftHost), allowed, groups: 3 });
   });
 
   test('nodes and hosts of 0.3.0 and of this version', async () => {
     using release = new Previous('ae39967');
     const nodes = inTurn((await release.import<typeof import('raftbeat')>('.')).RaftNode, RaftNode);
     const hosts = inTurn((await release.import<typeof import('raftbeat/host')>('./host')).RaftHost, RaftHost);
-    await unbroken(10, { nodes, allowed: LIVENESS });
-    await unbroken(6, { nodes, allowed: LIVENESS, registry: true });
-    await unbroken(4, { hosts, allowed: LIVENESS, groups: 2 });
+    await expectNoViolations(10, { nodes, allowed: LIVENESS });
+    await expectNoViolations(6, { nodes, allowed: LIVENESS, registry: true });
+    await expectNoViolations(4, { hosts, allowed: LIVENESS, groups: 2 });
   });
 
   test('current nodes and a future version with unknown fields and request types', async () => {
-    const refusals: Refusals = new Map();
-    const nodes = inTurn(RaftNode, nextVersion(refusals));
-    await unbroken(2, { nodes });
-    await unbroken(2, { nodes, registry: true, broadcasts: true });
-    expect([...refusals.keys()]).toEqual(['UNSUPPORTED']);
+    const rejections: Rejections = new Map();
+    const nodes = inTurn(RaftNode, nextVersion(rejections));
+    await expectNoViolations(2, { nodes });
+    await expectNoViolations(2, { nodes, registry: true, broadcasts: true });
+    expect([...rejections.keys()]).toEqual(['UNSUPPORTED']);
   });
 });
 

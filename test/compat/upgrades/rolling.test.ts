@@ -46,7 +46,7 @@ async function kill(ip: string): Promise<void> {
   await members.get(ip)?.killed();
 }
 
-/** Waits for agreement with the CLI from `dist`, as the upgrade procedure does. */
+/** Runs `raftbeat state` from the build in `dist` until the nodes agree on a leader, as the upgrade procedure does. */
 async function agreed(dist: string): Promise<void> {
   const asks = async (): Promise<boolean> => {
     await using run = new Run([join(dist, 'cli/main.js'), 'state', ...ips]);
@@ -70,7 +70,7 @@ test.each(RECENT)('a rolling upgrade from %s and a rollback lose nothing', async
   };
   for (const [dist, end] of [
     [NEW, stop],
-    // A rollback may follow a crash.
+    // Kill the nodes for the rollback, because in practice a rollback may follow a crash.
     [OLD, kill],
   ] as const) {
     for (const ip of ips) {

@@ -1,4 +1,4 @@
-// Release ae39967 could leave a cluster without a leader for good. These tests strand one with it, and then upgrade.
+// Release ae39967 could strand a cluster, that is, leave it permanently without a leader. These tests strand a cluster on that release, and then upgrade it.
 import { type RaftNode, recoverCluster } from 'raftbeat';
 import { afterAll, assert, describe, expect, test } from 'vitest';
 import { A, B, C, L } from '../../support/constants.js';
@@ -111,7 +111,7 @@ async function strand(how: (cluster: VirtualCluster) => Promise<Stranded>) {
   return { ...stranded, cluster, start, ips: Object.keys(lists) };
 }
 
-/** Follows the documented procedure, which repeats the call while the node is catching up. */
+/** Promotes a node, and retries while it is catching up, as the documented procedure does. */
 async function promote(cluster: VirtualCluster, leader: RaftNode, ip: string): Promise<void> {
   const deadline = cluster.world.now + 20 * L;
   for (;;) {
@@ -132,7 +132,7 @@ async function addAll(cluster: VirtualCluster, leader: RaftNode, ips: readonly s
   }
 }
 
-/** Returns the node that the running nodes advise recovering. They must agree, because only one may be recovered. */
+/** Returns the node that the health texts advise recovering. All texts must name the same node, because only one node may be recovered. */
 async function advisedNode(cluster: VirtualCluster): Promise<string> {
   const named = () => [...new Set([...cluster.health.matchAll(ADVICE)].map(([, ip = '']) => ip))];
   await cluster.until('the advice to recover', () => named().length > 0);
@@ -144,7 +144,7 @@ async function advisedNode(cluster: VirtualCluster): Promise<string> {
   return ip;
 }
 
-/** Checks that every node is a voter, that no write is lost, and that a cluster of three survives its leader. */
+/** Checks that every node is a voter, that no write is lost, and that a cluster of three survives the loss of its leader. */
 async function expectWorking(cluster: VirtualCluster, { lists, registry, written }: Stranded): Promise<void> {
   const ips = Object.keys(lists);
   const leader = await cluster.until('a leader with every node as a voter', () => {
@@ -178,7 +178,7 @@ describe('a cluster that was stranded by a restart during its first start', () =
     await expectWorking(cluster, stranded);
   });
 
-  test('elects a leader after the upgrade if the store of its only voter was recovered in vain', async () => {
+  test('elects a leader after the upgrade even if `recover` was run on the store of its only voter', async () => {
     const { cluster, start, ...stranded } = await strand(restartAtFirstStart);
     await recoverCluster(cluster.storeOf(A), A);
     for (const ip of members) await start(ip);
@@ -214,7 +214,7 @@ test.each<[string, (cluster: VirtualCluster) => Promise<Stranded>]>([
   await recoverCluster(cluster.storeOf(advised), advised);
   const recovered = await start(advised);
   if (addsOthers) expect((await cluster.elected()).ip).toBe(advised);
-  // The lost node is replaced by one with an empty store. The others keep theirs.
+  // The lost node restarts with an empty store. The other nodes keep their stores.
   const others = ips.filter((ip) => ip !== advised);
   for (const ip of others) await start(ip);
   if (addsOthers) await addAll(cluster, recovered, others);

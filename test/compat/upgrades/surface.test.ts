@@ -9,13 +9,13 @@ const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const missing = (before: Iterable<string>, now: ReadonlySet<string>): readonly string[] =>
   [...before].filter((name) => !now.has(name));
 
-describe.each(RECENT)('A program that was written for %s', (version) => {
+describe.each(RECENT)('compared with release %s, this version', (version) => {
   const previous = new Previous(version);
   afterAll(() => previous[Symbol.dispose]());
   const before = surfaceOf(previous.root);
   const now = surfaceOf(ROOT);
 
-  test('finds each export, member, option, event and error code', () => {
+  test('still has every export, member, option, event and error code', () => {
     for (const known of [
       '. RaftNode.whileLeader',
       ". RaftErrorCode 'BUSY'",
@@ -26,14 +26,14 @@ describe.each(RECENT)('A program that was written for %s', (version) => {
     expect(missing(before.names, now.names)).toEqual([]);
   });
 
-  test('needs no new field in a type that it already uses', () => {
+  test('adds no required field to an options type or an interface that users implement', () => {
     expect(before.required).toContain('. RaftNodeOptions.ip');
     const ofKnownTypes = [...now.required].filter((name) => before.names.has(name.replace(/\.\w+$/, '')));
     expect(ofKnownTypes).toContain('. RaftNodeOptions.ip');
     expect(missing(ofKnownTypes, before.required)).toEqual([]);
   });
 
-  test('finds each command and flag of the command line', () => {
+  test('still has every CLI command and flag', () => {
     const flags = (root: string): ReadonlySet<string> => {
       const help = (...command: readonly string[]): string =>
         execFileSync(process.execPath, [join(root, 'dist/cli/main.js'), ...command, '--help'], {

@@ -2,14 +2,14 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import ts from 'typescript';
 
-/** What programs use of a package, a line each: `./http HttpTransport.start`, `. RaftErrorCode 'BUSY'`. */
+/** A package's public API, as one string per name, such as `./http HttpTransport.start` or `. RaftErrorCode 'BUSY'`. */
 export interface Surface {
   readonly names: ReadonlySet<string>;
-  /** The options, and the methods of what users implement, that a program cannot leave out. */
+  /** The required members of the options types and of the interfaces that users implement. */
   readonly required: ReadonlySet<string>;
 }
 
-/** What users write objects of themselves: one more required field would break these. */
+/** The types whose objects users create themselves. Adding a required field to such a type would break their code. */
 const WRITTEN_BY_USERS = /Options$|^(Transport|RaftStore|GroupStore|Member)$/;
 
 /** Reads the declarations of the package in the folder `root`. */
@@ -40,7 +40,7 @@ export function surfaceOf(root: string): Surface {
     const isOurs = declarations.some((it) => !it.getSourceFile().fileName.includes('/typescript/lib/'));
     return (
       !isOurs ||
-      // Symbols and private fields have names of the compiler's own.
+      // The compiler gives symbol keys and private fields internal names that start with two underscores.
       member.name.startsWith('__') ||
       member.getJsDocTags(checker).some(({ name }) => name === 'internal')
     );

@@ -28,7 +28,7 @@ export async function versionOf(previous: Previous): Promise<Version> {
 /** Time advances in steps of this many ms, and stands still between steps until the disk is idle. */
 const STEP_MS = 5;
 
-/** Nodes or hosts of any version, on virtual time and with real file stores. It is cleaned up after the test. */
+/** A cluster of nodes or hosts of any version, on virtual time and with real file stores. It is cleaned up after the test. */
 export class VirtualCluster {
   readonly world = new World();
   readonly network = new Network(this.world);
@@ -75,7 +75,7 @@ export class VirtualCluster {
       store: this.storeOf(ip, version),
       ...options,
     });
-    // Tests strand clusters on purpose, and the health text reports the same problems.
+    // Ignore warnings: tests leave clusters without a leader on purpose, and the health text reports the same problems.
     node.on('warning', () => {});
     this.nodes.set(ip, node);
     await this.finish(node.start());
@@ -111,10 +111,10 @@ export class VirtualCluster {
     await this.#run(() => false, ms);
   }
 
-  /** Advances time until `look` finds something, and throws if that takes more than `ms`. */
-  async until<T>(what: string, look: () => T | undefined | false, ms = 10 * L): Promise<T> {
-    await this.#run(() => Boolean(look()), ms);
-    const found = look();
+  /** Advances time until `probe` returns a value, and throws if that takes more than `ms`. */
+  async until<T>(what: string, probe: () => T | undefined | false, ms = 10 * L): Promise<T> {
+    await this.#run(() => Boolean(probe()), ms);
+    const found = probe();
     if (!found) throw new Error(`waited ${ms} ms for ${what}\n${this.health}`);
     return found;
   }

@@ -25,7 +25,7 @@ async function serve(metrics: unknown, options: HttpTransportOptions = {}): Prom
 }
 
 /**
- * Starts three nodes and waiting for a leader. The timeout is long because launching a browser stalls
+ * Starts three nodes and waits for a leader. The election timeout is long because launching a browser stalls
  * this process.
  */
 async function cluster(options: Partial<RaftNodeOptions> = {}) {
@@ -49,7 +49,10 @@ async function cluster(options: Partial<RaftNodeOptions> = {}) {
 }
 
 /** Opens a node's status page, and records errors and cross-origin requests. */
-async function look(ip: string, query = ''): Promise<{ readonly page: Page; readonly faults: string[] }> {
+async function openStatusPage(
+  ip: string,
+  query = '',
+): Promise<{ readonly page: Page; readonly faults: string[] }> {
   const page = await openPage('about:blank');
   ends.push(() => page.context().close());
   const faults: string[] = [];
@@ -74,7 +77,7 @@ describe('The status page', () => {
   test('shows the leader, term, lease, nodes and leader history', async () => {
     const { leader, followers } = await cluster({ registry: true });
     await leader.publish('k', 1);
-    const { page, faults } = await look(leader.ip);
+    const { page, faults } = await openStatusPage(leader.ip);
     await until(page, '#peers', /\d ms/);
     expect(await texts(page, '#leader')).toEqual([leader.ip]);
     expect((await texts(page, '#since'))[0]).toMatch(/^Term \d+ since \d\d:\d\d:\d\d, for \d+ (s|min)/);
@@ -90,7 +93,7 @@ describe('The status page', () => {
       `${leader.ip} became leader in term ${leader.term}`,
     ]);
     expect(await page.title()).toBe(`${leader.ip} · leader · raftbeat`);
-    const follower = await look(followers[0].ip);
+    const follower = await openStatusPage(followers[0].ip);
     await until(follower.page, '#leader', new RegExp(`^${leader.ip}$`));
     expect(await texts(follower.page, '#lease-left')).toEqual(['see the leader’s page']);
     expect(await texts(follower.page, '#peers .badge')).toEqual(
@@ -105,14 +108,14 @@ describe('The status page', () => {
 
   test('shows a failover and the unresponsive node without a reload', async () => {
     const { leader, followers } = await cluster();
-    const { page } = await look(followers[0].ip);
+    const { page } = await openStatusPage(followers[0].ip);
     await until(page, '#leader', new RegExp(`^${leader.ip}$`));
     await leader.stop();
     await until(page, '#leader', /:\d+$/, leader.ip);
     const [ip = ''] = await texts(page, '#leader');
     const [first = ''] = await texts(page, '#changes li span:last-child');
     expect(first).toMatch(new RegExp(`^${ip} became leader in term \\d+$`));
-    const ofLeader = await look(ip);
+    const ofLeader = await openStatusPage(ip);
     await until(ofLeader.page, '#peers', /not responding/);
     expect((await texts(ofLeader.page, '#health'))[0]).toContain(`${leader.ip} has not responded since`);
     expect(await texts(ofLeader.page, '#peers tr:has(.bad) .ip')).toEqual([leader.ip]);
@@ -123,7 +126,7 @@ describe('The status page', () => {
     const node = new RaftNode({ ip, transport: new HttpTransport() });
     ends.push(() => node.stop());
     await node.start();
-    const { page } = await look(ip);
+    const { page } = await openStatusPage(ip);
     await until(page, '#link-text', /^live$/);
     await node.stop();
     await until(page, '#banner', /^Connection lost; reconnecting\. The page shows the state at /);
@@ -145,7 +148,7 @@ describe('The status page', () => {
       errors: { [name]: 1 },
       changes: [change],
     });
-    const { page, faults } = await look(ip);
+    const { page, faults } = await openStatusPage(ip);
     await until(page, '#leader', /img/);
     expect(await texts(page, 'h1, #leader')).toEqual([name, name]);
     expect(await texts(page, '#changes li span:last-child')).toEqual([`${name} became leader in term 6`]);
@@ -164,7 +167,7 @@ describe('The status page', () => {
       leaseLeftMs: 0,
       peers: [b, { ...c, ip: 'c:1' }],
     });
-    const { page } = await look(ip);
+    const { page } = await openStatusPage(ip);
     await until(page, '#leader', /^No leader$/);
     expect(await texts(page, '#state, #peers .badge')).toEqual([
       'waiting for a leader',
@@ -175,32 +178,32 @@ describe('The status page', () => {
     expect(await texts(page, '#since')).toEqual(['Term 6']);
   });
 
-  test('shows a host of groups', async () => {
+  test('shows the groups, peers and health of a RaftHost', async () => {
     const ip = await serve(HOST);
-    const { page, faults } = await look(ip);
+    const { page, faults } = await openStatusPage(ip);
     await until(page, '#tiles', /Groups20/);
     expect(await texts(page, '#peers .ip')).toEqual(['i:1']);
     expect(await texts(page, '#leader, #health')).toEqual(['20 of 20 have a leader', HOST.health.text]);
     expect(faults).toEqual([]);
   });
 
-  test('passes its token to the event stream', async () => {
+  test('passes the access token from its URL to the event stream', async () => {
     const ip = await serve(LEADER, { ui: { token: 'a token of + length' } });
-    const { page, faults } = await look(ip, `?token=${encodeURIComponent('a token of + length')}`);
+    const { page, faults } = await openStatusPage(ip, `?token=${encodeURIComponent('a token of + length')}`);
     await until(page, '#leader', /^a:1$/);
     expect(faults).toEqual([]);
   });
 
   test('does not overflow on a phone', async () => {
     const ip = await serve({ ...LEADER, ip: `${'a-long-name.'.repeat(8)}example:7001` });
-    const { page } = await look(ip);
+    const { page } = await openStatusPage(ip);
     await page.setViewportSize({ width: 390, height: 844 });
     await until(page, '#leader', /^a:1$/);
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390);
   });
 
   test('preserves the text selection across updates', async () => {
-    const { page } = await look(await serve(LEADER));
+    const { page } = await openStatusPage(await serve(LEADER));
     await until(page, '#peers', /b:1/);
     await page.evaluate(`{
       getSelection().selectAllChildren([...document.querySelectorAll('.ip')].find((cell) => cell.textContent === 'b:1'));
@@ -212,7 +215,7 @@ describe('The status page', () => {
 });
 
 test('the status page lists schedules as text, and only if there are any', async () => {
-  const { page, faults } = await look(await serve(HOST));
+  const { page, faults } = await openStatusPage(await serve(HOST));
   await page.locator('#scheduling').waitFor();
   const time = expect.stringMatching(/^2023-11-1\d \d\d:\d\d:\d\d$/);
   expect(await texts(page, '#schedules td')).toEqual([
@@ -220,7 +223,7 @@ test('the status page lists schedules as text, and only if there are any', async
     ...['eu/new @daily (UTC)', 'no runs yet', '–', '–', time],
   ]);
   expect(faults).toEqual([]);
-  const without = await look(await serve(LEADER));
+  const without = await openStatusPage(await serve(LEADER));
   await until(without.page, '#leader', /a:1/);
   expect(await without.page.locator('#scheduling').isVisible()).toBe(false);
 });

@@ -10,8 +10,8 @@ function answer(ip: string, leader: string | null, term = 3, rejoining = false):
   };
 }
 
-describe('Nodes agree', () => {
-  test('when all report the same leader and term', () => {
+describe('agreementOf', () => {
+  test('reports no problems when all nodes name the same leader and term', () => {
     expect(agreementOf([answer('a', 'a'), answer('b', 'a'), answer('c', 'a')])).toEqual({
       leader: { ip: 'a', term: 3 },
       problems: [],
@@ -20,8 +20,8 @@ describe('Nodes agree', () => {
   });
 });
 
-describe('Nodes do not agree', () => {
-  test('when one is unreachable, although the leader is still reported', () => {
+describe('agreementOf', () => {
+  test('reports an unreachable node as a problem, and still returns the leader', () => {
     const silent = { url: 'http://c', view: null, problem: 'connect ECONNREFUSED' };
     expect(agreementOf([answer('a', 'a'), answer('b', 'a'), silent])).toEqual({
       leader: { ip: 'a', term: 3 },
@@ -30,7 +30,7 @@ describe('Nodes do not agree', () => {
     });
   });
 
-  test('when none has a leader', () => {
+  test('reports a problem for each node when none of them has a leader', () => {
     expect(agreementOf([answer('a', null), answer('b', null, 3, true)])).toEqual({
       leader: null,
       problems: ['a has no leader', expect.stringMatching(/^b has no leader.*store is empty/)],
@@ -39,9 +39,9 @@ describe('Nodes do not agree', () => {
   });
 
   test.each([
-    ['none leads', false],
-    ['several lead', true],
-  ])('when %s, and the health shown is that of the node with the newest data', (_name, leads) => {
+    ['no node claims', false],
+    ['several nodes claim', true],
+  ])('returns the health of the node with the newest data when %s to be the leader', (_name, leads) => {
     const holding = (ip: string, seq: number) => {
       const { url, view } = answer(ip, leads ? ip : null);
       return { url, view: { ...view, revision: { term: 1, seq }, health: { text: ip } } } as Finding;
@@ -49,12 +49,12 @@ describe('Nodes do not agree', () => {
     expect(agreementOf([holding('a', 2), holding('b', 11), holding('c', 11)]).health).toEqual({ text: 'b' });
   });
 
-  test('when one has no leader', () => {
+  test('reports a node that has no leader, and returns the leader of the other nodes', () => {
     const { leader, problems } = agreementOf([answer('a', 'a'), answer('b', null, 2)]);
     expect([leader, problems]).toEqual([{ ip: 'a', term: 3 }, ['b has no leader']]);
   });
 
-  test('when the leader does not list one, whose own health then explains why', () => {
+  test("reports a node's own health text if the leader does not list that node as a member", () => {
     const { url, view } = answer('b', null);
     const outsider = { url, view: { ...view, health: { text: 'a has lost its store' } } } as Finding;
     expect(agreementOf([answer('a', 'a'), outsider]).problems).toEqual(['b: a has lost its store']);
@@ -63,7 +63,7 @@ describe('Nodes do not agree', () => {
   test.each([
     ['report different leaders', answer('b', 'b')],
     ['report different terms', answer('b', 'a', 4)],
-  ])('when they %s', (_, other) => {
+  ])('returns no leader when the nodes %s', (_, other) => {
     const { leader, problems } = agreementOf([answer('a', 'a'), other]);
     expect(leader).toBeNull();
     expect(problems).toEqual([

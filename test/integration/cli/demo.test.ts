@@ -20,10 +20,10 @@ test('the demo shows three safe failovers and cleans up', async () => {
   await using demo = runDemo();
   expect(await demo.ends(), demo.output).toBe(0);
 
-  const story = demo.lines.map((line) => line.replace(/^ *[\d.]+ s {2}127\.0\.0\.1:\d+ |pid \d+$/g, ''));
+  const log = demo.lines.map((line) => line.replace(/^ *[\d.]+ s {2}127\.0\.0\.1:\d+ |pid \d+$/g, ''));
   const leader = expect.stringContaining('is the leader');
   const follower = expect.stringContaining('is a follower');
-  expect(story.slice(0, -6)).toEqual([
+  expect(log.slice(0, -6)).toEqual([
     ...['started, ', 'started, ', 'started, ', leader],
     expect.stringContaining('SIGTERM'),
     ...[leader, 'started, ', follower],
@@ -44,7 +44,7 @@ test('the demo shows three safe failovers and cleans up', async () => {
   await expectNothingLeft(demo);
 });
 
-test('the demo passes with the signal behavior of Windows', async () => {
+test('the demo succeeds when signals behave as they do on Windows', async () => {
   const preload = new URL('windows-signals.mjs', import.meta.url).href;
   await using demo = new Run(['--import', preload, 'dist/cli/main.js', 'demo'], {
     TMPDIR: directory,
@@ -71,8 +71,8 @@ test.each([
 test('the demo fails and cleans up when a node dies unexpectedly', async () => {
   await using demo = runDemo();
   await demo.says(/ is the leader/);
-  const [victim = Number.NaN] = pidsOf(demo);
-  process.kill(victim, 'SIGKILL');
+  const [pid = Number.NaN] = pidsOf(demo);
+  process.kill(pid, 'SIGKILL');
   expect(await demo.ends(), demo.output).toBe(1);
   expect(demo.lines.at(-1)).toMatch(/^NOT OK: .*127\.0\.0\.1:\d+ .*SIGKILL$/);
   await expectNothingLeft(demo);

@@ -5,42 +5,42 @@ import { freeAddresses } from '../../support/ports.js';
 import { until } from '../../support/runs.js';
 import { cleanups, cluster, raftbeat, SECRET } from './kit.js';
 
-const KNOWN = { RAFTBEAT_SECRET: SECRET };
+const WITH_SECRET = { RAFTBEAT_SECRET: SECRET };
 
-test('members adds, promotes and removes a node through any member', async () => {
+test('`raftbeat members` adds, promotes and removes a node through any member', async () => {
   const { leader, followers } = await cluster({ secret: SECRET }, { registry: true });
   const [ip = ''] = await freeAddresses(1);
   const transport = new HttpTransport({ secret: SECRET });
   const joiner = new RaftNode({ ip, members: [], transport, registry: true });
   cleanups.push(() => joiner.stop());
   await joiner.start();
-  const change = (...args: readonly string[]) => raftbeat(['members', followers[0].ip, ...args], KNOWN);
-  const told = (): unknown => leader.members.find((member) => member.ip === ip);
+  const change = (...args: readonly string[]) => raftbeat(['members', followers[0].ip, ...args], WITH_SECRET);
+  const memberEntry = (): unknown => leader.members.find((member) => member.ip === ip);
 
   expect(await change('--add', ip)).toEqual({
     code: 0,
     stdout: expect.stringMatching(`^${ip} .*observer.*promote`),
     stderr: '',
   });
-  expect(told()).toMatchObject({ observer: true });
+  expect(memberEntry()).toMatchObject({ observer: true });
   expect((await raftbeat(['state', ip])).stdout).toContain(' OBSERVER ');
 
   await until(
     async () => (await change('--promote', ip, '--json')).stdout === `{"promote":"${ip}"}\n`,
     () => 'a promotion',
   );
-  expect(told()).toMatchObject({ observer: false });
+  expect(memberEntry()).toMatchObject({ observer: false });
 
   expect(await change('--remove', ip)).toMatchObject({ code: 0, stdout: expect.stringContaining('stop it') });
-  expect(told()).toBeUndefined();
+  expect(memberEntry()).toBeUndefined();
 });
 
 test.each([
   ['without the secret', { secret: SECRET }, true, {}, 'not signed with the secret'],
   ['if the cluster has no secret', {}, true, {}, 'remoteOrders: true'],
-  ['without a registry', { secret: SECRET }, false, KNOWN, 'registry option'],
-  ['for a non-member', { secret: SECRET }, true, KNOWN, 'nobody:1 is not a member'],
-])('members is rejected %s, and changes nothing', async (_, options, registry, env, why) => {
+  ['without a registry', { secret: SECRET }, false, WITH_SECRET, 'registry option'],
+  ['for a non-member', { secret: SECRET }, true, WITH_SECRET, 'nobody:1 is not a member'],
+])('`raftbeat members` is rejected %s, and changes nothing', async (_, options, registry, env, why) => {
   const { leader, members } = await cluster(options, { registry });
   const { code, stdout, stderr } = await raftbeat(['members', leader.ip, '--remove', 'nobody:1'], env);
   expect([code, stdout]).toEqual([1, '']);
@@ -48,7 +48,7 @@ test.each([
   expect(leader.members.map(({ ip }) => ip)).toEqual(members);
 });
 
-test('members waits for a leader until --timeout', async () => {
+test('`raftbeat members` waits for a leader until --timeout', async () => {
   const { leader, followers } = await cluster({ secret: SECRET }, { registry: true });
   const [other, asked] = followers;
   await Promise.all([leader.stop(), other.stop()]);
@@ -57,14 +57,14 @@ test('members waits for a leader until --timeout', async () => {
     () => 'the loss of the leader',
   );
   const change = ['members', asked.ip, '--remove', leader.ip];
-  const inVain = await raftbeat([...change, '--timeout', '1000'], KNOWN);
-  expect([inVain.code, inVain.stderr]).toEqual([1, expect.stringContaining('no leader')]);
-  const done = raftbeat([...change, '--timeout', '50000'], KNOWN);
+  const timedOut = await raftbeat([...change, '--timeout', '1000'], WITH_SECRET);
+  expect([timedOut.code, timedOut.stderr]).toEqual([1, expect.stringContaining('no leader')]);
+  const done = raftbeat([...change, '--timeout', '50000'], WITH_SECRET);
   await other.start();
   expect(await done).toMatchObject({ code: 0 });
 });
 
-test('members waits for both the new node and the contacted member to start', async () => {
+test('`raftbeat members` waits for both the new node and the contacted member to start', async () => {
   const { leader } = await cluster({ secret: SECRET }, { registry: true });
   const [ip = ''] = await freeAddresses(1);
   const joiner = new RaftNode({
@@ -75,14 +75,14 @@ test('members waits for both the new node and the contacted member to start', as
   });
   cleanups.push(() => joiner.stop());
   const add = (asked: string, timeout: string) =>
-    raftbeat(['members', asked, '--add', ip, '--timeout', timeout], KNOWN);
+    raftbeat(['members', asked, '--add', ip, '--timeout', timeout], WITH_SECRET);
   for (const asked of [leader.ip, ip]) expect((await add(asked, '500')).stderr).toContain(`${ip}`);
   const done = add(leader.ip, '50000');
   await joiner.start();
   expect(await done).toMatchObject({ code: 0 });
 });
 
-test('members warns when it has removed the last voter that can lead', async () => {
+test('`raftbeat members` warns when it has removed the last voter that can lead', async () => {
   const ips = await freeAddresses(2);
   const members = ips.map((ip, index) => ({ ip, priority: 1 - index }));
   const nodes = ips.map(
@@ -90,7 +90,7 @@ test('members warns when it has removed the last voter that can lead', async () 
   );
   for (const node of nodes) cleanups.push(() => node.stop());
   await Promise.all(nodes.map((node) => node.start()));
-  expect(await raftbeat(['members', ips[1]!, '--remove', ips[0]!], KNOWN)).toMatchObject({
+  expect(await raftbeat(['members', ips[1]!, '--remove', ips[0]!], WITH_SECRET)).toMatchObject({
     code: 0,
     stderr: expect.stringContaining(`warning: ${ips[0]} was the last voter with a priority above 0`),
   });

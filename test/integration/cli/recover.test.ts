@@ -10,7 +10,7 @@ import { cleanups, raftbeat } from './kit.js';
  * Returns the store path of a single node that has led one term. With a registry, the store has two
  * keys.
  */
-async function used(options: Partial<RaftNodeOptions> = {}): Promise<string> {
+async function usedStore(options: Partial<RaftNodeOptions> = {}): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), 'raftbeat-test-'));
   cleanups.push(() => rmSync(directory, { recursive: true }));
   const path = join(directory, 'raft');
@@ -21,12 +21,12 @@ async function used(options: Partial<RaftNodeOptions> = {}): Promise<string> {
   return path;
 }
 
-test('recover prints the term and the number of surviving keys', async () => {
-  const path = await used({ registry: true });
+test('`raftbeat recover` prints the term and the number of surviving keys', async () => {
+  const path = await usedStore({ registry: true });
   const before = Date.now();
-  const told = await raftbeat(['recover', 'a', path]);
-  expect([told.code, told.stderr]).toEqual([0, '']);
-  const [, term] = /^recovered a at term (\d+) .*only member.* 2 keys\n$/.exec(told.stdout) ?? [];
+  const result = await raftbeat(['recover', 'a', path]);
+  expect([result.code, result.stderr]).toEqual([0, '']);
+  const [, term] = /^recovered a at term (\d+) .*only member.* 2 keys\n$/.exec(result.stdout) ?? [];
   expect(Number(term)).toBeGreaterThanOrEqual(before);
   const { stdout } = await raftbeat(['recover', 'a', path, '--json']);
   expect(JSON.parse(stdout)).toEqual({
@@ -36,14 +36,14 @@ test('recover prints the term and the number of surviving keys', async () => {
   });
 });
 
-test('recover changes only the term if there is no registry', async () => {
-  const path = await used();
+test('`raftbeat recover` changes only the term if there is no registry', async () => {
+  const path = await usedStore();
   const { stdout } = await raftbeat(['recover', 'a', path]);
   expect(stdout).toMatch(/^recovered a at term \d+\n$/);
   expect(readdirSync(join(path, '..'))).toEqual(['raft']);
 });
 
-test('recover accepts a FileGroupStore directory', async () => {
+test('`raftbeat recover` accepts a FileGroupStore directory', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'raftbeat-test-'));
   cleanups.push(() => rmSync(directory, { recursive: true }));
   const nothing = await raftbeat(['recover', 'a', directory]);
@@ -59,8 +59,8 @@ test('recover accepts a FileGroupStore directory', async () => {
   await store.close();
 });
 
-test("recover rejects another node's store, and a store in use", async () => {
-  const path = await used();
+test("`raftbeat recover` rejects another node's store, and a store in use", async () => {
+  const path = await usedStore();
   const other = await raftbeat(['recover', 'b', path]);
   expect([other.code, other.stderr]).toEqual([1, expect.stringContaining('belongs to a, not to b')]);
   const store = new FileStore(path);
@@ -71,21 +71,25 @@ test("recover rejects another node's store, and a store in use", async () => {
   expect(stored?.term).toBe(1);
 });
 
-test.runIf(process.geteuid?.() === 0)('recover preserves file ownership when run as root', async () => {
-  const path = await used({ registry: true });
-  const files = (): readonly string[] => readdirSync(join(path, '..')).map((name) => join(path, '..', name));
-  for (const file of files()) chownSync(file, 1_234, 1_235);
-  const [foreign, link] = [join(path, '..', 'foreign'), `${path}.link`];
-  writeFileSync(foreign, '');
-  symlinkSync(foreign, link);
-  expect(await raftbeat(['recover', 'a', path])).toMatchObject({ code: 0 });
-  expect(statSync(foreign).uid).toBe(0);
-  for (const file of [foreign, link]) rmSync(file);
-  for (const file of files()) expect(statSync(file)).toMatchObject({ uid: 1_234, gid: 1_235 });
-});
+test.runIf(process.geteuid?.() === 0)(
+  '`raftbeat recover` preserves file ownership when run as root',
+  async () => {
+    const path = await usedStore({ registry: true });
+    const files = (): readonly string[] =>
+      readdirSync(join(path, '..')).map((name) => join(path, '..', name));
+    for (const file of files()) chownSync(file, 1_234, 1_235);
+    const [foreign, link] = [join(path, '..', 'foreign'), `${path}.link`];
+    writeFileSync(foreign, '');
+    symlinkSync(foreign, link);
+    expect(await raftbeat(['recover', 'a', path])).toMatchObject({ code: 0 });
+    expect(statSync(foreign).uid).toBe(0);
+    for (const file of [foreign, link]) rmSync(file);
+    for (const file of files()) expect(statSync(file)).toMatchObject({ uid: 1_234, gid: 1_235 });
+  },
+);
 
-test('recover rejects a file that is not a store', async () => {
-  const path = await used();
+test('`raftbeat recover` rejects a file that is not a store', async () => {
+  const path = await usedStore();
   writeFileSync(path, 'a letter');
   const { code, stderr } = await raftbeat(['recover', 'a', path]);
   expect([code, stderr]).toEqual([1, `raftbeat: ${path} is not a raftbeat store\n`]);

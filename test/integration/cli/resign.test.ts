@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { cleanups, cluster, raftbeat, SECRET } from './kit.js';
 
-const KNOWN = { RAFTBEAT_SECRET: SECRET };
+const WITH_SECRET = { RAFTBEAT_SECRET: SECRET };
 
 /** Writes a temporary file and returns its path. */
 function file(text: string): string {
@@ -14,10 +14,10 @@ function file(text: string): string {
   return join(folder, 'secret');
 }
 
-test('resign transfers leadership, using the secret from the environment', async () => {
+test('`raftbeat resign` transfers leadership, using the secret from the environment', async () => {
   const { leader, followers } = await cluster({ secret: SECRET });
   const { term } = leader;
-  const { code, stdout, stderr } = await raftbeat(['resign', `http://${leader.ip}`], KNOWN);
+  const { code, stdout, stderr } = await raftbeat(['resign', `http://${leader.ip}`], WITH_SECRET);
   expect([code, stderr]).toEqual([0, '']);
   const [, to] = /^\S+ resigned; (\S+) /.exec(stdout) ?? [];
   const next = followers.find(({ ip }) => ip === to);
@@ -26,7 +26,7 @@ test('resign transfers leadership, using the secret from the environment', async
   expect([leader.isLeader(), next?.fencingToken]).toEqual([false, term + 1]);
 });
 
-test('resign supports --to, --secret-file and --json', async () => {
+test('`raftbeat resign` supports --to, --secret-file and --json', async () => {
   const { leader, followers } = await cluster({ secret: SECRET });
   const { ip, term } = leader;
   const to = followers[1].ip;
@@ -47,7 +47,7 @@ test.each([
     'is not signed with the secret',
   ],
   ['if the cluster has no secret', {}, {}, 'remoteOrders: true'],
-])('resign is rejected %s, and the leader is unchanged', async (_, options, env, why) => {
+])('`raftbeat resign` is rejected %s, and the leader is unchanged', async (_, options, env, why) => {
   const { leader } = await cluster(options);
   const { fencingToken } = leader;
   const { code, stdout, stderr } = await raftbeat(['resign', leader.ip], env);
@@ -56,31 +56,31 @@ test.each([
   expect(leader.fencingToken).toBe(fencingToken);
 });
 
-test('resign needs no secret with remoteOrders', async () => {
+test('`raftbeat resign` needs no secret with remoteOrders', async () => {
   const { leader } = await cluster({ remoteOrders: true });
   expect(await raftbeat(['resign', leader.ip])).toMatchObject({ code: 0 });
   expect(leader.isLeader()).toBe(false);
 });
 
-test('resign on a follower fails and names the leader', async () => {
+test('`raftbeat resign` fails on a follower, and names the leader', async () => {
   const { leader, followers } = await cluster({ secret: SECRET });
-  const { code, stderr } = await raftbeat(['resign', followers[0].ip], KNOWN);
+  const { code, stderr } = await raftbeat(['resign', followers[0].ip], WITH_SECRET);
   expect(code).toBe(1);
   expect(stderr).toMatch(new RegExp(`${followers[0].ip} is not the leader.*${leader.ip}`));
 });
 
-test('resign to a non-member fails, and the leader is unchanged', async () => {
+test('`raftbeat resign` fails if the successor is not a member, and the leader is unchanged', async () => {
   const { leader } = await cluster({ secret: SECRET });
-  const { code, stderr } = await raftbeat(['resign', leader.ip, '--to', 'nobody:1'], KNOWN);
+  const { code, stderr } = await raftbeat(['resign', leader.ip, '--to', 'nobody:1'], WITH_SECRET);
   expect(code).toBe(1);
   expect(stderr).not.toContain('may have stepped down');
   expect(leader.isLeader()).toBe(true);
 });
 
-test('resign warns that the leader may have stepped down if the transfer fails', async () => {
+test('`raftbeat resign` warns that the leader may have stepped down if the transfer fails', async () => {
   const { leader, followers } = await cluster({ secret: SECRET });
   await followers[0].stop();
-  const { code, stderr } = await raftbeat(['resign', leader.ip, '--to', followers[0].ip], KNOWN);
+  const { code, stderr } = await raftbeat(['resign', leader.ip, '--to', followers[0].ip], WITH_SECRET);
   expect(code).toBe(1);
   expect(stderr).toContain('may have stepped down');
 });

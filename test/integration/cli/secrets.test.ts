@@ -10,7 +10,7 @@ import { Run } from '../../support/runs.js';
 import { send } from '../../support/transports/http.js';
 import { BIN, cleanups, raftbeat } from './kit.js';
 
-/** Commas and quotes show that secrets are read verbatim. */
+/** The secrets contain commas and quotes, to check that they are read verbatim. */
 const OLD = 'the old secret, "verbatim"';
 const NEW = 'the new secret, "verbatim"';
 
@@ -39,52 +39,57 @@ function witness(ip: string, members: readonly string[]): Deploy {
 test.each([
   ['HTTP with a witness', HttpTransport, true],
   ['WebSocket', WebSocketTransport, false],
-])('three gated deploys rotate the secret over %s', async (_, Transport, hasWitness) => {
-  const ips = await freeAddresses(3);
-  const members = ips.map((ip, at) => ({ ip, priority: hasWitness && at === 2 ? 0 : 1 }));
-  const nodes = new Map<string, RaftNode>();
-  const server = (ip: string): Deploy => {
-    const store = new MemoryStore();
-    return async (secret) => {
-      const node = new RaftNode({
-        ip,
-        members,
-        store,
-        transport: new Transport({ secret }),
-        leaderTimeoutMs: 2_000,
-      });
-      nodes.set(ip, node);
-      cleanups.push(() => node.stop());
-      await node.start();
-      return () => node.stop();
+])(
+  'three rolling deploys rotate the secret without losing the quorum, over %s',
+  async (_, Transport, hasWitness) => {
+    const ips = await freeAddresses(3);
+    const members = ips.map((ip, at) => ({ ip, priority: hasWitness && at === 2 ? 0 : 1 }));
+    const nodes = new Map<string, RaftNode>();
+    const server = (ip: string): Deploy => {
+      const store = new MemoryStore();
+      return async (secret) => {
+        const node = new RaftNode({
+          ip,
+          members,
+          store,
+          transport: new Transport({ secret }),
+          leaderTimeoutMs: 2_000,
+        });
+        nodes.set(ip, node);
+        cleanups.push(() => node.stop());
+        await node.start();
+        return () => node.stop();
+      };
     };
-  };
-  const leader = () => [...nodes.values()].find((node) => node.isLeader())?.ip ?? '';
-  const gate = () =>
-    expect.poll(() => raftbeat(['state', '--voters', ...ips]), { interval: 250 }).toMatchObject({ code: 0 });
-  const deploys = members.map(({ ip, priority }) => (priority === 0 ? witness(ip, ips) : server(ip)));
-  const stops = await Promise.all(deploys.map((deploy) => deploy([OLD])));
-  await gate();
+    const leader = () => [...nodes.values()].find((node) => node.isLeader())?.ip ?? '';
+    const gate = () =>
+      expect
+        .poll(() => raftbeat(['state', '--voters', ...ips]), { interval: 250 })
+        .toMatchObject({ code: 0 });
+    const deploys = members.map(({ ip, priority }) => (priority === 0 ? witness(ip, ips) : server(ip)));
+    const stops = await Promise.all(deploys.map((deploy) => deploy([OLD])));
+    await gate();
 
-  for (const secret of [[OLD, NEW], [NEW, OLD], [NEW]]) {
-    for (const [at, deploy] of deploys.entries()) {
-      await stops[at]?.();
-      // The other two must form a quorum, even when their lists differ.
-      await expect.poll(leader).not.toBe('');
-      stops[at] = await deploy(secret);
-      await gate();
+    for (const secret of [[OLD, NEW], [NEW, OLD], [NEW]]) {
+      for (const [at, deploy] of deploys.entries()) {
+        await stops[at]?.();
+        // The other two nodes must form a quorum, even when their lists of secrets differ.
+        await expect.poll(leader).not.toBe('');
+        stops[at] = await deploy(secret);
+        await gate();
+      }
+      const checks = await Promise.all(ips.map((ip) => send(ip, '/raft/is-leader')));
+      expect(checks.map(({ status }) => status)).toEqual(ips.map((ip) => (ip === leader() ? 200 : 503)));
     }
-    const checks = await Promise.all(ips.map((ip) => send(ip, '/raft/is-leader')));
-    expect(checks.map(({ status }) => status)).toEqual(ips.map((ip) => (ip === leader() ? 200 : 503)));
-  }
 
-  const resign = (env: NodeJS.ProcessEnv) => raftbeat(['resign', leader()], env);
-  expect(await resign({ RAFTBEAT_SECRET: OLD })).toMatchObject({
-    code: 1,
-    stderr: expect.stringContaining('secret'),
-  });
-  expect(await resign({ RAFTBEAT_SECRETS: JSON.stringify([NEW, OLD]) })).toMatchObject({ code: 0 });
-});
+    const resign = (env: NodeJS.ProcessEnv) => raftbeat(['resign', leader()], env);
+    expect(await resign({ RAFTBEAT_SECRET: OLD })).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('secret'),
+    });
+    expect(await resign({ RAFTBEAT_SECRETS: JSON.stringify([NEW, OLD]) })).toMatchObject({ code: 0 });
+  },
+);
 
 test('a malformed RAFTBEAT_SECRETS is a usage error that does not print the secrets', async () => {
   const { code, stderr } = await raftbeat(['resign', ...(await freeAddresses(1))], {

@@ -34,7 +34,7 @@ async function server(answer: Parameters<typeof createServer>[1]): Promise<strin
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-test('state discovers all members from one URL, and exits with 0 when they agree', async () => {
+test('`raftbeat state` discovers all members from one URL, and exits with 0 when they agree', async () => {
   const { members, leader, nodes } = await cluster();
   const { code, stdout, stderr } = await raftbeat(['state', members[0] ?? '']);
   expect([code, stderr]).toEqual([0, '']);
@@ -56,7 +56,7 @@ test('state discovers all members from one URL, and exits with 0 when they agree
   expect(rows[3]).toMatch(new RegExp(`^${leader.ip} is the leader.*3 of 3 .*tolerates 1 more`));
 });
 
-test('state exits with 1 and reports an unreachable node with the cause', async () => {
+test('`raftbeat state` exits with 1 and reports an unreachable node with the cause', async () => {
   const { leader, followers } = await cluster();
   await followers[0].stop();
   await expect.poll(() => leader.metrics().health.ok, { timeout: 60_000 }).toBe(false);
@@ -73,7 +73,7 @@ test('state exits with 1 and reports an unreachable node with the cause', async 
   expect(stderr).toMatch(new RegExp(`^${followers[0].ip}: .*ECONNREFUSED.*\n$`));
 });
 
-test('state exits with 1 when there is no leader', async () => {
+test('`raftbeat state` exits with 1 when there is no leader', async () => {
   const { leader, followers } = await cluster();
   await Promise.all([followers[0].stop(), followers[1].stop()]);
   const lost = leader.leader === null ? null : new Promise((resolve) => leader.once('leaderLost', resolve));
@@ -85,14 +85,14 @@ test('state exits with 1 when there is no leader', async () => {
   expect(stdout).toMatch(/No quorum: 1 of 3 .*raftbeat recover/);
 });
 
-test('state exits with 1 when nodes report different leaders', async () => {
+test('`raftbeat state` exits with 1 when nodes report different leaders', async () => {
   const ips = [await single(), await single()];
   const { code, stderr } = await raftbeat(['state', ...ips]);
   expect(code).toBe(1);
   expect(stderr).toMatch(/^nodes disagree on the leader: /);
 });
 
-test('state --json prints the report as JSON', async () => {
+test('`raftbeat state --json` prints the report as JSON', async () => {
   const ip = await single();
   const [gone = ''] = await freeAddresses(1);
   const { code, stdout } = await raftbeat(['state', '--json', `http://${ip}`, gone]);
@@ -122,13 +122,13 @@ test('state --json prints the report as JSON', async () => {
   });
 });
 
-test('state uses the path in the URL', async () => {
+test('`raftbeat state` uses the path in the URL', async () => {
   const ip = await single({ path: '/deep/raft' });
   expect(await raftbeat(['state', `http://${ip}/deep/raft/`])).toMatchObject({ code: 0 });
   expect(await raftbeat(['state', `http://${ip}`])).toMatchObject({ code: 1 });
 });
 
-test('state supports HTTPS and client certificates', async () => {
+test('`raftbeat state` supports HTTPS and client certificates', async () => {
   const [ca, cert, key] = ['ca.crt', 'client.crt', 'client.key'].map(pem) as [string, string, string];
   const own = { key: readFileSync(pem('server.key')), cert: readFileSync(pem('server.crt')) };
   const ip = await single({ tls: { ...own, ca: readFileSync(ca), requestCert: true } });
@@ -146,26 +146,26 @@ test.each<[string, string, Parameters<typeof createServer>[1]]>([
   ],
   ['JSON from another application', 'reply.ip: expected', (_, res) => res.end('{"status":"ok"}')],
   ['a closed connection', 'cannot be reached', (req) => req.socket.destroy()],
-])('state diagnoses %s', async (_, problem, answer) => {
+])('`raftbeat state` diagnoses %s', async (_, problem, answer) => {
   const { code, stderr } = await raftbeat(['state', await server(answer)]);
   expect(code).toBe(1);
   expect(stderr).toContain(problem);
 });
 
-test('state strips terminal escape sequences from replies', async () => {
+test('`raftbeat state` strips terminal escape sequences from replies', async () => {
   const refusal = JSON.stringify({ code: 'BUSY', message: 'one\u001b[2J\ntwo' });
   const { stdout, stderr } = await raftbeat(['state', await server((_, res) => res.end(refusal))]);
   expect(stderr).toMatch(/: one \[2J two\n$/);
   expect(stdout + stderr).not.toContain('\u001b');
 });
 
-test('state gives up after --timeout', async () => {
+test('`raftbeat state` gives up after --timeout', async () => {
   const { code, stderr } = await raftbeat(['state', '--timeout', '300', await server(() => {})]);
   expect(code).toBe(1);
   expect(stderr).toContain('within 300 ms');
 });
 
-test('state explains that a RaftHost has no single leader', async () => {
+test('`raftbeat state` explains that a RaftHost has no single leader', async () => {
   const [ip = ''] = await freeAddresses(1);
   const host = new RaftHost({
     ip,
@@ -179,7 +179,7 @@ test('state explains that a RaftHost has no single leader', async () => {
   expect([code, stderr]).toEqual([1, expect.stringContaining('RaftHost')]);
 });
 
-test('state shows that an observer of a wiped sole voter has outdated data', async () => {
+test('`raftbeat state` warns that an observer has outdated data after the only voter lost its store', async () => {
   const [voter = '', observer = ''] = await freeAddresses(2);
   const members = [voter, { ip: observer, observer: true }];
   const start = async (ip: string) => {

@@ -56,7 +56,7 @@ test.each([
   [['witness', 'a:1', '--members', 'a:1,b:1'], '--members'],
   [['witness', 'a:1', '--members', 'a:1,b:1,c:1'], '--data'],
   [['witness', 'a:1', '--members', 'a:1,b:1,c:1', '--data', 'x', '--preset', 'x'], '--preset'],
-])('%j exits with 2, and says what is wrong', async (args, what) => {
+])('the arguments %j cause exit code 2 and a message that says what is wrong', async (args, what) => {
   const { code, stdout, stderr } = await raftbeat(args);
   expect([code, stdout]).toEqual([2, '']);
   expect(stderr).toContain(what);
@@ -70,7 +70,7 @@ test('a secret that is too short is rejected without being printed', async () =>
   expect(stderr).not.toContain('short\n');
 });
 
-test('exits silently when stdout is a closed pipe', async () => {
+test('the CLI exits silently when stdout is a closed pipe', async () => {
   const child = spawn(process.execPath, [BIN, '--help'], { stdio: ['ignore', 'pipe', 'pipe'] });
   child.stdout.destroy();
   const stderr: string[] = [];

@@ -27,36 +27,39 @@ test.each([
   ['current', 'current'],
   ['released', 'current'],
   ['current', 'released'],
-])('with a %s leader, a wiped %s voter fails --voters but not plain state', async (ofLeader, ofWiped) => {
-  using previous = new Previous();
-  const { RaftNode: OldNode } = await previous.import<typeof import('raftbeat')>('.');
-  const { HttpTransport: OldTransport } = await previous.import<typeof import('raftbeat/http')>('./http');
-  const [a = '', b = '', c = ''] = await freeAddresses(3);
-  const shared = { members: [a, b, { ip: c, priority: 0 }], registry: true };
-  const run = (ip: string, version: string) =>
-    version === 'current'
-      ? start({ ...shared, ip, readmit: false })
-      : start({ ...shared, ip }, OldNode, OldTransport);
-  const [node, , victim] = await Promise.all([run(a, ofLeader), run(b, ofLeader), run(c, ofWiped)]);
-  await victim.waitForLeader();
-  await eventually(() => exitCode('--voters', a)).toBe(0);
-  await node.publish('key', 1);
+])(
+  'a wiped voter makes `state --voters` fail but not plain `state` (leader: %s version, voter: %s version)',
+  async (ofLeader, ofWiped) => {
+    using previous = new Previous();
+    const { RaftNode: OldNode } = await previous.import<typeof import('raftbeat')>('.');
+    const { HttpTransport: OldTransport } = await previous.import<typeof import('raftbeat/http')>('./http');
+    const [a = '', b = '', c = ''] = await freeAddresses(3);
+    const shared = { members: [a, b, { ip: c, priority: 0 }], registry: true };
+    const run = (ip: string, version: string) =>
+      version === 'current'
+        ? start({ ...shared, ip, readmit: false })
+        : start({ ...shared, ip }, OldNode, OldTransport);
+    const [node, , wiped] = await Promise.all([run(a, ofLeader), run(b, ofLeader), run(c, ofWiped)]);
+    await wiped.waitForLeader();
+    await eventually(() => exitCode('--voters', a)).toBe(0);
+    await node.publish('key', 1);
 
-  await victim.stop();
-  await (await run(c, ofWiped)).waitForLeader();
-  await eventually(() => exitCode(`${a}, ${b},${c},`)).toBe(0);
-  expect(await raftbeat(['state', '--voters', a])).toMatchObject({
-    code: 1,
-    stderr: expect.stringContaining(`${c} cannot vote`),
-  });
+    await wiped.stop();
+    await (await run(c, ofWiped)).waitForLeader();
+    await eventually(() => exitCode(`${a}, ${b},${c},`)).toBe(0);
+    expect(await raftbeat(['state', '--voters', a])).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(`${c} cannot vote`),
+    });
 
-  await node.removePeer(c);
-  await node.addPeer(c);
-  await eventually(() => node.promote(c)).toBeUndefined();
-  await eventually(() => exitCode('--voters', a)).toBe(0);
-});
+    await node.removePeer(c);
+    await node.addPeer(c);
+    await eventually(() => node.promote(c)).toBeUndefined();
+    await eventually(() => exitCode('--voters', a)).toBe(0);
+  },
+);
 
-test('--voters ignores a stopped observer, but waits for a stopped voter and its startup wait', async () => {
+test('`state --voters` ignores a stopped observer, but fails while a voter is stopped or in its startup wait', async () => {
   const [a = '', b = '', c = '', d = ''] = await freeAddresses(4);
   const members = [a, b, { ip: c, priority: 0 }, { ip: d, observer: true }];
   const store = new MemoryStore();
@@ -77,7 +80,7 @@ test('--voters ignores a stopped observer, but waits for a stopped voter and its
   });
 });
 
-test('--voters gates hosts of groups', async () => {
+test('`state --voters` succeeds for a cluster of hosts, and fails once one host stops', async () => {
   const members = await freeAddresses(3);
   const hosts = members.map(
     (ip) => new RaftHost({ ip, members, leaderTimeoutMs, transport: new HttpTransport() }),
@@ -90,7 +93,7 @@ test('--voters gates hosts of groups', async () => {
   expect(await exitCode('--voters', `${members[0]}`)).toBe(1);
 });
 
-test('members --list needs no leader, registry or secret', async () => {
+test('`members --list` needs no leader, registry or secret', async () => {
   const [a = '', b = '', c = ''] = await freeAddresses(3);
   const node = await start({ ip: a, members: [a, { ip: b, priority: 0 }, { ip: c, observer: true }] });
   const { stdout } = await raftbeat(['members', a, '--list']);
@@ -127,11 +130,11 @@ test.each<[string, readonly object[]]>([
       { ip: 'b', votes: true, peers: [{ ip: 'a' }, { ip: 'b' }] },
     ],
   ],
-])('the gate stays closed: %s', (problem, replies) => {
+])('voterProblems reports the problem "%s"', (problem, replies) => {
   expect(voterProblems(replies.map(decodeVotingStatus))).toEqual([expect.stringContaining(problem)]);
 });
 
-test('--voters fails for a node that does not know the members yet', async () => {
+test('`state --voters` fails for a node that does not know the members yet', async () => {
   const [ip = ''] = await freeAddresses(1);
   await start({ ip, members: [], registry: true });
   expect(await exitCode('--voters', ip)).toBe(1);

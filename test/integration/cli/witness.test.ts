@@ -46,7 +46,7 @@ test('with a witness, the cluster survives the loss of either server', async () 
   expect(voter.output).not.toContain(`${witness} is the leader`);
 });
 
-test('a witness rejects a cluster with a registry', async () => {
+test('a witness exits with an error if the cluster has a registry', async () => {
   const { a, b, witness, args } = await site();
   const nodes = [a, b].map(
     (ip) =>

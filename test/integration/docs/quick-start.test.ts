@@ -8,11 +8,11 @@ import { until } from '../../support/runs.js';
 
 /** The default election timeout of `fromEnv()`. */
 const TIMEOUT_MS = 5_000;
-/** Allows for several split votes. */
+/** The time limit for a failover, which allows for several split votes. */
 const FAILOVER_MS = 4 * TIMEOUT_MS;
 const JOB = /running the job with token (\d+)/;
 
-/** The seconds before the second and the third process start. */
+/** The delay in seconds between the starts of the first and second process, and between those of the second and third. */
 const GAPS = [
   [0, 0],
   [3, 3],
@@ -24,7 +24,7 @@ const TRIALS = GAPS.flatMap((gaps) =>
   (['SIGINT', 'SIGKILL'] as const).map((signal) => [signal, ...gaps] as const),
 );
 
-// The trials spend almost all of their time waiting.
+// Run all trials at once, because they spend almost all of their time waiting.
 vi.setConfig({ maxConcurrency: TRIALS.length });
 
 function isListening(address: string): Promise<boolean> {
@@ -39,7 +39,7 @@ function isListening(address: string): Promise<boolean> {
 }
 
 test.concurrent.for(TRIALS)(
-  'the job moves after %s to the first leader, with processes started %d s and %d s apart',
+  'the job fails over when the first leader receives %s, with processes started %d s and %d s apart',
   async ([signal, ...gaps], { expect }) => {
     const [program] = readDocument('README.md').snippets;
     assert(program?.kind === 'cluster', 'the README must open with the quick start');

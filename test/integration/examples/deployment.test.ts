@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { readSettings } from '../../../src/env/settings.js';
 import { ignoredVariables } from '../../../src/env/variables.js';
-import { startInstances, theOneThatPrints } from './instances.js';
+import { instanceThatPrints, startInstances } from './instances.js';
 
 const RAFTBEAT_SECRET = 'a secret of some length';
 const read = (name: string) =>
@@ -17,11 +17,11 @@ function optionsOf(env: Record<string, string>, HOSTNAME: string) {
 
 test('the service hands over at SIGTERM, and exits with an error when its disk fails', async () => {
   const instances = await startInstances('deployment/service.ts', 3, { RAFTBEAT_SECRET });
-  const first = await theOneThatPrints(instances, /running the job/);
+  const first = await instanceThatPrints(instances, /running the job/);
   for (const { run } of instances) await run.says(/makeLeader/);
   first.run.signal('SIGTERM');
   expect(await first.run.ends()).toBeNull();
-  const second = await theOneThatPrints(
+  const second = await instanceThatPrints(
     instances.filter((each) => each !== first),
     /running the job/,
   );
@@ -40,7 +40,7 @@ test('the service listens on all interfaces even on a system without IPv6', asyn
     };`;
   const NODE_OPTIONS = `--import=data:text/javascript,${encodeURIComponent(withoutIpv6)}`;
   const env = { NODE_OPTIONS, RAFTBEAT_SECRET, RAFTBEAT_BIND: '::' };
-  const { ip } = await theOneThatPrints(
+  const { ip } = await instanceThatPrints(
     await startInstances('deployment/service.ts', 1, env),
     /running the job/,
   );

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { isInstalled } from '../../support/debian.js';
 import { REDIS, Server } from '../../support/servers/server.js';
-import { startInstances, theOneThatPrints } from './instances.js';
+import { instanceThatPrints, startInstances } from './instances.js';
 
 test.runIf(await isInstalled('redis-server'))(
   'the BullMQ example produces on the leader, consumes everywhere, and hands over at SIGTERM',
@@ -9,11 +9,11 @@ test.runIf(await isInstalled('redis-server'))(
     const redis = await Server.start(REDIS);
     onTestFinished(() => redis.end());
     const instances = await startInstances('bullmq.ts', 3, { REDIS_URL: `redis://${redis.address}` });
-    const first = await theOneThatPrints(instances, /producing with fencing token \d+/);
+    const first = await instanceThatPrints(instances, /producing with fencing token \d+/);
     const rest = instances.filter((instance) => instance !== first);
     for (const { run } of instances) await run.says(/processed report-\d+/);
     first.run.signal('SIGTERM');
     expect(await first.run.ends(), first.run.output).toBe(0);
-    await theOneThatPrints(rest, /producing/);
+    await instanceThatPrints(rest, /producing/);
   },
 );

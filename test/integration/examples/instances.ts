@@ -7,7 +7,7 @@ import { type Run, runExample, until } from '../../support/runs.js';
 
 export interface Instance {
   readonly ip: string;
-  /** The application's own server. */
+  /** The URL of the application's HTTP server. */
   readonly url: string;
   readonly directory: string;
   readonly run: Run;
@@ -36,7 +36,7 @@ export async function startInstances(example: string, count: number, env = {}): 
 }
 
 /** Waits until the output of an instance matches, and returns that instance. */
-export function theOneThatPrints(instances: readonly Instance[], pattern: RegExp): Promise<Instance> {
+export function instanceThatPrints(instances: readonly Instance[], pattern: RegExp): Promise<Instance> {
   return until(
     () => instances.find(({ run }) => pattern.test(run.output)) ?? null,
     () => `${pattern} in\n${instances.map(({ run }) => run.output).join('---\n')}`,

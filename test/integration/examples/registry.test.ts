@@ -14,16 +14,16 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-test('each of three services is killed and comes back, and no acknowledged order is lost', async () => {
+test('the registry example kills and restarts each of its three services, and loses no acknowledged order', async () => {
   await using run = runRegistry();
   expect(await run.ends(), run.output).toBe(0);
   const killed = [...run.output.matchAll(/s {2}(\S+) is killed, pid (\d+)/g)];
   expect(new Set(killed.map(([, ip]) => ip)).size).toBe(3);
   for (const [, ip, pid] of killed) {
     const ofService = run.lines.filter((line) => line.includes(`service/${ip} is `));
-    const told = ofService.map((line) => line.replace(/.* is /, ''));
+    const changes = ofService.map((line) => line.replace(/.* is /, ''));
     // A registration with an unknown outcome is retried, so it may appear twice.
-    expect(told.filter((what, at) => what !== told[at - 1])).toEqual([
+    expect(changes.filter((what, at) => what !== changes[at - 1])).toEqual([
       `{"pid":${pid}}`,
       'removed',
       expect.stringMatching(/^\{"pid":\d+\}$/),
@@ -46,11 +46,11 @@ test('SIGINT ends the example, and leaves nothing behind', async () => {
 
 test('the example fails and cleans up when a service dies unexpectedly', async () => {
   await using run = runRegistry();
-  const [, victim] = await run.says(/"pid":(\d+)/);
-  process.kill(Number(victim), 'SIGKILL');
+  const [, pid] = await run.says(/"pid":(\d+)/);
+  process.kill(Number(pid), 'SIGKILL');
   expect(await run.ends(), run.output).toBe(1);
-  const complaint = /^NOT OK: 127\.0\.0\.1:\d+ exited unexpectedly: SIGKILL$/m;
-  expect(run.stderr).toMatch(complaint);
+  const failure = /^NOT OK: 127\.0\.0\.1:\d+ exited unexpectedly: SIGKILL$/m;
+  expect(run.stderr).toMatch(failure);
   await expectNothingLeft(run);
 });
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { until } from '../../support/runs.js';
-import { type Instance, startInstances, theOneThatPrints } from './instances.js';
+import { type Instance, instanceThatPrints, startInstances } from './instances.js';
 
 /** Waits until all instances name the same one of them as the leader. */
 function agreedLeader(instances: readonly Instance[]): Promise<Instance> {
@@ -22,7 +22,7 @@ test('the Express example runs its job on one instance, and moves it at SIGTERM'
   for (const { run } of rest) expect(run.output).not.toContain('job step');
   first.run.signal('SIGTERM');
   expect(await first.run.ends(), first.run.output).toBe(0);
-  expect(await theOneThatPrints(rest, /job step 1 with fencing token \d+/)).toBe(await agreedLeader(rest));
+  expect(await instanceThatPrints(rest, /job step 1 with fencing token \d+/)).toBe(await agreedLeader(rest));
   for (const { run } of rest) run.signal('SIGINT');
   for (const { run } of rest) expect(await run.ends(), run.output).toBe(0);
 });

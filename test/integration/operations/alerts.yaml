@@ -28,7 +28,7 @@ tests:
           - exp_labels: { job: billing, ip: a, code: JOB_FAILED }
             exp_annotations: { summary: a reported JOB_FAILED }
 
-  - name: A daily schedule stops running
+  - name: ScheduleOverdue and ScheduleNotSucceeding fire when a daily schedule stops running
     interval: 5m
     input_series:
       - series: 'raftbeat_schedule_last_success_timestamp_seconds{job="billing", ip="a", schedule="report"}'
@@ -49,7 +49,7 @@ tests:
           - exp_labels: { schedule: report }
             exp_annotations: { summary: Schedule report has not succeeded for 26 hours }
 
-  - name: A scheduled run hangs, and is given up
+  - name: JobHung fires while a scheduled run hangs, and JobFailed once the run is abandoned
     interval: 1m
     input_series:
       - series: 'raftbeat_job_faults{job="billing", ip="a", state="hung"}'

@@ -18,7 +18,7 @@ test.skipIf(!(await isInstalled('systemd-analyze', 'systemd')))(
       for (const name of ['raftbeat@.service', 'raftbeat-witness.service']) {
         const unit = readFileSync(join(FOLDER, name), 'utf8');
         expect(unit).toMatch(/^StartLimitIntervalSec=0$/m);
-        // The real executables are not installed on the test machine.
+        // Substitute Node, because the real executables are not installed on the test machine.
         writeFileSync(join(folder, name), unit.replace(/^ExecStart=\S+/m, `ExecStart=${process.execPath}`));
         const { stdout, stderr } = await run('systemd-analyze', ['verify', join(folder, name)]);
         expect(stdout + stderr).toBe('');

@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { byAddress, Discovery } from 'raftbeat/discovery';
 
 /**
- * Run in isolation by `system-dns.test.ts`. Resolves `billing` and prints the result three times:
+ * `system-dns.test.ts` runs this program in its own network and mount namespaces. It resolves `billing` and prints the result three times:
  * with no DNS server, through a search domain, and with failing A queries.
  */
 const NAME = Buffer.from('\x07billing\x04team\x04test\0', 'latin1');

@@ -11,15 +11,15 @@ import { freeAddresses } from '../../support/ports.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const CONFIG = join(ROOT, 'examples/deployment/ecosystem.config.cjs');
-/** Inside node_modules, so that the service can resolve its imports. */
-const PLACE = join(ROOT, 'node_modules/.cache/raftbeat');
+/** The directory for the test's files. It is inside node_modules, so that the service can resolve its imports. */
+const CACHE_DIR = join(ROOT, 'node_modules/.cache/raftbeat');
 const run = promisify(execFile);
 
 test.skipIf(!(await hasPm2()))(
   'pm2 reloads a cluster-mode service without crashes or overlapping jobs',
   async () => {
-    mkdirSync(PLACE, { recursive: true });
-    const folder = mkdtempSync(join(PLACE, 'pm2-site-'));
+    mkdirSync(CACHE_DIR, { recursive: true });
+    const folder = mkdtempSync(join(CACHE_DIR, 'pm2-site-'));
     const pm2 = (...args: readonly string[]) =>
       run(process.execPath, [PM2, ...args], {
         cwd: folder,

@@ -3,8 +3,8 @@ import type { StateReply } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { commandsBelow, SECRET, Site } from './site.js';
 
-/** Longer than the commands' own timeouts, so that a failing test still cleans up. */
-const PATIENCE = { timeout: 600_000 };
+/** The test timeout is longer than the commands' own timeouts, so that a failing test still cleans up. */
+const LONG_TIMEOUT = { timeout: 600_000 };
 const NAMES = ['billing-0', 'billing-1', 'billing-2'];
 
 async function stateOf(site: Site, name: string): Promise<StateReply> {
@@ -37,11 +37,11 @@ async function read(site: Site, key: string): Promise<unknown> {
 
 const KEPT = { datum: expect.objectContaining({ value: '"kept"' }) };
 
-describe.runIf(process.platform === 'linux')('The runbook, without a registry,', PATIENCE, () => {
+describe.runIf(process.platform === 'linux')('The runbook, without a registry,', LONG_TIMEOUT, () => {
   test('recovers from a lost disk and a corrupt store', async () => {
     await using site = await Site.open(false);
     const [moveAway, start] = commandsBelow('Lost disk');
-    await site.lose('billing-2');
+    await site.loseDisk('billing-2');
     await site.follow(start);
     expect(await voters(site, NAMES)).toEqual(NAMES);
     await site.crash('billing-2');
@@ -54,12 +54,12 @@ describe.runIf(process.platform === 'linux')('The runbook, without a registry,',
 
   test("changes a node's address without restarting the others", async () => {
     await using site = await Site.open(false);
-    const [tell] = commandsBelow('Changing an address');
+    const [updatePeers] = commandsBelow('Changing an address');
     await site.crash('billing-2');
     site.move('billing-2', 4);
-    await site.follow(tell);
+    await site.follow(updatePeers);
     await site.type('billing-2', 'systemctl start raftbeat@billing-2');
-    await site.agree(1, 2, 4);
+    await site.waitForAgreement(1, 2, 4);
     expect(await voters(site, NAMES)).toEqual(NAMES);
   });
 
@@ -76,10 +76,10 @@ describe.runIf(process.platform === 'linux')('The runbook, without a registry,',
     await using site = await Site.open(false);
     const { term } = await leaderOf(site);
     const [recover, start] = commandsBelow('Lost quorum');
-    for (const name of ['billing-1', 'billing-2']) await site.lose(name);
+    for (const name of ['billing-1', 'billing-2']) await site.loseDisk(name);
     await site.follow(recover);
     await site.follow(start);
-    await site.agree(1, 2, 3);
+    await site.waitForAgreement(1, 2, 3);
     expect(await voters(site, NAMES)).toEqual(NAMES);
     expect((await leaderOf(site)).term).toBeGreaterThan(term + 1_000_000);
   });
@@ -111,12 +111,12 @@ describe.runIf(process.platform === 'linux')('The runbook, without a registry,',
   });
 });
 
-describe.runIf(process.platform === 'linux')('The runbook, with a registry,', PATIENCE, () => {
+describe.runIf(process.platform === 'linux')('The runbook, with a registry,', LONG_TIMEOUT, () => {
   test("recovers from a lost disk and restores the node's vote", async () => {
     await using site = await Site.open(true);
     await publish(site, 'k');
     const [, start, addAgain] = commandsBelow('Lost disk');
-    await site.lose('billing-2');
+    await site.loseDisk('billing-2');
     await site.follow(start);
     expect(await voters(site, NAMES)).toEqual(NAMES);
     await site.follow(addAgain);
@@ -138,7 +138,7 @@ describe.runIf(process.platform === 'linux')('The runbook, with a registry,', PA
     await publish(site, 'k');
     const { term } = await leaderOf(site);
     const [recover, start, add] = commandsBelow('Lost quorum');
-    for (const name of ['billing-1', 'billing-2']) await site.lose(name);
+    for (const name of ['billing-1', 'billing-2']) await site.loseDisk(name);
     await site.follow(recover);
     await site.follow(start);
     await site.follow(add);

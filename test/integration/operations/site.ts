@@ -20,8 +20,8 @@ import { buildProgram } from '../../support/bundled.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const HERE = fileURLToPath(new URL('.', import.meta.url));
-/** Inside node_modules, so that the service can resolve its imports. */
-const PLACE = join(ROOT, 'node_modules/.cache/raftbeat');
+/** The directory for the simulated machines. It is inside node_modules, so that the service can resolve its imports. */
+const CACHE_DIR = join(ROOT, 'node_modules/.cache/raftbeat');
 const MANUAL = ['operations', 'recovery']
   .map((page) => readFileSync(join(ROOT, `src/docs/${page}.md`), 'utf8'))
   .join('\n');
@@ -31,8 +31,8 @@ export const SECRET = 'a secret of some length';
 const NETWORK = '10.0.0.';
 /** A preload that makes each service exit when the test process does. */
 const WATCHING = `setInterval(() => { try { process.kill(${process.pid}, 0) } catch { process.exit() } }, 500).unref()`;
-/** Anything that takes longer is considered hung. */
-const PATIENCE_MS = 50_000;
+/** A command that takes longer than this is considered hung. */
+const COMMAND_TIMEOUT_MS = 50_000;
 
 /** Returns the command blocks under a heading of the manual. */
 export function commandsBelow(heading: string): readonly string[] {
@@ -60,20 +60,20 @@ export class Site implements AsyncDisposable {
 
   /** Starts three machines with or without a registry, and waits until all know a leader. */
   static async open(hasRegistry: boolean): Promise<Site> {
-    mkdirSync(PLACE, { recursive: true });
-    const site = new Site(mkdtempSync(join(PLACE, 'site-')));
-    await site.#equip();
+    mkdirSync(CACHE_DIR, { recursive: true });
+    const site = new Site(mkdtempSync(join(CACHE_DIR, 'site-')));
+    await site.#installTools();
     const names = ['billing-0', 'billing-1', 'billing-2'];
     const peers = names.map((ip, at) => ({ ip, address: `${site.#network}${at + 1}:7001` }));
     const timeoutMs = hasRegistry ? 2_000 : 500;
     const environment = `RAFTBEAT_MEMBERS='${names.join(' ')}'\nRAFTBEAT_SECRET='${SECRET}'\nREGISTRY=${hasRegistry}\nRAFTBEAT_TIMEOUT_MS=${timeoutMs}\n`;
     for (const [at, name] of names.entries()) {
-      site.#place(name, at + 1);
+      site.#createMachine(name, at + 1);
       writeFileSync(site.path(name, 'etc/billing/peers.json'), JSON.stringify(peers));
       writeFileSync(site.path(name, 'etc/billing/environment'), environment);
     }
     for (const name of names) await site.type(name, `systemctl start raftbeat@${name}`);
-    await site.agree(1, 2, 3);
+    await site.waitForAgreement(1, 2, 3);
     return site;
   }
 
@@ -82,11 +82,11 @@ export class Site implements AsyncDisposable {
     return join(this.#directory, name, file);
   }
 
-  /** Installs a new machine with an empty disk. It replaces another machine of the same name. */
+  /** Installs a new machine with an empty disk. If a machine with that name exists, it is replaced. */
   install(name: string, address: number): void {
     const config = readdirSync(this.path('billing-0', 'etc/billing'));
     rmSync(join(this.#directory, name), { recursive: true, force: true });
-    this.#place(name, address);
+    this.#createMachine(name, address);
     for (const file of config)
       cpSync(this.path('billing-0', `etc/billing/${file}`), this.path(name, `etc/billing/${file}`));
   }
@@ -97,7 +97,7 @@ export class Site implements AsyncDisposable {
   }
 
   /** Crashes a machine and destroys its disk. */
-  async lose(name: string): Promise<void> {
+  async loseDisk(name: string): Promise<void> {
     await this.crash(name);
     rmSync(this.path(name, 'var'), { recursive: true });
     mkdirSync(this.path(name, 'var/lib/billing'), { recursive: true });
@@ -112,10 +112,10 @@ export class Site implements AsyncDisposable {
   async follow(block: string | undefined): Promise<void> {
     if (block === undefined) throw new Error('the manual has no such commands');
     for (const [, where = '', commands = ''] of block.matchAll(/^# (.*)\n((?:[^#].*\n)+)/gm))
-      for (const name of this.#named(where)) await this.type(name, commands);
+      for (const name of this.#machinesIn(where)) await this.type(name, commands);
   }
 
-  /** Runs `commands` in a new shell on a machine. @throws Error with the output if one fails */
+  /** Runs `commands` in a new shell on a machine. @throws Error with the output if a command fails */
   async type(name: string, commands: string): Promise<string> {
     const [begin = ''] = commandsBelow('Setup');
     const machine = join(this.#directory, name);
@@ -127,19 +127,22 @@ export class Site implements AsyncDisposable {
       SERVICE: join(this.#directory, 'service.mjs'),
       NODE: process.execPath,
       WATCHING: `data:text/javascript,${encodeURIComponent(WATCHING)}`,
-      UNIT_ENVIRONMENT: this.#here(
+      UNIT_ENVIRONMENT: this.#localize(
         name,
         /^Environment=(.*)$/m.exec(UNIT)?.[1]?.replaceAll('%S', '/var/lib') ?? '',
       ),
       HOST: `${this.#network}${this.#machines.get(name)}`,
     };
-    const script = this.#here(name, `set -e\n${begin}\n${commands}`);
-    const { stdout } = await promisify(execFile)('bash', ['-c', script], { env, timeout: PATIENCE_MS });
+    const script = this.#localize(name, `set -e\n${begin}\n${commands}`);
+    const { stdout } = await promisify(execFile)('bash', ['-c', script], {
+      env,
+      timeout: COMMAND_TIMEOUT_MS,
+    });
     return stdout;
   }
 
   /** Waits until the nodes at these addresses agree on a leader. */
-  async agree(...addresses: readonly number[]): Promise<void> {
+  async waitForAgreement(...addresses: readonly number[]): Promise<void> {
     const urls = addresses.map((address) => `${this.#network}${address}:7001`).join(' ');
     await this.type('billing-0', `until npx raftbeat state ${urls}; do sleep 1; done`);
   }
@@ -157,7 +160,7 @@ export class Site implements AsyncDisposable {
   }
 
   /** Installs the tools that the commands need. */
-  async #equip(): Promise<void> {
+  async #installTools(): Promise<void> {
     await this.#client.start('operator', async () => ({
       code: 'UNSUPPORTED',
       message: 'this client accepts no requests',
@@ -176,20 +179,20 @@ export class Site implements AsyncDisposable {
     );
   }
 
-  #place(name: string, address: number): void {
+  #createMachine(name: string, address: number): void {
     this.#machines.set(name, address);
     for (const directory of ['etc/billing', 'var/lib/billing', 'opt/billing'])
       mkdirSync(this.path(name, directory), { recursive: true });
   }
 
-  /** Returns the machines that a comment names. `anywhere` selects an arbitrary one. */
-  #named(where: string): readonly string[] {
+  /** Returns the machines that a comment names. `anywhere` selects the first machine. */
+  #machinesIn(where: string): readonly string[] {
     if (where === 'anywhere') return ['billing-0'];
     return where === 'on each machine' ? [...this.#machines.keys()] : (where.match(/billing-\d/g) ?? []);
   }
 
   /** Maps the manual's paths and addresses to the simulated ones. */
-  #here(name: string, text: string): string {
+  #localize(name: string, text: string): string {
     return text
       .replaceAll(/\/(?=(?:etc|opt|var\/lib)\/billing)/g, `${join(this.#directory, name)}/`)
       .replaceAll(NETWORK, this.#network)

@@ -21,7 +21,7 @@ async function processWith(...args: readonly string[]) {
   return { child, lines };
 }
 
-/** Signals such a process, and returns its exit code or signal along with its output. */
+/** Starts a process with two nodes and sends it SIGUSR2. Returns its exit code or signal, and its output. */
 async function endOf(...args: readonly string[]) {
   const { child, lines } = await processWith(...args);
   const ended = once(child, 'close');

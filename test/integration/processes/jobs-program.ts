@@ -1,4 +1,7 @@
-/** Prints what finished jobs leave behind in a real process, then exits as the argument says. */
+/**
+ * Runs jobs in a real process, and prints the memory, promise tracking and exit listeners that they leave behind. With the argument
+ * `during-handover`, it instead exits while a handover is waiting for a job.
+ */
 import { executionAsyncResource } from 'node:async_hooks';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { RaftHost } from '../../../src/host/host.js';
@@ -18,7 +21,7 @@ async function heapAfterCalls(): Promise<number> {
     const task = new AbortController();
     await node.whileLeader(() => task.abort(), { signal: task.signal });
   }
-  // Signals are held by weak references, which are released only in a later turn.
+  // Collect garbage in two later event loop turns, because the weak references to signals are not released in this turn.
   await nextTurn().then(heapBytes);
   return nextTurn().then(heapBytes);
 }

@@ -5,14 +5,14 @@ import { byAddress, byFile, Discovery, type Find, type FoundPeer } from 'raftbea
 import { afterEach, expect, test } from 'vitest';
 import { cleanups, rejection } from '../../support/transports/http.js';
 
-/** A discovery that finds what the test says, and looks as often as the test asks. */
-class Place {
+/** A `Discovery` whose lookups return `peers`, or throw if that is an error. It records the events that are emitted. */
+class FakeSource {
   peers: readonly (string | FoundPeer)[] | Error;
   readonly discovery: Discovery;
   readonly errors: string[] = [];
   readonly found: (readonly string[])[] = [];
 
-  constructor(peers: Place['peers']) {
+  constructor(peers: FakeSource['peers']) {
     this.peers = peers;
     const find: Find = async () => {
       if (this.peers instanceof Error) throw this.peers;
@@ -24,27 +24,27 @@ class Place {
     cleanups.push(() => this.discovery.close());
   }
 
-  /** Looks now, and returns the known peers afterwards. */
-  async looks(): Promise<readonly string[]> {
+  /** Waits for a lookup that started after this call, and returns the ids of the known peers. */
+  async lookUp(): Promise<readonly string[]> {
     await this.discovery.nextLook();
     return (await this.discovery.nextLook()).map(({ ip }) => ip);
   }
 }
 
 test('uses a plain string as both node id and address', async () => {
-  const place = new Place(['b:1', { ip: 'a', address: '10.0.0.1:7001' }]);
-  expect(await place.looks()).toEqual(['a', 'b:1']);
-  expect(place.discovery.address('a')).toBe('10.0.0.1:7001');
-  expect(place.discovery.address('b:1')).toBe('b:1');
-  expect(place.discovery.address('c')).toBe('');
+  const source = new FakeSource(['b:1', { ip: 'a', address: '10.0.0.1:7001' }]);
+  expect(await source.lookUp()).toEqual(['a', 'b:1']);
+  expect(source.discovery.address('a')).toBe('10.0.0.1:7001');
+  expect(source.discovery.address('b:1')).toBe('b:1');
+  expect(source.discovery.address('c')).toBe('');
 });
 
 test('emits found only when the result changes', async () => {
-  const place = new Place(['a:1']);
-  await place.looks();
-  place.peers = [{ ip: 'a:1', address: 'a:2' }];
-  await place.looks();
-  expect(place.found).toEqual([['a:1'], ['a:2']]);
+  const source = new FakeSource(['a:1']);
+  await source.lookUp();
+  source.peers = [{ ip: 'a:1', address: 'a:2' }];
+  await source.lookUp();
+  expect(source.found).toEqual([['a:1'], ['a:2']]);
 });
 
 test.each([
@@ -54,35 +54,35 @@ test.each([
   ['returns an invalid id', ['a 1'], ['UNREACHABLE']],
   ['returns an invalid address', [{ ip: 'a', address: '' }], ['UNREACHABLE']],
 ])('keeps the previous result after a lookup that %s', async (_, then, errors) => {
-  const place = new Place(['a:1', 'b:1']);
-  await place.looks();
-  place.peers = then;
-  expect(await place.looks()).toEqual(['a:1', 'b:1']);
-  expect([...new Set(place.errors)]).toEqual(errors);
+  const source = new FakeSource(['a:1', 'b:1']);
+  await source.lookUp();
+  source.peers = then;
+  expect(await source.lookUp()).toEqual(['a:1', 'b:1']);
+  expect([...new Set(source.errors)]).toEqual(errors);
 });
 
 test('members() waits for exactly the expected number of peers', async () => {
-  const place = new Place(['a:1', 'b:1', 'c:1', 'd:1']);
-  const members = place.discovery.members(3);
-  await place.looks();
-  place.peers = ['a:1', 'b:1'];
-  await place.looks();
-  place.peers = ['c:1', 'b:1', 'a:1'];
+  const source = new FakeSource(['a:1', 'b:1', 'c:1', 'd:1']);
+  const members = source.discovery.members(3);
+  await source.lookUp();
+  source.peers = ['a:1', 'b:1'];
+  await source.lookUp();
+  source.peers = ['c:1', 'b:1', 'a:1'];
   expect(await members).toEqual(['a:1', 'b:1', 'c:1']);
-  expect(await place.discovery.members(3)).toEqual(['a:1', 'b:1', 'c:1']);
+  expect(await source.discovery.members(3)).toEqual(['a:1', 'b:1', 'c:1']);
 });
 
 test('close() and an aborted signal reject pending calls', async () => {
-  const place = new Place(['a:1']);
+  const source = new FakeSource(['a:1']);
   const aborter = new AbortController();
-  const aborted = rejection(place.discovery.members(3, { signal: aborter.signal }));
+  const aborted = rejection(source.discovery.members(3, { signal: aborter.signal }));
   aborter.abort();
   expect((await aborted).code).toBe('ABORTED');
-  const waiting = rejection(place.discovery.members(3));
-  place.discovery.close();
-  place.discovery.close();
+  const waiting = rejection(source.discovery.members(3));
+  source.discovery.close();
+  source.discovery.close();
   expect((await waiting).code).toBe('NOT_RUNNING');
-  expect((await rejection(place.discovery.nextLook())).code).toBe('NOT_RUNNING');
+  expect((await rejection(source.discovery.nextLook())).code).toBe('NOT_RUNNING');
 });
 
 test('ignores a result that arrives after close()', async () => {
@@ -118,8 +118,8 @@ function newDirectory(): string {
   return directory;
 }
 
-/** Looks again only after an hour, unless something changes before. */
-function patient(find: Find): Discovery {
+/** Returns a discovery that refreshes only once an hour, so that any earlier lookup must come from a change notification. */
+function withHourlyRefresh(find: Find): Discovery {
   const discovery = new Discovery({ find, refreshMs: 3_600_000 });
   cleanups.push(() => discovery.close());
   return discovery;
@@ -128,7 +128,7 @@ function patient(find: Find): Discovery {
 test('rereads a file as soon as it is modified or replaced', async () => {
   const path = join(newDirectory(), 'peers.json');
   writeFileSync(path, '["a:1"]');
-  const discovery = patient(byFile(path));
+  const discovery = withHourlyRefresh(byFile(path));
   expect(await discovery.members(1)).toEqual(['a:1']);
   writeFileSync(path, '["a:1", "b:1"]');
   expect(await discovery.members(2)).toEqual(['a:1', 'b:1']);
@@ -147,27 +147,27 @@ test('rereads a file as soon as Kubernetes updates its volume', async () => {
   };
   put('..1', '["a:1"]');
   symlinkSync('..data/peers.json', join(directory, 'peers.json'));
-  const discovery = patient(byFile(join(directory, 'peers.json')));
+  const discovery = withHourlyRefresh(byFile(join(directory, 'peers.json')));
   expect(await discovery.members(1)).toEqual(['a:1']);
   put('..2', '["a:1", "b:1"]');
   expect(await discovery.members(2)).toEqual(['a:1', 'b:1']);
 });
 
 test('repeats a lookup if the source changed during it, and stops watching on close()', async () => {
-  let looks = 0;
+  let lookups = 0;
   let changed = (): void => {};
   let isWatched = true;
   const find = async (): Promise<readonly string[]> => {
-    if (++looks === 1) changed();
-    return Array.from({ length: looks }, (_, at) => `${at}:1`);
+    if (++lookups === 1) changed();
+    return Array.from({ length: lookups }, (_, at) => `${at}:1`);
   };
-  const watch = (told: () => void): (() => void) => {
-    changed = told;
+  const watch = (onChange: () => void): (() => void) => {
+    changed = onChange;
     return () => {
       isWatched = false;
     };
   };
-  const discovery = patient(Object.assign(find, { watch }));
+  const discovery = withHourlyRefresh(Object.assign(find, { watch }));
   expect(await discovery.members(2)).toEqual(['0:1', '1:1']);
   discovery.close();
   expect(isWatched).toBe(false);
@@ -189,14 +189,14 @@ test('rereads the file on every lookup', async () => {
 });
 
 test('detects a change to the observer flag', async () => {
-  const place = new Place([{ ip: 'a', address: 'a:1' }]);
-  await place.looks();
-  place.peers = [{ ip: 'a', address: 'a:1', observer: true }];
-  await place.looks();
-  expect(place.discovery.peers).toEqual([{ ip: 'a', address: 'a:1', observer: true }]);
+  const source = new FakeSource([{ ip: 'a', address: 'a:1' }]);
+  await source.lookUp();
+  source.peers = [{ ip: 'a', address: 'a:1', observer: true }];
+  await source.lookUp();
+  expect(source.discovery.peers).toEqual([{ ip: 'a', address: 'a:1', observer: true }]);
 });
 
-test('ignores a byte order mark', async () => {
+test('byFile ignores a byte order mark', async () => {
   const path = join(newDirectory(), 'peers.json');
   writeFileSync(path, '\uFEFF["a:1"]');
   expect(await byFile(path)()).toMatchObject([{ ip: 'a:1' }]);
@@ -207,7 +207,7 @@ test.each([
   ['["a:1",\n', 1, ''],
   ['{}', 1, 'array of peers'],
   ['["a:1",\n {"ip": "b", "address": "b:1", "observer": "true"}]', 2, 'expected true or false, got "true"'],
-])('reports the file and line of an error: %j', async (text, line, what) => {
+])('byFile reports the file and line of the error in %j', async (text, line, what) => {
   const path = join(newDirectory(), 'peers.json');
   writeFileSync(path, text);
   const { message } = await rejection(byFile(path)());
@@ -215,6 +215,6 @@ test.each([
   expect(message).toContain(what);
 });
 
-test.each([0, 99_999, Number.NaN, '7001' as never])('rejects the port %j', (port) => {
+test.each([0, 99_999, Number.NaN, '7001' as never])('byAddress rejects the port %j', (port) => {
   expect(() => byAddress('billing.local', port)).toThrow('port: expected an integer from 1 to 65535');
 });

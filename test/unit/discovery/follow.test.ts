@@ -4,15 +4,15 @@ import { expect, test, vi } from 'vitest';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { cleanups, rejection } from '../../support/transports/http.js';
 
-/** A cluster whose members follow what the test says is found. */
+/** Starts a cluster whose nodes all call `follow`. A test sets `source.peers` to change the result of their lookups. */
 async function cluster(seeds: readonly string[], removeAfterMs?: number) {
   const network = new MemoryNetwork();
   const nodes = new Map<string, RaftNode>();
-  const place = { peers: [...seeds] as (string | { ip: string; address: string; observer: boolean })[] };
+  const source = { peers: [...seeds] as (string | { ip: string; address: string; observer: boolean })[] };
   const start = async (ip: string, members: readonly string[]): Promise<RaftNode> => {
     const transport = network.transport();
     const node = new RaftNode({ ip, members, transport, registry: true, preset: 'lan' });
-    const discovery = new Discovery({ find: async () => place.peers, refreshMs: 20 });
+    const discovery = new Discovery({ find: async () => source.peers, refreshMs: 20 });
     nodes.set(ip, node);
     await node.start();
     const followed = follow(node, discovery, removeAfterMs === undefined ? {} : { removeAfterMs });
@@ -30,49 +30,49 @@ async function cluster(seeds: readonly string[], removeAfterMs?: number) {
       .map(({ ip }) => ip)
       .sort()
       .join();
-  return { nodes, place, start, voters };
+  return { nodes, source, start, voters };
 }
 
 test('adds discovered peers and promotes them unless they are observers', async () => {
-  const { nodes, place, start, voters } = await cluster(['a', 'b', 'c']);
+  const { nodes, source, start, voters } = await cluster(['a', 'b', 'c']);
   await start('d', []);
   await start('e', []);
-  place.peers = ['a', 'b', 'c', 'd', { ip: 'e', address: 'e', observer: true }, 'nobody'];
+  source.peers = ['a', 'b', 'c', 'd', { ip: 'e', address: 'e', observer: true }, 'nobody'];
   await vi.waitUntil(() => voters('e') === 'a,b,c,d', PATIENCE_MS);
   expect(nodes.get('a')?.members.map(({ ip }) => ip)).not.toContain('nobody');
 });
 
 test('promotes an observer that has lost its store since it was added', async () => {
-  const { nodes, place, start, voters } = await cluster(['a']);
+  const { nodes, source, start, voters } = await cluster(['a']);
   await start('b', []);
-  place.peers = ['a', { ip: 'b', address: 'b', observer: true }];
+  source.peers = ['a', { ip: 'b', address: 'b', observer: true }];
   await vi.waitUntil(() => nodes.get('b')?.members.length === 2, PATIENCE_MS);
   await nodes.get('b')?.stop();
   await start('b', []);
   await vi.waitUntil(() => nodes.get('b')?.members.length === 2, PATIENCE_MS);
-  place.peers = ['a', 'b'];
+  source.peers = ['a', 'b'];
   await vi.waitUntil(() => voters('b') === 'a,b', PATIENCE_MS);
   expect(voters('a')).toBe('a,b');
 });
 
 test('removes a missing member after removeAfterMs, but never the leader', async () => {
-  const { nodes, place, voters } = await cluster(['a', 'b', 'c', 'd'], 300);
+  const { nodes, source, voters } = await cluster(['a', 'b', 'c', 'd'], 300);
   const leader = await vi.waitUntil(() => [...nodes.values()].find((node) => node.isLeader()), PATIENCE_MS);
   const away = [...nodes.keys()].find((ip) => ip !== leader.ip) as string;
-  place.peers = place.peers.filter((ip) => ip !== away && ip !== leader.ip);
+  source.peers = source.peers.filter((ip) => ip !== away && ip !== leader.ip);
   await vi.waitUntil(() => !voters(leader.ip).split(',').includes(away), PATIENCE_MS);
   expect(voters(leader.ip).split(',')).toContain(leader.ip);
 });
 
 test('removes no members by default', async () => {
-  const { nodes, place, start, voters } = await cluster(['a', 'b', 'c']);
+  const { nodes, source, start, voters } = await cluster(['a', 'b', 'c']);
   await start('d', []);
-  place.peers = ['d'];
+  source.peers = ['d'];
   await vi.waitUntil(() => voters('d') === 'a,b,c,d', PATIENCE_MS);
   expect(nodes.get('a')?.members).toHaveLength(4);
 });
 
-test('rejects on the leader if the discovery is closed', async () => {
+test('follow() rejects on the leader if the discovery is closed', async () => {
   const node = new RaftNode({ ip: 'a', registry: true });
   const discovery = new Discovery({ find: async () => ['a'], refreshMs: 20 });
   cleanups.push(() => node.stop());
@@ -83,7 +83,7 @@ test('rejects on the leader if the discovery is closed', async () => {
   expect((await followed).code).toBe('NOT_RUNNING');
 });
 
-test('rejects a removeAfterMs of 0', async () => {
+test('follow() rejects a removeAfterMs of 0', async () => {
   const discovery = new Discovery({ find: async () => ['a'] });
   cleanups.push(() => discovery.close());
   const error = await rejection(follow(new RaftNode({ ip: 'a' }), discovery, { removeAfterMs: 0 }));

@@ -12,7 +12,7 @@ afterEach(() => {
 });
 
 /** Collects the messages published for the event `name`. */
-function heard(name: string): DiagnosticsMessage[] {
+function collect(name: string): DiagnosticsMessage[] {
   const messages: DiagnosticsMessage[] = [];
   const listener = (message: unknown): void => void messages.push(message as DiagnosticsMessage);
   subscribe(`raftbeat:${name}`, listener);
@@ -20,7 +20,7 @@ function heard(name: string): DiagnosticsMessage[] {
   return messages;
 }
 
-test('publishes each event with its node on the matching channel', async () => {
+test('publishes each event, together with its node, on the channel named after the event', async () => {
   const cluster = new NodeCluster([A, B, C], { stored: null, durable: true, bootstrap: true });
   const names = [
     'stateChange',
@@ -30,25 +30,26 @@ test('publishes each event with its node on the matching channel', async () => {
     'warning',
     'error',
   ] as const;
-  const messages = new Map(names.map((name) => [name, heard(name)]));
-  const told = new Map<string, DiagnosticsMessage[]>(names.map((name) => [name, []]));
+  const messages = new Map(names.map((name) => [name, collect(name)]));
+  const emitted = new Map<string, DiagnosticsMessage[]>(names.map((name) => [name, []]));
   for (const { node } of cluster.peers) {
     publishDiagnostics(node);
-    for (const name of names) node.on(name, (event: unknown) => void told.get(name)?.push({ node, event }));
+    for (const name of names)
+      node.on(name, (event: unknown) => void emitted.get(name)?.push({ node, event }));
   }
   const { leader, followers } = await cluster.elect();
   cluster.network.isolate(leader.ip);
   await cluster.advance(3 * L);
   await cluster.network.receive(followers[0].ip, beat(followers[0].ip, 9));
   for (const name of names) {
-    expect(told.get(name)?.length, name).toBeGreaterThan(0);
-    expect(messages.get(name), name).toEqual(told.get(name));
+    expect(emitted.get(name)?.length, name).toBeGreaterThan(0);
+    expect(messages.get(name), name).toEqual(emitted.get(name));
   }
 });
 
 test('publishes nacosDatum events', async () => {
   const cluster = new NodeCluster([A], { rules: 'nacos' });
-  const messages = heard('nacosDatum');
+  const messages = collect('nacosDatum');
   publishDiagnostics(cluster.node(A));
   await cluster.elect();
   await cluster.node(A).nacos.publish('com.alibaba.nacos.naming.domains.meta.public##a', { name: 'a' });
@@ -65,7 +66,7 @@ test('skips channels without subscribers', async () => {
 
 test('stops publishing when the returned function is called', async () => {
   const cluster = new NodeCluster([A]);
-  const messages = heard('makeLeader');
+  const messages = collect('makeLeader');
   publishDiagnostics(cluster.node(A))();
   await cluster.elect();
   expect(messages).toEqual([]);

@@ -55,7 +55,7 @@ test("exports a leader's metrics with the raftbeat.ip attribute", async () => {
   });
 });
 
-test('omits metrics that do not apply', async () => {
+test('omits the metrics that do not apply to a follower, a single node or a host', async () => {
   expect(points(await collected(FOLLOWER), 'round_trip') ?? []).toEqual([]);
   expect(points(await collected(ALONE), 'lease.left') ?? []).toEqual([]);
   expect(points(await collected(HOST), 'leader') ?? []).toEqual([]);

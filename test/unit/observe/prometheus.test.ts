@@ -108,7 +108,7 @@ test('nodes that share a registry are distinguished by the ip label', async () =
   ]);
 });
 
-test('removes series that no longer apply', async () => {
+test('removes the per-peer series when a leader becomes a follower', async () => {
   let metrics = LEADER;
   const registry = new Registry();
   exportToPrometheus({ metrics: () => metrics }, registry);

@@ -7,10 +7,9 @@ import { build } from 'esbuild';
 export const CLEANUPS = resolve('test/support/cleanups.ts');
 
 /**
- * Bundles test files into a function of `exports`, `require` and `mutation` that exports a loader for each.
+ * Bundles the test files at `paths` into one function, `(exports, require, mutation) => void`. Calling it adds a loader for each test file to `exports`.
  *
- * Only the Stryker mutants in the file `mutated` are kept: `mutation.active` selects one, and
- * `mutation.hit()` is called when it runs. Without `mutated`, none are kept and `mutation.hits` records
+ * Only the Stryker mutants in the file `mutated` are kept. `mutation.active` holds the id of the active mutant, and `mutation.hit()` is called whenever that mutant runs. Without `mutated`, no mutants are kept and `mutation.hits` records
  * coverage by mutant id.
  */
 export async function bundle(paths, mutated) {
@@ -27,7 +26,7 @@ export async function bundle(paths, mutated) {
     target: 'node20',
     packages: 'external',
     define: { 'import.meta': 'mutation.meta' },
-    // Leaves out the branches that are never taken.
+    // Removes the branches of the mutants that are not kept.
     minifySyntax: true,
     plugins: [{ name: 'mutants', setup: ({ onLoad }) => onLoad({ filter: /\/src\/.*\.ts$/ }, load) }],
   });
@@ -36,7 +35,7 @@ export async function bundle(paths, mutated) {
 
 const exported = (path) => `exports[${JSON.stringify(path)}] = () => require(${JSON.stringify(path)});`;
 
-/** Speeds up Stryker's `isActive("7") ? mutant : (cover("7"), original)`, which runs millions of times. */
+/** Replaces the function calls in Stryker's `isActive("7") ? mutant : (cover("7"), original)` with inline code, because they run millions of times. */
 function withMutants(text, path, mutated) {
   const counted = (_, ids) => `(${ids.replace(/"(\d+)"/g, 'mutation.hits[$1]++')})`;
   return text

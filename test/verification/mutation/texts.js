@@ -17,7 +17,7 @@ const TELLS = new Set([
   'Fields',
 ]);
 
-/** Error messages that are part of the Nacos protocol (section 1). */
+/** These error messages are part of the Nacos protocol, so they are mutated like any other code. */
 const FIXED = [
   'can not find peer: ',
   'invalid state from master, state: ',

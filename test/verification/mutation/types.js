@@ -3,8 +3,7 @@ import { declareClassPlugin, PluginKind } from '@stryker-mutator/api/plugin';
 import ts from 'typescript';
 
 /**
- * Finds the mutants that fail type checking. They are checked in batches with at most one per function or
- * class member, so an error's position identifies the mutant.
+ * Finds the mutants that fail type checking. Mutants are checked in batches, with at most one mutant per function or class member, so an error's position identifies the mutant.
  */
 class Types {
   #names;
@@ -92,7 +91,7 @@ const positionIn = (file, { line, column }) => file.getPositionOfLineAndCharacte
 
 /**
  * Identifies a position by statement and class member index, which mutants never shift. Fields count as part
- * of the constructor, which must initialize them.
+ * of the constructor, because it must initialize them.
  */
 function placeIn(file, position) {
   const isHere = ({ end }) => position < end;

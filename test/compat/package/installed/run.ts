@@ -23,7 +23,7 @@ import { freeAddresses } from '../../../support/ports.js';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const INSTALL = ['install', '--no-audit', '--no-fund', '--silent'] as const;
-const PATIENCE_MS = 300_000;
+const TIMEOUT_MS = 300_000;
 
 const { exports, peerDependencies, version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const entries = Object.keys(exports)
@@ -37,16 +37,16 @@ function run(command: string, args: readonly string[]): string {
   const { status, stdout, stderr, error } = spawnSync(command, args, {
     cwd: folder,
     encoding: 'utf8',
-    timeout: PATIENCE_MS,
+    timeout: TIMEOUT_MS,
   });
   if (status !== 0) throw new Error(`${command} ${args.join(' ')}: ${error ?? `${stdout}\n${stderr}`}`);
   return stdout;
 }
 
 /** Runs one check and reports whether its output is `expected`. */
-async function check(name: string, does: () => Promise<string> | string, expected: string): Promise<void> {
+async function check(name: string, action: () => Promise<string> | string, expected: string): Promise<void> {
   try {
-    const printed = (await does()).trim();
+    const printed = (await action()).trim();
     if (printed !== expected) throw new Error(`expected '${expected}', got '${printed}'`);
     console.log(`ok       ${name}`);
   } catch (error) {
@@ -71,8 +71,8 @@ function install(): void {
     copyFileSync(fileURLToPath(new URL(name, import.meta.url)), join(folder, name));
 }
 
-/** Returns a program that loads every subpath with `get`. */
-function getting(get: string): string {
+/** Returns a program that loads every subpath. `get` is either `import` or `require`. */
+function loaderProgram(get: string): string {
   return `async function main() {
     for (const name of ${JSON.stringify(entries)})
       if (Object.keys(await ${get}(name)).length === 0) throw new Error(name + ' is empty');
@@ -88,7 +88,7 @@ async function bundled(entry: string, options: BuildOptions): Promise<string> {
   return outfile;
 }
 
-/** Bundles a program that both imports and requires the package. */
+/** Checks that a bundle contains only one copy of the package if a program both imports and requires it. */
 async function checkOneCopy(): Promise<void> {
   writeFileSync(join(folder, 'required.cjs'), "module.exports = require('raftbeat');");
   writeFileSync(
@@ -121,8 +121,8 @@ async function checkOneCopy(): Promise<void> {
 
 async function checkAll(): Promise<void> {
   install();
-  writeFileSync(join(folder, 'imports.mjs'), getting('import'));
-  writeFileSync(join(folder, 'requires.cjs'), getting('require'));
+  writeFileSync(join(folder, 'imports.mjs'), loaderProgram('import'));
+  writeFileSync(join(folder, 'requires.cjs'), loaderProgram('require'));
   writeFileSync(
     join(folder, 'types.ts'),
     entries.map((name, at) => `export * as e${at} from '${name}';\n`).join(''),
