@@ -1,5 +1,13 @@
 import { EventEmitter } from 'node:events';
 
+export const never = (): Promise<never> => new Promise(() => {});
+
+/** Returns a function that rejects as `pg` does for the SQLSTATE or system error `code`. */
+export const failing =
+  (code: string | undefined, message = `error ${code}`) =>
+  (): Promise<never> =>
+    Promise.reject(Object.assign(new Error(message), { code }));
+
 /** A fake `pg` client that needs no server. It answers as if the table of records exists and is empty. */
 export class FakeClient extends EventEmitter {
   readonly queries: string[] = [];
@@ -7,6 +15,9 @@ export class FakeClient extends EventEmitter {
   readonly settings: object;
   isEnded = false;
   isDestroyed = false;
+  readyForQuery = true;
+  /** The schema in which this client's search path finds the table. */
+  schema = 'public';
   readonly #pool: FakePool;
 
   constructor(pool: FakePool, settings: object) {
@@ -23,10 +34,18 @@ export class FakeClient extends EventEmitter {
     return this.#pool.logIn(this);
   }
 
-  async query(text: string): Promise<unknown> {
+  query(text: string): Promise<unknown>;
+  query(text: string, callback: (error: unknown, result?: unknown) => void): void;
+  query(text: string, callback?: (error: unknown, result?: unknown) => void): unknown {
+    const result = this.#run(text);
+    if (callback === undefined) return result;
+    return void result.then((value) => callback(null, value), callback);
+  }
+
+  async #run(text: string): Promise<unknown> {
     this.queries.push(text);
     await this.#pool.answer(this, text);
-    return { rows: text.includes('to_regclass') ? [{ found: 'public' }] : [] };
+    return { rows: text.includes('to_regclass') ? [{ found: this.schema }] : [] };
   }
 
   async end(): Promise<void> {
@@ -34,6 +53,7 @@ export class FakeClient extends EventEmitter {
   }
 }
 
+/** A fake `pg` pool without `connect`, so that every query needs a connection outside the pool. */
 export class FakePool extends EventEmitter {
   readonly clients: FakeClient[] = [];
   readonly Client: new (
@@ -57,5 +77,23 @@ export class FakePool extends EventEmitter {
 
   query(): never {
     throw new Error('unused');
+  }
+}
+
+/** A fake `pg` pool that lends clients, and reuses those that are released intact. */
+export class LendingPool extends FakePool {
+  readonly idle: FakeClient[] = [];
+  /** How often the pool was asked for a client. */
+  requests = 0;
+  /** Runs before a client is lent. It can delay or fail the request. */
+  beforeLending: () => unknown = () => {};
+
+  async connect(): Promise<FakeClient> {
+    this.requests++;
+    await this.beforeLending();
+    const client = this.idle.pop() ?? new FakeClient(this, this.options);
+    this.emit('acquire', client);
+    const release = (isBroken = false): void => void (isBroken ? client.end() : this.idle.push(client));
+    return Object.assign(client, { release });
   }
 }

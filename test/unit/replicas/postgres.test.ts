@@ -4,11 +4,9 @@ import { type DedicatedRecord, inPostgres } from 'raftbeat/replicas';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { SimRandom } from '../../../src/testing/sim/random.js';
 import { cleanups } from '../../support/cleanups.js';
-import { FakePool } from './fake-pg.js';
+import { FakePool, failing, never } from './fake-pg.js';
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
-const never = () => new Promise(() => {});
-const failing = (code: string) => () => Promise.reject(Object.assign(new Error(`error ${code}`), { code }));
 
 function leaseOn(pool: FakePool, name = 'lease') {
   const warnings: RaftWarning[] = [];
@@ -40,6 +38,7 @@ describe('the connection of a lease', () => {
   test.each([
     [{}, 3],
     [{ maxLifetimeSeconds: 3_600 }, 3],
+    [{ maxLifetimeSeconds: 0 }, 3],
     [{ maxLifetimeSeconds: 25 }, 5],
   ])('is replaced without a failed call under the pool options %j', async (options, count) => {
     const pool = new FakePool(options);
@@ -72,6 +71,61 @@ describe('the connection of a lease', () => {
       const warning = { code: 'RECONNECT_FAILED', message: expect.stringContaining('within 30000 ms') };
       expect(lease.warnings).toEqual(Array(count).fill(warning));
     }
+  });
+
+  test('retries a failed replacement after 5 s', async () => {
+    const pool = new FakePool();
+    const lease = leaseOn(pool);
+    await lease.read();
+    pool.logIn = failing('ECONNREFUSED');
+    await lease.readFor(60);
+    // One login opened the connection. The others came after 50, 55 and 60 s.
+    expect(pool.logins).toBe(4);
+  });
+
+  test('does not warn about a pending replacement when it is closed', async () => {
+    const pool = new FakePool();
+    const lease = leaseOn(pool);
+    await lease.read();
+    pool.logIn = never;
+    await lease.readFor(55);
+    lease.record.close();
+    await vi.advanceTimersByTimeAsync(1_000);
+    expect([lease.warnings, pool.open, vi.getTimerCount()]).toEqual([[], [], 0]);
+  });
+
+  test('does not log in once it is closed', async () => {
+    const pool = new FakePool();
+    const lease = leaseOn(pool);
+    lease.record.close();
+    expect([await lease.read(), pool.logins]).toEqual(['the connection was closed', 0]);
+  });
+
+  test('is replaced without a failed call after the server closes it while it is idle', async () => {
+    const pool = new FakePool();
+    const lease = leaseOn(pool);
+    await lease.read();
+    pool.clients[0]?.emit('error', new Error('ECONNRESET'));
+    expect([await lease.read(), pool.open]).toEqual(['ok', [pool.clients[1]]]);
+  });
+
+  test('closes a replacement whose first query fails', async () => {
+    const pool = new FakePool({ maxLifetimeSeconds: 1.5 });
+    const lease = leaseOn(pool);
+    pool.answer = (client) => client !== pool.clients[0] && failing('53200')();
+    expect(await lease.readFor(2)).toEqual(['ok', 'ok']);
+    expect(pool.clients.map(({ isEnded }) => isEnded)).toEqual([false, true]);
+  });
+
+  test('with pg-native, is ended only after its pending login has finished', async () => {
+    const pool = Object.assign(new FakePool(), { isNative: true });
+    const lease = leaseOn(pool);
+    pool.logIn = () => sleep(1_500);
+    await lease.read();
+    lease.record.close();
+    expect(pool.open).toHaveLength(1);
+    await vi.advanceTimersByTimeAsync(1_000);
+    expect(pool.open).toEqual([]);
   });
 
   test.each([
@@ -155,6 +209,25 @@ describe('inPostgres', () => {
 
   test.each(['', 'a\0b', 'é'.repeat(32), 7])('rejects the schema %j', (schema) => {
     expect(() => inPostgres(new FakePool(), 'lease', { schema } as never)).toThrow(/^schema: /);
+  });
+
+  test.each([
+    ['a client, which cannot open further connections', { query() {} }],
+    ['an object without a query method', { Client: class {} }],
+  ])('rejects %s', (_, pool) => {
+    expect(() => inPostgres(pool as never, 'lease')).toThrow(/^pool must be a Pool/);
+  });
+
+  test.each([
+    ['empty', ''],
+    ['longer than 500 characters', 'a'.repeat(501)],
+    ['not a string', 7],
+  ])('rejects a name that is %s', (_, name) => {
+    expect(() => inPostgres(new FakePool(), name as never)).toThrow(/^name: /);
+  });
+
+  test('accepts a name of 500 characters and a schema of 63 bytes', () => {
+    expect(() => inPostgres(new FakePool(), 'a'.repeat(500), { schema: 'a'.repeat(63) })).not.toThrow();
   });
 
   test('returns one record per pool, schema and name', () => {

@@ -1,0 +1,280 @@
+// Tests how records use the application's pool and its hooks, with a fake `pg` driver.
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { type DedicatedRecord, inPostgres, type SharedRecord } from 'raftbeat/replicas';
+import { afterEach, describe, expect, test, vi } from 'vitest';
+import { cleanups } from '../../support/cleanups.js';
+import { type FakeClient, FakePool, failing, LendingPool, never } from './fake-pg.js';
+
+const call = { signal: new AbortController().signal };
+const READ_ONLY = '25006';
+
+afterEach(() => void vi.restoreAllMocks());
+
+function pooled(pool: FakePool): SharedRecord {
+  return inPostgres(pool, 'schedules');
+}
+
+function dedicated(pool: FakePool, name = 'lease'): DedicatedRecord {
+  const record = inPostgres(pool, name).dedicated?.() as DedicatedRecord;
+  cleanups.push(() => record.close());
+  return record;
+}
+
+/** Starts a read, and aborts it once it can make no more progress. */
+async function timeOut(record: SharedRecord): Promise<void> {
+  const controller = new AbortController();
+  const read = record.read(controller);
+  await nextTurn();
+  controller.abort(new Error('timeout'));
+  await expect(read).rejects.toThrow('timeout');
+}
+
+describe.each([
+  ['a lease', () => new LendingPool(), dedicated],
+  ['a record that borrows from the pool', () => new LendingPool(), pooled],
+  ['a record that connects outside the pool', () => new FakePool(), pooled],
+])('%s', (_, newPool, open) => {
+  test('closes its connection after an SQL error, and so reaches the new primary after a failover', async () => {
+    const pool = newPool();
+    const record = open(pool);
+    pool.answer = (client) => client === pool.clients[0] && failing(READ_ONLY)();
+    await expect(record.swap('a', 'b', call)).rejects.toMatchObject({ code: READ_ONLY });
+    expect(pool.open).toEqual([]);
+    expect(await record.read(call)).toBeNull();
+  });
+
+  test('closes a connection whose query has timed out', async () => {
+    const pool = newPool();
+    pool.answer = never;
+    await timeOut(open(pool));
+    expect([pool.clients.length, pool.open]).toEqual([1, []]);
+  });
+});
+
+describe('a record that borrows from the pool', () => {
+  test('gives its connection back for reuse, without leaving a listener on it', async () => {
+    const pool = new LendingPool();
+    for (const _ of [1, 2]) await pooled(pool).read(call);
+    expect(pool.clients).toHaveLength(1);
+    expect(pool.idle.map((client) => client.listenerCount('error'))).toEqual([0]);
+  });
+
+  test.each([
+    ['a lock timeout', '55P03'],
+    ['a serialization failure', '40001'],
+  ])('gives its connection back for reuse after %s', async (_, code) => {
+    const pool = new LendingPool();
+    pool.answer = failing(code);
+    await expect(pooled(pool).read(call)).rejects.toMatchObject({ code });
+    expect(pool.idle).toHaveLength(1);
+  });
+
+  test('survives the error event of a connection that breaks during a query', async () => {
+    const pool = new LendingPool();
+    pool.answer = (client) => {
+      client.emit('error', new Error('unhandled'));
+      return failing('ECONNRESET')();
+    };
+    await expect(pooled(pool).read(call)).rejects.toMatchObject({ code: 'ECONNRESET' });
+  });
+
+  test('discards a connection that breaks during the query of a connect listener, and opens its own', async () => {
+    const pool = new LendingPool();
+    pool.on('acquire', (client: FakeClient) => {
+      client.readyForQuery = false;
+      setImmediate(() => client.emit('error', new Error('ECONNRESET')));
+    });
+    expect(await pooled(pool).read(call)).toBeNull();
+    expect([pool.idle, pool.open]).toEqual([[], []]);
+  });
+
+  test('adds one error listener to a pool that has none', async () => {
+    const pool = new LendingPool();
+    for (const _ of [1, 2]) await pooled(pool).read(call);
+    expect(pool.listenerCount('error')).toBe(1);
+  });
+
+  test('rejects calls once the pool has ended', async () => {
+    const pool = Object.assign(new LendingPool(), { ending: true });
+    await expect(pooled(pool).read(call)).rejects.toThrow('after calling end()');
+  });
+
+  test('bypasses a full pool until the pool answers the request that timed out', async () => {
+    const pool = new LendingPool();
+    let makeRoom = (): void => {};
+    pool.beforeLending = () => new Promise<void>((resolve) => (makeRoom = resolve));
+    await timeOut(pooled(pool));
+    expect([await pooled(pool).read(call), pool.requests]).toEqual([null, 1]);
+
+    pool.beforeLending = () => {};
+    makeRoom();
+    await nextTurn();
+    expect(pool.idle).toHaveLength(1);
+    expect([await pooled(pool).read(call), pool.requests]).toEqual([null, 2]);
+  });
+
+  test('bypasses a pool that has failed until 10 s after the server is reachable again', async () => {
+    const now = vi.spyOn(performance, 'now');
+    const pool = new LendingPool();
+    const requestsAfterReadAt = async (ms: number): Promise<number> => {
+      now.mockReturnValue(ms);
+      await pooled(pool).read(call).catch(String);
+      return pool.requests;
+    };
+    pool.beforeLending = pool.logIn = failing('ECONNREFUSED');
+    expect(await requestsAfterReadAt(0)).toBe(1);
+    pool.beforeLending = pool.logIn = async () => {};
+    expect(await requestsAfterReadAt(60_000)).toBe(1);
+    expect(await requestsAfterReadAt(69_999)).toBe(1);
+    expect(await requestsAfterReadAt(70_000)).toBe(2);
+  });
+});
+
+describe('a connection outside the pool', () => {
+  type Done = (error?: unknown) => void;
+
+  test("runs the pool's hooks in order before its first query, and emits remove once when it closes", async () => {
+    const steps: string[] = [];
+    const pool = new FakePool({
+      onConnect: (client: FakeClient) => client.query('onConnect'),
+      verify: (client: FakeClient, done: Done) => client.query('verify', done),
+    });
+    pool.on('connect', (client) => client.query('connect')).on('remove', () => steps.push('remove'));
+    pool.answer = (_, text) => steps.push(text.includes('SELECT value') ? 'read' : text);
+    const controller = new AbortController();
+    await inPostgres(pool, 'schedules', { schema: 'public' }).read(controller);
+    controller.abort();
+    await nextTurn();
+    expect(steps).toEqual(['onConnect', 'connect', 'verify', 'read', 'remove']);
+  });
+
+  test('does not emit remove if its login failed', async () => {
+    const onRemove = vi.fn();
+    const pool = new FakePool().on('remove', onRemove);
+    pool.logIn = failing('ECONNREFUSED');
+    await expect(pooled(pool).read(call)).rejects.toMatchObject({ code: 'ECONNREFUSED' });
+    await nextTurn();
+    expect(onRemove).not.toHaveBeenCalled();
+  });
+
+  test.each([
+    ['onConnect', (client: FakeClient) => client.query('SET ROLE nobody')],
+    ['verify', (client: FakeClient, done: Done) => client.query('SET ROLE nobody', done)],
+  ])("is closed after an SQL error in the pool's %s hook", async (name, hook) => {
+    const pool = new FakePool({ [name]: hook });
+    pool.answer = (_, text) => text === 'SET ROLE nobody' && failing('22023')();
+    await expect(pooled(pool).read(call)).rejects.toMatchObject({ code: '22023' });
+    expect([pool.clients.length, pool.open]).toEqual([1, []]);
+  });
+
+  describe.each<[string, (client: FakeClient, onError: Done) => void]>([
+    ['a promise', (client, onError) => void client.query('SELECT 1 / 0').catch(onError)],
+    ['a callback', (client, onError) => client.query('SELECT 1 / 0', onError)],
+  ])('with a connect listener that queries with %s', (_, listener) => {
+    async function readWhileListenerFails(code: string) {
+      const onError = vi.fn();
+      const pool = new FakePool().on('connect', (client) => listener(client, onError));
+      pool.answer = (_, text) => (text === 'SELECT 1 / 0' ? failing(code)() : nextTurn());
+      const outcome = await dedicated(pool)
+        .read(call)
+        .catch((error) => error.code);
+      await nextTurn();
+      return { outcome, listenerSaw: onError.mock.calls.map(([error]) => error.code) };
+    }
+
+    test.each(['22012', 'P0001'])(
+      'passes the SQL error %s to the listener, and stays usable',
+      async (code) => {
+        expect(await readWhileListenerFails(code)).toEqual({ outcome: null, listenerSaw: [code] });
+      },
+    );
+
+    test.each(['08006', '57P01', 'EPIPE', 'EHOSTUNREACH'])(
+      'fails the call with the connection error %s, and hides it from the listener, which might crash',
+      async (code) => {
+        expect(await readWhileListenerFails(code)).toEqual({ outcome: code, listenerSaw: [] });
+      },
+    );
+  });
+});
+
+describe('a PostgreSQL error', () => {
+  const LIBPQ = 'connection to server at "db", port 5432 failed: FATAL:';
+
+  function errorOfRead(code: string | undefined, message: string): Promise<unknown> {
+    const pool = new FakePool();
+    pool.answer = failing(code, message);
+    return pooled(pool)
+      .read(call)
+      .catch((error) => error);
+  }
+
+  test.each([
+    ['28000', 'role "app" does not exist'],
+    ['28P01', 'password authentication failed'],
+    ['3D000', 'database "shop" does not exist'],
+    ['3F000', 'no schema has been selected to create in'],
+    ['42501', 'permission denied'],
+    ['42703', 'column "value" does not exist'],
+    ['42P10', 'there is no unique or exclusion constraint'],
+    ['08P01', 'database "shop" does not exist'],
+    [undefined, 'SASL: SCRAM-SERVER-FIRST-MESSAGE: client password must be a string'],
+    [undefined, `${LIBPQ} role "app" does not exist`],
+  ])('needs an operator, and becomes STORE_FAILED: %s %s', async (code, message) => {
+    expect(await errorOfRead(code, message)).toMatchObject({
+      code: 'STORE_FAILED',
+      message: expect.stringContaining(message),
+    });
+  });
+
+  test.each([
+    ['57P03', 'the database system is starting up'],
+    ['08P01', 'no more connections allowed'],
+    [undefined, 'vault: authentication failed'],
+    [undefined, `vault: ${LIBPQ} authentication failed`],
+  ])('counts as an outage, and is passed on unchanged: %s %s', async (code, message) => {
+    expect(await errorOfRead(code, message)).toMatchObject({ code, message });
+  });
+
+  test('for a missing table makes the record look for the table again', async () => {
+    const pool = new LendingPool();
+    await pooled(pool).read(call);
+    pool.on('acquire', (client: FakeClient) => Object.assign(client, { schema: 'moved' }));
+    pool.answer = (_, text) => text.includes('"public".') && failing('42P01')();
+    expect(await pooled(pool).read(call)).toBeNull();
+    expect(pool.clients.at(-1)?.queries.at(-1)).toContain('"moved".raftbeat_records');
+  });
+});
+
+describe('once a lease has found the table', () => {
+  /** Lets a lease find the table in `public`. Then it returns the schema that `open` uses although the search path has changed. */
+  async function schemaOf(pool: LendingPool, open: () => SharedRecord): Promise<string | undefined> {
+    dedicated(pool, 'not connected yet');
+    await dedicated(pool).read(call);
+    let schema: string | undefined;
+    pool.answer = (client, text) => {
+      client.schema = 'tenant';
+      schema = /FROM "(\w+)"/.exec(text)?.[1];
+    };
+    await open().read(call);
+    return schema;
+  }
+
+  test.each([
+    ['a pooled record', pooled],
+    ['another lease', (pool: FakePool) => dedicated(pool, 'another')],
+  ])('%s uses the same schema, even if the search path has changed', async (_, open) => {
+    const pool = new LendingPool();
+    expect(await schemaOf(pool, () => open(pool))).toBe('public');
+  });
+
+  test('a pooled record follows its own search path if the pool has an acquire listener', async () => {
+    const pool = new LendingPool().on('acquire', () => {});
+    expect(await schemaOf(pool, () => pooled(pool))).toBe('tenant');
+  });
+
+  test('another lease follows its own search path if the pool has a verify hook', async () => {
+    const pool = new LendingPool({ verify: (_: FakeClient, done: () => void) => done() });
+    expect(await schemaOf(pool, () => dedicated(pool, 'another'))).toBe('tenant');
+  });
+});
