@@ -142,7 +142,10 @@ describe('the stored Lease', () => {
     const fitting = 'x'.repeat(262_144 - 'raftbeat/record'.length);
     expect(readValue(withValue(newLease('billing'), fitting))).toBe(fitting);
     expect(() => withValue(newLease('billing'), `é${fitting.slice(1)}`)).toThrow(
-      expect.objectContaining({ code: 'TOO_LARGE' }),
+      expect.objectContaining({
+        code: 'TOO_LARGE',
+        message: expect.stringMatching(/262145 bytes.*200 schedules/),
+      }),
     );
   });
 });
@@ -202,11 +205,17 @@ describe('inKubernetes', () => {
     [reply(401), 'STORE_FAILED', 'token is not valid'],
     [DENIED, 'STORE_FAILED', "resourceNames: ['billing'], verbs: [get, update, create]"],
     [DENIED, 'STORE_FAILED', "{ kind: ServiceAccount, name: 'web', namespace: 'shop' }"],
+    [DENIED, 'STORE_FAILED', "kind: Role, name: 'raftbeat-billing' }"],
     [reply(403, { message: 'exceeded quota' }), 'STORE_FAILED', /exceeded quota$/],
     [reply(404, { reason: 'NotFound', message: 'no namespace' }), 'STORE_FAILED', 'no namespace'],
     [reply(404), undefined, 'answered 404'],
     [reply(422, { message: 'invalid label' }), undefined, 'invalid label'],
     [reply(200, { message: '<html>' }), undefined, 'answered 200'],
+    [
+      reply(500, { reason: 'NotFound', message: 'no resourceVersion', metadata: {} }),
+      undefined,
+      'answered 500',
+    ],
     [reply(500), undefined, 'no reason given'],
   ])(
     'turns a failed reply into the right error code and message (case %#)',
@@ -250,7 +259,37 @@ describe('inKubernetes', () => {
     server.put.mockResolvedValueOnce(DENIED);
     expect([await dedicated.read(call), await dedicated.read(call)]).toEqual([null, null]);
     expect(server.put).toHaveBeenCalledTimes(2);
+    expect(server.lease).toBeNull();
     expect(await dedicated.swap(null, 'a', call)).toBe(true);
+  });
+
+  test('a dedicated connection closes its sockets', () => {
+    const close = vi.spyOn(LeaseApi.prototype, 'close');
+    fakeServer().open().dedicated!().close();
+    expect(close).toHaveBeenCalledOnce();
+  });
+
+  test('an error reply to a read is not mistaken for a Lease, although a Status also has metadata', async () => {
+    const server = fakeServer();
+    server.get.mockResolvedValue(reply(500, { kind: 'Status', reason: 'NotFound', metadata: {} }));
+    await expect(server.open().read(call)).rejects.toThrow('answered 500');
+  });
+
+  test.each([
+    ['6443', 6_443],
+    ['', 443],
+  ])('with KUBERNETES_SERVICE_PORT=%j, sends requests to port %d', async (variable, port) => {
+    vi.stubEnv('KUBERNETES_SERVICE_PORT', variable);
+    const http = process.getBuiltinModule('node:http');
+    const request = vi.spyOn(http, 'ClientRequest').mockImplementation(
+      class {
+        constructor() {
+          throw new Error('not sent');
+        }
+      } as never,
+    );
+    await expect(inKubernetes('billing', { directory }).read(call)).rejects.toThrow('not sent');
+    expect(request.mock.lastCall?.[0]).toMatchObject({ host: '127.0.0.1', port });
   });
 
   test.each(['get', 'put'] as const)(
@@ -260,6 +299,8 @@ describe('inKubernetes', () => {
       server[verb].mockResolvedValue(DENIED);
       const options = { signal: AbortSignal.timeout(1_500), timeoutMs: 300 };
       await expect(server.open().dedicated!().read(options)).rejects.toMatchObject({ code: 'STORE_FAILED' });
+      // A retry after 200 ms would use more than half of the time limit.
+      expect(server[verb]).toHaveBeenCalledOnce();
     },
   );
 
@@ -267,14 +308,28 @@ describe('inKubernetes', () => {
     ['Billing', {}, /^name: /],
     ['a/../b', {}, /^name: /],
     ['billing-', {}, /^name: /],
+    ['billing.V2', {}, /^name: /],
     ['a'.repeat(254), {}, /^name: /],
     [undefined, {}, /^name: /],
     ['billing', { namespace: 'a.b' }, /^namespace: /],
     ['billing', { namespace: '' }, /^namespace: /],
+    ['billing', { namespace: 7 }, /^namespace: /],
+    ['billing', { namespace: 'a'.repeat(64) }, /^namespace: /],
     ['billing', { nameSpace: 'shop' }, /did you mean "namespace"/],
     ['billing', { directory: 7 }, /^directory: /],
   ])('rejects the name %s with %j', (name, options, message) => {
     expect(() => inKubernetes(name as never, { directory, ...options } as never)).toThrow(message);
+  });
+
+  test('accepts the shortest and the longest names that Kubernetes allows', () => {
+    expect(() => inKubernetes('a', { directory, namespace: 'a' })).not.toThrow();
+    expect(() => inKubernetes('a'.repeat(253), { directory, namespace: 'a'.repeat(63) })).not.toThrow();
+  });
+
+  test("looks for the service account in a pod's standard directory by default", () => {
+    const readFile = vi.spyOn(process.getBuiltinModule('node:fs'), 'readFileSync').mockReturnValue('shop');
+    inKubernetes('billing');
+    expect(readFile).toHaveBeenCalledWith('/var/run/secrets/kubernetes.io/serviceaccount/token', 'utf8');
   });
 
   test.each(['token', 'ca.crt', 'namespace'])("throws without the service account's %s", (file) => {

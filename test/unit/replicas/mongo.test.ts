@@ -54,6 +54,7 @@ test('read() rejects a document whose value is not a string', async () => {
   const { record, findOne } = fake();
   findOne.mockResolvedValue({ _id: 'billing', value: 7 });
   await expect(record.read(call)).rejects.toMatchObject({ code: 'STORE_MISMATCH' });
+  await expect(record.read(call)).rejects.toThrow('"billing" holds other data');
 });
 
 test("read() rejects a document whose _id matches only under the collection's collation", async () => {
@@ -70,6 +71,19 @@ test("a replica's reads check the update privilege until the check has passed on
   await expect(dedicated.read(call)).rejects.toMatchObject({ code: 'STORE_FAILED' });
   expect([await dedicated.read(call), await dedicated.read(call)]).toEqual([null, null]);
   expect(updateOne).toHaveBeenCalledTimes(2);
+  expect(updateOne.mock.lastCall?.slice(0, 2)).toEqual([
+    { _id: 'billing', value: '' },
+    { $set: { value: '' } },
+  ]);
+});
+
+test.each([
+  [{ name: 'MongoTopologyClosedError' }, 'call `await client.connect()` before start()'],
+  [Object.assign(new Error('not authorized'), { code: 13 }), 'not authorized'],
+])("explains the driver's error %j, and keeps it as the cause", async (cause, text) => {
+  const { record, findOne } = fake();
+  findOne.mockRejectedValue(cause);
+  await expect(record.read(call)).rejects.toMatchObject({ message: expect.stringContaining(text), cause });
 });
 
 test('an aborted call rejects although the driver never answers', async () => {

@@ -5,7 +5,7 @@ import { MakeLeaderEvent } from 'raftbeat';
 import { publishDiagnostics } from 'raftbeat/diagnostics';
 import { exportToOpenTelemetry } from 'raftbeat/opentelemetry';
 import { exportToPrometheus } from 'raftbeat/prometheus';
-import { inPostgres } from 'raftbeat/replicas';
+import { inPostgres, Replica } from 'raftbeat/replicas';
 import { describe, expect, test, vi } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
 import { expectToPass } from '../../support/expect-to-pass.js';
@@ -243,6 +243,18 @@ describe('replica input validation', () => {
       );
     },
   );
+
+  test.each([
+    ['a label that is not a string', { label: 7 }, /^label must be a string/],
+    ['a label of more than 1,000 characters', { label: 'a'.repeat(1_001) }, /^label must be a string/],
+    ['an option that only a node has', { ip: 'a:1' }, /^ip is not a Replica option/],
+  ])('rejects %s', (_, options, message) => {
+    expect(() => new ReplicaCluster().create(options as never)).toThrow(message);
+  });
+
+  test('asks for a record if there are no options at all', () => {
+    expect(() => new Replica(undefined as never)).toThrow(/^record must be a SharedRecord/);
+  });
 
   test('inPostgres rejects a connection string without showing its password', () => {
     expect(() => inPostgres('postgres://app:hunter2@127.0.0.1/app' as never, 'billing')).toThrow(

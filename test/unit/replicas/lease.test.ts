@@ -1,0 +1,188 @@
+// Tests the rules for changing the record one call at a time. The tests of whole replicas are in `replica.test.ts`.
+import { getEventListeners } from 'node:events';
+import { MemoryRecord } from 'raftbeat/testing';
+import { describe, expect, test, vi } from 'vitest';
+import { resolveTiming } from '../../../src/core/timing.js';
+import { abortable } from '../../../src/replicas/abortable.js';
+import { Arbiter, snapshotOf } from '../../../src/replicas/arbiter.js';
+import { decodeEntry, encodeEntry, type LeaseEntry } from '../../../src/replicas/lease-entry.js';
+import { type LeaseOptions, RecordLease } from '../../../src/replicas/record-lease.js';
+
+const OTHER: LeaseEntry = {
+  state: 'held',
+  writer: 'w',
+  sequence: 1,
+  label: 'other',
+  term: 5,
+  timeoutMs: 1_000,
+};
+
+function setUp() {
+  const record = new MemoryRecord();
+  const state = { now: 0, timers: 0, hasFailedJob: false, warnings: [] as string[] };
+  const setTimer = () => {
+    state.timers++;
+    return () => void state.timers--;
+  };
+  const options: LeaseOptions = {
+    record,
+    label: 'own',
+    timing: resolveTiming({ leaderTimeoutMs: 1_000, heartbeatMs: 200 }),
+    clock: { now: () => state.now, wallNow: () => 0, setTimer, afterMail() {} },
+    warn: ({ message }) => state.warnings.push(message),
+    hasFailedJob: () => state.hasFailedJob,
+  };
+  const lease = new RecordLease(options);
+  /** Stores another replica's entry, or deletes the record, and lets the lease read the result. */
+  const see = (changes: Partial<LeaseEntry> | null): Promise<void> => {
+    record.value = changes && encodeEntry({ ...OTHER, ...changes });
+    return lease.refresh();
+  };
+  /** Acquires the lease in term 6. */
+  const hold = async (): Promise<void> => {
+    await see({ state: 'released' });
+    state.now += 1_000;
+    expect(await lease.acquire(6)).toBe(true);
+  };
+  return { record, state, options, lease, see, hold, stored: () => decodeEntry(record.value ?? '') };
+}
+
+describe('a lease', () => {
+  test('cannot be acquired in a term that has already been used', async () => {
+    const { lease, see } = setUp();
+    await see({ state: 'released', term: 5 });
+    expect([await lease.acquire(4), await lease.acquire(5), await lease.acquire(6)]).toEqual([
+      false,
+      false,
+      true,
+    ]);
+  });
+
+  test.each(['acquire', 'renew', 'release'] as const)(
+    "fails to %s, and leaves the record alone, if another replica's write came first",
+    async (action) => {
+      const { lease, record, see, hold, stored } = setUp();
+      await (action === 'acquire' ? see({ state: 'released' }) : hold());
+      record.value = encodeEntry({ ...OTHER, term: 7 });
+      expect([await lease[action](6), stored()]).toEqual([false, { ...OTHER, term: 7 }]);
+    },
+  );
+
+  test('gives up a renewal after two swaps that do not match', async () => {
+    const { lease, record, hold } = setUp();
+    await hold();
+    const swap = vi.spyOn(record, 'swap').mockResolvedValueOnce(false).mockResolvedValueOnce(false);
+    expect([await lease.renew(6), swap.mock.calls.length]).toEqual([false, 2]);
+  });
+
+  test('does not adopt the term of its own failed swap', async () => {
+    const { lease, record, state, see } = setUp();
+    await see({ state: 'released' });
+    record.value = encodeEntry({ ...OTHER, term: 6 });
+    await lease.acquire(9);
+    expect([lease.highestTerm, state.warnings]).toEqual([6, []]);
+  });
+
+  test('leaves no timer behind after a call, and makes no calls once it is closed', async () => {
+    const { lease, record, state, see } = setUp();
+    await see({});
+    expect(state.timers).toBe(0);
+    const read = vi.spyOn(record, 'read');
+    lease.close();
+    await expect(lease.refresh()).rejects.toThrow('aborted');
+    expect(read).not.toHaveBeenCalled();
+  });
+});
+
+describe('when a job has failed', () => {
+  test('the holder offers its lease while it renews, but not when it releases', async () => {
+    const { lease, state, hold, stored } = setUp();
+    await hold();
+    state.hasFailedJob = true;
+    await lease.renew(6);
+    expect([stored().turn, lease.isTurnRequested]).toEqual(['offered', false]);
+    await lease.release(6);
+    expect(stored().turn).toBeUndefined();
+  });
+
+  test.each([
+    [false, 'requested'],
+    [true, 'offered'],
+  ])(
+    'a follower accepts the offer only if its own job is healthy (own job failed: %s)',
+    async (failed, turn) => {
+      const { lease, state, see, stored } = setUp();
+      state.hasFailedJob = failed;
+      await see({ turn: 'offered' });
+      await lease.requestTurn();
+      expect(stored()).toEqual({ ...OTHER, turn });
+    },
+  );
+
+  test('a request to take over applies only to the term in which it was made', async () => {
+    const { lease, state, see, hold, stored } = setUp();
+    await hold();
+    await see({ ...stored(), turn: 'requested' });
+    expect(lease.isTurnRequested).toBe(true);
+    state.now += 1_000;
+    expect([await lease.acquire(7), lease.isTurnRequested]).toEqual([true, false]);
+  });
+
+  test('a replica waits two heartbeat intervals before it takes a released lease', async () => {
+    const { lease, state, see } = setUp();
+    state.hasFailedJob = true;
+    await see({ state: 'released' });
+    state.now = 399;
+    expect(await lease.acquire(6)).toBe(false);
+    state.now = 400;
+    expect(await lease.acquire(6)).toBe(true);
+  });
+});
+
+describe('the rollback warning', () => {
+  test.each<[string, (Partial<LeaseEntry> | null)[], string[]]>([
+    ['is not emitted for a record that never existed', [null], []],
+    ['reports a deleted record', [{}, null], ['was deleted after term 5']],
+    ['names no term if the deleted record never had a leader', [{ candidate: true }, null], ['was deleted']],
+    ['reports a lower term', [{}, { term: 3 }], ['went back to term 3 after term 5']],
+    [
+      'is not repeated for the lower terms that follow a deletion',
+      [{}, null, { term: 3, candidate: true }, { term: 3 }],
+      ['was deleted after term 5'],
+    ],
+  ])('%s', async (_, entries, expected) => {
+    const { state, see } = setUp();
+    for (const entry of entries) await see(entry);
+    expect(state.warnings.map((message) => /^the shared record (.*?);/.exec(message)?.[1])).toEqual(expected);
+  });
+});
+
+test.each([
+  { format: 0 },
+  { state: 'locked' },
+  { writer: 7 },
+  { label: null },
+  { sequence: undefined },
+  { term: undefined },
+  { term: -1 },
+  { term: 1.5 },
+  { timeoutMs: 0 },
+  { timeoutMs: 2 ** 31 },
+])('a stored lease with %o is rejected as corrupt', (changes) => {
+  expect(() => decodeEntry(encodeEntry({ ...OTHER, ...changes } as never))).toThrow(
+    expect.objectContaining({ code: 'STORE_CORRUPT' }),
+  );
+});
+
+test('a stopping arbiter does not acknowledge a heartbeat that it has not written', async () => {
+  const peer = snapshotOf('replica', 'LEADER', 6);
+  const arbiter = new Arbiter({ ...setUp().options, node: () => peer, onChange() {} }, vi.fn());
+  const reply = arbiter.request({ type: 'beat', peer, datums: [] }, new AbortController().signal);
+  await Promise.all([arbiter.stop(), expect(reply).rejects.toThrow('the shared record was not updated')]);
+});
+
+test('a finished call leaves no listener on its abort signal', async () => {
+  const { signal } = new AbortController();
+  await abortable(signal, async () => {});
+  expect(getEventListeners(signal, 'abort')).toEqual([]);
+});

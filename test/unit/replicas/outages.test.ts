@@ -1,0 +1,175 @@
+import { describe, expect, test, vi } from 'vitest';
+import { replicaHealth } from '../../../src/replicas/health.js';
+import { encodeEntry, type LeaseEntry } from '../../../src/replicas/lease-entry.js';
+import { type Fate, ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.js';
+
+const OTHER: LeaseEntry = {
+  state: 'held',
+  writer: 'w',
+  sequence: 1,
+  label: 'other',
+  term: 5,
+  timeoutMs: 60_000,
+};
+
+/** Starts a replica that follows a holder which never renews its entry. */
+async function follow(changes: Partial<LeaseEntry> = {}) {
+  const world = new ReplicaCluster();
+  world.record.value = encodeEntry({ ...OTHER, ...changes });
+  const process = world.start();
+  await world.run(10);
+  return { world, process, replica: process.replica };
+}
+
+describe('a replica that cannot reach its record', () => {
+  test.each<[string, Fate]>([
+    ['ECONNRESET', { fails: 'before' }],
+    ['no response within 500 ms', { requestMs: Infinity }],
+  ])('starts despite "%s", warns once about that and once about the missing leader', async (reason, fate) => {
+    const world = new ReplicaCluster();
+    const process = world.create();
+    process.link = () => fate;
+    await Promise.all([process.replica.start(), world.run(7 * TIMEOUT)]);
+    expect(process.warnings).toEqual([
+      { code: 'RECORD_UNAVAILABLE', message: `cannot use the shared record: ${reason}; retrying` },
+      { code: 'NO_LEADER', message: `There is no leader; cannot use the shared record: ${reason}` },
+    ]);
+  });
+
+  test('is unhealthy while its reads fail, and healthy after the next successful read', async () => {
+    const { world, process, replica } = await follow();
+    process.link = () => ({ fails: 'before' });
+    await world.run(TIMEOUT / 4);
+    expect(replica.metrics().health).toMatchObject({
+      ok: false,
+      text: 'other is the leader; cannot use the shared record: ECONNRESET',
+    });
+    process.link = () => ({});
+    await world.run(TIMEOUT / 4);
+    expect(replica.metrics().health.ok).toBe(true);
+  });
+
+  test("forgets the leader when the leader's entry expires, even while a read hangs", async () => {
+    const { world, process, replica } = await follow({ timeoutMs: TIMEOUT / 2 });
+    process.link = () => ({ requestMs: Infinity });
+    await world.run(TIMEOUT / 2 - 9);
+    expect(replica.leader?.ip).toBe('other');
+    await world.run(2);
+    expect(replica.leader).toBeNull();
+  });
+
+  test("retries only once per heartbeat interval after a candidate's entry has expired", async () => {
+    const { world, process } = await follow({ candidate: true, timeoutMs: 20 });
+    process.link = () => ({ fails: 'before' });
+    await world.run(TIMEOUT / 2);
+    process.calls = 0;
+    await world.run(TIMEOUT);
+    expect(process.calls).toBe(5);
+  });
+
+  test("does not set timers in a loop after the leader's entry has expired", async () => {
+    const { world, process } = await follow({ timeoutMs: 20 });
+    process.link = () => ({ fails: 'before' });
+    const schedule = vi.spyOn(world.scheduler, 'after');
+    await world.run(TIMEOUT);
+    expect(schedule.mock.calls.length).toBeLessThan(100);
+  });
+
+  test('tries only once to release its lease when it stops', async () => {
+    const world = new ReplicaCluster();
+    const [leader] = await world.pair();
+    leader.link = () => ({ fails: 'before' });
+    leader.calls = 0;
+    await Promise.all([leader.replica.stop(), world.run(TIMEOUT)]);
+    expect(leader.calls).toBe(1);
+  });
+});
+
+describe('a leading replica', () => {
+  test('steps down at its next heartbeat if the record is deleted', async () => {
+    const world = new ReplicaCluster();
+    const [leader] = await world.pair();
+    world.record.value = null;
+    await world.run(TIMEOUT / 4);
+    expect(leader.replica.state).toBe('FOLLOWER');
+  });
+
+  test('no longer reports itself as the leader after a pause that outlasts its lease', async () => {
+    const world = new ReplicaCluster();
+    const [leader] = await world.pair();
+    expect(leader.replica.leader).toMatchObject({ ip: 'replica-0', state: 'LEADER', voteFor: 'replica-0' });
+    leader.pausedUntil = Infinity;
+    await world.run(TIMEOUT);
+    expect(leader.replica.leader).toBeNull();
+  });
+
+  test('emits the error of a job that is retried', async () => {
+    const world = new ReplicaCluster();
+    const [{ replica }] = await world.pair();
+    const [onError, cause] = [vi.fn(), new Error('no invoices')];
+    replica.on('error', onError);
+    void replica.whileLeader(vi.fn().mockRejectedValueOnce(cause), { retry: true });
+    await world.run(10);
+    expect(onError.mock.calls).toMatchObject([[{ cause }]]);
+  });
+});
+
+describe('a following replica', () => {
+  test('notices a new holder in the same term, which a non-raftbeat elector can cause', async () => {
+    const { world, replica } = await follow();
+    world.record.value = encodeEntry({ ...OTHER, label: 'scheduler' });
+    await world.run(TIMEOUT / 4);
+    expect(replica.leader?.ip).toBe('scheduler');
+  });
+
+  test("reports its own term as a candidate, and the record's term when it loses", async () => {
+    const { world, process, replica } = await follow({ timeoutMs: 100 });
+    const changes: [string, number][] = [];
+    replica.on('stateChange', ({ to, term }) => changes.push([to, term]));
+    process.link = (call) => {
+      if (call === 'swap') world.record.value = encodeEntry({ ...OTHER, term: 6 });
+      return {};
+    };
+    await world.run(TIMEOUT / 4);
+    expect(changes).toEqual([
+      ['CANDIDATE', expect.toSatisfy((term: number) => term > Date.UTC(2030, 0))],
+      ['FOLLOWER', 6],
+    ]);
+  });
+
+  test('prints a warning to stderr only if it has no warning listener', async () => {
+    const print = vi.spyOn(console, 'error').mockImplementation(() => {});
+    const { replica } = await follow();
+    replica.emit('warning', { code: 'RECORD_UNAVAILABLE', message: 'with a listener' });
+    replica.removeAllListeners('warning').emit('warning', { code: 'RECORD_UNAVAILABLE', message: 'without' });
+    expect(print.mock.calls).toEqual([[expect.stringContaining('without')]]);
+  });
+});
+
+describe("a replica's metrics", () => {
+  test('say whether the replica is stopped, waits for a leader or has one, and since when', async () => {
+    const { world, replica } = await follow({ timeoutMs: TIMEOUT });
+    const quorum = { failuresTolerated: null, missing: [], nonVoting: [] };
+    const { health, leaderSinceMs, changes } = replica.metrics();
+    expect(health).toMatchObject({ ok: true, text: 'other is the leader', ...quorum });
+    expect([leaderSinceMs]).toEqual(changes.map(({ atMs }) => atMs));
+
+    world.record.value = null;
+    await world.run(TIMEOUT / 4);
+    expect(replica.metrics()).toMatchObject({
+      leaderSinceMs: null,
+      health: { ok: false, text: 'There is no leader; waiting for a replica to acquire the lease' },
+    });
+
+    await replica.stop();
+    expect(replica.metrics().health).toMatchObject({ ok: false, text: 'replica-0 is stopped' });
+  });
+
+  test('mention an event loop delay in the health text', async () => {
+    const metrics = (await follow()).replica.metrics();
+    const health = { ...metrics.health, eventLoopDelay: { delayMs: 900, suggestedTimeoutMs: 3_000 } };
+    expect(replicaHealth({ ...metrics, health }, null).text).toMatch(
+      /^other is the leader\. An event loop delay of 900 ms on replica-0 /,
+    );
+  });
+});
