@@ -1,15 +1,13 @@
+// These tests open sockets. The validation of the HTTP options is tested in `http-options.test.ts`.
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { MemoryNetwork, MemoryStore } from 'raftbeat';
+import { MemoryStore } from 'raftbeat';
 import { fromEnv } from 'raftbeat/env';
 import { afterEach, expect, test, vi } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
 import { freeAddresses } from '../../support/ports.js';
 
 const [OLD, NEW] = ['the old secret of a cluster', 'the new secret of a cluster'];
-const pem = (name: string) => readFileSync(new URL(`../../support/fixtures/tls/${name}`, import.meta.url));
-const MUTUAL_TLS = { key: pem('server.key'), cert: pem('server.crt'), ca: pem('ca.crt'), requestCert: true };
 
 afterEach(() => void vi.unstubAllEnvs());
 
@@ -63,36 +61,4 @@ test('http.server shares a port, and RAFTBEAT_BIND is then reported as ignored',
 test('without members, the node runs alone even if http.address is set', async () => {
   const { node } = create({}, { http: { address: () => 'billing-0:7001' } });
   expect(await node.elect()).toMatchObject({ fencingToken: 1 });
-});
-
-const REMOTE = { MEMBERS: 'a:1,b:1', ADDRESS: 'a:1' };
-const NAMED = { MEMBERS: 'a,b', ADDRESS: 'a' };
-const address = (id: string) => `${id}:1`;
-
-test.each([
-  ['mapped addresses', NAMED, { address }],
-  ['a shared server', REMOTE, { server: createServer() }],
-  ['TLS without client certificates', REMOTE, { tls: { ...MUTUAL_TLS, requestCert: false } }],
-  ['TLS that accepts any certificate', REMOTE, { tls: { ...MUTUAL_TLS, rejectUnauthorized: false } }],
-  ['TLS options that a shared server ignores', REMOTE, { server: createServer(), tls: MUTUAL_TLS }],
-  ['a public http.bind', { MEMBERS: '127.0.0.1:1' }, { bind: { host: '::' } }],
-])('requires a secret with %s', (_, env, http) => {
-  expect(() => create(env, { http })).toThrow(/^RAFTBEAT_SECRET is required because/);
-  expect(() => create({ ...env, SECRET: NEW }, { http })).not.toThrow();
-  expect(() => create(env, { http: { ...http, secret: NEW } })).not.toThrow();
-});
-
-test('requires no secret with mutual TLS', () => {
-  expect(create(REMOTE, { http: { tls: MUTUAL_TLS } }).node.ip).toBe('a:1');
-});
-
-test.each([
-  [{ http: true }, /^http: expected an object/],
-  [{ http: {}, transport: new MemoryNetwork().transport() }, /^http: .*transport/],
-  [{ http: { listen: false } }, /^http.listen: .*http.server/],
-  [{ http: { path: 'raft' } }, /^path: /],
-  [{ tls: MUTUAL_TLS }, /^tls: .*http: \{ tls }/],
-  [{ server: null }, /^server: .*http: \{ server }/],
-])('names the invalid or misplaced HTTP option in its error (case %#)', (options, message) => {
-  expect(() => create({ ...REMOTE, SECRET: NEW }, options as never)).toThrow(message);
 });

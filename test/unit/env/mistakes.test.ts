@@ -16,7 +16,9 @@ const warningsOf = (env: object, given = {}) => readSettings({ ...NODE, ...env }
 
 /** Returns the names that `node --env-file` can give to the first variable of a file that starts with a byte order mark. */
 const markedNames = (name: string) =>
-  ['', 'export ', '  ', '# billing\n', '\n# billing\n\n'].map((before) => `\uFEFF${before}${name}`);
+  ['', 'export ', 'export  ', '  ', '# billing\n', '\n# billing\n\n'].map(
+    (before) => `\uFEFF${before}${name}`,
+  );
 
 describe('a byte order mark', () => {
   test.each(markedNames('RAFTBEAT_MEMBERS'))('is ignored in %j', (name) => {
@@ -69,6 +71,7 @@ describe.each([
   ['`openssl rand -hex 32`', 'an unexpanded command'],
   [braced('BILLING_RAFT_SECRET'), 'an unexpanded variable'],
   ['$BILLING_RAFT_SECRET', 'an unexpanded variable'],
+  ['$BILLING_RAFT_SECRET_2', 'an unexpanded variable'],
   [`\uFEFF${SECRET}`, 'a byte order mark'],
   [Buffer.from(`\uFEFF${SECRET}`, 'utf16le').toString(), 'UTF-16 encoding'],
   [`"${SECRET}"`, 'surrounding quotes'],
@@ -101,9 +104,19 @@ describe.each([
   });
 });
 
-test.each([SECRET, `${SECRET}\r\n`, 'a pass phrase with spaces', `$2b$10$${SECRET}`, `x#y$Z"${SECRET}'`])(
-  'the secret %j causes no warning',
-  (RAFTBEAT_SECRET) => expect(warningsOf({ RAFTBEAT_SECRET })).toEqual([]),
+test.each([
+  SECRET,
+  `${SECRET}\r\n`,
+  'a pass phrase with spaces',
+  `$2b$10$${SECRET}`,
+  `x#y$Z"${SECRET}'`,
+  `${SECRET}$Z`,
+  `$Z${SECRET}`,
+  `${SECRET}\`a\``,
+  `\`a\`${SECRET}`,
+  `"a"${SECRET}`,
+])('the secret %j causes no warning', (RAFTBEAT_SECRET) =>
+  expect(warningsOf({ RAFTBEAT_SECRET })).toEqual([]),
 );
 
 test('the error for a short secret names an unexpanded variable as the cause', () => {
@@ -145,6 +158,10 @@ test('a variable that an option overrides is not checked', () => {
   expect(warningsOf(env, { store: new MemoryStore(), http: { secret: SECRET } })).toEqual([
     { code: 'UNKNOWN_OPTION', message: 'ignoring RAFTBEAT_SECRET because http.secret is set' },
   ]);
+});
+
+test('RAFTBEAT_SECRET causes no warning with a transport that the application created', () => {
+  expect(warningsOf({ RAFTBEAT_SECRET: SECRET }, { transport: new MemoryNetwork().transport() })).toEqual([]);
 });
 
 describe('with RAFTBEAT_SECRETS and RAFTBEAT_SECRET', () => {

@@ -35,6 +35,10 @@ test('reads member objects from a JSON array', () => {
   ]);
 });
 
+test('accepts trailing commas in and after a JSON array of member objects', () => {
+  expect(parseMembers('LIST', '[{"ip":"a:1"},{"ip":"b:1"}, ],')).toEqual([{ ip: 'a:1' }, { ip: 'b:1' }]);
+});
+
 test.each(['[{"ip": "a:1"', '{"ip": "a:1"}', '[{"ip": "a:1", "priority": -1}]', '[{}]'])(
   'names the variable that holds %s',
   (text) => {
@@ -46,9 +50,23 @@ test.each(['5000', ' "5000" ', '5_000', '5,000', '5000ms', '5 s', '5e3'])('reads
   expect(parseDuration('TIME', text, 10)).toBe(5_000);
 });
 
-test.each(['soon', '5', '-5000', '1,5s', '5m', '2147483648'])('rejects the duration %j', (text) => {
-  expect(() => parseDuration('TIME', text, 10)).toThrow(/^TIME/);
+test.each([
+  ['10', 10],
+  ['1.25s', 1_250],
+  ['1.500s', 1_500],
+  ['1,500ms', 1_500],
+  ['1_000_000', 1_000_000],
+  ['2147483647', 2 ** 31 - 1],
+])('reads the duration %j as %d ms', (text, ms) => {
+  expect(parseDuration('TIME', text, 10)).toBe(ms);
 });
+
+test.each(['soon', '5', '-5000', '1,5s', '5m', '30m', '10.000 ms', '2147483648'])(
+  'rejects the duration %j',
+  (text) => {
+    expect(() => parseDuration('TIME', text, 10)).toThrow(/^TIME/);
+  },
+);
 
 test.each([' "quoted, with spaces" ', '["looks like", "a JSON list"]'])(
   'keeps the secret %j verbatim',
@@ -64,6 +82,15 @@ test.each([' "quoted, with spaces" ', '["looks like", "a JSON list"]'])(
     expect(readSecrets({ RAFTBEAT_SECRET: secret, RAFTBEAT_SECRETS: JSON.stringify(list) })).toEqual(list);
   },
 );
+
+test('keeps the line breaks inside a secret', () => {
+  expect(readSecrets({ RAFTBEAT_SECRET: 'first line\nsecond line\n' })).toEqual(['first line\nsecond line']);
+});
+
+test('accepts a secret of 16 characters, and rejects one of 15', () => {
+  expect(readSecrets({ RAFTBEAT_SECRET: 'x'.repeat(16) })).toEqual(['x'.repeat(16)]);
+  expect(() => readSecrets({ RAFTBEAT_SECRET: 'x'.repeat(15) })).toThrow(/at least 16 characters$/);
+});
 
 test.each([
   ['RAFTBEAT_SECRET', 'hunter2'],

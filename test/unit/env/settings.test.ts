@@ -36,6 +36,30 @@ test('expands ~ in the data directory', () => {
   });
 });
 
+test.each([
+  ['~', homedir()],
+  ['/data~/raft', '/data~/raft'],
+  ['" /data "', '/data'],
+  ["/bob's/jobs'", "/bob's/jobs'"],
+  ["'a'/data", "'a'/data"],
+])('reads the data directory %s', (RAFTBEAT_DATA_DIR, directory) => {
+  expect(read({ RAFTBEAT_DATA_DIR }).store).toMatchObject({ path: resolve(directory, 'raft-local') });
+});
+
+test('lets leaderTimeoutMs override RAFTBEAT_TIMEOUT_MS', () => {
+  expect(read({ RAFTBEAT_TIMEOUT_MS: '9000' }, { leaderTimeoutMs: 700 }).timing.leaderTimeoutMs).toBe(700);
+});
+
+test.each([
+  [{}, {}],
+  [{ NODE_ENV: 'preproduction' }, {}],
+  [{ NODE_ENV: 'production-like' }, {}],
+  [{}, { registry: true }],
+])('runs alone with a warning when there are no members, given %j and the options %j', (env, given) => {
+  const { options, warnings } = readSettings(env, given);
+  expect([options.members, warnings.map(({ code }) => code)]).toEqual([['local'], ['NO_MEMBERS']]);
+});
+
 test.each([{ ip: 'laptop' }, { ip: 'laptop', members: ['laptop'] }])(
   'opens no port for the single node %j',
   (given) => {
@@ -76,6 +100,7 @@ test.each([
   ['a:1,b:1', { HOSTNAME: 'B.example.com' }, 'b:1'],
   [`other.invalid:1,${hostname()}:1`, { HOSTNAME: '0.0.0.0' }, `${hostname()}:1`],
   ['127.0.0.1:1,127.0.0.1:2', { NODE_APP_INSTANCE: '1' }, '127.0.0.1:2'],
+  ['localhost:1,other.invalid:1', {}, 'localhost:1'],
   ['a:1,a:2,b:1,b:2', { HOSTNAME: 'b', NODE_APP_INSTANCE: '1' }, 'b:2'],
   ['a:1,b:1', { HOSTNAME: 'b', NODE_APP_INSTANCE: '0' }, 'b:1'],
   ['a:1,b:1', { HOSTNAME: 'a', RAFTBEAT_ADDRESS: 'b' }, 'b:1'],
@@ -86,6 +111,9 @@ test.each([
 
 test.each([
   ['RAFTBEAT_MEMBERS', { NODE_ENV: 'production' }],
+  ['RAFTBEAT_MEMBERS', { NODE_ENV: '"production"' }],
+  ['RAFTBEAT_MEMBERS', { RAFTBEAT_MEMBERS: '[{}]' }],
+  ['RAFTBEAT_ADDRESS', { RAFTBEAT_ADDRESS: 'billing' }],
   ['RAFTBEAT_MEMBERS', { NODE_ENV: 'production ', RAFTBEAT_MEMBERS: '[]' }],
   ['RAFTBEAT_MEMBERS', { ...CLUSTER, RAFTBEAT_MEMBERS: 'a,b:1' }],
   ['RAFTBEAT_MEMBERS', { ...CLUSTER, RAFTBEAT_MEMBERS: 'b:1,B:1' }],
@@ -106,6 +134,18 @@ test.each([
   );
 });
 
+test.each([
+  ['RAFTBEAT_ADDRESS (d:1) is not in RAFTBEAT_MEMBERS', { ...CLUSTER, RAFTBEAT_ADDRESS: 'd:1' }],
+  ['this host', { RAFTBEAT_MEMBERS: 'other.invalid:1' }],
+  ['several of RAFTBEAT_MEMBERS', { RAFTBEAT_MEMBERS: '127.0.0.1:1,127.0.0.1:2', NODE_APP_INSTANCE: ' ' }],
+])('explains why it cannot find its own address: %s', (reason, env) => {
+  expect(() => read(env)).toThrow(reason);
+});
+
+test('requires RAFTBEAT_ADDRESS to join a running registry', () => {
+  expect(() => read({ RAFTBEAT_MEMBERS: '[]' }, { registry: true })).toThrow(/^RAFTBEAT_ADDRESS is required/);
+});
+
 test('joins a running registry as an observer when the member list is []', () => {
   const env = { ...CLUSTER, NODE_ENV: 'production', RAFTBEAT_MEMBERS: '[]' };
   expect(read(env, { registry: true }).members).toEqual([{ ip: 'b:1', observer: true }]);
@@ -123,6 +163,7 @@ test.each([
   ['192.0.2.1', '::1', '::1', 1],
   ['billing-0', ':2', '::', 2],
   ['127.0.0.1', '2', '127.0.0.1', 2],
+  ['127.0.0.1', '7002', '127.0.0.1', 7_002],
 ])('binds %s:1 with RAFTBEAT_BIND=%s to %s port %d', (own, bind, host, port) => {
   expect(resolveBind({ host: own, port: 1 }, bind)).toEqual({ host, port });
 });
@@ -130,6 +171,7 @@ test.each([
 test.each([
   ['RAFTBEAT_ADRESS', 'mean RAFTBEAT_ADDRESS'],
   ['RAFTBEAT_TIMEOUT', 'mean RAFTBEAT_TIMEOUT_MS'],
+  ['RAFTBEAT_DATA', 'mean RAFTBEAT_DATA_DIR'],
   ['raftbeat_datadir', 'mean RAFTBEAT_DATA_DIR'],
   ['RAFTBEAT_PORT', 'RAFTBEAT_BIND'],
 ])('warns that %s is ignored', (name, hint) => {
