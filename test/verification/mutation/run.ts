@@ -19,7 +19,7 @@ const PARTS = {
 type Part = keyof typeof PARTS;
 
 /** Only tests against a real server can judge these. */
-const NEEDS_SERVER = '!src/replicas/{postgres/!(lease-connection|record),kubernetes/api}.ts';
+const NEEDS_SERVER = '!src/replicas/{postgres/@(driver|lease-row|sql|table),kubernetes/api}.ts';
 
 const { values } = parseArgs({ options: { mutate: { type: 'string' } } });
 const wanted = values.mutate?.split(',') ?? sourceFiles();

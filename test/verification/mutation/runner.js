@@ -19,7 +19,7 @@ const TESTS = {
   auth: /^unit\/transports\/((http|websocket)-auth|replay-cache|secret-rotation)\.test\.ts$/,
   schedule: /^unit\/schedule\/(?!cost|copies).*\.test\.ts$/,
   replicas: /^unit\/replicas\/.*\.test\.ts$/,
-  env: /^unit\/env\/(?!http|from-env).*\.test\.ts$/,
+  env: /^unit\/env\/(?!(http|from-env)\.).*\.test\.ts$/,
 };
 
 /** Tests run in tiers by duration, fastest first, because most mutants die early. */
