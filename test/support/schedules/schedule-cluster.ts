@@ -48,13 +48,14 @@ export class ScheduleCluster extends NodeCluster {
     await this.advance(seconds * 1_000 - this.now);
   }
 
-  /** Advances virtual time until `promise` resolves. */
-  async finish(promise: Promise<unknown>): Promise<void> {
-    let isDone = false;
-    void promise.then(() => {
-      isDone = true;
+  /** Advances virtual time until `promise` settles. */
+  async finish<T>(promise: Promise<T>): Promise<T> {
+    let isSettled = false;
+    void Promise.allSettled([promise]).then(() => {
+      isSettled = true;
     });
-    await this.until(() => isDone, 30_000);
+    await this.until(() => isSettled, 30_000);
+    return promise;
   }
 
   /** Stops the node of a one-node cluster for `downMs`, and starts it again. The test must then register its schedules again. */

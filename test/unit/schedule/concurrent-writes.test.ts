@@ -1,0 +1,112 @@
+import { controlSchedule } from 'raftbeat/schedule';
+import { MemoryRecord } from 'raftbeat/testing';
+import { describe, expect, test, vi } from 'vitest';
+import { CallLimit } from '../../../src/replicas/call-limit.js';
+import { RecordStore } from '../../../src/schedule/record-store.js';
+import { INITIAL, type State } from '../../../src/schedule/state.js';
+import { inRegistry } from '../../../src/schedule/store.js';
+import { A, L } from '../../support/constants.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { ScheduleCluster, START } from '../../support/schedules/schedule-cluster.js';
+
+forbidUnhandledRejections();
+
+const KEY = 'raftbeat/schedules/report';
+const writtenBy = (writeId: string): State => ({ ...INITIAL, writeId });
+
+describe.each(['the registry', 'a record', 'a record that two processes share'])('in %s,', (place) => {
+  /** Returns two handles on the state of one schedule. Both have read the same version. */
+  async function twoWriters() {
+    const cluster = new ScheduleCluster();
+    const { node, host } = (await cluster.elect()).leader;
+    const record = new MemoryRecord();
+    const connect = () => new RecordStore(record, host, L, () => {});
+    const shared = connect();
+    const open = () =>
+      place === 'the registry'
+        ? inRegistry(node, 'report', new CallLimit(9))
+        : (place === 'a record' ? shared : connect()).open('report');
+    const [first, second] = [open(), open()];
+    await cluster.finish(first.write(writtenBy('original')));
+    await cluster.finish(Promise.all([first.read(), second.read()]));
+    return { cluster, first, second };
+  }
+
+  test.each([
+    ['write', writtenBy('second')],
+    ['deletion', undefined],
+  ])('a %s that is based on an outdated read is rejected', async (_, state) => {
+    const { cluster, first, second } = await twoWriters();
+    await cluster.finish(first.write(writtenBy('first')));
+    await expect(cluster.finish(second.write(state))).rejects.toMatchObject({ code: 'CONFLICT' });
+    expect(await cluster.finish(second.read())).toEqual(writtenBy('first'));
+  });
+
+  test('only the first of two simultaneous writes succeeds', async () => {
+    const { cluster, first, second } = await twoWriters();
+    const writes = [first.write(writtenBy('first')), second.write(writtenBy('second'))];
+    expect(await cluster.finish(Promise.allSettled(writes))).toMatchObject([
+      { status: 'fulfilled' },
+      { reason: { code: 'CONFLICT' } },
+    ]);
+    expect(await cluster.finish(second.read())).toEqual(writtenBy('first'));
+  });
+
+  test('a writer that has deleted the state cannot overwrite a state that was created since', async () => {
+    const { cluster, first, second } = await twoWriters();
+    await cluster.finish(first.write(undefined));
+    await cluster.finish(second.read().then(() => second.write(writtenBy('second'))));
+    await expect(cluster.finish(first.write(writtenBy('first')))).rejects.toMatchObject({ code: 'CONFLICT' });
+  });
+});
+
+describe.each(['the registry', 'a record'])('with the state in %s,', (place) => {
+  /** Starts a schedule. `changeState` edits its stored state as another process would. */
+  async function running() {
+    const cluster = new ScheduleCluster();
+    const node = cluster.node(A);
+    const record = place === 'a record' ? new MemoryRecord() : undefined;
+    void cluster.add({ record });
+    await cluster.runTo(9.5);
+    const changeState = async (change: Partial<State>): Promise<void> => {
+      if (record === undefined)
+        await node.publish(KEY, { ...(node.getDatum(KEY)?.value as State), ...change });
+      else {
+        const document = JSON.parse(record.value ?? '');
+        Object.assign(document.schedules.report, change);
+        record.value = JSON.stringify(document);
+      }
+    };
+    return { cluster, node, record, changeState };
+  }
+
+  test('the leader does not overwrite a pause that is stored just before it claims a run', async () => {
+    const { cluster, node, record, changeState } = await running();
+    const pause = () => changeState({ pausedAtMs: START });
+    if (record === undefined)
+      vi.spyOn(node, 'publish').mockImplementationOnce((...args) =>
+        pause().then(() => node.publish(...args)),
+      );
+    else
+      vi.spyOn(record, 'swap').mockImplementationOnce((...args) => pause().then(() => record.swap(...args)));
+    await cluster.runTo(12);
+    expect([cluster.ticks(), cluster.errorCodes]).toEqual([[], []]);
+    expect(node.metrics().schedules).toMatchObject([{ pausedAtMs: START }]);
+  });
+
+  test('a control does not overwrite a change that is stored just after its read', async () => {
+    const { cluster, node, record, changeState } = await running();
+    const thenPause = async <T>(read: Promise<T>): Promise<T> => {
+      const outdated = await read;
+      await changeState({ pausedAtMs: START });
+      return outdated;
+    };
+    if (record === undefined)
+      vi.spyOn(node, 'readDatum').mockImplementationOnce((key) => thenPause(node.readDatum(key)));
+    else vi.spyOn(record, 'read').mockImplementationOnce((options) => thenPause(record.read(options)));
+    await cluster.finish(controlSchedule(node, 'report').runNow());
+    await cluster.runTo(12);
+    expect(cluster.ticks()).toEqual([9.5]);
+    expect(node.metrics().schedules).toMatchObject([{ pausedAtMs: START }]);
+  });
+});
