@@ -1,5 +1,5 @@
 import { RaftNode } from 'raftbeat';
-import type { Place } from '../../src/testing/sim/scene.js';
+import { type Place, Scene } from '../../src/testing/sim/scene.js';
 import { World } from '../../src/testing/sim/world.js';
 import { LinkFaults } from './link-faults.js';
 import { Messages } from './messages.js';
@@ -35,22 +35,22 @@ export class Cluster {
   constructor({ seed, peers }: Run) {
     const ips = IPS.slice(0, peers);
     this.world = newWorld(seed, ips);
-    this.world.onFlight = (flight) => this.#messages.add(flight);
+    this.world.network.onFlight = (flight) => this.#messages.add(flight);
     this.#faults = new LinkFaults(this.world.network, ips);
     this.spans = new Map(ips.map((ip) => [ip, []]));
-    const { scheduler, places } = this.world;
+    const { scheduler, places } = this.world.scene;
     for (const place of places)
       scheduler.after(place.random.between(0, LATENCY_MS), () => this.world.start(place));
     this.#sampleRepeatedly();
   }
 
   get now(): number {
-    return this.world.scheduler.now;
+    return this.world.scene.scheduler.now;
   }
 
   /** An eight-digit hex hash of all events so far. */
   get fingerprint(): string {
-    return this.world.timeline.hash;
+    return this.world.scene.timeline.hash;
   }
 
   get picture(): Picture {
@@ -71,7 +71,7 @@ export class Cluster {
 
   /** Schedules the action at the current virtual time. */
   do({ verb, target }: Action): void {
-    this.world.scheduler.after(0, async () => {
+    this.world.scene.scheduler.after(0, async () => {
       await this.#do(verb, target);
       this.#sample();
     });
@@ -82,12 +82,12 @@ export class Cluster {
       const ms = verb === 'drop' ? Number.POSITIVE_INFINITY : DELAY_MS;
       const isDelayed = this.#messages.delay(Number(target), ms, this.now);
       if (isDelayed)
-        this.world.timeline.add('', `message ${target} ${ms === DELAY_MS ? 'delayed' : 'dropped'}`);
+        this.world.scene.timeline.add('', `message ${target} ${ms === DELAY_MS ? 'delayed' : 'dropped'}`);
       return undefined;
     }
-    const place = this.world.places.find(({ ip }) => ip === target);
+    const place = this.world.scene.places.find(({ ip }) => ip === target);
     const follows = place === undefined ? undefined : this.#applyToNode(verb, place);
-    if (this.#faults.change(verb, target)) this.world.timeline.add(target, `links: ${verb}`);
+    if (this.#faults.change(verb, target)) this.world.scene.timeline.add(target, `links: ${verb}`);
     return follows;
   }
 
@@ -97,15 +97,15 @@ export class Cluster {
     if (verb === 'kill') this.world.crash(place, true);
     if (verb === 'start') return this.world.start(place);
     if (verb === 'stop' && host?.isStalled === false) {
-      this.world.timeline.add(place.ip, 'paused');
+      this.world.scene.timeline.add(place.ip, 'paused');
       host.stall();
     }
     if (verb === 'go' && host?.isStalled === true) {
-      this.world.timeline.add(place.ip, 'resumed');
+      this.world.scene.timeline.add(place.ip, 'resumed');
       return host.resume();
     }
     if (verb === 'resign' && process !== null) {
-      this.world.timeline.add(place.ip, 'resign() called');
+      this.world.scene.timeline.add(place.ip, 'resign() called');
       process.node?.resign().catch(() => {});
     }
     return undefined;
@@ -117,11 +117,11 @@ export class Cluster {
    */
   #sampleRepeatedly(): void {
     this.#sample();
-    this.world.scheduler.after(SAMPLE_MS, () => this.#sampleRepeatedly());
+    this.world.scene.scheduler.after(SAMPLE_MS, () => this.#sampleRepeatedly());
   }
 
   #sample(): void {
-    this.#views = this.world.places.map((place) => this.#viewOf(place));
+    this.#views = this.world.scene.places.map((place) => this.#viewOf(place));
     for (const view of this.#views) this.#note(view);
   }
 
@@ -137,7 +137,7 @@ export class Cluster {
    * leadership transfer can raise the term before the promise expires.
    */
   #bondOf(ip: string, term: number): { readonly holder: string; readonly until: number } | null {
-    const bond = this.world.watches[0]?.promises.bondOf(ip) ?? null;
+    const bond = this.world.checker.watches[0]?.promises.bondOf(ip) ?? null;
     if (bond === null) return null;
     if (bond.until !== this.#bonds.get(ip)?.until) this.#bonds.set(ip, { until: bond.until, term });
     return term > (this.#bonds.get(ip)?.term ?? term) ? null : bond;
@@ -185,7 +185,7 @@ export function modeOf({ state }: Pick<RaftNode, 'state'>): Mode {
 }
 
 function newWorld(seed: number, ips: readonly string[]): World {
-  return new World({
+  const scene = new Scene({
     seed,
     nodes: RaftNode,
     groups: null,
@@ -210,4 +210,5 @@ function newWorld(seed: number, ips: readonly string[]): World {
     timelineLimit: 200,
     traces: false,
   });
+  return new World(scene);
 }

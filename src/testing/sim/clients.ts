@@ -94,13 +94,14 @@ export class Clients {
       this.#probe(place, () => void waiting.delete(place.ip));
     }
     return () => {
-      if (waiting.size > 0) this.#world.report('L3', [...waiting].join(), 'cannot write after the faults');
+      if (waiting.size > 0)
+        this.#world.scene.report('L3', [...waiting].join(), 'cannot write after the faults');
       // With `sendBeatOnly`, a follower may lag until the next write.
-      if (this.#world.options.sendBeatOnly) return;
+      if (this.#world.scene.options.sendBeatOnly) return;
       const end = nameOf(this.#ledger.end);
       for (const { ip, process } of this.#world.liveMembers) {
         const held = nameOf(process?.mirror?.held.revision ?? { term: 0, seq: 0 });
-        if (held !== end) this.#world.report('L3', ip, `holds ${held} after the faults, not ${end}`);
+        if (held !== end) this.#world.scene.report('L3', ip, `holds ${held} after the faults, not ${end}`);
       }
     };
   }
@@ -108,7 +109,7 @@ export class Clients {
   /** Checks linearizability and returns the statistics. */
   report(): DataReport {
     const found = checkLinearizable(this.#history, { budget: BUDGET });
-    if (found.ok === false) this.#world.report('LINEAR', found.key, found.explanation);
+    if (found.ok === false) this.#world.scene.report('LINEAR', found.key, found.explanation);
     return {
       outcomes: this.#outcomes,
       batches: this.#ledger.count,
@@ -119,7 +120,8 @@ export class Clients {
 
   /** Retries a write until it succeeds, then calls `done`. */
   #probe(place: Place, done: () => void): void {
-    const again = (): void => this.#world.scheduler.after(PROBE_EVERY_MS, () => this.#probe(place, done));
+    const again = (): void =>
+      this.#world.scene.scheduler.after(PROBE_EVERY_MS, () => this.#probe(place, done));
     const { process } = place;
     if (!process?.node) return;
     const { node } = process;
@@ -132,7 +134,7 @@ export class Clients {
 
   #later(client: number): void {
     const { thinkMs, burst } = this.#options;
-    this.#world.scheduler.after(this.#random.skewed(thinkMs / 50, thinkMs), () => {
+    this.#world.scene.scheduler.after(this.#random.skewed(thinkMs / 50, thinkMs), () => {
       if (!this.#isOpen) return undefined;
       const calls = this.#random.chance(0.03) ? burst : 1;
       return this.#call(client, calls);
@@ -151,7 +153,7 @@ export class Clients {
       if (isWaiting) this.#later(client);
       isWaiting = false;
     };
-    this.#world.scheduler.after(CALL_TIMEOUT_MS, goOn);
+    this.#world.scene.scheduler.after(CALL_TIMEOUT_MS, goOn);
     return process.host.post(() => {
       for (let call = 1; call < calls; call++) void this.#do(process, node, client);
       void this.#do(process, node, client).then(goOn);
@@ -159,7 +161,7 @@ export class Clients {
   }
 
   #pick(): Place {
-    const { places } = this.#world;
+    const { places } = this.#world.scene;
     const any = places[this.#random.below(places.length)] as Place;
     return this.#random.chance(0.3) ? (this.#world.leaderOf() ?? any) : any;
   }
@@ -243,7 +245,7 @@ export class Clients {
       const { code = String(error) } = error as { code?: string };
       this.#count(code);
       if (!EXPECTED.has(code))
-        this.#world.report('ERROR', '', `${op.type} failed unexpectedly: ${String(error)}`);
+        this.#world.scene.report('ERROR', '', `${op.type} failed unexpectedly: ${String(error)}`);
       if (code === 'OUTCOME_UNKNOWN') return false;
       if (op.value !== undefined) this.#ledger.failed(ip, op.value, code);
       op.output = code === 'CONFLICT' ? 'CONFLICT' : 'FAILED';

@@ -13,15 +13,15 @@ export function checkHealth(world: World): void {
     if (health?.nonVoting === undefined) continue;
     const [reported, actual] = [describe(health as Facts), describe(factsFor(place, world))];
     if (reported !== actual)
-      world.report('HEALTH', place.ip, `reports ${reported} instead of ${actual}: ${health.text}`);
+      world.scene.report('HEALTH', place.ip, `reports ${reported} instead of ${actual}: ${health.text}`);
   }
 }
 
 function factsFor(place: Place, world: World): Facts {
-  const voterIds = world.ledger?.voters ?? world.firstVoters;
-  const voters = world.places.filter(({ ip }) => voterIds.has(ip));
+  const voterIds = world.checker.ledger?.voters ?? world.scene.firstVoters;
+  const voters = world.scene.places.filter(({ ip }) => voterIds.has(ip));
   const running = voters.filter((voter) => !isGone(voter));
-  const able = running.filter((voter) => world.quorums.remembers(voter));
+  const able = running.filter((voter) => world.checker.quorums.remembers(voter));
   const isLeader = [...(place.process?.parts.values() ?? [])].some(({ peer }) => peer.state === 'LEADER');
   const missing = isLeader ? world.members.filter(isGone) : [];
   const nonVoting = running.filter((voter) => !able.includes(voter) && (isLeader || voter === place));

@@ -26,7 +26,7 @@ const BEGINS: Readonly<Record<FaultKind, Begin>> = {
   mute: ({ world, place }) => block(world, (from) => from === place),
   deafen: ({ world, place }) => block(world, (_from, to) => to === place),
   cut: ({ world, place, fault }) => {
-    const other = world.places[fault.other];
+    const other = world.scene.places[fault.other];
     const isBothWays = fault.choice < 0.5;
     return block(
       world,
@@ -34,12 +34,12 @@ const BEGINS: Readonly<Record<FaultKind, Begin>> = {
     );
   },
   split: ({ world, fault }) => {
-    const sides = Math.floor(fault.choice * 2 ** world.places.length);
-    const side = (place: Place): number => (sides >> world.places.indexOf(place)) & 1;
+    const sides = Math.floor(fault.choice * 2 ** world.scene.places.length);
+    const side = (place: Place): number => (sides >> world.scene.places.indexOf(place)) & 1;
     return block(world, (from, to) => side(from) !== side(to));
   },
   crash: ({ world, place, fault }) => crash(world, [place], fault.choice < 0.7),
-  crashAll: ({ world, fault }) => crash(world, world.places, fault.choice < 0.7),
+  crashAll: ({ world, fault }) => crash(world, world.scene.places, fault.choice < 0.7),
   restart,
   priority: (strike) => {
     const { place, fault } = strike;
@@ -48,12 +48,12 @@ const BEGINS: Readonly<Record<FaultKind, Begin>> = {
     return restart(strike);
   },
   wipe: ({ world, place, fault }) => {
-    if (!world.quorums.mayLose(place)) return undefined;
+    if (!world.checker.quorums.mayLose(place)) return undefined;
     const undo = crash(world, [place], true);
     world.wipe(place);
     if (!isSoleFounder(world, place)) return undo;
     // A sole founder cannot tell that it was wiped. Some operators have updated its `members` option, and some have not.
-    const listsOnlyItself = world.places.every((other) => other === place || other.isJoiner);
+    const listsOnlyItself = world.scene.places.every((other) => other === place || other.isJoiner);
     place.hasEmptyList = !listsOnlyItself || fault.choice < 0.3;
     if (place.hasEmptyList) return undo;
     return world.stray(place).then(() => (fault.choice < 0.6 ? () => world.repair(place) : undefined));
@@ -68,10 +68,10 @@ const BEGINS: Readonly<Record<FaultKind, Begin>> = {
   },
   /** A new cluster needs all its nodes, so none is abandoned before the first election. */
   abandon: ({ world, place }) => {
-    const hasHadLeader = world.watches.every(({ ballots }) => ballots.elections > 0);
-    if (!hasHadLeader || !world.quorums.mayAbandon(place)) return undefined;
+    const hasHadLeader = world.checker.watches.every(({ ballots }) => ballots.elections > 0);
+    if (!hasHadLeader || !world.checker.quorums.mayAbandon(place)) return undefined;
     world.crash(place, true);
-    world.timeline.add(place.ip, 'stays down');
+    world.scene.timeline.add(place.ip, 'stays down');
     place.heldBy = 'abandon';
     return undefined;
   },
@@ -109,33 +109,34 @@ const BEGINS: Readonly<Record<FaultKind, Begin>> = {
   /** The clone exits before its startup wait ends, because the protocol does not cover two voters with one id. */
   clone: async ({ world, place, fault, clockError }) => {
     if (isSoleFounder(world, place)) return undefined;
-    if (!world.quorums.mayBeEmpty(place) || world.quorums.hasClone(place)) return undefined;
+    if (!world.checker.quorums.mayBeEmpty(place) || world.checker.quorums.hasClone(place)) return undefined;
     const end = await world.clone(place);
     const lifeMs = Math.min(fault.ms, place.leaderTimeoutMs * (1 - clockError) * 0.99);
-    world.scheduler.after(lifeMs, end);
+    world.scene.scheduler.after(lifeMs, end);
     return undefined;
   },
   forge,
   transfer: ({ world, place, fault: { choice, other }, group }) => {
-    const to = choice < 0.5 ? world.places[other] : undefined;
-    const part = place.process?.parts.get(group ?? world.watchOf((choice * 4) % 1).group);
+    const to = choice < 0.5 ? world.scene.places[other] : undefined;
+    const part = place.process?.parts.get(group ?? world.checker.watchOf((choice * 4) % 1).group);
     part?.peer.resign(to?.ip).catch(() => {});
     return undefined;
   },
-  leave: async ({ world, place, fault, group = world.watchOf(fault.choice).group }) => {
-    if (!world.quorums.mayLeave(place, group)) return undefined;
+  leave: async ({ world, place, fault, group = world.checker.watchOf(fault.choice).group }) => {
+    if (!world.checker.quorums.mayLeave(place, group)) return undefined;
     await world.leave(place, group);
     return () => world.join(place, group);
   },
 };
 
 /** Whether the node would found a cluster of its own with an empty disk. */
-function isSoleFounder({ firstVoters }: World, { ip, hasEmptyList }: Place): boolean {
+function isSoleFounder({ scene: { firstVoters } }: World, { ip, hasEmptyList }: Place): boolean {
   return !hasEmptyList && firstVoters.size === 1 && firstVoters.has(ip);
 }
 
 function worsen(world: World, weather: LinkWeather, isMeant: (from: Place, to: Place) => boolean): Undo {
-  const { network, places } = world;
+  const { network } = world;
+  const { places } = world.scene;
   const links = places.flatMap((from) =>
     places.filter((to) => to !== from && isMeant(from, to)).map((to) => [from.ip, to.ip] as const),
   );
@@ -168,12 +169,12 @@ async function restart({ world, place }: Strike): Promise<Undo> {
 /** A node must reject a message from its own id or an unknown one. */
 function forge({ world, place, fault: { choice } }: Strike): undefined {
   const ip = choice % 0.5 < 0.25 ? place.ip : 'stranger:1';
-  const { group } = world.watchOf((choice * 4) % 1);
+  const { group } = world.checker.watchOf((choice * 4) % 1);
   const term = (place.process?.parts.get(group)?.peer.term ?? 0) + 1;
   const request = choice < 0.5 ? forgedBeat(ip, term, group) : forgedVote(ip, term, group);
   world.network.inject(place.ip, request, (reply) => {
     const [answer = reply] = 'replies' in reply ? reply.replies : [];
-    if (!('code' in answer)) world.report('ERROR', place.ip, `accepts a forged message from ${ip}`);
+    if (!('code' in answer)) world.scene.report('ERROR', place.ip, `accepts a forged message from ${ip}`);
   });
 }
 
@@ -194,10 +195,10 @@ function forgedPeer(ip: string, term: number, state: PeerSnapshot['state']): Pee
 
 /** Arms each fault to start at its scheduled time or on its trigger. */
 export function inject(world: World, schedule: readonly Fault[], clockError: number): void {
-  const { scheduler } = world;
+  const { scheduler } = world.scene;
   const waiting = new Set<Fault>();
   const strike = async (fault: Fault, place: Place, group?: string): Promise<void> => {
-    world.timeline.add(place.ip, `fault: ${JSON.stringify(fault, rounded)}`);
+    world.scene.timeline.add(place.ip, `fault: ${JSON.stringify(fault, rounded)}`);
     const undo = await BEGINS[fault.kind]({ world, fault, place, group, clockError });
     if (undo !== undefined) scheduler.at(fault.at + fault.ms, undo);
   };
@@ -209,9 +210,9 @@ export function inject(world: World, schedule: readonly Fault[], clockError: num
       return undefined;
     });
   }
-  world.onTrigger = (place, trigger, group) => {
+  world.scene.onTrigger = (place, trigger, group) => {
     for (const fault of waiting) {
-      const isMeant = fault.peer === 'leader' || world.places[fault.peer] === place;
+      const isMeant = fault.peer === 'leader' || world.scene.places[fault.peer] === place;
       if (fault.when !== trigger || !isMeant) continue;
       // Each winner resigns while this fault lasts, so leadership keeps moving.
       const isLasting = fault.kind === 'transfer';
@@ -223,7 +224,8 @@ export function inject(world: World, schedule: readonly Fault[], clockError: num
 }
 
 function targetOf(world: World, { peer, other, choice }: Fault): Place {
-  const place = peer === 'leader' ? (world.leaderOf(choice) ?? world.places[other]) : world.places[peer];
+  const place =
+    peer === 'leader' ? (world.leaderOf(choice) ?? world.scene.places[other]) : world.scene.places[peer];
   if (place === undefined) throw new Error(`the fault schedule refers to node ${peer}, which does not exist`);
   return place;
 }

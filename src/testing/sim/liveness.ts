@@ -22,36 +22,37 @@ export async function heal(
   const { leaderTimeoutMs, longestMs, groups } = cluster;
   const bound = from + HEALS_WITHIN_L * longestMs;
   const settled = groups?.options.balance ? from + BALANCES_WITHIN_L * longestMs : bound;
-  const views = world.watches.map((watch) => new Agreement(world, watch, settled));
+  const views = world.checker.watches.map((watch) => new Agreement(world, watch, settled));
   const look = (): void => {
     for (const view of views) view.look();
   };
   await world.runUntil(bound, look);
-  if (!world.isOver) for (const view of views) view.check();
-  if (!world.isOver) checkStrays(world);
+  if (!world.scene.isOver) for (const view of views) view.check();
+  if (!world.scene.isOver) checkStrays(world);
   const check = clients?.settle();
   const nextFaultsAt = from + HEAL_L * leaderTimeoutMs;
   await world.runUntil(Math.max(nextFaultsAt, settled), look);
-  if (!world.isOver) check?.();
+  if (!world.scene.isOver) check?.();
   // Hosts with a longer timeout may still be balancing when the next faults begin, so they never settle.
-  if (!world.isOver && world.violations.length === 0 && settled <= nextFaultsAt) checkHealth(world);
-  if (!world.isOver) checkReadmitted(world);
+  if (!world.scene.isOver && world.scene.violations.length === 0 && settled <= nextFaultsAt)
+    checkHealth(world);
+  if (!world.scene.isOver) checkReadmitted(world);
   return Math.max(...views.map(({ since }) => since)) - from;
 }
 
 /** L3: every voter that lost its disk votes again, with no operator. Other node classes may predate readmission or turn it off. */
 function checkReadmitted(world: World): void {
-  if (world.options.nodes !== RaftNode) return;
+  if (world.scene.options.nodes !== RaftNode) return;
   for (const place of world.liveMembers)
-    if (world.ledger?.voters.has(place.ip) && !world.quorums.remembers(place))
-      world.report('L3', place.ip, 'lost its disk and was not readmitted');
+    if (world.checker.ledger?.voters.has(place.ip) && !world.checker.quorums.remembers(place))
+      world.scene.report('L3', place.ip, 'lost its disk and was not readmitted');
 }
 
 /** A wiped founder must have given up its second cluster, unless the first one has removed it in the meantime. */
 function checkStrays(world: World): void {
-  for (const { ip, heldBy } of world.places)
-    if (typeof heldBy === 'object' && heldBy?.node?.isLeader() && world.ledger?.hasAlwaysVoted(ip))
-      world.report('L1', ip, 'still leads a second cluster');
+  for (const { ip, heldBy } of world.scene.places)
+    if (typeof heldBy === 'object' && heldBy?.node?.isLeader() && world.checker.ledger?.hasAlwaysVoted(ip))
+      world.scene.report('L1', ip, 'still leads a second cluster');
 }
 
 /** Tracks whether the nodes of one group agree on a leader after the faults. */
@@ -75,7 +76,7 @@ class Agreement {
     const [first = null, ...others] = this.#views();
     const leader = others.every((view) => view === first) ? first : null;
     if (leader === this.#leader) return;
-    const { now } = this.#world.scheduler;
+    const { now } = this.#world.scene.scheduler;
     this.#leader = leader;
     this.#wasKnown ||= leader !== null;
     this.since = leader === null ? Number.NaN : now;
@@ -84,7 +85,7 @@ class Agreement {
 
   /** While hosts are rebalancing, a handover may be in progress, so any earlier agreement is enough. */
   check(): void {
-    const isMoving = this.#world.scheduler.now < this.#settled;
+    const isMoving = this.#world.scene.scheduler.now < this.#settled;
     if (!(isMoving ? this.#wasKnown : this.#leader !== null))
       this.#report(`no common leader ${HEALS_WITHIN_L} election timeouts after the faults`);
   }

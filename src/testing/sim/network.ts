@@ -29,8 +29,6 @@ export interface Flight {
 
 /** Observes messages as they are sent and delivered. */
 export interface Wiretap {
-  /** Called for every message, including lost ones. */
-  onFlight(flight: Flight): void;
   leaves(from: Process, to: string, request: RaftRequest): void;
   /** May return a check to run after the request has been handled. */
   arrives(at: Process, request: RaftRequest, arrival: Arrival): (() => void) | null;
@@ -70,6 +68,8 @@ interface Link {
  * is safe because receivers decode them into new objects.
  */
 export class SimNetwork {
+  /** Called for every message that is sent, including lost ones. */
+  onFlight: (flight: Flight) => void = () => {};
   readonly #scene: Scene;
   readonly #tap: Wiretap;
   readonly #links = new Map<string, Link>();
@@ -233,7 +233,7 @@ export class SimNetwork {
   #fly(from: string, to: string, message: Flight['message'], ms: number, arrive: Work): void {
     this.#flights++;
     const flight = { number: this.#flights, from, to, message, sentAt: this.#now, arrivesAt: this.#now + ms };
-    this.#tap.onFlight(flight);
+    this.onFlight(flight);
     this.#await(flight, arrive);
   }
 

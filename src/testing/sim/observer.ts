@@ -4,9 +4,9 @@ import type { BeatsReply, GroupReplies, RaftReply } from '../../wire/replies.js'
 import { BeatLists } from './beat-lists.js';
 import { rounded } from './faults.js';
 import { Ledger } from './ledger.js';
-import { type Arrival, type Flight, SimNetwork, type Wiretap } from './network.js';
+import type { Arrival, Wiretap } from './network.js';
 import { Quorums } from './quorums.js';
-import { type Part, type Process, Scene, type WorldOptions } from './scene.js';
+import type { Part, Process, Scene } from './scene.js';
 import { Watch } from './watch.js';
 
 interface PartRequest {
@@ -15,39 +15,37 @@ interface PartRequest {
 }
 
 /** Feeds every message and disk write to the invariant checkers. */
-export class Observer extends Scene implements Wiretap {
+export class Observer implements Wiretap {
   /** All committed data; null without a registry. */
   readonly ledger: Ledger | null;
   readonly quorums: Quorums;
-  readonly network: SimNetwork;
   /** One for each cluster. */
   readonly watches: readonly Watch[];
-  onFlight: (flight: Flight) => void = () => {};
+  readonly #scene: Scene;
   readonly #beatLists: BeatLists;
 
-  constructor(options: WorldOptions) {
-    super(options);
-    const { places, registry } = options;
+  constructor(scene: Scene) {
+    const { places, registry } = scene.options;
+    this.#scene = scene;
     this.ledger =
-      registry === null ? null : new Ledger(this.report, this.firstVoters, places[0]?.stored?.data);
-    this.quorums = new Quorums(this, this.ledger);
-    this.network = new SimNetwork(this, this);
-    this.watches = this.groups.map((group) => new Watch(group, this));
-    this.#beatLists = new BeatLists(this.report);
+      registry === null ? null : new Ledger(scene.report, scene.firstVoters, places[0]?.stored?.data);
+    this.quorums = new Quorums(scene, this.ledger);
+    this.watches = scene.groups.map((group) => new Watch(group, scene));
+    this.#beatLists = new BeatLists(scene.report);
     for (const { ballots } of this.watches)
       for (const { stored } of places) ballots.existed(stored?.term ?? 0);
-    for (const place of this.places) {
+    for (const place of scene.places) {
       const { ip, disk } = place;
-      disk.onDurable = (group, former, state, changes = {}) => {
-        this.watch(group).saved(ip, former, state);
+      disk.onDurable = (group, former, saved, changes = {}) => {
+        this.watch(group).saved(ip, former, saved);
         if (this.quorums.remembers(place)) place.isWiped = false;
         const { data } = disk;
-        if (state.learner !== undefined || data === null) return;
+        if (saved.learner !== undefined || data === null) return;
         // Once a learner is promoted, everything that it holds counts toward the quorum.
         const isPromoted = former?.learner !== undefined;
         this.ledger?.durable(ip, isPromoted ? { base: data.copyBase(), append: data.tail } : changes);
       };
-      disk.onWrite = () => this.onTrigger(place, 'saves', this.groups[0] ?? '');
+      disk.onWrite = () => scene.onTrigger(place, 'saves', scene.groups[0] ?? '');
     }
   }
 
@@ -91,7 +89,8 @@ export class Observer extends Scene implements Wiretap {
     for (const [at, answer] of repliesOf(reply).entries()) {
       const { group, request: one } = parts[at] as PartRequest;
       if ('voteFor' in answer) this.watch(group).answers(partOf(from, group), one, answer, arrival);
-      else if ('code' in answer && answer.code === 'INTERNAL') this.report('ERROR', from.ip, answer.message);
+      else if ('code' in answer && answer.code === 'INTERNAL')
+        this.#scene.report('ERROR', from.ip, answer.message);
     }
   }
 
@@ -106,7 +105,7 @@ export class Observer extends Scene implements Wiretap {
   }
 
   disconnected({ ip, name }: Process, other: string, arrival: Arrival): void {
-    this.timeline.add(name, `loses its connection to ${other}`);
+    this.#scene.timeline.add(name, `loses its connection to ${other}`);
     for (const watch of this.watches) watch.promises.released(ip, other, arrival);
   }
 
@@ -122,7 +121,7 @@ export class Observer extends Scene implements Wiretap {
       this.watch(group).beats(part, { term, voteFor: from.ip });
       const { state, term: own } = part.peer;
       if (state !== 'LEADER' || own !== term)
-        this.report(
+        this.#scene.report(
           'S2',
           from.name,
           `sends a heartbeat for ${group} in term ${term}, but is ${state} in term ${own}`,
@@ -137,7 +136,7 @@ export class Observer extends Scene implements Wiretap {
     for (const [group, term] of this.#beatLists.of(beats)) {
       if (refused.has(group)) continue;
       if (arrival.told?.has(group)) this.watch(group).accepts(partOf(from, group), beats, term, arrival);
-      else this.report('S3', from.name, `accepts a heartbeat for ${group}, which it has not joined`);
+      else this.#scene.report('S3', from.name, `accepts a heartbeat for ${group}, which it has not joined`);
     }
   }
 
@@ -156,11 +155,12 @@ export class Observer extends Scene implements Wiretap {
 
   #lookAt(watch: Watch): void {
     const { group } = watch;
+    const { places, clones, options } = this.#scene;
     let claims = 0;
-    for (const { process } of this.places) if (process?.parts.get(group)?.peer.state === 'LEADER') claims++;
-    if (claims === 0 || (claims < 2 && !this.options.asksAlways)) return;
+    for (const { process } of places) if (process?.parts.get(group)?.peer.state === 'LEADER') claims++;
+    if (claims === 0 || (claims < 2 && !options.asksAlways)) return;
     const leaders: Part[] = [];
-    for (const process of [...this.places.map((place) => place.process), ...this.clones]) {
+    for (const process of [...places.map((place) => place.process), ...clones]) {
       const part = process?.host.isSuspended ? undefined : process?.parts.get(group);
       if (part !== undefined && watch.leads(part)) leaders.push(part);
     }
@@ -175,11 +175,16 @@ export class Observer extends Scene implements Wiretap {
     return watch;
   }
 
+  /** Maps `choice`, in [0, 1), to one of the groups. */
+  watchOf(choice: number): Watch {
+    return this.watches[Math.floor(choice * this.watches.length)] as Watch;
+  }
+
   #trace(who: string, what: string, whom: string, message: object): void {
-    this.timeline.mix(what.length * 31 + termOf(message));
-    this.timeline.mix(this.scheduler.now * 1_000);
-    if (this.options.traces)
-      this.timeline.add(who, `${what} ${whom}${whom === '' ? '' : ': '}${show(message)}`);
+    const { timeline, scheduler, options } = this.#scene;
+    timeline.mix(what.length * 31 + termOf(message));
+    timeline.mix(scheduler.now * 1_000);
+    if (options.traces) timeline.add(who, `${what} ${whom}${whom === '' ? '' : ': '}${show(message)}`);
   }
 }
 

@@ -43,17 +43,18 @@ export class Operator {
   }
 
   #later(phase: number): void {
-    this.#world.scheduler.after(this.#random.skewed(MIN_PAUSE_MS, MAX_PAUSE_MS), () => {
+    this.#world.scene.scheduler.after(this.#random.skewed(MIN_PAUSE_MS, MAX_PAUSE_MS), () => {
       if (phase !== this.#phase) return undefined;
       this.#later(phase);
-      const { process } = this.#anyOf(this.#world.places);
+      const { process } = this.#anyOf(this.#world.scene.places);
       const caller = this.#random.chance(0.7) ? (this.#world.leaderOf()?.process ?? process) : process;
       return caller?.node ? this.#call(caller, caller.node, this.#drawChange()) : undefined;
     });
   }
 
   #call(caller: Process, node: SimNode, { action, ip }: Change): Promise<void> | undefined {
-    const { timeline, quorums } = this.#world;
+    const { timeline } = this.#world.scene;
+    const { quorums } = this.#world.checker;
     const note = (what: string): void => timeline.add(caller.name, `${action} of ${ip} ${what}`);
     return caller.host.post(() => {
       note('begins');
@@ -67,7 +68,7 @@ export class Operator {
 
   /** Mostly draws calls that fit the committed member list, because the others are rejected at once. */
   #drawChange(): Change {
-    const { places } = this.#world;
+    const { places } = this.#world.scene;
     const { members, voters } = this.#ledger;
     if (this.#random.chance(0.1)) return { action: this.#random.pick(ACTIONS), ip: this.#anyOf(places).ip };
     const outsiders = places.filter(({ ip }) => !voters.has(ip));

@@ -3,9 +3,10 @@ import type { Transport } from '../../runtime/transport.js';
 import type { SimDisk } from './disk.js';
 import { SimHost } from './host.js';
 import { Mirror } from './mirror.js';
+import type { SimNetwork } from './network.js';
 import type { Observer } from './observer.js';
 import { SimRandom } from './random.js';
-import { Part, type Place, type Process } from './scene.js';
+import { Part, type Place, type Process, type Scene } from './scene.js';
 import type { SimNode, SimPeer, SimRunner } from './subjects.js';
 
 /** The longest step of a job, in ms. */
@@ -15,19 +16,24 @@ type Failed = (place: Place, process: Process, error: Error & { readonly code?: 
 
 /** Creates simulated processes and subscribes to their events. */
 export class Processes {
-  readonly #world: Observer;
+  readonly #scene: Scene;
+  readonly #checker: Observer;
+  readonly #network: SimNetwork;
   readonly #failed: Failed;
   readonly #steps: SimRandom;
 
-  constructor(world: Observer, failed: Failed) {
-    this.#world = world;
+  constructor(scene: Scene, checker: Observer, network: SimNetwork, failed: Failed) {
+    this.#scene = scene;
+    this.#checker = checker;
+    this.#network = network;
     this.#failed = failed;
-    this.#steps = new SimRandom(world.options.seed, 'steps');
+    this.#steps = new SimRandom(scene.options.seed, 'steps');
   }
 
   /** Creates a process without starting it. */
   begin(place: Place, name: string, disk: SimDisk, isStray: boolean = false): Process {
-    const { options, ledger, places, scheduler } = this.#world;
+    const { options, places, scheduler } = this.#scene;
+    const { ledger } = this.#checker;
     const {
       nodes,
       groups,
@@ -38,7 +44,7 @@ export class Processes {
       sendBeatOnly = false,
     } = options;
     const { ip, leaderTimeoutMs, random } = place;
-    const host = new SimHost(scheduler, random, place.rates, () => this.#world.worked(process));
+    const host = new SimHost(scheduler, random, place.rates, () => this.#checker.worked(process));
     const members = places.filter(({ isJoiner }) => !isJoiner).map(({ member }) => member);
     const shared = {
       ip,
@@ -53,7 +59,7 @@ export class Processes {
     const mirror =
       ledger === null || isStray
         ? null
-        : new Mirror(name, this.#world.report, ledger, () => process.node as SimNode);
+        : new Mirror(name, this.#scene.report, ledger, () => process.node as SimNode);
     const node =
       groups === null
         ? new nodes({
@@ -73,7 +79,7 @@ export class Processes {
       isEnding: false,
     };
     runner.on('error', (error: Error & { code?: string }) => this.#failed(place, process, error));
-    runner.on('warning', ({ message }: Error) => this.#world.timeline.add(name, `warning: ${message}`));
+    runner.on('warning', ({ message }: Error) => this.#scene.timeline.add(name, `warning: ${message}`));
     if (mirror !== null) {
       node?.listen({ prefix: '' }, (datum, key) => {
         // stop() emits committed changes immediately, even if they are not yet persisted.
@@ -81,12 +87,14 @@ export class Processes {
       });
     }
     if (isStray) return process;
-    for (const { group } of this.#world.watches) if (!place.left.has(group)) this.open(place, process, group);
+    for (const { group } of this.#checker.watches)
+      if (!place.left.has(group)) this.open(place, process, group);
     return process;
   }
 
   #transport(process: () => Process): Transport {
-    const { network, options } = this.#world;
+    const network = this.#network;
+    const { options } = this.#scene;
     return {
       start: async (_local, receive) => network.serve(process(), receive),
       request: (to, request) => network.request(process(), to, request),
@@ -110,12 +118,12 @@ export class Processes {
     const part = new Part(process, group, peer);
     process.parts.set(group, part);
     this.#listen(place, part);
-    if (this.#world.options.works) this.#work(part);
+    if (this.#scene.options.works) this.#work(part);
   }
 
   /** Runs a well-behaved job: it checks the signal before each step, and finishes any step it starts. */
   #work(part: Part): void {
-    const watch = this.#world.watch(part.group);
+    const watch = this.#checker.watch(part.group);
     const working = part.peer.whileLeader(async ({ signal, fencingToken }) => {
       while (!signal.aborted) {
         watch.works(part, fencingToken);
@@ -127,9 +135,10 @@ export class Processes {
   }
 
   #listen(place: Place, part: Part): void {
-    const { timeline, ledger } = this.#world;
+    const { timeline } = this.#scene;
+    const { ledger } = this.#checker;
     const { peer, group, process } = part;
-    const watch = this.#world.watch(group);
+    const watch = this.#checker.watch(group);
     const note = (what: string): void => timeline.add(part.label, what);
     peer.on('makeLeader', ({ leader, term }: MakeLeaderEvent) => {
       const isOwn = leader.ip === part.ip;
@@ -140,7 +149,7 @@ export class Processes {
       note(`wins term ${term}`);
       watch.wins(part, term);
       if (process.mirror !== null) ledger?.won(part.name, term, process.mirror.held);
-      this.#world.onTrigger(place, 'wins', group);
+      this.#scene.onTrigger(place, 'wins', group);
     });
     peer.on('leaderLost', ({ leader, term }: MakeLeaderEvent) =>
       note(`loses ${leader.ip}, the leader of term ${term}`),

@@ -9,6 +9,7 @@ import { heal } from './liveness.js';
 import { Operator } from './operator.js';
 import type { SimOptions } from './options.js';
 import { type Cluster, describeCluster, drawCluster, drawSchedule, FAULTS_L, phaseMs } from './plan.js';
+import { Scene } from './scene.js';
 import { breathe } from './scheduler.js';
 import { formatTimeline, type TimelineEntry } from './timeline.js';
 import { World } from './world.js';
@@ -54,7 +55,7 @@ export async function simulate(options: SimOptions): Promise<SimReport> {
   const phases = Math.max(1, Math.round((hours * 3_600_000) / phaseMs(cluster)));
   const schedule = options.schedule ?? drawSchedule(options, cluster, phases);
   const shortestMs = Math.min(...cluster.places.map(({ leaderTimeoutMs }) => leaderTimeoutMs));
-  const world = new World({
+  const scene = new Scene({
     ...cluster,
     seed,
     nodes,
@@ -70,12 +71,14 @@ export async function simulate(options: SimOptions): Promise<SimReport> {
     timelineLimit: TIMELINE_LIMIT,
     traces,
   });
+  const world = new World(scene);
+  const { ledger } = world.checker;
   inject(world, schedule, clockError);
-  for (const place of world.places)
-    world.scheduler.after(place.random.between(0, 5), () => world.start(place));
+  for (const place of scene.places)
+    scene.scheduler.after(place.random.between(0, 5), () => world.start(place));
   const { data } = cluster;
-  const clients = data && world.ledger && new Clients(world, world.ledger, seed, data.clients);
-  const operator = data?.joiners && world.ledger ? new Operator(world, world.ledger, seed) : null;
+  const clients = data && ledger && new Clients(world, ledger, seed, data.clients);
+  const operator = data?.joiners && ledger ? new Operator(world, ledger, seed) : null;
   const run = (): Promise<readonly number[]> => runPhases(world, clients, operator, phases, cluster);
   const healedAfterMs = await watched(world, traces, run);
   const dataReport = clients?.report() ?? null;
@@ -83,14 +86,14 @@ export async function simulate(options: SimOptions): Promise<SimReport> {
     seed,
     cluster: describeCluster(cluster),
     events: world.events,
-    virtualMs: world.scheduler.now,
+    virtualMs: scene.scheduler.now,
     elections: world.elections,
-    violations: world.violations,
+    violations: scene.violations,
     healedAfterMs,
     data: dataReport,
     schedule,
-    timeline: world.timeline.entries,
-    hash: world.timeline.hash,
+    timeline: scene.timeline.entries,
+    hash: scene.timeline.hash,
   };
 }
 
@@ -115,18 +118,18 @@ async function runPhases(
   cluster: Cluster,
 ): Promise<readonly number[]> {
   const healedAfterMs: number[] = [];
-  for (let phase = 0; phase < phases && !world.isOver; phase++) {
+  for (let phase = 0; phase < phases && !world.scene.isOver; phase++) {
     const end = phase * phaseMs(cluster) + FAULTS_L * cluster.leaderTimeoutMs;
-    for (const place of world.places) await world.repair(place);
+    for (const place of world.scene.places) await world.repair(place);
     clients?.open();
     operator?.open();
-    if (world.options.sendBeatOnly)
-      world.scheduler.at(end - (FAULTS_L / 2) * cluster.leaderTimeoutMs, () => clients?.close());
+    if (world.scene.options.sendBeatOnly)
+      world.scene.scheduler.at(end - (FAULTS_L / 2) * cluster.leaderTimeoutMs, () => clients?.close());
     await world.runUntil(end);
-    if (world.isOver) break;
-    world.timeline.add('', 'all faults end');
+    if (world.scene.isOver) break;
+    world.scene.timeline.add('', 'all faults end');
     operator?.close();
-    for (const place of world.places) await world.start(place);
+    for (const place of world.scene.places) await world.start(place);
     const healed = await heal(world, clients, end, cluster);
     if (!Number.isNaN(healed)) healedAfterMs.push(healed);
   }
@@ -143,7 +146,7 @@ async function watched<T>(world: World, keepsStacks: boolean, run: () => Promise
   const host = (globalThis as { process?: Partial<ProcessLike> }).process;
   const note = (cause: unknown): void => {
     const what = errorField(cause, 'stack') ?? String(cause);
-    world.report('ERROR', '', `unhandled rejection: ${what}`);
+    world.scene.report('ERROR', '', `unhandled rejection: ${what}`);
   };
   const traced = Error as { stackTraceLimit?: number };
   const { stackTraceLimit } = traced;

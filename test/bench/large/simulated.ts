@@ -21,14 +21,14 @@ const FAILOVERS = 3;
 export async function simulated(cluster: Cluster, seed: number): Promise<Trial> {
   const world = new CountedWorld(cluster, seed);
   await breathe();
-  for (const place of world.places)
-    world.scheduler.after(place.random.between(0, 5), () => world.start(place));
+  for (const place of world.scene.places)
+    world.scene.scheduler.after(place.random.between(0, 5), () => world.start(place));
   await world.advance(5);
   const electedMs = 5 + (await world.until(() => world.isLedAfter(0), PATIENCE_MS));
   await world.advance(STEADY_MS);
-  const before = world.messages;
+  const before = world.checker.messages;
   await world.advance(STEADY_MS);
-  const messagesPerSecond = (1_000 * (world.messages - before)) / STEADY_MS;
+  const messagesPerSecond = (1_000 * (world.checker.messages - before)) / STEADY_MS;
   const failovers: { ms: number; messages: number }[] = [];
   while (failovers.length < FAILOVERS) failovers.push(await failover(world));
   return {
@@ -45,10 +45,10 @@ async function failover(world: CountedWorld): Promise<{ ms: number; messages: nu
   if (leaderPlace === null) throw new Error('there is no leader');
   await world.advance(leaderPlace.random.between(0, L_MS));
   const term = leaderPlace.process?.node?.term ?? 0;
-  const before = world.messages;
+  const before = world.checker.messages;
   world.crash(leaderPlace, false);
   const ms = await world.until(() => world.isLedAfter(term), PATIENCE_MS);
-  const messages = world.messages - before;
+  const messages = world.checker.messages - before;
   await world.start(leaderPlace);
   await world.advance(1.5 * L_MS);
   return { ms, messages };
