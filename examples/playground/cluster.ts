@@ -1,13 +1,13 @@
 import { RaftNode } from 'raftbeat';
-import { type Place, Scene } from '../../src/testing/sim/scene.js';
-import { World } from '../../src/testing/sim/world.js';
+import { type Machine, SimState } from '../../src/testing/sim/scene.js';
+import { Simulation } from '../../src/testing/sim/world.js';
 import { LinkFaults } from './link-faults.js';
 import { Messages } from './messages.js';
 import type { Mode, PeerView, Picture } from './picture.js';
 import { type Action, IPS, type Run, type Verb } from './run.js';
 
 /** The library's default election timeout. */
-const L = 500;
+const ELECTION_TIMEOUT_MS = 500;
 const CLOCK_DRIFT = 0.05;
 /** The minimum message latency, in ms. The maximum is four times this. */
 const LATENCY_MS = 5;
@@ -23,41 +23,41 @@ export interface Span extends Pick<PeerView, 'mode' | 'isPaused' | 'term'> {
 
 /** Runs real nodes in the simulator, and exposes their states and messages for drawing. */
 export class Cluster {
-  readonly world: World;
+  readonly sim: Simulation;
   /** Each node's state history, oldest first. */
   readonly spans: ReadonlyMap<string, Span[]>;
   readonly #messages = new Messages();
   readonly #faults: LinkFaults;
   #views: readonly PeerView[] = [];
   /** The term and expiry of each node's latest promise not to elect another leader. */
-  readonly #bonds = new Map<string, { readonly until: number; readonly term: number }>();
+  readonly #promises = new Map<string, { readonly until: number; readonly term: number }>();
 
   constructor({ seed, peers }: Run) {
     const ips = IPS.slice(0, peers);
-    this.world = newWorld(seed, ips);
-    this.world.network.onFlight = (flight) => this.#messages.add(flight);
-    this.#faults = new LinkFaults(this.world.network, ips);
+    this.sim = newSimulation(seed, ips);
+    this.sim.network.onFlight = (flight) => this.#messages.add(flight);
+    this.#faults = new LinkFaults(this.sim.network, ips);
     this.spans = new Map(ips.map((ip) => [ip, []]));
-    const { scheduler, places } = this.world.scene;
-    for (const place of places)
-      scheduler.after(place.random.between(0, LATENCY_MS), () => this.world.start(place));
+    const { scheduler, machines } = this.sim.state;
+    for (const machine of machines)
+      scheduler.after(machine.random.between(0, LATENCY_MS), () => this.sim.start(machine));
     this.#sampleRepeatedly();
   }
 
   get now(): number {
-    return this.world.scene.scheduler.now;
+    return this.sim.state.scheduler.now;
   }
 
   /** An eight-digit hex hash of all events so far. */
   get fingerprint(): string {
-    return this.world.scene.timeline.hash;
+    return this.sim.state.timeline.hash;
   }
 
   get picture(): Picture {
     return {
       now: this.now,
-      leaderTimeoutMs: L,
-      leaseMs: (L * (1 - CLOCK_DRIFT)) / (1 + CLOCK_DRIFT),
+      leaderTimeoutMs: ELECTION_TIMEOUT_MS,
+      leaseMs: (ELECTION_TIMEOUT_MS * (1 - CLOCK_DRIFT)) / (1 + CLOCK_DRIFT),
       peers: this.#views,
       messages: this.#messages.views,
       faults: this.#faults.active,
@@ -66,12 +66,12 @@ export class Cluster {
   }
 
   runUntil(end: number): Promise<void> {
-    return this.world.runUntil(end);
+    return this.sim.runUntil(end);
   }
 
   /** Schedules the action at the current virtual time. */
   do({ verb, target }: Action): void {
-    this.world.scene.scheduler.after(0, async () => {
+    this.sim.state.scheduler.after(0, async () => {
       await this.#do(verb, target);
       this.#sample();
     });
@@ -82,30 +82,30 @@ export class Cluster {
       const ms = verb === 'drop' ? Number.POSITIVE_INFINITY : DELAY_MS;
       const isDelayed = this.#messages.delay(Number(target), ms, this.now);
       if (isDelayed)
-        this.world.scene.timeline.add('', `message ${target} ${ms === DELAY_MS ? 'delayed' : 'dropped'}`);
+        this.sim.state.timeline.add('', `message ${target} ${ms === DELAY_MS ? 'delayed' : 'dropped'}`);
       return undefined;
     }
-    const place = this.world.scene.places.find(({ ip }) => ip === target);
-    const follows = place === undefined ? undefined : this.#applyToNode(verb, place);
-    if (this.#faults.change(verb, target)) this.world.scene.timeline.add(target, `links: ${verb}`);
-    return follows;
+    const machine = this.sim.state.machines.find(({ ip }) => ip === target);
+    const pending = machine === undefined ? undefined : this.#applyToNode(verb, machine);
+    if (this.#faults.change(verb, target)) this.sim.state.timeline.add(target, `links: ${verb}`);
+    return pending;
   }
 
-  #applyToNode(verb: Verb, place: Place): Promise<void> | undefined {
-    const { process } = place;
-    const host = process?.host;
-    if (verb === 'kill') this.world.crash(place, true);
-    if (verb === 'start') return this.world.start(place);
-    if (verb === 'stop' && host?.isStalled === false) {
-      this.world.scene.timeline.add(place.ip, 'paused');
-      host.stall();
+  #applyToNode(verb: Verb, machine: Machine): Promise<void> | undefined {
+    const { process } = machine;
+    const runtime = process?.runtime;
+    if (verb === 'kill') this.sim.crash(machine, true);
+    if (verb === 'start') return this.sim.start(machine);
+    if (verb === 'stop' && runtime?.isStalled === false) {
+      this.sim.state.timeline.add(machine.ip, 'paused');
+      runtime.stall();
     }
-    if (verb === 'go' && host?.isStalled === true) {
-      this.world.scene.timeline.add(place.ip, 'resumed');
-      return host.resume();
+    if (verb === 'go' && runtime?.isStalled === true) {
+      this.sim.state.timeline.add(machine.ip, 'resumed');
+      return runtime.resume();
     }
     if (verb === 'resign' && process !== null) {
-      this.world.scene.timeline.add(place.ip, 'resign() called');
+      this.sim.state.timeline.add(machine.ip, 'resign() called');
       process.node?.resign().catch(() => {});
     }
     return undefined;
@@ -117,11 +117,11 @@ export class Cluster {
    */
   #sampleRepeatedly(): void {
     this.#sample();
-    this.world.scene.scheduler.after(SAMPLE_MS, () => this.#sampleRepeatedly());
+    this.sim.state.scheduler.after(SAMPLE_MS, () => this.#sampleRepeatedly());
   }
 
   #sample(): void {
-    this.#views = this.world.scene.places.map((place) => this.#viewOf(place));
+    this.#views = this.sim.state.machines.map((machine) => this.#viewOf(machine));
     for (const view of this.#views) this.#note(view);
   }
 
@@ -136,18 +136,19 @@ export class Cluster {
    * Returns the node's current promise to a leader. A newer term cancels it, because only a
    * leadership transfer can raise the term before the promise expires.
    */
-  #bondOf(ip: string, term: number): { readonly holder: string; readonly until: number } | null {
-    const bond = this.world.checker.watches[0]?.promises.bondOf(ip) ?? null;
-    if (bond === null) return null;
-    if (bond.until !== this.#bonds.get(ip)?.until) this.#bonds.set(ip, { until: bond.until, term });
-    return term > (this.#bonds.get(ip)?.term ?? term) ? null : bond;
+  #promiseOf(ip: string, term: number): { readonly holder: string; readonly until: number } | null {
+    const promise = this.sim.checker.groupCheckers[0]?.promises.promiseOf(ip) ?? null;
+    if (promise === null) return null;
+    if (promise.until !== this.#promises.get(ip)?.until)
+      this.#promises.set(ip, { until: promise.until, term });
+    return term > (this.#promises.get(ip)?.term ?? term) ? null : promise;
   }
 
-  #viewOf({ ip, process }: Place): PeerView {
+  #viewOf({ ip, process }: Machine): PeerView {
     const node = (process?.node ?? null) as RaftNode | null;
     const before = this.#views.find((view) => view.ip === ip);
-    const bond = this.#bondOf(ip, node?.term ?? 0);
-    const boundMs = Math.max(0, (bond?.until ?? 0) - this.now);
+    const promise = this.#promiseOf(ip, node?.term ?? 0);
+    const boundMs = Math.max(0, (promise?.until ?? 0) - this.now);
     const isLeader = node?.isLeader() ?? false;
     // Keep the count from the election. Later, every follower reports the leader as its vote, even
     // if it never voted.
@@ -156,14 +157,14 @@ export class Cluster {
     return {
       ip,
       mode: node === null ? 'down' : isLeader ? 'leads' : hasLed ? 'expired' : modeOf(node),
-      isPaused: process?.host.isStalled ?? false,
+      isPaused: process?.runtime.isStalled ?? false,
       term: node?.term ?? 0,
       voteFor: node?.peers.find((peer) => peer.ip === ip)?.voteFor ?? null,
       votes: node === null ? 0 : hasWon ? before.votes : votesOf(ip, node),
       leader: node?.leader?.ip ?? null,
       isLeader,
       leaseLeftMs: node?.leaseLeftMs ?? 0,
-      boundTo: boundMs > 0 ? (bond?.holder ?? null) : null,
+      boundTo: boundMs > 0 ? (promise?.holder ?? null) : null,
       boundMs,
     };
   }
@@ -184,14 +185,14 @@ export function modeOf({ state }: Pick<RaftNode, 'state'>): Mode {
   return state === 'CANDIDATE' ? 'candidate' : 'follower';
 }
 
-function newWorld(seed: number, ips: readonly string[]): World {
-  const scene = new Scene({
+function newSimulation(seed: number, ips: readonly string[]): Simulation {
+  const state = new SimState({
     seed,
     nodes: RaftNode,
     groups: null,
-    places: ips.map((ip) => ({
+    machines: ips.map((ip) => ({
       member: { ip, observer: false, priority: 1 },
-      leaderTimeoutMs: L,
+      leaderTimeoutMs: ELECTION_TIMEOUT_MS,
       rates: { monotonic: 1, wall: 1 },
       stored: { term: 0, voteFor: null, promisedMs: 0 },
       isJoiner: false,
@@ -200,15 +201,15 @@ function newWorld(seed: number, ips: readonly string[]): World {
     registry: null,
     releaseOnDisconnect: false,
     broadcasts: false,
-    foldShare: 1,
+    snapshotProbability: 1,
     bootstrap: false,
     latencyMs: LATENCY_MS,
     maxAgeMs: Number.POSITIVE_INFINITY,
-    asksAlways: true,
-    works: false,
+    alwaysCallsIsLeader: true,
+    runsJobs: false,
     allowed: new Set(),
     timelineLimit: 200,
     traces: false,
   });
-  return new World(scene);
+  return new Simulation(state);
 }

@@ -56,7 +56,7 @@ export class LiveControls {
     this.#time.max = String(furthest);
     this.#time.value = String(now);
     this.#time.setAttribute('aria-valuetext', `${now} ms`);
-    const { violations } = cluster.world.scene;
+    const { violations } = cluster.sim.state;
     const [broken] = violations;
     write(
       this.#checks,
@@ -70,7 +70,7 @@ export class LiveControls {
   }
 
   #drawLog({ cluster }: Live): void {
-    const { entries } = cluster.world.scene.timeline;
+    const { entries } = cluster.sim.state.timeline;
     const last = entries.at(-1);
     const shown = `${entries.length} ${last?.at} ${last?.who} ${last?.what}`;
     if (shown === this.#shownLog) return;

@@ -86,7 +86,7 @@ export class Live implements Show {
     const end = toTenths(this.now + Math.floor(this.#left * 10) / 10);
     this.#left -= end - this.now;
     await this.goTo(end);
-    return !this.cluster.world.scene.isOver;
+    return !this.cluster.sim.state.isOver;
   }
 
   async step(): Promise<void> {

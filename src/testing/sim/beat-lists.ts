@@ -2,21 +2,21 @@ import type { Beats } from '../../core/messages.js';
 import type { Report } from './checks.js';
 
 /** The groups that a host leads, and its term in each. */
-export type BeatList = ReadonlyMap<string, number>;
+export type GroupList = ReadonlyMap<string, number>;
 
-const NO_LIST: BeatList = new Map();
+const NO_LIST: GroupList = new Map();
 
 /** Reconstructs, from messages alone, which groups each coalesced heartbeat covers. */
-export class BeatLists {
+export class GroupLists {
   readonly #report: Report;
-  readonly #lists = new Map<string, BeatList>();
+  readonly #lists = new Map<string, GroupList>();
 
   constructor(report: Report) {
     this.#report = report;
   }
 
   /** Records an outgoing heartbeat and returns the groups that it covers. */
-  sent(beats: Beats): BeatList {
+  onSent(beats: Beats): GroupList {
     const { ip, since, version, led, unled } = beats;
     const base = since === 0 ? NO_LIST : this.#lists.get(nameOf(beats, since));
     if (base === undefined)
@@ -36,7 +36,7 @@ export class BeatLists {
   }
 
   /** Returns the groups covered by a heartbeat that was recorded earlier. */
-  of(beats: Beats): BeatList {
+  coveredBy(beats: Beats): GroupList {
     return this.#lists.get(nameOf(beats)) ?? NO_LIST;
   }
 }
@@ -45,6 +45,6 @@ function nameOf({ ip, process, version }: Beats, other: number = version): strin
   return `${ip} ${process} ${other}`;
 }
 
-function show(list: BeatList): string {
+function show(list: GroupList): string {
   return JSON.stringify([...list].sort(([a], [b]) => (a < b ? -1 : 1)));
 }

@@ -2,11 +2,11 @@ import type { WriteOptions } from '../../node/registry/client.js';
 import { checkLinearizable } from '../linearizable.js';
 import type { RegistryOperation } from '../registry-model.js';
 import { nameOf } from './held-data.js';
-import type { Ledger } from './ledger.js';
+import type { CommitChecker } from './ledger.js';
 import { SimRandom } from './random.js';
-import type { Place, Process } from './scene.js';
+import type { Machine, Process } from './scene.js';
 import type { SimNode } from './subjects.js';
-import type { World } from './world.js';
+import type { Simulation } from './world.js';
 
 export interface ClientOptions {
   readonly clients: number;
@@ -38,7 +38,7 @@ const CALL_TIMEOUT_MS = 3_000;
 /** The retry interval for writes that must eventually succeed. */
 const PROBE_EVERY_MS = 100;
 
-const EXPECTED: ReadonlySet<string> = new Set([
+const EXPECTED_CODES: ReadonlySet<string> = new Set([
   'BUSY',
   'CONFLICT',
   'NOT_LEADER',
@@ -59,49 +59,49 @@ const BUDGET = 100_000;
 export class Clients {
   readonly #history: RegistryOperation[] = [];
   readonly #outcomes: Record<string, number> = {};
-  readonly #world: World;
-  readonly #ledger: Ledger;
+  readonly #sim: Simulation;
+  readonly #commits: CommitChecker;
   readonly #random: SimRandom;
   readonly #options: ClientOptions;
   /** The last timestamp that each client saw for each key, for compare-and-swap. */
-  readonly #stamps = new Map<string, number>();
+  readonly #timestamps = new Map<string, number>();
   #time = 0;
   #values = 0;
-  #isOpen = false;
+  #isRunning = false;
 
-  constructor(world: World, ledger: Ledger, seed: number, options: ClientOptions) {
-    this.#world = world;
-    this.#ledger = ledger;
+  constructor(sim: Simulation, commits: CommitChecker, seed: number, options: ClientOptions) {
+    this.#sim = sim;
+    this.#commits = commits;
     this.#random = new SimRandom(seed, 'clients');
     this.#options = options;
   }
 
-  open(): void {
-    this.#isOpen = true;
-    for (let client = 0; client < this.#options.clients; client++) this.#later(client);
+  start(): void {
+    this.#isRunning = true;
+    for (let client = 0; client < this.#options.clients; client++) this.#scheduleCall(client);
   }
 
-  close(): void {
-    this.#isOpen = false;
+  stop(): void {
+    this.#isRunning = false;
   }
 
   /** Stops the workload and starts a probe write on each node. Returns the L3 check, to be run later. */
-  settle(): () => void {
-    this.close();
+  startProbes(): () => void {
+    this.stop();
     const waiting = new Set<string>();
-    for (const place of this.#world.liveMembers) {
-      waiting.add(place.ip);
-      this.#probe(place, () => void waiting.delete(place.ip));
+    for (const machine of this.#sim.liveMembers) {
+      waiting.add(machine.ip);
+      this.#probe(machine, () => void waiting.delete(machine.ip));
     }
     return () => {
       if (waiting.size > 0)
-        this.#world.scene.report('L3', [...waiting].join(), 'cannot write after the faults');
+        this.#sim.state.report('L3', [...waiting].join(), 'cannot write after the faults');
       // With `sendBeatOnly`, a follower may lag until the next write.
-      if (this.#world.scene.options.sendBeatOnly) return;
-      const end = nameOf(this.#ledger.end);
-      for (const { ip, process } of this.#world.liveMembers) {
-        const held = nameOf(process?.mirror?.held.revision ?? { term: 0, seq: 0 });
-        if (held !== end) this.#world.scene.report('L3', ip, `holds ${held} after the faults, not ${end}`);
+      if (this.#sim.state.options.sendBeatOnly) return;
+      const end = nameOf(this.#commits.end);
+      for (const { ip, process } of this.#sim.liveMembers) {
+        const held = nameOf(process?.dataChecker?.held.revision ?? { term: 0, seq: 0 });
+        if (held !== end) this.#sim.state.report('L3', ip, `holds ${held} after the faults, not ${end}`);
       }
     };
   }
@@ -109,77 +109,77 @@ export class Clients {
   /** Checks linearizability and returns the statistics. */
   report(): DataReport {
     const found = checkLinearizable(this.#history, { budget: BUDGET });
-    if (found.ok === false) this.#world.scene.report('LINEAR', found.key, found.explanation);
+    if (found.ok === false) this.#sim.state.report('LINEAR', found.key, found.explanation);
     return {
       outcomes: this.#outcomes,
-      batches: this.#ledger.count,
-      catchUps: this.#ledger.catchUps,
+      batches: this.#commits.count,
+      catchUps: this.#commits.catchUps,
       unknown: found.ok === 'unknown' ? found.keys : [],
     };
   }
 
   /** Retries a write until it succeeds, then calls `done`. */
-  #probe(place: Place, done: () => void): void {
+  #probe(machine: Machine, done: () => void): void {
     const again = (): void =>
-      this.#world.scene.scheduler.after(PROBE_EVERY_MS, () => this.#probe(place, done));
-    const { process } = place;
+      this.#sim.state.scheduler.after(PROBE_EVERY_MS, () => this.#probe(machine, done));
+    const { process } = machine;
     if (!process?.node) return;
     const { node } = process;
-    void process.host.post(() => {
-      const call = { client: -1, key: `probe of ${place.ip}`, value: `v${++this.#values}` };
+    void process.runtime.post(() => {
+      const call = { client: -1, key: `probe of ${machine.ip}`, value: `v${++this.#values}` };
       const probing = this.#publish(process, node, call);
       void probing.then((isOk) => (isOk ? done() : again()));
     });
   }
 
-  #later(client: number): void {
+  #scheduleCall(client: number): void {
     const { thinkMs, burst } = this.#options;
-    this.#world.scene.scheduler.after(this.#random.skewed(thinkMs / 50, thinkMs), () => {
-      if (!this.#isOpen) return undefined;
+    this.#sim.state.scheduler.after(this.#random.skewed(thinkMs / 50, thinkMs), () => {
+      if (!this.#isRunning) return undefined;
       const calls = this.#random.chance(0.03) ? burst : 1;
       return this.#call(client, calls);
     });
   }
 
   #call(client: number, calls: number): Promise<void> | undefined {
-    const { process } = this.#pick();
+    const { process } = this.#pickMachine();
     if (!process?.node) {
-      this.#later(client);
+      this.#scheduleCall(client);
       return undefined;
     }
     const { node } = process;
     let isWaiting = true;
-    const goOn = (): void => {
-      if (isWaiting) this.#later(client);
+    const moveOn = (): void => {
+      if (isWaiting) this.#scheduleCall(client);
       isWaiting = false;
     };
-    this.#world.scene.scheduler.after(CALL_TIMEOUT_MS, goOn);
-    return process.host.post(() => {
-      for (let call = 1; call < calls; call++) void this.#do(process, node, client);
-      void this.#do(process, node, client).then(goOn);
+    this.#sim.state.scheduler.after(CALL_TIMEOUT_MS, moveOn);
+    return process.runtime.post(() => {
+      for (let call = 1; call < calls; call++) void this.#randomOperation(process, node, client);
+      void this.#randomOperation(process, node, client).then(moveOn);
     });
   }
 
-  #pick(): Place {
-    const { places } = this.#world.scene;
-    const any = places[this.#random.below(places.length)] as Place;
-    return this.#random.chance(0.3) ? (this.#world.leaderOf() ?? any) : any;
+  #pickMachine(): Machine {
+    const { machines } = this.#sim.state;
+    const any = machines[this.#random.below(machines.length)] as Machine;
+    return this.#random.chance(0.3) ? (this.#sim.leaderOf() ?? any) : any;
   }
 
-  #do(process: Process, node: SimNode, client: number): Promise<unknown> {
+  #randomOperation(process: Process, node: SimNode, client: number): Promise<unknown> {
     const key = `k${this.#random.below(this.#options.keys)}`;
-    const luck = this.#random.next();
+    const roll = this.#random.next();
     const condition = this.#condition(client, key);
-    if (luck < 0.3) return this.#publish(process, node, { client, key, value: this.#newValue() });
-    if (luck < 0.5)
+    if (roll < 0.3) return this.#publish(process, node, { client, key, value: this.#newValue() });
+    if (roll < 0.5)
       return this.#publish(process, node, { client, key, value: this.#newValue(), ...condition });
-    if (luck < 0.62) {
-      const options = luck < 0.56 ? {} : condition;
+    if (roll < 0.62) {
+      const options = roll < 0.56 ? {} : condition;
       const call = { type: 'remove', client, key, ...options } as const;
       return this.#record(process, call, node.remove(key, options), (isRemoved) => [isRemoved, 0]);
     }
-    if (luck < 0.92) return this.#read(process, node, client, key);
-    return this.#look(process, node, client, key);
+    if (roll < 0.92) return this.#read(process, node, client, key);
+    return this.#localRead(process, node, client, key);
   }
 
   #newValue(): string {
@@ -188,17 +188,17 @@ export class Clients {
   }
 
   #condition(client: number, key: string): WriteOptions {
-    const known = this.#stamps.get(`${client} ${key}`) ?? 0;
-    const luck = this.#random.next();
-    if (luck < 0.8) return { ifTimestamp: known };
-    return { ifTimestamp: luck < 0.9 ? 0 : Math.max(0, known - 1) };
+    const known = this.#timestamps.get(`${client} ${key}`) ?? 0;
+    const roll = this.#random.next();
+    if (roll < 0.8) return { ifTimestamp: known };
+    return { ifTimestamp: roll < 0.9 ? 0 : Math.max(0, known - 1) };
   }
 
   #publish(process: Process, node: SimNode, call: Omit<Publication, 'type'>): Promise<boolean> {
     const { client: _, key, value, ...options } = call;
     const published = node.publish(key, value, options);
     return this.#record(process, { type: 'publish', ...call }, published, ({ timestamp, revision }) => {
-      this.#ledger.acknowledged(process.ip, { key, value, timestamp, revision });
+      this.#commits.onWriteAcknowledged(process.ip, { key, value, timestamp, revision });
       return [timestamp, timestamp];
     });
   }
@@ -206,16 +206,16 @@ export class Clients {
   #read(process: Process, node: SimNode, client: number, key: string): Promise<boolean> {
     return this.#record(process, { type: 'read', client, key }, node.readDatum(key), (datum) => {
       if (datum === null) return [null, 0];
-      this.#ledger.shown(process.ip, datum);
+      this.#commits.onRead(process.ip, datum);
       return [{ value: String(datum.value), timestamp: datum.timestamp }, datum.timestamp];
     });
   }
 
   /** A local read may be stale, so it stays out of the history. It must still return committed data. */
-  async #look({ ip }: Process, node: SimNode, client: number, key: string): Promise<void> {
+  async #localRead({ ip }: Process, node: SimNode, client: number, key: string): Promise<void> {
     const datum = node.getDatum(key);
-    this.#stamps.set(`${client} ${key}`, datum?.timestamp ?? 0);
-    if (datum !== null) this.#ledger.shown(ip, datum);
+    this.#timestamps.set(`${client} ${key}`, datum?.timestamp ?? 0);
+    if (datum !== null) this.#commits.onRead(ip, datum);
   }
 
   /**
@@ -224,30 +224,30 @@ export class Clients {
    * @param answer Maps the result to the history's output and the key's latest timestamp.
    */
   async #record<T>(
-    { ip, host }: Process,
+    { ip, runtime }: Process,
     call: Call,
     outcome: Promise<T>,
-    answer: (result: T) => readonly [output: unknown, timestamp: number],
+    toOutput: (result: T) => readonly [output: unknown, timestamp: number],
   ): Promise<boolean> {
     const op = { ...call, call: ++this.#time, return: null as number | null, output: undefined as unknown };
     this.#history.push(op as RegistryOperation);
     try {
       const result = await outcome;
-      if (!host.isAlive) return false;
+      if (!runtime.isAlive) return false;
       this.#count('ok');
-      const [output, timestamp] = answer(result);
-      this.#stamps.set(`${op.client} ${op.key}`, timestamp);
+      const [output, timestamp] = toOutput(result);
+      this.#timestamps.set(`${op.client} ${op.key}`, timestamp);
       op.output = output;
       op.return = ++this.#time;
       return true;
     } catch (error) {
-      if (!host.isAlive) return false;
+      if (!runtime.isAlive) return false;
       const { code = String(error) } = error as { code?: string };
       this.#count(code);
-      if (!EXPECTED.has(code))
-        this.#world.scene.report('ERROR', '', `${op.type} failed unexpectedly: ${String(error)}`);
+      if (!EXPECTED_CODES.has(code))
+        this.#sim.state.report('ERROR', '', `${op.type} failed unexpectedly: ${String(error)}`);
       if (code === 'OUTCOME_UNKNOWN') return false;
-      if (op.value !== undefined) this.#ledger.failed(ip, op.value, code);
+      if (op.value !== undefined) this.#commits.onWriteFailed(ip, op.value, code);
       op.output = code === 'CONFLICT' ? 'CONFLICT' : 'FAILED';
       op.return = ++this.#time;
       return false;

@@ -6,7 +6,7 @@ import { SimRandom } from './random.js';
 
 export interface DataPlan {
   readonly limits: Partial<RegistryLimits>;
-  readonly foldShare: number;
+  readonly snapshotProbability: number;
   readonly clients: ClientOptions;
   /** The number of initial keys. `lagging` nodes start without them. */
   readonly preloaded: number;
@@ -31,7 +31,7 @@ export function drawData(seed: number, voters: number, isNew: boolean): DataPlan
   limits.maxMessageSize = Math.max(limits.maxMessageSize, 2 * preloaded);
   return {
     limits: isSmall ? limits : {},
-    foldShare: random.pick([1, 0.2, 0.05, 0]),
+    snapshotProbability: random.pick([1, 0.2, 0.05, 0]),
     clients: {
       clients: 1 + random.below(5),
       keys: 1 + random.below(6),

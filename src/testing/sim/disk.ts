@@ -3,14 +3,14 @@ import type { DataChanges } from '../../core/registry/datum.js';
 import type { GroupStore } from '../../host/group-store.js';
 import type { RaftStore, Stored } from '../../runtime/store/store.js';
 import { HeldData } from './held-data.js';
-import type { SimHost } from './host.js';
-import type { Mirror } from './mirror.js';
+import type { SimRuntime } from './host.js';
+import type { DataChecker } from './mirror.js';
 import type { SimRandom } from './random.js';
 import type { Scheduler } from './scheduler.js';
 
 interface Write {
   /** Makes the write durable. */
-  readonly keep: () => void;
+  readonly persist: () => void;
   /** Notifies the process. Resolves once the resulting microtasks have run. */
   readonly done: (error: Error | null) => Promise<void> | undefined;
 }
@@ -22,14 +22,14 @@ export class SimDisk {
   /** Durable registry data, if any. The snapshot may lag behind the commit point. */
   data: HeldData | null;
   /** The next write fails, and leaves the new state or the old one. */
-  nextFails: 'keepsFormer' | 'keepsNew' | null = null;
+  nextWriteFailure: 'keepsFormer' | 'keepsNew' | null = null;
   /** Called when a state becomes durable. `group` is empty for a `RaftNode`. */
   onDurable: (group: string, former: StoredState | null, state: StoredState, changes?: DataChanges) => void =
     () => {};
   onWrite: () => void = () => {};
   readonly #scheduler: Scheduler;
   readonly #random: SimRandom;
-  readonly #foldShare: number;
+  readonly #snapshotProbability: number;
   #stalls = 0;
   #write: Write | null = null;
   /** Resolves when the latest write settles. */
@@ -44,11 +44,11 @@ export class SimDisk {
     random: SimRandom,
     content: Stored | null,
     groups: readonly string[] = [''],
-    foldShare: number = 0.2,
+    snapshotProbability: number = 0.2,
   ) {
     this.#scheduler = scheduler;
     this.#random = random;
-    this.#foldShare = foldShare;
+    this.#snapshotProbability = snapshotProbability;
     const { data, ...state } = content ?? {};
     if (content !== null) for (const group of groups) this.#states.set(group, state as StoredState);
     this.data = data === undefined ? null : new HeldData(data);
@@ -63,43 +63,43 @@ export class SimDisk {
   }
 
   /** @param mirror Is notified of everything that the process loads, saves and commits. */
-  open(host: SimHost, mirror: Mirror | null): RaftStore {
+  open(runtime: SimRuntime, dataChecker: DataChecker | null): RaftStore {
     return {
       durable: true,
       open: async () => {
         const stored = this.#read();
-        mirror?.opens(stored);
+        dataChecker?.onOpen(stored);
         return stored;
       },
       save: (state, changes) => {
-        if (changes !== undefined) mirror?.saves(state, changes);
+        if (changes !== undefined) dataChecker?.onSave(state, changes);
         const saved = { ...state };
-        const written = this.#begin(host, () => {
+        const written = this.#beginWrite(runtime, () => {
           if (changes !== undefined) this.data = (this.data ?? new HeldData()).changed(changes);
-          this.#keep('', saved, changes);
+          this.#persist('', saved, changes);
         });
-        written.catch(() => mirror?.fails());
+        written.catch(() => dataChecker?.onFailure());
         return written;
       },
       fold: (seq) => {
         this.#fold(seq);
-        mirror?.folds(seq);
+        dataChecker?.onApply(seq);
       },
-      close: () => this.#idle(),
+      close: () => this.#waitForWrites(),
     };
   }
 
-  openGroups(host: SimHost): GroupStore {
+  openGroups(runtime: SimRuntime): GroupStore {
     return {
       durable: true,
       open: async () => new Map(this.#states),
       save: (states) => {
         const saved = [...states];
-        return this.#begin(host, () => {
-          for (const [group, state] of saved) this.#keep(group, state);
+        return this.#beginWrite(runtime, () => {
+          for (const [group, state] of saved) this.#persist(group, state);
         });
       },
-      close: () => this.#idle(),
+      close: () => this.#waitForWrites(),
     };
   }
 
@@ -107,7 +107,7 @@ export class SimDisk {
   crash(losesUnsaved: boolean): void {
     const write = this.#write;
     this.#write = null;
-    if (!losesUnsaved) write?.keep();
+    if (!losesUnsaved) write?.persist();
   }
 
   wipe(): void {
@@ -124,7 +124,7 @@ export class SimDisk {
   resume(): void {
     this.#stalls--;
     const write = this.#write;
-    if (this.#stalls === 0 && write !== null) this.#later(write);
+    if (this.#stalls === 0 && write !== null) this.#scheduleCompletion(write);
   }
 
   #read(): Stored | null {
@@ -134,22 +134,22 @@ export class SimDisk {
   }
 
   /** close() must wait for the write in flight, or it could land after the next process has read the disk. */
-  async #idle(): Promise<void> {
+  async #waitForWrites(): Promise<void> {
     while (this.#write !== null) await this.#written;
   }
 
-  #keep(group: string, state: StoredState, changes?: DataChanges): void {
+  #persist(group: string, state: StoredState, changes?: DataChanges): void {
     const former = this.stateOf(group);
     this.#states.set(group, state);
     this.onDurable(group, former, state, changes);
   }
 
-  #begin(host: SimHost, keep: Write['keep']): Promise<void> {
+  #beginWrite(runtime: SimRuntime, persist: Write['persist']): Promise<void> {
     const written = new Promise<void>((resolve, reject) => {
-      const done: Write['done'] = (error) => host.post(error === null ? resolve : () => reject(error));
-      this.#write = { keep, done };
+      const done: Write['done'] = (error) => runtime.post(error === null ? resolve : () => reject(error));
+      this.#write = { persist, done };
       this.onWrite();
-      if (this.#stalls === 0) this.#later(this.#write);
+      if (this.#stalls === 0) this.#scheduleCompletion(this.#write);
     });
     this.#written = written.catch(() => {});
     return written;
@@ -158,11 +158,11 @@ export class SimDisk {
   /** Stores may apply commits to the snapshot lazily, so this one does it at random. */
   #fold(seq: number): void {
     const { data } = this;
-    if (data === null || !this.#random.chance(this.#foldShare)) return;
+    if (data === null || !this.#random.chance(this.#snapshotProbability)) return;
     data.fold(data.revision.seq + this.#random.below(seq - data.revision.seq + 1));
   }
 
-  #later(write: Write): void {
+  #scheduleCompletion(write: Write): void {
     const slow = this.#random.chance(0.05);
     this.#scheduler.after(slow ? this.#random.skewed(1, 30) : this.#random.between(0.05, 1), () =>
       this.#write === write && this.#stalls === 0 ? this.#finish(write) : undefined,
@@ -170,10 +170,10 @@ export class SimDisk {
   }
 
   #finish(write: Write): Promise<void> | undefined {
-    const fails = this.nextFails;
+    const failure = this.nextWriteFailure;
     this.#write = null;
-    this.nextFails = null;
-    if (fails !== 'keepsFormer') write.keep();
-    return write.done(fails === null ? null : new Error('the disk failed'));
+    this.nextWriteFailure = null;
+    if (failure !== 'keepsFormer') write.persist();
+    return write.done(failure === null ? null : new Error('the disk failed'));
   }
 }

@@ -2,7 +2,7 @@ import type { Fault, ScheduleOptions } from './faults.js';
 import { SimRandom } from './random.js';
 
 /** How many election timeouts apart the nodes of a new cluster may start. */
-const MAX_STAGGER_L = 4;
+const MAX_STAGGER_TIMEOUTS = 4;
 
 /** The faults of a cluster's first start: nodes start late and restart, and the first leader stops as soon as it is elected. */
 export function drawFirstStart({
@@ -14,7 +14,7 @@ export function drawFirstStart({
   leaderTimeoutMs,
 }: ScheduleOptions): readonly Fault[] {
   const random = new SimRandom(seed, 'first start');
-  const staggerMs = random.skewed(0.1, MAX_STAGGER_L) * leaderTimeoutMs;
+  const staggerMs = random.skewed(0.1, MAX_STAGGER_TIMEOUTS) * leaderTimeoutMs;
   const fault = (kind: Fault['kind'], peer: Fault['peer'], at: number, ms: number): Fault => ({
     kind,
     at,

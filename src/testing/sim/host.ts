@@ -8,7 +8,7 @@ export class SimClock {
   #value: number;
   #since: number;
   #rate: number;
-  #stands = false;
+  #isStopped = false;
 
   constructor(scheduler: Scheduler, value: number, rate: number) {
     this.#scheduler = scheduler;
@@ -18,7 +18,7 @@ export class SimClock {
   }
 
   read(): number {
-    return this.#stands ? this.#value : this.#value + (this.#scheduler.now - this.#since) * this.#rate;
+    return this.#isStopped ? this.#value : this.#value + (this.#scheduler.now - this.#since) * this.#rate;
   }
 
   get rate(): number {
@@ -27,17 +27,17 @@ export class SimClock {
 
   change({
     rate = this.#rate,
-    stands = this.#stands,
+    isStopped = this.#isStopped,
     jumpMs = 0,
   }: {
     readonly rate?: number;
-    readonly stands?: boolean;
+    readonly isStopped?: boolean;
     readonly jumpMs?: number;
   }): void {
     this.#value = this.read() + jumpMs;
     this.#since = this.#scheduler.now;
     this.#rate = rate;
-    this.#stands = stands;
+    this.#isStopped = isStopped;
   }
 }
 
@@ -48,10 +48,10 @@ export interface ClockRates {
 }
 
 /** An event loop task. It may return a callback to run after its microtasks. */
-type Step = () => unknown;
+type Task = () => unknown;
 
 /** The clocks and event loop of one process. As in Node, timers run first, then I/O, then immediates. */
-export class SimHost implements Clock {
+export class SimRuntime implements Clock {
   readonly monotonic: SimClock;
   readonly wall: SimClock;
   /** False once the process has crashed or exited. */
@@ -59,22 +59,22 @@ export class SimHost implements Clock {
   /** Whether the machine is suspended. Unlike a blocked process, it cannot even call `isLeader()`. */
   isSuspended = false;
   /** Whether messages that queued up during a stall are still being processed. */
-  hasUnreadMail = false;
+  hasQueuedMessages = false;
   readonly #scheduler: Scheduler;
   readonly #random: SimRandom;
-  readonly #onStep: () => void;
+  readonly #onTask: () => void;
   #stalls = 0;
   #isResuming = false;
-  readonly #overdue: Step[] = [];
-  readonly #mail: Step[] = [];
-  readonly #checks: (() => void)[] = [];
+  readonly #timerQueue: Task[] = [];
+  readonly #ioQueue: Task[] = [];
+  readonly #immediates: (() => void)[] = [];
   #clocksSeen = true;
 
   /** @param onStep Called after each task and its microtasks. */
-  constructor(scheduler: Scheduler, random: SimRandom, rates: ClockRates, onStep: () => void) {
+  constructor(scheduler: Scheduler, random: SimRandom, rates: ClockRates, onTask: () => void) {
     this.#scheduler = scheduler;
     this.#random = random;
-    this.#onStep = onStep;
+    this.#onTask = onTask;
     this.monotonic = new SimClock(scheduler, random.between(0, 1e6), rates.monotonic);
     this.wall = new SimClock(scheduler, 1.7e12 + random.between(0, 1e6), rates.wall);
   }
@@ -91,11 +91,11 @@ export class SimHost implements Clock {
   /** Timers usually fire slightly late, and occasionally very late or slightly early. */
   setTimer(run: () => void, ms: number): () => void {
     let isSet = true;
-    const luck = this.#random.next();
-    const late = luck < 0.01 ? luck * 3_000 : luck < 0.03 ? -0.8 : luck * 0.5;
+    const roll = this.#random.next();
+    const late = roll < 0.01 ? roll * 3_000 : roll < 0.03 ? -0.8 : roll * 0.5;
     this.#scheduler.after(Math.max(0, ms / this.monotonic.rate + late), () => {
       if (!isSet) return undefined;
-      return this.#do(this.#overdue, () => {
+      return this.#runTask(this.#timerQueue, () => {
         if (isSet) run();
       });
     });
@@ -105,13 +105,13 @@ export class SimHost implements Clock {
   }
 
   afterMail(run: () => void): void {
-    this.#checks.push(run);
+    this.#immediates.push(run);
   }
 
   /** Resolves after `ms`, without timer jitter. */
   sleep(ms: number): Promise<void> {
     return new Promise((resolve) => {
-      this.#scheduler.after(ms, () => this.#do(this.#overdue, resolve));
+      this.#scheduler.after(ms, () => this.#runTask(this.#timerQueue, resolve));
     });
   }
 
@@ -120,8 +120,8 @@ export class SimHost implements Clock {
   }
 
   /** Runs `run` as an I/O callback. */
-  post(run: Step): Promise<void> | undefined {
-    return this.#do(this.#mail, run);
+  post(run: Task): Promise<void> | undefined {
+    return this.#runTask(this.#ioQueue, run);
   }
 
   /** Blocks the event loop, so that timers and messages queue up. */
@@ -134,13 +134,13 @@ export class SimHost implements Clock {
     this.#stalls--;
     if (this.#stalls > 0) return;
     this.#isResuming = true;
-    const mail = this.#mail.splice(0);
-    this.hasUnreadMail = mail.length > 0;
-    for (const run of this.#overdue.splice(0)) await this.#do(this.#overdue, run);
-    for (const run of mail) await this.#do(this.#mail, run);
-    this.hasUnreadMail = false;
+    const callbacks = this.#ioQueue.splice(0);
+    this.hasQueuedMessages = callbacks.length > 0;
+    for (const run of this.#timerQueue.splice(0)) await this.#runTask(this.#timerQueue, run);
+    for (const run of callbacks) await this.#runTask(this.#ioQueue, run);
+    this.hasQueuedMessages = false;
     this.#isResuming = false;
-    await this.#afterMail();
+    await this.#runImmediates();
   }
 
   stepWall(ms: number): void {
@@ -151,10 +151,10 @@ export class SimHost implements Clock {
   /** Suspends the machine and stops `clock`. Returns a function that resumes it. */
   suspend(clock: SimClock): () => Promise<void> {
     this.isSuspended = true;
-    clock.change({ stands: true });
+    clock.change({ isStopped: true });
     this.stall();
     return async () => {
-      clock.change({ stands: false });
+      clock.change({ isStopped: false });
       this.isSuspended = false;
       this.#clocksSeen = false;
       await this.resume();
@@ -169,27 +169,27 @@ export class SimHost implements Clock {
     return this.#clocksSeen && !this.isSuspended;
   }
 
-  #do(queue: Step[], run: Step): Promise<void> | undefined {
+  #runTask(queue: Task[], run: Task): Promise<void> | undefined {
     if (!this.isAlive) return undefined;
     if (this.#stalls > 0) {
       queue.push(run);
       return undefined;
     }
     const after = run();
-    const settled = settle().then(this.#stepped);
+    const settled = settle().then(this.#afterTask);
     return typeof after === 'function' ? settled.then(after as () => void) : settled;
   }
 
-  readonly #stepped = (): Promise<void> | undefined => {
-    this.#onStep();
-    return this.#checks.length > 0 && !this.#isResuming ? this.#afterMail() : undefined;
+  readonly #afterTask = (): Promise<void> | undefined => {
+    this.#onTask();
+    return this.#immediates.length > 0 && !this.#isResuming ? this.#runImmediates() : undefined;
   };
 
-  async #afterMail(): Promise<void> {
-    while (this.#checks.length > 0 && this.isAlive && this.#stalls === 0) {
-      for (const run of this.#checks.splice(0)) run();
+  async #runImmediates(): Promise<void> {
+    while (this.#immediates.length > 0 && this.isAlive && this.#stalls === 0) {
+      for (const run of this.#immediates.splice(0)) run();
       await settle();
-      this.#onStep();
+      this.#onTask();
     }
   }
 }

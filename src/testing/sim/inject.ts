@@ -1,15 +1,15 @@
 import type { RaftRequest } from '../../core/messages.js';
 import type { PeerSnapshot } from '../../core/peer.js';
 import { type Fault, type FaultKind, type LinkWeather, rounded } from './faults.js';
-import type { Place } from './scene.js';
-import type { World } from './world.js';
+import type { Machine } from './scene.js';
+import type { Simulation } from './world.js';
 
 type Undo = () => Promise<void> | undefined | void;
 
-interface Strike {
-  readonly world: World;
+interface FaultContext {
+  readonly sim: Simulation;
   readonly fault: Fault;
-  readonly place: Place;
+  readonly machine: Machine;
   /** The group in which the trigger fired, if the fault has a trigger. */
   readonly group: string | undefined;
   /** The actual maximum clock drift, which may exceed what the nodes assume. */
@@ -17,128 +17,136 @@ interface Strike {
 }
 
 /** Starts a fault and returns its cleanup function, if any. */
-type Begin = (strike: Strike) => Undo | undefined | Promise<Undo | undefined>;
+type Injector = (context: FaultContext) => Undo | undefined | Promise<Undo | undefined>;
 
-const BEGINS: Readonly<Record<FaultKind, Begin>> = {
-  weather: ({ world, place, fault: { weather = {}, choice } }) =>
-    worsen(world, weather, (from, to) => choice < 0.7 || from === place || to === place),
-  isolate: ({ world, place }) => block(world, (from, to) => from === place || to === place),
-  mute: ({ world, place }) => block(world, (from) => from === place),
-  deafen: ({ world, place }) => block(world, (_from, to) => to === place),
-  cut: ({ world, place, fault }) => {
-    const other = world.scene.places[fault.other];
+const INJECTORS: Readonly<Record<FaultKind, Injector>> = {
+  weather: ({ sim, machine, fault: { weather = {}, choice } }) =>
+    degrade(sim, weather, (from, to) => choice < 0.7 || from === machine || to === machine),
+  isolate: ({ sim, machine }) => block(sim, (from, to) => from === machine || to === machine),
+  mute: ({ sim, machine }) => block(sim, (from) => from === machine),
+  deafen: ({ sim, machine }) => block(sim, (_from, to) => to === machine),
+  cut: ({ sim, machine, fault }) => {
+    const other = sim.state.machines[fault.other];
     const isBothWays = fault.choice < 0.5;
     return block(
-      world,
-      (from, to) => (from === place && to === other) || (isBothWays && from === other && to === place),
+      sim,
+      (from, to) => (from === machine && to === other) || (isBothWays && from === other && to === machine),
     );
   },
-  split: ({ world, fault }) => {
-    const sides = Math.floor(fault.choice * 2 ** world.scene.places.length);
-    const side = (place: Place): number => (sides >> world.scene.places.indexOf(place)) & 1;
-    return block(world, (from, to) => side(from) !== side(to));
+  split: ({ sim, fault }) => {
+    const sides = Math.floor(fault.choice * 2 ** sim.state.machines.length);
+    const side = (machine: Machine): number => (sides >> sim.state.machines.indexOf(machine)) & 1;
+    return block(sim, (from, to) => side(from) !== side(to));
   },
-  crash: ({ world, place, fault }) => crash(world, [place], fault.choice < 0.7),
-  crashAll: ({ world, fault }) => crash(world, world.scene.places, fault.choice < 0.7),
+  crash: ({ sim, machine, fault }) => crash(sim, [machine], fault.choice < 0.7),
+  crashAll: ({ sim, fault }) => crash(sim, sim.state.machines, fault.choice < 0.7),
   restart,
-  priority: (strike) => {
-    const { place, fault } = strike;
-    const priority = place.member.priority === 0 ? 0 : 1 + Math.floor(fault.choice * 3);
-    place.member = { ...place.member, priority };
-    return restart(strike);
+  priority: (context) => {
+    const { machine, fault } = context;
+    const priority = machine.member.priority === 0 ? 0 : 1 + Math.floor(fault.choice * 3);
+    machine.member = { ...machine.member, priority };
+    return restart(context);
   },
-  wipe: ({ world, place, fault }) => {
-    if (!world.checker.quorums.mayLose(place)) return undefined;
-    const undo = crash(world, [place], true);
-    world.wipe(place);
-    if (!isSoleFounder(world, place)) return undo;
+  wipe: ({ sim, machine, fault }) => {
+    if (!sim.checker.faultGuard.mayWipe(machine)) return undefined;
+    const undo = crash(sim, [machine], true);
+    sim.wipe(machine);
+    if (!isSoleFounder(sim, machine)) return undo;
     // A sole founder cannot tell that it was wiped. Some operators have updated its `members` option, and some have not.
-    const listsOnlyItself = world.scene.places.every((other) => other === place || other.isJoiner);
-    place.hasEmptyList = !listsOnlyItself || fault.choice < 0.3;
-    if (place.hasEmptyList) return undo;
-    return world.stray(place).then(() => (fault.choice < 0.6 ? () => world.repair(place) : undefined));
+    const listsOnlyItself = sim.state.machines.every((other) => other === machine || other.isJoiner);
+    machine.hasEmptyMemberList = !listsOnlyItself || fault.choice < 0.3;
+    if (machine.hasEmptyMemberList) return undo;
+    return sim
+      .startSecondCluster(machine)
+      .then(() => (fault.choice < 0.6 ? () => sim.repair(machine) : undefined));
   },
-  late: ({ world, place }) => {
-    if (place.process !== null || place.heldBy !== null) return undefined;
-    place.heldBy = 'late';
+  late: ({ sim, machine }) => {
+    if (machine.process !== null || machine.blockedBy !== null) return undefined;
+    machine.blockedBy = 'late';
     return () => {
-      place.heldBy = null;
-      return world.start(place);
+      machine.blockedBy = null;
+      return sim.start(machine);
     };
   },
   /** A new cluster needs all its nodes, so none is abandoned before the first election. */
-  abandon: ({ world, place }) => {
-    const hasHadLeader = world.checker.watches.every(({ ballots }) => ballots.elections > 0);
-    if (!hasHadLeader || !world.checker.quorums.mayAbandon(place)) return undefined;
-    world.crash(place, true);
-    world.scene.timeline.add(place.ip, 'stays down');
-    place.heldBy = 'abandon';
+  abandon: ({ sim, machine }) => {
+    const hasHadLeader = sim.checker.groupCheckers.every(({ elections }) => elections.count > 0);
+    if (!hasHadLeader || !sim.checker.faultGuard.mayAbandon(machine)) return undefined;
+    sim.crash(machine, true);
+    sim.state.timeline.add(machine.ip, 'stays down');
+    machine.blockedBy = 'abandon';
     return undefined;
   },
-  diskError: ({ place: { disk }, fault }) => {
-    disk.nextFails = fault.choice < 0.5 ? 'keepsFormer' : 'keepsNew';
+  diskError: ({ machine: { disk }, fault }) => {
+    disk.nextWriteFailure = fault.choice < 0.5 ? 'keepsFormer' : 'keepsNew';
     return () => {
-      disk.nextFails = null;
+      disk.nextWriteFailure = null;
     };
   },
-  diskStall: ({ place: { disk } }) => {
+  diskStall: ({ machine: { disk } }) => {
     disk.stall();
     return () => disk.resume();
   },
-  stall: ({ place: { process } }) => {
+  stall: ({ machine: { process } }) => {
     if (process === null) return undefined;
-    process.host.stall();
-    return () => process.host.resume();
+    process.runtime.stall();
+    return () => process.runtime.resume();
   },
-  suspend: ({ place: { process }, fault }) => {
-    if (!process?.host.hasSeenClocks) return undefined;
-    const { host } = process;
-    return host.suspend(fault.choice < 0.5 ? host.monotonic : host.wall);
+  suspend: ({ machine: { process }, fault }) => {
+    if (!process?.runtime.hasSeenClocks) return undefined;
+    const { runtime } = process;
+    return runtime.suspend(fault.choice < 0.5 ? runtime.monotonic : runtime.wall);
   },
-  wallStep: ({ place: { process }, fault: { choice, ms } }) => {
-    if (process?.host.hasSeenClocks) process.host.stepWall((choice < 0.5 ? -1 : 1) * ms * (1 + choice * 10));
+  wallStep: ({ machine: { process }, fault: { choice, ms } }) => {
+    if (process?.runtime.hasSeenClocks)
+      process.runtime.stepWall((choice < 0.5 ? -1 : 1) * ms * (1 + choice * 10));
     return undefined;
   },
-  drift: ({ place, fault: { choice }, clockError }) => {
+  drift: ({ machine, fault: { choice }, clockError }) => {
     const rate = (share: number): number => 1 + clockError * (Math.round((share % 1) * 4) / 2 - 1);
-    place.rates = { monotonic: rate(choice), wall: rate(choice * 10) };
-    place.process?.host.monotonic.change({ rate: place.rates.monotonic });
-    place.process?.host.wall.change({ rate: place.rates.wall });
+    machine.rates = { monotonic: rate(choice), wall: rate(choice * 10) };
+    machine.process?.runtime.monotonic.change({ rate: machine.rates.monotonic });
+    machine.process?.runtime.wall.change({ rate: machine.rates.wall });
     return undefined;
   },
   /** The clone exits before its startup wait ends, because the protocol does not cover two voters with one id. */
-  clone: async ({ world, place, fault, clockError }) => {
-    if (isSoleFounder(world, place)) return undefined;
-    if (!world.checker.quorums.mayBeEmpty(place) || world.checker.quorums.hasClone(place)) return undefined;
-    const end = await world.clone(place);
-    const lifeMs = Math.min(fault.ms, place.leaderTimeoutMs * (1 - clockError) * 0.99);
-    world.scene.scheduler.after(lifeMs, end);
+  clone: async ({ sim, machine, fault, clockError }) => {
+    if (isSoleFounder(sim, machine)) return undefined;
+    if (!sim.checker.faultGuard.mayBeEmpty(machine) || sim.checker.faultGuard.hasClone(machine))
+      return undefined;
+    const end = await sim.startClone(machine);
+    const lifeMs = Math.min(fault.ms, machine.leaderTimeoutMs * (1 - clockError) * 0.99);
+    sim.state.scheduler.after(lifeMs, end);
     return undefined;
   },
   forge,
-  transfer: ({ world, place, fault: { choice, other }, group }) => {
-    const to = choice < 0.5 ? world.scene.places[other] : undefined;
-    const part = place.process?.parts.get(group ?? world.checker.watchOf((choice * 4) % 1).group);
-    part?.peer.resign(to?.ip).catch(() => {});
+  transfer: ({ sim, machine, fault: { choice, other }, group }) => {
+    const to = choice < 0.5 ? sim.state.machines[other] : undefined;
+    const member = machine.process?.groupMembers.get(group ?? sim.checker.pickGroup((choice * 4) % 1).group);
+    member?.peer.resign(to?.ip).catch(() => {});
     return undefined;
   },
-  leave: async ({ world, place, fault, group = world.checker.watchOf(fault.choice).group }) => {
-    if (!world.checker.quorums.mayLeave(place, group)) return undefined;
-    await world.leave(place, group);
-    return () => world.join(place, group);
+  leave: async ({ sim, machine, fault, group = sim.checker.pickGroup(fault.choice).group }) => {
+    if (!sim.checker.faultGuard.mayLeave(machine, group)) return undefined;
+    await sim.leave(machine, group);
+    return () => sim.join(machine, group);
   },
 };
 
 /** Whether the node would found a cluster of its own with an empty disk. */
-function isSoleFounder({ scene: { firstVoters } }: World, { ip, hasEmptyList }: Place): boolean {
-  return !hasEmptyList && firstVoters.size === 1 && firstVoters.has(ip);
+function isSoleFounder({ state: { firstVoters } }: Simulation, { ip, hasEmptyMemberList }: Machine): boolean {
+  return !hasEmptyMemberList && firstVoters.size === 1 && firstVoters.has(ip);
 }
 
-function worsen(world: World, weather: LinkWeather, isMeant: (from: Place, to: Place) => boolean): Undo {
-  const { network } = world;
-  const { places } = world.scene;
-  const links = places.flatMap((from) =>
-    places.filter((to) => to !== from && isMeant(from, to)).map((to) => [from.ip, to.ip] as const),
+function degrade(
+  sim: Simulation,
+  weather: LinkWeather,
+  isTarget: (from: Machine, to: Machine) => boolean,
+): Undo {
+  const { network } = sim;
+  const { machines } = sim.state;
+  const links = machines.flatMap((from) =>
+    machines.filter((to) => to !== from && isTarget(from, to)).map((to) => [from.ip, to.ip] as const),
   );
   for (const [from, to] of links) network.addWeather(from, to, weather);
   return () => {
@@ -146,35 +154,35 @@ function worsen(world: World, weather: LinkWeather, isMeant: (from: Place, to: P
   };
 }
 
-function block(world: World, isBlocked: (from: Place, to: Place) => boolean): Undo {
-  return worsen(world, { loss: 1 }, isBlocked);
+function block(sim: Simulation, isBlocked: (from: Machine, to: Machine) => boolean): Undo {
+  return degrade(sim, { loss: 1 }, isBlocked);
 }
 
 /** The cleanup restarts the nodes that are still down. */
-function crash(world: World, places: readonly Place[], losesUnsaved: boolean): Undo {
-  for (const place of places) world.crash(place, losesUnsaved);
+function crash(sim: Simulation, machines: readonly Machine[], losesUnsaved: boolean): Undo {
+  for (const machine of machines) sim.crash(machine, losesUnsaved);
   return async () => {
-    for (const place of places) await world.start(place);
+    for (const machine of machines) await sim.start(machine);
   };
 }
 
-async function restart({ world, place }: Strike): Promise<Undo> {
-  await world.stop(place);
+async function restart({ sim, machine }: FaultContext): Promise<Undo> {
+  await sim.stop(machine);
   return async () => {
-    world.crash(place, false);
-    await world.start(place);
+    sim.crash(machine, false);
+    await sim.start(machine);
   };
 }
 
 /** A node must reject a message from its own id or an unknown one. */
-function forge({ world, place, fault: { choice } }: Strike): undefined {
-  const ip = choice % 0.5 < 0.25 ? place.ip : 'stranger:1';
-  const { group } = world.checker.watchOf((choice * 4) % 1);
-  const term = (place.process?.parts.get(group)?.peer.term ?? 0) + 1;
+function forge({ sim, machine, fault: { choice } }: FaultContext): undefined {
+  const ip = choice % 0.5 < 0.25 ? machine.ip : 'stranger:1';
+  const { group } = sim.checker.pickGroup((choice * 4) % 1);
+  const term = (machine.process?.groupMembers.get(group)?.peer.term ?? 0) + 1;
   const request = choice < 0.5 ? forgedBeat(ip, term, group) : forgedVote(ip, term, group);
-  world.network.inject(place.ip, request, (reply) => {
+  sim.network.inject(machine.ip, request, (reply) => {
     const [answer = reply] = 'replies' in reply ? reply.replies : [];
-    if (!('code' in answer)) world.scene.report('ERROR', place.ip, `accepts a forged message from ${ip}`);
+    if (!('code' in answer)) sim.state.report('ERROR', machine.ip, `accepts a forged message from ${ip}`);
   });
 }
 
@@ -194,38 +202,39 @@ function forgedPeer(ip: string, term: number, state: PeerSnapshot['state']): Pee
 }
 
 /** Arms each fault to start at its scheduled time or on its trigger. */
-export function inject(world: World, schedule: readonly Fault[], clockError: number): void {
-  const { scheduler } = world.scene;
+export function inject(sim: Simulation, schedule: readonly Fault[], clockError: number): void {
+  const { scheduler } = sim.state;
   const waiting = new Set<Fault>();
-  const strike = async (fault: Fault, place: Place, group?: string): Promise<void> => {
-    world.scene.timeline.add(place.ip, `fault: ${JSON.stringify(fault, rounded)}`);
-    const undo = await BEGINS[fault.kind]({ world, fault, place, group, clockError });
+  const begin = async (fault: Fault, machine: Machine, group?: string): Promise<void> => {
+    sim.state.timeline.add(machine.ip, `fault: ${JSON.stringify(fault, rounded)}`);
+    const undo = await INJECTORS[fault.kind]({ sim, fault, machine, group, clockError });
     if (undo !== undefined) scheduler.at(fault.at + fault.ms, undo);
   };
   for (const fault of schedule) {
     scheduler.at(fault.at, () => {
-      if (fault.when === undefined) return strike(fault, targetOf(world, fault));
+      if (fault.when === undefined) return begin(fault, targetOf(sim, fault));
       waiting.add(fault);
       scheduler.at(fault.at + fault.ms, () => void waiting.delete(fault));
       return undefined;
     });
   }
-  world.scene.onTrigger = (place, trigger, group) => {
+  sim.state.onTrigger = (machine, trigger, group) => {
     for (const fault of waiting) {
-      const isMeant = fault.peer === 'leader' || world.scene.places[fault.peer] === place;
-      if (fault.when !== trigger || !isMeant) continue;
+      const isTarget = fault.peer === 'leader' || sim.state.machines[fault.peer] === machine;
+      if (fault.when !== trigger || !isTarget) continue;
       // Each winner resigns while this fault lasts, so leadership keeps moving.
       const isLasting = fault.kind === 'transfer';
       if (!isLasting) waiting.delete(fault);
       const delayMs = isLasting ? fault.choice ** 2 * 60 : Math.max(0, fault.choice - 0.5) * 4;
-      scheduler.after(delayMs, () => strike(fault, place, group));
+      scheduler.after(delayMs, () => begin(fault, machine, group));
     }
   };
 }
 
-function targetOf(world: World, { peer, other, choice }: Fault): Place {
-  const place =
-    peer === 'leader' ? (world.leaderOf(choice) ?? world.scene.places[other]) : world.scene.places[peer];
-  if (place === undefined) throw new Error(`the fault schedule refers to node ${peer}, which does not exist`);
-  return place;
+function targetOf(sim: Simulation, { peer, other, choice }: Fault): Machine {
+  const machine =
+    peer === 'leader' ? (sim.leaderOf(choice) ?? sim.state.machines[other]) : sim.state.machines[peer];
+  if (machine === undefined)
+    throw new Error(`the fault schedule refers to node ${peer}, which does not exist`);
+  return machine;
 }

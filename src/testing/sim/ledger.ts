@@ -6,10 +6,10 @@ import type { Report } from './checks.js';
 import { HeldData, listOf, nameOf } from './held-data.js';
 
 /** A batch, its predecessor, and the voters that persisted it. */
-interface Known {
+interface KnownBatch {
   readonly batch: Batch;
   readonly text: string;
-  readonly behind: Revision;
+  readonly previous: Revision;
   readonly holders: Set<string>;
 }
 
@@ -25,17 +25,17 @@ interface Entry {
  * The cluster's global commit history, built from the saves and commits of all nodes. Checks COMMIT, BASE and
  * OUTCOME (see `CheckName`).
  */
-export class Ledger {
+export class CommitChecker {
   catchUps = 0;
   readonly #report: Report;
   readonly #firstVoters: ReadonlySet<string>;
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, KnownBatch>();
   readonly #values = new Map<string, Revision>();
   readonly #failed = new Set<string>();
   /** The seq of the latest snapshot that each node persisted. */
   readonly #baseSeqs = new Map<string, number>();
-  readonly #lists: { readonly seq: number; readonly voters: ReadonlySet<string> }[] = [];
-  readonly #state: HeldData;
+  readonly #memberLists: { readonly seq: number; readonly voters: ReadonlySet<string> }[] = [];
+  readonly #data: HeldData;
   readonly #start: Revision;
   /** The initial snapshot, then one entry per committed batch. */
   readonly #entries: Entry[];
@@ -44,13 +44,13 @@ export class Ledger {
   constructor(report: Report, voters: ReadonlySet<string>, initial: StoredData | undefined) {
     this.#report = report;
     this.#firstVoters = voters;
-    this.#state = new HeldData(initial);
-    this.#start = this.#state.revision;
-    this.#entries = [{ revision: this.#start, term: -1, hash: hashOf(this.#state) }];
+    this.#data = new HeldData(initial);
+    this.#start = this.#data.revision;
+    this.#entries = [{ revision: this.#start, term: -1, hash: hashOf(this.#data) }];
   }
 
   get end(): Revision {
-    return this.#state.revision;
+    return this.#data.revision;
   }
 
   /** How many batches were committed. */
@@ -60,50 +60,54 @@ export class Ledger {
 
   /** The voters in the latest committed member list. */
   get voters(): ReadonlySet<string> {
-    return this.#state.members?.voters ?? this.#firstVoters;
+    return this.#data.members?.voters ?? this.#firstVoters;
   }
 
   /** The ids in the latest committed member list, if there is one. */
   get members(): ReadonlySet<string> | null {
-    return this.#state.members?.all ?? null;
+    return this.#data.members?.all ?? null;
   }
 
   /** Whether every member list that any leader has appended has `ip` as a voter. */
   hasAlwaysVoted(ip: string): boolean {
-    return this.#lists.every(({ voters }) => voters.has(ip));
+    return this.#memberLists.every(({ voters }) => voters.has(ip));
   }
 
-  appended(name: string, batch: Batch, behind: Revision): void {
+  onAppended(name: string, batch: Batch, previous: Revision): void {
     const id = nameOf(batch.revision);
     const text = JSON.stringify(batch.ops);
     const known = this.#known.get(id);
     if (known === undefined) {
-      this.#known.set(id, { batch, text, behind, holders: new Set() });
-      this.#note(name, batch);
+      this.#known.set(id, { batch, text, previous, holders: new Set() });
+      this.#recordWrites(name, batch);
       return;
     }
     if (known.text !== text) this.#report('COMMIT', name, `has conflicting contents for batch ${id}`);
-    if (nameOf(known.behind) !== nameOf(behind))
-      this.#report('COMMIT', name, `has ${id} after ${nameOf(behind)} instead of ${nameOf(known.behind)}`);
+    if (nameOf(known.previous) !== nameOf(previous))
+      this.#report(
+        'COMMIT',
+        name,
+        `has ${id} after ${nameOf(previous)} instead of ${nameOf(known.previous)}`,
+      );
   }
 
   /** Records that a voter persisted changes. A promoted learner reports its whole disk. */
-  durable(ip: string, { base, append = [] }: DataChanges): void {
+  onDurable(ip: string, { base, append = [] }: DataChanges): void {
     if (base !== undefined) this.#baseSeqs.set(ip, Math.max(this.#baseSeqOf(ip), base.revision.seq));
     for (const { revision } of append) this.#known.get(nameOf(revision))?.holders.add(ip);
   }
 
   /** `name`, in `term`, considers everything up to `revision` committed. */
-  committed(name: string, revision: Revision, term: number): void {
-    if (revision.seq > this.end.seq) this.#extend(name, revision, term);
+  onCommitted(name: string, revision: Revision, term: number): void {
+    if (revision.seq > this.end.seq) this.#commitThrough(name, revision, term);
     const agreed = this.#at(revision.seq)?.revision;
     if (agreed !== undefined && nameOf(agreed) !== nameOf(revision))
       this.#report('COMMIT', name, `commits ${nameOf(revision)}, where ${nameOf(agreed)} is committed`);
   }
 
   /** `name` installs a snapshot, or loads it at startup. */
-  takes(name: string, base: Base, term: number): void {
-    this.committed(name, base.revision, term);
+  onSnapshot(name: string, base: Base, term: number): void {
+    this.onCommitted(name, base.revision, term);
     const hash = this.#at(base.revision.seq)?.hash;
     if (hash !== undefined && hash !== hashOf(base))
       this.#report(
@@ -114,7 +118,7 @@ export class Ledger {
   }
 
   /** Leader completeness: a winner must hold everything committed in earlier terms. */
-  won(name: string, term: number, { revision, tail }: HeldData): void {
+  onWin(name: string, term: number, { revision, tail }: HeldData): void {
     const last = this.#entries.findLast((entry) => entry.term < term)?.revision ?? this.#start;
     if (last.seq <= revision.seq) return;
     const held = tail[last.seq - revision.seq - 1];
@@ -122,28 +126,28 @@ export class Ledger {
       this.#report('COMMIT', name, `leads term ${term} without ${nameOf(last)}, which was committed`);
   }
 
-  acknowledged(ip: string, datum: Datum): void {
+  onWriteAcknowledged(ip: string, datum: Datum): void {
     const { value, revision } = datum;
-    if (this.#at(revision.seq) === undefined || !this.#agrees(datum))
+    if (this.#at(revision.seq) === undefined || !this.#matchesBatch(datum))
       this.#report('OUTCOME', ip, `acknowledges ${value} in ${nameOf(revision)}, which is not committed`);
   }
 
   /** A client was told that its write of `value` definitely failed. */
-  failed(ip: string, value: string, code: string): void {
+  onWriteFailed(ip: string, value: string, code: string): void {
     this.#failed.add(value);
     const revision = this.#values.get(value);
     if (revision !== undefined)
       this.#report('OUTCOME', ip, `reports ${code} for ${value}, which is in batch ${nameOf(revision)}`);
   }
 
-  shown(ip: string, datum: Datum): void {
+  onRead(ip: string, datum: Datum): void {
     const { key, revision } = datum;
-    if (revision.seq > this.#start.seq && !this.#agrees(datum))
+    if (revision.seq > this.#start.seq && !this.#matchesBatch(datum))
       this.#report('BASE', ip, `returns an uncommitted value for ${key} at ${nameOf(revision)}`);
   }
 
   /** Whether the datum matches its batch, and no other batch was committed at that seq. */
-  #agrees({ key, value, timestamp, revision }: Datum): boolean {
+  #matchesBatch({ key, value, timestamp, revision }: Datum): boolean {
     const at = this.#at(revision.seq)?.revision ?? revision;
     const op = this.#known.get(nameOf(revision))?.batch.ops.find((one) => one.key === key);
     const isSame = op?.value === JSON.stringify(value) && op.timestamp === timestamp;
@@ -154,11 +158,11 @@ export class Ledger {
     return this.#entries[seq - this.#start.seq];
   }
 
-  #note(name: string, { ops, revision }: Batch): void {
+  #recordWrites(name: string, { ops, revision }: Batch): void {
     const id = nameOf(revision);
     for (const { key, value } of ops) {
       if (value === null) continue;
-      if (key === MEMBERS_KEY) this.#lists.push({ seq: revision.seq, voters: listOf(value).voters });
+      if (key === MEMBERS_KEY) this.#memberLists.push({ seq: revision.seq, voters: listOf(value).voters });
       const text = JSON.parse(value) as unknown;
       if (typeof text !== 'string') continue;
       const former = this.#values.get(text);
@@ -174,7 +178,7 @@ export class Ledger {
     }
   }
 
-  #extend(name: string, revision: Revision, term: number): void {
+  #commitThrough(name: string, revision: Revision, term: number): void {
     const chain: Batch[] = [];
     let at = revision;
     while (at.seq > this.end.seq) {
@@ -184,7 +188,7 @@ export class Ledger {
         return;
       }
       chain.unshift(known.batch);
-      at = known.behind;
+      at = known.previous;
     }
     if (nameOf(at) !== nameOf(this.end)) {
       const why = `${nameOf(revision)} after ${nameOf(at)}, where ${nameOf(this.end)} is committed`;
@@ -192,25 +196,25 @@ export class Ledger {
       return;
     }
     for (const batch of chain)
-      this.#entries.push({ revision: batch.revision, term, hash: this.#fold(batch) });
+      this.#entries.push({ revision: batch.revision, term, hash: this.#apply(batch) });
     // A member list takes effect when appended, so a quorum of a later list also counts.
-    const later = this.#lists.filter(({ seq }) => seq > revision.seq);
-    if (![this, ...later].some(({ voters }) => this.#isHeld(revision, voters)))
+    const later = this.#memberLists.filter(({ seq }) => seq > revision.seq);
+    if (![this, ...later].some(({ voters }) => this.#isOnQuorum(revision, voters)))
       this.#report('COMMIT', name, `commits ${nameOf(revision)} before a quorum has saved it`);
   }
 
   /** Applies `batch` and returns the incrementally updated hash. */
-  #fold(batch: Batch): number {
-    const { stampFloor, datums } = this.#state;
+  #apply(batch: Batch): number {
+    const { stampFloor, datums } = this.#data;
     let hash = this.#entries.at(-1)?.hash ?? 0;
     for (const { key } of batch.ops) hash -= hashOfDatum(datums.get(key));
-    this.#state.tail.push(batch);
-    this.#state.fold(batch.revision.seq);
+    this.#data.tail.push(batch);
+    this.#data.fold(batch.revision.seq);
     for (const { key } of batch.ops) hash += hashOfDatum(datums.get(key));
-    return (hash + this.#state.stampFloor - stampFloor) | 0;
+    return (hash + this.#data.stampFloor - stampFloor) | 0;
   }
 
-  #isHeld(revision: Revision, voters: ReadonlySet<string>): boolean {
+  #isOnQuorum(revision: Revision, voters: ReadonlySet<string>): boolean {
     const holders = this.#known.get(nameOf(revision))?.holders;
     const holding = [...voters].filter((ip) => holders?.has(ip) || this.#baseSeqOf(ip) >= revision.seq);
     return holding.length > voters.size / 2;

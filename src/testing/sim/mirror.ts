@@ -6,42 +6,42 @@ import type { Datum } from '../../node/registry/watchers.js';
 import type { Stored } from '../../runtime/store/store.js';
 import type { CheckName, Report } from './checks.js';
 import { type Changes, HeldData, nameOf } from './held-data.js';
-import type { Ledger } from './ledger.js';
+import type { CommitChecker } from './ledger.js';
 import type { SimNode } from './subjects.js';
 
 /**
  * Derives the data that one process should have from its saves, and compares it with its reads and listener
  * calls. Checks COMMIT, BASE and LISTEN (see `CheckName`).
  */
-export class Mirror {
+export class DataChecker {
   held: HeldData = new HeldData();
   readonly #name: string;
   readonly #reportAll: Report;
-  readonly #ledger: Ledger;
+  readonly #commits: CommitChecker;
   readonly #node: () => SimNode;
   /** Expected notifications, by batch. The order within a batch is unspecified. */
   readonly #expected: Changes[] = [];
   #isChanged = true;
   #hasFailed = false;
 
-  constructor(name: string, report: Report, ledger: Ledger, node: () => SimNode) {
+  constructor(name: string, report: Report, commits: CommitChecker, node: () => SimNode) {
     this.#name = name;
     this.#reportAll = report;
-    this.#ledger = ledger;
+    this.#commits = commits;
     this.#node = node;
   }
 
   /** The process reads its store. */
-  opens(stored: Stored | null): void {
-    this.#takes(stored?.data ?? NO_DATA, stored?.term ?? 0);
+  onOpen(stored: Stored | null): void {
+    this.#replaceData(stored?.data ?? NO_DATA, stored?.term ?? 0);
   }
 
   /** After a failed save, the stopping node may emit committed changes that it never persisted. */
-  fails(): void {
+  onFailure(): void {
     this.#hasFailed = true;
   }
 
-  heard(key: string, datum: Datum | null): void {
+  onNotification(key: string, datum: Datum | null): void {
     if (this.#hasFailed) return;
     const [next] = this.#expected;
     const expected = next?.get(key);
@@ -54,7 +54,7 @@ export class Mirror {
   }
 
   /** Called when the process is idle, by which time reads and listeners must reflect every commit. */
-  compare(): void {
+  checkWhenIdle(): void {
     if (!this.#isChanged) return;
     this.#isChanged = false;
     const node = this.#node();
@@ -72,9 +72,9 @@ export class Mirror {
   }
 
   /** Replaces the data, and expects a notification for each difference. */
-  #takes(data: StoredData, term: number): void {
+  #replaceData(data: StoredData, term: number): void {
     const { base } = data;
-    this.#ledger.takes(this.#name, base, term);
+    this.#commits.onSnapshot(this.#name, base, term);
     const { datums } = this.held;
     const changes: Changes = new Map();
     for (const key of datums.keys()) if (!base.datums.has(key)) changes.set(key, null);
@@ -84,13 +84,13 @@ export class Mirror {
     this.held = new HeldData(data);
   }
 
-  saves({ term }: StoredState, { base, cutFrom, append = [] }: DataChanges): void {
+  onSave({ term }: StoredState, { base, cutFrom, append = [] }: DataChanges): void {
     if (base !== undefined) {
       const former = this.held.revision;
       if (base.revision.seq <= former.seq)
         this.#report('BASE', `rolls back from ${nameOf(former)} to ${nameOf(base.revision)}`);
-      this.#ledger.catchUps++;
-      this.#takes({ base, tail: [] }, term);
+      this.#commits.catchUps++;
+      this.#replaceData({ base, tail: [] }, term);
     }
     const { held } = this;
     if (cutFrom !== undefined) {
@@ -104,12 +104,12 @@ export class Mirror {
     for (const batch of append) {
       if (batch.revision.seq !== held.last.seq + 1)
         this.#report('COMMIT', `appends ${nameOf(batch.revision)} to ${nameOf(held.last)}`);
-      this.#ledger.appended(this.#name, batch, held.last);
+      this.#commits.onAppended(this.#name, batch, held.last);
       held.tail.push(batch);
     }
   }
 
-  folds(seq: number): void {
+  onApply(seq: number): void {
     const { revision, last } = this.held;
     if (seq <= revision.seq || seq > last.seq)
       this.#report(
@@ -118,7 +118,7 @@ export class Mirror {
       );
     const { term } = this.#node();
     for (const folded of this.held.fold(seq)) {
-      this.#ledger.committed(this.#name, folded.revision, term);
+      this.#commits.onCommitted(this.#name, folded.revision, term);
       this.#expect(folded.changes);
     }
   }

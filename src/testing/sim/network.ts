@@ -2,10 +2,10 @@ import type { RaftRequest } from '../../core/messages.js';
 import type { Receive } from '../../runtime/transport.js';
 import type { RaftReply } from '../../wire/replies.js';
 import type { LinkWeather } from './faults.js';
-import type { SimHost } from './host.js';
+import type { SimRuntime } from './host.js';
 import { SimRandom } from './random.js';
-import type { Told } from './records.js';
-import type { Process, Scene } from './scene.js';
+import type { TermAndVote } from './records.js';
+import type { Process, SimState } from './scene.js';
 import type { Work } from './scheduler.js';
 
 /** When a message arrived. `order` breaks ties, since a stalled process reads its whole backlog at once. */
@@ -13,7 +13,7 @@ export interface Arrival {
   readonly at: number;
   readonly order: number;
   /** The term and vote that the receiving host had last sent in each of its groups. */
-  told?: ReadonlyMap<string, Told | null>;
+  lastSent?: ReadonlyMap<string, TermAndVote | null>;
 }
 
 export interface Flight {
@@ -28,14 +28,14 @@ export interface Flight {
 }
 
 /** Observes messages as they are sent and delivered. */
-export interface Wiretap {
-  leaves(from: Process, to: string, request: RaftRequest): void;
+export interface NetworkListener {
+  onRequestSent(from: Process, to: string, request: RaftRequest): void;
   /** May return a check to run after the request has been handled. */
-  arrives(at: Process, request: RaftRequest, arrival: Arrival): (() => void) | null;
-  answers(from: Process, request: RaftRequest, reply: RaftReply, arrival: Arrival): void;
-  answered(by: string, to: Process, request: RaftRequest, reply: RaftReply): void;
+  onRequestReceived(at: Process, request: RaftRequest, arrival: Arrival): (() => void) | null;
+  onReplySent(from: Process, request: RaftRequest, reply: RaftReply, arrival: Arrival): void;
+  onReplyReceived(by: string, to: Process, request: RaftRequest, reply: RaftReply): void;
   /** `at` notices that its connection to `other` closed because that process exited. */
-  disconnected(at: Process, other: string, arrival: Arrival): void;
+  onDisconnected(at: Process, other: string, arrival: Arrival): void;
 }
 
 interface Served {
@@ -52,7 +52,7 @@ interface Call {
 }
 
 /** A `hold` request, which stays open so that each side notices when the other exits. */
-interface Held {
+interface HoldRequest {
   readonly call: Call;
   readonly at: Process;
   readonly gone: AbortController;
@@ -70,17 +70,17 @@ interface Link {
 export class SimNetwork {
   /** Called for every message that is sent, including lost ones. */
   onFlight: (flight: Flight) => void = () => {};
-  readonly #scene: Scene;
-  readonly #tap: Wiretap;
+  readonly #state: SimState;
+  readonly #listener: NetworkListener;
   readonly #links = new Map<string, Link>();
   #served: readonly Served[] = [];
-  readonly #held = new Set<Held>();
+  readonly #holds = new Set<HoldRequest>();
   #arrivals = 0;
   #flights = 0;
 
-  constructor(scene: Scene, tap: Wiretap) {
-    this.#scene = scene;
-    this.#tap = tap;
+  constructor(state: SimState, listener: NetworkListener) {
+    this.#state = state;
+    this.#listener = listener;
   }
 
   serve(process: Process, receive: Receive): void {
@@ -88,19 +88,20 @@ export class SimNetwork {
   }
 
   request(from: Process, to: string, request: RaftRequest): Promise<unknown> {
-    if (!from.host.isAlive) return Promise.reject(new Error('the process has ended'));
-    this.#tap.leaves(from, to, request);
+    if (!from.runtime.isAlive) return Promise.reject(new Error('the process has ended'));
+    this.#listener.onRequestSent(from, to, request);
     return new Promise((resolve, reject) => {
-      const bornAt = this.#now;
-      this.#send(from.ip, to, request, () => this.#arrive({ from, request, resolve, reject }, to, bornAt));
+      const sentAt = this.#now;
+      this.#send(from.ip, to, request, () => this.#arrive({ from, request, resolve, reject }, to, sentAt));
     });
   }
 
   /** Unregisters a process and closes its connections. */
-  leave(host: SimHost): void {
-    for (const held of this.#held)
-      if (held.call.from.host === host || held.at.host === host) this.#sever(held, host);
-    this.#served = this.#served.filter(({ process }) => process.host !== host);
+  leave(runtime: SimRuntime): void {
+    for (const hold of this.#holds)
+      if (hold.call.from.runtime === runtime || hold.at.runtime === runtime)
+        this.#closeConnection(hold, runtime);
+    this.#served = this.#served.filter(({ process }) => process.runtime !== runtime);
   }
 
   /** Degrades a directed link until `removeWeather` is called with the same object. Effects accumulate. */
@@ -115,37 +116,37 @@ export class SimNetwork {
   /** Delivers a forged request to every process that listens at `ip`. */
   inject(ip: string, request: RaftRequest, answered: (reply: RaftReply) => void): void {
     for (const { process, receive } of this.#servedAt(ip))
-      this.#scene.scheduler.after(0, () =>
-        process.host.post(() => void receive(request, 'forged').then(answered)),
+      this.#state.scheduler.after(0, () =>
+        process.runtime.post(() => void receive(request, 'forged').then(answered)),
       );
   }
 
   get #now(): number {
-    return this.#scene.scheduler.now;
+    return this.#state.scheduler.now;
   }
 
-  #arrive(call: Call, to: string, bornAt: number): Promise<void> | undefined {
+  #arrive(call: Call, to: string, sentAt: number): Promise<void> | undefined {
     const { from, request, reject } = call;
     const served = this.#receiverAt(from.ip, to);
     if (served === null) {
       const refuse = (): void => {
-        if (request.type === 'hold' && request.wait) this.#tap.disconnected(from, to, this.#arrival());
+        if (request.type === 'hold' && request.wait) this.#listener.onDisconnected(from, to, this.#arrival());
         reject(new Error(`connection refused by ${to}`));
       };
-      this.#send(to, from.ip, null, () => from.host.post(refuse));
+      this.#send(to, from.ip, null, () => from.runtime.post(refuse));
       return undefined;
     }
     const { process: at, receive } = served;
-    return at.host.post(() => {
-      if (this.#isTooOld(bornAt)) return undefined;
+    return at.runtime.post(() => {
+      if (this.#isTooOld(sentAt)) return undefined;
       const arrival = this.#arrival();
-      const after = this.#tap.arrives(at, request, arrival);
-      const held = request.type === 'hold' ? { call, at, gone: new AbortController() } : undefined;
-      if (held !== undefined) this.#held.add(held);
-      void receive(request, from.ip, held?.gone.signal).then((reply) => {
-        if (held !== undefined) this.#held.delete(held);
-        if (!at.host.isAlive) return;
-        this.#tap.answers(at, request, reply, arrival);
+      const after = this.#listener.onRequestReceived(at, request, arrival);
+      const hold = request.type === 'hold' ? { call, at, gone: new AbortController() } : undefined;
+      if (hold !== undefined) this.#holds.add(hold);
+      void receive(request, from.ip, hold?.gone.signal).then((reply) => {
+        if (hold !== undefined) this.#holds.delete(hold);
+        if (!at.runtime.isAlive) return;
+        this.#listener.onReplySent(at, request, reply, arrival);
         this.#reply(at, call, reply);
       });
       return after;
@@ -153,30 +154,30 @@ export class SimNetwork {
   }
 
   /** The OS closes a dead process's connections, but the peer does not notice across a partition. */
-  #sever(held: Held, gone: SimHost): void {
-    this.#held.delete(held);
-    const { call, at } = held;
-    const [dead, alive] = at.host === gone ? [at, call.from] : [call.from, at];
+  #closeConnection(hold: HoldRequest, gone: SimRuntime): void {
+    this.#holds.delete(hold);
+    const { call, at } = hold;
+    const [dead, alive] = at.runtime === gone ? [at, call.from] : [call.from, at];
     const link = this.#link(dead.ip, alive.ip);
     if (isBlocked(link)) return;
-    const tell = (): void => {
-      this.#tap.disconnected(alive, dead.ip, this.#arrival());
-      if (alive === at) held.gone.abort();
+    const notify = (): void => {
+      this.#listener.onDisconnected(alive, dead.ip, this.#arrival());
+      if (alive === at) hold.gone.abort();
       else call.reject(new Error('the connection was closed'));
     };
-    this.#scene.scheduler.after(this.#latencyMs(link), () => alive.host.post(tell));
+    this.#state.scheduler.after(this.#latencyMs(link), () => alive.runtime.post(notify));
   }
 
   #reply({ ip }: Process, { from: to, request, resolve }: Call, reply: RaftReply): void {
-    const bornAt = this.#now;
-    const hears = (): void => {
-      if (this.#isTooOld(bornAt)) return;
-      this.#tap.answered(ip, to, request, reply);
+    const sentAt = this.#now;
+    const deliver = (): void => {
+      if (this.#isTooOld(sentAt)) return;
+      this.#listener.onReplyReceived(ip, to, request, reply);
       const isStopping = 'code' in reply && reply.code === 'NOT_RUNNING';
-      if (request.type === 'hold' && isStopping) this.#tap.disconnected(to, ip, this.#arrival());
+      if (request.type === 'hold' && isStopping) this.#listener.onDisconnected(to, ip, this.#arrival());
       resolve(reply);
     };
-    this.#send(ip, to.ip, reply, () => to.host.post(hears));
+    this.#send(ip, to.ip, reply, () => to.runtime.post(deliver));
   }
 
   #servedAt(ip: string): readonly Served[] {
@@ -195,18 +196,18 @@ export class SimNetwork {
     return { at: this.#now, order: this.#arrivals };
   }
 
-  #isTooOld(bornAt: number): boolean {
-    return this.#now - bornAt > this.#scene.options.maxAgeMs;
+  #isTooOld(sentAt: number): boolean {
+    return this.#now - sentAt > this.#state.options.maxAgeMs;
   }
 
   #latencyMs({ random }: Link): number {
-    return this.#scene.options.latencyMs * (1 + 3 * random.next());
+    return this.#state.options.latencyMs * (1 + 3 * random.next());
   }
 
   #send(from: string, to: string, message: Flight['message'], arrive: Work): void {
     const link = this.#link(from, to);
     for (const ms of isBlocked(link) ? [Infinity] : this.#delaysMs(link))
-      this.#fly(from, to, message, ms, arrive);
+      this.#transmit(from, to, message, ms, arrive);
   }
 
   /** Returns one delay per copy of a message, or Infinity if it is lost. */
@@ -220,7 +221,7 @@ export class SimNetwork {
       if (random.chance(loss)) copies = 0;
       if (random.chance(duplicate)) copies *= 2;
       moreMs += random.next() * jitterMs;
-      if (random.chance(late)) moreMs += Math.min(5 / random.next(), this.#scene.options.maxAgeMs);
+      if (random.chance(late)) moreMs += Math.min(5 / random.next(), this.#state.options.maxAgeMs);
     }
     if (copies === 0) return [Infinity];
     return Array.from({ length: copies }, () => {
@@ -230,18 +231,18 @@ export class SimNetwork {
     });
   }
 
-  #fly(from: string, to: string, message: Flight['message'], ms: number, arrive: Work): void {
+  #transmit(from: string, to: string, message: Flight['message'], ms: number, arrive: Work): void {
     this.#flights++;
     const flight = { number: this.#flights, from, to, message, sentAt: this.#now, arrivesAt: this.#now + ms };
     this.onFlight(flight);
-    this.#await(flight, arrive);
+    this.#scheduleArrival(flight, arrive);
   }
 
-  #await(flight: Flight, arrive: Work): void {
+  #scheduleArrival(flight: Flight, arrive: Work): void {
     const { arrivesAt } = flight;
     if (arrivesAt === Infinity) return;
-    this.#scene.scheduler.at(arrivesAt, () =>
-      flight.arrivesAt === arrivesAt ? arrive() : this.#await(flight, arrive),
+    this.#state.scheduler.at(arrivesAt, () =>
+      flight.arrivesAt === arrivesAt ? arrive() : this.#scheduleArrival(flight, arrive),
     );
   }
 
@@ -249,7 +250,7 @@ export class SimNetwork {
     const name = `${from}>${to}`;
     const known = this.#links.get(name);
     if (known !== undefined) return known;
-    const link = { random: new SimRandom(this.#scene.options.seed, name), weathers: new Set<LinkWeather>() };
+    const link = { random: new SimRandom(this.#state.options.seed, name), weathers: new Set<LinkWeather>() };
     this.#links.set(name, link);
     return link;
   }

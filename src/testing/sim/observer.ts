@@ -1,127 +1,133 @@
 import type { Beats, RaftRequest, VoteReply } from '../../core/messages.js';
 import type { PeerSnapshot } from '../../core/peer.js';
 import type { BeatsReply, GroupReplies, RaftReply } from '../../wire/replies.js';
-import { BeatLists } from './beat-lists.js';
+import { GroupLists } from './beat-lists.js';
 import { rounded } from './faults.js';
-import { Ledger } from './ledger.js';
-import type { Arrival, Wiretap } from './network.js';
-import { Quorums } from './quorums.js';
-import type { Part, Process, Scene } from './scene.js';
-import { Watch } from './watch.js';
+import { CommitChecker } from './ledger.js';
+import type { Arrival, NetworkListener } from './network.js';
+import { FaultGuard } from './quorums.js';
+import type { GroupMember, Process, SimState } from './scene.js';
+import { GroupChecker } from './watch.js';
 
-interface PartRequest {
+interface GroupRequest {
   readonly group: string;
   readonly request: RaftRequest;
 }
 
 /** Feeds every message and disk write to the invariant checkers. */
-export class Observer implements Wiretap {
+export class InvariantChecker implements NetworkListener {
   /** All committed data; null without a registry. */
-  readonly ledger: Ledger | null;
-  readonly quorums: Quorums;
+  readonly commits: CommitChecker | null;
+  readonly faultGuard: FaultGuard;
   /** One for each cluster. */
-  readonly watches: readonly Watch[];
-  readonly #scene: Scene;
-  readonly #beatLists: BeatLists;
+  readonly groupCheckers: readonly GroupChecker[];
+  readonly #state: SimState;
+  readonly #groupLists: GroupLists;
 
-  constructor(scene: Scene) {
-    const { places, registry } = scene.options;
-    this.#scene = scene;
-    this.ledger =
-      registry === null ? null : new Ledger(scene.report, scene.firstVoters, places[0]?.stored?.data);
-    this.quorums = new Quorums(scene, this.ledger);
-    this.watches = scene.groups.map((group) => new Watch(group, scene));
-    this.#beatLists = new BeatLists(scene.report);
-    for (const { ballots } of this.watches)
-      for (const { stored } of places) ballots.existed(stored?.term ?? 0);
-    for (const place of scene.places) {
-      const { ip, disk } = place;
+  constructor(state: SimState) {
+    const { machines, registry } = state.options;
+    this.#state = state;
+    this.commits =
+      registry === null
+        ? null
+        : new CommitChecker(state.report, state.firstVoters, machines[0]?.stored?.data);
+    this.faultGuard = new FaultGuard(state, this.commits);
+    this.groupCheckers = state.groups.map((group) => new GroupChecker(group, state));
+    this.#groupLists = new GroupLists(state.report);
+    for (const { elections } of this.groupCheckers)
+      for (const { stored } of machines) elections.recordTerm(stored?.term ?? 0);
+    for (const machine of state.machines) {
+      const { ip, disk } = machine;
       disk.onDurable = (group, former, saved, changes = {}) => {
-        this.watch(group).saved(ip, former, saved);
-        if (this.quorums.remembers(place)) place.isWiped = false;
+        this.forGroup(group).onSaved(ip, former, saved);
+        if (this.faultGuard.hasVotingHistory(machine)) machine.isWiped = false;
         const { data } = disk;
         if (saved.learner !== undefined || data === null) return;
         // Once a learner is promoted, everything that it holds counts toward the quorum.
         const isPromoted = former?.learner !== undefined;
-        this.ledger?.durable(ip, isPromoted ? { base: data.copyBase(), append: data.tail } : changes);
+        this.commits?.onDurable(ip, isPromoted ? { base: data.copyBase(), append: data.tail } : changes);
       };
-      disk.onWrite = () => scene.onTrigger(place, 'saves', scene.groups[0] ?? '');
+      disk.onWrite = () => state.onTrigger(machine, 'saves', state.groups[0] ?? '');
     }
   }
 
-  // ---- Wiretap
+  // ---- NetworkListener
 
-  leaves(from: Process, to: string, request: RaftRequest): void {
+  onRequestSent(from: Process, to: string, request: RaftRequest): void {
     this.#trace(from.name, 'sends', to, request);
-    if (request.type === 'beats') this.#seeBeats(from, request);
+    if (request.type === 'beats') this.#onCoalescedHeartbeatSent(from, request);
     else
-      for (const one of partsOf(request)) this.watch(one.group).sends(partOf(from, one.group), one.request);
+      for (const one of splitByGroup(request))
+        this.forGroup(one.group).onRequestSent(memberOf(from, one.group), one.request);
   }
 
-  arrives(at: Process, request: RaftRequest, arrival: Arrival): (() => void) | null {
+  onRequestReceived(at: Process, request: RaftRequest, arrival: Arrival): (() => void) | null {
     this.#trace(at.name, 'gets', '', request);
-    if (request.type === 'member') this.quorums.onChangeRequested();
+    if (request.type === 'member') this.faultGuard.onChangeRequested();
     if (at.groupHost !== null) {
-      const open = [...at.parts.values()].filter(({ isOpen }) => isOpen);
-      arrival.told = new Map(open.map(({ group }) => [group, this.watch(group).records.toldBy(at.name)]));
+      const open = [...at.groupMembers.values()].filter(({ isOpen }) => isOpen);
+      arrival.lastSent = new Map(
+        open.map(({ group }) => [group, this.forGroup(group).terms.lastSentBy(at.name)]),
+      );
     }
     if (request.type === 'beats')
-      for (const part of this.#listed(at, request))
-        this.watch(part.group).promises.waits(part.ip, request.ip, arrival);
-    const checks = partsOf(request).flatMap(({ group, request: one }) => {
-      const part = at.parts.get(group);
-      return (part && this.watch(group).gets(part, one)) ?? [];
+      for (const member of this.#membersCoveredBy(at, request))
+        this.forGroup(member.group).promises.onHeartbeatReceived(member.ip, request.ip, arrival);
+    const checks = splitByGroup(request).flatMap(({ group, request: one }) => {
+      const member = at.groupMembers.get(group);
+      return (member && this.forGroup(group).onRequestReceived(member, one)) ?? [];
     });
     if (checks.length === 0) return null;
     return () => {
-      if (at.host.isAlive) for (const check of checks) check();
+      if (at.runtime.isAlive) for (const check of checks) check();
     };
   }
 
-  answers(from: Process, request: RaftRequest, reply: RaftReply, arrival: Arrival): void {
+  onReplySent(from: Process, request: RaftRequest, reply: RaftReply, arrival: Arrival): void {
     this.#trace(from.name, 'answers', request.type, reply);
-    if (from.isStray) return;
+    if (from.isSecondCluster) return;
     if (request.type === 'beats') {
-      for (const { group } of this.#listed(from, request)) this.watch(group).promises.waitsNoMore(arrival);
-      if ('refused' in reply) this.#seeAcceptance(from, request, reply as BeatsReply, arrival);
+      for (const { group } of this.#membersCoveredBy(from, request))
+        this.forGroup(group).promises.onReplied(arrival);
+      if ('refused' in reply) this.#onCoalescedHeartbeatReply(from, request, reply as BeatsReply, arrival);
     }
-    const parts = partsOf(request);
+    const requests = splitByGroup(request);
     for (const [at, answer] of repliesOf(reply).entries()) {
-      const { group, request: one } = parts[at] as PartRequest;
-      if ('voteFor' in answer) this.watch(group).answers(partOf(from, group), one, answer, arrival);
+      const { group, request: one } = requests[at] as GroupRequest;
+      if ('voteFor' in answer) this.forGroup(group).onReplySent(memberOf(from, group), one, answer, arrival);
       else if ('code' in answer && answer.code === 'INTERNAL')
-        this.#scene.report('ERROR', from.ip, answer.message);
+        this.#state.report('ERROR', from.ip, answer.message);
     }
   }
 
-  answered(by: string, to: Process, request: RaftRequest, reply: RaftReply): void {
+  onReplyReceived(by: string, to: Process, request: RaftRequest, reply: RaftReply): void {
     this.#trace(to.name, 'gets a reply from', by, reply);
     if ('code' in reply) return;
-    for (const [at, one] of partsOf(request).entries()) {
+    for (const [at, one] of splitByGroup(request).entries()) {
       const answer = repliesOf(reply)[at] as RaftReply;
       if (one.request.type === 'vote' && !('code' in answer))
-        this.watch(one.group).ballots.answered(partOf(to, one.group), by, answer as VoteReply);
+        this.forGroup(one.group).elections.onVoteReply(memberOf(to, one.group), by, answer as VoteReply);
     }
   }
 
-  disconnected({ ip, name }: Process, other: string, arrival: Arrival): void {
-    this.#scene.timeline.add(name, `loses its connection to ${other}`);
-    for (const watch of this.watches) watch.promises.released(ip, other, arrival);
+  onDisconnected({ ip, name }: Process, other: string, arrival: Arrival): void {
+    this.#state.timeline.add(name, `loses its connection to ${other}`);
+    for (const groupChecker of this.groupCheckers) groupChecker.promises.onDisconnected(ip, other, arrival);
   }
 
   /** Returns the process's participants in the groups that a heartbeat covers. */
-  #listed({ parts }: Process, beats: Beats): readonly Part[] {
-    const list = this.#beatLists.of(beats);
-    return [...parts.values()].filter(({ group }) => list.has(group));
+  #membersCoveredBy({ groupMembers }: Process, beats: Beats): readonly GroupMember[] {
+    const list = this.#groupLists.coveredBy(beats);
+    return [...groupMembers.values()].filter(({ group }) => list.has(group));
   }
 
-  #seeBeats(from: Process, beats: Beats): void {
-    for (const [group, term] of this.#beatLists.sent(beats)) {
-      const part = partOf(from, group);
-      this.watch(group).beats(part, { term, voteFor: from.ip });
-      const { state, term: own } = part.peer;
+  #onCoalescedHeartbeatSent(from: Process, beats: Beats): void {
+    for (const [group, term] of this.#groupLists.onSent(beats)) {
+      const member = memberOf(from, group);
+      this.forGroup(group).onHeartbeatSent(member, { term, voteFor: from.ip });
+      const { state, term: own } = member.peer;
       if (state !== 'LEADER' || own !== term)
-        this.#scene.report(
+        this.#state.report(
           'S2',
           from.name,
           `sends a heartbeat for ${group} in term ${term}, but is ${state} in term ${own}`,
@@ -130,71 +136,73 @@ export class Observer implements Wiretap {
   }
 
   /** A reply to a coalesced heartbeat acknowledges every group that it does not explicitly reject. */
-  #seeAcceptance(from: Process, beats: Beats, reply: BeatsReply, arrival: Arrival): void {
+  #onCoalescedHeartbeatReply(from: Process, beats: Beats, reply: BeatsReply, arrival: Arrival): void {
     if (reply.version !== beats.version) return;
     const refused = new Set(reply.refused.map(({ group }) => group));
-    for (const [group, term] of this.#beatLists.of(beats)) {
+    for (const [group, term] of this.#groupLists.coveredBy(beats)) {
       if (refused.has(group)) continue;
-      if (arrival.told?.has(group)) this.watch(group).accepts(partOf(from, group), beats, term, arrival);
-      else this.#scene.report('S3', from.name, `accepts a heartbeat for ${group}, which it has not joined`);
+      if (arrival.lastSent?.has(group))
+        this.forGroup(group).onCoalescedHeartbeatAccepted(memberOf(from, group), beats, term, arrival);
+      else this.#state.report('S3', from.name, `accepts a heartbeat for ${group}, which it has not joined`);
     }
   }
 
   /** Called after each event loop task. */
-  worked({ mirror, disk, host, isEnding }: Process): void {
-    this.look();
+  afterTask({ dataChecker, disk, runtime, isStopping }: Process): void {
+    this.checkSplitBrain();
     // After a stall, the end of a save may still be among the queued callbacks.
-    const isIdle = !disk.isWriting && !host.isStalled && !host.hasUnreadMail;
-    if (isIdle && !isEnding) mirror?.compare();
+    const isIdle = !disk.isWriting && !runtime.isStalled && !runtime.hasQueuedMessages;
+    if (isIdle && !isStopping) dataChecker?.checkWhenIdle();
   }
 
   /** S2: at most one node claims leadership at a time. */
-  look(): void {
-    for (const watch of this.watches) this.#lookAt(watch);
+  checkSplitBrain(): void {
+    for (const groupChecker of this.groupCheckers) this.#checkSplitBrainIn(groupChecker);
   }
 
-  #lookAt(watch: Watch): void {
-    const { group } = watch;
-    const { places, clones, options } = this.#scene;
+  #checkSplitBrainIn(groupChecker: GroupChecker): void {
+    const { group } = groupChecker;
+    const { machines, clones, options } = this.#state;
     let claims = 0;
-    for (const { process } of places) if (process?.parts.get(group)?.peer.state === 'LEADER') claims++;
-    if (claims === 0 || (claims < 2 && !options.asksAlways)) return;
-    const leaders: Part[] = [];
-    for (const process of [...places.map((place) => place.process), ...clones]) {
-      const part = process?.host.isSuspended ? undefined : process?.parts.get(group);
-      if (part !== undefined && watch.leads(part)) leaders.push(part);
+    for (const { process } of machines)
+      if (process?.groupMembers.get(group)?.peer.state === 'LEADER') claims++;
+    if (claims === 0 || (claims < 2 && !options.alwaysCallsIsLeader)) return;
+    const leaders: GroupMember[] = [];
+    for (const process of [...machines.map((machine) => machine.process), ...clones]) {
+      const member = process?.runtime.isSuspended ? undefined : process?.groupMembers.get(group);
+      if (member !== undefined && groupChecker.checkLeadershipClaim(member)) leaders.push(member);
     }
     if (leaders.length < 2) return;
     const all = leaders.map(({ name, peer }) => `${name} in term ${peer.term}`).join(' and ');
-    watch.report('S2', leaders[0]?.ip ?? '', `${all} lead at the same time`);
+    groupChecker.report('S2', leaders[0]?.ip ?? '', `${all} lead at the same time`);
   }
 
-  watch(group: string): Watch {
-    const watch = this.watches.find((known) => known.group === group);
-    if (watch === undefined) throw new Error(`unknown group ${group}`);
-    return watch;
+  forGroup(group: string): GroupChecker {
+    const groupChecker = this.groupCheckers.find((known) => known.group === group);
+    if (groupChecker === undefined) throw new Error(`unknown group ${group}`);
+    return groupChecker;
   }
 
   /** Maps `choice`, in [0, 1), to one of the groups. */
-  watchOf(choice: number): Watch {
-    return this.watches[Math.floor(choice * this.watches.length)] as Watch;
+  pickGroup(choice: number): GroupChecker {
+    return this.groupCheckers[Math.floor(choice * this.groupCheckers.length)] as GroupChecker;
   }
 
   #trace(who: string, what: string, whom: string, message: object): void {
-    const { timeline, scheduler, options } = this.#scene;
+    const { timeline, scheduler, options } = this.#state;
     timeline.mix(what.length * 31 + termOf(message));
     timeline.mix(scheduler.now * 1_000);
     if (options.traces) timeline.add(who, `${what} ${whom}${whom === '' ? '' : ': '}${show(message)}`);
   }
 }
 
-function partOf({ name, parts }: Process, group: string): Part {
-  const part = parts.get(group);
-  if (part === undefined) throw new Error(`${name} has not joined group ${group}`);
-  return part;
+function memberOf({ name, groupMembers }: Process, group: string): GroupMember {
+  const member = groupMembers.get(group);
+  if (member === undefined) throw new Error(`${name} has not joined group ${group}`);
+  return member;
 }
 
-function partsOf(request: RaftRequest): readonly PartRequest[] {
+function splitByGroup(request: RaftRequest): readonly GroupRequest[] {
   return request.type === 'groups' ? request.requests : [{ group: '', request }];
 }
 

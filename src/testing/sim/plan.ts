@@ -4,17 +4,20 @@ import { drawFirstStart } from './first-start.js';
 import type { ClockRates } from './host.js';
 import type { SimOptions } from './options.js';
 import { SimRandom } from './random.js';
-import type { GroupsOptions, WorldOptions } from './scene.js';
+import type { GroupsOptions, SimulationConfig } from './scene.js';
 
 // Turns a seed into a cluster and a fault schedule.
 
 /** The lengths of the faulty and fault-free phases, in election timeouts. */
-export const FAULTS_L = 60;
-export const HEAL_L = 12;
+export const FAULT_PHASE_TIMEOUTS = 60;
+export const HEAL_PHASE_TIMEOUTS = 12;
 
 /** The configuration generated from a seed. */
 export interface Cluster
-  extends Pick<WorldOptions, 'places' | 'bootstrap' | 'latencyMs' | 'asksAlways' | 'works'> {
+  extends Pick<
+    SimulationConfig,
+    'machines' | 'bootstrap' | 'latencyMs' | 'alwaysCallsIsLeader' | 'runsJobs'
+  > {
   readonly leaderTimeoutMs: number;
   readonly longestMs: number;
   /** Whether every disk starts empty. */
@@ -25,7 +28,7 @@ export interface Cluster
 }
 
 export function phaseMs({ leaderTimeoutMs }: Cluster): number {
-  return (FAULTS_L + HEAL_L) * leaderTimeoutMs;
+  return (FAULT_PHASE_TIMEOUTS + HEAL_PHASE_TIMEOUTS) * leaderTimeoutMs;
 }
 
 export function drawCluster(options: SimOptions, clockError: number): Cluster {
@@ -35,7 +38,7 @@ export function drawCluster(options: SimOptions, clockError: number): Cluster {
   const hasPriorities = random.chance(0.25);
   const bootstrap = random.chance(0.15);
   const mayWipe = random.chance(0.3);
-  const asksAlways = random.chance(0.5);
+  const alwaysCallsIsLeader = random.chance(0.5);
   // Avoid priority 0 with a registry: if only such voters had the latest data, no node could be elected.
   const priorities = registry ? ([1, 2, 3] as const) : ([0, 1, 2] as const);
   const observers = random.chance(0.15) ? 1 : 0;
@@ -50,7 +53,7 @@ export function drawCluster(options: SimOptions, clockError: number): Cluster {
   }));
   const rate = (): number => 1 + clockError * random.pick([-1, -0.5, 0, 0.5, 1]);
   const rates = members.map(() => ({ monotonic: rate(), wall: rate() }));
-  const places = members.map((member, at) => ({
+  const machines = members.map((member, at) => ({
     member,
     leaderTimeoutMs: isUneven ? leaderTimeoutMs * random.pick([0.6, 1, 1.5]) : leaderTimeoutMs,
     rates: rates[at] as ClockRates,
@@ -59,17 +62,17 @@ export function drawCluster(options: SimOptions, clockError: number): Cluster {
   }));
   const latencyMs = random.pick([0.2, 0.2, 1, 3]);
   return {
-    places,
+    machines,
     leaderTimeoutMs,
-    longestMs: Math.max(...places.map((place) => place.leaderTimeoutMs)),
+    longestMs: Math.max(...machines.map((machine) => machine.leaderTimeoutMs)),
     bootstrap,
     isNew,
     hasWipes:
       options.schedule?.some(({ kind }) => kind === 'wipe') ??
       (mayWipe && (options.faults ?? FAULT_KINDS).includes('wipe')),
     latencyMs: options.latencyMs ?? latencyMs,
-    asksAlways,
-    works: new SimRandom(seed, 'jobs').chance(0.5),
+    alwaysCallsIsLeader,
+    runsJobs: new SimRandom(seed, 'jobs').chance(0.5),
     data,
     groups: groups === 0 ? null : drawGroups(seed, groups, leaderTimeoutMs),
   };
@@ -84,7 +87,7 @@ function drawGroups(seed: number, count: number, leaderTimeoutMs: number): Clust
 
 export function drawSchedule(options: SimOptions, cluster: Cluster, phases: number): readonly Fault[] {
   const { seed, faults = FAULT_KINDS } = options;
-  const { groups, places, leaderTimeoutMs } = cluster;
+  const { groups, machines, leaderTimeoutMs } = cluster;
   const abandons = new SimRandom(seed, 'abandon').chance(0.4);
   const kinds = faults
     .filter((kind) => kind !== 'abandon' || abandons)
@@ -92,31 +95,34 @@ export function drawSchedule(options: SimOptions, cluster: Cluster, phases: numb
     .filter((kind) => kind !== 'leave' || groups !== null)
     // Hosts that disagree about priorities would transfer leadership back and forth forever.
     .filter((kind) => kind !== 'priority' || !groups?.options.balance);
-  const peers = places.length;
+  const peers = machines.length;
   const optionsOf = (phase: number): ScheduleOptions => {
     const from = phase * phaseMs(cluster);
-    return { seed, peers, from, to: from + FAULTS_L * leaderTimeoutMs, kinds, leaderTimeoutMs };
+    return { seed, peers, from, to: from + FAULT_PHASE_TIMEOUTS * leaderTimeoutMs, kinds, leaderTimeoutMs };
   };
   return [
-    ...(kinds.includes('leave') ? drawLate(options, cluster) : []),
+    ...(kinds.includes('leave') ? drawLateJoins(options, cluster) : []),
     ...(cluster.isNew ? drawFirstStart(optionsOf(0)) : []),
     ...Array.from({ length: phases }, (_, phase) => drawFaults(optionsOf(phase))).flat(),
   ];
 }
 
 /** Makes one host join some of the groups late. */
-function drawLate({ seed }: SimOptions, { places, groups, leaderTimeoutMs }: Cluster): readonly Fault[] {
+function drawLateJoins(
+  { seed }: SimOptions,
+  { machines, groups, leaderTimeoutMs }: Cluster,
+): readonly Fault[] {
   const random = new SimRandom(seed, 'late');
   return (groups?.names ?? []).flatMap((_, at, { length }) => {
     if (!random.chance(0.2)) return [];
     const ms = random.skewed(0.1, 20) * leaderTimeoutMs;
-    const peer = random.below(places.length);
+    const peer = random.below(machines.length);
     return { kind: 'leave', at: 0, ms, peer, other: peer, choice: (at + 0.5) / length } as const;
   });
 }
 
 export function describeCluster({
-  places,
+  machines,
   isNew,
   bootstrap,
   hasWipes,
@@ -124,7 +130,7 @@ export function describeCluster({
   data,
   groups,
 }: Cluster): string {
-  const each = places.map(({ member: { ip, observer, priority }, leaderTimeoutMs, rates }) => {
+  const each = machines.map(({ member: { ip, observer, priority }, leaderTimeoutMs, rates }) => {
     const role = observer ? 'observer' : `priority ${priority}`;
     const clocks = `${rates.monotonic.toFixed(3)} ${rates.wall.toFixed(3)}`;
     return `${ip} (${role}, timeout ${leaderTimeoutMs} ms, clocks ${clocks})`;

@@ -1,39 +1,39 @@
 import type { MakeLeaderEvent } from '../../core/events.js';
 import type { Transport } from '../../runtime/transport.js';
 import type { SimDisk } from './disk.js';
-import { SimHost } from './host.js';
-import { Mirror } from './mirror.js';
+import { SimRuntime } from './host.js';
+import { DataChecker } from './mirror.js';
 import type { SimNetwork } from './network.js';
-import type { Observer } from './observer.js';
+import type { InvariantChecker } from './observer.js';
 import { SimRandom } from './random.js';
-import { Part, type Place, type Process, type Scene } from './scene.js';
+import { GroupMember, type Machine, type Process, type SimState } from './scene.js';
 import type { SimNode, SimPeer, SimRunner } from './subjects.js';
 
 /** The longest step of a job, in ms. */
 const STEP_MS = 500;
 
-type Failed = (place: Place, process: Process, error: Error & { readonly code?: string }) => void;
+type ErrorHandler = (machine: Machine, process: Process, error: Error & { readonly code?: string }) => void;
 
 /** Creates simulated processes and subscribes to their events. */
-export class Processes {
-  readonly #scene: Scene;
-  readonly #checker: Observer;
+export class ProcessFactory {
+  readonly #state: SimState;
+  readonly #checker: InvariantChecker;
   readonly #network: SimNetwork;
-  readonly #failed: Failed;
+  readonly #onError: ErrorHandler;
   readonly #steps: SimRandom;
 
-  constructor(scene: Scene, checker: Observer, network: SimNetwork, failed: Failed) {
-    this.#scene = scene;
+  constructor(state: SimState, checker: InvariantChecker, network: SimNetwork, onError: ErrorHandler) {
+    this.#state = state;
     this.#checker = checker;
     this.#network = network;
-    this.#failed = failed;
-    this.#steps = new SimRandom(scene.options.seed, 'steps');
+    this.#onError = onError;
+    this.#steps = new SimRandom(state.options.seed, 'steps');
   }
 
   /** Creates a process without starting it. */
-  begin(place: Place, name: string, disk: SimDisk, isStray: boolean = false): Process {
-    const { options, places, scheduler } = this.#scene;
-    const { ledger } = this.#checker;
+  create(machine: Machine, name: string, disk: SimDisk, isSecondCluster: boolean = false): Process {
+    const { options, machines, scheduler } = this.#state;
+    const { commits } = this.#checker;
     const {
       nodes,
       groups,
@@ -43,62 +43,62 @@ export class Processes {
       releaseOnDisconnect,
       sendBeatOnly = false,
     } = options;
-    const { ip, leaderTimeoutMs, random } = place;
-    const host = new SimHost(scheduler, random, place.rates, () => this.#checker.worked(process));
-    const members = places.filter(({ isJoiner }) => !isJoiner).map(({ member }) => member);
+    const { ip, leaderTimeoutMs, random } = machine;
+    const runtime = new SimRuntime(scheduler, random, machine.rates, () => this.#checker.afterTask(process));
+    const members = machines.filter(({ isJoiner }) => !isJoiner).map(({ member }) => member);
     const shared = {
       ip,
-      members: place.hasEmptyList ? [] : members,
+      members: machine.hasEmptyMemberList ? [] : members,
       leaderTimeoutMs,
       clockDrift,
       bootstrap,
-      clock: host,
+      clock: runtime,
       random: () => random.next(),
       transport: this.#transport(() => process),
     };
-    const mirror =
-      ledger === null || isStray
+    const dataChecker =
+      commits === null || isSecondCluster
         ? null
-        : new Mirror(name, this.#scene.report, ledger, () => process.node as SimNode);
+        : new DataChecker(name, this.#state.report, commits, () => process.node as SimNode);
     const node =
       groups === null
         ? new nodes({
             ...shared,
-            store: disk.open(host, mirror),
+            store: disk.open(runtime, dataChecker),
             registry: registry ?? false,
             releaseOnDisconnect,
             sendBeatOnly,
           })
         : null;
     const groupHost =
-      groups && new groups.hosts({ ...shared, ...groups.options, store: disk.openGroups(host) });
+      groups && new groups.hosts({ ...shared, ...groups.options, store: disk.openGroups(runtime) });
     const runner = (node ?? groupHost) as SimRunner;
     const process: Process = {
-      ...{ ip, name, host, disk, runner, node, groupHost, mirror, isStray },
-      parts: new Map(),
-      isEnding: false,
+      ...{ ip, name, runtime, disk, runner, node, groupHost, dataChecker, isSecondCluster },
+      groupMembers: new Map(),
+      isStopping: false,
     };
-    runner.on('error', (error: Error & { code?: string }) => this.#failed(place, process, error));
-    runner.on('warning', ({ message }: Error) => this.#scene.timeline.add(name, `warning: ${message}`));
-    if (mirror !== null) {
+    runner.on('error', (error: Error & { code?: string }) => this.#onError(machine, process, error));
+    runner.on('warning', ({ message }: Error) => this.#state.timeline.add(name, `warning: ${message}`));
+    if (dataChecker !== null) {
       node?.listen({ prefix: '' }, (datum, key) => {
         // stop() emits committed changes immediately, even if they are not yet persisted.
-        if (!process.isEnding) mirror.heard(key, datum);
+        if (!process.isStopping) dataChecker.onNotification(key, datum);
       });
     }
-    if (isStray) return process;
-    for (const { group } of this.#checker.watches)
-      if (!place.left.has(group)) this.open(place, process, group);
+    if (isSecondCluster) return process;
+    for (const { group } of this.#checker.groupCheckers)
+      if (!machine.left.has(group)) this.joinGroup(machine, process, group);
     return process;
   }
 
   #transport(process: () => Process): Transport {
     const network = this.#network;
-    const { options } = this.#scene;
+    const { options } = this.#state;
     return {
       start: async (_local, receive) => network.serve(process(), receive),
       request: (to, request) => network.request(process(), to, request),
-      stop: async () => network.leave(process().host),
+      stop: async () => network.leave(process().runtime),
       ...(options.broadcasts && {
         // Each recipient's request and reply are subject to their own faults.
         broadcast: (to, request, { answered }) => {
@@ -113,43 +113,43 @@ export class Processes {
   }
 
   /** Starts observing the process in `group`, joining the group if necessary. */
-  open(place: Place, process: Process, group: string): void {
+  joinGroup(machine: Machine, process: Process, group: string): void {
     const peer = process.node ?? (process.groupHost?.group(group) as SimPeer);
-    const part = new Part(process, group, peer);
-    process.parts.set(group, part);
-    this.#listen(place, part);
-    if (this.#scene.options.works) this.#work(part);
+    const member = new GroupMember(process, group, peer);
+    process.groupMembers.set(group, member);
+    this.#listen(machine, member);
+    if (this.#state.options.runsJobs) this.#runJob(member);
   }
 
   /** Runs a well-behaved job: it checks the signal before each step, and finishes any step it starts. */
-  #work(part: Part): void {
-    const watch = this.#checker.watch(part.group);
-    const working = part.peer.whileLeader(async ({ signal, fencingToken }) => {
+  #runJob(member: GroupMember): void {
+    const groupChecker = this.#checker.forGroup(member.group);
+    const working = member.peer.whileLeader(async ({ signal, fencingToken }) => {
       while (!signal.aborted) {
-        watch.works(part, fencingToken);
-        await part.process.host.sleep(this.#steps.skewed(STEP_MS / 50, STEP_MS));
-        part.isAtWork = false;
+        groupChecker.onJobStep(member, fencingToken);
+        await member.process.runtime.sleep(this.#steps.skewed(STEP_MS / 50, STEP_MS));
+        member.isInJobStep = false;
       }
     });
     working.catch(() => {}); // already reported by the `error` event
   }
 
-  #listen(place: Place, part: Part): void {
-    const { timeline } = this.#scene;
-    const { ledger } = this.#checker;
-    const { peer, group, process } = part;
-    const watch = this.#checker.watch(group);
-    const note = (what: string): void => timeline.add(part.label, what);
+  #listen(machine: Machine, member: GroupMember): void {
+    const { timeline } = this.#state;
+    const { commits } = this.#checker;
+    const { peer, group, process } = member;
+    const groupChecker = this.#checker.forGroup(group);
+    const note = (what: string): void => timeline.add(member.label, what);
     peer.on('makeLeader', ({ leader, term }: MakeLeaderEvent) => {
-      const isOwn = leader.ip === part.ip;
+      const isOwn = leader.ip === member.ip;
       note(`${isOwn ? 'leads' : `follows ${leader.ip}`} in term ${term}`);
-      if (isOwn) watch.isMade(part, term);
+      if (isOwn) groupChecker.onMakeLeader(member, term);
     });
     peer.on('leaderElectFinished', ({ term }: MakeLeaderEvent) => {
       note(`wins term ${term}`);
-      watch.wins(part, term);
-      if (process.mirror !== null) ledger?.won(part.name, term, process.mirror.held);
-      this.#scene.onTrigger(place, 'wins', group);
+      groupChecker.onElectionWon(member, term);
+      if (process.dataChecker !== null) commits?.onWin(member.name, term, process.dataChecker.held);
+      this.#state.onTrigger(machine, 'wins', group);
     });
     peer.on('leaderLost', ({ leader, term }: MakeLeaderEvent) =>
       note(`loses ${leader.ip}, the leader of term ${term}`),

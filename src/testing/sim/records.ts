@@ -1,21 +1,21 @@
 import type { Report } from './checks.js';
 
-export interface Told {
+export interface TermAndVote {
   readonly term: number;
   readonly voteFor: string | null;
 }
 
 /** Checks S3 and S4, both on disk and in messages: terms never decrease, and a peer votes once a term. */
-export class Records {
+export class TermChecker {
   readonly #report: Report;
-  readonly #told = new Map<string, Told>();
+  readonly #lastSent = new Map<string, TermAndVote>();
 
   constructor(report: Report) {
     this.#report = report;
   }
 
-  toldBy(ip: string): Told | null {
-    return this.#told.get(ip) ?? null;
+  lastSentBy(ip: string): TermAndVote | null {
+    return this.#lastSent.get(ip) ?? null;
   }
 
   /**
@@ -23,30 +23,30 @@ export class Records {
    *
    * @param before What the node had last sent when it created this message. Others may have overtaken it.
    */
-  told(
+  onSent(
     ip: string,
-    { term, voteFor }: Told,
-    content: Told | null,
-    before: Told | null = this.toldBy(ip),
+    { term, voteFor }: TermAndVote,
+    stored: TermAndVote | null,
+    before: TermAndVote | null = this.lastSentBy(ip),
   ): void {
-    const last = this.toldBy(ip);
+    const last = this.lastSentBy(ip);
     if (last?.term === term && last.voteFor === voteFor) return;
-    this.compare(ip, 'sent', before, { term, voteFor });
+    this.checkTransition(ip, 'sent', before, { term, voteFor });
     const isOlder = last !== null && last !== before && isBehind({ term, voteFor }, last);
-    if (isOlder) this.compare(ip, 'sent', { term, voteFor }, last);
-    else this.#told.set(ip, { term, voteFor });
-    const held = content ?? { term: 0, voteFor: null };
+    if (isOlder) this.checkTransition(ip, 'sent', { term, voteFor }, last);
+    else this.#lastSent.set(ip, { term, voteFor });
+    const held = stored ?? { term: 0, voteFor: null };
     if (held.term > term || (held.term === term && (voteFor === null || held.voteFor === voteFor))) return;
     this.#report('S4', ip, `sent ${show({ term, voteFor })} while its store held ${show(held)}`);
   }
 
   /** A wiped node is no longer bound by the terms and votes that it sent. */
   forget(ip: string): void {
-    this.#told.delete(ip);
+    this.#lastSent.delete(ip);
   }
 
   /** Checks that the term did not decrease and the vote did not change within a term. */
-  compare(ip: string, how: 'saved' | 'sent', before: Told | null, after: Told): void {
+  checkTransition(ip: string, how: 'saved' | 'sent', before: TermAndVote | null, after: TermAndVote): void {
     if (before === null) return;
     if (after.term < before.term)
       this.#report('S3', ip, `${how} term ${after.term} after term ${before.term}`);
@@ -57,10 +57,10 @@ export class Records {
   }
 }
 
-function isBehind(a: Told, b: Told): boolean {
+function isBehind(a: TermAndVote, b: TermAndVote): boolean {
   return a.term < b.term || (a.term === b.term && a.voteFor === null);
 }
 
-function show({ term, voteFor }: Told): string {
+function show({ term, voteFor }: TermAndVote): string {
   return `term ${term} (${voteFor === null ? 'no vote' : `voted for ${voteFor}`})`;
 }

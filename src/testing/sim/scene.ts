@@ -6,8 +6,8 @@ import type { Stored } from '../../runtime/store/store.js';
 import type { CheckName, Report, Violation } from './checks.js';
 import { SimDisk } from './disk.js';
 import type { FaultTrigger } from './faults.js';
-import type { ClockRates, SimHost } from './host.js';
-import type { Mirror } from './mirror.js';
+import type { ClockRates, SimRuntime } from './host.js';
+import type { DataChecker } from './mirror.js';
 import { SimRandom } from './random.js';
 import { Scheduler } from './scheduler.js';
 import type { SimGroupHost, SimHostClass, SimNode, SimNodeClass, SimPeer, SimRunner } from './subjects.js';
@@ -18,20 +18,20 @@ export interface Process {
   readonly ip: string;
   /** The node id, with a trailing apostrophe for a clone. */
   readonly name: string;
-  readonly host: SimHost;
+  readonly runtime: SimRuntime;
   readonly disk: SimDisk;
   /** Whichever of `node` and `groupHost` is not null. */
   readonly runner: SimRunner;
   readonly node: SimNode | null;
   readonly groupHost: SimGroupHost | null;
   /** Keyed by group name. A `RaftNode` uses the empty name. */
-  readonly parts: Map<string, Part>;
+  readonly groupMembers: Map<string, GroupMember>;
   /** The data that it should hold; null without a registry. */
-  readonly mirror: Mirror | null;
+  readonly dataChecker: DataChecker | null;
   /** Whether it is a sole founder's second cluster, which is exempt from the checks on the first one. */
-  readonly isStray: boolean;
+  readonly isSecondCluster: boolean;
   /** A stopping or failed process is exempt from the data checks. */
-  isEnding: boolean;
+  isStopping: boolean;
 }
 
 /** A round of pre-votes. */
@@ -43,22 +43,22 @@ interface Round {
 }
 
 /** One process in one group, with the behavior observed so far. */
-export class Part {
+export class GroupMember {
   readonly process: Process;
   readonly group: string;
   readonly peer: SimPeer;
   /** The last terms in which it claimed leadership, lost leadership, and won an election. */
   ledTerm = -1;
-  overTerm = -1;
+  lostTerm = -1;
   wonTerm = -1;
   /** Its open pre-vote round, the term of its last candidacy, and the votes received in that term. */
   round: Round | null = null;
   candidateTerm = -1;
   readonly votes: Set<string> = new Set();
   /** The terms of the transfer requests that it received. */
-  readonly orders: Set<number> = new Set();
+  readonly transferTerms: Set<number> = new Set();
   isOpen = true;
-  isAtWork = false;
+  isInJobStep = false;
 
   constructor(process: Process, group: string, peer: SimPeer) {
     this.process = process;
@@ -92,7 +92,7 @@ export interface GroupsOptions {
   readonly options: Pick<RaftHostOptions, 'balance' | 'staggerMs'>;
 }
 
-export interface PlaceOptions {
+export interface MachineOptions {
   readonly member: Required<Member>;
   readonly leaderTimeoutMs: number;
   readonly rates: ClockRates;
@@ -103,7 +103,7 @@ export interface PlaceOptions {
 }
 
 /** A simulated machine. Its disk and clock rates survive restarts. */
-export interface Place extends Omit<PlaceOptions, 'stored'> {
+export interface Machine extends Omit<MachineOptions, 'stored'> {
   readonly ip: string;
   readonly disk: SimDisk;
   readonly random: SimRandom;
@@ -111,21 +111,21 @@ export interface Place extends Omit<PlaceOptions, 'stored'> {
   rates: ClockRates;
   process: Process | null;
   /** Whether its `members` option is empty, because it is a joiner or has been reconfigured after a wipe. */
-  hasEmptyList: boolean;
+  hasEmptyMemberList: boolean;
   /** Whether its disk was wiped, and it has not saved a voter's state since. */
   isWiped: boolean;
   /** Why nothing may start it: a `late` or `abandon` fault, or a stray process that uses its address. */
-  heldBy: 'late' | 'abandon' | Process | null;
+  blockedBy: 'late' | 'abandon' | Process | null;
   /** The groups that it has temporarily left. */
   readonly left: Set<string>;
 }
 
-export interface WorldOptions {
+export interface SimulationConfig {
   readonly seed: number;
   readonly nodes: SimNodeClass;
   /** Null to run nodes instead of hosts. */
   readonly groups: GroupsOptions | null;
-  readonly places: readonly PlaceOptions[];
+  readonly machines: readonly MachineOptions[];
   readonly clockDrift: number;
   /** Null disables the registry. */
   readonly registry: Partial<RegistryLimits> | null;
@@ -133,28 +133,28 @@ export interface WorldOptions {
   readonly broadcasts: boolean;
   readonly sendBeatOnly?: boolean;
   /** The probability that a commit advances the durable snapshot. */
-  readonly foldShare: number;
+  readonly snapshotProbability: number;
   readonly bootstrap: boolean;
   /** The minimum one-way latency. Without faults, the maximum is four times this. */
   readonly latencyMs: number;
   readonly maxAgeMs: number;
   /** Calls `isLeader()` after every event, instead of only when two nodes are in the LEADER state. */
-  readonly asksAlways: boolean;
+  readonly alwaysCallsIsLeader: boolean;
   /** Whether every process runs a `whileLeader` job. */
-  readonly works: boolean;
+  readonly runsJobs: boolean;
   readonly allowed: ReadonlySet<CheckName>;
   readonly timelineLimit: number;
   readonly traces: boolean;
 }
 
 /** The state shared by all components of the simulator. */
-export class Scene {
-  readonly options: WorldOptions;
+export class SimState {
+  readonly options: SimulationConfig;
   readonly scheduler: Scheduler = new Scheduler();
   readonly timeline: Timeline;
   /** The group names. A cluster of nodes is a single group with the empty name. */
   readonly groups: readonly string[];
-  readonly places: readonly Place[];
+  readonly machines: readonly Machine[];
   /** Processes with a duplicate node id. */
   clones: readonly Process[] = [];
   readonly firstVoters: ReadonlySet<string>;
@@ -162,27 +162,27 @@ export class Scene {
   /** Set by the first violation that is not in `allowed`. */
   isOver = false;
   /** Called for each action that can trigger a fault. */
-  onTrigger: (place: Place, trigger: FaultTrigger, group: string) => void = () => {};
+  onTrigger: (machine: Machine, trigger: FaultTrigger, group: string) => void = () => {};
 
-  constructor(options: WorldOptions) {
-    const { places, groups, seed, foldShare } = options;
+  constructor(options: SimulationConfig) {
+    const { machines, groups, seed, snapshotProbability } = options;
     this.options = options;
     this.timeline = new Timeline(() => this.scheduler.now, options.timelineLimit);
     this.groups = groups?.names ?? [''];
-    this.firstVoters = new Set(places.flatMap(({ member }) => (member.observer ? [] : [member.ip])));
-    this.places = places.map(({ stored, ...place }) => {
-      const { ip } = place.member;
+    this.firstVoters = new Set(machines.flatMap(({ member }) => (member.observer ? [] : [member.ip])));
+    this.machines = machines.map(({ stored, ...machine }) => {
+      const { ip } = machine.member;
       const random = new SimRandom(seed, `host of ${ip}`);
-      const disk = new SimDisk(this.scheduler, random, stored, this.groups, foldShare);
+      const disk = new SimDisk(this.scheduler, random, stored, this.groups, snapshotProbability);
       return {
-        ...place,
+        ...machine,
         ip,
         disk,
         random,
         process: null,
-        hasEmptyList: place.isJoiner,
+        hasEmptyMemberList: machine.isJoiner,
         isWiped: false,
-        heldBy: null,
+        blockedBy: null,
         left: new Set(),
       };
     });
@@ -195,22 +195,22 @@ export class Scene {
     if (!this.options.allowed.has(check)) this.isOver = true;
   };
 
-  place(ip: string): Place {
-    const place = this.places.find((known) => known.ip === ip);
-    if (place === undefined) throw new Error(`unknown node ${ip}`);
-    return place;
+  machine(ip: string): Machine {
+    const machine = this.machines.find((known) => known.ip === ip);
+    if (machine === undefined) throw new Error(`unknown node ${ip}`);
+    return machine;
   }
 
   /** Returns the voters in the process's view of the membership. */
-  votersOf({ mirror }: Process): ReadonlySet<string> {
-    return mirror?.held.members?.voters ?? this.firstVoters;
+  votersOf({ dataChecker }: Process): ReadonlySet<string> {
+    return dataChecker?.held.members?.voters ?? this.firstVoters;
   }
 
   /**
    * Whether checks may call `isLeader()` freely. On a host the call processes pending replies, which could
    * mask a bug.
    */
-  get mayAsk(): boolean {
-    return this.options.groups === null || this.options.asksAlways;
+  get mayCallIsLeader(): boolean {
+    return this.options.groups === null || this.options.alwaysCallsIsLeader;
   }
 }

@@ -40,7 +40,7 @@ export class Scheduler {
   }
 }
 
-type Hop = (run: () => void) => unknown;
+type Defer = (run: () => void) => unknown;
 
 interface Channel {
   readonly port1: { onmessage: (() => void) | null };
@@ -48,17 +48,17 @@ interface Channel {
 }
 
 interface Platform {
-  readonly setImmediate?: Hop;
+  readonly setImmediate?: Defer;
   readonly MessageChannel?: new () => Channel;
-  readonly process?: { readonly nextTick?: Hop };
+  readonly process?: { readonly nextTick?: Defer };
 }
 
-const { setImmediate: immediate, process: host, MessageChannel } = globalThis as unknown as Platform;
+const { setImmediate: immediate, process: nodeProcess, MessageChannel } = globalThis as unknown as Platform;
 
-const longHop: Hop = immediate ?? messageHop() ?? ((run) => void setTimeout(run, 0));
+const deferTask: Defer = immediate ?? deferByMessage() ?? ((run) => void setTimeout(run, 0));
 
 /** Browsers clamp nested timers to 4 ms, but do not delay a `MessageChannel`. */
-function messageHop(): Hop | null {
+function deferByMessage(): Defer | null {
   if (MessageChannel === undefined) return null;
   const { port1, port2 } = new MessageChannel();
   const waiting: (() => void)[] = [];
@@ -70,14 +70,14 @@ function messageHop(): Hop | null {
 }
 
 /** Called from a microtask, `nextTick` runs after the microtask queue drains, without an event loop turn. */
-const shortHop: Hop = host?.nextTick ?? longHop;
+const deferTick: Defer = nodeProcess?.nextTick ?? deferTask;
 
 /** Resolves once the microtask queue is empty. Must be called from a microtask, such as after an `await`. */
 export function settle(): Promise<void> {
-  return new Promise((resolve) => void shortHop(resolve));
+  return new Promise((resolve) => void deferTick(resolve));
 }
 
 /** Yields to the real event loop, which lets the runtime report unhandled rejections. */
-export function breathe(): Promise<void> {
-  return new Promise((resolve) => void longHop(resolve));
+export function yieldToEventLoop(): Promise<void> {
+  return new Promise((resolve) => void deferTask(resolve));
 }

@@ -30,7 +30,7 @@ export async function shrink(
   let best = report;
   let kept = report.schedule.filter(({ at }) => at <= report.virtualMs);
   /** Keeps `schedule` if it fails in the same way. */
-  const isEnough = async (schedule: readonly Fault[]): Promise<boolean> => {
+  const stillFails = async (schedule: readonly Fault[]): Promise<boolean> => {
     if (runs >= maxRuns) return false;
     runs++;
     const tried = await simulate({ ...options, schedule });
@@ -40,10 +40,10 @@ export async function shrink(
   };
   for (let size = Math.ceil(kept.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
     for (let from = 0; from < kept.length; )
-      if (!(await isEnough([...kept.slice(0, from), ...kept.slice(from + size)]))) from += size;
+      if (!(await stillFails([...kept.slice(0, from), ...kept.slice(from + size)]))) from += size;
   }
   for (let at = 0; at < kept.length; at++)
-    await isEnough(kept.map((fault, place) => (place === at ? { ...fault, ms: fault.ms / 2 } : fault)));
+    await stillFails(kept.map((fault, index) => (index === at ? { ...fault, ms: fault.ms / 2 } : fault)));
   const traced = { ...options, schedule: best.schedule, traces: true };
   return { options: traced, report: await simulate(traced), runs };
 }

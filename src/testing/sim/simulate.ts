@@ -8,11 +8,18 @@ import { inject } from './inject.js';
 import { heal } from './liveness.js';
 import { Operator } from './operator.js';
 import type { SimOptions } from './options.js';
-import { type Cluster, describeCluster, drawCluster, drawSchedule, FAULTS_L, phaseMs } from './plan.js';
-import { Scene } from './scene.js';
-import { breathe } from './scheduler.js';
+import {
+  type Cluster,
+  describeCluster,
+  drawCluster,
+  drawSchedule,
+  FAULT_PHASE_TIMEOUTS,
+  phaseMs,
+} from './plan.js';
+import { SimState } from './scene.js';
+import { yieldToEventLoop } from './scheduler.js';
 import { formatTimeline, type TimelineEntry } from './timeline.js';
-import { World } from './world.js';
+import { Simulation } from './world.js';
 
 /** The result of {@link simulate}. */
 export interface SimReport {
@@ -54,8 +61,8 @@ export async function simulate(options: SimOptions): Promise<SimReport> {
   const cluster = drawCluster(options, clockError);
   const phases = Math.max(1, Math.round((hours * 3_600_000) / phaseMs(cluster)));
   const schedule = options.schedule ?? drawSchedule(options, cluster, phases);
-  const shortestMs = Math.min(...cluster.places.map(({ leaderTimeoutMs }) => leaderTimeoutMs));
-  const scene = new Scene({
+  const shortestMs = Math.min(...cluster.machines.map(({ leaderTimeoutMs }) => leaderTimeoutMs));
+  const state = new SimState({
     ...cluster,
     seed,
     nodes,
@@ -65,35 +72,35 @@ export async function simulate(options: SimOptions): Promise<SimReport> {
     releaseOnDisconnect: options.releaseOnDisconnect ?? false,
     broadcasts: options.broadcasts ?? false,
     sendBeatOnly: cluster.data?.sendBeatOnly ?? false,
-    foldShare: cluster.data?.foldShare ?? 1,
+    snapshotProbability: cluster.data?.snapshotProbability ?? 1,
     maxAgeMs: cluster.hasWipes ? shortestMs / (1 + clockError) : Infinity,
     allowed: new Set(options.allowed ?? []),
     timelineLimit: TIMELINE_LIMIT,
     traces,
   });
-  const world = new World(scene);
-  const { ledger } = world.checker;
-  inject(world, schedule, clockError);
-  for (const place of scene.places)
-    scene.scheduler.after(place.random.between(0, 5), () => world.start(place));
+  const sim = new Simulation(state);
+  const { commits } = sim.checker;
+  inject(sim, schedule, clockError);
+  for (const machine of state.machines)
+    state.scheduler.after(machine.random.between(0, 5), () => sim.start(machine));
   const { data } = cluster;
-  const clients = data && ledger && new Clients(world, ledger, seed, data.clients);
-  const operator = data?.joiners && ledger ? new Operator(world, ledger, seed) : null;
-  const run = (): Promise<readonly number[]> => runPhases(world, clients, operator, phases, cluster);
-  const healedAfterMs = await watched(world, traces, run);
+  const clients = data && commits && new Clients(sim, commits, seed, data.clients);
+  const operator = data?.joiners && commits ? new Operator(sim, commits, seed) : null;
+  const run = (): Promise<readonly number[]> => runPhases(sim, clients, operator, phases, cluster);
+  const healedAfterMs = await reportingRejections(sim, traces, run);
   const dataReport = clients?.report() ?? null;
   return {
     seed,
     cluster: describeCluster(cluster),
-    events: world.events,
-    virtualMs: scene.scheduler.now,
-    elections: world.elections,
-    violations: scene.violations,
+    events: sim.events,
+    virtualMs: state.scheduler.now,
+    elections: sim.elections,
+    violations: state.violations,
     healedAfterMs,
     data: dataReport,
     schedule,
-    timeline: scene.timeline.entries,
-    hash: scene.timeline.hash,
+    timeline: state.timeline.entries,
+    hash: state.timeline.hash,
   };
 }
 
@@ -111,26 +118,28 @@ export function formatReport(report: SimReport, entries: number = 200): string {
 }
 
 async function runPhases(
-  world: World,
+  sim: Simulation,
   clients: Clients | null,
   operator: Operator | null,
   phases: number,
   cluster: Cluster,
 ): Promise<readonly number[]> {
   const healedAfterMs: number[] = [];
-  for (let phase = 0; phase < phases && !world.scene.isOver; phase++) {
-    const end = phase * phaseMs(cluster) + FAULTS_L * cluster.leaderTimeoutMs;
-    for (const place of world.scene.places) await world.repair(place);
-    clients?.open();
-    operator?.open();
-    if (world.scene.options.sendBeatOnly)
-      world.scene.scheduler.at(end - (FAULTS_L / 2) * cluster.leaderTimeoutMs, () => clients?.close());
-    await world.runUntil(end);
-    if (world.scene.isOver) break;
-    world.scene.timeline.add('', 'all faults end');
-    operator?.close();
-    for (const place of world.scene.places) await world.start(place);
-    const healed = await heal(world, clients, end, cluster);
+  for (let phase = 0; phase < phases && !sim.state.isOver; phase++) {
+    const end = phase * phaseMs(cluster) + FAULT_PHASE_TIMEOUTS * cluster.leaderTimeoutMs;
+    for (const machine of sim.state.machines) await sim.repair(machine);
+    clients?.start();
+    operator?.start();
+    if (sim.state.options.sendBeatOnly)
+      sim.state.scheduler.at(end - (FAULT_PHASE_TIMEOUTS / 2) * cluster.leaderTimeoutMs, () =>
+        clients?.stop(),
+      );
+    await sim.runUntil(end);
+    if (sim.state.isOver) break;
+    sim.state.timeline.add('', 'all faults end');
+    operator?.stop();
+    for (const machine of sim.state.machines) await sim.start(machine);
+    const healed = await heal(sim, clients, end, cluster);
     if (!Number.isNaN(healed)) healedAfterMs.push(healed);
   }
   return healedAfterMs;
@@ -142,24 +151,28 @@ interface ProcessLike {
 }
 
 /** Records an unhandled rejection as a violation, if the platform reports it. */
-async function watched<T>(world: World, keepsStacks: boolean, run: () => Promise<T>): Promise<T> {
-  const host = (globalThis as { process?: Partial<ProcessLike> }).process;
+async function reportingRejections<T>(
+  sim: Simulation,
+  keepsStacks: boolean,
+  run: () => Promise<T>,
+): Promise<T> {
+  const nodeProcess = (globalThis as { process?: Partial<ProcessLike> }).process;
   const note = (cause: unknown): void => {
     const what = errorField(cause, 'stack') ?? String(cause);
-    world.scene.report('ERROR', '', `unhandled rejection: ${what}`);
+    sim.state.report('ERROR', '', `unhandled rejection: ${what}`);
   };
   const traced = Error as { stackTraceLimit?: number };
   const { stackTraceLimit } = traced;
-  host?.on?.('unhandledRejection', note);
+  nodeProcess?.on?.('unhandledRejection', note);
   // Simulations create so many errors that capturing their stacks would take much of the run time.
   if (!keepsStacks && stackTraceLimit !== undefined) traced.stackTraceLimit = 0;
   try {
-    await breathe();
+    await yieldToEventLoop();
     const result = await run();
-    await breathe();
+    await yieldToEventLoop();
     return result;
   } finally {
-    host?.off?.('unhandledRejection', note);
+    nodeProcess?.off?.('unhandledRejection', note);
     if (stackTraceLimit !== undefined) traced.stackTraceLimit = stackTraceLimit;
   }
 }

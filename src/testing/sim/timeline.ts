@@ -22,7 +22,7 @@ export class Timeline {
   add(who: string, what: string): void {
     this.#entries.push({ at: this.#now(), who, what });
     this.mix(what.length);
-    for (let place = 0; place < what.length; place++) this.mix(what.charCodeAt(place));
+    for (let index = 0; index < what.length; index++) this.mix(what.charCodeAt(index));
     if (this.#entries.length > 2 * this.#limit) this.#entries = this.#entries.slice(-this.#limit);
   }
 

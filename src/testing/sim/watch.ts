@@ -1,86 +1,86 @@
 import type { Beats, RaftRequest, Vote, VoteReply } from '../../core/messages.js';
 import type { StoredState } from '../../core/outputs.js';
 import type { RaftReply } from '../../wire/replies.js';
-import { Ballots } from './ballots.js';
+import { ElectionChecker } from './ballots.js';
 import type { Report } from './checks.js';
 import type { FaultTrigger } from './faults.js';
 import type { Arrival } from './network.js';
-import { Promises } from './promises.js';
-import { Records, type Told } from './records.js';
-import type { Part, Scene } from './scene.js';
+import { PromiseChecker } from './promises.js';
+import { type TermAndVote, TermChecker } from './records.js';
+import type { GroupMember, SimState } from './scene.js';
 
 /** Checks the election invariants of one group. */
-export class Watch {
+export class GroupChecker {
   /** Empty for a cluster of nodes. */
   readonly group: string;
-  readonly ballots: Ballots;
-  readonly records: Records;
-  readonly promises: Promises;
-  readonly #scene: Scene;
+  readonly elections: ElectionChecker;
+  readonly terms: TermChecker;
+  readonly promises: PromiseChecker;
+  readonly #state: SimState;
 
-  constructor(group: string, scene: Scene) {
+  constructor(group: string, state: SimState) {
     this.group = group;
-    this.#scene = scene;
-    this.ballots = new Ballots(this.report, ({ process }) => scene.votersOf(process));
-    this.records = new Records(this.report);
-    this.promises = new Promises(this.report, scene.options.clockDrift);
+    this.#state = state;
+    this.elections = new ElectionChecker(this.report, ({ process }) => state.votersOf(process));
+    this.terms = new TermChecker(this.report);
+    this.promises = new PromiseChecker(this.report, state.options.clockDrift);
   }
 
   readonly report: Report = (check, ip, what) =>
-    this.#scene.report(check, ip, this.group === '' ? what : `in ${this.group} ${what}`);
+    this.#state.report(check, ip, this.group === '' ? what : `in ${this.group} ${what}`);
 
   get #now(): number {
-    return this.#scene.scheduler.now;
+    return this.#state.scheduler.now;
   }
 
-  saved(ip: string, former: StoredState | null, state: StoredState): void {
-    this.records.compare(ip, 'saved', former, state);
-    if (state.voteFor === ip) this.ballots.existed(state.term);
+  onSaved(ip: string, former: StoredState | null, state: StoredState): void {
+    this.terms.checkTransition(ip, 'saved', former, state);
+    if (state.voteFor === ip) this.elections.recordTerm(state.term);
   }
 
   // ---- Outgoing requests
 
-  sends(from: Part, request: RaftRequest): void {
-    if (request.type === 'vote') this.#asks(from, request);
-    else if (request.type === 'beat') this.beats(from, request.peer);
-    else if (request.type === 'transfer') this.#orders(from);
+  onRequestSent(from: GroupMember, request: RaftRequest): void {
+    if (request.type === 'vote') this.#onVoteRequestSent(from, request);
+    else if (request.type === 'beat') this.onHeartbeatSent(from, request.peer);
+    else if (request.type === 'transfer') this.#onTransferSent(from);
   }
 
-  #asks(from: Part, { peer, preVote = false, round = 0, transfer = false }: Vote): void {
+  #onVoteRequestSent(from: GroupMember, { peer, preVote = false, round = 0, transfer = false }: Vote): void {
     const { ip, name, process } = from;
     const term = preVote ? peer.term - 1 : peer.term;
-    this.records.told(name, { term, voteFor: peer.voteFor }, from.stored);
+    this.terms.onSent(name, { term, voteFor: peer.voteFor }, from.stored);
     if (preVote) {
-      this.ballots.asks(from, round, peer.term, this.#now);
-      if (process.host.hasUnreadMail)
+      this.elections.onPreVoteRequest(from, round, peer.term, this.#now);
+      if (process.runtime.hasQueuedMessages)
         this.report('L2', ip, 'requests pre-votes before processing its queued messages');
       return;
     }
-    this.ballots.campaigns(from, peer.term, transfer);
-    if (!transfer) this.promises.granted(ip, ip, 'campaigns for', this.#now);
+    this.elections.onCampaign(from, peer.term, transfer);
+    if (!transfer) this.promises.checkVote(ip, ip, 'campaigns for', this.#now);
     this.#trigger(from, 'campaigns');
   }
 
-  beats(from: Part, { term, voteFor }: Told): void {
-    this.records.told(from.name, { term, voteFor }, from.stored);
-    this.ballots.won(from, term);
-    if (this.#scene.mayAsk && from.ledTerm === term && !from.peer.isLeader()) this.#mustHoldLease(from);
+  onHeartbeatSent(from: GroupMember, { term, voteFor }: TermAndVote): void {
+    this.terms.onSent(from.name, { term, voteFor }, from.stored);
+    this.elections.onWin(from, term);
+    if (this.#state.mayCallIsLeader && from.ledTerm === term && !from.peer.isLeader()) this.#checkLease(from);
   }
 
-  #orders(from: Part): void {
+  #onTransferSent(from: GroupMember): void {
     if (from.peer.isLeader())
       this.report('S2', from.ip, 'sends a transfer request while it is still the leader');
-    if (from.isAtWork) this.report('JOB', from.ip, 'transfers leadership while a job step is running');
+    if (from.isInJobStep) this.report('JOB', from.ip, 'transfers leadership while a job step is running');
     this.#trigger(from, 'resigns');
   }
 
   // ---- Incoming requests and their replies
 
   /** May return a check to run after the request has been handled. */
-  gets({ ip, peer, orders }: Part, request: RaftRequest): (() => void) | null {
-    if (request.type === 'transfer') orders.add(request.peer.term);
+  onRequestReceived({ ip, peer, transferTerms }: GroupMember, request: RaftRequest): (() => void) | null {
+    if (request.type === 'transfer') transferTerms.add(request.peer.term);
     const isLeader =
-      request.type === 'vote' && peer.state === 'LEADER' && this.#scene.mayAsk && peer.isLeader();
+      request.type === 'vote' && peer.state === 'LEADER' && this.#state.mayCallIsLeader && peer.isLeader();
     if (!isLeader) return null;
     // A leader holds promises from a quorum, so a vote request must not depose it.
     return () => {
@@ -94,109 +94,119 @@ export class Watch {
   }
 
   /** Checks the sender's term and vote, which a successful reply carries. */
-  answers(from: Part, request: RaftRequest, reply: RaftReply & Told, arrival: Arrival): void {
+  onReplySent(
+    from: GroupMember,
+    request: RaftRequest,
+    reply: RaftReply & TermAndVote,
+    arrival: Arrival,
+  ): void {
     const { ip, name } = from;
-    const { told } = arrival;
-    const before = told?.has(this.group) ? told.get(this.group) : this.records.toldBy(name);
+    const { lastSent } = arrival;
+    const before = lastSent?.has(this.group) ? lastSent.get(this.group) : this.terms.lastSentBy(name);
     // A node recovering from an empty store relays the highest term it has seen, without having entered it.
     const isRelayed = request.type === 'peer' && 'rejoinId' in reply && reply.voteFor === null;
     const term = isRelayed ? 0 : reply.term;
-    this.records.told(name, { term, voteFor: reply.voteFor }, from.stored, before);
-    this.ballots.isIn(name, reply.term);
+    this.terms.onSent(name, { term, voteFor: reply.voteFor }, from.stored, before);
+    this.elections.checkTermExists(name, reply.term);
     if (request.type === 'beat') {
       const { peer, leaderTimeoutMs } = request;
-      if (!('learner' in reply)) this.#acknowledges(ip, peer.ip, leaderTimeoutMs, arrival);
-      this.#follows(from, peer.term, reply.term, arrival);
-    } else if (request.type === 'vote') this.#votes(from, request, reply as VoteReply, arrival);
+      if (!('learner' in reply)) this.#recordPromise(ip, peer.ip, leaderTimeoutMs, arrival);
+      this.#checkFollowsTerm(from, peer.term, reply.term, arrival);
+    } else if (request.type === 'vote') this.#onVoteReplySent(from, request, reply as VoteReply, arrival);
   }
 
   /** `from` accepted a coalesced heartbeat that covers this group in `term`. */
-  accepts(from: Part, { ip, leaderTimeoutMs }: Beats, term: number, arrival: Arrival): void {
+  onCoalescedHeartbeatAccepted(
+    from: GroupMember,
+    { ip, leaderTimeoutMs }: Beats,
+    term: number,
+    arrival: Arrival,
+  ): void {
     const { name, peer, process } = from;
-    const before = arrival.told?.get(this.group) ?? null;
+    const before = arrival.lastSent?.get(this.group) ?? null;
     // The reply carries no vote.
     const voteFor = before?.term === term ? before.voteFor : null;
-    this.records.told(name, { term, voteFor }, from.stored, before);
-    this.ballots.isIn(name, term);
-    this.#acknowledges(from.ip, ip, leaderTimeoutMs, arrival);
+    this.terms.onSent(name, { term, voteFor }, from.stored, before);
+    this.elections.checkTermExists(name, term);
+    this.#recordPromise(from.ip, ip, leaderTimeoutMs, arrival);
     // The term may have advanced while the batched reply waited for other groups.
-    const isShown = from.isOpen && !process.isEnding;
-    this.#follows(from, term, isShown ? Math.min(peer.term, term) : term, arrival);
+    const isShown = from.isOpen && !process.isStopping;
+    this.#checkFollowsTerm(from, term, isShown ? Math.min(peer.term, term) : term, arrival);
   }
 
-  #acknowledges(ip: string, leader: string, leaderTimeoutMs: number = 0, arrival: Arrival): void {
-    const promisedMs = Math.max(this.#scene.place(ip).leaderTimeoutMs, leaderTimeoutMs);
-    this.promises.acknowledged(ip, leader, arrival, promisedMs);
+  #recordPromise(ip: string, leader: string, leaderTimeoutMs: number = 0, arrival: Arrival): void {
+    const promisedMs = Math.max(this.#state.machine(ip).leaderTimeoutMs, leaderTimeoutMs);
+    this.promises.onAcknowledged(ip, leader, arrival, promisedMs);
   }
 
   /** Checks that accepting a heartbeat moved the node to the leader's term. */
-  #follows(from: Part, beatTerm: number, term: number, arrival: Arrival): void {
-    this.#closesRound(from, arrival);
+  #checkFollowsTerm(from: GroupMember, beatTerm: number, term: number, arrival: Arrival): void {
+    this.#cancelPreVoteRound(from, arrival);
     if (term !== beatTerm)
       this.report('S3', from.ip, `accepts a heartbeat from term ${beatTerm}, but stays in term ${term}`);
     this.#trigger(from, 'acknowledges');
   }
 
-  #votes(from: Part, vote: Vote, { granted }: VoteReply, arrival: Arrival): void {
+  #onVoteReplySent(from: GroupMember, vote: Vote, { granted }: VoteReply, arrival: Arrival): void {
     const { peer, preVote = false, transfer = false } = vote;
     if (!granted) return;
     const what = preVote ? 'grants its pre-vote to' : 'votes for';
-    if (!transfer) this.promises.granted(from.ip, peer.ip, what, this.#now, arrival.order);
+    if (!transfer) this.promises.checkVote(from.ip, peer.ip, what, this.#now, arrival.order);
     if (preVote) return;
-    this.#closesRound(from, arrival);
+    this.#cancelPreVoteRound(from, arrival);
     this.#trigger(from, 'votes');
   }
 
   /** Group replies are batched, so the vote may have been cast as early as the request arrived. */
-  #closesRound(from: Part, { at }: Arrival): void {
-    this.ballots.closes(from, this.group === '' ? this.#now : at);
+  #cancelPreVoteRound(from: GroupMember, { at }: Arrival): void {
+    this.elections.cancelPreVoteRound(from, this.group === '' ? this.#now : at);
   }
 
   // ---- Leadership and jobs
 
   /** Called at the start of each job step. */
-  works(part: Part, term: number): void {
-    if (part.isAtWork) this.report('JOB', part.ip, 'begins a step while another one runs');
-    if (!part.peer.isLeader() || part.peer.term !== term)
-      this.report('JOB', part.ip, `begins a step as the leader of term ${term} without the lease`);
-    part.isAtWork = true;
+  onJobStep(member: GroupMember, term: number): void {
+    if (member.isInJobStep) this.report('JOB', member.ip, 'begins a step while another one runs');
+    if (!member.peer.isLeader() || member.peer.term !== term)
+      this.report('JOB', member.ip, `begins a step as the leader of term ${term} without the lease`);
+    member.isInJobStep = true;
   }
 
   /** Returns whether `part` claims leadership, and checks the claim. */
-  leads(part: Part): boolean {
-    const { peer, ip } = part;
+  checkLeadershipClaim(member: GroupMember): boolean {
+    const { peer, ip } = member;
     if (peer.state !== 'LEADER') return false;
     const { term } = peer;
     if (!peer.isLeader()) {
-      if (part.ledTerm === term) part.overTerm = term;
+      if (member.ledTerm === term) member.lostTerm = term;
       return false;
     }
-    if (part.overTerm === term)
+    if (member.lostTerm === term)
       this.report('S2', ip, `leads again in term ${term} after losing leadership in that term`);
-    part.ledTerm = term;
-    this.#mustHoldLease(part);
+    member.ledTerm = term;
+    this.#checkLease(member);
     return true;
   }
 
   /** Called when `part` emits `makeLeader` for itself. */
-  isMade(part: Part, term: number): void {
-    if (!part.peer.isLeader() && part.overTerm !== term) this.#mustHoldLease(part);
-    part.ledTerm = term;
+  onMakeLeader(member: GroupMember, term: number): void {
+    if (!member.peer.isLeader() && member.lostTerm !== term) this.#checkLease(member);
+    member.ledTerm = term;
   }
 
   /** Called when `part` emits `leaderElectFinished`. */
-  wins(part: Part, term: number): void {
-    this.ballots.won(part, term);
-    if (part.wonTerm === term) this.report('S1', part.name, `won term ${term} twice`);
-    part.wonTerm = term;
+  onElectionWon(member: GroupMember, term: number): void {
+    this.elections.onWin(member, term);
+    if (member.wonTerm === term) this.report('S1', member.name, `won term ${term} twice`);
+    member.wonTerm = term;
   }
 
   /** Also applies during a handover, when `isLeader()` is false but heartbeats continue until the job ends. */
-  #mustHoldLease({ ip, process }: Part): void {
-    this.promises.leads(ip, this.#scene.votersOf(process), this.#now);
+  #checkLease({ ip, process }: GroupMember): void {
+    this.promises.checkLease(ip, this.#state.votersOf(process), this.#now);
   }
 
-  #trigger({ ip }: Part, trigger: FaultTrigger): void {
-    this.#scene.onTrigger(this.#scene.place(ip), trigger, this.group);
+  #trigger({ ip }: GroupMember, trigger: FaultTrigger): void {
+    this.#state.onTrigger(this.#state.machine(ip), trigger, this.group);
   }
 }

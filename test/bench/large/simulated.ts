@@ -1,5 +1,5 @@
-import { breathe } from '../../../src/testing/sim/scheduler.js';
-import { type Cluster, CountedWorld, L_MS } from './counted-world.js';
+import { yieldToEventLoop } from '../../../src/testing/sim/scheduler.js';
+import { type Cluster, CountedSimulation, ELECTION_TIMEOUT_MS } from './counted-world.js';
 
 /** The results of one seed. */
 export interface Trial {
@@ -13,43 +13,43 @@ export interface Trial {
 }
 
 /** The idle period: five heartbeats. */
-const STEADY_MS = L_MS;
-const PATIENCE_MS = 20 * L_MS;
+const STEADY_MS = ELECTION_TIMEOUT_MS;
+const DEADLINE_MS = 20 * ELECTION_TIMEOUT_MS;
 const FAILOVERS = 3;
 
 /** Measures the first election, idle traffic and failovers on virtual time. */
 export async function simulated(cluster: Cluster, seed: number): Promise<Trial> {
-  const world = new CountedWorld(cluster, seed);
-  await breathe();
-  for (const place of world.scene.places)
-    world.scene.scheduler.after(place.random.between(0, 5), () => world.start(place));
-  await world.advance(5);
-  const electedMs = 5 + (await world.until(() => world.isLedAfter(0), PATIENCE_MS));
-  await world.advance(STEADY_MS);
-  const before = world.checker.messages;
-  await world.advance(STEADY_MS);
-  const messagesPerSecond = (1_000 * (world.checker.messages - before)) / STEADY_MS;
+  const sim = new CountedSimulation(cluster, seed);
+  await yieldToEventLoop();
+  for (const machine of sim.state.machines)
+    sim.state.scheduler.after(machine.random.between(0, 5), () => sim.start(machine));
+  await sim.advance(5);
+  const electedMs = 5 + (await sim.until(() => sim.hasLeaderAboveTerm(0), DEADLINE_MS));
+  await sim.advance(STEADY_MS);
+  const before = sim.checker.messages;
+  await sim.advance(STEADY_MS);
+  const messagesPerSecond = (1_000 * (sim.checker.messages - before)) / STEADY_MS;
   const failovers: { ms: number; messages: number }[] = [];
-  while (failovers.length < FAILOVERS) failovers.push(await failover(world));
+  while (failovers.length < FAILOVERS) failovers.push(await failover(sim));
   return {
-    electedL: electedMs / L_MS,
-    failoversL: failovers.map(({ ms }) => ms / L_MS),
+    electedL: electedMs / ELECTION_TIMEOUT_MS,
+    failoversL: failovers.map(({ ms }) => ms / ELECTION_TIMEOUT_MS),
     messagesPerSecond,
     messagesAFailover: failovers.map(({ messages }) => messages),
   };
 }
 
 /** Kills the leader at a random moment, and restarts it after the failover. */
-async function failover(world: CountedWorld): Promise<{ ms: number; messages: number }> {
-  const leaderPlace = world.leaderOf();
-  if (leaderPlace === null) throw new Error('there is no leader');
-  await world.advance(leaderPlace.random.between(0, L_MS));
-  const term = leaderPlace.process?.node?.term ?? 0;
-  const before = world.checker.messages;
-  world.crash(leaderPlace, false);
-  const ms = await world.until(() => world.isLedAfter(term), PATIENCE_MS);
-  const messages = world.checker.messages - before;
-  await world.start(leaderPlace);
-  await world.advance(1.5 * L_MS);
+async function failover(sim: CountedSimulation): Promise<{ ms: number; messages: number }> {
+  const leaderMachine = sim.leaderOf();
+  if (leaderMachine === null) throw new Error('there is no leader');
+  await sim.advance(leaderMachine.random.between(0, ELECTION_TIMEOUT_MS));
+  const term = leaderMachine.process?.node?.term ?? 0;
+  const before = sim.checker.messages;
+  sim.crash(leaderMachine, false);
+  const ms = await sim.until(() => sim.hasLeaderAboveTerm(term), DEADLINE_MS);
+  const messages = sim.checker.messages - before;
+  await sim.start(leaderMachine);
+  await sim.advance(1.5 * ELECTION_TIMEOUT_MS);
   return { ms, messages };
 }

@@ -95,7 +95,7 @@ describe('user actions', () => {
     expect(last).toBeGreaterThan(0);
     expect(next).toBeGreaterThan(last + 1);
     expect(leaders.every((ips) => ips.length <= 1)).toBe(true);
-    expect(live.cluster.world.scene.violations).toEqual([]);
+    expect(live.cluster.sim.state.violations).toEqual([]);
   });
 
   test("a quorum's promise arcs outlast the leader's lease arc", async () => {

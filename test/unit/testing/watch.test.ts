@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import type { RaftRequest } from '../../../src/core/messages.js';
 import type { Arrival } from '../../../src/testing/sim/network.js';
-import type { Told } from '../../../src/testing/sim/records.js';
-import type { Part, Scene } from '../../../src/testing/sim/scene.js';
-import { Watch } from '../../../src/testing/sim/watch.js';
+import type { TermAndVote } from '../../../src/testing/sim/records.js';
+import type { GroupMember, SimState } from '../../../src/testing/sim/scene.js';
+import { GroupChecker } from '../../../src/testing/sim/watch.js';
 import type { RaftReply } from '../../../src/wire/replies.js';
 
 const RELAYED = { term: 5, voteFor: null, rejoinId: 1 };
@@ -17,10 +17,10 @@ test.each([
   ['a second vote', 'peer', { ...RELAYED, voteFor: 'b' }, { term: 5, voteFor: 'c' }, ['S4']],
 ])('exempts only relayed terms from S4: %s', (_name, type, reply, stored, expected) => {
   const violations: string[] = [];
-  const scene = { options: {}, report: (check: string) => violations.push(check) };
-  const watch = new Watch('', scene as unknown as Scene);
-  watch.ballots.existed(5);
-  const node = { ip: 'a', name: 'a', stored } as Part;
-  watch.answers(node, { type } as RaftRequest, reply as RaftReply & Told, {} as Arrival);
+  const state = { options: {}, report: (check: string) => violations.push(check) };
+  const groupChecker = new GroupChecker('', state as unknown as SimState);
+  groupChecker.elections.recordTerm(5);
+  const node = { ip: 'a', name: 'a', stored } as GroupMember;
+  groupChecker.onReplySent(node, { type } as RaftRequest, reply as RaftReply & TermAndVote, {} as Arrival);
   expect(violations).toEqual(expected);
 });

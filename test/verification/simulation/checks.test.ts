@@ -3,17 +3,17 @@ import { type SimNodeClass, type SimPeer, simulate } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
 import type { Batch } from '../../../src/core/registry/datum.js';
 import type { Revision } from '../../../src/core/revision.js';
-import { Ballots } from '../../../src/testing/sim/ballots.js';
-import { BeatLists } from '../../../src/testing/sim/beat-lists.js';
+import { ElectionChecker } from '../../../src/testing/sim/ballots.js';
+import { GroupLists } from '../../../src/testing/sim/beat-lists.js';
 import type { CheckName } from '../../../src/testing/sim/checks.js';
 import { HeldData } from '../../../src/testing/sim/held-data.js';
-import { Ledger } from '../../../src/testing/sim/ledger.js';
-import { Promises } from '../../../src/testing/sim/promises.js';
-import { Records } from '../../../src/testing/sim/records.js';
-import { Part, type Process } from '../../../src/testing/sim/scene.js';
+import { CommitChecker } from '../../../src/testing/sim/ledger.js';
+import { PromiseChecker } from '../../../src/testing/sim/promises.js';
+import { TermChecker } from '../../../src/testing/sim/records.js';
+import { GroupMember, type Process } from '../../../src/testing/sim/scene.js';
 
 /** Notes which checks failed. */
-function notes(): { readonly seen: CheckName[]; readonly report: (check: CheckName) => void } {
+function recorder(): { readonly seen: CheckName[]; readonly report: (check: CheckName) => void } {
   const seen: CheckName[] = [];
   return { seen, report: (check) => void seen.push(check) };
 }
@@ -29,8 +29,8 @@ function nodeThat(change: (node: RaftNode) => void): SimNodeClass {
 }
 
 /** A participant backed by an inert process. */
-function partOf(name: string): Part {
-  return new Part({ ip: name, name } as Process, '', {} as SimPeer);
+function memberOf(name: string): GroupMember {
+  return new GroupMember({ ip: name, name } as Process, '', {} as SimPeer);
 }
 
 const NOTHING = { term: 0, seq: 0 };
@@ -42,17 +42,17 @@ function batch(term: number, seq: number, value: string): Batch {
 }
 
 /** Persists batch `added` after revision `behind` on each of `ips`. */
-function save(ledger: Ledger, ips: readonly string[], added: Batch, behind: Revision): void {
+function save(commits: CommitChecker, ips: readonly string[], added: Batch, previous: Revision): void {
   for (const ip of ips) {
-    ledger.appended(ip, added, behind);
-    ledger.durable(ip, { append: [added] });
+    commits.onAppended(ip, added, previous);
+    commits.onDurable(ip, { append: [added] });
   }
 }
 
 describe('each check fires', () => {
   test('S1, for two winners in a term and for a winner without a quorum', () => {
-    const { seen, report } = notes();
-    const ballots = new Ballots(report, () => new Set(['a', 'b', 'c']));
+    const { seen, report } = recorder();
+    const elections = new ElectionChecker(report, () => new Set(['a', 'b', 'c']));
     const granted = {
       ip: '',
       voteFor: 'a',
@@ -62,177 +62,177 @@ describe('each check fires', () => {
       state: 'FOLLOWER',
       granted: true,
     } as const;
-    const a = partOf('a');
-    ballots.asks(a, 7, 1, 0);
-    ballots.answered(a, 'b', { ...granted, round: 7 });
-    ballots.campaigns(a, 1, false);
-    ballots.answered(a, 'b', granted);
-    ballots.won(a, 1);
+    const a = memberOf('a');
+    elections.onPreVoteRequest(a, 7, 1, 0);
+    elections.onVoteReply(a, 'b', { ...granted, round: 7 });
+    elections.onCampaign(a, 1, false);
+    elections.onVoteReply(a, 'b', granted);
+    elections.onWin(a, 1);
     expect(seen).toEqual([]);
-    ballots.won(partOf('b'), 1);
+    elections.onWin(memberOf('b'), 1);
     expect(seen).toEqual(['S1', 'S1']);
   });
 
   test('S2, for a leader without a quorum of promises and for a vote that breaks a promise', () => {
-    const { seen, report } = notes();
-    const promises = new Promises(report, 0);
+    const { seen, report } = recorder();
+    const promises = new PromiseChecker(report, 0);
     const voters = new Set(['a', 'b', 'c']);
-    promises.acknowledged('b', 'a', { at: 0, order: 1 }, 100);
-    promises.leads('a', voters, 100);
-    promises.granted('b', 'c', 'votes for', 100);
+    promises.onAcknowledged('b', 'a', { at: 0, order: 1 }, 100);
+    promises.checkLease('a', voters, 100);
+    promises.checkVote('b', 'c', 'votes for', 100);
     expect(seen).toEqual([]);
-    promises.leads('a', voters, 101);
-    promises.granted('b', 'c', 'votes for', 99);
+    promises.checkLease('a', voters, 101);
+    promises.checkVote('b', 'c', 'votes for', 99);
     expect(seen).toEqual(['S2', 'S2']);
   });
 
   test('S2, when two nodes claim leadership at once', async () => {
-    const liar = nodeThat((node) => {
+    const ignoresLease = nodeThat((node) => {
       node.isLeader = () => node.state === 'LEADER';
     });
     const checks = new Set<CheckName>();
     for (let seed = 1; seed <= 5; seed++) {
-      const { violations } = await simulate({ seed, nodes: liar });
+      const { violations } = await simulate({ seed, nodes: ignoresLease });
       for (const { check } of violations) checks.add(check);
     }
     expect(checks).toContain('S2');
   });
 
   test('S2, but not for a batched grant that was sent after a later promise', () => {
-    const { seen, report } = notes();
-    const promises = new Promises(report, 0);
-    promises.acknowledged('b', 'a', { at: 10, order: 2 }, 100);
-    promises.granted('b', 'c', 'votes for', 20, 1);
-    promises.acknowledged('b', 'c', { at: 5, order: 1 }, 100);
+    const { seen, report } = recorder();
+    const promises = new PromiseChecker(report, 0);
+    promises.onAcknowledged('b', 'a', { at: 10, order: 2 }, 100);
+    promises.checkVote('b', 'c', 'votes for', 20, 1);
+    promises.onAcknowledged('b', 'c', { at: 5, order: 1 }, 100);
     expect(seen).toEqual([]);
-    promises.granted('b', 'c', 'votes for', 20, 3);
+    promises.checkVote('b', 'c', 'votes for', 20, 3);
     expect(seen).toEqual(['S2']);
   });
 
   test('S2, but not for a grant to a node whose heartbeat is still unanswered', () => {
-    const { seen, report } = notes();
-    const promises = new Promises(report, 0);
-    promises.acknowledged('b', 'a', { at: 0, order: 1 }, 100);
+    const { seen, report } = recorder();
+    const promises = new PromiseChecker(report, 0);
+    promises.onAcknowledged('b', 'a', { at: 0, order: 1 }, 100);
     const arrival = { at: 10, order: 2 };
-    promises.waits('b', 'c', arrival);
-    promises.granted('b', 'c', 'votes for', 20, 3);
+    promises.onHeartbeatReceived('b', 'c', arrival);
+    promises.checkVote('b', 'c', 'votes for', 20, 3);
     expect(seen).toEqual([]);
-    promises.waitsNoMore(arrival);
-    promises.granted('b', 'c', 'votes for', 20, 3);
+    promises.onReplied(arrival);
+    promises.checkVote('b', 'c', 'votes for', 20, 3);
     expect(seen).toEqual(['S2']);
   });
 
   test('S3 and S4, when a host accepts a heartbeat from an old or unsaved term', () => {
-    const { seen, report } = notes();
-    const records = new Records(report);
+    const { seen, report } = recorder();
+    const terms = new TermChecker(report);
     const saved = { term: 2, voteFor: null };
-    records.told('a', saved, saved);
-    records.told('a', { term: 1, voteFor: null }, saved, null);
+    terms.onSent('a', saved, saved);
+    terms.onSent('a', { term: 1, voteFor: null }, saved, null);
     expect(seen).toEqual([]);
-    records.told('a', { term: 1, voteFor: null }, saved, records.toldBy('a'));
-    records.told('a', { term: 3, voteFor: null }, saved, records.toldBy('a'));
+    terms.onSent('a', { term: 1, voteFor: null }, saved, terms.lastSentBy('a'));
+    terms.onSent('a', { term: 3, voteFor: null }, saved, terms.lastSentBy('a'));
     expect(seen).toEqual(['S3', 'S4']);
   });
 
   test('ERROR, when a host reuses a list version or sends a delta against an unsent one', () => {
-    const { seen, report } = notes();
-    const lists = new BeatLists(report);
+    const { seen, report } = recorder();
+    const lists = new GroupLists(report);
     const beats = { ip: 'a', process: 1, leaderTimeoutMs: 500, sentAt: 0, since: 0, version: 1, unled: [] };
-    lists.sent({ ...beats, led: [{ group: 'g', term: 1 }] });
-    lists.sent({ ...beats, since: 1, version: 2, led: [{ group: 'h', term: 4 }], unled: ['g'] });
+    lists.onSent({ ...beats, led: [{ group: 'g', term: 1 }] });
+    lists.onSent({ ...beats, since: 1, version: 2, led: [{ group: 'h', term: 4 }], unled: ['g'] });
     expect(seen).toEqual([]);
-    expect([...lists.of({ ...beats, version: 2, led: [] })]).toEqual([['h', 4]]);
-    lists.sent({ ...beats, version: 2, led: [] });
-    lists.sent({ ...beats, since: 7, version: 8, led: [] });
+    expect([...lists.coveredBy({ ...beats, version: 2, led: [] })]).toEqual([['h', 4]]);
+    lists.onSent({ ...beats, version: 2, led: [] });
+    lists.onSent({ ...beats, since: 7, version: 8, led: [] });
     expect(seen).toEqual(['ERROR', 'ERROR']);
   });
 
   test('S3, when a term decreases', () => {
-    const { seen, report } = notes();
-    const records = new Records(report);
-    records.compare('a', 'saved', null, { term: 2, voteFor: null });
+    const { seen, report } = recorder();
+    const terms = new TermChecker(report);
+    terms.checkTransition('a', 'saved', null, { term: 2, voteFor: null });
     expect(seen).toEqual([]);
-    records.compare('a', 'saved', { term: 2, voteFor: null }, { term: 1, voteFor: null });
+    terms.checkTransition('a', 'saved', { term: 2, voteFor: null }, { term: 1, voteFor: null });
     expect(seen).toEqual(['S3']);
   });
 
   test('S4, when a vote changes within a term, and when it is sent before it is saved', () => {
-    const { seen, report } = notes();
-    const records = new Records(report);
-    records.told('a', { term: 1, voteFor: 'b' }, { term: 1, voteFor: 'b' });
-    records.told('a', { term: 1, voteFor: 'c' }, { term: 1, voteFor: 'c' });
+    const { seen, report } = recorder();
+    const terms = new TermChecker(report);
+    terms.onSent('a', { term: 1, voteFor: 'b' }, { term: 1, voteFor: 'b' });
+    terms.onSent('a', { term: 1, voteFor: 'c' }, { term: 1, voteFor: 'c' });
     expect(seen).toEqual(['S4']);
-    records.told('d', { term: 1, voteFor: 'b' }, { term: 1, voteFor: null });
+    terms.onSent('d', { term: 1, voteFor: 'b' }, { term: 1, voteFor: null });
     expect(seen).toEqual(['S4', 'S4']);
   });
 
   test('L1, when there is no leader after the faults', async () => {
-    const shy = nodeThat((node) => {
+    const leaderless = nodeThat((node) => {
       Object.defineProperty(node, 'leader', { value: null });
     });
-    const { violations } = await simulate({ seed: 1, nodes: shy, faults: [] });
+    const { violations } = await simulate({ seed: 1, nodes: leaderless, faults: [] });
     expect(violations.map(({ check }) => check)).toEqual(['L1']);
   });
 
   test('L2, when a term is raised without pre-votes', () => {
-    const { seen, report } = notes();
-    const ballots = new Ballots(report, () => new Set(['a', 'b', 'c']));
-    const a = partOf('a');
-    a.orders.add(3);
-    ballots.campaigns(a, 4, true);
-    ballots.isIn('b', 4);
+    const { seen, report } = recorder();
+    const elections = new ElectionChecker(report, () => new Set(['a', 'b', 'c']));
+    const a = memberOf('a');
+    a.transferTerms.add(3);
+    elections.onCampaign(a, 4, true);
+    elections.checkTermExists('b', 4);
     expect(seen).toEqual([]);
-    ballots.isIn('b', 5);
-    ballots.campaigns(a, 5, false);
+    elections.checkTermExists('b', 5);
+    elections.onCampaign(a, 5, false);
     expect(seen).toEqual(['L2', 'L2']);
   });
 
   test('COMMIT, for two batches at one seq and for a commit without a quorum', () => {
-    const { seen, report } = notes();
-    const ledger = new Ledger(report, new Set(['a', 'b', 'c']), undefined);
-    save(ledger, ['a', 'b'], batch(1, 1, 'x'), NOTHING);
-    ledger.committed('a', { term: 1, seq: 1 }, 1);
-    save(ledger, ['a', 'b'], batch(1, 2, 'y'), { term: 1, seq: 1 });
+    const { seen, report } = recorder();
+    const commits = new CommitChecker(report, new Set(['a', 'b', 'c']), undefined);
+    save(commits, ['a', 'b'], batch(1, 1, 'x'), NOTHING);
+    commits.onCommitted('a', { term: 1, seq: 1 }, 1);
+    save(commits, ['a', 'b'], batch(1, 2, 'y'), { term: 1, seq: 1 });
     expect(seen).toEqual([]);
-    ledger.committed('b', { term: 2, seq: 1 }, 2);
-    save(ledger, ['a'], batch(1, 3, 'z'), { term: 1, seq: 2 });
-    ledger.committed('a', { term: 1, seq: 3 }, 1);
+    commits.onCommitted('b', { term: 2, seq: 1 }, 2);
+    save(commits, ['a'], batch(1, 3, 'z'), { term: 1, seq: 2 });
+    commits.onCommitted('a', { term: 1, seq: 3 }, 1);
     expect(seen).toEqual(['COMMIT', 'COMMIT']);
   });
 
   test('COMMIT, when a later leader lacks a committed batch', () => {
-    const { seen, report } = notes();
-    const ledger = new Ledger(report, new Set(['a', 'b', 'c']), undefined);
-    save(ledger, ['a', 'b'], batch(1, 1, 'x'), NOTHING);
-    ledger.committed('a', { term: 1, seq: 1 }, 1);
-    ledger.won('c', 1, new HeldData());
+    const { seen, report } = recorder();
+    const commits = new CommitChecker(report, new Set(['a', 'b', 'c']), undefined);
+    save(commits, ['a', 'b'], batch(1, 1, 'x'), NOTHING);
+    commits.onCommitted('a', { term: 1, seq: 1 }, 1);
+    commits.onWin('c', 1, new HeldData());
     expect(seen).toEqual([]);
-    ledger.won('c', 2, new HeldData());
+    commits.onWin('c', 2, new HeldData());
     expect(seen).toEqual(['COMMIT']);
   });
 
   test('BASE, when an installed snapshot differs from the committed data', () => {
-    const { seen, report } = notes();
-    const ledger = new Ledger(report, new Set(['a']), undefined);
-    save(ledger, ['a'], batch(1, 1, 'x'), NOTHING);
-    ledger.committed('a', { term: 1, seq: 1 }, 1);
+    const { seen, report } = recorder();
+    const commits = new CommitChecker(report, new Set(['a']), undefined);
+    save(commits, ['a'], batch(1, 1, 'x'), NOTHING);
+    commits.onCommitted('a', { term: 1, seq: 1 }, 1);
     const held = new HeldData({ base: NO_BASE, tail: [batch(1, 1, 'x')] });
     held.fold(1);
-    ledger.takes('b', held.copyBase(), 1);
+    commits.onSnapshot('b', held.copyBase(), 1);
     expect(seen).toEqual([]);
-    ledger.takes('b', { ...held.copyBase(), stampFloor: 7 }, 1);
+    commits.onSnapshot('b', { ...held.copyBase(), stampFloor: 7 }, 1);
     expect(seen).toEqual(['BASE']);
   });
 
   test('OUTCOME, when a write is wrongly reported as failed or acknowledged', () => {
-    const { seen, report } = notes();
-    const ledger = new Ledger(report, new Set(['a']), undefined);
-    save(ledger, ['a'], batch(1, 1, 'x'), NOTHING);
-    ledger.failed('a', 'x', 'NO_LEADER');
-    ledger.acknowledged('a', { key: 'key', value: 'x', timestamp: 1, revision: { term: 1, seq: 1 } });
+    const { seen, report } = recorder();
+    const commits = new CommitChecker(report, new Set(['a']), undefined);
+    save(commits, ['a'], batch(1, 1, 'x'), NOTHING);
+    commits.onWriteFailed('a', 'x', 'NO_LEADER');
+    commits.onWriteAcknowledged('a', { key: 'key', value: 'x', timestamp: 1, revision: { term: 1, seq: 1 } });
     expect(seen).toEqual(['OUTCOME', 'OUTCOME']);
-    ledger.committed('a', { term: 1, seq: 1 }, 1);
-    ledger.acknowledged('a', { key: 'key', value: 'x', timestamp: 1, revision: { term: 1, seq: 1 } });
+    commits.onCommitted('a', { term: 1, seq: 1 }, 1);
+    commits.onWriteAcknowledged('a', { key: 'key', value: 'x', timestamp: 1, revision: { term: 1, seq: 1 } });
     expect(seen).toHaveLength(2);
   });
 
@@ -269,18 +269,18 @@ describe('each check fires', () => {
   });
 
   test('JOB, for a step without the lease and for a transfer during a step', async () => {
-    const deaf = nodeThat((node) => {
+    const ignoresAbort = nodeThat((node) => {
       const whileLeader = node.whileLeader.bind(node);
       const { signal } = new AbortController();
       node.whileLeader = (job) => whileLeader(({ fencingToken }) => job({ signal, fencingToken }));
     });
-    const hasty = class extends RaftNode {
+    const skipsHandoverWait = class extends RaftNode {
       constructor(options: RaftNodeOptions) {
         super({ ...options, handoverMs: 0 });
       }
     };
     const seen = new Set<string>();
-    for (const nodes of [deaf, hasty]) {
+    for (const nodes of [ignoresAbort, skipsHandoverWait]) {
       for (let seed = 1; seed <= 10; seed++) {
         const { violations } = await simulate({ seed, nodes });
         for (const { check, what } of violations) seen.add(`${check}: ${what.replace(/ of term \d+/, '')}`);
@@ -295,10 +295,10 @@ describe('each check fires', () => {
   });
 
   test('ERROR, when a rejection is not handled', async () => {
-    const careless = nodeThat((node) => {
+    const rejecting = nodeThat((node) => {
       node.on('makeLeader', () => void Promise.reject(new Error('nobody handles this')));
     });
-    const { violations } = await simulate({ seed: 1, nodes: careless, faults: [] });
+    const { violations } = await simulate({ seed: 1, nodes: rejecting, faults: [] });
     expect(violations.map(({ check }) => check)).toEqual(['ERROR']);
   });
 });
