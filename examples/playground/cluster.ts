@@ -1,6 +1,6 @@
 import { RaftNode } from 'raftbeat';
-import { type Machine, SimState } from '../../src/testing/sim/scene.js';
-import { Simulation } from '../../src/testing/sim/world.js';
+import { Simulation } from '../../src/testing/sim/simulation.js';
+import { type Machine, SimState } from '../../src/testing/sim/state.js';
 import { LinkFaults } from './link-faults.js';
 import { Messages } from './messages.js';
 import type { Mode, PeerView, Picture } from './picture.js';

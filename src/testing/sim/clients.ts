@@ -1,12 +1,12 @@
 import type { WriteOptions } from '../../node/registry/client.js';
 import { checkLinearizable } from '../linearizable.js';
 import type { RegistryOperation } from '../registry-model.js';
+import type { CommitChecker } from './commit-checker.js';
 import { nameOf } from './held-data.js';
-import type { CommitChecker } from './ledger.js';
 import { SimRandom } from './random.js';
-import type { Machine, Process } from './scene.js';
+import type { Simulation } from './simulation.js';
+import type { Machine, Process } from './state.js';
 import type { SimNode } from './subjects.js';
-import type { Simulation } from './world.js';
 
 export interface ClientOptions {
   readonly clients: number;

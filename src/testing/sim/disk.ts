@@ -2,10 +2,10 @@ import type { StoredState } from '../../core/outputs.js';
 import type { DataChanges } from '../../core/registry/datum.js';
 import type { GroupStore } from '../../host/group-store.js';
 import type { RaftStore, Stored } from '../../runtime/store/store.js';
+import type { DataChecker } from './data-checker.js';
 import { HeldData } from './held-data.js';
-import type { SimRuntime } from './host.js';
-import type { DataChecker } from './mirror.js';
 import type { SimRandom } from './random.js';
+import type { SimRuntime } from './runtime.js';
 import type { Scheduler } from './scheduler.js';
 
 interface Write {

@@ -1,7 +1,7 @@
 import type { Health } from '../../wire/metrics-reply.js';
-import { isGone } from './quorums.js';
-import type { Machine } from './scene.js';
-import type { Simulation } from './world.js';
+import { isGone } from './fault-guard.js';
+import type { Simulation } from './simulation.js';
+import type { Machine } from './state.js';
 
 type HealthFacts = Pick<Health, 'ok' | 'failuresTolerated' | 'missing' | 'nonVoting'>;
 

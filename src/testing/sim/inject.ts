@@ -1,8 +1,8 @@
 import type { RaftRequest } from '../../core/messages.js';
 import type { PeerSnapshot } from '../../core/peer.js';
 import { type Fault, type FaultKind, type LinkWeather, rounded } from './faults.js';
-import type { Machine } from './scene.js';
-import type { Simulation } from './world.js';
+import type { Simulation } from './simulation.js';
+import type { Machine } from './state.js';
 
 type Undo = () => Promise<void> | undefined | void;
 

@@ -1,9 +1,9 @@
 import { RaftNode } from '../../node/node.js';
 import type { Clients } from './clients.js';
+import type { GroupChecker } from './group-checker.js';
 import { checkHealth } from './health.js';
 import { type Cluster, HEAL_PHASE_TIMEOUTS } from './plan.js';
-import type { GroupChecker } from './watch.js';
-import type { Simulation } from './world.js';
+import type { Simulation } from './simulation.js';
 
 // Checks that the cluster does its work again once the faults have ended.
 

@@ -2,11 +2,11 @@ import type { RaftRequest } from '../../core/messages.js';
 import type { Receive } from '../../runtime/transport.js';
 import type { RaftReply } from '../../wire/replies.js';
 import type { LinkWeather } from './faults.js';
-import type { SimRuntime } from './host.js';
 import { SimRandom } from './random.js';
-import type { TermAndVote } from './records.js';
-import type { Process, SimState } from './scene.js';
+import type { SimRuntime } from './runtime.js';
 import type { Work } from './scheduler.js';
+import type { Process, SimState } from './state.js';
+import type { TermAndVote } from './term-checker.js';
 
 /** When a message arrived. `order` breaks ties, since a stalled process reads its whole backlog at once. */
 export interface Arrival {

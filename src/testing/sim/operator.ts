@@ -1,8 +1,8 @@
-import type { CommitChecker } from './ledger.js';
+import type { CommitChecker } from './commit-checker.js';
 import { SimRandom } from './random.js';
-import type { Machine, Process } from './scene.js';
+import type { Simulation } from './simulation.js';
+import type { Machine, Process } from './state.js';
 import type { SimNode } from './subjects.js';
-import type { Simulation } from './world.js';
 
 /** The pauses between membership calls. Long ones leave room for the faults that cannot overlap a change. */
 const MIN_PAUSE_MS = 2;

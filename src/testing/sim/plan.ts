@@ -1,10 +1,10 @@
 import { type DataPlan, disks, drawData } from './data.js';
 import { drawFaults, FAULT_KINDS, type Fault, rounded, type ScheduleOptions } from './faults.js';
 import { drawFirstStart } from './first-start.js';
-import type { ClockRates } from './host.js';
 import type { SimOptions } from './options.js';
 import { SimRandom } from './random.js';
-import type { GroupsOptions, SimulationConfig } from './scene.js';
+import type { ClockRates } from './runtime.js';
+import type { GroupsOptions, SimulationConfig } from './state.js';
 
 // Turns a seed into a cluster and a fault schedule.
 

@@ -16,10 +16,10 @@ import {
   FAULT_PHASE_TIMEOUTS,
   phaseMs,
 } from './plan.js';
-import { SimState } from './scene.js';
 import { yieldToEventLoop } from './scheduler.js';
+import { Simulation } from './simulation.js';
+import { SimState } from './state.js';
 import { formatTimeline, type TimelineEntry } from './timeline.js';
-import { Simulation } from './world.js';
 
 /** The result of {@link simulate}. */
 export interface SimReport {

@@ -1,8 +1,8 @@
 import { RaftNode, type RaftReply, type RaftRequest } from 'raftbeat';
+import { InvariantChecker } from '../../../src/testing/sim/invariant-checker.js';
 import type { Arrival } from '../../../src/testing/sim/network.js';
-import { InvariantChecker } from '../../../src/testing/sim/observer.js';
-import { type Process, SimState } from '../../../src/testing/sim/scene.js';
-import { Simulation } from '../../../src/testing/sim/world.js';
+import { Simulation } from '../../../src/testing/sim/simulation.js';
+import { type Process, SimState } from '../../../src/testing/sim/state.js';
 
 export interface Cluster {
   readonly voters: number;

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import type { RaftRequest } from '../../../src/core/messages.js';
+import { GroupChecker } from '../../../src/testing/sim/group-checker.js';
 import type { Arrival } from '../../../src/testing/sim/network.js';
-import type { TermAndVote } from '../../../src/testing/sim/records.js';
-import type { GroupMember, SimState } from '../../../src/testing/sim/scene.js';
-import { GroupChecker } from '../../../src/testing/sim/watch.js';
+import type { GroupMember, SimState } from '../../../src/testing/sim/state.js';
+import type { TermAndVote } from '../../../src/testing/sim/term-checker.js';
 import type { RaftReply } from '../../../src/wire/replies.js';
 
 const RELAYED = { term: 5, voteFor: null, rejoinId: 1 };

@@ -3,14 +3,14 @@ import { type SimNodeClass, type SimPeer, simulate } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
 import type { Batch } from '../../../src/core/registry/datum.js';
 import type { Revision } from '../../../src/core/revision.js';
-import { ElectionChecker } from '../../../src/testing/sim/ballots.js';
-import { GroupLists } from '../../../src/testing/sim/beat-lists.js';
 import type { CheckName } from '../../../src/testing/sim/checks.js';
+import { CommitChecker } from '../../../src/testing/sim/commit-checker.js';
+import { ElectionChecker } from '../../../src/testing/sim/election-checker.js';
+import { GroupLists } from '../../../src/testing/sim/group-lists.js';
 import { HeldData } from '../../../src/testing/sim/held-data.js';
-import { CommitChecker } from '../../../src/testing/sim/ledger.js';
-import { PromiseChecker } from '../../../src/testing/sim/promises.js';
-import { TermChecker } from '../../../src/testing/sim/records.js';
-import { GroupMember, type Process } from '../../../src/testing/sim/scene.js';
+import { PromiseChecker } from '../../../src/testing/sim/promise-checker.js';
+import { GroupMember, type Process } from '../../../src/testing/sim/state.js';
+import { TermChecker } from '../../../src/testing/sim/term-checker.js';
 
 /** Notes which checks failed. */
 function recorder(): { readonly seen: CheckName[]; readonly report: (check: CheckName) => void } {

@@ -1,13 +1,13 @@
 import type { Beats, RaftRequest, Vote, VoteReply } from '../../core/messages.js';
 import type { StoredState } from '../../core/outputs.js';
 import type { RaftReply } from '../../wire/replies.js';
-import { ElectionChecker } from './ballots.js';
 import type { Report } from './checks.js';
+import { ElectionChecker } from './election-checker.js';
 import type { FaultTrigger } from './faults.js';
 import type { Arrival } from './network.js';
-import { PromiseChecker } from './promises.js';
-import { type TermAndVote, TermChecker } from './records.js';
-import type { GroupMember, SimState } from './scene.js';
+import { PromiseChecker } from './promise-checker.js';
+import type { GroupMember, SimState } from './state.js';
+import { type TermAndVote, TermChecker } from './term-checker.js';
 
 /** Checks the election invariants of one group. */
 export class GroupChecker {

@@ -5,8 +5,8 @@ import type { Revision } from '../../core/revision.js';
 import type { Datum } from '../../node/registry/watchers.js';
 import type { Stored } from '../../runtime/store/store.js';
 import type { CheckName, Report } from './checks.js';
+import type { CommitChecker } from './commit-checker.js';
 import { type Changes, HeldData, nameOf } from './held-data.js';
-import type { CommitChecker } from './ledger.js';
 import type { SimNode } from './subjects.js';
 
 /**

@@ -1,9 +1,9 @@
 import { SimDisk } from './disk.js';
+import { InvariantChecker } from './invariant-checker.js';
 import { SimNetwork } from './network.js';
-import { InvariantChecker } from './observer.js';
-import { ProcessFactory } from './processes.js';
-import type { GroupMember, Machine, Process, SimState } from './scene.js';
+import { ProcessFactory } from './process-factory.js';
 import { settle, yieldToEventLoop } from './scheduler.js';
+import type { GroupMember, Machine, Process, SimState } from './state.js';
 
 /** Events between yields to the real event loop. A count, not a time, keeps runs deterministic. */
 const YIELD_EVERY = 16;

@@ -1,5 +1,5 @@
-import type { CommitChecker } from './ledger.js';
-import type { Machine, SimState } from './scene.js';
+import type { CommitChecker } from './commit-checker.js';
+import type { Machine, SimState } from './state.js';
 
 /** How many election timeouts a leader may take to append or reject a membership change, including a handover. */
 const MAX_CHANGE_TIMEOUTS = 5;

@@ -1,12 +1,12 @@
 import type { MakeLeaderEvent } from '../../core/events.js';
 import type { Transport } from '../../runtime/transport.js';
+import { DataChecker } from './data-checker.js';
 import type { SimDisk } from './disk.js';
-import { SimRuntime } from './host.js';
-import { DataChecker } from './mirror.js';
+import type { InvariantChecker } from './invariant-checker.js';
 import type { SimNetwork } from './network.js';
-import type { InvariantChecker } from './observer.js';
 import { SimRandom } from './random.js';
-import { GroupMember, type Machine, type Process, type SimState } from './scene.js';
+import { SimRuntime } from './runtime.js';
+import { GroupMember, type Machine, type Process, type SimState } from './state.js';
 import type { SimNode, SimPeer, SimRunner } from './subjects.js';
 
 /** The longest step of a job, in ms. */

@@ -1,13 +1,13 @@
 import type { Beats, RaftRequest, VoteReply } from '../../core/messages.js';
 import type { PeerSnapshot } from '../../core/peer.js';
 import type { BeatsReply, GroupReplies, RaftReply } from '../../wire/replies.js';
-import { GroupLists } from './beat-lists.js';
+import { CommitChecker } from './commit-checker.js';
+import { FaultGuard } from './fault-guard.js';
 import { rounded } from './faults.js';
-import { CommitChecker } from './ledger.js';
+import { GroupChecker } from './group-checker.js';
+import { GroupLists } from './group-lists.js';
 import type { Arrival, NetworkListener } from './network.js';
-import { FaultGuard } from './quorums.js';
-import type { GroupMember, Process, SimState } from './scene.js';
-import { GroupChecker } from './watch.js';
+import type { GroupMember, Process, SimState } from './state.js';
 
 interface GroupRequest {
   readonly group: string;

@@ -1,6 +1,6 @@
 import type { VoteReply } from '../../core/messages.js';
 import type { Report } from './checks.js';
-import type { GroupMember } from './scene.js';
+import type { GroupMember } from './state.js';
 
 /** Checks S1 and L2: a candidate needs a pre-vote quorum or a transfer, and a winner needs a quorum of votes. */
 export class ElectionChecker {
