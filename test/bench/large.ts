@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { directoryOfRun, limitRun } from './bounds.js';
 import { type Connected, connected } from './large/connected.js';
-import type { Cluster } from './large/counted-world.js';
+import type { Cluster } from './large/counted-simulation.js';
 import { simulated, type Trial } from './large/simulated.js';
 import { median, quantile } from './registry/load.js';
 import { Machine } from './report.js';
