@@ -73,7 +73,8 @@ export class SimNetwork {
   readonly #state: SimState;
   readonly #listener: NetworkListener;
   readonly #links = new Map<string, Link>();
-  #served: readonly Served[] = [];
+  /** The processes that listen at each address. An address has two while a clone is running. */
+  readonly #served = new Map<string, readonly Served[]>();
   readonly #holds = new Set<HoldRequest>();
   #arrivals = 0;
   #flights = 0;
@@ -84,7 +85,7 @@ export class SimNetwork {
   }
 
   serve(process: Process, receive: Receive): void {
-    this.#served = [...this.#served, { process, receive }];
+    this.#served.set(process.ip, [...this.#servedAt(process.ip), { process, receive }]);
   }
 
   request(from: Process, to: string, request: RaftRequest): Promise<unknown> {
@@ -101,7 +102,11 @@ export class SimNetwork {
     for (const hold of this.#holds)
       if (hold.call.from.runtime === runtime || hold.at.runtime === runtime)
         this.#closeConnection(hold, runtime);
-    this.#served = this.#served.filter(({ process }) => process.runtime !== runtime);
+    for (const [ip, all] of this.#served)
+      this.#served.set(
+        ip,
+        all.filter(({ process }) => process.runtime !== runtime),
+      );
   }
 
   /** Degrades a directed link until `removeWeather` is called with the same object. Effects accumulate. */
@@ -181,7 +186,7 @@ export class SimNetwork {
   }
 
   #servedAt(ip: string): readonly Served[] {
-    return this.#served.filter(({ process }) => process.ip === ip);
+    return this.#served.get(ip) ?? [];
   }
 
   /** Picks at random if two processes share the id. */

@@ -163,6 +163,7 @@ export class SimState {
   isOver = false;
   /** Called for each action that can trigger a fault. */
   onTrigger: (machine: Machine, trigger: FaultTrigger, group: string) => void = () => {};
+  readonly #machinesById: ReadonlyMap<string, Machine>;
 
   constructor(options: SimulationConfig) {
     const { machines, groups, seed, snapshotProbability } = options;
@@ -186,6 +187,7 @@ export class SimState {
         left: new Set(),
       };
     });
+    this.#machinesById = new Map(this.machines.map((machine) => [machine.ip, machine]));
   }
 
   readonly report: Report = (check, ip, what) => {
@@ -196,7 +198,7 @@ export class SimState {
   };
 
   machine(ip: string): Machine {
-    const machine = this.machines.find((known) => known.ip === ip);
+    const machine = this.#machinesById.get(ip);
     if (machine === undefined) throw new Error(`unknown node ${ip}`);
     return machine;
   }

@@ -19,6 +19,7 @@ const LATENCY_MS = 0.2;
 class CountingChecker extends InvariantChecker {
   messages = 0;
   readonly #broadcasts: boolean;
+  readonly #leaders = new Set<Process>();
   #last: RaftRequest | null = null;
 
   constructor(state: SimState) {
@@ -39,11 +40,14 @@ class CountingChecker extends InvariantChecker {
   }
 
   /**
-   * Only the process that just ran can have become a second leader. Checking all nodes after every message
-   * would take minutes.
+   * Checks for split brain only while two processes are in the LEADER state. The check visits every node, and the
+   * leader runs one task per reply, so checking after each task would make a heartbeat round quadratic.
    */
   override afterTask(process: Process): void {
-    if (process.node?.state === 'LEADER') super.afterTask(process);
+    this.#leaders.add(process);
+    for (const each of this.#leaders)
+      if (!each.runtime.isAlive || each.node?.state !== 'LEADER') this.#leaders.delete(each);
+    if (this.#leaders.size > 1) super.afterTask(process);
   }
 }
 
