@@ -1,20 +1,15 @@
-import type { PeerSnapshot, PeerState } from '../../core/peer.js';
 import type { RaftHostOptions } from '../../host/host-options.js';
 import type { RaftNodeOptions } from '../../node/options.js';
 import type { Published, WriteOptions } from '../../node/registry/client.js';
 import type { Datum, DatumListener, KeyPattern } from '../../node/registry/watchers.js';
-import type { LeaderContext } from '../../runtime/jobs/job-runner.js';
+import type { Elector } from '../../runtime/elector.js';
 import type { Health } from '../../wire/metrics-reply.js';
 
 /** What the simulator needs from both a `RaftNode` and a `RaftGroup`. */
-export interface SimPeer {
-  readonly state: PeerState;
-  readonly term: number;
-  readonly leader: PeerSnapshot | null;
-  isLeader(): boolean;
-  whileLeader(job: (context: LeaderContext) => unknown): Promise<void>;
+export interface SimPeer extends Pick<Elector, 'state' | 'term' | 'leader' | 'isLeader' | 'whileLeader'> {
+  /** Unlike `Elector.resign`, this method accepts a successor and returns the successor's id. */
   resign(to?: string): Promise<string>;
-  // biome-ignore lint/suspicious/noExplicitAny: the events of RaftNode, whichever build it comes from
+  // biome-ignore lint/suspicious/noExplicitAny: the event types may come from another build of the library
   on(name: any, listener: (event: any) => void): unknown;
 }
 
@@ -23,7 +18,7 @@ export interface SimRunner {
   start(): Promise<void>;
   stop(): Promise<void>;
   metrics?(): { readonly ip: string; readonly health?: Partial<Health> };
-  // biome-ignore lint/suspicious/noExplicitAny: the events of RaftNode, whichever build it comes from
+  // biome-ignore lint/suspicious/noExplicitAny: the event types may come from another build of the library
   on(name: any, listener: (event: any) => void): unknown;
 }
 
