@@ -111,10 +111,7 @@ export class Cluster {
     return undefined;
   }
 
-  /**
-   * Samples at fixed virtual times, not per frame: calling `isLeader` affects the run, which must
-   * be reproducible.
-   */
+  /** Samples the nodes at fixed virtual times instead of once per frame. Calling `isLeader()` affects the run, so sampling per frame would make the run irreproducible. */
   #sampleRepeatedly(): void {
     this.#sample();
     this.sim.state.scheduler.after(SAMPLE_MS, () => this.#sampleRepeatedly());
@@ -150,8 +147,7 @@ export class Cluster {
     const promise = this.#promiseOf(ip, node?.term ?? 0);
     const boundMs = Math.max(0, (promise?.until ?? 0) - this.now);
     const isLeader = node?.isLeader() ?? false;
-    // Keep the count from the election. Later, every follower reports the leader as its vote, even
-    // if it never voted.
+    // After a node has won, keep showing its vote count from the election. A recount would be wrong, because every follower later reports the leader as its vote, even if it never voted.
     const hasWon = node?.state === 'LEADER' && before?.term === node.term && before.mode !== 'candidate';
     const hasLed = hasWon && before.mode !== 'elected';
     return {

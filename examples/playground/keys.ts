@@ -1,10 +1,7 @@
 /** Handlers for the shortcuts that have no button. */
 export type KeyTable = Readonly<Record<string, () => void>>;
 
-/**
- * Handles shortcuts, except keys that the focused field needs. A key not in `table` clicks the
- * button with that shortcut.
- */
+/** Handles keyboard shortcuts, except for keys that the focused field needs. A key that is not in `table` clicks the button that has it as its shortcut. */
 export function listenForKeys(table: KeyTable): void {
   document.addEventListener('keydown', (event) => {
     const { target, key } = event;

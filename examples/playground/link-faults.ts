@@ -23,7 +23,7 @@ export class LinkFaults {
     this.#ips = ips;
   }
 
-  /** For example `cut:a-b`. */
+  /** The injected faults, each with its target, such as `cut:a-b`. */
   get active(): ReadonlySet<string> {
     return new Set(this.#active.keys());
   }

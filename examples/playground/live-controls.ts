@@ -7,7 +7,7 @@ import { Timeline } from './timeline.js';
 import { tourText } from './tour.js';
 
 const LOG_LINES = 60;
-/** The guarantees S1 to S4. */
+/** The text that tells the user which safety guarantees the simulator checks. */
 const CHECKED =
   'Checked continuously: at most one winner per term, no split brain, terms never ' +
   'decrease, and one vote per node per term.';

@@ -4,7 +4,7 @@ import { type Action, type Run, toTenths, type Verb } from './run.js';
 import type { Show } from './show.js';
 
 const BACK_MS = 10;
-/** How far Step advances if no event occurs, in ms. */
+/** How far the Step button advances if no event occurs, in ms. */
 const STEP_MS = 200;
 /** The maximum wait for the first election, in virtual ms. */
 const FIRST_LEADER_MS = 3_000;
@@ -19,7 +19,7 @@ export class Live implements Show {
   #done = 0;
   /** The latest time that was reached, in ms. */
   #furthest: number;
-  /** The remainder of virtual time below the 0.1 ms resolution, carried to the next frame. */
+  /** Virtual time advances in steps of 0.1 ms. This is the remainder, which is carried over to the next frame. */
   #left = 0;
 
   constructor(run: Run) {
@@ -44,7 +44,7 @@ export class Live implements Show {
     return this.#run.actions;
   }
 
-  /** The run up to the present time. */
+  /** The run's inputs up to the current playback position. */
   get run(): Run {
     return { ...this.#run, actions: this.actions.slice(0, this.#done), until: this.now };
   }

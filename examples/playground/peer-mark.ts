@@ -20,7 +20,7 @@ export class PeerMark {
   readonly #mode = svg('text', { class: 'mode' });
   readonly #answer = svg('text', { class: 'answer' });
 
-  /** @param isHigh whether to put the label above the node, clear of its links */
+  /** @param isHigh Whether to put the label above the node, where it does not cover the node's links. */
   constructor(ip: string, { x, y }: Point, isHigh: boolean, select: () => void) {
     set(this.#mode, { y: isHigh ? -HIT_R - 19 : HIT_R + 13 });
     set(this.#answer, { y: isHigh ? -HIT_R - 6 : HIT_R + 26 });

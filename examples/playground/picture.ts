@@ -1,7 +1,4 @@
-/**
- * A node's role. `elected`: won the election but has no lease yet. `expired`: lost its lease but
- * has not stepped down yet.
- */
+/** A node's role. An `elected` node has won the election but has no lease yet. An `expired` node has lost its lease but has not stepped down yet. */
 export type Mode = 'down' | 'follower' | 'candidate' | 'elected' | 'leads' | 'expired';
 
 /** A node's state as the simulator sees it. */
@@ -12,10 +9,10 @@ export interface PeerView {
   readonly isPaused: boolean;
   readonly term: number;
   readonly voteFor: string | null;
-  /** Votes received in the current term, including its own. */
+  /** The number of votes that the node received in the current term, including its own. */
   readonly votes: number;
   readonly leader: string | null;
-  /** The result of its `isLeader()`. */
+  /** The result of the node's `isLeader()`. */
   readonly isLeader: boolean;
   readonly leaseLeftMs: number;
   /** The leader that this node has promised not to replace for another `boundMs`. */
@@ -32,9 +29,9 @@ export interface MessageView {
   readonly kind: MessageKind;
   readonly text: string;
   readonly sentAt: number;
-  /** When it arrives, or would arrive if it were not lost. */
+  /** When the message arrives, or would arrive if it were not lost. */
   readonly arrivesAt: number;
-  /** When it was lost, or infinity. */
+  /** When the message was lost, or Infinity if it was not. */
   readonly lostAt: number;
 }
 

@@ -20,7 +20,7 @@ export interface Action {
 export interface Run {
   readonly seed: number;
   readonly peers: number;
-  /** In chronological order. */
+  /** The user's actions, in chronological order. */
   readonly actions: readonly Action[];
   /** The playback position in ms, or null for a new run. */
   readonly until: number | null;

@@ -10,7 +10,7 @@ import type { Show } from './show.js';
 /** How long to show each line while playing, in ms. */
 const LINE_MS = 1_000;
 
-/** The outcome of a line. */
+/** The result of running one line of a scenario. */
 export interface Outcome {
   readonly happened: readonly string[];
   /**
@@ -130,7 +130,7 @@ function viewOf(ip: string, process: Process | undefined): PeerView {
   };
 }
 
-/** A held message is drawn halfway along its link. */
+/** Converts a scenario's message for drawing. A message that the scenario holds back is drawn halfway along its link. */
 function messageOf(
   { at, from, to, kind, isAnswer, text }: Mail,
   number: number,

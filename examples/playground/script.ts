@@ -9,7 +9,7 @@ export interface ScriptLine {
   readonly expected: readonly string[] | null;
 }
 
-/** Reads a scenario file. It has comments (`#`), commands, and after `----` the expected events, up to an empty line. */
+/** Parses a scenario file, which consists of comments (`#`) and commands. The lines between `----` and the next empty line are the expected output. */
 export function readScript(text: string): readonly ScriptLine[] {
   const lines: ScriptLine[] = [];
   let expected: string[] | null = null;

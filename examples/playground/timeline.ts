@@ -16,7 +16,7 @@ export class Timeline {
   readonly #palette: Palette;
   #from = 0;
 
-  /** @param seek called with the time that was clicked */
+  /** @param seek Called with the time that the user clicked on. */
   constructor(canvas: HTMLCanvasElement, palette: Palette, seek: (at: number) => void) {
     this.#canvas = canvas;
     this.#palette = palette;

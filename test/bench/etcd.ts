@@ -7,7 +7,7 @@ export function version(): string | null {
   return status === 0 ? (stdout.match(/etcd Version: (\S+)/)?.[1] ?? null) : null;
 }
 
-/** The addresses of each member, for clients and for the other members. */
+/** Each etcd member's address for clients, and its address for the other members. */
 export interface EtcdUrls {
   readonly clients: readonly string[];
   readonly peers: readonly string[];
@@ -19,7 +19,7 @@ export async function etcdUrls(count: number): Promise<EtcdUrls> {
   return { clients: urls.slice(0, count), peers: urls.slice(count) };
 }
 
-/** Starts etcd member `at` with default timings and its data in `directory`. It exits with this process. */
+/** Starts the etcd member with index `at`, with default timings and its data in `directory`. The member exits with this process. */
 export function startEtcd(
   directory: string,
   at: number,

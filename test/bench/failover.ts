@@ -44,7 +44,7 @@ console.table(rows.map(asTableRow));
 machine.report(values.json, { rows });
 process.exit();
 
-/** Runs at most `trials` of each kind. SIGKILL gets half of the time, because it takes longest. */
+/** Runs at most `trials` trials of each kind of failover. The SIGKILL trials get half of the time, because they take longest. */
 async function measure(candidate: Candidate, deadline: number): Promise<readonly Row[]> {
   const { name, timeoutMs } = candidate;
   const resign: Failover[] = [];
@@ -84,7 +84,7 @@ async function repeat<T>(
     results.push(await ended(trial()));
 }
 
-/** Applies the time limit, because some candidates occasionally hang. */
+/** Rejects if a trial exceeds the time limit, because some of the compared systems occasionally hang. */
 async function ended<T>(trial: Promise<T>): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const tooLong = new Promise<never>((_, reject) => {

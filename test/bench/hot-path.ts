@@ -60,7 +60,7 @@ console.log(
 );
 machine.report(values.json, { rows, heap });
 
-/** Returns the median of the ratios of all rounds. */
+/** Returns a case's throughput relative to its liferaft equivalent, as the median over all rounds. */
 function timesRival(at: number): number | null {
   const other = rivals.get(cases[at] as Case);
   if (other === undefined) return null;

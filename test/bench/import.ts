@@ -19,7 +19,7 @@ const cases = [
   { imports: ['raftbeat'], times: [] as number[] },
   { imports: ['raftbeat', 'raftbeat/http', 'raftbeat/file'], times: [] as number[] },
 ];
-// Interleaved so that machine noise affects all cases equally.
+// Interleave the cases, so that machine noise affects them equally.
 for (let run = 0; run < Number(values.runs); run++)
   for (const one of cases) one.times.push(msOf(one.imports));
 

@@ -36,7 +36,7 @@ function newNode(store: RaftStore): RaftNode {
   return new RaftNode({ ip: 'a', members: ['a'], transport, store, registry: true }).on('warning', () => {});
 }
 
-/** Alternates between two in-memory single nodes, so that I/O does not hide the cost of listeners. */
+/** Measures the cost of listeners by alternating between two single-node clusters. Both are in memory, so that I/O does not hide that cost. */
 async function listening(rounds: number): Promise<object> {
   const [plain, heard] = [newNode(new MemoryStore()), newNode(new MemoryStore())];
   for (const node of [plain, heard]) {
@@ -44,7 +44,7 @@ async function listening(rounds: number): Promise<object> {
     await node.waitForLeader();
     await msToWriteAll(node);
   }
-  // Otherwise the garbage of these writes is collected while listeners are added.
+  // Collect the garbage from these writes now, so that it is not collected while listeners are being added.
   globalThis.gc?.();
   const from = performance.now();
   for (let at = 0; at < LISTENERS; at++) heard.listen(`key/${at}`, () => {});
@@ -70,7 +70,7 @@ async function msToWriteAll(node: RaftNode): Promise<number> {
   return performance.now() - from;
 }
 
-/** Each round uses a fresh process, because an already grown heap would need fewer garbage collections. */
+/** Measures opening a store with `count` keys. Each round uses a fresh process, because a heap that has already grown needs fewer garbage collections. */
 async function opening(count: number, rounds: number): Promise<object> {
   const path = join(directoryOfRun(), 'store');
   await fill(new FileStore(path), count);

@@ -1,4 +1,4 @@
-// Measures large clusters: voters and observers in the simulator, and observers over http.
+// Measures large clusters: many voters or observers in the simulator, and many observers over HTTP.
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -21,7 +21,7 @@ const observers = Number(values.observers);
 /** The time limit for the whole run. */
 const LIMIT_MS = 2_000 * seconds + 60_000;
 const PROCESSES = 4;
-/** More seeds would not change the result. */
+/** The maximum number of seeds per cluster. More seeds would not change the result. */
 const MOST_SEEDS = 20;
 
 const directory = directoryOfRun();
@@ -52,11 +52,11 @@ console.table(virtual.map(asVirtualRow));
 machine.report(values.json, { connected: live, simulated: virtual });
 process.exit();
 
-/** Runs successive seeds for about `ms`, and at least one. */
+/** Runs successive seeds for about `ms`. At least one seed always runs. */
 async function repeated(cluster: Cluster, ms: number): Promise<Simulated> {
   const trials: Trial[] = [];
   const end = performance.now() + ms;
-  // Simulations create so many errors that capturing their stacks would take much of the run time.
+  // Turn off stack traces: simulations create so many errors that capturing their stacks would take much of the run time.
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;
   do trials.push(await simulated(cluster, trials.length + 1));

@@ -1,4 +1,4 @@
-// Measures the load that idle replicas put on each kind of server, as counted by the server. They share one process.
+// Measures the load that idle replicas put on each kind of server, as counted by the server. All replicas run in one process.
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -13,7 +13,7 @@ import { Machine } from './report.js';
 
 interface CountingServer {
   readonly url: string;
-  /** How many requests for records it has served. */
+  /** Returns how many requests for lease records the server has handled. */
   requests(): Promise<number>;
   end(): Promise<unknown>;
 }

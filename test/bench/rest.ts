@@ -21,7 +21,7 @@ const { values } = parseArgs({
 const seconds = Number(values.seconds);
 const sizes = values.sizes.split(',').map(Number);
 const ROUNDS = 4;
-/** Use at least 30 s, so that the connections opened for the election have closed. */
+/** The warm-up should last at least 30 s, so that the connections opened for the election have closed. */
 const warmUpMs = 1_000 * Number(values['warm-up']);
 /** The time limit for the whole run. */
 const LIMIT_MS = sizes.length * (warmUpMs + 1_500 * seconds + 30_000);

@@ -11,7 +11,7 @@ interface Part {
   /** The programs to build: the benchmark, then its child processes. */
   readonly programs: readonly string[];
   readonly needs: readonly (readonly [program: string, packageName?: string])[];
-  /** Whether it also needs Kubernetes and MongoDB. */
+  /** Whether the benchmark also needs Kubernetes and MongoDB. */
   readonly needsRecordServers?: true;
   /** Arguments for a quick smoke run. */
   readonly short: readonly string[];
@@ -93,7 +93,7 @@ async function runAll(): Promise<void> {
   );
 }
 
-/** @returns the exit code */
+/** Builds and runs a benchmark, and returns its exit code. */
 async function run({ programs, needs, needsRecordServers }: Part, args: readonly string[]): Promise<number> {
   if (!(await areInstalled(needs))) return 0;
   if (needsRecordServers && !((await findKubernetes()) && (await findMongo()))) return 0;

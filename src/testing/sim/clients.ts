@@ -25,14 +25,14 @@ export interface DataReport {
   readonly batches: number;
   /** How many snapshots were installed. */
   readonly catchUps: number;
-  /** The keys whose linearizability check exhausted its budget. */
+  /** The keys for which the linearizability check reached its search limit without a result. */
   readonly unknown: readonly string[];
 }
 
 type Call = Pick<RegistryOperation, 'type' | 'client' | 'key'> & { readonly value?: string } & WriteOptions;
 type Publication = Call & { readonly value: string };
 
-/** A client moves on after this long. A later reply is still recorded. */
+/** How long a client waits for a reply before it makes its next call. A reply that arrives later is still recorded. */
 const CALL_TIMEOUT_MS = 3_000;
 
 /** The retry interval for writes that must eventually succeed. */
@@ -85,7 +85,7 @@ export class Clients {
     this.#isRunning = false;
   }
 
-  /** Stops the workload and starts a probe write on each node. Returns the L3 check, to be run later. */
+  /** Stops the workload and starts a probe write on each node. Returns a function that checks that the probes succeeded and the data converged (L3). */
   startProbes(): () => void {
     this.stop();
     const waiting = new Set<string>();
@@ -211,7 +211,7 @@ export class Clients {
     });
   }
 
-  /** A local read may be stale, so it stays out of the history. It must still return committed data. */
+  /** Checks that a local read returns committed data. The read is left out of the linearizability history, because it may be stale. */
   async #localRead({ ip }: Process, node: SimNode, client: number, key: string): Promise<void> {
     const datum = node.getDatum(key);
     this.#timestamps.set(`${client} ${key}`, datum?.timestamp ?? 0);

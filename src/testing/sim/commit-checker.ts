@@ -15,7 +15,7 @@ interface KnownBatch {
 
 interface Entry {
   readonly revision: Revision;
-  /** The term of the first peer that considered it committed. */
+  /** The term of the first node that considered this revision committed. */
   readonly term: number;
   /** The hash of the snapshot at this revision. */
   readonly hash: number;
@@ -68,7 +68,7 @@ export class CommitChecker {
     return this.#data.members?.all ?? null;
   }
 
-  /** Whether every member list that any leader has appended has `ip` as a voter. */
+  /** Whether `ip` is a voter in every member list that has been appended so far. */
   hasAlwaysVoted(ip: string): boolean {
     return this.#memberLists.every(({ voters }) => voters.has(ip));
   }
@@ -91,13 +91,13 @@ export class CommitChecker {
       );
   }
 
-  /** Records that a voter persisted changes. A promoted learner reports its whole disk. */
+  /** Records that a voter persisted changes. For a learner that was just promoted, the caller passes everything on its disk. */
   onDurable(ip: string, { base, append = [] }: DataChanges): void {
     if (base !== undefined) this.#baseSeqs.set(ip, Math.max(this.#baseSeqOf(ip), base.revision.seq));
     for (const { revision } of append) this.#known.get(nameOf(revision))?.holders.add(ip);
   }
 
-  /** `name`, in `term`, considers everything up to `revision` committed. */
+  /** Records that node `name`, which is in `term`, considers everything up to `revision` committed. */
   onCommitted(name: string, revision: Revision, term: number): void {
     if (revision.seq > this.end.seq) this.#commitThrough(name, revision, term);
     const agreed = this.#at(revision.seq)?.revision;
@@ -105,7 +105,7 @@ export class CommitChecker {
       this.#report('COMMIT', name, `commits ${nameOf(revision)}, where ${nameOf(agreed)} is committed`);
   }
 
-  /** `name` installs a snapshot, or loads it at startup. */
+  /** Checks a snapshot that node `name` installs, or loads at startup, against the committed data. */
   onSnapshot(name: string, base: Base, term: number): void {
     this.onCommitted(name, base.revision, term);
     const hash = this.#at(base.revision.seq)?.hash;
@@ -117,7 +117,7 @@ export class CommitChecker {
       );
   }
 
-  /** Leader completeness: a winner must hold everything committed in earlier terms. */
+  /** Checks leader completeness: the winner of an election must hold everything that was committed in earlier terms. */
   onWin(name: string, term: number, { revision, tail }: HeldData): void {
     const last = this.#entries.findLast((entry) => entry.term < term)?.revision ?? this.#start;
     if (last.seq <= revision.seq) return;
@@ -132,7 +132,7 @@ export class CommitChecker {
       this.#report('OUTCOME', ip, `acknowledges ${value} in ${nameOf(revision)}, which is not committed`);
   }
 
-  /** A client was told that its write of `value` definitely failed. */
+  /** Records that a client was told that its write of `value` definitely failed, and checks that no batch contains the value. */
   onWriteFailed(ip: string, value: string, code: string): void {
     this.#failed.add(value);
     const revision = this.#values.get(value);

@@ -9,10 +9,7 @@ import type { CommitChecker } from './commit-checker.js';
 import { type Changes, HeldData, nameOf } from './held-data.js';
 import type { SimNode } from './subjects.js';
 
-/**
- * Derives the data that one process should have from its saves, and compares it with its reads and listener
- * calls. Checks COMMIT, BASE and LISTEN (see `CheckName`).
- */
+/** Derives from a process's saves which data it should hold, and compares that data with what its reads return and its listeners receive. Checks COMMIT, BASE and LISTEN (see `CheckName`). */
 export class DataChecker {
   held: HeldData = new HeldData();
   readonly #name: string;
@@ -31,12 +28,12 @@ export class DataChecker {
     this.#node = node;
   }
 
-  /** The process reads its store. */
+  /** Called when the process loads its store. */
   onOpen(stored: Stored | null): void {
     this.#replaceData(stored?.data ?? NO_DATA, stored?.term ?? 0);
   }
 
-  /** After a failed save, the stopping node may emit committed changes that it never persisted. */
+  /** Called when a save fails. Later notifications are not checked, because the stopping node may emit committed changes that it never persisted. */
   onFailure(): void {
     this.#hasFailed = true;
   }
@@ -53,7 +50,7 @@ export class DataChecker {
     if (next?.size === 0) this.#expected.shift();
   }
 
-  /** Called when the process is idle, by which time reads and listeners must reflect every commit. */
+  /** Checks that reads and listeners reflect every commit. Called when the process is idle. */
   checkWhenIdle(): void {
     if (!this.#isChanged) return;
     this.#isChanged = false;

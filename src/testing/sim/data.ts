@@ -8,12 +8,12 @@ export interface DataPlan {
   readonly limits: Partial<RegistryLimits>;
   readonly snapshotProbability: number;
   readonly clients: ClientOptions;
-  /** The number of initial keys. `lagging` nodes start without them. */
+  /** The number of keys on the disks at the start. The last `lagging` nodes start without these keys. */
   readonly preloaded: number;
   readonly lagging: number;
   /** The number of nodes that join later. Any value above 0 enables membership changes. */
   readonly joiners: number;
-  /** Whether idle heartbeats omit data. The clients then stop halfway through the faults, so that there are some. */
+  /** Whether heartbeats omit data while nothing is written. If so, the clients stop halfway through each fault phase, so that the run includes such heartbeats. */
   readonly sendBeatOnly: boolean;
 }
 
@@ -27,7 +27,7 @@ export function drawData(seed: number, voters: number, isNew: boolean): DataPlan
   };
   const isPreloaded = random.chance(0.2) && !isNew;
   const preloaded = isPreloaded ? random.pick([3, 120, 1_100]) : 0;
-  // With one key per message, a large snapshot would take longer to copy than the fault-free phase lasts.
+  // Raise the message size limit for large snapshots. At one key per message, copying a snapshot would outlast the fault-free phase.
   limits.maxMessageSize = Math.max(limits.maxMessageSize, 2 * preloaded);
   return {
     limits: isSmall ? limits : {},

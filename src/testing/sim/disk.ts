@@ -21,7 +21,7 @@ export class SimDisk {
   readonly #states = new Map<string, StoredState>();
   /** Durable registry data, if any. The snapshot may lag behind the commit point. */
   data: HeldData | null;
-  /** The next write fails, and leaves the new state or the old one. */
+  /** If set, the next write fails. The value says whether the disk then holds the former state or the new one. */
   nextWriteFailure: 'keepsFormer' | 'keepsNew' | null = null;
   /** Called when a state becomes durable. `group` is empty for a `RaftNode`. */
   onDurable: (group: string, former: StoredState | null, state: StoredState, changes?: DataChanges) => void =
@@ -62,7 +62,7 @@ export class SimDisk {
     return this.#write !== null;
   }
 
-  /** @param mirror Is notified of everything that the process loads, saves and commits. */
+  /** Returns a store on this disk. It notifies `dataChecker` of everything that the process loads, saves and commits. */
   open(runtime: SimRuntime, dataChecker: DataChecker | null): RaftStore {
     return {
       durable: true,
@@ -116,7 +116,7 @@ export class SimDisk {
     this.data = null;
   }
 
-  /** Nothing becomes durable until the matching `resume`. */
+  /** Holds back all writes until the matching call to `resume`. */
   stall(): void {
     this.#stalls++;
   }
@@ -133,7 +133,7 @@ export class SimDisk {
     return this.data === null ? { ...state } : { ...state, data: this.data.copy() };
   }
 
-  /** close() must wait for the write in flight, or it could land after the next process has read the disk. */
+  /** Waits for the write in flight. Closing a store must do so, or the write could land after the next process has read the disk. */
   async #waitForWrites(): Promise<void> {
     while (this.#write !== null) await this.#written;
   }
@@ -155,7 +155,7 @@ export class SimDisk {
     return written;
   }
 
-  /** Stores may apply commits to the snapshot lazily, so this one does it at random. */
+  /** Applies a random share of the committed log to the snapshot, because a real store may do this lazily. */
   #fold(seq: number): void {
     const { data } = this;
     if (data === null || !this.#random.chance(this.#snapshotProbability)) return;

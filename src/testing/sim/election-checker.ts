@@ -2,7 +2,7 @@ import type { VoteReply } from '../../core/messages.js';
 import type { Report } from './checks.js';
 import type { GroupMember } from './state.js';
 
-/** Checks S1 and L2: a candidate needs a pre-vote quorum or a transfer, and a winner needs a quorum of votes. */
+/** Checks that a candidate starts a new term only after a pre-vote quorum or a leadership transfer (L2), and that each term has at most one winner, elected by a quorum (S1). */
 export class ElectionChecker {
   readonly #report: Report;
   readonly #votersOf: (member: GroupMember) => ReadonlySet<string>;
@@ -24,7 +24,7 @@ export class ElectionChecker {
       member.round = { number, term, openedAt: now, grants: new Set([member.name]) };
   }
 
-  /** Accepting a heartbeat or granting a vote cancels any pre-vote round opened before `now`. */
+  /** Cancels any pre-vote round that the node opened before `now`. Called when it accepts a heartbeat or grants a vote. */
   cancelPreVoteRound(member: GroupMember, now: number): void {
     if (member.round !== null && member.round.openedAt < now) member.round = null;
   }
@@ -55,7 +55,7 @@ export class ElectionChecker {
     } else if (round === member.round?.number) member.round.grants.add(by);
   }
 
-  /** A candidate entered `term`, whether or not it sent anything. */
+  /** Records that a candidate entered `term`, even if it sent no message in that term. */
   recordTerm(term: number): void {
     this.#highestTerm = Math.max(this.#highestTerm, term);
   }
@@ -64,14 +64,14 @@ export class ElectionChecker {
     if (term > this.#highestTerm) this.#report('L2', name, `is in term ${term}, in which no node campaigned`);
   }
 
-  /** Called when a node announces a win or sends a heartbeat, which implies one. */
+  /** Called when a node announces that it won `term`, or sends a heartbeat, which only the winner may do. */
   onWin(member: GroupMember, term: number): void {
     const { name } = member;
     const winner = this.#winners.get(term);
     if (winner === name) return;
     if (winner !== undefined) this.#report('S1', name, `won term ${term}, which ${winner} also won`);
     this.#winners.set(term, name);
-    // A sole voter sends no vote requests, so its candidacy goes unseen.
+    // A sole voter sends no vote requests, so the checker never sees its campaign and must count its own vote here.
     const votes =
       member.candidateTerm === term ? member.votes.size : Number(this.#votersOf(member).has(name));
     const majority = this.#majorityOf(member);

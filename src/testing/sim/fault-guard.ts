@@ -5,11 +5,11 @@ import type { Machine, SimState } from './state.js';
 const MAX_CHANGE_TIMEOUTS = 5;
 
 /**
- * Keeps faults within the protocol's assumptions: a quorum must keep its disks, stay in each group, and return after the faults.
- * This is decided before each fault, so nothing excuses a missing leader afterwards.
+ * Decides whether a fault stays within the protocol's assumptions: a quorum must keep its disks, stay in each group, and come back after the faults.
+ * A fault that would break them is skipped, so a missing leader after the faults is always a violation.
  */
 export class FaultGuard {
-  /** Until this time, a leader may append a member list that is not known yet. */
+  /** The time until which a requested membership change may still be appended. Until then, the future voters are unknown. */
   #changingUntil = -Infinity;
   readonly #state: SimState;
   readonly #commits: CommitChecker | null;
@@ -19,7 +19,7 @@ export class FaultGuard {
     this.#commits = commits;
   }
 
-  /** Whether the node has its voting history. False after a wipe and for a learner. */
+  /** Whether the node's disk holds its past terms and votes. This is false after a wipe, and for a learner. */
   hasVotingHistory({ disk }: Machine): boolean {
     return this.#state.groups.every((group) => {
       const state = disk.stateOf(group);
@@ -41,8 +41,8 @@ export class FaultGuard {
   }
 
   /**
-   * Whether a quorum that was never wiped, or has recovered, remains without this node. It does not matter whether those nodes
-   * consider themselves empty or learners, except with `bootstrap`, where a node that starts late is not a founder.
+   * Whether this node may stay down for good. The other voters must include a quorum of nodes that were never wiped or have recovered from a wipe.
+   * Such a node counts even if it considers itself empty or a learner. The exception is `bootstrap`, under which a node that starts late is not a founder.
    */
   mayAbandon(machine: Machine): boolean {
     const { options, machines } = this.#state;
@@ -55,7 +55,7 @@ export class FaultGuard {
   }
 
   /**
-   * Whether a quorum of stores stays intact without this one (see "Empty store" in the specification). A node
+   * Whether a quorum of stores stays intact without this node's store (see "Empty store" in the specification). A node
    * with a clone counts as wiped, because the clone replies from an empty disk.
    */
   mayBeEmpty(machine: Machine): boolean {
@@ -68,14 +68,14 @@ export class FaultGuard {
     return this.#voterLists().every((voters) => this.#isMajority(voters, isKept));
   }
 
-  /** With `bootstrap` left on, a node that has seen no election counts as empty. */
+  /** Whether the node would treat its store as empty, because `bootstrap` is on and it has seen no election. */
   #wouldBootstrap({ disk }: Machine): boolean {
     return (
       this.#state.options.bootstrap && this.#state.groups.some((group) => disk.stateOf(group)?.term === 0)
     );
   }
 
-  /** Whether a quorum would remain in the group. */
+  /** Whether a quorum would remain in the group if this host left it. */
   mayLeave(machine: Machine, group: string): boolean {
     const stays = (one: Machine): boolean => one !== machine && !one.left.has(group);
     return !machine.left.has(group) && this.#isMajority(this.#state.firstVoters, stays);
@@ -92,7 +92,7 @@ export class FaultGuard {
     );
   }
 
-  /** The voters of the committed member list and of every pending one. */
+  /** Returns the voters of the committed member list and of each uncommitted list. */
   #voterLists(): readonly ReadonlySet<string>[] {
     const pending = this.#state.machines.flatMap(({ disk, process }) => [
       disk.data?.members?.voters ?? null,
@@ -102,7 +102,7 @@ export class FaultGuard {
   }
 }
 
-/** Whether the machine will not run a member of this cluster when the faults end. */
+/** Whether the machine stays out of the cluster after the faults end, because it was abandoned or runs a second cluster. */
 export function isGone({ blockedBy }: Machine): boolean {
   return blockedBy !== null && blockedBy !== 'late';
 }

@@ -24,7 +24,7 @@ export interface LinkWeather {
  * - `stall`: the event loop blocks.
  * - `suspend`: the machine is suspended, and one of its clocks stops.
  * - `wallStep`, `drift`: the wall clock jumps, or the clock rates change.
- * - `clone`: a second process uses the same node id, for less than the startup wait.
+ * - `clone`: a second process starts with the same node id, and exits before its startup wait ends.
  * - `forge`: a node receives a message from its own id or an unknown one.
  * - `transfer`: the leader resigns. With `when`, this repeats on every trigger during the fault.
  * - `priority`: a node restarts with a different priority.
@@ -71,7 +71,7 @@ export interface Fault {
   readonly peer: number | 'leader';
   /** The index of a second node: the other end of a `cut`, or the target of a `transfer`. */
   readonly other: number;
-  /** Delays the fault until the node performs this action. It still ends at `at + ms`. */
+  /** Delays the fault until the node performs this action. The fault still ends at `at + ms`. */
   readonly when?: FaultTrigger;
   /** A number in [0, 1) that selects the details, such as the partition's sides or the size of a clock jump. */
   readonly choice: number;
@@ -90,7 +90,7 @@ export interface ScheduleOptions {
 
 const TRIGGERS = ['votes', 'campaigns', 'acknowledges', 'wins', 'saves', 'resigns'] as const;
 
-/** Whether each kind supports a trigger. */
+/** Whether each kind of fault can wait for a {@link FaultTrigger}. */
 const CAN_WAIT: Readonly<Record<FaultKind, boolean>> = {
   weather: false,
   isolate: true,

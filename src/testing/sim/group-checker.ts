@@ -11,7 +11,7 @@ import { type TermAndVote, TermChecker } from './term-checker.js';
 
 /** Checks the election invariants of one group. */
 export class GroupChecker {
-  /** Empty for a cluster of nodes. */
+  /** The group's name, which is empty for a cluster of nodes. */
   readonly group: string;
   readonly elections: ElectionChecker;
   readonly terms: TermChecker;
@@ -103,7 +103,7 @@ export class GroupChecker {
     const { ip, name } = from;
     const { lastSent } = arrival;
     const before = lastSent?.has(this.group) ? lastSent.get(this.group) : this.terms.lastSentBy(name);
-    // A node recovering from an empty store relays the highest term it has seen, without having entered it.
+    // A node that is recovering from an empty store reports the highest term that it has seen, without having entered or saved that term.
     const isRelayed = request.type === 'peer' && 'rejoinId' in reply && reply.voteFor === null;
     const term = isRelayed ? 0 : reply.term;
     this.terms.onSent(name, { term, voteFor: reply.voteFor }, from.stored, before);
@@ -115,7 +115,7 @@ export class GroupChecker {
     } else if (request.type === 'vote') this.#onVoteReplySent(from, request, reply as VoteReply, arrival);
   }
 
-  /** `from` accepted a coalesced heartbeat that covers this group in `term`. */
+  /** Called when `from` accepts a coalesced heartbeat that covers this group in `term`. */
   onCoalescedHeartbeatAccepted(
     from: GroupMember,
     { ip, leaderTimeoutMs }: Beats,
@@ -124,12 +124,12 @@ export class GroupChecker {
   ): void {
     const { name, peer, process } = from;
     const before = arrival.lastSent?.get(this.group) ?? null;
-    // The reply carries no vote.
+    // The reply to a coalesced heartbeat carries no vote, so assume that the vote is unchanged.
     const voteFor = before?.term === term ? before.voteFor : null;
     this.terms.onSent(name, { term, voteFor }, from.stored, before);
     this.elections.checkTermExists(name, term);
     this.#recordPromise(from.ip, ip, leaderTimeoutMs, arrival);
-    // The term may have advanced while the batched reply waited for other groups.
+    // Allow a higher term, because the term may have advanced while the batched reply waited for other groups.
     const isShown = from.isOpen && !process.isStopping;
     this.#checkFollowsTerm(from, term, isShown ? Math.min(peer.term, term) : term, arrival);
   }
@@ -157,7 +157,7 @@ export class GroupChecker {
     this.#trigger(from, 'votes');
   }
 
-  /** Group replies are batched, so the vote may have been cast as early as the request arrived. */
+  /** Cancels the node's pre-vote round. A host batches its replies, so it may have voted as early as the request arrived, and a round opened since then stays open. */
   #cancelPreVoteRound(from: GroupMember, { at }: Arrival): void {
     this.elections.cancelPreVoteRound(from, this.group === '' ? this.#now : at);
   }
@@ -172,7 +172,7 @@ export class GroupChecker {
     member.isInJobStep = true;
   }
 
-  /** Returns whether `part` claims leadership, and checks the claim. */
+  /** Returns whether `member` claims leadership, and checks the claim. */
   checkLeadershipClaim(member: GroupMember): boolean {
     const { peer, ip } = member;
     if (peer.state !== 'LEADER') return false;
@@ -188,20 +188,20 @@ export class GroupChecker {
     return true;
   }
 
-  /** Called when `part` emits `makeLeader` for itself. */
+  /** Called when `member` emits `makeLeader` for itself. */
   onMakeLeader(member: GroupMember, term: number): void {
     if (!member.peer.isLeader() && member.lostTerm !== term) this.#checkLease(member);
     member.ledTerm = term;
   }
 
-  /** Called when `part` emits `leaderElectFinished`. */
+  /** Called when `member` emits `leaderElectFinished`. */
   onElectionWon(member: GroupMember, term: number): void {
     this.elections.onWin(member, term);
     if (member.wonTerm === term) this.report('S1', member.name, `won term ${term} twice`);
     member.wonTerm = term;
   }
 
-  /** Also applies during a handover, when `isLeader()` is false but heartbeats continue until the job ends. */
+  /** Checks that a quorum's promises cover the leader. This must also hold during a handover, when `isLeader()` is false but heartbeats continue until the job ends. */
   #checkLease({ ip, process }: GroupMember): void {
     this.promises.checkLease(ip, this.#state.votersOf(process), this.#now);
   }

@@ -5,11 +5,11 @@ import type { Machine } from './state.js';
 
 type HealthFacts = Pick<Health, 'ok' | 'failuresTolerated' | 'missing' | 'nonVoting'>;
 
-/** HEALTH: once the faults have settled, the health of every member agrees with what is on the disks. */
+/** Checks that the health reported by every member matches the real state of the machines and their disks. Called after the faults end. */
 export function checkHealth(sim: Simulation): void {
   for (const machine of sim.liveMembers) {
     const health = machine.process?.runner.metrics?.().health;
-    // An older build does not count votes.
+    // Skip older builds of the library, whose health report does not list non-voting members.
     if (health?.nonVoting === undefined) continue;
     const [reported, actual] = [describe(health as HealthFacts), describe(expectedHealth(machine, sim))];
     if (reported !== actual)

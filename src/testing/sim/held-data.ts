@@ -37,7 +37,7 @@ export class HeldData {
     return this.tail.at(-1)?.revision ?? this.revision;
   }
 
-  /** The latest member list, committed or not, if there is one. */
+  /** The latest member list, whether or not it is committed. Null if the data contains no member list. */
   get members(): MemberList | null {
     const ops = this.tail.flatMap((batch) => batch.ops);
     const waiting = ops.findLast(({ key }) => key === MEMBERS_KEY);
@@ -69,7 +69,7 @@ export class HeldData {
     return batches.map((batch) => ({ revision: batch.revision, changes: this.#fold(batch) }));
   }
 
-  /** Deliberately reimplemented: a checker that reused the core would share its bugs. */
+  /** Applies one batch to the snapshot. This deliberately duplicates the core's logic, because a checker that reused the core would share its bugs. */
   #fold({ revision, ops }: Batch): Changes {
     this.revision = revision;
     const changes: Changes = new Map();

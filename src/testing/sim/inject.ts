@@ -52,7 +52,7 @@ const INJECTORS: Readonly<Record<FaultKind, Injector>> = {
     const undo = crash(sim, [machine], true);
     sim.wipe(machine);
     if (!isSoleFounder(sim, machine)) return undo;
-    // A sole founder cannot tell that it was wiped. Some operators have updated its `members` option, and some have not.
+    // A sole founder cannot tell that it was wiped, so it starts a second cluster unless the operator has emptied its `members` option. Simulate both cases.
     const listsOnlyItself = sim.state.machines.every((other) => other === machine || other.isJoiner);
     machine.hasEmptyMemberList = !listsOnlyItself || fault.choice < 0.3;
     if (machine.hasEmptyMemberList) return undo;
@@ -68,7 +68,7 @@ const INJECTORS: Readonly<Record<FaultKind, Injector>> = {
       return sim.start(machine);
     };
   },
-  /** A new cluster needs all its nodes, so none is abandoned before the first election. */
+  /** No node is abandoned before the first election, because a new cluster needs all of its nodes. */
   abandon: ({ sim, machine }) => {
     const hasHadLeader = sim.checker.groupCheckers.every(({ elections }) => elections.count > 0);
     if (!hasHadLeader || !sim.checker.faultGuard.mayAbandon(machine)) return undefined;
@@ -133,7 +133,7 @@ const INJECTORS: Readonly<Record<FaultKind, Injector>> = {
   },
 };
 
-/** Whether the node would found a cluster of its own with an empty disk. */
+/** Whether the node would start a new cluster on its own if its disk were empty. */
 function isSoleFounder({ state: { firstVoters } }: Simulation, { ip, hasEmptyMemberList }: Machine): boolean {
   return !hasEmptyMemberList && firstVoters.size === 1 && firstVoters.has(ip);
 }
@@ -158,7 +158,7 @@ function block(sim: Simulation, isBlocked: (from: Machine, to: Machine) => boole
   return degrade(sim, { loss: 1 }, isBlocked);
 }
 
-/** The cleanup restarts the nodes that are still down. */
+/** Crashes the machines, and returns a cleanup function that restarts those that are still down. */
 function crash(sim: Simulation, machines: readonly Machine[], losesUnsaved: boolean): Undo {
   for (const machine of machines) sim.crash(machine, losesUnsaved);
   return async () => {
@@ -174,7 +174,7 @@ async function restart({ sim, machine }: FaultContext): Promise<Undo> {
   };
 }
 
-/** A node must reject a message from its own id or an unknown one. */
+/** Sends a node a message from its own id or an unknown id, and checks that the node rejects it. */
 function forge({ sim, machine, fault: { choice } }: FaultContext): undefined {
   const ip = choice % 0.5 < 0.25 ? machine.ip : 'stranger:1';
   const { group } = sim.checker.pickGroup((choice * 4) % 1);
@@ -222,7 +222,7 @@ export function inject(sim: Simulation, schedule: readonly Fault[], clockError: 
     for (const fault of waiting) {
       const isTarget = fault.peer === 'leader' || sim.state.machines[fault.peer] === machine;
       if (fault.when !== trigger || !isTarget) continue;
-      // Each winner resigns while this fault lasts, so leadership keeps moving.
+      // A transfer fault stays armed and fires on every trigger, so that leadership keeps moving while the fault lasts.
       const isLasting = fault.kind === 'transfer';
       if (!isLasting) waiting.delete(fault);
       const delayMs = isLasting ? fault.choice ** 2 * 60 : Math.max(0, fault.choice - 0.5) * 4;

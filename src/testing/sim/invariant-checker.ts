@@ -14,12 +14,12 @@ interface GroupRequest {
   readonly request: RaftRequest;
 }
 
-/** Feeds every message and disk write to the invariant checkers. */
+/** Passes every message and disk write to the checkers of the individual invariants. */
 export class InvariantChecker implements NetworkListener {
-  /** All committed data; null without a registry. */
+  /** The cluster's commit history, or null without a registry. */
   readonly commits: CommitChecker | null;
   readonly faultGuard: FaultGuard;
-  /** One for each cluster. */
+  /** One checker per group. A cluster of nodes counts as a single group. */
   readonly groupCheckers: readonly GroupChecker[];
   readonly #state: SimState;
   readonly #groupLists: GroupLists;
@@ -115,7 +115,7 @@ export class InvariantChecker implements NetworkListener {
     for (const groupChecker of this.groupCheckers) groupChecker.promises.onDisconnected(ip, other, arrival);
   }
 
-  /** Returns the process's participants in the groups that a heartbeat covers. */
+  /** Returns the process's member in each group that a coalesced heartbeat covers. */
   #membersCoveredBy({ groupMembers }: Process, beats: Beats): readonly GroupMember[] {
     const list = this.#groupLists.coveredBy(beats);
     return [...groupMembers.values()].filter(({ group }) => list.has(group));
@@ -150,12 +150,12 @@ export class InvariantChecker implements NetworkListener {
   /** Called after each event loop task. */
   afterTask({ dataChecker, disk, runtime, isStopping }: Process): void {
     this.checkSplitBrain();
-    // After a stall, the end of a save may still be among the queued callbacks.
+    // Do not check the data while callbacks from a stall are still queued, because one of them may complete a save.
     const isIdle = !disk.isWriting && !runtime.isStalled && !runtime.hasQueuedMessages;
     if (isIdle && !isStopping) dataChecker?.checkWhenIdle();
   }
 
-  /** S2: at most one node claims leadership at a time. */
+  /** Checks that at most one node in each group claims leadership (S2). */
   checkSplitBrain(): void {
     for (const groupChecker of this.groupCheckers) this.#checkSplitBrainIn(groupChecker);
   }

@@ -12,18 +12,19 @@ import type { TermAndVote } from './term-checker.js';
 export interface Arrival {
   readonly at: number;
   readonly order: number;
-  /** The term and vote that the receiving host had last sent in each of its groups. */
+  /** For each group, the term and vote that the receiving host had last sent when this message arrived. */
   lastSent?: ReadonlyMap<string, TermAndVote | null>;
 }
 
+/** A message in transit. */
 export interface Flight {
   readonly number: number;
   readonly from: string;
   readonly to: string;
-  /** Null means connection refused. */
+  /** The request or reply, or null for a "connection refused" error. */
   readonly message: RaftRequest | RaftReply | null;
   readonly sentAt: number;
-  /** Can be postponed while in flight. Infinity means that the message is lost. */
+  /** The arrival time, which a caller may postpone while the message is in flight. Infinity means that the message is lost. */
   arrivesAt: number;
 }
 
@@ -34,7 +35,7 @@ export interface NetworkListener {
   onRequestReceived(at: Process, request: RaftRequest, arrival: Arrival): (() => void) | null;
   onReplySent(from: Process, request: RaftRequest, reply: RaftReply, arrival: Arrival): void;
   onReplyReceived(by: string, to: Process, request: RaftRequest, reply: RaftReply): void;
-  /** `at` notices that its connection to `other` closed because that process exited. */
+  /** Called when process `at` notices that its connection to `other` closed because `other` exited. */
   onDisconnected(at: Process, other: string, arrival: Arrival): void;
 }
 
@@ -158,7 +159,7 @@ export class SimNetwork {
     });
   }
 
-  /** The OS closes a dead process's connections, but the peer does not notice across a partition. */
+  /** Tells the surviving process that the other end has exited, unless a network partition separates them. */
   #closeConnection(hold: HoldRequest, gone: SimRuntime): void {
     this.#holds.delete(hold);
     const { call, at } = hold;
@@ -189,7 +190,7 @@ export class SimNetwork {
     return this.#served.get(ip) ?? [];
   }
 
-  /** Picks at random if two processes share the id. */
+  /** Returns the process that listens at `to`. If two processes share that id, picks one at random. */
   #receiverAt(from: string, to: string): Served | null {
     const all = this.#servedAt(to);
     const choice = all.length < 2 ? 0 : this.#link(from, to).random.below(all.length);

@@ -4,7 +4,7 @@ import type { Simulation } from './simulation.js';
 import type { Machine, Process } from './state.js';
 import type { SimNode } from './subjects.js';
 
-/** The pauses between membership calls. Long ones leave room for the faults that cannot overlap a change. */
+/** The range of the pause between membership calls. Long pauses are needed because some faults are skipped while a membership change may be pending. */
 const MIN_PAUSE_MS = 2;
 const MAX_PAUSE_MS = 12_000;
 
@@ -15,14 +15,14 @@ interface Change {
   readonly ip: string;
 }
 
-/** Makes any membership call at any moment, on any node, without waiting for earlier calls or asking whether it is safe. */
+/** Makes random membership calls on random nodes at random times. It neither waits for earlier calls nor checks that a change is safe. */
 export class Operator {
   readonly #sim: Simulation;
   readonly #commits: CommitChecker;
   readonly #random: SimRandom;
-  /** How likely a sensible call is to be a removal. A low share lets a cluster grow. */
+  /** The probability that a call removes a member when it could have added or promoted one. A low value lets the cluster grow. */
   readonly #removalShare: number;
-  /** Counts the fault phases, so that a pause from an earlier one makes no call. Null between them. */
+  /** The number of the current fault phase, or null between phases. A call that was scheduled in an earlier phase is dropped. */
   #phase: number | null = null;
   #phases = 0;
 
@@ -66,7 +66,7 @@ export class Operator {
     });
   }
 
-  /** Mostly draws calls that fit the committed member list, because the others are rejected at once. */
+  /** Draws a membership change. Most changes are valid for the committed member list, because invalid ones are rejected at once and test little. */
   #drawChange(): Change {
     const { machines } = this.#sim.state;
     const { members, voters } = this.#commits;

@@ -93,7 +93,7 @@ export function drawSchedule(options: SimOptions, cluster: Cluster, phases: numb
     .filter((kind) => kind !== 'abandon' || abandons)
     .filter((kind) => kind !== 'wipe' || cluster.hasWipes)
     .filter((kind) => kind !== 'leave' || groups !== null)
-    // Hosts that disagree about priorities would transfer leadership back and forth forever.
+    // Do not change priorities on hosts that rebalance: hosts that disagree about priorities would transfer leadership back and forth forever.
     .filter((kind) => kind !== 'priority' || !groups?.options.balance);
   const peers = machines.length;
   const optionsOf = (phase: number): ScheduleOptions => {
@@ -107,7 +107,7 @@ export function drawSchedule(options: SimOptions, cluster: Cluster, phases: numb
   ];
 }
 
-/** Makes one host join some of the groups late. */
+/** Draws faults that delay joining: in some of the groups, one random host joins late. */
 function drawLateJoins(
   { seed }: SimOptions,
   { machines, groups, leaderTimeoutMs }: Cluster,

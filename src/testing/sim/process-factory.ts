@@ -82,7 +82,7 @@ export class ProcessFactory {
     runner.on('warning', ({ message }: Error) => this.#state.timeline.add(name, `warning: ${message}`));
     if (dataChecker !== null) {
       node?.listen({ prefix: '' }, (datum, key) => {
-        // stop() emits committed changes immediately, even if they are not yet persisted.
+        // Ignore notifications while the node stops, because stop() emits committed changes even if they are not yet persisted.
         if (!process.isStopping) dataChecker.onNotification(key, datum);
       });
     }
@@ -131,7 +131,7 @@ export class ProcessFactory {
         member.isInJobStep = false;
       }
     });
-    working.catch(() => {}); // already reported by the `error` event
+    working.catch(() => {}); // The `error` event already reports this failure.
   }
 
   #listen(machine: Machine, member: GroupMember): void {

@@ -4,6 +4,7 @@ import type { Arrival } from './network.js';
 /** Tolerance for floating-point error. */
 const ROUNDING_MS = 0.001;
 
+/** A voter's promise not to elect any node other than `holder` before `until`. */
 interface VotePromise {
   readonly holder: string;
   readonly until: number;
@@ -13,7 +14,7 @@ interface VotePromise {
   readonly order: number;
 }
 
-/** Checks S2 by tracking, in real time, the promise that each acknowledged heartbeat implies. */
+/** Checks the leases that prevent split brain (S2). A voter that acknowledges a heartbeat promises not to elect another leader for a while, and this class tracks those promises in real time. */
 export class PromiseChecker {
   readonly #report: Report;
   readonly #clockDrift: number;
@@ -41,7 +42,7 @@ export class PromiseChecker {
       const newest = { until: Math.max(known.until, until), order: Math.max(known.order, order) };
       this.#promises.set(voter, { holder, since, ...newest });
     }
-    // Batching can delay a reply, so the latest arrival wins.
+    // Batching can reorder replies, so keep the promise to the leader whose heartbeat arrived last.
     else if (order > (known?.order ?? 0)) this.#promises.set(voter, { holder, until, since: order, order });
   }
 
@@ -57,7 +58,7 @@ export class PromiseChecker {
   }
 
   /**
-   * Checks that a vote, pre-vote or candidacy outside a transfer breaks no promise.
+   * Checks that a vote, pre-vote or candidacy does not break the voter's promise. Not called for a leadership transfer.
    *
    * @param order The request's arrival order. Promises made after it do not apply.
    */

@@ -40,7 +40,7 @@ export class SimRandom {
     return items[this.below(items.length)] ?? items[0];
   }
 
-  /** Log-uniform between `min` and `max`. */
+  /** Returns a log-uniformly distributed number between `min` and `max`. */
   skewed(min: number, max: number): number {
     return min * (max / min) ** this.next();
   }

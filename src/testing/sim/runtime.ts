@@ -56,7 +56,7 @@ export class SimRuntime implements Clock {
   readonly wall: SimClock;
   /** False once the process has crashed or exited. */
   isAlive = true;
-  /** Whether the machine is suspended. Unlike a blocked process, it cannot even call `isLeader()`. */
+  /** Whether the machine is suspended. The checkers call `isLeader()` on a blocked process, but not on a suspended one. */
   isSuspended = false;
   /** Whether messages that queued up during a stall are still being processed. */
   hasQueuedMessages = false;
@@ -129,7 +129,7 @@ export class SimRuntime implements Clock {
     this.#stalls++;
   }
 
-  /** Undoes one `stall`. The last one drains the queues. */
+  /** Undoes one call to `stall`. When no stall remains, runs the queued timers and I/O callbacks. */
   async resume(): Promise<void> {
     this.#stalls--;
     if (this.#stalls > 0) return;
@@ -162,7 +162,7 @@ export class SimRuntime implements Clock {
   }
 
   /**
-   * Whether the process has read its clocks since the last jump or suspension. Clock faults wait for this,
+   * Whether the process has read its clocks since the last jump or suspension. Until it has, further clock faults are skipped,
    * because two in a row could cancel out in a way that no program can detect.
    */
   get hasSeenClocks(): boolean {

@@ -1,4 +1,4 @@
-/** The action of an event, which ends when the promise settles. */
+/** The action of an event. If it returns a promise, the event lasts until the promise settles. */
 export type Work = () => Promise<void> | undefined | void;
 
 interface Event {
@@ -10,7 +10,7 @@ interface Event {
 export class Scheduler {
   /** The true time in ms. Nodes see only their own clocks. */
   now = 0;
-  /** Sorted latest first: most new events are due soon, so insertion moves few elements. */
+  /** The pending events, latest first. Most new events are due soon, so inserting one moves few elements. */
   readonly #events: Event[] = [];
 
   at(at: number, run: Work): void {
@@ -57,7 +57,7 @@ const { setImmediate: immediate, process: nodeProcess, MessageChannel } = global
 
 const deferTask: Defer = immediate ?? deferByMessage() ?? ((run) => void setTimeout(run, 0));
 
-/** Browsers clamp nested timers to 4 ms, but do not delay a `MessageChannel`. */
+/** Defers through a `MessageChannel`, because browsers clamp nested timers to 4 ms but do not delay messages. */
 function deferByMessage(): Defer | null {
   if (MessageChannel === undefined) return null;
   const { port1, port2 } = new MessageChannel();
@@ -69,7 +69,7 @@ function deferByMessage(): Defer | null {
   };
 }
 
-/** Called from a microtask, `nextTick` runs after the microtask queue drains, without an event loop turn. */
+/** Defers until the microtask queue is empty. When called from a microtask, `nextTick` does so without an event loop turn. */
 const deferTick: Defer = nodeProcess?.nextTick ?? deferTask;
 
 /** Resolves once the microtask queue is empty. Must be called from a microtask, such as after an `await`. */

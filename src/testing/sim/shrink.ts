@@ -29,7 +29,7 @@ export async function shrink(
   let runs = 0;
   let best = report;
   let kept = report.schedule.filter(({ at }) => at <= report.virtualMs);
-  /** Keeps `schedule` if it fails in the same way. */
+  /** Simulates `schedule`, and keeps it if the same check still fails. */
   const stillFails = async (schedule: readonly Fault[]): Promise<boolean> => {
     if (runs >= maxRuns) return false;
     runs++;

@@ -150,7 +150,7 @@ interface ProcessLike {
   off(event: 'unhandledRejection', listener: (cause: unknown) => void): void;
 }
 
-/** Records an unhandled rejection as a violation, if the platform reports it. */
+/** Calls `run`, and records each unhandled rejection that the platform reports as a violation. */
 async function reportingRejections<T>(
   sim: Simulation,
   keepsStacks: boolean,
@@ -164,7 +164,7 @@ async function reportingRejections<T>(
   const traced = Error as { stackTraceLimit?: number };
   const { stackTraceLimit } = traced;
   nodeProcess?.on?.('unhandledRejection', note);
-  // Simulations create so many errors that capturing their stacks would take much of the run time.
+  // Turn off stack traces: simulations create so many errors that capturing their stacks would take much of the run time.
   if (!keepsStacks && stackTraceLimit !== undefined) traced.stackTraceLimit = 0;
   try {
     await yieldToEventLoop();

@@ -5,10 +5,15 @@ import { ProcessFactory } from './process-factory.js';
 import { settle, yieldToEventLoop } from './scheduler.js';
 import type { GroupMember, Machine, Process, SimState } from './state.js';
 
-/** Events between yields to the real event loop. A count, not a time, keeps runs deterministic. */
+/** How many events run between yields to the real event loop. Counting events instead of time keeps runs deterministic. */
 const YIELD_EVERY = 16;
 
-/** Runs the event queue, and starts, stops and crashes processes. */
+/**
+ * Runs the event queue, and starts, stops and crashes processes.
+ *
+ * A simulation has three components: `state` holds the machines and virtual time, `network` carries the messages, and
+ * `checker` observes both and reports violations.
+ */
 export class Simulation {
   readonly state: SimState;
   readonly checker: InvariantChecker;
@@ -17,7 +22,7 @@ export class Simulation {
   events = 0;
   readonly #processFactory: ProcessFactory;
 
-  /** @param checker Must observe the same `state`. */
+  /** @param checker A checker that was created for the same `state`. */
   constructor(state: SimState, checker: InvariantChecker = new InvariantChecker(state)) {
     this.state = state;
     this.checker = checker;
@@ -40,7 +45,7 @@ export class Simulation {
     );
   }
 
-  /** The members that must work once the faults have ended. */
+  /** The members that must be running once the faults have ended. */
   get liveMembers(): readonly Machine[] {
     return this.members.filter(({ blockedBy }) => blockedBy === null);
   }
@@ -131,7 +136,7 @@ export class Simulation {
     await this.#launch(machine.blockedBy);
   }
 
-  /** Repairs a machine that was abandoned, or follows the advice that a stray founder gives. */
+  /** Restarts a machine that was abandoned. If the machine runs a second cluster, restarts it with an empty member list instead, as an operator would. */
   async repair(machine: Machine): Promise<void> {
     const { blockedBy } = machine;
     if (blockedBy === null || blockedBy === 'late') return;
@@ -171,7 +176,7 @@ export class Simulation {
     this.#processFactory.joinGroup(machine, process, group);
   }
 
-  /** A graceful shutdown must wait for the leader's current job step. */
+  /** Checks that a graceful shutdown waited for the leader's current job step. */
   #checkStepsFinished(groupMembers: readonly GroupMember[]): void {
     for (const { ip, isInJobStep } of groupMembers)
       if (isInJobStep) this.state.report('JOB', ip, 'stopped before its job step finished');

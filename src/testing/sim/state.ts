@@ -24,13 +24,13 @@ export interface Process {
   readonly runner: SimRunner;
   readonly node: SimNode | null;
   readonly groupHost: SimGroupHost | null;
-  /** Keyed by group name. A `RaftNode` uses the empty name. */
+  /** The process's member in each group, by group name. A `RaftNode` uses the empty name. */
   readonly groupMembers: Map<string, GroupMember>;
-  /** The data that it should hold; null without a registry. */
+  /** Checks the process's registry data. Null without a registry. */
   readonly dataChecker: DataChecker | null;
-  /** Whether it is a sole founder's second cluster, which is exempt from the checks on the first one. */
+  /** Whether the process is a wiped founder that has started a second cluster. It is exempt from the checks on the original cluster. */
   readonly isSecondCluster: boolean;
-  /** A stopping or failed process is exempt from the data checks. */
+  /** Whether the process is stopping or has failed, which exempts it from the data checks. */
   isStopping: boolean;
 }
 
@@ -42,20 +42,20 @@ interface Round {
   readonly grants: Set<string>;
 }
 
-/** One process in one group, with the behavior observed so far. */
+/** A process's participation in one group, together with what the checkers have observed of it. */
 export class GroupMember {
   readonly process: Process;
   readonly group: string;
   readonly peer: SimPeer;
-  /** The last terms in which it claimed leadership, lost leadership, and won an election. */
+  /** The last terms in which this member claimed leadership, lost leadership, and won an election. */
   ledTerm = -1;
   lostTerm = -1;
   wonTerm = -1;
-  /** Its open pre-vote round, the term of its last candidacy, and the votes received in that term. */
+  /** This member's open pre-vote round, the term of its last candidacy, and the votes that it received in that term. */
   round: Round | null = null;
   candidateTerm = -1;
   readonly votes: Set<string> = new Set();
-  /** The terms of the transfer requests that it received. */
+  /** The terms in which this member received a leadership transfer request. */
   readonly transferTerms: Set<number> = new Set();
   isOpen = true;
   isInJobStep = false;
@@ -80,7 +80,7 @@ export class GroupMember {
     return `${this.name} ${this.group}`.trim();
   }
 
-  /** The state on its disk. */
+  /** The term and vote that are on disk for this group. */
   get stored(): StoredState | null {
     return this.process.disk.stateOf(this.group);
   }
@@ -98,7 +98,7 @@ export interface MachineOptions {
   readonly rates: ClockRates;
   /** The initial disk contents. */
   readonly stored: Stored | null;
-  /** Whether it starts with an empty member list and joins later. */
+  /** Whether the node starts with an empty member list and joins the cluster later. */
   readonly isJoiner: boolean;
 }
 
@@ -110,24 +110,24 @@ export interface Machine extends Omit<MachineOptions, 'stored'> {
   member: Required<Member>;
   rates: ClockRates;
   process: Process | null;
-  /** Whether its `members` option is empty, because it is a joiner or has been reconfigured after a wipe. */
+  /** Whether the node's `members` option is empty, because it is a joiner or was reconfigured after a wipe. */
   hasEmptyMemberList: boolean;
-  /** Whether its disk was wiped, and it has not saved a voter's state since. */
+  /** Whether the disk was wiped and the node has not become a voter again since. */
   isWiped: boolean;
-  /** Why nothing may start it: a `late` or `abandon` fault, or a stray process that uses its address. */
+  /** What prevents the node from starting: a `late` or `abandon` fault, or a process that runs a second cluster at its address. */
   blockedBy: 'late' | 'abandon' | Process | null;
-  /** The groups that it has temporarily left. */
+  /** The groups that the host has temporarily left. */
   readonly left: Set<string>;
 }
 
 export interface SimulationConfig {
   readonly seed: number;
   readonly nodes: SimNodeClass;
-  /** Null to run nodes instead of hosts. */
+  /** The hosts and their groups, or null to run nodes instead of hosts. */
   readonly groups: GroupsOptions | null;
   readonly machines: readonly MachineOptions[];
   readonly clockDrift: number;
-  /** Null disables the registry. */
+  /** The registry's limits, or null to disable the registry. */
   readonly registry: Partial<RegistryLimits> | null;
   readonly releaseOnDisconnect: boolean;
   readonly broadcasts: boolean;
@@ -138,7 +138,7 @@ export interface SimulationConfig {
   /** The minimum one-way latency. Without faults, the maximum is four times this. */
   readonly latencyMs: number;
   readonly maxAgeMs: number;
-  /** Calls `isLeader()` after every event, instead of only when two nodes are in the LEADER state. */
+  /** Whether the checker calls `isLeader()` after every event, instead of only when two nodes are in the LEADER state. */
   readonly alwaysCallsIsLeader: boolean;
   /** Whether every process runs a `whileLeader` job. */
   readonly runsJobs: boolean;

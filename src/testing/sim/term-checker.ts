@@ -5,7 +5,7 @@ export interface TermAndVote {
   readonly voteFor: string | null;
 }
 
-/** Checks S3 and S4, both on disk and in messages: terms never decrease, and a peer votes once a term. */
+/** Checks that a node's term never decreases (S3) and that it votes only once per term (S4), both on disk and in messages. */
 export class TermChecker {
   readonly #report: Report;
   readonly #lastSent = new Map<string, TermAndVote>();
@@ -19,9 +19,9 @@ export class TermChecker {
   }
 
   /**
-   * Checks the term and vote in a message against earlier messages and the stored `content`.
+   * Checks the term and vote in a message against earlier messages and the `stored` state.
    *
-   * @param before What the node had last sent when it created this message. Others may have overtaken it.
+   * @param before The term and vote that the node had last sent when it created this message. Newer messages may have been sent since.
    */
   onSent(
     ip: string,
@@ -40,7 +40,7 @@ export class TermChecker {
     this.#report('S4', ip, `sent ${show({ term, voteFor })} while its store held ${show(held)}`);
   }
 
-  /** A wiped node is no longer bound by the terms and votes that it sent. */
+  /** Forgets the terms and votes that a node has sent, because they no longer bind it after a wipe. */
   forget(ip: string): void {
     this.#lastSent.delete(ip);
   }
@@ -50,7 +50,7 @@ export class TermChecker {
     if (before === null) return;
     if (after.term < before.term)
       this.#report('S3', ip, `${how} term ${after.term} after term ${before.term}`);
-    // No election is held in term 0.
+    // A vote may change in term 0, because no election is held in that term.
     const isChange = before.term > 0 && before.voteFor !== null && after.voteFor !== before.voteFor;
     if (after.term === before.term && isChange)
       this.#report('S4', ip, `${how} ${show(after)} after ${show(before)}`);

@@ -8,7 +8,7 @@ import { endWithParent } from '../../support/parent.js';
 
 export interface Setup {
   readonly schedules: number;
-  /** Added to the wall clock. */
+  /** An offset that is added to the wall clock. */
   readonly offsetMs: number;
 }
 
@@ -16,9 +16,9 @@ export interface Result {
   readonly runs: number;
   /** The longest event loop delay from the election until every run is recorded. */
   readonly longestTurnMs: number;
-  /** From the time of the runs, or from the election if that came later. */
+  /** The delay until the last run started. It is measured from the scheduled time, or from the election if that came later. */
   readonly lastStartMs: number;
-  /** The median time of a `schedule` call, with one expression for all and with a new one each time. */
+  /** The median duration of a `schedule` call, first when all calls share a cron expression, and then when each call has a new one. */
   readonly registrationMs: number;
   readonly validationMs: number;
 }

@@ -4,13 +4,13 @@ export interface Failover {
   readonly knownMs: number | null;
   /** The time until the new leader claimed leadership. */
   readonly ledMs: number;
-  /** The number of terms used. Null for systems without terms. */
+  /** How many terms the failover took. Null for systems without terms. */
   readonly terms: number | null;
 }
 
 /** The result of pausing the leader. */
 export interface Pause {
-  /** Null if no other process took over during the pause. */
+  /** The failover during the pause, or null if no other process became the leader. */
   readonly failover: Failover | null;
   /** How long two processes both claimed leadership after the pause, in ms. */
   readonly overlapMs: number;
@@ -27,7 +27,7 @@ export interface Candidate {
   kill(): Promise<Failover>;
   /** Performs a graceful handover, if the system supports one. */
   resign?(): Promise<Failover>;
-  /** Pauses the leader's process until another takes over, or for five timeouts. */
+  /** Pauses the leader's process until another process becomes the leader, or for at most five timeouts. */
   pause?(): Promise<Pause>;
   end(): Promise<void>;
 }

@@ -6,7 +6,7 @@ import type { Candidate } from './candidate.js';
 import { EtcdServers } from './etcd-servers.js';
 import { Processes, program, type Service } from './processes.js';
 
-/** Common timings for every candidate that allows configuring them. */
+/** The timings used by every compared system whose timings are configurable. */
 const SLOW = { heartbeatMs: 100, leaderTimeoutMs: 1_000 };
 const LEASE_MS = 1_000;
 

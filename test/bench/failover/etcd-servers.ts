@@ -10,8 +10,9 @@ const CALM_MS = 300;
 
 /** The status that an etcd member reports. */
 interface Status {
-  /** The member's id. The leader's id is '0' if there is no leader. */
+  /** The member's own id. */
   readonly id: string;
+  /** The leader's id, or '0' if there is no leader. */
   readonly leader: string;
   readonly term: number;
 }

@@ -1,4 +1,4 @@
-/** liferaft, over axon, as in its own example. */
+/** A liferaft node that communicates over axon, as in liferaft's own example. */
 import { createRequire } from 'node:module';
 import { memberArguments, serveMember } from './member.js';
 

@@ -6,7 +6,7 @@ export interface Program {
   readonly start: () => Promise<unknown>;
   /** Whether this process currently claims leadership. */
   readonly leads: () => boolean;
-  /** Resolves when all its connections are open. @default at once */
+  /** Resolves when all of the process's connections are open. If omitted, the process is ready immediately. */
   readonly isReady?: () => Promise<unknown>;
   readonly resign?: () => Promise<unknown>;
   /** Reports each new leader with an increasing term. Omit if followers are not notified. */
@@ -59,12 +59,12 @@ function callsOf({ start, leads, isReady, resign, onLeader, told }: Program) {
       await resign?.();
       return at;
     },
-    /** Resolves with the time at which this process became the leader after `at`. */
+    /** Resolves with the time at which this process became the leader, waiting for a time later than `at`. */
     leadsAfter: (at: number): Promise<number> => beliefs.beginsAfter(at),
     /** Resolves when this process learns of a leader after `at`, or with null if followers are not notified. */
     knowsAfter: async (at: number): Promise<Heard | null> =>
       onLeader === undefined ? null : leaders.after(at),
-    /** Returns its leadership intervals since `at`. */
+    /** Returns this process's leadership intervals since `at`. */
     beliefsSince: async (at: number): Promise<readonly Belief[]> => beliefs.since(at),
   };
 }

@@ -24,7 +24,7 @@ export interface Service {
 export interface ProcessesOptions {
   readonly name: string;
   readonly timeoutMs: number;
-  /** The program of each process. Its arguments are its ip, all ips, the directory, and `options`. */
+  /** The program that each process runs. Its arguments are the process's address, all addresses, the directory, and `options`. */
   readonly program: URL;
   readonly directory: string;
   /** The number of processes. @default 3 */
@@ -33,16 +33,16 @@ export interface ProcessesOptions {
   /** Starts the coordination service and returns additions to `options`. */
   readonly service?: () => Promise<Service>;
   readonly resigns?: boolean;
-  /** Arguments of `node`. */
+  /** Command-line options for `node`. */
   readonly execArgv?: readonly string[];
 }
 
-/** Returns the built program of a member. */
+/** Returns the URL of a bundled member program. */
 export function program(name: string): URL {
   return new URL(`failover/${name}-member.mjs`, import.meta.url);
 }
 
-/** Processes of one program that elect a leader among themselves. */
+/** A set of processes that run the same program and elect a leader among themselves. */
 export class Processes implements Candidate {
   readonly name: string;
   readonly timeoutMs: number;

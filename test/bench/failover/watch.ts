@@ -28,14 +28,14 @@ class Later<T extends { readonly at: number }> {
   }
 }
 
-/** A leader that a process has heard of. */
+/** A notification of a new leader. */
 export interface Heard {
   readonly at: number;
-  /** How many terms are between this leader and the one before. */
+  /** The difference between this leader's term and the previous leader's. */
   readonly terms: number;
 }
 
-/** The leaders that a process hears of. */
+/** Records when a process learns of each new leader. */
 export class Leaders {
   readonly #heard = new Later<Heard>();
   #term = 0;
@@ -53,7 +53,7 @@ export class Leaders {
 const LOOK_EVERY_MS = 1;
 const KEPT = 1_000;
 
-/** Polls leadership as fast as possible. That is CPU-intensive, so it starts only when `watch` is called. */
+/** Polls every millisecond whether this process claims leadership. Polling is CPU-intensive, so it starts only when `watch` is called. */
 export class Beliefs {
   readonly #leads: () => boolean;
   readonly #began = new Later<{ readonly at: number }>();

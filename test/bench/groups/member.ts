@@ -29,7 +29,7 @@ host.on('error', (error) => {
 const led = new Map<string, number>();
 let leaderless = Number(count);
 let allLedAt = Number.NaN;
-/** Counted from events, because polling each group would wake the idle ones. */
+/** Updates a host's count of led groups. The counts come from events, because polling each group would wake the idle ones. */
 const counts = (ip: string, by: number): void => {
   led.set(ip, (led.get(ip) ?? 0) + by);
   leaderless -= by;
@@ -44,7 +44,7 @@ const calls = {
     for (let at = 0; at < Number(count); at++) host.group(`tenant-${at}`);
     await host.start();
   },
-  /** Returns the group count per leader, and the time since which every group has had one. */
+  /** Returns how many groups each host leads, and the time since which every group has had a leader. */
   look: async () => ({ led: Object.fromEntries(led), allLedAt: leaderless === 0 ? allLedAt : null }),
   /** Counts the groups in which this host holds the lease. */
   leads: async () => host.groups.filter((group) => group.isLeader()).length,

@@ -9,13 +9,13 @@ import type { Case } from './rounds.js';
 const STEP_MS = 0.125;
 const HEARTBEAT_MS = 100.125;
 
-/** The inputs of a steady cluster of `count` members. */
+/** Returns one case for each core input that occurs in a stable cluster of `count` members. */
 export function inputs(count: number): readonly [beat: Case, vote: Case, ...Case[]] {
   const members = membersOf(count);
   return [beats(members), votes(members), acknowledgements(members), beatTicks(members), idleTicks(members)];
 }
 
-/** Cases that do not depend on the cluster size. */
+/** Returns the cases that do not depend on the cluster size. */
 export function others(): readonly Case[] {
   const beat = JSON.parse(JSON.stringify({ type: 'beat', ...beatOf(membersOf(3)) }));
   const text = JSON.stringify(beat);
@@ -62,7 +62,7 @@ function votes(members: Membership): Case {
   return { name: 'receivedVote', run };
 }
 
-/** Followers take turns acknowledging successive heartbeats. */
+/** Measures a leader whose followers take turns acknowledging successive heartbeats. */
 function acknowledgements(members: Membership): Case {
   const core = leader(members);
   const replies = members.ips.slice(1).map((ip): Draft<BeatReply> => acknowledgement(ip, READY_AT));
@@ -80,7 +80,7 @@ function acknowledgements(members: Membership): Case {
   return { name: 'receivedBeatReply', run };
 }
 
-/** A heartbeat is due at every tick, and the lease outlasts the round. */
+/** Measures ticks that each send a heartbeat. The lease is long enough not to expire during a round. */
 function beatTicks(members: Membership): Case {
   const timing = resolveTiming({
     heartbeatMs: HEARTBEAT_MS,

@@ -5,12 +5,12 @@ export const TERM = 7;
 /** The core's time when measurement starts. It is fractional, like a real clock reading. */
 export const READY_AT = 200_000_000.125;
 
-/** The first member is the node under test. */
+/** Returns a member list of `count` nodes. The first member is the node under test. */
 export function membersOf(count: number): Membership {
   return Membership.of(Array.from({ length: count }, (_, at) => `10.0.0.${at + 1}:7001`));
 }
 
-/** Shared between cores, as in a `RaftHost`. */
+/** All cores share one timing object, as they do in a `RaftHost`. */
 const TIMING = resolveTiming();
 
 export function snapshot(ip: string, state: PeerSnapshot['state'], term: number = TERM): PeerSnapshot {

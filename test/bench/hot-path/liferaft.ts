@@ -2,7 +2,7 @@ import { createRequire } from 'node:module';
 import { membersOf, TERM } from './cores.js';
 import type { Case } from './rounds.js';
 
-/** liferaft has no types; this is the part that is used. */
+/** The part of liferaft's API that this benchmark uses. The package ships no types. */
 interface LifeRaft {
   emit(event: 'data', packet: object, write: () => void): boolean;
   end(): boolean;

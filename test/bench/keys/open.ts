@@ -23,7 +23,7 @@ loop.enable();
 const from = performance.now();
 await node.start();
 const ms = performance.now() - from;
-// The monitor notices the last block only when its timer runs again.
+// Wait briefly, because the monitor records the last event loop block only when its timer runs again.
 await delay(10);
 if (node.getDatum(lastKey) === null) throw new Error('the store has lost a key');
 console.log(JSON.stringify({ ms, blockMs: loop.max / 1e6, collectionMs } satisfies Opening));

@@ -9,14 +9,14 @@ import type { PeersCalls } from './peers.js';
 export interface Connected {
   readonly voters: number;
   readonly observers: number;
-  /** Acknowledged heartbeats. */
+  /** The number of acknowledged heartbeats per second. */
   readonly beatsPerSecond: number;
-  /** As a percentage of one core. */
+  /** The leader's CPU usage, as a percentage of one core. */
   readonly leaderCpuPercent: number;
-  /** The total for all observer processes, as a percentage of one core. */
+  /** The total CPU usage of all observer processes, as a percentage of one core. */
   readonly observersCpuPercent: number;
   readonly leaderResidentBytes: number;
-  /** Sent by all processes, including HTTP headers. */
+  /** The traffic sent by all processes, including HTTP headers. */
   readonly bytesPerSecond: number;
 }
 
@@ -24,7 +24,7 @@ const VOTERS = 3;
 const PROGRAM = new URL('large/peers.mjs', import.meta.url);
 const WARM_UP_MS = 3_000;
 
-/** Starts three voters, each in its own process, and `observers` in `processes` more. Measures them for `ms`. */
+/** Starts three voters, each in its own process, and spreads the observers over `processes` further processes. Measures the cluster for `ms`. */
 export async function connected(
   directory: string,
   observers: number,

@@ -11,8 +11,9 @@ export interface Cluster {
   readonly broadcasts: boolean;
 }
 
-/** The default election timeout. One-way latency is 0.2 to 0.8 ms. */
+/** The election timeout of the simulated nodes. */
 export const ELECTION_TIMEOUT_MS = 500;
+/** The minimum one-way latency. The maximum is four times this. */
 const LATENCY_MS = 0.2;
 
 /** Counts messages while it checks the invariants. A broadcast counts as one message, as does each reply. */
@@ -85,7 +86,11 @@ export class CountedSimulation extends Simulation {
     super(state, new CountingChecker(state));
   }
 
-  /** Runs until `holds` is true, and returns how long that took. @throws Error if it took longer than `ms`, or broke a rule */
+  /**
+   * Runs until `condition` is true, and returns the virtual time that this took.
+   *
+   * @throws Error if it takes longer than `ms`, or if an invariant is violated
+   */
   async until(condition: () => boolean, ms: number): Promise<number> {
     const { scheduler } = this.state;
     const begin = scheduler.now;

@@ -12,7 +12,7 @@ export interface Trial {
   readonly messagesAFailover: readonly number[];
 }
 
-/** The idle period: five heartbeats. */
+/** How long idle traffic is measured. This covers five heartbeats. */
 const STEADY_MS = ELECTION_TIMEOUT_MS;
 const DEADLINE_MS = 20 * ELECTION_TIMEOUT_MS;
 const FAILOVERS = 3;

@@ -3,7 +3,7 @@ import { RaftbeatCluster, until } from './raftbeat.js';
 
 /** How many writes the restarted follower missed. */
 const MISSED = 10;
-/** The idle measurement period, at least five heartbeats. */
+/** How long the idle cluster is measured. This covers at least five heartbeats. */
 const REST_MS = 2_000;
 
 /** The duration of a step, and the leader's longest event loop block during it. */

@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
-/** The stored size, including the two JSON quotes. */
+/** The stored size of each value, including the two JSON quotes. */
 export const VALUE_BYTES = 100;
-/** Keys are written round-robin. */
+/** The number of keys, which are written round-robin. */
 const KEYS = 10_000;
 /** The backoff after a failed write. */
 const PAUSE_MS = 10;
@@ -52,12 +52,12 @@ export async function load(write: (key: string) => Promise<unknown>, { writers, 
   };
 }
 
-/** Returns NaN for an empty array. */
+/** Returns the `q` quantile of a sorted array, or NaN if the array is empty. */
 export function quantile(sorted: readonly number[], q: number): number {
   return sorted[Math.max(0, Math.ceil(q * sorted.length) - 1)] ?? Number.NaN;
 }
 
-/** The input need not be sorted. */
+/** Returns the median. The input need not be sorted. */
 export function median(numbers: readonly number[]): number {
   return quantile(
     [...numbers].sort((a, b) => a - b),

@@ -8,7 +8,7 @@ import { type Load, load, type Order, VALUE_BYTES } from './load.js';
 import { WatchedTransport } from './watched-transport.js';
 
 const RESOLUTION_MS = 1;
-/** Writers that fill the registry. */
+/** The number of concurrent writers that fill the registry. */
 const FILLERS = 256;
 /** The backoff after a failed write. */
 const PAUSE_MS = 250;

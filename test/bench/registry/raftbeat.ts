@@ -20,13 +20,13 @@ export class RaftbeatCluster {
   readonly #peers: Peer[] = [];
   #members = '';
 
-  /** @param execArgv arguments of `node` for these processes */
+  /** @param execArgv Command-line options for `node` in each process. */
   constructor(directory: string, execArgv: readonly string[] = []) {
     this.#directory = directory;
     this.#execArgv = execArgv;
   }
 
-  /** Starts three empty peers; resolves when each knows the leader. */
+  /** Starts three nodes with empty stores, and resolves when each knows the leader. */
   async start(): Promise<void> {
     const ips = await freeAddresses(3);
     this.#members = ips.join(',');
@@ -49,7 +49,7 @@ export class RaftbeatCluster {
     return found as Peer;
   }
 
-  /** Writes from within the process of the leader, or of a follower. */
+  /** Runs a load test inside the process of the leader or of a follower. */
   async load(at: 'leader' | 'follower', order: Order): Promise<Load> {
     const { worker } = await this.find({ leads: at === 'leader' });
     return worker.ask('load', order);

@@ -22,7 +22,7 @@ const SHARE = 0.8;
 const ETCD = fileURLToPath(new URL('registry/etcd-side.mjs', import.meta.url));
 const WARM_UP = { writers: 16, ms: 500 };
 
-/** Loads each side with each number of writers, in turn, for about `seconds` in all. */
+/** Runs a load test for each combination of `Side` and number of writers. All tests together take about `seconds`. */
 export async function rounds(
   directory: string,
   seconds: number,
@@ -52,7 +52,7 @@ export async function rounds(
   }
 }
 
-/** Medians across rounds, with throughput and latency also as ratios to etcd. */
+/** Returns the medians across rounds. Throughput and latency are also given as ratios to etcd. */
 export function summary(samples: readonly Sample[]): readonly Record<string, string | number>[] {
   return WRITERS.flatMap((writers) =>
     SIDES.map((side) => {

@@ -5,7 +5,7 @@ import { cpuMs, residentBytes } from './usage.js';
 
 /** One cluster's resource usage in one round. */
 export interface Round {
-  /** Per process, as a percentage of one core. */
+  /** The CPU usage of each process, as a percentage of one core. */
   readonly cpu: readonly number[];
   /** Traffic within the cluster, excluding TCP/IP headers. */
   readonly bytesPerSecond: number;
@@ -19,7 +19,7 @@ export interface Rest {
   readonly residentBytes: readonly number[];
   readonly heapBytes: readonly number[];
   readonly connections: number;
-  /** From one process to another. */
+  /** The largest number of connections that one process has open to another. */
   readonly connectionsAWay: number;
   /** The size of a heartbeat and its reply, if messages are counted. */
   readonly exchange: { readonly bodyBytes: number; readonly bytes: number } | null;

@@ -5,7 +5,7 @@ export interface Socket {
   readonly pid: number;
   readonly local: string;
   readonly remote: string;
-  /** Cumulative, excluding TCP/IP headers. */
+  /** The bytes sent since the connection opened, excluding TCP/IP headers. */
   readonly bytesSent: number;
 }
 
@@ -39,13 +39,13 @@ function nameOf({ pid, local, remote }: Socket): string {
   return `${pid} ${local} ${remote}`;
 }
 
-/** Counts the connections between the processes: the total, and the maximum per directed pair. */
+/** Counts the connections between the processes. Returns the total, and the most that one process has opened to another. */
 export function connections(sockets: readonly Socket[]): { readonly all: number; readonly most: number } {
   const owners = new Map(sockets.map(({ local, pid }) => [local, pid]));
   const ways = new Map<string, number>();
   for (const { pid, local, remote } of sockets) {
     const other = owners.get(remote) ?? pid;
-    // Count only the client end. Listening ports are below the ephemeral range.
+    // Count only the client end, which has the higher port: listening ports are below the ephemeral range.
     if (other === pid || portOf(local) < portOf(remote)) continue;
     ways.set(`${pid} ${other}`, (ways.get(`${pid} ${other}`) ?? 0) + 1);
   }

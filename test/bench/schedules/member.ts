@@ -9,7 +9,7 @@ import { endWithParent } from '../../support/parent.js';
 
 export interface Setup {
   readonly idleSchedules: number;
-  /** Where to keep state; the registry if absent. */
+  /** The database that stores the schedules' state. If undefined, the registry stores it. */
   readonly databaseUrl: string | undefined;
 }
 
@@ -43,7 +43,7 @@ async function cpuMs(ms: number): Promise<number> {
   return (user + system) / 1_000;
 }
 
-/** The two schedulers take alternate seconds, so that neither delays the other. */
+/** Measures how late raftbeat and croner start their runs. They fire in alternate seconds, so that neither delays the other. */
 async function latenessMs(ms: number): Promise<Record<'raftbeat' | 'croner', number[]>> {
   const samples = { raftbeat: [] as number[], croner: [] as number[] };
   const plain = new Cron('1-59/2 * * * * *', () => {

@@ -15,7 +15,7 @@ async function led(
   return { live, leader };
 }
 
-/** Returns the shown leader at each ms until `end`. */
+/** Returns the leader that the page shows at each millisecond until `end`. */
 async function leadersUntil(live: Live, end: number): Promise<string[]> {
   const leaders: string[] = [];
   while (live.now < end) {
@@ -25,8 +25,8 @@ async function leadersUntil(live: Live, end: number): Promise<string[]> {
   return leaders;
 }
 
-describe('a run', () => {
-  test('is identical when played at once, in steps, after seeking, or from its URL', async () => {
+describe('a playground run', () => {
+  test('produces the same events whether it is played at once, in small steps, or again after seeking back', async () => {
     const { live, leader } = await led();
     await live.act('stop', leader);
     await live.goTo(live.now + 900);
@@ -85,8 +85,8 @@ describe('a run', () => {
   });
 });
 
-describe('user actions', () => {
-  test("a paused leader's lease expires before a new leader is elected (S2)", async () => {
+describe('in the playground,', () => {
+  test("a paused leader's lease expires before a new leader is elected", async () => {
     const { live, leader } = await led();
     await live.act('stop', leader);
     const leaders = await leadersUntil(live, live.now + 2_000);
@@ -98,7 +98,7 @@ describe('user actions', () => {
     expect(live.cluster.sim.state.violations).toEqual([]);
   });
 
-  test("a quorum's promise arcs outlast the leader's lease arc", async () => {
+  test('the promises shown for a quorum of nodes last at least as long as the lease shown for the leader', async () => {
     const { live, leader } = await led();
     await live.act('stop', leader);
     for (let looks = 0; looks < 300; looks++) {
@@ -135,7 +135,7 @@ describe('user actions', () => {
     expect(live.picture.peers.map((peer) => peer.leader)).toEqual(Array(5).fill(next));
   });
 
-  test('resigning fails over without an election timeout', async () => {
+  test('resigning moves leadership without waiting for an election timeout', async () => {
     const { live, leader } = await led();
     await live.act('resign', leader);
     await live.goTo(live.now + 200);
@@ -143,7 +143,7 @@ describe('user actions', () => {
     expect(leaderOf(live.picture)).not.toBeNull();
   });
 
-  test('a leadership transfer clears the promise arcs of nodes in the new term', async () => {
+  test("a leadership transfer hides a node's promise to the old leader once the node is in the new term", async () => {
     const { live, leader } = await led();
     await live.act('resign', leader);
     const isNext = (): boolean => live.picture.peers.some(({ mode }) => mode === 'candidate');
@@ -157,7 +157,7 @@ describe('user actions', () => {
   });
 
   test("a candidate's vote count grows, and freezes when it wins", async () => {
-    // Two votes can arrive between samples, so a single run may skip the intermediate count.
+    // Try several seeds, because two votes can arrive between samples, and a single run may then skip a count.
     const candidateVotes = new Set<number>();
     for (const seed of [1, 2, 3, 4]) {
       const { live, leader } = await led(5, seed);

@@ -10,10 +10,7 @@ import { fromHash, NEW_RUN } from '../../../examples/playground/run.js';
 import { runExample } from '../../support/runs.js';
 import { closeBrowser, openPage, PATIENCE_MS } from '../../support/servers/chromium.js';
 
-/**
- * Generous limits that only catch hangs and allow for a browser install. No assertion depends on
- * timing.
- */
+/** These timeouts are generous: they only catch hangs, and leave time to install a browser. No assertion depends on timing. */
 const PATIENT = { timeout: PATIENCE_MS };
 const INSTALLS = { timeout: 600_000 };
 const PHONE = { width: 390, height: 844 };
@@ -70,7 +67,7 @@ async function playedHere(page: Page): Promise<string> {
 }
 
 describe('the playground in Chromium', INSTALLS, () => {
-  test('opens from the file system, elects, and shows one leader with its lease', async () => {
+  test('opens from the file system, elects a leader and shows its lease', async () => {
     const { page, errors } = await open();
     const leader = page.locator('.peer[data-leads="true"]');
     await leader.waitFor();
@@ -96,7 +93,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     server.close();
   });
 
-  test('a paused leader is replaced only after its lease expires', async () => {
+  test('replaces a paused leader only after its lease expires', async () => {
     const { page } = await open();
     await page.locator('.peer[data-leads="true"]').waitFor();
     await page.locator('#speed').selectOption('1');
@@ -109,7 +106,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     expect(await page.locator('#checks').innerText()).toMatch(/^Checked continuously/);
   });
 
-  test('a paused leader stays selected across a failover, so S resumes it and Esc selects the new leader', async () => {
+  test('keeps a paused leader selected across a failover, so that the S key resumes it and Esc selects the new leader', async () => {
     const { page } = await open();
     await page.locator('.peer[data-leads="true"]').waitFor();
     const first = (await page.locator('#leader').innerText()).charAt(0);
@@ -125,7 +122,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     expect(await page.locator('#selected').innerText()).not.toBe(`Leader ${first}`);
   });
 
-  test('the tour covers pause, lease expiry, election and resume', async () => {
+  test('guides the user through a pause, the lease expiry, an election and a resume', async () => {
     const { page } = await open();
     const reads = (text: RegExp) => page.locator('#tour', { hasText: text }).waitFor();
     await reads(/1 of 5: .*Pause node/);
@@ -145,10 +142,11 @@ describe('the playground in Chromium', INSTALLS, () => {
     const live = new Live(NEW_RUN);
     while (live.picture.peers.every(({ mode }) => mode !== 'candidate')) await live.goTo(live.now + 1);
     const { page } = await open(`#seed=1&until=${live.now}`);
-    await page.locator('.mode', { hasText: /^candidate, 1 of 3 votes$/ }).waitFor();
+    const candidate = page.locator('.peer[data-mode="candidate"] .mode');
+    await expect.poll(() => candidate.allTextContents(), PATIENT).toContain('candidate, 1 of 3 votes');
   });
 
-  test("a link opens paused at its saved time, with the last action's node selected", async () => {
+  test('opens a link paused at its saved time, and selects the node of the last action', async () => {
     const { page } = await open('#seed=1&actions=900:stop:b,950:cut:a-c&until=60000');
     await expect.poll(() => page.locator('#now').innerText(), PATIENT).toBe('60.000 s');
     expect(await page.locator('#play-text').innerText()).toBe('Play');
@@ -156,7 +154,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     await expect.poll(() => other.locator('#selected').innerText(), PATIENT).toBe('Node b');
   });
 
-  test("shortcuts work while the slider has focus, except for the slider's own keys", async () => {
+  test('handles shortcuts while the slider has focus, but leaves the arrow keys to the slider', async () => {
     const { page } = await open('#seed=1&until=900');
     await fingerprint(page);
     await page.locator('#time').click();
@@ -169,7 +167,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     await expect.poll(() => page.locator('#now').innerText(), PATIENT).toBe(`${(now - 0.0001).toFixed(3)} s`);
   });
 
-  test('buttons have accessible names, and toggles and legend stay distinct in forced-colors mode', async () => {
+  test('gives buttons accessible names, and keeps toggles and legend colors distinct in forced-colors mode', async () => {
     const { page } = await open();
     await page.locator('.peer[data-leads="true"]').waitFor();
     for (const name of ['Kill', 'Pause node', 'New seed', 'Copy'])
@@ -183,7 +181,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     );
   });
 
-  test('a link reproduces a run exactly, in another tab and in Node', async () => {
+  test('reproduces a run exactly from its link, in another tab and in Node', async () => {
     const { page } = await open('#seed=5&peers=5&until=600');
     await page.locator('#speed').selectOption('1');
     await fingerprint(page);
@@ -210,7 +208,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     expect(errors).toEqual([]);
   });
 
-  test('every documented keyboard shortcut works', async () => {
+  test('responds to every documented keyboard shortcut', async () => {
     const { page } = await open('#seed=1&until=900');
     await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
     await fingerprint(page);
@@ -247,7 +245,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     await expect.poll(() => page.locator('#seed').inputValue(), PATIENT).not.toBe('1');
   });
 
-  test('dragging the slider back replays the run', async () => {
+  test('replays the run when the slider is dragged back', async () => {
     const { page } = await open('#seed=2&until=900');
     await page.locator('#speed').selectOption('1');
     const first = await fingerprint(page);
@@ -258,7 +256,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     await expect.poll(() => fingerprint(page), PATIENT).toBe(first);
   });
 
-  test('an in-flight message can be dropped while playback is paused', async () => {
+  test('lets the user drop an in-flight message while playback is paused', async () => {
     const live = new Live({ ...NEW_RUN, seed: 2 });
     await live.goTo(700);
     const isQuiet = ({ messages, now }: Picture) => !messages.some((message) => isInFlight(message, now));
@@ -305,18 +303,21 @@ describe('the playground in Chromium', INSTALLS, () => {
     expect(errors).toEqual([]);
   });
 
-  test.each([3, 7])('fits a phone with %i peers, in both views', async (peers) => {
-    const { page } = await open(`#seed=1&peers=${peers}`, PHONE);
-    await page.locator('.peer[data-leads="true"]').waitFor();
-    const width = (): Promise<unknown> => page.evaluate('document.documentElement.scrollWidth');
-    expect(await width()).toBe(PHONE.width);
-    await page.getByRole('button', { name: 'Scenarios' }).click();
-    await page.locator('.peer').first().waitFor();
-    expect(await width()).toBe(PHONE.width);
-    const [card, field] = await Promise.all(
-      ['.scenarios', '#scenario-file'].map((each) => page.locator(each).boundingBox()),
-    );
-    if (!card || !field) throw new Error('the scenario card or file input is not visible');
-    expect(field.x + field.width).toBeLessThan(card.x + card.width);
-  });
+  test.each([3, 7])(
+    'fits a phone screen with %i nodes, in both the cluster view and the scenario view',
+    async (peers) => {
+      const { page } = await open(`#seed=1&peers=${peers}`, PHONE);
+      await page.locator('.peer[data-leads="true"]').waitFor();
+      const width = (): Promise<unknown> => page.evaluate('document.documentElement.scrollWidth');
+      expect(await width()).toBe(PHONE.width);
+      await page.getByRole('button', { name: 'Scenarios' }).click();
+      await page.locator('.peer').first().waitFor();
+      expect(await width()).toBe(PHONE.width);
+      const [card, field] = await Promise.all(
+        ['.scenarios', '#scenario-file'].map((each) => page.locator(each).boundingBox()),
+      );
+      if (!card || !field) throw new Error('the scenario card or file input is not visible');
+      expect(field.x + field.width).toBeLessThan(card.x + card.width);
+    },
+  );
 });

@@ -49,7 +49,7 @@ describe('the URL fragment', () => {
     '#seed=1&actions=5:eat:a',
     '#seed=1&actions=5.25:kill:a',
     '#seed=1&actions=9:kill:a,5:start:a',
-  ])('%s is rejected', (hash) => {
+  ])('"%s" is rejected as invalid', (hash) => {
     expect(fromHash(hash)).toBeNull();
   });
 });

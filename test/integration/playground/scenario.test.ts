@@ -9,8 +9,8 @@ function textOf(name: string): string {
   return readFileSync(new URL(name, CASES), 'utf8');
 }
 
-describe('a scenario', () => {
-  test.each(names)('%s produces its expected output when stepped through', async (name) => {
+describe('the scenario player', () => {
+  test.each(names)('produces the expected output when it steps through %s', async (name) => {
     const show = new ScenarioShow(textOf(name));
     while (!show.isAtEnd) {
       await show.step();

@@ -9,13 +9,25 @@ import type { RaftReply } from '../../../src/wire/replies.js';
 const RELAYED = { term: 5, voteFor: null, rejoinId: 1 };
 
 test.each([
-  ['a relayed term', 'peer', RELAYED, null, []],
-  ['a relayed term that never existed', 'peer', { ...RELAYED, term: 6 }, null, ['L2']],
-  ['an unsaved term', 'peer', { term: 5, voteFor: null }, null, ['S4']],
-  ['an unsaved term in a vote reply', 'vote', RELAYED, null, ['S4']],
-  ['an unsaved vote', 'peer', { ...RELAYED, voteFor: 'b' }, null, ['S4']],
-  ['a second vote', 'peer', { ...RELAYED, voteFor: 'b' }, { term: 5, voteFor: 'c' }, ['S4']],
-])('exempts only relayed terms from S4: %s', (_name, type, reply, stored, expected) => {
+  ['accepts an unsaved term that a recovering node only relays', 'peer', RELAYED, null, []],
+  ['reports a relayed term in which no node campaigned', 'peer', { ...RELAYED, term: 6 }, null, ['L2']],
+  [
+    'reports an unsaved term from a node that is not recovering',
+    'peer',
+    { term: 5, voteFor: null },
+    null,
+    ['S4'],
+  ],
+  ['reports an unsaved term in a vote reply', 'vote', RELAYED, null, ['S4']],
+  ['reports a vote that was sent before it was saved', 'peer', { ...RELAYED, voteFor: 'b' }, null, ['S4']],
+  [
+    'reports a vote that differs from the saved vote',
+    'peer',
+    { ...RELAYED, voteFor: 'b' },
+    { term: 5, voteFor: 'c' },
+    ['S4'],
+  ],
+])('the group checker %s', (_name, type, reply, stored, expected) => {
   const violations: string[] = [];
   const state = { options: {}, report: (check: string) => violations.push(check) };
   const groupChecker = new GroupChecker('', state as unknown as SimState);

@@ -5,13 +5,13 @@ import { rerun } from '../../unit/scenarios/runner.js';
 import { type Bounds, SMALL } from '../model/bounds.js';
 import { explore } from '../model/explore.js';
 
-/** Returns a description of a violation in the running code, or null. */
+/** Searches for a violation in the code as it is currently patched. Returns a description, or null if it finds none. */
 export type Finder = () => string | null | Promise<string | null>;
 
-/** Several seeds are tried, because code changes shift which seed exposes a bug. */
+/** How many seeds to try. One is not enough, because a code change can shift which seed exposes a bug. */
 const SEEDS = 100;
 
-/** Runs the simulator from seed `first`. By default, odd seeds use five nodes and even ones three. */
+/** Runs the simulator from seed `first`. By default, odd seeds use five nodes and even seeds use three. */
 export function simulator(
   first: number,
   given: Pick<SimOptions, 'registry' | 'groups' | 'peers' | 'faults'> = {},

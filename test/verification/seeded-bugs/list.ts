@@ -48,7 +48,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a promise outlasts a change of term',
+    'a promise not to elect another leader remains in force when the term changes',
     model(),
     wrong(RaftCore, 'receivedVoteReply', function (right, from, reply, now) {
       const { term } = this.peers.self;
@@ -57,7 +57,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a leader grants no vote within its lease',
+    'a leader rejects vote requests while it holds its lease',
     simulator(5),
     wrong(Lease, 'leftMs', () => 0),
   ),
@@ -71,7 +71,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'the longest promise survives a restart',
+    'a node saves the duration of its longest promise, so that it can honor it after a restart',
     simulator(27),
     wrong(RaftCore, 'takeOutputs', (right) =>
       right().map((output) =>
@@ -108,7 +108,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a leader begins with no acknowledgement',
+    'a new leader does not reuse acknowledgements from an earlier leadership',
     scenario('lease-table-kept'),
     wrong(Lease, 'begin', function (right, now, others, voters, needed) {
       const { sentAt } = this.state;
@@ -126,7 +126,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a pre-vote counts in its own round',
+    'a pre-vote counts only in the round in which it was requested',
     simulator(1),
     wrong(RaftCore, 'receivedVoteReply', function (right, from, reply, now) {
       const round = this.state.round?.number ?? reply.round;
@@ -134,7 +134,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a peer votes once in a term',
+    'a node votes at most once per term',
     model(),
     wrong(RaftCore, 'receivedVote', function (right, vote, now) {
       const { self } = this.peers;
@@ -156,7 +156,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a vote counts in its own term',
+    'a vote counts only in the term in which it was cast',
     simulator(3),
     wrong(RaftCore, 'receivedVoteReply', function (right, from, reply, now) {
       const { term, ip } = this.peers.self;
@@ -171,7 +171,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'only a transfer target can be elected despite promises',
+    'a voter that is bound by a promise makes an exception only for a leadership transfer',
     simulator(1),
     wrong(RaftCore, 'receivedVote', (right, vote, now) =>
       right(vote.preVote === true ? vote : { ...vote, transfer: true }, now),
@@ -191,7 +191,7 @@ export const DEFECTS: readonly Defect[] = [
     wrong(Rejoin, 'highestTerm', (right) => Math.max(0, right() - 1)),
   ),
   defect(
-    'a higher term is adopted',
+    'a node adopts a higher term that it sees in a reply',
     scenario('higher-term'),
     wrong(RaftCore, 'requestFailed', (right, to, request, error, now) => {
       if (error.term === undefined) right(to, request, error, now);
@@ -212,7 +212,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a wall clock jump does not end a promise',
+    "a wall clock jump does not end a voter's promise early",
     scenario('wall-clock'),
     wrong(RaftCore, 'wallClockGained', function (right, ms) {
       right(ms);
@@ -220,7 +220,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a lease expires by whichever clock advanced more',
+    'a lease is measured on the monotonic clock or the wall clock, whichever advanced more',
     scenario('suspended'),
     wrong(RaftCore, 'wallClockGained', () => {}),
   ),
@@ -290,7 +290,7 @@ export const DEFECTS: readonly Defect[] = [
       this.state.askDue = now;
     }),
   ),
-  // ---- Section 4
+  // ---- The registry
   defect(
     'votes go only to a candidate with an up-to-date log',
     scenario('registry-stale-by-order'),
@@ -326,7 +326,7 @@ export const DEFECTS: readonly Defect[] = [
     wrong(Replication, 'majorityMatch', (_right, _voters, _self, saved) => saved),
   ),
   defect(
-    'a batch from an earlier term commits only with one from the current term',
+    'a batch from an earlier term commits only together with a batch from the current term',
     scenario('registry-older-term'),
     wrong(Registry, 'commit', function (right, voters, self) {
       const { ownSince } = this.state;
@@ -357,7 +357,7 @@ export const DEFECTS: readonly Defect[] = [
     wrong(Datums, 'stampFloor', () => 0),
   ),
   defect(
-    'a write that was forwarded twice counts once',
+    'a write that was forwarded twice is applied once',
     scenario('registry-forward-again'),
     wrong(Forwards, 'isRepeated', () => false),
   ),
@@ -383,7 +383,7 @@ export const DEFECTS: readonly Defect[] = [
     wrong(Datums, 'isChangingMembers', () => false),
   ),
   defect(
-    'a member that lost its data does not count',
+    'a member that lost its data does not count toward a commit',
     scenario('registry-learner'),
     wrong(Replication, 'answered', (right, ip, reply) => right(ip, reply, false)),
   ),
@@ -449,14 +449,14 @@ export const DEFECTS: readonly Defect[] = [
     wrong(FollowerStatus, 'isResponsive', () => true),
   ),
   defect(
-    'a voter that awaits readmission does not count toward that quorum',
+    'a voter that awaits readmission does not count toward the quorum that a membership change needs',
     simulator(46, { registry: true, peers: 3, faults: ['wipe'] }),
     wrong(MemberChangePlanner, 'obstacleTo', (right, change, since, isLastChance) =>
       change.action === 'remove' ? null : right(change, since, isLastChance),
     ),
   ),
   defect(
-    'a learner is never promoted',
+    'promote() does not turn a learner into a voter',
     simulator(1, { registry: true, peers: 1, faults: ['weather'] }),
     wrong(MemberChangePlanner, 'obstacleTo', function (right, change, since, isLastChance) {
       if (change.action !== 'promote') return right(change, since, isLastChance);
@@ -465,7 +465,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a wiped sole founder yields to its original cluster',
+    'a wiped founder that started a second cluster steps down when it hears from the original cluster',
     simulator(37, { registry: true, peers: 1, faults: ['wipe'] }),
     wrong(SoleFounder, 'mustYieldTo', () => false),
   ),

@@ -9,7 +9,7 @@ export type Plant = () => () => void;
 type Method = (this: unknown, ...given: readonly unknown[]) => unknown;
 
 /**
- * Replaces a public method on a class's prototype. Unlike a text patch, this survives changes to the method's
+ * Replaces a public method on a class's prototype. Unlike a text patch, the replacement survives changes to the method's
  * body.
  */
 export function wrong<T extends object, Name extends keyof T & string>(

@@ -12,7 +12,7 @@ import { PromiseChecker } from '../../../src/testing/sim/promise-checker.js';
 import { GroupMember, type Process } from '../../../src/testing/sim/state.js';
 import { TermChecker } from '../../../src/testing/sim/term-checker.js';
 
-/** Notes which checks failed. */
+/** Returns a `report` callback, and the list of failed checks that it fills. */
 function recorder(): { readonly seen: CheckName[]; readonly report: (check: CheckName) => void } {
   const seen: CheckName[] = [];
   return { seen, report: (check) => void seen.push(check) };
@@ -28,7 +28,7 @@ function nodeThat(change: (node: RaftNode) => void): SimNodeClass {
   };
 }
 
-/** A participant backed by an inert process. */
+/** Returns a group member whose process is a stub. */
 function memberOf(name: string): GroupMember {
   return new GroupMember({ ip: name, name } as Process, '', {} as SimPeer);
 }
@@ -49,8 +49,8 @@ function save(commits: CommitChecker, ips: readonly string[], added: Batch, prev
   }
 }
 
-describe('each check fires', () => {
-  test('S1, for two winners in a term and for a winner without a quorum', () => {
+describe('the invariant checker', () => {
+  test('reports an S1 violation for two winners in one term, and for a winner without a quorum', () => {
     const { seen, report } = recorder();
     const elections = new ElectionChecker(report, () => new Set(['a', 'b', 'c']));
     const granted = {
@@ -73,7 +73,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['S1', 'S1']);
   });
 
-  test('S2, for a leader without a quorum of promises and for a vote that breaks a promise', () => {
+  test('reports an S2 violation for a leader without promises from a quorum, and for a vote that breaks a promise', () => {
     const { seen, report } = recorder();
     const promises = new PromiseChecker(report, 0);
     const voters = new Set(['a', 'b', 'c']);
@@ -86,7 +86,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['S2', 'S2']);
   });
 
-  test('S2, when two nodes claim leadership at once', async () => {
+  test('reports an S2 violation when two nodes claim leadership at once', async () => {
     const ignoresLease = nodeThat((node) => {
       node.isLeader = () => node.state === 'LEADER';
     });
@@ -98,7 +98,7 @@ describe('each check fires', () => {
     expect(checks).toContain('S2');
   });
 
-  test('S2, but not for a batched grant that was sent after a later promise', () => {
+  test('allows a vote whose request arrived before the voter promised to support another node', () => {
     const { seen, report } = recorder();
     const promises = new PromiseChecker(report, 0);
     promises.onAcknowledged('b', 'a', { at: 10, order: 2 }, 100);
@@ -109,7 +109,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['S2']);
   });
 
-  test('S2, but not for a grant to a node whose heartbeat is still unanswered', () => {
+  test('allows a vote for a node whose heartbeat the voter has received but not yet answered', () => {
     const { seen, report } = recorder();
     const promises = new PromiseChecker(report, 0);
     promises.onAcknowledged('b', 'a', { at: 0, order: 1 }, 100);
@@ -122,7 +122,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['S2']);
   });
 
-  test('S3 and S4, when a host accepts a heartbeat from an old or unsaved term', () => {
+  test('reports an S3 violation when a host replies with an old term, and S4 for a term that it has not saved', () => {
     const { seen, report } = recorder();
     const terms = new TermChecker(report);
     const saved = { term: 2, voteFor: null };
@@ -134,7 +134,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['S3', 'S4']);
   });
 
-  test('ERROR, when a host reuses a list version or sends a delta against an unsent one', () => {
+  test('reports an ERROR violation when a host reuses a group list version, or refers to a version that it never sent', () => {
     const { seen, report } = recorder();
     const lists = new GroupLists(report);
     const beats = { ip: 'a', process: 1, leaderTimeoutMs: 500, sentAt: 0, since: 0, version: 1, unled: [] };
@@ -147,7 +147,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['ERROR', 'ERROR']);
   });
 
-  test('S3, when a term decreases', () => {
+  test('reports an S3 violation when a term decreases', () => {
     const { seen, report } = recorder();
     const terms = new TermChecker(report);
     terms.checkTransition('a', 'saved', null, { term: 2, voteFor: null });
@@ -156,7 +156,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['S3']);
   });
 
-  test('S4, when a vote changes within a term, and when it is sent before it is saved', () => {
+  test('reports an S4 violation when a vote changes within a term, or is sent before it is saved', () => {
     const { seen, report } = recorder();
     const terms = new TermChecker(report);
     terms.onSent('a', { term: 1, voteFor: 'b' }, { term: 1, voteFor: 'b' });
@@ -166,7 +166,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['S4', 'S4']);
   });
 
-  test('L1, when there is no leader after the faults', async () => {
+  test('reports an L1 violation when there is no leader after the faults', async () => {
     const leaderless = nodeThat((node) => {
       Object.defineProperty(node, 'leader', { value: null });
     });
@@ -174,7 +174,7 @@ describe('each check fires', () => {
     expect(violations.map(({ check }) => check)).toEqual(['L1']);
   });
 
-  test('L2, when a term is raised without pre-votes', () => {
+  test('reports an L2 violation when a term is raised without pre-votes', () => {
     const { seen, report } = recorder();
     const elections = new ElectionChecker(report, () => new Set(['a', 'b', 'c']));
     const a = memberOf('a');
@@ -187,7 +187,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['L2', 'L2']);
   });
 
-  test('COMMIT, for two batches at one seq and for a commit without a quorum', () => {
+  test('reports a COMMIT violation for conflicting batches or a commit without a quorum', () => {
     const { seen, report } = recorder();
     const commits = new CommitChecker(report, new Set(['a', 'b', 'c']), undefined);
     save(commits, ['a', 'b'], batch(1, 1, 'x'), NOTHING);
@@ -200,7 +200,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['COMMIT', 'COMMIT']);
   });
 
-  test('COMMIT, when a later leader lacks a committed batch', () => {
+  test('reports a COMMIT violation when a later leader lacks a committed batch', () => {
     const { seen, report } = recorder();
     const commits = new CommitChecker(report, new Set(['a', 'b', 'c']), undefined);
     save(commits, ['a', 'b'], batch(1, 1, 'x'), NOTHING);
@@ -211,7 +211,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['COMMIT']);
   });
 
-  test('BASE, when an installed snapshot differs from the committed data', () => {
+  test('reports a BASE violation when an installed snapshot differs from the committed data', () => {
     const { seen, report } = recorder();
     const commits = new CommitChecker(report, new Set(['a']), undefined);
     save(commits, ['a'], batch(1, 1, 'x'), NOTHING);
@@ -224,7 +224,7 @@ describe('each check fires', () => {
     expect(seen).toEqual(['BASE']);
   });
 
-  test('OUTCOME, when a write is wrongly reported as failed or acknowledged', () => {
+  test('reports an OUTCOME violation when a write is wrongly reported as failed or acknowledged', () => {
     const { seen, report } = recorder();
     const commits = new CommitChecker(report, new Set(['a']), undefined);
     save(commits, ['a'], batch(1, 1, 'x'), NOTHING);
@@ -236,7 +236,7 @@ describe('each check fires', () => {
     expect(seen).toHaveLength(2);
   });
 
-  test('LISTEN, when a listener gets a change twice', async () => {
+  test('reports a LISTEN violation when a listener gets a change twice', async () => {
     const twice = nodeThat((node) => {
       const listen = node.listen.bind(node);
       node.listen = (pattern, listener) => {
@@ -248,7 +248,7 @@ describe('each check fires', () => {
     expect(violations.map(({ check }) => check)).toEqual(['LISTEN']);
   });
 
-  test('LINEAR, when reads are stale', async () => {
+  test('reports a LINEAR violation when reads are stale', async () => {
     const lagging = nodeThat((node) => {
       node.readDatum = async (key) => node.getDatum(key);
     });
@@ -260,7 +260,7 @@ describe('each check fires', () => {
     expect([...checks]).toEqual(['LINEAR']);
   });
 
-  test('L3, when writes do not succeed after the faults', async () => {
+  test('reports an L3 violation when writes do not succeed after the faults', async () => {
     const full = nodeThat((node) => {
       node.publish = () => Promise.reject(new RaftError('BUSY', 'always'));
     });
@@ -268,7 +268,7 @@ describe('each check fires', () => {
     expect(violations.map(({ check }) => check)).toEqual(['L3']);
   });
 
-  test('JOB, for a step without the lease and for a transfer during a step', async () => {
+  test('reports a JOB violation for a job step without the lease, and for a leadership transfer during a step', async () => {
     const ignoresAbort = nodeThat((node) => {
       const whileLeader = node.whileLeader.bind(node);
       const { signal } = new AbortController();
@@ -294,7 +294,7 @@ describe('each check fires', () => {
     );
   });
 
-  test('ERROR, when a rejection is not handled', async () => {
+  test('reports an ERROR violation for an unhandled rejection', async () => {
     const rejecting = nodeThat((node) => {
       node.on('makeLeader', () => void Promise.reject(new Error('nobody handles this')));
     });

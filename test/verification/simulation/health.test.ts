@@ -5,7 +5,7 @@ import { SimRandom } from '../../../src/testing/sim/random.js';
 import { L } from '../../support/constants.js';
 import { NodeCluster, type Peer } from '../../support/virtual/node-cluster.js';
 
-test('the simulator catches health that overstates the failures tolerated', async () => {
+test('the simulator detects a health report that overstates failuresTolerated', async () => {
   class Optimist extends RaftNode {
     override metrics(): RaftMetrics {
       const metrics = super.metrics();
@@ -19,9 +19,9 @@ test('the simulator catches health that overstates the failures tolerated', asyn
   ).toEqual(['HEALTH']);
 });
 
-// The simulator heals every fault. Here the faults stay, and the claim is tested by failing that many more nodes, and then one more.
+// The simulator ends every fault before it checks health, but this test leaves the faults in place. It fails as many more nodes as `failuresTolerated` allows and expects a leader, then fails one more and expects none.
 test.each(Array.from({ length: 40 }, (_, seed) => seed))(
-  'health predicts which failures the cluster survives, seed %i',
+  'failuresTolerated predicts how many more node failures the cluster survives (seed %i)',
   async (seed) => {
     const random = new SimRandom(seed, 'health');
     const ips = Array.from({ length: random.pick([3, 4, 5, 7]) }, (_, at) => `n${at}:1`);

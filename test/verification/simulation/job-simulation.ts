@@ -35,7 +35,7 @@ interface Run {
   outcome: 'pending' | 'returned' | 'threw';
 }
 
-/** One `whileLeader` call. The first job of each node is the one that later fails everywhere. */
+/** One `whileLeader` call. In the last phase, the job with index 0 fails on every node. */
 interface Registration {
   readonly index: number;
   lastRun: Run | null;
@@ -43,19 +43,19 @@ interface Registration {
 
 interface SimNode extends JobMember {
   jobs: readonly Registration[];
-  /** The term of its last `JOB_NOT_RUNNING` warning. */
+  /** The term in which the node last emitted a `JOB_NOT_RUNNING` warning. */
   warnedIn: number | null;
 }
 
 const ignore = (): void => {};
 
 /**
- * Draws misbehaving jobs and API calls from a seed, and checks the job runner's three promises through the public API. A quorum always
- * stays connected, so every change of leader is a planned handover.
+ * Runs randomly misbehaving jobs and API calls, and checks three guarantees through the public API: jobs never overlap, a leader never
+ * leaves a job idle without reporting it, and one failing job does not make the cluster unavailable. A quorum always stays connected, so every change of leader is a planned handover.
  */
 export class JobSimulation {
   readonly violations: string[] = [];
-  /** In the last phase: the share of writes that succeeded, and of samples in which the healthy jobs ran. */
+  /** The share of writes that succeeded in the last phase, and the share of its samples in which all healthy jobs were running. */
   readonly availability = { writes: 1, jobs: 0 };
   readonly #cluster: PeerCluster;
   readonly #random: SimRandom;
@@ -187,7 +187,7 @@ export class JobSimulation {
     }
     if (behavior === 'publish') {
       await this.#sleep(this.#delay(L));
-      // A group has no registry, so its job triggers a listener with an event.
+      // A group has no registry, so emit an event to make a listener run from inside the job.
       if (registry === undefined) raft.emit('error', new RaftError('JOB_FAILED', 'a step failed'));
       else await registry.publish('progress', run.token).catch(ignore);
     }
@@ -204,7 +204,7 @@ export class JobSimulation {
     return Math.round(this.#random.skewed(1, maxMs));
   }
 
-  // ---- The three promises
+  // ---- The three guarantees
 
   #checkNoOverlap(node: SimNode, job: Registration): void {
     if (!node.raft.isLeader()) this.#violate('overlap: a job started on a node that is not the leader');
@@ -225,7 +225,7 @@ export class JobSimulation {
     const token = leader.raft.fencingToken;
     if (token !== this.#leadership.token) this.#leadership = { token, since: now };
     const idle = idleJobs(leader);
-    // A job that is finishing its last step gets handoverMs: after its abort for health, and after the election for the warning.
+    // A job that is finishing its last step is not counted as blocked for `handoverMs`. The health report measures that time from the abort, and the warning measures it from the election.
     const blockedSince = (since: number) =>
       idle.filter(
         ({ lastRun }) =>

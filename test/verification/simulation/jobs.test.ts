@@ -36,14 +36,14 @@ const BUGS: readonly (readonly [bug: string, violation: RegExp, plants: readonly
     /^overlap/,
     [
       wrong(RunningJobs, 'run', (right, work) => right(() => insideJob.run(true, work))),
-      // Only inside jobs, because Node's own queueMicrotask depends on this method.
+      // Break this method only inside jobs, because Node's own queueMicrotask depends on it.
       wrong(AsyncResource, 'runInAsyncScope', (right, work, self, ...args) =>
         insideJob.getStore() ? work.apply(self, args) : right(work, self, ...args),
       ),
     ],
   ],
   [
-    'a leadership that begins during a handover starts no job',
+    'no job starts if the node is reelected during a handover',
     /^idle/,
     [
       wrong(JobRunner, 'onLeader', function (right, leader) {
@@ -53,14 +53,17 @@ const BUGS: readonly (readonly [bug: string, violation: RegExp, plants: readonly
   ],
 ];
 
-describe.each(PEER_CLUSTERS)('random jobs on a %s', (_, create) => {
+describe.each(PEER_CLUSTERS)('the job simulation on a %s', (_, create) => {
   const violationsOf = async (seed: number) => (await new JobSimulation(create(3), seed).run()).violations;
 
-  test.each(SEEDS)('never overlap, idle in silence or take the cluster down (seed %i)', async (seed) => {
-    expect(await violationsOf(seed)).toEqual([]);
-  });
+  test.each(SEEDS)(
+    'finds no overlapping jobs, unreported idle jobs or loss of availability (seed %i)',
+    async (seed) => {
+      expect(await violationsOf(seed)).toEqual([]);
+    },
+  );
 
-  test.each(BUGS)('expose the bug that %s', async (_, violation, plants) => {
+  test.each(BUGS)('detects this seeded bug: %s', async (_, violation, plants) => {
     const firstViolation = async (): Promise<string> => {
       for (const seed of SEEDS) {
         const [found] = await violationsOf(seed);

@@ -7,11 +7,11 @@ interface Share {
   readonly seeds: readonly number[];
   readonly peers: readonly number[];
   readonly hours: number;
-  /** Every nth seed uses a registry; 0 means none does. */
+  /** Every nth seed uses a registry. With 0, no seed does. */
   readonly registryEvery: number;
-  /** Groups per host. 0 runs nodes; null gives some seeds 1 to 6 groups. */
+  /** The number of groups per host. With 0, nodes run instead of hosts. With null, some seeds run 1 to 6 groups. */
   readonly groups: number | null;
-  /** Whether peers release on disconnect. */
+  /** Whether the nodes use `releaseOnDisconnect`. */
   readonly release: boolean;
   /** Whether heartbeats are broadcast. */
   readonly broadcasts: boolean;
@@ -50,7 +50,7 @@ const REGISTRY_EVERY = 8;
 /** By default every nth seed uses groups. */
 const GROUPS_EVERY = 4;
 
-/** Seeds with a registry have no groups. */
+/** Returns the number of groups for a seed. A seed that uses a registry has no groups. */
 function groupsOf(seed: number, { groups, registryEvery }: Share): number {
   if (groups !== null) return groups;
   const isOther = registryEvery > 0 && seed % registryEvery === 0;
@@ -66,7 +66,7 @@ async function runShare(share: Share): Promise<Result> {
     const options = {
       seed,
       hours,
-      // The mode repeats every few seeds, so the size changes more slowly.
+      // Change the cluster size only every few seeds, so that each size runs with plain elections, a registry and groups.
       peers: peers[Math.floor(seed / REGISTRY_EVERY) % peers.length] ?? 3,
       registry: registryEvery > 0 && seed % registryEvery === 0,
       groups: groupsOf(seed, share),

@@ -5,53 +5,53 @@ import type { CheckName } from '../../../src/testing/sim/checks.js';
 const TIME_FAULTS = ['isolate', 'mute', 'deafen', 'cut', 'crash', 'drift', 'weather'] as const;
 
 /** Runs a simulation and expects no violations. */
-async function unbroken(options: SimOptions): Promise<SimReport> {
+async function expectNoViolations(options: SimOptions): Promise<SimReport> {
   const report = await simulate(options);
   expect(report.violations, formatReport(report)).toEqual([]);
   return report;
 }
 
-describe('elections have no violations under any fault', () => {
+describe('elections violate no invariant under random faults', () => {
   test.each([
     [1, 3_001, 10],
     [2, 4_001, 30],
     [3, 1, 120],
     [5, 1_001, 60],
     [7, 2_001, 20],
-  ])('%i nodes, first seed %i, %i seeds', async (peers, from, count) => {
+  ])('with %i nodes (first seed %i, %i seeds)', async (peers, from, count) => {
     for (let seed = from; seed < from + count; seed++) {
-      await unbroken({ seed, peers });
+      await expectNoViolations({ seed, peers });
     }
   });
 });
 
-describe('the registry has no violations under any fault', () => {
+describe('the registry violates no invariant under random faults', () => {
   test.each([
     [1, 3_001, 15],
     [2, 4_001, 10],
     [3, 1, 30],
     [5, 1_001, 15],
     [7, 2_001, 5],
-  ])('%i nodes, first seed %i, %i seeds', async (peers, from, count) => {
+  ])('with %i nodes (first seed %i, %i seeds)', async (peers, from, count) => {
     let catchUps = 0;
     for (let seed = from; seed < from + count; seed++) {
-      const report = await unbroken({ seed, peers, registry: true });
+      const report = await expectNoViolations({ seed, peers, registry: true });
       catchUps += report.data?.catchUps ?? 0;
     }
     expect(catchUps).toBeGreaterThan(0);
   });
 });
 
-describe('groups have no violations under any fault', () => {
+describe('groups violate no invariant under random faults', () => {
   test.each([
     [1, 3_001, 5],
     [2, 4_001, 10],
     [3, 1, 40],
     [5, 1_001, 20],
     [7, 2_001, 6],
-  ])('%i hosts, first seed %i, %i seeds', async (peers, from, count) => {
+  ])('with %i hosts (first seed %i, %i seeds)', async (peers, from, count) => {
     for (let seed = from; seed < from + count; seed++) {
-      await unbroken({ seed, peers, groups: 1 + (seed % 6) });
+      await expectNoViolations({ seed, peers, groups: 1 + (seed % 6) });
     }
   });
 });

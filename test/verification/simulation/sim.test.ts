@@ -21,7 +21,7 @@ function nodeThat(change: (node: RaftNode) => void): SimNodeClass {
   };
 }
 
-describe('a run', () => {
+describe('a simulation', () => {
   test('is reproduced exactly by its seed', async () => {
     for (const peers of [3, 5]) {
       const first = await simulate({ seed: 11, peers });
@@ -35,7 +35,7 @@ describe('a run', () => {
     expect(await simulate({ seed: 11, groups: 3, schedule: groups.schedule })).toEqual(groups);
   });
 
-  test('differs with another seed', async () => {
+  test('produces a different hash for a different seed', async () => {
     const { hash } = await simulate({ seed: 1 });
     expect((await simulate({ seed: 2 })).hash).not.toBe(hash);
   });
@@ -74,13 +74,13 @@ describe('a run', () => {
     expect([report.violations, report.elections]).toEqual([[], 1]);
   });
 
-  test('lets hosts balance their leaderships while the next faults begin', async () => {
+  test('reports no violation if hosts are still rebalancing when the next faults begin', async () => {
     const { violations, healedAfterMs } = await simulate({ seed: 312, groups: 3, hours: 0.03 });
     expect(violations).toEqual([]);
     expect(healedAfterMs.length).toBeGreaterThan(1);
   });
 
-  test('has faults of every kind', async () => {
+  test('injects every kind of fault within a few seeds', async () => {
     const kinds = new Set<string>();
     for (let seed = 1; seed <= 8; seed++) {
       const { schedule } = await simulate({ seed, groups: seed % 2 });
@@ -90,7 +90,7 @@ describe('a run', () => {
   });
 });
 
-describe('peers that release on disconnect (D17)', () => {
+describe('nodes with releaseOnDisconnect', () => {
   test('fail over much faster after a crash', async () => {
     const medianMs = async (releaseOnDisconnect: boolean): Promise<number> => {
       const delays: number[] = [];
@@ -112,7 +112,7 @@ describe('peers that release on disconnect (D17)', () => {
     expect(await medianMs(true)).toBeLessThan((await medianMs(false)) / 5);
   });
 
-  test('keep the invariants under other faults, including with a registry', async () => {
+  test('violate no invariant under random faults, with or without a registry', async () => {
     for (let seed = 1; seed <= 6; seed++) {
       const registry = seed === 6;
       const report = await simulate({ seed, peers: 5, registry, releaseOnDisconnect: true });
@@ -121,7 +121,7 @@ describe('peers that release on disconnect (D17)', () => {
   });
 });
 
-test('A leader that is being removed begins no job', async () => {
+test('a leader that is being removed from the cluster does not start a job', async () => {
   // An uncommitted membership change excludes the node, but no other node's log is recent enough to win.
   const fault = (
     kind: FaultKind,
@@ -141,8 +141,8 @@ test('A leader that is being removed begins no job', async () => {
   expect(violations).toEqual([]);
 });
 
-describe('a failing run', () => {
-  test('is shrunk to few faults, and fails in the same way when it is repeated', async () => {
+describe('shrink()', () => {
+  test('reduces a failing run to a few faults that reproduce the same violation', async () => {
     const forgetful = nodeThat((node) => {
       node.isLeader = () => node.state === 'LEADER';
     });
@@ -169,7 +169,7 @@ describe('the scheduler', () => {
   });
 });
 
-test('a host that wins a group while it stops waits for the job of that group too', async () => {
+test('a stopping host also waits for the job of a group whose election it wins during the shutdown', async () => {
   const { violations } = await simulate({ seed: 41_653, peers: 3, groups: 2 });
   expect(violations).toEqual([]);
 });

@@ -6,8 +6,8 @@ import { drawFaults } from '../../../src/testing/sim/faults.js';
 const RUNS = 12;
 const KINDS: readonly FaultKind[] = ['crash', 'cut', 'weather', 'transfer', 'clone'];
 
-test.each([3, 5])('%i nodes recover from repeated disk wipes with no operator', async (peers) => {
-  // The simulated operator acts only in runs that have a joining node.
+test.each([3, 5])('%i nodes recover from repeated disk wipes without an operator', async (peers) => {
+  // Choose seeds without a joining node, because only those run without the simulated operator.
   const seeds = Array.from({ length: 10 * RUNS }, (_, at) => 1_000 * peers + at)
     .filter((seed) => drawData(seed, peers, false).joiners === 0)
     .slice(0, RUNS);
