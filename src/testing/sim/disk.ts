@@ -37,7 +37,7 @@ export class SimDisk {
 
   /**
    * @param groups The groups that start with `content`.
-   * @param foldShare The probability that a commit advances the durable snapshot.
+   * @param snapshotProbability The probability that a commit advances the durable snapshot.
    */
   constructor(
     scheduler: Scheduler,

@@ -2,7 +2,7 @@ import { RaftNode, type RaftReply, type RaftRequest } from 'raftbeat';
 import { InvariantChecker } from '../../../src/testing/sim/invariant-checker.js';
 import type { Arrival } from '../../../src/testing/sim/network.js';
 import { Simulation } from '../../../src/testing/sim/simulation.js';
-import { type Process, SimState } from '../../../src/testing/sim/state.js';
+import { type Machine, type Process, SimState } from '../../../src/testing/sim/state.js';
 
 export interface Cluster {
   readonly voters: number;
@@ -55,6 +55,8 @@ class CountingChecker extends InvariantChecker {
 /** A simulated cluster that counts its messages. It has no faults, other than those that the caller injects. */
 export class CountedSimulation extends Simulation {
   declare readonly checker: CountingChecker;
+  readonly #voters: readonly Machine[];
+  #disagreeing: Machine | undefined;
 
   constructor({ voters, observers, broadcasts }: Cluster, seed: number) {
     const machines = Array.from({ length: voters + observers }, (_, at) => ({
@@ -84,6 +86,7 @@ export class CountedSimulation extends Simulation {
       traces: false,
     });
     super(state, new CountingChecker(state));
+    this.#voters = state.machines.slice(0, voters);
   }
 
   /**
@@ -108,12 +111,18 @@ export class CountedSimulation extends Simulation {
     this.state.scheduler.now = end;
   }
 
-  /** Whether all running nodes agree on an active leader in a term above `term`. */
+  /**
+   * Whether all running nodes agree on an active leader in a term above `term`. This is called after every event,
+   * so it looks for the leader only among the voters, and first rechecks the node that disagreed last time.
+   */
   hasLeaderAboveTerm(term: number): boolean {
-    const leader = this.leaderOf()?.process?.node?.leader ?? null;
+    const leading = this.#voters.find(({ process }) => process?.node?.state === 'LEADER');
+    const leader = leading?.process?.node?.leader ?? null;
     if (leader === null || leader.term <= term) return false;
-    for (const { process } of this.state.machines)
-      if (process !== null && process.node?.leader?.term !== leader.term) return false;
-    return true;
+    const disagrees = ({ process }: Machine): boolean =>
+      process !== null && process.node?.leader?.term !== leader.term;
+    if (this.#disagreeing === undefined || !disagrees(this.#disagreeing))
+      this.#disagreeing = this.state.machines.find(disagrees);
+    return this.#disagreeing === undefined;
   }
 }
