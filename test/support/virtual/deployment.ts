@@ -114,12 +114,7 @@ export class Deployment {
   }
 
   /** Advances time until `promise` settles. */
-  async settle<T>(promise: Promise<T>, ms?: number): Promise<T> {
-    let isSettled = false;
-    void Promise.allSettled([promise]).then(() => {
-      isSettled = true;
-    });
-    await this.until(() => isSettled, ms);
-    return promise;
+  settle<T>(promise: Promise<T>, ms: number = 6 * L): Promise<T> {
+    return this.world.settle(promise, ms);
   }
 }

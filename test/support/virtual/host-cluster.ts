@@ -1,11 +1,4 @@
-import {
-  type Clock,
-  type GroupStore,
-  type Member,
-  RaftError,
-  type RaftRequest,
-  type StoredState,
-} from 'raftbeat';
+import type { Clock, GroupStore, Member, RaftError, RaftRequest, StoredState } from 'raftbeat';
 import { type RaftGroup, RaftHost, type RaftHostOptions } from 'raftbeat/host';
 import { afterEach, expect } from 'vitest';
 import type { ErrorReply } from '../../../src/core/errors.js';
@@ -176,12 +169,7 @@ export class HostCluster {
 
   /** Stops a host, advancing virtual time until the shutdown completes. */
   async stop({ raft }: Site): Promise<void> {
-    let isStopped = false;
-    const stopping = raft.stop().finally(() => {
-      isStopped = true;
-    });
-    await this.until(() => isStopped);
-    await stopping;
+    await this.world.settle(raft.stop(), 5 * L);
   }
 
   /** Sends `request` to the group `name` on the host `ip`, and returns the reply. */
@@ -199,9 +187,9 @@ export class HostCluster {
     const process = this.world.host();
     const store = new TestGroupStore();
     const transport = new TestTransport(this.network, process);
-    let drawn = ip.charCodeAt(0);
+    let draws = ip.charCodeAt(0);
     // The sequence depends on the host's id, so each process gets its own id. The values are small, so they barely affect timing.
-    const random = (): number => ((drawn++ * 7_919) % 97) / 1_000;
+    const random = (): number => ((draws++ * 7_919) % 97) / 1_000;
     const clock: Clock = process;
     const raft = new RaftHost({ ...TIMING, ip, store, transport, clock, random, ...options });
     const site: Site = { ip, raft, process, store, transport, events: [], errors: [] };
@@ -210,19 +198,20 @@ export class HostCluster {
   }
 
   #audit(store: TestGroupStore, request: RaftRequest, reply: unknown): void {
-    const told = reply === undefined ? asked(request) : answered(request, reply);
-    for (const { group, term, voteFor, promisedMs = 0 } of told) {
-      const held = store.states.get(group) ?? IN_USE;
-      const holdsIt = held.term > term || (held.term === term && (voteFor ?? held.voteFor) === held.voteFor);
-      if (holdsIt && held.promisedMs >= promisedMs) continue;
-      const state = JSON.stringify(held);
+    const revealed = reply === undefined ? revealedByRequest(request) : revealedByReply(request, reply);
+    for (const { group, term, voteFor, promisedMs = 0 } of revealed) {
+      const saved = store.states.get(group) ?? IN_USE;
+      const isSaved =
+        saved.term > term || (saved.term === term && (voteFor ?? saved.voteFor) === saved.voteFor);
+      if (isSaved && saved.promisedMs >= promisedMs) continue;
+      const state = JSON.stringify(saved);
       tooEarly.push(`${request.type} of ${group}: term ${term}, vote ${voteFor}, with ${state} in the store`);
     }
   }
 }
 
 /** The state that a message reveals about its sender. The sender must have saved it before sending. */
-interface Told {
+interface RevealedState {
   readonly group: string;
   readonly term: number;
   /** Undefined if the message does not reveal a vote. */
@@ -230,7 +219,7 @@ interface Told {
   readonly promisedMs?: number;
 }
 
-function asked(request: RaftRequest): readonly Told[] {
+function revealedByRequest(request: RaftRequest): readonly RevealedState[] {
   if (request.type === 'beats') return request.led;
   if (request.type !== 'groups') return [];
   return request.requests.flatMap(({ group, request: inner }) => {
@@ -240,20 +229,23 @@ function asked(request: RaftRequest): readonly Told[] {
   });
 }
 
-function answered(request: RaftRequest, reply: unknown): readonly Told[] {
+function revealedByReply(request: RaftRequest, reply: unknown): readonly RevealedState[] {
   if ((reply as ErrorReply).code !== undefined) return [];
-  if (request.type === 'beats') return accepted(request, reply as BeatsReply);
-  return request.type === 'groups' ? answers(request, reply as GroupReplies) : [];
+  if (request.type === 'beats') return revealedByHeartbeatReply(request, reply as BeatsReply);
+  return request.type === 'groups' ? revealedByVotes(request, reply as GroupReplies) : [];
 }
 
-function accepted({ led, version, leaderTimeoutMs }: Beats, reply: BeatsReply): readonly Told[] {
+function revealedByHeartbeatReply(
+  { led, version, leaderTimeoutMs }: Beats,
+  reply: BeatsReply,
+): readonly RevealedState[] {
   if (reply.version !== version) return [];
   const refused = new Set(reply.refused.map(({ group }) => group));
   const taken = led.filter(({ group }) => !refused.has(group));
   return taken.map(({ group, term }) => ({ group, term, promisedMs: Math.max(leaderTimeoutMs, L) }));
 }
 
-function answers({ requests }: GroupRequests, { replies }: GroupReplies): readonly Told[] {
+function revealedByVotes({ requests }: GroupRequests, { replies }: GroupReplies): readonly RevealedState[] {
   return requests.flatMap(({ group, request }, at) => {
     const reply = replies[at];
     if (request.type !== 'vote' || reply === undefined || !('voteFor' in reply)) return [];
@@ -276,15 +268,4 @@ function listen({ raft, events, errors }: Site): void {
 /** The names of the groups that `raft` leads. */
 export function leads(raft: RaftHost): readonly string[] {
   return raft.groups.filter((group) => group.isLeader()).map(({ name }) => name);
-}
-
-/** Returns the error that `call` throws. */
-export function refusal(call: () => unknown): RaftError {
-  try {
-    call();
-  } catch (error) {
-    if (error instanceof RaftError) return error;
-    throw error;
-  }
-  throw new Error('expected a rejection');
 }

@@ -72,6 +72,11 @@ export class Network {
     };
   }
 
+  /** Like `treat`, but applies the rule only to requests of one type. */
+  treatType(type: RaftRequest['type'], treat: Treat): () => void {
+    return this.treat((from, to, request) => (request.type === type ? treat(from, to, request) : null));
+  }
+
   /** Partitions `ip` from all other nodes. Returns a function that heals the partition. */
   isolate(ip: string): () => void {
     return this.treat((from, to) => (from === ip || to === ip ? LOSE : null));

@@ -1,13 +1,13 @@
 import {
   type Member,
   type PeerSnapshot,
-  type RaftError,
+  RaftError,
   RaftNode,
   type RaftNodeOptions,
   type RaftRequest,
   type StoredState,
 } from 'raftbeat';
-import { A, B, C, IN_USE, L, TIMING } from '../constants.js';
+import { A, B, C, H, IN_USE, L, TIMING } from '../constants.js';
 import { type Answered, Network, type Sent, TestTransport } from './network.js';
 import { TestStore } from './store.js';
 import { type VirtualProcess, World } from './time.js';
@@ -83,6 +83,17 @@ export class NodeCluster {
     return this.now - start;
   }
 
+  /** Advances time until `promise` settles, and returns its value. */
+  settle<T>(promise: Promise<T>, ms = 5 * L): Promise<T> {
+    return this.world.settle(promise, ms);
+  }
+
+  /** Like `settle`, but returns the error's code if `promise` rejects. */
+  resultOf<T>(promise: Promise<T>, ms?: number): Promise<T | string> {
+    const codeOf = (error: unknown): string => (error instanceof RaftError ? error.code : String(error));
+    return this.settle(promise.catch(codeOf), ms);
+  }
+
   /** Starts all nodes, and waits until all of them know a leader. */
   async elect(): Promise<{ readonly leader: Peer; readonly followers: readonly [Peer, Peer, ...Peer[]] }> {
     await this.start();
@@ -133,18 +144,35 @@ export class NodeCluster {
   }
 
   #audit(ip: string, request: RaftRequest, reply: unknown): void {
-    const held = this.peer(ip).store.state ?? IN_USE;
-    const told = (reply ?? ('peer' in request ? request.peer : undefined)) as PeerSnapshot | undefined;
-    if (told?.state === undefined || !['vote', 'beat'].includes(request.type)) return;
-    const asksBefore = reply === undefined && request.type === 'vote' && request.preVote === true;
-    const term = asksBefore ? told.term - 1 : told.term;
+    const saved = this.peer(ip).store.state ?? IN_USE;
+    const revealed = (reply ?? ('peer' in request ? request.peer : undefined)) as PeerSnapshot | undefined;
+    if (revealed?.state === undefined || !['vote', 'beat'].includes(request.type)) return;
+    const isPreVote = reply === undefined && request.type === 'vote' && request.preVote === true;
+    const term = isPreVote ? revealed.term - 1 : revealed.term;
     const promisedMs = request.type === 'beat' && reply !== undefined ? (request.leaderTimeoutMs ?? L) : 0;
-    const holdsIt = held.term > term || (held.term === term && (asksBefore || held.voteFor === told.voteFor));
-    if (holdsIt && held.promisedMs >= promisedMs) return;
+    const isSaved =
+      saved.term > term || (saved.term === term && (isPreVote || saved.voteFor === revealed.voteFor));
+    if (isSaved && saved.promisedMs >= promisedMs) return;
     this.tooEarly.push(
-      `${ip} ${typeOf(request)} ${JSON.stringify(told)} with ${JSON.stringify(held)} in its store`,
+      `${ip} ${typeOf(request)} ${JSON.stringify(revealed)} with ${JSON.stringify(saved)} in its store`,
     );
   }
+}
+
+/** A cluster, and the roles of its nodes after the first election. */
+export type ElectedCluster = Awaited<ReturnType<NodeCluster['elect']>> & { readonly cluster: NodeCluster };
+
+/** Returns three nodes that elected a leader one heartbeat interval ago. */
+export async function electedCluster(options: NodeClusterOptions = {}): Promise<ElectedCluster> {
+  const cluster = new NodeCluster([A, B, C], { random: smallNumbers(), ...options });
+  const roles = await cluster.elect();
+  await cluster.advance(H);
+  return { cluster, ...roles };
+}
+
+/** Like `electedCluster`, with the registry enabled. */
+export function registryCluster(options: NodeClusterOptions = {}): Promise<ElectedCluster> {
+  return electedCluster({ registry: true, ...options });
 }
 
 function typeOf(request: RaftRequest): RaftRequest['type'] | 'preVote' {

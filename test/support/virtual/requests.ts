@@ -1,10 +1,15 @@
 import type { PeerSnapshot, RaftRequest } from 'raftbeat';
-import type { Beats } from '../../../src/core/messages.js';
+import type { Beats, GroupRequest } from '../../../src/core/messages.js';
 import { B, H, L } from '../constants.js';
 
 /** Returns the snapshot that a node sends about itself in a message. By default it describes a follower at term 0. */
 export function peer(ip: string, fields: Partial<PeerSnapshot> = {}): PeerSnapshot {
   return { ip, state: 'FOLLOWER', term: 0, voteFor: null, leaderDueMs: L, heartbeatDueMs: H, ...fields };
+}
+
+/** A vote request from `ip` as a candidate in `term`. */
+export function vote(ip: string, term: number): GroupRequest {
+  return { type: 'vote', peer: peer(ip, { state: 'CANDIDATE', term, voteFor: ip }) };
 }
 
 /** A heartbeat from `ip` as the leader of `term`. */

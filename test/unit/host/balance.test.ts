@@ -12,7 +12,7 @@ checkHosts();
 
 const IPS = ['a:1', 'b:1', 'c:1', 'd:1', 'e:1', 'f:1', 'g:1'];
 
-interface Known {
+interface HostLoad {
   readonly priority?: number;
   readonly count: number;
   /** Whether the host has been responsive for long enough to receive transfers. @default true */
@@ -20,7 +20,7 @@ interface Known {
 }
 
 /** Returns the transfers that the host at index `at` plans, given how many groups each host leads. */
-function moves(hosts: readonly Known[], at: number): readonly PlannedTransfer[] {
+function transfersOf(hosts: readonly HostLoad[], at: number): readonly PlannedTransfer[] {
   const able = hosts.map(({ priority = 1 }, host) => ({ ip: IPS[host]!, priority, observer: false }));
   const steady = able.filter((_, host) => host !== at && hosts[host]!.isStable !== false);
   return planTransfers({
@@ -33,10 +33,10 @@ function moves(hosts: readonly Known[], at: number): readonly PlannedTransfer[] 
 }
 
 /** The number of groups per host after all hosts have executed their plans concurrently. */
-function moved(hosts: readonly Known[]): readonly Known[] {
+function afterTransfers(hosts: readonly HostLoad[]): readonly HostLoad[] {
   const counts = hosts.map(({ count }) => count);
   for (const at of hosts.keys()) {
-    for (const { to } of moves(hosts, at)) {
+    for (const { to } of transfersOf(hosts, at)) {
       counts[at]!--;
       counts[IPS.indexOf(to)]!++;
     }
@@ -44,8 +44,8 @@ function moved(hosts: readonly Known[]): readonly Known[] {
   return hosts.map((host, at) => ({ ...host, count: counts[at]! }));
 }
 
-const counts = (hosts: readonly Known[]) => hosts.map(({ count }) => count);
-const leading = (...each: readonly number[]): readonly Known[] => each.map((count) => ({ count }));
+const counts = (hosts: readonly HostLoad[]) => hosts.map(({ count }) => count);
+const leading = (...each: readonly number[]): readonly HostLoad[] => each.map((count) => ({ count }));
 
 describe('planned leadership transfers', () => {
   test('give every host its share when all hosts execute them concurrently', () => {
@@ -53,7 +53,7 @@ describe('planned leadership transfers', () => {
     fc.assert(
       fc.property(hosts, (each) => {
         const share = each.reduce((sum, count) => sum + count, 0) / each.length;
-        const after = counts(moved(leading(...each)));
+        const after = counts(afterTransfers(leading(...each)));
         expect(Math.max(...after)).toBeLessThanOrEqual(Math.ceil(share));
         expect(Math.min(...after)).toBeGreaterThanOrEqual(Math.floor(share));
       }),
@@ -66,13 +66,13 @@ describe('planned leadership transfers', () => {
     fc.assert(
       fc.property(hosts, (each) => {
         const all = leading(...each);
-        const after = moved(all);
+        const after = afterTransfers(all);
         const share = each.reduce((sum, count) => sum + count, 0) / each.length;
         const above = each.reduce((sum, count) => sum + Math.max(0, count - Math.ceil(share)), 0);
         const below = each.reduce((sum, count) => sum + Math.max(0, Math.floor(share) - count), 0);
-        const done = all.flatMap((_, at) => moves(all, at)).length;
+        const done = all.flatMap((_, at) => transfersOf(all, at)).length;
         expect(done).toBe(Math.max(above, below));
-        expect(counts(moved(after))).toEqual(counts(after));
+        expect(counts(afterTransfers(after))).toEqual(counts(after));
       }),
       { seed: SEED },
     );
@@ -80,8 +80,8 @@ describe('planned leadership transfers', () => {
 
   test('are limited to 100 per round', () => {
     let hosts = leading(900, 0, 0);
-    expect(moves(hosts, 0).length).toBe(100);
-    for (let round = 0; round < 6; round++) hosts = moved(hosts);
+    expect(transfersOf(hosts, 0).length).toBe(100);
+    for (let round = 0; round < 6; round++) hosts = afterTransfers(hosts);
     expect(counts(hosts)).toEqual([300, 300, 300]);
   });
 
@@ -92,13 +92,13 @@ describe('planned leadership transfers', () => {
       { priority: 5, count: 2 },
       { priority: 9, count: 0, isStable: false },
     ];
-    expect(counts(moved(hosts))).toEqual([0, 4, 4, 0]);
+    expect(counts(afterTransfers(hosts))).toEqual([0, 4, 4, 0]);
   });
 
   test('skip a lower-priority host that leads no groups', () => {
     expect(
       counts(
-        moved([
+        afterTransfers([
           { priority: 1, count: 0 },
           { priority: 2, count: 7 },
         ]),
@@ -107,12 +107,16 @@ describe('planned leadership transfers', () => {
   });
 
   test('never target a host with priority 0', () => {
-    expect(counts(moved([{ count: 9 }, { priority: 0, count: 0 }, { count: 0 }]))).toEqual([5, 0, 4]);
+    expect(counts(afterTransfers([{ count: 9 }, { priority: 0, count: 0 }, { count: 0 }]))).toEqual([
+      5, 0, 4,
+    ]);
   });
 
   test('target only stable hosts', () => {
-    expect(counts(moved([{ count: 9 }, { count: 0, isStable: false }, { count: 1 }]))).toEqual([5, 0, 5]);
-    expect(moves([{ count: 9 }, { count: 0, isStable: false }], 0)).toEqual([]);
+    expect(counts(afterTransfers([{ count: 9 }, { count: 0, isStable: false }, { count: 1 }]))).toEqual([
+      5, 0, 5,
+    ]);
+    expect(transfersOf([{ count: 9 }, { count: 0, isStable: false }], 0)).toEqual([]);
   });
 
   test('skip groups that are saving, or that the receiver has not confirmed', () => {

@@ -24,16 +24,16 @@ function driverOf(core: object, driver: object = {}): GroupDriver {
 }
 
 /** A stub RPC client that records requests and lets the test settle them. */
-function noted() {
-  const begun: { to: string; request: RaftRequest; answered: (raw: unknown) => void }[] = [];
+function stubRpcClient() {
+  const sent: { to: string; request: RaftRequest; answered: (raw: unknown) => void }[] = [];
   const begin = (
     [to = '']: readonly string[],
     request: RaftRequest,
     answered: (raw: unknown) => void,
   ): void => {
-    begun.push({ to, request, answered });
+    sent.push({ to, request, answered });
   };
-  return { begun, requests: { begin } as unknown as RpcClient };
+  return { sent, requests: { begin } as unknown as RpcClient };
 }
 
 describe('a core that rejects a coalesced heartbeat', () => {
@@ -74,7 +74,7 @@ describe('a core that rejects a coalesced heartbeat', () => {
 
 describe('requests in an outbox', () => {
   test('are sent together at the end of the event loop turn, unless the host has stopped', async () => {
-    const { begun, requests } = noted();
+    const { sent, requests } = stubRpcClient();
     const driver = {
       options: { timing: resolveTiming() },
       requests,
@@ -85,10 +85,10 @@ describe('requests in an outbox', () => {
     const outbox = new Outbox('b:1', driver as unknown as HostDriver);
     for (const id of [1, 2]) outbox.put(driverOf({}), { type: 'peer', id });
     await settle();
-    expect(begun.map(({ request }) => request.type === 'groups' && request.requests.length)).toEqual([2]);
+    expect(sent.map(({ request }) => request.type === 'groups' && request.requests.length)).toEqual([2]);
     outbox.put(driverOf({}), { type: 'peer' });
     driver.isRunning = false;
     await settle();
-    expect(begun).toHaveLength(1);
+    expect(sent).toHaveLength(1);
   });
 });

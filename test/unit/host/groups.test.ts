@@ -1,8 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import type { BeatsReply } from '../../../src/wire/replies.js';
 import { A, B, C, H, L } from '../../support/constants.js';
+import { gate } from '../../support/promises.js';
 import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.js';
-import { peer } from '../../support/virtual/requests.js';
+import { peer, vote } from '../../support/virtual/requests.js';
 
 checkHosts();
 
@@ -13,8 +14,7 @@ async function leftDuringSave() {
   await raft.start();
   await hosts.advance(L);
   store.hangs = true;
-  const vote = { type: 'vote', peer: peer(B, { state: 'CANDIDATE', term: 7, voteFor: B }) } as const;
-  const granted = hosts.ask(A, 'g0', vote);
+  const granted = hosts.ask(A, 'g0', vote(B, 7));
   await hosts.advance(0);
   const left = raft.group('g0').leave();
   await hosts.advance(0);
@@ -59,11 +59,7 @@ describe('a group that is left and then reopened', () => {
     await hosts.group(A).leave();
     hosts.group(A);
     await hosts.advance(3 * L);
-    const vote = {
-      type: 'vote',
-      peer: { ip: B, state: 'CANDIDATE', term: 1, voteFor: B, leaderDueMs: 0, heartbeatDueMs: 0 },
-    } as const;
-    expect(await hosts.ask(A, 'g0', vote)).toMatchObject({ code: 'REJOINING' });
+    expect(await hosts.ask(A, 'g0', vote(B, 1))).toMatchObject({ code: 'REJOINING' });
   });
 
   test('is not affected by leave() on the old group object', async () => {
@@ -93,10 +89,8 @@ describe('a group that is left and then reopened', () => {
   test('stays inactive after being left during start(), unless it is reopened', async () => {
     const hosts = new HostCluster();
     const site = hosts.site(A);
-    let open = (): void => {};
-    site.transport.startGate = new Promise<void>((resolve) => {
-      open = resolve;
-    });
+    const { shut, open } = gate();
+    site.transport.startGate = shut;
     const starting = site.raft.start();
     await hosts.advance(0);
     await hosts.group(A, 'g0').leave();
@@ -138,14 +132,14 @@ describe('a host with an empty store', () => {
     const hosts = new HostCluster([A, B, C], { groups: 3 });
     await hosts.spread();
     const { leader, others } = hosts.rolesOf('g0');
-    const [emptied, other] = others;
-    await hosts.stop(emptied);
-    emptied.store.states.clear();
+    const [wiped, other] = others;
+    await hosts.stop(wiped);
+    wiped.store.states.clear();
     other.process.stall();
     const from = hosts.network.answered.length;
-    await emptied.raft.start();
+    await wiped.raft.start();
     await hosts.advance(L - 10);
-    const answers = hosts.network.answered.slice(from).filter((reply) => reply.from === emptied.ip);
+    const answers = hosts.network.answered.slice(from).filter((reply) => reply.from === wiped.ip);
     const rejections = answers.flatMap(({ request, reply }) =>
       request.type === 'beats' ? (reply as BeatsReply).refused : [],
     );
@@ -153,7 +147,7 @@ describe('a host with an empty store', () => {
     expect(hosts.group(leader.ip).isLeader()).toBe(false);
     other.process.resume();
     await hosts.until(() => hosts.isLed(), 10 * L);
-    expect(emptied.store.states.size).toBe(3);
+    expect(wiped.store.states.size).toBe(3);
   });
 
   test('forms a cluster with other empty hosts when bootstrap is set', async () => {
@@ -167,9 +161,9 @@ describe('a host with an empty store', () => {
     const hosts = new HostCluster([A, B, C], { groups: 0, empty: true });
     await Promise.all([A, B].map((ip) => hosts.site(ip).raft.start()));
     const groups = [A, B].map((ip) => hosts.site(ip).raft.group('new', { bootstrap: true }));
-    const unsaid = [A, B].map((ip) => hosts.site(ip).raft.group('unsaid'));
+    const withoutBootstrap = [A, B].map((ip) => hosts.site(ip).raft.group('unsaid'));
     await hosts.until(() => groups.every(({ leader }) => leader !== null));
-    expect(unsaid.map(({ leader }) => leader)).toEqual([null, null]);
+    expect(withoutBootstrap.map(({ leader }) => leader)).toEqual([null, null]);
   });
 });
 

@@ -8,7 +8,7 @@ import { LOSE } from '../../support/virtual/network.js';
 checkHosts();
 
 /** Returns hosts whose groups have been idle for ten election timeouts, and the groups that host A leads. */
-async function resting(members: ConstructorParameters<typeof HostCluster>[0] = [A, B, C]) {
+async function idleHosts(members: ConstructorParameters<typeof HostCluster>[0] = [A, B, C]) {
   const hosts = new HostCluster(members, { groups: 30, balance: false });
   await hosts.elect();
   const led = leads(hosts.site(A).raft);
@@ -22,18 +22,18 @@ async function resting(members: ConstructorParameters<typeof HostCluster>[0] = [
 }
 
 test('idle groups keep their leases without being processed while all hosts respond', async () => {
-  const { hosts, led } = await resting();
-  const looked = vi.spyOn(RaftCore.prototype, 'nextDeadline');
+  const { hosts, led } = await idleHosts();
+  const nextDeadline = vi.spyOn(RaftCore.prototype, 'nextDeadline');
   await hosts.advance(10 * L);
-  const looks = looked.mock.calls.length;
-  looked.mockRestore();
-  expect(looks).toBe(0);
+  const calls = nextDeadline.mock.calls.length;
+  nextDeadline.mockRestore();
+  expect(calls).toBe(0);
   expect(leads(hosts.site(A).raft)).toEqual(led);
   expect(hosts.sites.flatMap(({ events }) => events)).toEqual([]);
 });
 
 test('when the leader of idle groups is partitioned, both sides emit leaderLost within one election timeout', async () => {
-  const { hosts, led, lostAt } = await resting();
+  const { hosts, led, lostAt } = await idleHosts();
   hosts.network.treat((from, to) => (from === A || to === A ? LOSE : null));
   await hosts.advance(L / 2);
   expect([lostAt(A), lostAt(B)]).toEqual([[], []]);
@@ -45,14 +45,14 @@ test.each([
   ['only one of four other voters', [A, B, C, 'd:1', 'e:1']],
   ['only an observer', [A, { ip: B, observer: true }, C, 'd:1']],
 ])('replies from %s do not renew the leases of idle groups', async (_, members) => {
-  const { hosts, led, lostAt } = await resting(members);
+  const { hosts, led, lostAt } = await idleHosts(members);
   hosts.network.treat((from, to) => ([from, to].includes(A) && ![from, to].includes(B) ? LOSE : null));
   await hosts.advance(L);
   expect(lostAt(A)).toEqual(led);
 });
 
 test('an idle group loses its lease when the other hosts leave it but still acknowledge other groups', async () => {
-  const { hosts, led, lostAt } = await resting();
+  const { hosts, led, lostAt } = await idleHosts();
   await Promise.all([B, C].map((ip) => hosts.group(ip, led[0]).leave()));
   const acknowledged = hosts.sent(A, 'beats').at(-1)!;
   await hosts.advance(acknowledged.at + Math.ceil(leaseMs(resolveTiming(TIMING))) + 1 - hosts.now);
@@ -60,7 +60,7 @@ test('an idle group loses its lease when the other hosts leave it but still ackn
 });
 
 test("an idle group loses its leader when the leader's heartbeats stop listing the group", async () => {
-  const { hosts, led, lostAt } = await resting();
+  const { hosts, led, lostAt } = await idleHosts();
   hosts.network.treat((_from, _to, { type }) => (type === 'groups' ? LOSE : null));
   await hosts.group(A, led[0]).leave();
   await hosts.advance(L + H);

@@ -3,6 +3,7 @@ import { A, B, C, H, IN_USE, L } from '../../support/constants.js';
 import { outcome, settle } from '../../support/promises.js';
 import { checkHosts, HostCluster, leads, type Site } from '../../support/virtual/host-cluster.js';
 import { LOSE } from '../../support/virtual/network.js';
+import { vote } from '../../support/virtual/requests.js';
 
 checkHosts();
 
@@ -233,14 +234,9 @@ describe('a failed save', () => {
     site.store.states.set('g1', IN_USE);
     await site.raft.start();
     await hosts.advance(L);
-    const vote = (name: string) =>
-      hosts.ask(A, name, {
-        type: 'vote',
-        peer: { ip: B, state: 'CANDIDATE', term: 1, voteFor: B, leaderDueMs: 0, heartbeatDueMs: 0 },
-      });
-    const first = vote('g0');
+    const first = hosts.ask(A, 'g0', vote(B, 1));
     await settle();
-    const second = vote('g1');
+    const second = hosts.ask(A, 'g1', vote(B, 1));
     await settle();
     await site.raft.stop();
     site.store.release();
@@ -300,23 +296,25 @@ describe('RaftGroup.resign()', () => {
 
 test('events are emitted on both the group and its host', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 2 });
-  const told: string[] = [];
+  const groupEvents: string[] = [];
   for (const group of hosts.site(A).raft.groups) {
     group.on(
       'makeLeader',
-      ({ leader, term }) => void told.push(`${group.name} makeLeader ${leader.ip} ${term}`),
+      ({ leader, term }) => void groupEvents.push(`${group.name} makeLeader ${leader.ip} ${term}`),
     );
     group.on(
       'leaderLost',
-      ({ leader, term }) => void told.push(`${group.name} leaderLost ${leader.ip} ${term}`),
+      ({ leader, term }) => void groupEvents.push(`${group.name} leaderLost ${leader.ip} ${term}`),
     );
   }
   await hosts.spread();
   hosts.network.treat(() => LOSE);
   await hosts.advance(2 * L);
-  expect(told).toEqual(hosts.site(A).events);
+  expect(groupEvents).toEqual(hosts.site(A).events);
   for (const name of hosts.names) {
-    const own = told.filter((event) => event.startsWith(`${name} `)).map((event) => event.split(' ')[1]);
+    const own = groupEvents
+      .filter((event) => event.startsWith(`${name} `))
+      .map((event) => event.split(' ')[1]);
     expect(own).toEqual(own.map((_, at) => (at % 2 === 0 ? 'makeLeader' : 'leaderLost')));
     expect(own.length).toBeGreaterThan(0);
   }

@@ -67,7 +67,7 @@ describe('the list of groups that a host leads', () => {
 
 describe("a follower's copy of the list of groups that another host leads", () => {
   /** Returns a copy at version 3, in which the groups a and b are confirmed. */
-  function held(): RemoteLeader {
+  function confirmedCopy(): RemoteLeader {
     const host = new RemoteLeader(A);
     expect(host.applyChanges(beats({ version: 3, led: led('a', 'b') }), (group) => group)).toBe(true);
     host.unconfirmed.clear();
@@ -75,7 +75,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
   }
 
   /** Applies a heartbeat, and returns the resulting list with its detached and unconfirmed groups. */
-  function taken(host: RemoteLeader, fields: Partial<Beats>) {
+  function apply(host: RemoteLeader, fields: Partial<Beats>) {
     const left: string[] = [];
     const counts = host.applyChanges(beats(fields), (group) => {
       left.push(group);
@@ -87,7 +87,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
 
   test('keeps each group unconfirmed until its core accepts a heartbeat', () => {
     const host = new RemoteLeader(A);
-    expect(taken(host, { version: 3, led: led('a', 'b') })).toEqual({
+    expect(apply(host, { version: 3, led: led('a', 'b') })).toEqual({
       counts: true,
       left: ['a', 'b'],
       terms: [1, 1, null],
@@ -97,7 +97,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
   });
 
   test('is unchanged by a heartbeat without a delta', () => {
-    expect(taken(held(), { since: 3, version: 3 })).toEqual({
+    expect(apply(confirmedCopy(), { since: 3, version: 3 })).toEqual({
       counts: true,
       left: [],
       terms: [1, 1, null],
@@ -108,23 +108,27 @@ describe("a follower's copy of the list of groups that another host leads", () =
 
   test('detaches only the groups that change', () => {
     const change = { since: 3, version: 6, led: [{ group: 'b', term: 2 }, ...led('c')], unled: ['a'] };
-    expect(taken(held(), change)).toEqual({
+    expect(apply(confirmedCopy(), change)).toEqual({
       counts: true,
       left: ['a', 'b', 'c'],
       terms: [null, 2, 1],
       unconfirmed: ['b', 'c'],
       version: 6,
     });
-    expect(taken(held(), { since: 3, version: 4, led: led('c') }).left).toEqual(['c']);
+    expect(apply(confirmedCopy(), { since: 3, version: 4, led: led('c') }).left).toEqual(['c']);
   });
 
   test('keeps a group that one heartbeat both removes and adds', () => {
     const change = { since: 3, version: 5, led: [{ group: 'a', term: 2 }], unled: ['a'] };
-    expect(taken(held(), change)).toMatchObject({ counts: true, terms: [2, 1, null], unconfirmed: ['a'] });
+    expect(apply(confirmedCopy(), change)).toMatchObject({
+      counts: true,
+      terms: [2, 1, null],
+      unconfirmed: ['a'],
+    });
   });
 
   test('accepts a resent delta that is based on an earlier version', () => {
-    expect(taken(held(), { since: 2, version: 4, led: led('b', 'c') })).toMatchObject({
+    expect(apply(confirmedCopy(), { since: 2, version: 4, led: led('b', 'c') })).toMatchObject({
       counts: true,
       left: ['c'],
       version: 4,
@@ -132,7 +136,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
   });
 
   test('ignores a heartbeat with a version gap', () => {
-    expect(taken(held(), { since: 4, version: 5, led: led('c') })).toMatchObject({
+    expect(apply(confirmedCopy(), { since: 4, version: 5, led: led('c') })).toMatchObject({
       counts: false,
       left: [],
       terms: [1, 1, null],
@@ -142,7 +146,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
 
   test('ignores an older version, whether full or a delta', () => {
     for (const since of [0, 1])
-      expect(taken(held(), { since, version: 2, led: led('c'), unled: ['a'] })).toMatchObject({
+      expect(apply(confirmedCopy(), { since, version: 2, led: led('c'), unled: ['a'] })).toMatchObject({
         counts: false,
         left: [],
         terms: [1, 1, null],
@@ -151,7 +155,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
   });
 
   test('is replaced by a newer full list, without disturbing unchanged groups', () => {
-    expect(taken(held(), { since: 0, version: 9, led: led('b', 'c') })).toEqual({
+    expect(apply(confirmedCopy(), { since: 0, version: 9, led: led('b', 'c') })).toEqual({
       counts: true,
       left: ['a', 'c'],
       terms: [null, 1, 1],
@@ -162,14 +166,14 @@ describe("a follower's copy of the list of groups that another host leads", () =
 
   test("is discarded when a heartbeat comes from a new process, whatever the heartbeat's version", () => {
     for (const version of [2, 3, 4])
-      expect(taken(held(), { process: 2, since: 0, version, led: led('b') })).toEqual({
+      expect(apply(confirmedCopy(), { process: 2, since: 0, version, led: led('b') })).toEqual({
         counts: true,
         left: ['a', 'b', 'b'],
         terms: [null, 1, null],
         unconfirmed: ['b'],
         version,
       });
-    expect(taken(held(), { process: 2, since: 3, version: 3 })).toMatchObject({
+    expect(apply(confirmedCopy(), { process: 2, since: 3, version: 3 })).toMatchObject({
       counts: false,
       left: ['a', 'b'],
       terms: [null, null, null],
@@ -228,7 +232,7 @@ describe('a reply to a coalesced heartbeat', () => {
   });
 
   /** Returns a follower that has acknowledged version 5, in a heartbeat that was sent at time 10. */
-  function heard(): RemoteFollower {
+  function acknowledged(): RemoteFollower {
     const host = new RemoteFollower(A);
     expect(host.onReply(answer({}), 5, 20)).toBe(true);
     host.record(10, 20, 1);
@@ -236,14 +240,14 @@ describe('a reply to a coalesced heartbeat', () => {
   }
 
   test('counts only if its version matches and it is not older than the last acknowledgement', () => {
-    expect(heard().onReply(answer({ sentAt: 11 }), 5, 21)).toBe(true);
-    expect(heard().onReply(answer({ sentAt: 10 }), 5, 21)).toBe(true);
-    expect(heard().onReply(answer({ sentAt: 11, version: 4 }), 5, 21)).toBe(false);
-    expect(heard().onReply(answer({ sentAt: 9 }), 5, 21)).toBe(false);
+    expect(acknowledged().onReply(answer({ sentAt: 11 }), 5, 21)).toBe(true);
+    expect(acknowledged().onReply(answer({ sentAt: 10 }), 5, 21)).toBe(true);
+    expect(acknowledged().onReply(answer({ sentAt: 11, version: 4 }), 5, 21)).toBe(false);
+    expect(acknowledged().onReply(answer({ sentAt: 9 }), 5, 21)).toBe(false);
   });
 
   test('updates the known list version, unless it arrives out of order', () => {
-    const host = heard();
+    const host = acknowledged();
     host.onReply(answer({ sentAt: 11, version: 3 }), 5, 21);
     expect(host.version).toBe(3);
     host.onReply(answer({ sentAt: 9, version: 4 }), 4, 22);
@@ -251,14 +255,14 @@ describe('a reply to a coalesced heartbeat', () => {
   });
 
   test('updates the version if it comes from a new process, but never counts for an older heartbeat', () => {
-    const host = heard();
+    const host = acknowledged();
     expect(host.onReply(answer({ process: 2, sentAt: 9, version: 0 }), 5, 21)).toBe(false);
     expect(host.version).toBe(0);
-    expect(heard().onReply(answer({ process: 2, sentAt: 9 }), 5, 22)).toBe(false);
+    expect(acknowledged().onReply(answer({ process: 2, sentAt: 9 }), 5, 22)).toBe(false);
   });
 
   test('tracks how long the host has been responsive', () => {
-    const host = heard();
+    const host = acknowledged();
     expect(host.upSince).toBe(20);
     host.onReply(answer({ sentAt: 30 }), 5, 31);
     expect(host.upSince).toBe(20);
@@ -269,7 +273,7 @@ describe('a reply to a coalesced heartbeat', () => {
   });
 
   test('marks the host stable after two election timeouts without a failure, while heartbeats continue', () => {
-    const host = heard();
+    const host = acknowledged();
     expect(host.isStable(20 + 2 * L, L)).toBe(false);
     host.record(30, 21 + L, 2);
     expect(host.isStable(19 + 2 * L, L)).toBe(false);
@@ -282,7 +286,7 @@ describe('a reply to a coalesced heartbeat', () => {
   });
 
   test("is converted to a per-group reply with that group's term", () => {
-    expect(heard().replyFor(7)).toMatchObject({
+    expect(acknowledged().replyFor(7)).toMatchObject({
       ip: A,
       term: 7,
       requestTerm: 7,

@@ -1,31 +1,15 @@
 import type { Member, RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import type { Beats, GroupRequests } from '../../../src/core/messages.js';
+import type { GroupRequests } from '../../../src/core/messages.js';
 import type { BeatsReply } from '../../../src/wire/replies.js';
 import { A, B, C, H, IN_USE, L } from '../../support/constants.js';
 import { settle } from '../../support/promises.js';
 import { checkHosts, HostCluster, leads, namesOf } from '../../support/virtual/host-cluster.js';
 import { LOSE } from '../../support/virtual/network.js';
 import { NodeCluster } from '../../support/virtual/node-cluster.js';
-import { beat, peer } from '../../support/virtual/requests.js';
+import { beat, beats, peer, vote } from '../../support/virtual/requests.js';
 
 checkHosts();
-
-const beats = (fields: Partial<Beats> = {}): RaftRequest => ({
-  type: 'beats',
-  ip: B,
-  process: 1,
-  leaderTimeoutMs: L,
-  sentAt: 0,
-  since: 0,
-  version: 1,
-  led: [{ group: 'g0', term: 1 }],
-  unled: [],
-  ...fields,
-});
-
-const vote = (ip: string, term: number) =>
-  ({ type: 'vote', peer: peer(ip, { term, state: 'CANDIDATE', voteFor: ip }) }) as const;
 
 describe('a host', () => {
   test('rejects heartbeats from an unknown peer or from its own id', async () => {
@@ -207,15 +191,15 @@ describe('groups that start simultaneously', () => {
   /** Tracks the peak number of in-flight requests between hosts. */
   function watch(hosts: HostCluster): Map<string, number> {
     const open = new Map<string, number>();
-    const most = new Map<string, number>();
+    const peaks = new Map<string, number>();
     const { onLeaving } = hosts.network;
     hosts.network.onLeaving = (ip, request, reply) => {
       onLeaving(ip, request, reply);
       if (request.type !== 'groups' || reply !== undefined) return;
       const { to } = hosts.network.sent.at(-1)!;
-      const way = `${ip} ${to}`;
-      open.set(way, (open.get(way) ?? 0) + (request as GroupRequests).requests.length);
-      most.set(way, Math.max(most.get(way) ?? 0, open.get(way)!));
+      const link = `${ip} ${to}`;
+      open.set(link, (open.get(link) ?? 0) + (request as GroupRequests).requests.length);
+      peaks.set(link, Math.max(peaks.get(link) ?? 0, open.get(link)!));
     };
     hosts.network.treat((from, to, request) => {
       if (request.type !== 'groups') return null;
@@ -225,7 +209,7 @@ describe('groups that start simultaneously', () => {
       };
       return { does: 'carry', replyMs: 20, alter: closed };
     });
-    return most;
+    return peaks;
   }
 
   test.each<readonly [string, readonly (string | Member)[]]>([
@@ -236,11 +220,11 @@ describe('groups that start simultaneously', () => {
     ],
   ])('campaign in batches, so that their elections do not time out: %s', async (_, members) => {
     const hosts = new HostCluster(members, { groups: GROUPS });
-    const most = watch(hosts);
+    const peaks = watch(hosts);
     await hosts.start();
     await hosts.until(() => hosts.isLed(), 20 * L);
-    expect(most.size).toBeGreaterThan(0);
-    for (const letters of most.values()) expect(letters).toBeLessThan(1_300);
+    expect(peaks.size).toBeGreaterThan(0);
+    for (const peak of peaks.values()) expect(peak).toBeLessThan(1_300);
   });
 
   test('are not delayed by one unresponsive host', async () => {

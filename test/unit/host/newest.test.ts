@@ -60,14 +60,14 @@ type Input = (host: CoreNode) => unknown;
 class Pair {
   now = 0;
   /** How many inputs the lazy core skipped. */
-  spared = 0;
+  skipped = 0;
   readonly #eager: CoreNode;
   readonly #lazy: CoreNode;
   readonly #theirs: number;
   /** The lazy core's deferred inputs, by sender. */
-  readonly #untold = new Map<From, Input>();
+  readonly #deferred = new Map<From, Input>();
   /** The send time of the latest acknowledged heartbeat, by member and term. */
-  readonly #heard = new Map<string, number>();
+  readonly #lastAcknowledged = new Map<string, number>();
   #aheadMs = 0;
 
   constructor(random: number, own: number, theirs: number) {
@@ -131,7 +131,7 @@ class Pair {
       core.receivedBeat(beat(from, term, { leaderTimeoutMs: this.#theirs }), now);
     const { leader, self } = this.#lazy.core.peers;
     const isKnown = self.state === 'FOLLOWER' && leader?.ip === from && leader.term === self.term;
-    if (isKnown && term === self.term) this.#tell(from, input);
+    if (isKnown && term === self.term) this.#defer(from, input);
     else this.both(input);
     if (isKnown && term === self.term)
       expect(this.#due()).toBeGreaterThanOrEqual(
@@ -144,14 +144,14 @@ class Pair {
     const { now } = this;
     const term = this.#term;
     const sentAt = now + this.#aheadMs - agoMs;
-    const heard = this.#heard.get(`${from} ${term}`);
+    const acknowledgedAt = this.#lastAcknowledged.get(`${from} ${term}`);
     // Drop an out-of-order reply for both cores, as RemoteFollower.onReply does.
-    if (heard !== undefined && sentAt < heard) return;
-    this.#heard.set(`${from} ${term}`, sentAt);
+    if (acknowledgedAt !== undefined && sentAt < acknowledgedAt) return;
+    this.#lastAcknowledged.set(`${from} ${term}`, sentAt);
     const reply = { ...peer(from, { term }), requestTerm: term, sentAt };
     const input: Input = ({ core }) => core.receivedBeatReply(from, reply, now);
-    if (heard === undefined) this.both(input);
-    else this.#tell(from, input);
+    if (acknowledgedAt === undefined) this.both(input);
+    else this.#defer(from, input);
   }
 
   #inputOf(step: Exclude<Step, { does: 'beat' | 'answer' }>): Input {
@@ -191,27 +191,27 @@ class Pair {
   }
 
   /** Delivers a heartbeat or reply to the eager core, which must produce no output, and defers it for the lazy core. */
-  #tell(from: From, input: Input): void {
-    if (this.#untold.has(from)) this.spared++;
+  #defer(from: From, input: Input): void {
+    if (this.#deferred.has(from)) this.skipped++;
     input(this.#eager);
     expect(this.#eager.core.takeOutputs()).toEqual([]);
-    this.#untold.set(from, input);
+    this.#deferred.set(from, input);
   }
 
   /** Delivers the lazy core's deferred inputs, then checks that both cores react identically to `input`. */
   both(input: Input): void {
     this.#catchUp();
-    expect(this.#take(this.#lazy, input)).toEqual(this.#take(this.#eager, input));
+    expect(this.#observe(this.#lazy, input)).toEqual(this.#observe(this.#eager, input));
   }
 
   /** Delivers deferred inputs in member order rather than arrival order, as a host does. */
   #catchUp(): void {
-    for (const from of [B, C] as const) this.#untold.get(from)?.(this.#lazy);
-    this.#untold.clear();
+    for (const from of [B, C] as const) this.#deferred.get(from)?.(this.#lazy);
+    this.#deferred.clear();
   }
 
   /** Applies `input`, and returns the core's observable state. */
-  #take(host: CoreNode, input: Input): unknown {
+  #observe(host: CoreNode, input: Input): unknown {
     const { core, events, errors } = host;
     const reply = attempt(() => input(host));
     const outputs = [];
@@ -251,20 +251,20 @@ const draws = fc.record({
 
 describe('a core that receives only the latest message, just before its next input,', () => {
   test('behaves as if it had received every heartbeat', () => {
-    let spared = 0;
+    let skipped = 0;
     fc.assert(
       fc.property(draws, stepsOf(beats), ({ random, own, theirs }, all) => {
         const pair = new Pair(random, own, theirs);
         for (const step of all) pair.step(step);
-        spared += pair.spared;
+        skipped += pair.skipped;
       }),
       { seed: SEED, numRuns: 500 },
     );
-    expect(spared).toBeGreaterThan(100);
+    expect(skipped).toBeGreaterThan(100);
   });
 
   test('behaves as if it had received every heartbeat reply, even across wall clock jumps', () => {
-    let spared = 0;
+    let skipped = 0;
     fc.assert(
       fc.property(draws, stepsOf(answers), ({ random, own, theirs }, all) => {
         const pair = new Pair(random, own, theirs);
@@ -272,10 +272,10 @@ describe('a core that receives only the latest message, just before its next inp
           if (pair.state === 'FOLLOWER') pair.lead();
           pair.step({ ...step, afterMs: step.afterMs / 3 });
         }
-        spared += pair.spared;
+        skipped += pair.skipped;
       }),
       { seed: SEED, numRuns: 500 },
     );
-    expect(spared).toBeGreaterThan(100);
+    expect(skipped).toBeGreaterThan(100);
   });
 });

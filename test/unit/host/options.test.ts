@@ -3,7 +3,8 @@ import { RaftHost, type RaftHostOptions } from 'raftbeat/host';
 import { describe, expect, test } from 'vitest';
 import { resolveHostOptions } from '../../../src/host/host-options.js';
 import { A, B, C } from '../../support/constants.js';
-import { refusal, TestGroupStore } from '../../support/virtual/host-cluster.js';
+import { thrownBy } from '../../support/core/helpers.js';
+import { TestGroupStore } from '../../support/virtual/host-cluster.js';
 
 const transport = new MemoryTransport(new MemoryNetwork());
 const GIVEN: RaftHostOptions = { ip: A, members: [A, B, C], transport };
@@ -42,14 +43,14 @@ describe('host options', () => {
     ['releaseOnDisconnect', false],
     ['colour', 'red'],
   ])('reject %s: %j with an error that names the option', (name, value) => {
-    const error = refusal(() => new RaftHost({ ...GIVEN, [name]: value }));
+    const error = thrownBy(() => new RaftHost({ ...GIVEN, [name]: value }));
     expect(error.code).toBe('BAD_OPTION');
     expect(error.message).toContain(name);
   });
 
   test('must be an object', () => {
     for (const options of [undefined, null, 1, 'a:1'])
-      expect(refusal(() => new RaftHost(options as unknown as RaftHostOptions)).code).toBe('BAD_OPTION');
+      expect(thrownBy(() => new RaftHost(options as unknown as RaftHostOptions)).code).toBe('BAD_OPTION');
   });
 
   test('default to balancing, a memory store, the lan preset, and stagger and jitter of one election timeout', () => {
@@ -80,7 +81,7 @@ describe('RaftHost.group()', () => {
   test('requires a name of 1 to 256 characters without control characters', () => {
     const host = new RaftHost(GIVEN);
     for (const name of ['', 'a\n', 'x'.repeat(257), 1, null, undefined])
-      expect(refusal(() => host.group(name as string)).code).toBe('BAD_OPTION');
+      expect(thrownBy(() => host.group(name as string)).code).toBe('BAD_OPTION');
     for (const name of ['a', 'x'.repeat(256), 'ä ö', '__proto__']) expect(host.group(name).name).toBe(name);
     expect(host.groups.length).toBe(4);
   });
@@ -96,7 +97,7 @@ describe('RaftHost.group()', () => {
 
   test('accepts only a boolean for bootstrap', () => {
     const host = new RaftHost(GIVEN);
-    expect(refusal(() => host.group('a', { bootstrap: 1 as unknown as boolean })).code).toBe('BAD_OPTION');
+    expect(thrownBy(() => host.group('a', { bootstrap: 1 as unknown as boolean })).code).toBe('BAD_OPTION');
     expect(host.groups).toEqual([]);
   });
 });

@@ -15,7 +15,7 @@ checkHosts();
 type Message = [string[], GroupRequests, (reply: unknown) => void, (error: RaftError) => void, number];
 
 /** Returns an outbox with a 500 ms request deadline and two messages in flight. */
-async function busy(isAnyDown = false) {
+async function busyOutbox(isAnyDown = false) {
   const messages: Message[] = [];
   const clock = { ms: 0, now: () => clock.ms, afterMail: (run: () => void) => queueMicrotask(run) };
   const outbox = new Outbox(B, {
@@ -28,16 +28,16 @@ async function busy(isAnyDown = false) {
   } as unknown as RunningHost);
   const ask = async (name: string) => {
     const core = { self: { ...peer(A), state: 'CANDIDATE' }, state: { round: null } };
-    const replica = {
+    const groupDriver = {
       name,
       core,
       isRunning: true,
       pendingRequests: 0,
       deliver: () => {},
     } as unknown as GroupDriver;
-    outbox.put(replica, { type: 'vote', peer: peer(A) });
+    outbox.put(groupDriver, { type: 'vote', peer: peer(A) });
     await settle();
-    return replica;
+    return groupDriver;
   };
   const receivedAt = (ms: number) => {
     clock.ms = ms;
@@ -54,7 +54,7 @@ async function busy(isAnyDown = false) {
 
 describe('with two messages in flight to a host, further requests', () => {
   test('wait for a reply, then share one message', async () => {
-    const { ask, answer, later } = await busy();
+    const { ask, answer, later } = await busyOutbox();
     await ask('x');
     await ask('y');
     expect(later()).toEqual([]);
@@ -64,7 +64,7 @@ describe('with two messages in flight to a host, further requests', () => {
   });
 
   test('are sent with the next heartbeat, and their time in the queue counts toward their deadline', async () => {
-    const { ask, receivedAt, later } = await busy();
+    const { ask, receivedAt, later } = await busyOutbox();
     await ask('x');
     await receivedAt(80);
     await ask('y');
@@ -72,21 +72,21 @@ describe('with two messages in flight to a host, further requests', () => {
   });
 
   test('are not sent once their election is over', async () => {
-    const { ask, receivedAt, later } = await busy();
-    const replica = await ask('x');
+    const { ask, receivedAt, later } = await busyOutbox();
+    const groupDriver = await ask('x');
     await ask('y');
-    replica.core.self.state = 'LEADER';
+    groupDriver.core.self.state = 'LEADER';
     await receivedAt(0);
     expect(later()).toEqual(['y in 500 ms']);
-    expect(replica.pendingRequests).toBe(0);
+    expect(groupDriver.pendingRequests).toBe(0);
   });
 
   test('fail without being sent if the process pauses past their deadline', async () => {
-    const { ask, receivedAt, later } = await busy();
-    const replica = await ask('x');
+    const { ask, receivedAt, later } = await busyOutbox();
+    const groupDriver = await ask('x');
     await receivedAt(500);
     expect(later()).toEqual([]);
-    expect(replica.pendingRequests).toBe(0);
+    expect(groupDriver.pendingRequests).toBe(0);
   });
 });
 
@@ -96,7 +96,7 @@ test.each([
 ] as const)(
   'after a request fails with %s, vote requests to that host resume %s',
   async (code, _, expected) => {
-    const { ask, receivedAt, fail, later } = await busy();
+    const { ask, receivedAt, fail, later } = await busyOutbox();
     fail(new RaftError(code, 'no answer'));
     await ask('x');
     await receivedAt(100);
@@ -187,7 +187,7 @@ test.each([
   [1_000, 'all hosts are up', false],
   [2_500, 'another host is down', true],
 ])('a responsive host gets up to %i concurrent requests while %s', async (most, _, isAnyDown) => {
-  const { outbox, messages, ask, receivedAt } = await busy(isAnyDown);
+  const { outbox, messages, ask, receivedAt } = await busyOutbox(isAnyDown);
   await Promise.all(namesOf(2_500).map(ask));
   await receivedAt(0);
   for (const [, { requests }, answer] of messages)

@@ -6,7 +6,7 @@ import { LOSE } from '../../support/virtual/network.js';
 checkHosts();
 
 /** Returns balanced hosts, the host B, and the groups that B leads. */
-async function spread(
+async function balancedHosts(
   groups = 6,
 ): Promise<{ readonly hosts: HostCluster; readonly site: Site; readonly led: readonly string[] }> {
   const hosts = new HostCluster([A, B, C], { groups });
@@ -30,7 +30,7 @@ async function signalsOf(
 
 describe('a host', () => {
   test('loses all its groups at the first isLeader() call after a stall longer than the lease', async () => {
-    const { hosts, site, led } = await spread();
+    const { hosts, site, led } = await balancedHosts();
     const signals = await signalsOf(hosts, site, led);
     site.process.stall();
     await hosts.advance(LEASE - H - 2);
@@ -44,7 +44,7 @@ describe('a host', () => {
   });
 
   test('loses all its groups at the first isLeader() call after a suspend that stopped its monotonic clock', async () => {
-    const { hosts, site, led } = await spread();
+    const { hosts, site, led } = await balancedHosts();
     const signals = await signalsOf(hosts, site, led);
     site.process.suspend();
     await hosts.advance(LEASE);
@@ -54,7 +54,7 @@ describe('a host', () => {
   });
 
   test('loses all its groups and aborts their jobs at lease expiry if no peer responds', async () => {
-    const { hosts, site, led } = await spread();
+    const { hosts, site, led } = await balancedHosts();
     const signals = await signalsOf(hosts, site, led);
     hosts.network.isolate(B);
     const from = hosts.now;
@@ -67,7 +67,7 @@ describe('a host', () => {
   });
 
   test('loses all its groups in a network partition, and no group ever has two leaders', async () => {
-    const { hosts, site } = await spread(20);
+    const { hosts, site } = await balancedHosts(20);
     hosts.network.isolate(B);
     for (let time = 0; time < 3 * L; time += 7) {
       await hosts.advance(7);
@@ -82,7 +82,7 @@ describe('replies that arrive after lease expiry', () => {
   test.each(['stalled', 'suspended'] as const)(
     'do not revive the lease after the host was %s',
     async (how) => {
-      const { hosts, site, led } = await spread();
+      const { hosts, site, led } = await balancedHosts();
       let isSlow = true;
       hosts.network.treat((from, _, { type }) =>
         from === B && type === 'beats' && isSlow ? { does: 'carry', replyMs: 20 } : null,
@@ -107,7 +107,7 @@ describe('replies that arrive after lease expiry', () => {
   );
 
   test('do not revive the lease after a forward wall clock jump', async () => {
-    const { hosts, site, led } = await spread();
+    const { hosts, site, led } = await balancedHosts();
     hosts.network.isolate(A);
     hosts.network.treat((from, to, { type }) =>
       from === B && to === C && type === 'beats' ? { does: 'carry', replyMs: 20 } : null,
@@ -155,14 +155,14 @@ test('a new leader whose first heartbeat replies arrive too late gains its lease
 });
 
 test('a backward wall clock jump does not end a lease', async () => {
-  const { hosts, site, led } = await spread();
+  const { hosts, site, led } = await balancedHosts();
   site.process.stepWall(-10 * L);
   await hosts.advance(2 * L);
   expect(leads(site.raft)).toEqual(led);
 });
 
 test('a host can lead groups that are opened after a forward wall clock jump', async () => {
-  const { hosts, site } = await spread();
+  const { hosts, site } = await balancedHosts();
   site.process.stepWall(10 * L);
   await hosts.advance(5 * L);
   await hosts.until(() => hosts.isLed() && hosts.isEven(), 20 * L);
@@ -177,7 +177,7 @@ test('a host can lead groups that are opened after a forward wall clock jump', a
 });
 
 test('leadership survives one lost heartbeat or reply', async () => {
-  const { hosts } = await spread();
+  const { hosts } = await balancedHosts();
   const events = hosts.sites.map((site) => site.events.length);
   const counts = new Map<string, number>();
   hosts.network.treat((from, to, { type }) => {
@@ -192,7 +192,7 @@ test('leadership survives one lost heartbeat or reply', async () => {
 });
 
 test('duplicated and delayed heartbeats are harmless', async () => {
-  const { hosts, led } = await spread();
+  const { hosts, led } = await balancedHosts();
   let count = 0;
   hosts.network.treat((_, __, { type }) => {
     if (type !== 'beats') return null;
@@ -204,7 +204,7 @@ test('duplicated and delayed heartbeats are harmless', async () => {
 });
 
 test('leadership survives any stall shorter than the remaining lease', async () => {
-  const { hosts, site } = await spread();
+  const { hosts, site } = await balancedHosts();
   const events = hosts.sites.map((one) => one.events.length);
   for (let time = 0; time < 15; time++) {
     await hosts.advance(L + 37);

@@ -3,9 +3,9 @@ import { withoutAdminCommands } from '../../../src/node/controller.js';
 
 test.each([{ type: 'resign' }, { type: 'members' }, { type: 'resign', to: 7, v: 99 }])(
   'withoutAdminCommands rejects %j as unauthorized, even if the command is malformed',
-  async (order) => {
+  async (command) => {
     const receive = vi.fn();
-    expect(await withoutAdminCommands(receive)(order, 'b')).toMatchObject({ code: 'UNAUTHORIZED' });
+    expect(await withoutAdminCommands(receive)(command, 'b')).toMatchObject({ code: 'UNAUTHORIZED' });
     expect(receive).not.toHaveBeenCalled();
   },
 );

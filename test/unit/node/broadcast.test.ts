@@ -7,7 +7,7 @@ import { NodeCluster, type NodeClusterOptions, type Peer } from '../../support/v
 forbidUnhandledRejections();
 
 /** The requests that a node has broadcast, and those that it has sent to a single peer. */
-interface Sendings {
+interface SentRequests {
   readonly published: { readonly to: readonly string[]; readonly request: RaftRequest }[];
   readonly direct: RaftRequest[];
 }
@@ -15,8 +15,8 @@ interface Sendings {
 type Broadcast = (to: readonly string[], request: RaftRequest, options: BroadcastOptions) => void;
 
 /** Adds a reliable `broadcast` to the node's transport, and records the requests that the node sends. */
-function publishing({ transport }: Peer): Sendings {
-  const sendings: Sendings = { published: [], direct: [] };
+function addBroadcast({ transport }: Peer): SentRequests {
+  const sent: SentRequests = { published: [], direct: [] };
   const request = transport.request.bind(transport);
   const carry: Broadcast = (to, asked, { signal, answered }) => {
     for (const ip of to)
@@ -27,31 +27,31 @@ function publishing({ transport }: Peer): Sendings {
   };
   Object.assign(transport, {
     request: (...args: Parameters<typeof request>) => {
-      sendings.direct.push(args[1]);
+      sent.direct.push(args[1]);
       return request(...args);
     },
     broadcast: (...args: Parameters<Broadcast>) => {
-      sendings.published.push({ to: args[0], request: args[1] });
+      sent.published.push({ to: args[0], request: args[1] });
       carry(...args);
     },
   });
-  return sendings;
+  return sent;
 }
 
-function labThatPublishes(options: NodeClusterOptions = {}, members?: readonly string[]) {
+function broadcastCluster(options: NodeClusterOptions = {}, members?: readonly string[]) {
   const cluster = new NodeCluster(members, options);
-  return { cluster, sendings: new Map(cluster.peers.map((peer) => [peer.ip, publishing(peer)])) };
+  return { cluster, sent: new Map(cluster.peers.map((peer) => [peer.ip, addBroadcast(peer)])) };
 }
 
-function beatsOf({ direct }: Sendings): readonly RaftRequest[] {
+function beatsOf({ direct }: SentRequests): readonly RaftRequest[] {
   return direct.filter(({ type }) => type === 'beat');
 }
 
 describe('with a transport that supports broadcast', () => {
   test('each heartbeat is one broadcast, and the replies renew the lease', async () => {
-    const { cluster, sendings } = labThatPublishes();
+    const { cluster, sent } = broadcastCluster();
     const { leader, followers } = await cluster.elect();
-    const own = sendings.get(leader.ip) as Sendings;
+    const own = sent.get(leader.ip) as SentRequests;
     const before = own.published.length;
     await cluster.advance(10 * H);
     expect(own.published.length - before).toBe(10);
@@ -61,19 +61,17 @@ describe('with a transport that supports broadcast', () => {
   });
 
   test('vote requests are not broadcast', async () => {
-    const { cluster, sendings } = labThatPublishes();
+    const { cluster, sent } = broadcastCluster();
     await cluster.elect();
-    const types = [...sendings.values()].flatMap(({ published }) =>
-      published.map(({ request }) => request.type),
-    );
+    const types = [...sent.values()].flatMap(({ published }) => published.map(({ request }) => request.type));
     expect(new Set(types)).toEqual(new Set(['beat']));
   });
 
   test('heartbeats with data are sent individually, then broadcasts resume', async () => {
-    const { cluster, sendings } = labThatPublishes({ registry: true });
+    const { cluster, sent } = broadcastCluster({ registry: true });
     const { leader } = await cluster.elect();
     await cluster.advance(3 * H);
-    const own = sendings.get(leader.ip) as Sendings;
+    const own = sent.get(leader.ip) as SentRequests;
     const direct = beatsOf(own).length;
     const written = leader.node.publish('key', 1);
     await cluster.advance(3 * H);
@@ -86,22 +84,22 @@ describe('with a transport that supports broadcast', () => {
   });
 
   test('a heartbeat to the only peer is not broadcast', async () => {
-    const { cluster, sendings } = labThatPublishes({}, [A, B]);
+    const { cluster, sent } = broadcastCluster({}, [A, B]);
     const { leader } = await cluster.elect();
     await cluster.advance(10 * H);
-    const own = sendings.get(leader.ip) as Sendings;
+    const own = sent.get(leader.ip) as SentRequests;
     expect([own.published.length, beatsOf(own).length > 10]).toEqual([0, true]);
   });
 
   test('a heartbeat to a subset of peers is not broadcast', async () => {
-    const { cluster, sendings } = labThatPublishes({ registry: true }, [A, B, C, 'd:1']);
+    const { cluster, sent } = broadcastCluster({ registry: true }, [A, B, C, 'd:1']);
     const { leader, followers } = await cluster.elect();
     await cluster.advance(3 * H);
     cluster.network.isolate(followers[0].ip);
     const written = leader.node.publish('key', 1);
     await cluster.advance(H);
     await written;
-    const own = sendings.get(leader.ip) as Sendings;
+    const own = sent.get(leader.ip) as SentRequests;
     const published = own.published.length;
     await cluster.advance(3 * H);
     expect(own.published.length).toBe(published);
@@ -120,7 +118,7 @@ describe('with a transport that supports broadcast', () => {
     ['gets malformed replies', (to, _request, { answered }) => to.map((ip) => answered(ip, undefined))],
   ])('a broadcast that %s ends leadership as a network partition would', async (_, broadcast) => {
     let breaks = false;
-    const { cluster } = labThatPublishes();
+    const { cluster } = broadcastCluster();
     const { leader } = await cluster.elect();
     const { broadcast: works } = leader.transport as unknown as { broadcast: Broadcast };
     Object.assign(leader.transport, {
@@ -135,7 +133,7 @@ describe('with a transport that supports broadcast', () => {
   });
 
   test('a broadcast is cleaned up at its deadline or on stop()', async () => {
-    const { cluster } = labThatPublishes();
+    const { cluster } = broadcastCluster();
     const { leader, followers } = await cluster.elect();
     const signals: AbortSignal[] = [];
     Object.assign(leader.transport, {

@@ -24,7 +24,7 @@ import { beat, peer } from '../../support/virtual/requests.js';
 forbidUnhandledRejections();
 
 /** Returns a controller for a core that has no driver and is past its startup wait. `inputs` counts the calls that reach the core. */
-function bare() {
+function bareController() {
   const peers = new RaftPeerSet({ local: A, members: [{ ip: A, priority: 0 }, B, C] });
   const core = new RaftCore({ peers, random: () => 0, timing: TIMING, stored: IN_USE });
   core.tick(0);
@@ -34,7 +34,7 @@ function bare() {
     inputs++;
     return input(core, 2 * L);
   });
-  const look = (): unknown =>
+  const snapshot = (): unknown =>
     structuredClone({
       peers: peers.allPeers().map((known) => known.snapshot()),
       leader: peers.leader,
@@ -42,16 +42,16 @@ function bare() {
       deadline: core.nextDeadline(),
       rejoining: core.rejoining,
     });
-  return { core, controller, look, inputs: () => inputs };
+  return { core, controller, snapshot, inputs: () => inputs };
 }
 
-function isRefusal(reply: RaftReply): reply is ErrorReply {
+function isErrorReply(reply: RaftReply): reply is ErrorReply {
   return 'code' in reply;
 }
 
 describe('RaftController.getPeer()', () => {
   test('returns the local state and echoes the request id', async () => {
-    const { controller } = bare();
+    const { controller } = bareController();
     const own = { ip: A, state: 'FOLLOWER', term: 0, voteFor: null, empty: false };
     expect(await controller.getPeer()).toMatchObject(own);
     expect(await controller.getPeer()).not.toHaveProperty('id');
@@ -113,9 +113,9 @@ describe('RaftController.getLeader()', () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const reply = (await leader.transport.receive?.({ type: 'leader' }, 'test')) as LeaderReply;
-    const told = reply.leader as PeerSnapshot;
-    expect(Object.getPrototypeOf(told)).toBe(Object.prototype);
-    Object.assign(told, { term: 99, state: 'CANDIDATE' });
+    const reported = reply.leader as PeerSnapshot;
+    expect(Object.getPrototypeOf(reported)).toBe(Object.prototype);
+    Object.assign(reported, { term: 99, state: 'CANDIDATE' });
     expect([leader.node.term, leader.node.state]).toEqual([1, 'LEADER']);
     await cluster.advance(H);
     expect(cluster.leaders).toEqual([leader.ip]);
@@ -124,16 +124,16 @@ describe('RaftController.getLeader()', () => {
 
 describe('a members admin command', () => {
   test('is executed by the leader, and rejected if membership is static', async () => {
-    const order = { type: 'members', action: 'removePeer', ip: C } as const;
+    const command = { type: 'members', action: 'removePeer', ip: C } as const;
     const cluster = new NodeCluster([A, B, C], { registry: true });
     const { leader } = await cluster.elect();
     const other = cluster.peers.find(({ ip }) => ip !== leader.ip)?.ip ?? '';
-    const reply = cluster.network.receive(leader.ip, { ...order, ip: other });
+    const reply = cluster.network.receive(leader.ip, { ...command, ip: other });
     await cluster.advance(2 * H);
     expect(await reply).toEqual({ changed: true });
     expect(leader.node.members.map(({ ip }) => ip)).not.toContain(other);
-    const { controller } = bare();
-    expect(await controller.receive(order)).toMatchObject({ code: 'UNSUPPORTED' });
+    const { controller } = bareController();
+    expect(await controller.receive(command)).toMatchObject({ code: 'UNSUPPORTED' });
   });
 });
 
@@ -211,7 +211,7 @@ describe('RaftController.getState()', () => {
 
 describe('RaftController.receive()', () => {
   test('converts a core error to a reply with its code, message and term', async () => {
-    const { controller } = bare();
+    const { controller } = bareController();
     await controller.receive(beat(B, 5));
     const reply = await controller.receive(beat(B, 4));
     expect(reply).toEqual({
@@ -255,7 +255,7 @@ describe('RaftController.receive()', () => {
   });
 
   test('routes each request type to the core', async () => {
-    const { controller, core } = bare();
+    const { controller, core } = bareController();
     expect(
       await controller.receive({ type: 'vote', peer: peer(B, { term: 2, state: 'CANDIDATE', voteFor: B }) }),
     ).toMatchObject({
@@ -277,7 +277,7 @@ describe('RaftController.receive()', () => {
   });
 
   test('returns valid replies after a heartbeat with the largest possible leaderTimeoutMs', async () => {
-    const { controller } = bare();
+    const { controller } = bareController();
     const request = { ...beat(B, 2), leaderTimeoutMs: 2 ** 31 - 1 };
     expect(decodeBeatReply(await controller.receive(request))).toMatchObject({ requestTerm: 2 });
     expect(decodePeerReply(await controller.receive({ type: 'peer' }))).toMatchObject({ ip: A });
@@ -289,8 +289,8 @@ describe('RaftController.receive()', () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const [{ ip }] = followers;
-    const order = { type: 'transfer', peer: leader.node.leader };
-    expect(await cluster.network.receive(ip, order)).toMatchObject({
+    const command = { type: 'transfer', peer: leader.node.leader };
+    expect(await cluster.network.receive(ip, command)).toMatchObject({
       ip,
       state: 'CANDIDATE',
       term: 2,
@@ -304,7 +304,7 @@ describe('RaftController.receive()', () => {
 });
 
 test('a controller without a Nacos registry rejects publish and remove', async () => {
-  const { controller } = bare();
+  const { controller } = bareController();
   const key = 'com.alibaba.nacos.naming.domains.meta.a';
   for (const request of [
     { type: 'nacosPublish', key, value: {} },
@@ -315,7 +315,7 @@ test('a controller without a Nacos registry rejects publish and remove', async (
 
 describe('RaftController.vote() and beat()', () => {
   test('resolve with the reply, or reject with the error', async () => {
-    const { controller } = bare();
+    const { controller } = bareController();
     expect(
       await controller.vote({ peer: peer(B, { term: 2, state: 'CANDIDATE', voteFor: B }) }),
     ).toMatchObject({
@@ -358,14 +358,14 @@ describe('untrusted input', () => {
     const seen = new Set<string>();
     await fc.assert(
       fc.asyncProperty(fc.array(raw, { maxLength: 8 }), async (requests) => {
-        const { controller, look, inputs, core } = bare();
+        const { controller, snapshot, inputs, core } = bareController();
         for (const request of requests) {
-          const before = look();
+          const before = snapshot();
           const asked = inputs();
           const reply = await controller.receive(request);
-          seen.add(isRefusal(reply) ? reply.code : (request as { type: string }).type);
-          if (isRefusal(reply) && reply.code === 'BAD_REQUEST') {
-            expect(look()).toEqual(before);
+          seen.add(isErrorReply(reply) ? reply.code : (request as { type: string }).type);
+          if (isErrorReply(reply) && reply.code === 'BAD_REQUEST') {
+            expect(snapshot()).toEqual(before);
             expect(inputs()).toBe(asked);
             expect(core.takeOutputs()).toEqual([]);
           }
@@ -390,7 +390,7 @@ describe('untrusted input', () => {
         for (const request of requests) {
           const reply = (await leader.transport.receive?.(request, 'test')) as RaftReply;
           expectValid(request, reply);
-          const isBad = isRefusal(reply) && reply.code === 'BAD_REQUEST';
+          const isBad = isErrorReply(reply) && reply.code === 'BAD_REQUEST';
           if (isBad && leader.node.term === 1) expect(leader.node.isLeader()).toBe(true);
         }
         await settle();
@@ -409,7 +409,7 @@ describe('untrusted input', () => {
 function expectValid(request: unknown, reply: RaftReply): void {
   const sent = JSON.parse(JSON.stringify(reply)) as RaftReply;
   expect(sent).toEqual(reply);
-  if (isRefusal(reply)) {
+  if (isErrorReply(reply)) {
     expect(reply).toEqual({
       code: expect.any(String),
       message: expect.any(String),

@@ -9,7 +9,7 @@ forbidUnhandledRejections();
 
 const HELD = { held: true };
 
-interface Asked {
+interface PendingRequest {
   readonly to: string;
   readonly request: RaftRequest;
   readonly deadlineMs: number | undefined;
@@ -18,11 +18,11 @@ interface Asked {
 }
 
 /** Returns a DisconnectWatch for node A, whose peers reply only when the test says so. */
-function holds() {
+function setUp() {
   const world = new World();
-  const asked: Asked[] = [];
+  const asked: PendingRequest[] = [];
   const lost: string[] = [];
-  const own = new DisconnectWatch({
+  const watch = new DisconnectWatch({
     ip: A,
     clock: world.host(),
     heartbeatMs: H,
@@ -32,7 +32,7 @@ function holds() {
       }),
     lost: (ip) => lost.push(ip),
   });
-  const newest = (): Asked => asked.at(-1) as Asked;
+  const newest = (): PendingRequest => asked.at(-1) as PendingRequest;
   const answer = async (reply: unknown): Promise<void> => {
     newest().answer(reply);
     await settle();
@@ -41,15 +41,15 @@ function holds() {
     newest().fail(cause);
     await settle();
   };
-  return { world, own, asked, lost, newest, answer, fail };
+  return { world, watch, asked, lost, newest, answer, fail };
 }
 
 const lostConnection = new RaftError('UNREACHABLE', 'the connection was closed');
 
 describe("a follower's DisconnectWatch", () => {
   test('probes the leader before sending a long-poll request', async () => {
-    const { own, asked, answer } = holds();
-    own.follow(B);
+    const { watch, asked, answer } = setUp();
+    watch.follow(B);
     await answer(HELD);
     expect(asked.map(({ to, request }) => [to, request])).toEqual([
       [B, { type: 'hold', ip: A, wait: false }],
@@ -58,8 +58,8 @@ describe("a follower's DisconnectWatch", () => {
   });
 
   test('reports a dropped connection once', async () => {
-    const { own, lost, answer, fail } = holds();
-    own.follow(B);
+    const { watch, lost, answer, fail } = setUp();
+    watch.follow(B);
     await answer(HELD);
     expect(lost).toEqual([]);
     await fail(lostConnection);
@@ -67,8 +67,8 @@ describe("a follower's DisconnectWatch", () => {
   });
 
   test('treats a shutdown reply as the loss of the leader', async () => {
-    const { own, lost, answer } = holds();
-    own.follow(B);
+    const { watch, lost, answer } = setUp();
+    watch.follow(B);
     await answer(HELD);
     await answer({ code: 'NOT_RUNNING', message: 'stopped' });
     expect(lost).toEqual([B]);
@@ -77,8 +77,8 @@ describe("a follower's DisconnectWatch", () => {
   test.each([HELD, { code: 'BUSY', message: 'no room' }])(
     'treats the reply %j as proof that the leader is alive',
     async (reply) => {
-      const { own, lost, answer, asked, world } = holds();
-      own.follow(B);
+      const { watch, lost, answer, asked, world } = setUp();
+      watch.follow(B);
       await answer(HELD);
       await answer(reply);
       expect(lost).toEqual([]);
@@ -88,8 +88,8 @@ describe("a follower's DisconnectWatch", () => {
   );
 
   test('sets no deadline on the long poll, and retries if the transport times out', async () => {
-    const { own, lost, asked, answer, fail, world } = holds();
-    own.follow(B);
+    const { watch, lost, asked, answer, fail, world } = setUp();
+    watch.follow(B);
     await answer(HELD);
     expect(asked.map(({ deadlineMs }) => deadlineMs)).toEqual([undefined, Number.POSITIVE_INFINITY]);
     await fail(new RaftError('TIMEOUT', 'held for too long'));
@@ -99,8 +99,8 @@ describe("a follower's DisconnectWatch", () => {
   });
 
   test('retries without reporting a disconnect if it never reached the leader', async () => {
-    const { own, lost, asked, fail, world } = holds();
-    own.follow(B);
+    const { watch, lost, asked, fail, world } = setUp();
+    watch.follow(B);
     await fail(lostConnection);
     expect([lost, asked.length]).toEqual([[], 1]);
     await world.advance(H);
@@ -108,16 +108,16 @@ describe("a follower's DisconnectWatch", () => {
   });
 
   test('does not retry if the leader does not support hold requests', async () => {
-    const { own, asked, answer, world } = holds();
-    own.follow(B);
+    const { watch, asked, answer, world } = setUp();
+    watch.follow(B);
     await answer({ code: 'UNSUPPORTED', message: 'not here' });
     await world.advance(10 * H);
     expect(asked).toHaveLength(1);
   });
 
   test('reconnects after a disconnect if the leader is unchanged', async () => {
-    const { own, asked, answer, fail, world } = holds();
-    own.follow(B);
+    const { watch, asked, answer, fail, world } = setUp();
+    watch.follow(B);
     await answer(HELD);
     await fail(lostConnection);
     await world.advance(H);
@@ -125,24 +125,24 @@ describe("a follower's DisconnectWatch", () => {
   });
 
   test('ignores requests still pending to a former leader', async () => {
-    const { own, asked, lost, newest, answer, fail, world } = holds();
-    own.follow(B);
+    const { watch, asked, lost, newest, answer, fail, world } = setUp();
+    watch.follow(B);
     const probe = newest();
-    own.follow(C);
+    watch.follow(C);
     probe.answer(HELD);
     await answer(HELD);
     expect(asked.map(({ to }) => to)).toEqual([B, C, C]);
-    own.follow(null);
+    watch.follow(null);
     await fail(lostConnection);
     await world.advance(H);
     expect([lost, asked.length]).toEqual([[], 3]);
   });
 
   test('cancels retries to a former leader', async () => {
-    const { own, asked, newest, answer, world } = holds();
-    own.follow(B);
+    const { watch, asked, newest, answer, world } = setUp();
+    watch.follow(B);
     const probe = newest();
-    own.follow(C);
+    watch.follow(C);
     await answer(HELD);
     probe.fail(lostConnection);
     await settle();
@@ -151,9 +151,9 @@ describe("a follower's DisconnectWatch", () => {
   });
 
   test('sends nothing to itself, or without a leader', async () => {
-    const { own, asked } = holds();
-    own.follow(A);
-    own.follow(null);
+    const { watch, asked } = setUp();
+    watch.follow(A);
+    watch.follow(null);
     expect(asked).toEqual([]);
   });
 });
@@ -162,27 +162,27 @@ describe("a leader's DisconnectWatch", () => {
   const wait = { ip: B, wait: true } as const;
 
   test('answers a probe immediately, and holds a long poll until the follower disconnects', async () => {
-    const { own, lost } = holds();
+    const { watch, lost } = setUp();
     const { signal } = new AbortController();
     const gone = new AbortController();
-    expect(await own.received({ ip: B, wait: false }, signal)).toEqual(HELD);
-    const held = own.received(wait, gone.signal);
+    expect(await watch.received({ ip: B, wait: false }, signal)).toEqual(HELD);
+    const held = watch.received(wait, gone.signal);
     expect([await outcome(held), lost]).toEqual(['pending', []]);
     gone.abort();
     expect([await outcome(held), lost]).toEqual(['resolved', [B]]);
   });
 
   test('detects a follower that disconnected before its request was held', async () => {
-    const { own, lost } = holds();
-    await own.received(wait, AbortSignal.abort());
+    const { watch, lost } = setUp();
+    await watch.received(wait, AbortSignal.abort());
     expect(lost).toEqual([B]);
   });
 
   test('holds only the latest request from each follower', async () => {
-    const { own, lost } = holds();
+    const { watch, lost } = setUp();
     const [first, second] = [new AbortController(), new AbortController()];
-    const former = own.received(wait, first.signal);
-    const held = own.received(wait, second.signal);
+    const former = watch.received(wait, first.signal);
+    const held = watch.received(wait, second.signal);
     expect(await former).toEqual(HELD);
     first.abort();
     expect([await outcome(held), lost]).toEqual(['pending', []]);
@@ -191,15 +191,15 @@ describe("a leader's DisconnectWatch", () => {
   });
 
   test('rejects the request if the transport cannot detect disconnects', async () => {
-    const { own } = holds();
-    await expect(own.received(wait, undefined)).rejects.toMatchObject({ code: 'UNSUPPORTED' });
+    const { watch } = setUp();
+    await expect(watch.received(wait, undefined)).rejects.toMatchObject({ code: 'UNSUPPORTED' });
   });
 
   test('rejects held requests when it stops, without reporting a disconnect', async () => {
-    const { own, lost } = holds();
+    const { watch, lost } = setUp();
     const gone = new AbortController();
-    const held = own.received(wait, gone.signal);
-    own.stop(new RaftError('NOT_RUNNING', 'stopped'));
+    const held = watch.received(wait, gone.signal);
+    watch.stop(new RaftError('NOT_RUNNING', 'stopped'));
     await expect(held).rejects.toMatchObject({ code: 'NOT_RUNNING' });
     gone.abort();
     expect(lost).toEqual([]);

@@ -83,11 +83,11 @@ describe('event order', () => {
       await cluster.until(() => cluster.leaders.length === 1);
     }
     for (const { events } of cluster.peers) {
-      const told = events.filter((event) => /^(makeLeader|leaderLost)/.test(event));
-      told.forEach((event, at) => {
+      const emitted = events.filter((event) => /^(makeLeader|leaderLost)/.test(event));
+      emitted.forEach((event, at) => {
         const [name, ip, term] = event.split(' ');
         if (at % 2 === 0) expect(name).toBe('makeLeader');
-        else expect([name, ip, term]).toEqual(['leaderLost', ...told[at - 1]!.split(' ').slice(1)]);
+        else expect([name, ip, term]).toEqual(['leaderLost', ...emitted[at - 1]!.split(' ').slice(1)]);
       });
     }
   });
@@ -132,10 +132,10 @@ describe('warnings', () => {
   test('EMPTY_STORE advises addPeer only for a registry without automatic readmission', async () => {
     for (const options of [{}, { registry: true }, { registry: true, readmit: false }]) {
       const cluster = new NodeCluster([A, B, C], { durable: true, stored: null, ...options });
-      const said: string[] = [];
-      cluster.node(A).on('warning', ({ message }) => said.push(message));
+      const messages: string[] = [];
+      cluster.node(A).on('warning', ({ message }) => messages.push(message));
       await cluster.node(A).start();
-      expect(said.map((message) => message.includes('addPeer'))).toEqual([options.readmit === false]);
+      expect(messages.map((message) => message.includes('addPeer'))).toEqual([options.readmit === false]);
     }
   });
 
@@ -294,9 +294,9 @@ describe.each(BAD_LISTENERS)('when a listener %s', (_, fail) => {
       expect(cluster.leaders).toHaveLength(1);
       expect(new Set(cluster.peers.map(({ node }) => node.leader?.ip))).toEqual(new Set(cluster.leaders));
       for (const { ip, events, errors } of cluster.peers) {
-        const told = events.filter((event) => event.startsWith(name)).length;
-        expect(errors.map(({ code }) => code)).toEqual(Array(told).fill('LISTENER_FAILED'));
-        expect(after.filter((other) => other === ip)).toHaveLength(told);
+        const emitted = events.filter((event) => event.startsWith(name)).length;
+        expect(errors.map(({ code }) => code)).toEqual(Array(emitted).fill('LISTENER_FAILED'));
+        expect(after.filter((other) => other === ip)).toHaveLength(emitted);
       }
       expect(after.length).toBeGreaterThan(0);
     },

@@ -7,7 +7,7 @@ import { NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.js
 forbidUnhandledRejections();
 
 /** Bootstraps a registry on A and B, then starts C late and advances time by `ms`. */
-async function begun(ms = 3 * L): Promise<NodeCluster> {
+async function withLateMember(ms = 3 * L): Promise<NodeCluster> {
   const random = smallNumbers();
   const cluster = new NodeCluster([A, B, C], {
     stored: null,
@@ -27,7 +27,7 @@ const warnings = (cluster: NodeCluster, ip: string): readonly string[] =>
   cluster.peer(ip).events.filter((event) => event.startsWith('warning'));
 
 test('a member that starts after its cluster already has data emits LEARNING once per start', async () => {
-  const cluster = await begun();
+  const cluster = await withLateMember();
   expect(
     [A, B, C].map((ip) => warnings(cluster, ip).filter((it) => it === 'warning LEARNING').length),
   ).toEqual([0, 0, 1]);
@@ -40,14 +40,14 @@ test('a member that starts after its cluster already has data emits LEARNING onc
 });
 
 test('LEARNING is emitted as soon as the learner state is saved', async () => {
-  const cluster = await begun(0);
+  const cluster = await withLateMember(0);
   await cluster.until(() => cluster.node(C).metrics().learning === true);
   await cluster.advance(1);
   expect(warnings(cluster, C)).toContain('warning LEARNING');
 });
 
 test('following the advice in the LEARNING warning makes the node a voter again', async () => {
-  const cluster = await begun();
+  const cluster = await withLateMember();
   const messages: string[] = [];
   cluster.node(C).on('warning', ({ message }) => messages.push(message));
   const [leader = ''] = cluster.leaders;

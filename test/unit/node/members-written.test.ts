@@ -33,7 +33,7 @@ test('rejects a member id that contains whitespace', () => {
 });
 
 /** Starts the nodes, and returns them with lists that collect their warnings and errors. */
-async function warned(all: readonly RaftNodeOptions[]) {
+async function startNodes(all: readonly RaftNodeOptions[]) {
   const nodes = all.map((options) => new RaftNode({ bootstrap: true, ...options }));
   const warnings: RaftWarning[] = [];
   const errors: RaftError[] = [];
@@ -47,14 +47,14 @@ async function warned(all: readonly RaftNodeOptions[]) {
 describe('a single-node cluster', () => {
   test('warns if it has a transport and no list of members', async () => {
     const transport = new MemoryNetwork().transport();
-    await using run = await warned([{ ip: 'a:1', transport }]);
+    await using run = await startNodes([{ ip: 'a:1', transport }]);
     expect(run.warnings).toMatchObject([{ code: 'NO_MEMBERS', message: expect.stringContaining('a:1') }]);
   });
 
   test.each([{ members: ['a:1'], transport: new MemoryNetwork().transport() }, {}])(
     'does not warn if running alone is intentional: %j',
     async (options) => {
-      await using run = await warned([{ ip: 'a:1', ...options }]);
+      await using run = await startNodes([{ ip: 'a:1', ...options }]);
       expect(run.warnings).toEqual([]);
     },
   );
@@ -67,7 +67,7 @@ test('an unknown peer is reported with both member lists, and does not depose th
   const all = [...own.map((ip) => ({ ip, members: own })), { ip: 'c:1', members: ['c:1', ...own] }].map(
     (options) => ({ ...options, clock, transport: network.transport() }),
   );
-  await using run = await warned(all);
+  await using run = await startNodes(all);
   const [node] = run.nodes as [RaftNode];
   const { term } = await clock.during(node.waitForLeader());
   const named = () => run.warnings.find(({ code }) => code === 'STRANGER')?.message;
@@ -81,8 +81,8 @@ test.each([HttpTransport, WebSocketTransport])('reports a duplicate node id over
   const [reached, other] = [await freeAddress(), await freeAddress()];
   const transport = (at: string) =>
     new Served({ address: () => reached, bind: { port: Number(at.split(':')[1]) } });
-  await using first = await warned([{ ip: 'a', clock, members: ['a'], transport: transport(reached) }]);
-  await using second = await warned([{ ip: 'a', clock, members: ['a'], transport: transport(other) }]);
+  await using first = await startNodes([{ ip: 'a', clock, members: ['a'], transport: transport(reached) }]);
+  await using second = await startNodes([{ ip: 'a', clock, members: ['a'], transport: transport(other) }]);
   await clock.until(() => second.errors.length > 0);
   expect(second.errors).toMatchObject([{ code: 'DUPLICATE_PEER', ip: 'a' }]);
   expect(first.errors).toEqual([]);

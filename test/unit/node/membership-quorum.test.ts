@@ -9,7 +9,7 @@ forbidUnhandledRejections();
 const D = 'd:1';
 
 /** Starts a cluster with a registry, in which a:1 is the leader. */
-async function led(others: readonly (string | { ip: string; priority: number })[] = [B, C], options = {}) {
+async function ledByA(others: readonly (string | { ip: string; priority: number })[] = [B, C], options = {}) {
   const members = [{ ip: A, priority: 9 }, ...others];
   const cluster = new Deployment({ members, registry: true, ...options }).keepStores();
   await cluster.start(members.map((member) => (typeof member === 'string' ? member : member.ip)));
@@ -31,7 +31,7 @@ describe('a membership change that cannot commit', () => {
   test.each([A, B])(
     'is rejected with the reason after one election timeout when it is called on %s',
     async (caller) => {
-      const cluster = await led();
+      const cluster = await ledByA();
       await cluster.crash(C);
       const began = cluster.world.now;
       await expect(cluster.settle(cluster.node(caller).removePeer(B))).rejects.toMatchObject({
@@ -46,7 +46,7 @@ describe('a membership change that cannot commit', () => {
   );
 
   test('succeeds if the missing voter returns in time', async () => {
-    const cluster = await led();
+    const cluster = await ledByA();
     await cluster.stop(C);
     const removal = cluster.node(A).removePeer(B);
     await cluster.world.advance(0.7 * L);
@@ -62,7 +62,7 @@ describe('a membership change that cannot commit', () => {
   ])(
     'does not count a voter that replies at first but %s before a missing voter returns',
     async (_name, treatment) => {
-      const cluster = await led([B, C, D, 'e:1']);
+      const cluster = await ledByA([B, C, D, 'e:1']);
       for (const ip of [D, 'e:1']) await cluster.stop(ip);
       const removal = cluster.node(A).removePeer(B);
       removal.catch(() => {});
@@ -76,7 +76,7 @@ describe('a membership change that cannot commit', () => {
   );
 
   test('does not count a voter that has not been readmitted', async () => {
-    const cluster = await led([B, C], { readmit: false });
+    const cluster = await ledByA([B, C], { readmit: false });
     await cluster.wipe(C);
     await cluster.start([C]);
     await expect(cluster.settle(cluster.node(A).removePeer(B))).rejects.toThrow(
@@ -86,7 +86,7 @@ describe('a membership change that cannot commit', () => {
   });
 
   test('does not block the readmission that it is waiting for', async () => {
-    const cluster = await led();
+    const cluster = await ledByA();
     await cluster.wipe(C);
     await cluster.start([C]);
     await cluster.world.advance(0.7 * L);
@@ -95,7 +95,7 @@ describe('a membership change that cannot commit', () => {
   });
 
   test('is rejected with NO_LEADER if the leader resigns meanwhile', async () => {
-    const cluster = await led();
+    const cluster = await ledByA();
     await cluster.crash(C);
     const removal = cluster.node(A).removePeer(B);
     void cluster.node(A).resign(B);
@@ -106,7 +106,7 @@ describe('a membership change that cannot commit', () => {
 
 describe('removing a dead node', () => {
   test('commits without delay if the remaining voters form a quorum', async () => {
-    const cluster = await led();
+    const cluster = await ledByA();
     await cluster.crash(C);
     const began = cluster.world.now;
     await cluster.settle(cluster.node(A).removePeer(C));
@@ -114,7 +114,7 @@ describe('removing a dead node', () => {
   });
 
   test('succeeds on the last remaining voter while its lease is valid', async () => {
-    const cluster = await led([B]);
+    const cluster = await ledByA([B]);
     await cluster.crash(B);
     await cluster.settle(cluster.node(A).removePeer(B));
     await cluster.world.advance(3 * L);
@@ -124,7 +124,7 @@ describe('removing a dead node', () => {
 
 describe('a leader that removes itself', () => {
   test.each([A, B])('keeps its job running if the call on %s is rejected', async (caller) => {
-    const cluster = await led();
+    const cluster = await ledByA();
     const { signal } = await cluster.node(A).elect();
     await cluster.crash(C);
     await cluster.world.advance(2 * H);
@@ -133,7 +133,7 @@ describe('a leader that removes itself', () => {
   });
 
   test('hands over leadership if a voter failed just before the call and its job was already aborted', async () => {
-    const cluster = await led();
+    const cluster = await ledByA();
     const { signal } = await cluster.node(A).elect();
     await cluster.crash(C);
     await expect(cluster.settle(cluster.node(A).removePeer(A))).rejects.toMatchObject({ code: 'BUSY' });
@@ -142,7 +142,7 @@ describe('a leader that removes itself', () => {
   });
 
   test('waits for its job to finish if a missing voter returns in time', async () => {
-    const cluster = await led();
+    const cluster = await ledByA();
     let finish = () => {};
     void cluster.node(A).whileLeader(() => new Promise<void>((resolve) => (finish = resolve)));
     await cluster.stop(C);
@@ -157,7 +157,7 @@ describe('a leader that removes itself', () => {
   });
 
   test('does not apply a duplicate of a call that it has rejected', async () => {
-    const cluster = await led();
+    const cluster = await ledByA();
     await cluster.stop(C);
     await cluster.world.advance(2 * H);
     await expect(cluster.settle(cluster.node(B).removePeer(A))).rejects.toMatchObject({ code: 'BUSY' });
@@ -169,7 +169,7 @@ describe('a leader that removes itself', () => {
   });
 
   test('gets an error if the only available voters are witnesses', async () => {
-    const cluster = await led([B, { ip: C, priority: 0 }, { ip: D, priority: 0 }]);
+    const cluster = await ledByA([B, { ip: C, priority: 0 }, { ip: D, priority: 0 }]);
     await cluster.crash(B);
     await expect(cluster.settle(cluster.node(A).removePeer(A))).rejects.toThrow(
       'no available voter could become the leader (b:1 is not responding)',
@@ -189,7 +189,7 @@ describe('a leader that removes itself while its only successor lags behind the 
 
   /** Returns a cluster in which b:1 has just restarted and is `batches` batches behind. Each batch takes `ms` to replicate. */
   async function withLaggingSuccessor(batches: number, ms: number, sendBeatOnly = false) {
-    const cluster = await led(WITH_WITNESSES, { registry: { maxMessageSize: 100 }, sendBeatOnly });
+    const cluster = await ledByA(WITH_WITNESSES, { registry: { maxMessageSize: 100 }, sendBeatOnly });
     await cluster.stop(B);
     for (let key = 0; key < batches; key++) await cluster.settle(cluster.node(A).publish(`k${key}`, key));
     delayData(cluster, ms);
@@ -223,7 +223,7 @@ describe('a leader that removes itself while its only successor lags behind the 
   );
 
   test('does not wait if another successor is up to date', async () => {
-    const cluster = await led([B, C, { ip: D, priority: 0 }]);
+    const cluster = await ledByA([B, C, { ip: D, priority: 0 }]);
     delayData(cluster, H);
     await cluster.settle(cluster.node(A).publish('k', 1));
     const began = cluster.world.now;
@@ -235,7 +235,7 @@ describe('a leader that removes itself while its only successor lags behind the 
     ['it removes another node instead', WITH_WITNESSES, D],
     ['the only node that cannot lead is an observer', [B, C, { ip: D, observer: true }], A],
   ])('does not reject writes if %s', async (_, others, removed) => {
-    const cluster = await led(others as never);
+    const cluster = await ledByA(others as never);
     cluster.network.treat((from) => (from === A ? { does: 'carry', replyMs: 10 } : null));
     void cluster.node(A).removePeer(removed);
     await cluster.until(() => !cluster.node(A).members.some(({ ip }) => ip === removed));
@@ -244,7 +244,7 @@ describe('a leader that removes itself while its only successor lags behind the 
   });
 
   test('rejects further writes, and remains the leader until the successor has the removal', async () => {
-    const cluster = await led(WITH_WITNESSES);
+    const cluster = await ledByA(WITH_WITNESSES);
     const heal = cluster.network.treat((_, to, request) =>
       to === B && request.type === 'beat' && request.data?.batches?.length ? LOSE : null,
     );
@@ -262,7 +262,7 @@ describe('a leader that removes itself while its only successor lags behind the 
 
 describe('promote()', () => {
   test('waits until the new node has replayed the log up to the entry that added it', async () => {
-    const cluster = await led([], { registry: { maxMessageSize: 100 } });
+    const cluster = await ledByA([], { registry: { maxMessageSize: 100 } });
     for (let key = 0; key < 60; key++) await cluster.settle(cluster.node(A).publish(`k${key}`, key));
     await cluster.start([B], { members: [] });
     await cluster.settle(cluster.node(A).addPeer(B));
@@ -275,7 +275,7 @@ describe('promote()', () => {
   });
 
   test('rejects an observer whose store has just been wiped', async () => {
-    const cluster = await led();
+    const cluster = await ledByA();
     await addObserver(cluster, D);
     await cluster.wipe(D);
     await cluster.start([D], { members: [] });
@@ -284,7 +284,7 @@ describe('promote()', () => {
   });
 
   test('rejects an observer that still has an empty store', async () => {
-    const cluster = await led();
+    const cluster = await ledByA();
     await addObserver(cluster, D);
     await cluster.wipe(D);
     cluster.network.treat((from) => (from === D ? LOSE : null));
@@ -293,7 +293,7 @@ describe('promote()', () => {
   });
 
   test('rejects an observer that is down if the new quorum needs it', async () => {
-    const cluster = await led([]);
+    const cluster = await ledByA([]);
     await addObserver(cluster, B);
     await cluster.crash(B);
     await expect(cluster.settle(cluster.node(A).promote(B))).rejects.toThrow('b:1 is not responding');
@@ -301,7 +301,7 @@ describe('promote()', () => {
   });
 
   test('accepts an observer that is down if the other voters are a quorum', async () => {
-    const cluster = await led();
+    const cluster = await ledByA();
     await addObserver(cluster, D);
     await cluster.crash(D);
     await cluster.settle(cluster.node(A).promote(D));
@@ -317,7 +317,7 @@ describe('with sendBeatOnly', () => {
   };
 
   test('a wiped voter without a member list is readmitted, and heartbeats then omit data again', async () => {
-    const cluster = await led([B, C], { sendBeatOnly: true });
+    const cluster = await ledByA([B, C], { sendBeatOnly: true });
     await cluster.wipe(C);
     await cluster.start([C], { members: [] });
     await cluster.world.advance(3 * L);
@@ -326,7 +326,7 @@ describe('with sendBeatOnly', () => {
   });
 
   test('a node that is down does not make heartbeats carry data', async () => {
-    const cluster = await led([B, C], { sendBeatOnly: true });
+    const cluster = await ledByA([B, C], { sendBeatOnly: true });
     await cluster.wipe(C);
     await cluster.start([C], { members: [] });
     await cluster.world.advance(1.2 * H);
@@ -336,7 +336,7 @@ describe('with sendBeatOnly', () => {
   });
 
   test('an observer that missed many writes catches up and can be promoted', async () => {
-    const cluster = await led([B, C], { sendBeatOnly: true });
+    const cluster = await ledByA([B, C], { sendBeatOnly: true });
     await addObserver(cluster, D);
     await cluster.stop(D);
     for (let key = 0; key < 120; key++) await cluster.settle(cluster.node(A).publish(`k${key}`, key));

@@ -4,20 +4,12 @@ import { RaftController } from '../../../src/node/controller.js';
 import { A, B, C, DEADLINE, H, L, LATENCY, LEASE } from '../../support/constants.js';
 import { forbidUnhandledRejections, settle } from '../../support/promises.js';
 import { LOSE, type Treatment } from '../../support/virtual/network.js';
-import { NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.js';
+import { electedCluster, NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.js';
 import { beat } from '../../support/virtual/requests.js';
 
 forbidUnhandledRejections();
 
 const NOTHING_SENT = { answered: 0, refused: 0, timedOut: 0, failed: 0 };
-
-/** Returns three nodes that have just elected a leader. Their random numbers differ, so that each process has its own id. */
-async function elected(options: ConstructorParameters<typeof NodeCluster>[1] = {}) {
-  const cluster = new NodeCluster([A, B, C], { random: smallNumbers(), ...options });
-  const roles = await cluster.elect();
-  await cluster.advance(H);
-  return { cluster, ...roles };
-}
 
 describe('metrics()', () => {
   test('is empty before the first start', () => {
@@ -73,7 +65,7 @@ describe('metrics()', () => {
   });
 
   test('returns a JSON-serializable snapshot', async () => {
-    const { cluster, leader } = await elected({ registry: true });
+    const { cluster, leader } = await electedCluster({ registry: true });
     const metrics = leader.node.metrics();
     const copy = JSON.parse(JSON.stringify(metrics));
     cluster.network.isolate(leader.ip);
@@ -107,7 +99,7 @@ describe('metrics()', () => {
   });
 
   test('reports no lease and no leader as soon as the lease expires', async () => {
-    const { cluster, leader } = await elected();
+    const { cluster, leader } = await electedCluster();
     leader.host.stall();
     await cluster.advance(2 * L);
     expect(leader.node.metrics()).toMatchObject({
@@ -129,7 +121,7 @@ describe('metrics()', () => {
   });
 
   test('counts elections and leader changes, and lists the recent ones', async () => {
-    const { cluster, leader, followers } = await elected();
+    const { cluster, leader, followers } = await electedCluster();
     const heal = cluster.network.isolate(leader.ip);
     await cluster.until(() => cluster.leaders.length === 1 && cluster.leaders[0] !== leader.ip);
     await cluster.advance(H);
@@ -160,7 +152,7 @@ describe('metrics()', () => {
   });
 
   test('keeps the last 20 leader changes', async () => {
-    const { cluster, leader } = await elected();
+    const { cluster, leader } = await electedCluster();
     for (let term = 2; term < 30; term++) await cluster.network.receive(leader.ip, beat(B, term));
     const terms = leader.node.metrics().changes.map(({ term }) => term);
     expect([terms.length, terms.at(-1)]).toEqual([20, 29]);
@@ -223,7 +215,7 @@ describe('request metrics', () => {
   ];
 
   test.each(TREATMENTS)('count outbound requests by type as %s', async (outcome, treatment) => {
-    const { cluster, leader, followers } = await elected();
+    const { cluster, leader, followers } = await electedCluster();
     const { beat: before = NOTHING_SENT, ...others } = leader.node.metrics().sent;
     const heal = cluster.network.treat((from, to) =>
       from === leader.ip && to === followers[0].ip ? treatment : null,
@@ -241,7 +233,7 @@ describe('request metrics', () => {
   });
 
   test('count inbound requests by type and outcome', async () => {
-    const { cluster, followers } = await elected();
+    const { cluster, followers } = await electedCluster();
     const [{ ip, node }] = followers;
     const before = node.metrics().received;
     await cluster.network.receive(ip, beat(cluster.leaders[0] ?? '', 0));
@@ -259,7 +251,7 @@ describe('request metrics', () => {
   });
 
   test('report the latest and the smoothed heartbeat round-trip time', async () => {
-    const { cluster, leader, followers } = await elected();
+    const { cluster, leader, followers } = await electedCluster();
     const linkOf = (ip: string) => leader.node.metrics().peers.find((peer) => peer.ip === ip);
     const [{ ip }] = followers;
     expect(linkOf(ip)).toMatchObject({ roundTripMs: 2 * LATENCY, smoothedRoundTripMs: 2 * LATENCY });
@@ -271,7 +263,7 @@ describe('request metrics', () => {
   });
 
   test('report the time since a peer last replied', async () => {
-    const { cluster, leader, followers } = await elected();
+    const { cluster, leader, followers } = await electedCluster();
     const [{ ip }] = followers;
     cluster.network.isolate(ip);
     await cluster.advance(7 * H);
@@ -285,7 +277,7 @@ describe('request metrics', () => {
 
 describe('store metrics', () => {
   test('report the number and duration of saves', async () => {
-    const { cluster, followers } = await elected();
+    const { cluster, followers } = await electedCluster();
     const [{ node, store, ip }] = followers;
     const before = node.metrics().saves;
     expect(before).toEqual({ count: store.asked.length, totalMs: 0, longestMs: 0 });
@@ -305,7 +297,7 @@ describe('store metrics', () => {
   });
 
   test('count a failed save only as an error', async () => {
-    const { cluster, followers } = await elected();
+    const { cluster, followers } = await electedCluster();
     const [{ node, store, ip }] = followers;
     const { count } = node.metrics().saves;
     store.saveFault = { how: 'reject', cause: new Error('full') };
@@ -316,7 +308,7 @@ describe('store metrics', () => {
 });
 
 test('metrics() counts errors by code, with or without an error listener', async () => {
-  const { cluster, leader, followers } = await elected({ listens: false });
+  const { cluster, leader, followers } = await electedCluster({ listens: false });
   const [{ node, ip }] = followers;
   node.on('leaderLost', () => {
     throw new Error('a listener');
@@ -330,7 +322,7 @@ test('metrics() counts errors by code, with or without an error listener', async
 
 describe('registry metrics', () => {
   test('report the key count, revisions and follower progress', async () => {
-    const { cluster, leader, followers } = await elected({ registry: true });
+    const { cluster, leader, followers } = await electedCluster({ registry: true });
     const [, cut] = followers;
     cluster.network.isolate(cut.ip);
     const published = leader.node.publish('k', 1);
@@ -349,7 +341,7 @@ describe('registry metrics', () => {
   });
 
   test('report call outcomes and pending calls', async () => {
-    const { cluster, leader, followers } = await elected({ registry: true });
+    const { cluster, leader, followers } = await electedCluster({ registry: true });
     const [{ node }] = followers;
     const calls = [
       node.publish('k', 1),
@@ -383,7 +375,7 @@ describe('registry metrics', () => {
 
 describe('a metrics request', () => {
   test('is answered even during a save', async () => {
-    const { cluster, followers } = await elected();
+    const { cluster, followers } = await electedCluster();
     const [{ node, store, ip }] = followers;
     store.hangs = true;
     void cluster.network.receive(ip, beat(B === ip ? A : B, 5));

@@ -46,13 +46,8 @@ async function newCluster(options: Partial<RaftNodeOptions> = {}) {
 }
 
 /** Sends `request` to `ip`, and advances time until the reply arrives. */
-async function ask(cluster: NodeCluster, ip: string, request: RaftRequest): Promise<unknown> {
-  let reply: unknown;
-  void cluster.network.receive(ip, request).then((answer) => {
-    reply = answer;
-  });
-  await cluster.until(() => reply !== undefined, 5_000 + 10 * L);
-  return reply;
+function ask(cluster: NodeCluster, ip: string, request: RaftRequest): Promise<unknown> {
+  return cluster.settle(cluster.network.receive(ip, request), 5_000 + 10 * L);
 }
 
 const get = { type: 'nacosGet', keys: [KEY] } as const;

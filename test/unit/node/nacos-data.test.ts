@@ -1,6 +1,6 @@
 import type { NacosChange, NacosDatumStore } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, H, L } from '../../support/constants.js';
+import { A, B, C, H } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { NodeCluster, type Peer } from '../../support/virtual/node-cluster.js';
 
@@ -28,29 +28,18 @@ function changesOf({ node }: Peer): readonly NacosChange[] {
   return changes;
 }
 
-/** Advances virtual time until `call` settles. */
-async function done<T>(cluster: NodeCluster, call: Promise<T>): Promise<T> {
-  let isOver = false;
-  const ended = (): void => {
-    isOver = true;
-  };
-  call.then(ended, ended);
-  await cluster.until(() => isOver, 10 * L);
-  return call;
-}
-
 describe('node.nacos', () => {
   test.each(['leader', 'follower'] as const)('publishes, lists and removes datums on a %s', async (role) => {
     const { cluster, ...peers } = await newCluster();
     const { node } = peers[role];
-    await done(cluster, node.nacos.publish(LIST, VALUE));
-    await done(cluster, node.nacos.publish(KEY, VALUE));
+    await cluster.settle(node.nacos.publish(LIST, VALUE));
+    await cluster.settle(node.nacos.publish(KEY, VALUE));
     await cluster.advance(2 * H);
     for (const { node: each } of cluster.peers) {
       expect(each.nacos.get(KEY)).toEqual({ key: KEY, value: VALUE, timestamp: 1 });
       expect(each.nacos.keys()).toEqual([KEY, LIST]);
     }
-    await done(cluster, node.nacos.remove(KEY));
+    await cluster.settle(node.nacos.remove(KEY));
     await cluster.advance(2 * H);
     for (const { node: each } of cluster.peers) expect(each.nacos.keys()).toEqual([LIST]);
     expect(node.nacos.get(KEY)).toBeNull();
@@ -58,27 +47,27 @@ describe('node.nacos', () => {
 
   test('emits each change, but not the removal of a missing key', async () => {
     const { cluster, leader, follower } = await newCluster();
-    const told = [leader, follower].map(changesOf);
+    const changeLogs = [leader, follower].map(changesOf);
     const datum = { key: KEY, value: VALUE, timestamp: 1 };
-    await done(cluster, leader.node.nacos.publish(KEY, VALUE));
-    await done(cluster, leader.node.nacos.remove(LIST));
-    await done(cluster, leader.node.nacos.remove(KEY));
+    await cluster.settle(leader.node.nacos.publish(KEY, VALUE));
+    await cluster.settle(leader.node.nacos.remove(LIST));
+    await cluster.settle(leader.node.nacos.remove(KEY));
     await cluster.advance(2 * H);
     const expected = [
       { key: KEY, datum },
       { key: KEY, datum: null },
     ];
-    expect(told).toEqual([expected, expected]);
+    expect(changeLogs).toEqual([expected, expected]);
   });
 
   test('emits changes to ephemeral keys', async () => {
     const { cluster, leader, follower } = await newCluster();
-    const told = [leader, follower].map(changesOf);
+    const changeLogs = [leader, follower].map(changesOf);
     const key = 'com.alibaba.nacos.naming.iplist.ephemeral.public##a';
-    await done(cluster, leader.node.nacos.publish(key, VALUE));
+    await cluster.settle(leader.node.nacos.publish(key, VALUE));
     await cluster.advance(2 * H);
     const expected = [{ key, datum: { key, value: VALUE, timestamp: 1 } }];
-    expect(told).toEqual([expected, expected]);
+    expect(changeLogs).toEqual([expected, expected]);
   });
 
   test('loads the store on start and closes it on stop', async () => {
@@ -109,13 +98,13 @@ describe('node.nacos', () => {
   ])('rejects %s', async (_what, key, value) => {
     const { cluster, leader } = await newCluster();
     const publish = leader.node.nacos.publish(key, value as never);
-    await expect(done(cluster, publish)).rejects.toMatchObject({ code: 'BAD_REQUEST' });
+    await expect(cluster.settle(publish)).rejects.toMatchObject({ code: 'BAD_REQUEST' });
     expect(leader.node.nacos.keys()).toEqual([]);
   });
 
   test('throws NOT_RUNNING on a stopped node', async () => {
     const { cluster, leader } = await newCluster();
-    await done(cluster, leader.node.stop());
+    await cluster.settle(leader.node.stop());
     const { nacos } = leader.node;
     expect(() => nacos.get(KEY)).toThrow(expect.objectContaining({ code: 'NOT_RUNNING' }));
     expect(() => nacos.keys()).toThrow(expect.objectContaining({ code: 'NOT_RUNNING' }));
@@ -129,7 +118,7 @@ describe('node.nacos', () => {
     const { nacos } = leader.node;
     expect(() => nacos.get(KEY)).toThrow(expect.objectContaining({ code: 'UNSUPPORTED' }));
     expect(() => nacos.keys()).toThrow(expect.objectContaining({ code: 'UNSUPPORTED' }));
-    await expect(done(cluster, nacos.publish(KEY, VALUE))).rejects.toMatchObject({ code: 'UNSUPPORTED' });
+    await expect(cluster.settle(nacos.publish(KEY, VALUE))).rejects.toMatchObject({ code: 'UNSUPPORTED' });
     const original = await newCluster();
     await expect(original.leader.node.publish('a', 1)).rejects.toMatchObject({ code: 'UNSUPPORTED' });
   });

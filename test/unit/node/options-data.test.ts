@@ -7,7 +7,7 @@ import { MAX_KEY_LENGTH, MAX_VALUE_LENGTH } from '../../../src/wire/data.js';
 const IP = 'a:1';
 
 /** Returns the constructor's error for invalid options. */
-function refusal(options: unknown): RaftError {
+function optionError(options: unknown): RaftError {
   try {
     new RaftNode(options as RaftNodeOptions);
   } catch (error) {
@@ -32,7 +32,7 @@ describe('the registry option', () => {
       [name]: 1,
     });
     for (const wrong of [0, -1, 1.5, '1', null, 2 ** 53])
-      expect(refusal({ ip: IP, registry: { [name]: wrong } }).message).toMatch(
+      expect(optionError({ ip: IP, registry: { [name]: wrong } }).message).toMatch(
         new RegExp(`^registry\\.${name}: expected`),
       );
   });
@@ -43,7 +43,7 @@ describe('the registry option', () => {
       ['maxValueLength', MAX_VALUE_LENGTH],
     ] as const) {
       expect(resolveOptions({ ip: IP, registry: { [name]: most } }).registry).toMatchObject({ [name]: most });
-      expect(refusal({ ip: IP, registry: { [name]: most + 1 } }).message).toMatch(
+      expect(optionError({ ip: IP, registry: { [name]: most + 1 } }).message).toMatch(
         new RegExp(`^registry\\.${name}`),
       );
     }
@@ -61,61 +61,61 @@ describe('the registry option', () => {
   });
 
   test('rejects unknown limits', () => {
-    expect(refusal({ ip: IP, registry: { maxKeys: 1 } }).message).toMatch(/^registry\.maxKeys/);
+    expect(optionError({ ip: IP, registry: { maxKeys: 1 } }).message).toMatch(/^registry\.maxKeys/);
   });
 
   test.each([null, 1, 'true', () => {}])('must be a boolean or an object of limits, not %s', (registry) => {
-    expect(refusal({ ip: IP, registry }).message).toMatch(/^registry: expected/);
+    expect(optionError({ ip: IP, registry }).message).toMatch(/^registry: expected/);
   });
 
   test('is rejected with the Nacos rules or a store without fold()', () => {
-    expect(refusal({ ip: IP, registry: true, rules: 'nacos' }).message).toMatch(/^registry: expected/);
+    expect(optionError({ ip: IP, registry: true, rules: 'nacos' }).message).toMatch(/^registry: expected/);
     const store = { open: () => {}, save: () => {}, close: () => {} };
-    expect(refusal({ ip: IP, registry: true, store }).message).toMatch(/^store: expected/);
+    expect(optionError({ ip: IP, registry: true, store }).message).toMatch(/^store: expected/);
   });
 
   test('lets a node without a member list join as an observer', () => {
     const transport = new MemoryNetwork().transport();
     const { members } = resolveOptions({ ip: IP, members: [], registry: true, transport });
     expect(members).toEqual([{ ip: IP, observer: true }]);
-    expect(refusal({ ip: IP, members: [], transport }).message).toMatch(/^members: expected/);
+    expect(optionError({ ip: IP, members: [], transport }).message).toMatch(/^members: expected/);
   });
 });
 
 test.each([null, 0, 'true', {}])(
   'releaseOnDisconnect must be true or false, not %s',
   (releaseOnDisconnect) => {
-    expect(refusal({ ip: IP, releaseOnDisconnect }).message).toMatch(/^releaseOnDisconnect: expected/);
+    expect(optionError({ ip: IP, releaseOnDisconnect }).message).toMatch(/^releaseOnDisconnect: expected/);
   },
 );
 
 test('rejects releaseOnDisconnect with the Nacos rules', () => {
   const options = { ip: IP, rules: 'nacos', releaseOnDisconnect: true };
-  expect(refusal(options).message).toMatch(/^releaseOnDisconnect: expected/);
+  expect(optionError(options).message).toMatch(/^releaseOnDisconnect: expected/);
   expect(resolveOptions({ ip: IP, rules: 'nacos', releaseOnDisconnect: false }).rules).toBe('nacos');
 });
 
 test.each([null, 0, 'true', {}])('sendBeatOnly must be true or false, not %s', (sendBeatOnly) => {
-  expect(refusal({ ip: IP, sendBeatOnly }).message).toMatch(/^sendBeatOnly: expected/);
+  expect(optionError({ ip: IP, sendBeatOnly }).message).toMatch(/^sendBeatOnly: expected/);
 });
 
 describe('the nacosDatums option', () => {
   const METHODS = ['open', 'write', 'remove', 'close'];
-  const half = (missing?: string) =>
+  const storeWithout = (missing?: string) =>
     Object.fromEntries(METHODS.filter((name) => name !== missing).map((name) => [name, () => {}]));
 
   test('must implement every method of NacosDatumStore', () => {
-    const nacosDatums = half() as never;
+    const nacosDatums = storeWithout() as never;
     expect(resolveOptions({ ip: IP, rules: 'nacos', nacosDatums }).nacosDatums).toBe(nacosDatums);
     expect(resolveOptions({ ip: IP, rules: 'nacos' }).nacosDatums).toBeNull();
     for (const name of METHODS)
-      expect(refusal({ ip: IP, rules: 'nacos', nacosDatums: half(name) }).message).toMatch(
+      expect(optionError({ ip: IP, rules: 'nacos', nacosDatums: storeWithout(name) }).message).toMatch(
         /^nacosDatums: expected/,
       );
   });
 
   test('requires the Nacos rules', () => {
-    expect(refusal({ ip: IP, nacosDatums: half() }).message).toMatch(/^nacosDatums: expected/);
+    expect(optionError({ ip: IP, nacosDatums: storeWithout() }).message).toMatch(/^nacosDatums: expected/);
   });
 });
 

@@ -10,19 +10,16 @@ import {
 import { describe, expect, test } from 'vitest';
 import { resolveOptions } from '../../../src/node/options.js';
 import { systemClock } from '../../../src/runtime/clock.js';
+import { thrownBy } from '../../support/core/helpers.js';
 
 const IP = 'a:1';
 
 /** Returns the constructor's error for invalid options. */
-function refusal(options: unknown): RaftError {
-  try {
-    new RaftNode(options as RaftNodeOptions);
-  } catch (error) {
-    expect(error).toBeInstanceOf(RaftError);
-    expect(error).toMatchObject({ code: 'BAD_OPTION' });
-    return error as RaftError;
-  }
-  throw new Error(`these options were taken: ${Object.keys(options as object)}`);
+function optionError(options: unknown): RaftError {
+  const error = thrownBy(() => new RaftNode(options as RaftNodeOptions));
+  expect(error).toBeInstanceOf(RaftError);
+  expect(error.code).toBe('BAD_OPTION');
+  return error;
 }
 
 /** Returns an object that cannot be serialized. */
@@ -116,7 +113,7 @@ test.each([0, 2 ** 31 - 1])('handoverMs may be %i', (handoverMs) => {
 });
 
 test.each([-1, 2 ** 31, Number.NaN, '5', null])('rejects handoverMs: %j', (handoverMs) => {
-  expect(refusal({ ip: IP, handoverMs }).message).toMatch(/^handoverMs: expected/);
+  expect(optionError({ ip: IP, handoverMs }).message).toMatch(/^handoverMs: expected/);
 });
 
 test('the transport validates every member id except the local one', () => {
@@ -176,7 +173,7 @@ describe('a preset', () => {
   test.each(['LAN', '', 'toString', '__proto__', 'constructor', null, 5, {}, circular(), 5n])(
     'is rejected if unknown: %s',
     (preset) => {
-      expect(refusal({ ip: IP, preset }).message).toMatch(
+      expect(optionError({ ip: IP, preset }).message).toMatch(
         /^preset: expected one of lan, service, wan, nacos, got /,
       );
     },
@@ -191,11 +188,11 @@ describe('the ip option', () => {
   test('must be a string of 1 to 300 characters without whitespace', () => {
     const texts = ['', ' ', 'a b', 'a\n', 'a\u0000', 'x'.repeat(301)];
     for (const ip of [...texts, undefined, ...NO_OBJECTS.filter((value) => typeof value !== 'string')])
-      expect(refusal({ ip }).message).toMatch(/^ip: expected/);
+      expect(optionError({ ip }).message).toMatch(/^ip: expected/);
   });
 
   test('is required', () => {
-    expect(refusal({}).message).toMatch(/^ip: expected/);
+    expect(optionError({}).message).toMatch(/^ip: expected/);
   });
 });
 
@@ -244,20 +241,22 @@ describe('the members option', () => {
       ],
     ],
   ])('must not be %s', (_, members) => {
-    expect(refusal({ ip: IP, members, transport }).message).toMatch(/^members\b/);
+    expect(optionError({ ip: IP, members, transport }).message).toMatch(/^members\b/);
   });
 
   test.each([-1, 1_001, 1.5, Number.NaN, Number.POSITIVE_INFINITY, '1', null, true])(
     'rejects the priority %s',
     (priority) => {
       const members = [IP, { ip: 'b:1', priority }];
-      expect(refusal({ ip: IP, members, transport }).message).toMatch(/^members\[1\]\.priority: expected/);
+      expect(optionError({ ip: IP, members, transport }).message).toMatch(
+        /^members\[1\]\.priority: expected/,
+      );
     },
   );
 
   test.each([0, 1, 'true', null, {}])('rejects observer: %j', (observer) => {
     const members = [IP, { ip: 'b:1', observer }];
-    expect(refusal({ ip: IP, members, transport }).message).toMatch(/^members\[1\]\.observer: expected/);
+    expect(optionError({ ip: IP, members, transport }).message).toMatch(/^members\[1\]\.observer: expected/);
   });
 });
 
@@ -270,7 +269,9 @@ describe('timing validation', () => {
     ['requestTimeoutMs', 0, { requestTimeoutMs: 0.001 }],
     ['clockDrift', -0.001, { clockDrift: 0 }],
   ] as const)('rejects %s below its minimum', (name, tooLow, lowest) => {
-    expect(refusal({ ip: IP, [name]: tooLow }).message).toMatch(new RegExp(`^${name}: expected a number`));
+    expect(optionError({ ip: IP, [name]: tooLow }).message).toMatch(
+      new RegExp(`^${name}: expected a number`),
+    );
     expect(resolveOptions({ ip: IP, ...lowest }).timing).toMatchObject(lowest);
   });
 
@@ -282,13 +283,17 @@ describe('timing validation', () => {
     ['requestTimeoutMs', 2 ** 31, { leaderTimeoutMs: 2 ** 31 - 1, requestTimeoutMs: 2 ** 27 }],
     ['clockDrift', 0.5, { clockDrift: 0.2 }],
   ] as const)('rejects %s above its maximum', (name, tooHigh, highest) => {
-    expect(refusal({ ip: IP, [name]: tooHigh }).message).toMatch(new RegExp(`^${name}: expected a number`));
+    expect(optionError({ ip: IP, [name]: tooHigh }).message).toMatch(
+      new RegExp(`^${name}: expected a number`),
+    );
     expect(resolveOptions({ ip: IP, ...highest }).timing).toMatchObject(highest);
   });
 
   test.each(TIMES)('rejects null and other non-numbers for %s', (name) => {
     for (const value of ['500', null, Number.NaN, Number.POSITIVE_INFINITY, true, {}, [], 500n]) {
-      expect(refusal({ ip: IP, [name]: value }).message).toMatch(new RegExp(`^${name}: expected a number`));
+      expect(optionError({ ip: IP, [name]: value }).message).toMatch(
+        new RegExp(`^${name}: expected a number`),
+      );
     }
   });
 
@@ -299,7 +304,7 @@ describe('timing validation', () => {
     ['heartbeatMs', { preset: 'nacos', leaderTimeoutMs: 5_000 }],
     ['clockDrift', { clockDrift: 0.45 }],
   ] as const)('rejects a value of %s that conflicts with the others', (name, times) => {
-    expect(refusal({ ip: IP, ...times }).message).toContain(name);
+    expect(optionError({ ip: IP, ...times }).message).toContain(name);
   });
 
   test.each([
@@ -312,7 +317,7 @@ describe('timing validation', () => {
 
   test('requires two heartbeat intervals plus a round trip to be strictly shorter than the lease', () => {
     const times = { leaderTimeoutMs: 1_000, clockDrift: 0, requestTimeoutMs: 100 };
-    expect(refusal({ ip: IP, ...times, heartbeatMs: 450 }).message).toContain('heartbeatMs');
+    expect(optionError({ ip: IP, ...times, heartbeatMs: 450 }).message).toContain('heartbeatMs');
     expect(resolveOptions({ ip: IP, ...times, heartbeatMs: 449 }).timing.heartbeatMs).toBe(449);
   });
 });
@@ -328,35 +333,37 @@ describe('option validation', () => {
   ])(
     'quotes an invalid value of any type in the error, shortened if necessary (case %#)',
     (bootstrap, shown) => {
-      expect(refusal({ ip: IP, bootstrap }).message).toBe(`bootstrap: expected true or false, got ${shown}`);
+      expect(optionError({ ip: IP, bootstrap }).message).toBe(
+        `bootstrap: expected true or false, got ${shown}`,
+      );
     },
   );
 
   test.each([null, 'nacos1', 'toString', '__proto__', 5, {}, circular()])(
     'rejects the unknown rules %s',
     (rules) => {
-      expect(refusal({ ip: IP, rules }).message).toMatch(/^rules: expected one of raftbeat, nacos, got /);
+      expect(optionError({ ip: IP, rules }).message).toMatch(/^rules: expected one of raftbeat, nacos, got /);
     },
   );
 
   test.each([null, 0, 1, 'true', {}, circular()])(
     'requires bootstrap to be true or false, not %s',
     (bootstrap) => {
-      expect(refusal({ ip: IP, bootstrap }).message).toMatch(/^bootstrap: expected true or false/);
+      expect(optionError({ ip: IP, bootstrap }).message).toMatch(/^bootstrap: expected true or false/);
     },
   );
 
   test.each([null, 'all', true, 5, {}, circular()])(
     "requires rejoin to be 'majority' or 'strict', not %s",
     (rejoin) => {
-      expect(refusal({ ip: IP, rejoin }).message).toMatch(/^rejoin: expected/);
+      expect(optionError({ ip: IP, rejoin }).message).toMatch(/^rejoin: expected/);
     },
   );
 
   test.each([null, 0.5, 'random', {}, circular(), 5n])(
     'requires random to be a function, not %s',
     (random) => {
-      expect(refusal({ ip: IP, random }).message).toMatch(/^random: expected a function/);
+      expect(optionError({ ip: IP, random }).message).toMatch(/^random: expected a function/);
     },
   );
 
@@ -369,31 +376,31 @@ describe('option validation', () => {
     (name, whole, methods) => {
       expect(resolveOptions({ ip: IP, [name]: whole })[name]).toBe(whole);
       for (const missing of methods) {
-        const half = Object.fromEntries(
+        const incomplete = Object.fromEntries(
           methods.filter((method) => method !== missing).map((method) => [method, () => {}]),
         );
-        expect(refusal({ ip: IP, [name]: half }).message).toMatch(new RegExp(`^${name}: expected`));
-        expect(refusal({ ip: IP, [name]: { ...half, [missing]: 5 } }).message).toMatch(
+        expect(optionError({ ip: IP, [name]: incomplete }).message).toMatch(new RegExp(`^${name}: expected`));
+        expect(optionError({ ip: IP, [name]: { ...incomplete, [missing]: 5 } }).message).toMatch(
           new RegExp(`^${name}: expected`),
         );
-        expect(refusal({ ip: IP, [name]: Object.assign(circular(), half) }).message).toMatch(
+        expect(optionError({ ip: IP, [name]: Object.assign(circular(), incomplete) }).message).toMatch(
           new RegExp(`^${name}: expected`),
         );
       }
       for (const value of NO_OBJECTS) {
-        expect(refusal({ ip: IP, [name]: value }).message).toMatch(new RegExp(`^${name}: expected`));
+        expect(optionError({ ip: IP, [name]: value }).message).toMatch(new RegExp(`^${name}: expected`));
       }
     },
   );
 
   test('requires a transport when there are other members', () => {
-    expect(refusal({ ip: IP, members: [IP, 'b:1'] }).message).toMatch(/^transport\b/);
+    expect(optionError({ ip: IP, members: [IP, 'b:1'] }).message).toMatch(/^transport\b/);
   });
 
   test.each(['ips', 'leaderTimeout', 'heartbeat', 'Members', 'revision', 'toString'])(
     'rejects the unknown option %s and lists the valid ones',
     (name) => {
-      const { message } = refusal({ ip: IP, [name]: 5 });
+      const { message } = optionError({ ip: IP, [name]: 5 });
       expect(message).toContain(`${name}: there is no such option`);
       for (const known of [
         ...TIMES,
@@ -413,12 +420,12 @@ describe('option validation', () => {
   );
 
   test('rejects an unknown option even if it is undefined', () => {
-    expect(refusal({ ip: IP, leaderTimeout: undefined }).message).toContain('leaderTimeout');
+    expect(optionError({ ip: IP, leaderTimeout: undefined }).message).toContain('leaderTimeout');
   });
 });
 
 test.each([undefined, null, 5, 'a:1', true, () => {}])('options must be an object, not %s', (options) => {
-  expect(refusal(options).message).toMatch(/^options: expected an object/);
+  expect(optionError(options).message).toMatch(/^options: expected an object/);
 });
 
 test('keeps valid options unchanged', () => {

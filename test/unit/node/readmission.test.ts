@@ -33,7 +33,7 @@ const suspended = (cluster: Deployment, ip: string = A): readonly string[] =>
     .map((member) => member.ip);
 
 /** Wipes c:1, and advances time only until the leader has appended the first step of its readmission. */
-async function midway(options: Partial<RaftNodeOptions> = {}): Promise<Deployment> {
+async function duringReadmission(options: Partial<RaftNodeOptions> = {}): Promise<Deployment> {
   const cluster = await running(options);
   await cluster.start([C]);
   await cluster.until(() => suspended(cluster).length > 0);
@@ -85,14 +85,14 @@ test('the leader readmits two wiped nodes one at a time', async () => {
 });
 
 test('the leader readmits a node that is wiped again during its readmission', async () => {
-  const cluster = await midway();
+  const cluster = await duringReadmission();
   await cluster.start([C]);
   await cluster.until(() => votes(cluster, C));
   expect(cluster.node(C).keys()).toEqual(['key']);
 });
 
 test('a leadership transfer skips a node that is being readmitted, and the new leader finishes the readmission', async () => {
-  const cluster = await midway({ members: [FIRST, C, B] });
+  const cluster = await duringReadmission({ members: [FIRST, C, B] });
   expect(await cluster.settle(cluster.node(A).resign())).toBe(B);
   await cluster.until(() => votes(cluster, C), L / 2);
 });
@@ -100,7 +100,7 @@ test('a leadership transfer skips a node that is being readmitted, and the new l
 test.each([A, B])(
   'removePeer() on %s cancels a readmission, and the node does not vote again until it is added and promoted',
   async (ip) => {
-    const cluster = await midway();
+    const cluster = await duringReadmission();
     await cluster.settle(cluster.node(ip).removePeer(C));
     expect(cluster.node(A).members.map((member) => member.ip)).toEqual([A, B]);
     await cluster.settle(cluster.node(ip).addPeer(C));
@@ -112,7 +112,7 @@ test.each([A, B])(
 );
 
 test('removePeer(), addPeer() and promote() still work on a node that was readmitted automatically', async () => {
-  const cluster = await midway();
+  const cluster = await duringReadmission();
   await cluster.until(() => votes(cluster, C));
   for (const action of ['removePeer', 'addPeer', 'promote'] as const)
     await cluster.settle(cluster.node(A)[action](C));

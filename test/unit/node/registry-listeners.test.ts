@@ -4,7 +4,7 @@ import { NO_REVISION } from '../../../src/core/revision.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections, settle } from '../../support/promises.js';
 import { LOSE } from '../../support/virtual/network.js';
-import { NodeCluster, type NodeClusterOptions } from '../../support/virtual/node-cluster.js';
+import { NodeCluster, registryCluster } from '../../support/virtual/node-cluster.js';
 import type { TestStore } from '../../support/virtual/store.js';
 
 forbidUnhandledRejections();
@@ -14,32 +14,15 @@ type Listener = Parameters<RaftNode['listen']>[1];
 
 /** Adds a listener, and returns a log of its calls. `k=1@2` means key k, value 1, timestamp 2; `k gone` is a removal. */
 function listen(node: RaftNode, pattern: Pattern = { prefix: '' }): string[] {
-  const heard: string[] = [];
-  node.listen(pattern, noting(heard));
-  return heard;
+  const calls: string[] = [];
+  node.listen(pattern, recordingTo(calls));
+  return calls;
 }
 
-function noting(heard: string[]): Listener {
+function recordingTo(calls: string[]): Listener {
   return (datum, key) => {
-    heard.push(datum === null ? `${key} gone` : `${key}=${datum.value}@${datum.timestamp}`);
+    calls.push(datum === null ? `${key} gone` : `${key}=${datum.value}@${datum.timestamp}`);
   };
-}
-
-async function newCluster(options: NodeClusterOptions = {}) {
-  let count = 0;
-  const random = (): number => (++count % 1_000) / 1_000_000;
-  const cluster = new NodeCluster([A, B, C], { registry: true, random, ...options });
-  const { leader, followers } = await cluster.elect();
-  await cluster.advance(H);
-  return { cluster, leader, followers };
-}
-
-async function done(cluster: NodeCluster, promise: Promise<unknown>): Promise<void> {
-  let isDone = false;
-  promise.then(() => {
-    isDone = true;
-  });
-  await cluster.until(() => isDone);
 }
 
 /** Returns a heartbeat from b:1 that carries an already committed write to `k`. */
@@ -57,41 +40,38 @@ function committing(): unknown {
 
 describe('a registry listener', () => {
   test('receives the current data immediately, then each change once and in order', async () => {
-    const { cluster, leader, followers } = await newCluster();
-    await done(cluster, leader.node.publish('a', 1));
-    await done(cluster, leader.node.publish('b', 1));
+    const { cluster, leader, followers } = await registryCluster();
+    await cluster.settle(leader.node.publish('a', 1));
+    await cluster.settle(leader.node.publish('b', 1));
     await cluster.advance(H);
     const all = [leader, ...followers].map(({ node }) => listen(node));
-    for (const heard of all) expect(heard).toEqual(['a=1@1', 'b=1@1']);
-    await done(cluster, leader.node.publish('a', 2));
-    await done(cluster, followers[0].node.remove('b'));
-    await done(cluster, Promise.all([1, 2, 3].map((value) => leader.node.publish('c', value))));
+    for (const calls of all) expect(calls).toEqual(['a=1@1', 'b=1@1']);
+    await cluster.settle(leader.node.publish('a', 2));
+    await cluster.settle(followers[0].node.remove('b'));
+    await cluster.settle(Promise.all([1, 2, 3].map((value) => leader.node.publish('c', value))));
     await cluster.advance(2 * H);
     const changes = ['a=2@2', 'b gone', 'c=1@2', 'c=2@3', 'c=3@4'];
-    for (const heard of all) expect(heard.slice(2)).toEqual(changes);
+    for (const calls of all) expect(calls.slice(2)).toEqual(changes);
   });
 
   test('receives only its key or prefix', async () => {
-    const { cluster, leader } = await newCluster();
+    const { cluster, leader } = await registryCluster();
     const one = listen(leader.node, 'a/1');
     const some = listen(leader.node, { prefix: 'a/' });
-    for (const key of ['a/1', 'a/2', 'b/1', 'a/11']) await done(cluster, leader.node.publish(key, 1));
+    for (const key of ['a/1', 'a/2', 'b/1', 'a/11']) await cluster.settle(leader.node.publish(key, 1));
     expect([one, some]).toEqual([['a/1=1@1'], ['a/1=1@1', 'a/2=1@1', 'a/11=1@1']]);
   });
 
   test('on the leader is called before the write resolves', async () => {
-    const { cluster, leader } = await newCluster();
-    const heard = listen(leader.node);
+    const { cluster, leader } = await registryCluster();
+    const calls = listen(leader.node);
     const seen: number[] = [];
-    await done(
-      cluster,
-      leader.node.publish('k', 1).then(() => seen.push(heard.length)),
-    );
+    await cluster.settle(leader.node.publish('k', 1).then(() => seen.push(calls.length)));
     expect(seen).toEqual([1]);
   });
 
   test('never receives uncommitted data', async () => {
-    const { cluster, leader, followers } = await newCluster();
+    const { cluster, leader, followers } = await registryCluster();
     const all = [leader, ...followers].map(({ node }) => listen(node));
     cluster.network.treat((from, _to, request) =>
       from === leader.ip && request.type === 'beat' ? LOSE : null,
@@ -106,7 +86,7 @@ describe('a registry listener', () => {
     const cluster = new NodeCluster([A, B, C], { registry: true });
     const { node, store, transport } = cluster.peer(A);
     const early = listen(node);
-    await done(cluster, node.start());
+    await cluster.settle(node.start());
     store.hangs = true;
     void transport.receive?.(committing(), B);
     await settle();
@@ -115,26 +95,26 @@ describe('a registry listener', () => {
     store.release();
     await settle();
     expect([early, late]).toEqual([['k=1@1'], ['k=1@1']]);
-    await done(cluster, node.stop());
+    await cluster.settle(node.stop());
   });
 
   test('that throws or rejects is reported without affecting the node', async () => {
-    const { cluster, leader } = await newCluster();
+    const { cluster, leader } = await registryCluster();
     leader.node.listen('k', () => {
       throw new Error('no');
     });
     leader.node.listen('k', () => Promise.reject(new Error('never')));
-    const heard = listen(leader.node);
-    await done(cluster, leader.node.publish('k', 1));
-    await done(cluster, leader.node.publish('k', 2));
+    const calls = listen(leader.node);
+    await cluster.settle(leader.node.publish('k', 1));
+    await cluster.settle(leader.node.publish('k', 2));
     await settle();
-    expect(heard).toEqual(['k=1@1', 'k=2@2']);
+    expect(calls).toEqual(['k=1@1', 'k=2@2']);
     expect(leader.errors.map(({ code }) => code)).toEqual(Array(4).fill('LISTENER_FAILED'));
     expect(leader.node.isLeader()).toBe(true);
   });
 
   test('may call publish, listen and unlisten', async () => {
-    const { cluster, leader } = await newCluster();
+    const { cluster, leader } = await registryCluster();
     const inner: string[][] = [];
     const once: Listener = () => {
       leader.node.unlisten('k', once);
@@ -142,34 +122,34 @@ describe('a registry listener', () => {
       void leader.node.publish('echo', 1);
     };
     leader.node.listen('k', once);
-    await done(cluster, leader.node.publish('k', 1));
-    await done(cluster, leader.node.publish('k', 2));
+    await cluster.settle(leader.node.publish('k', 1));
+    await cluster.settle(leader.node.publish('k', 2));
     await cluster.advance(H);
     expect(inner).toEqual([['k=1@1', expect.any(String), expect.any(String)]]);
     expect(inner[0]?.slice(1).sort()).toEqual(['echo=1@1', 'k=2@2']);
   });
 
   test('is not called after unlisten(), which returns whether the listener was registered', async () => {
-    const { cluster, leader } = await newCluster();
-    const heard: string[] = [];
-    const listener = noting(heard);
+    const { cluster, leader } = await registryCluster();
+    const calls: string[] = [];
+    const listener = recordingTo(calls);
     leader.node.listen({ prefix: 'k' }, listener);
     expect(leader.node.unlisten('k', listener)).toBe(false);
     expect(leader.node.unlisten({ prefix: 'k' }, listener)).toBe(true);
     expect(leader.node.unlisten({ prefix: 'k' }, listener)).toBe(false);
-    await done(cluster, leader.node.publish('k', 1));
-    expect(heard).toEqual([]);
+    await cluster.settle(leader.node.publish('k', 1));
+    expect(calls).toEqual([]);
   });
 
   test('receives its own copy of the value', async () => {
-    const { cluster, leader } = await newCluster();
+    const { cluster, leader } = await registryCluster();
     leader.node.listen('k', (datum) => {
       const value = datum?.value as number[];
       value.push(0);
     });
     const values: unknown[] = [];
     leader.node.listen('k', (datum) => values.push(datum?.value));
-    await done(cluster, leader.node.publish('k', [1]));
+    await cluster.settle(leader.node.publish('k', [1]));
     expect([values, leader.node.getDatum('k')?.value]).toEqual([[[1]], [1]]);
   });
 });
@@ -186,161 +166,161 @@ describe('across restarts, a registry listener', () => {
       stop: async () => {},
     };
     const node = new RaftNode({ ip: A, members: [A, B, C], registry: true, store, transport });
-    const heard = listen(node);
+    const calls = listen(node);
     await node.start();
-    expect(heard).toEqual(['old=1@1', 'k=1@1']);
+    expect(calls).toEqual(['old=1@1', 'k=1@1']);
     await node.stop();
   });
 
   test('that was added before start() receives the stored data', async () => {
-    const { cluster, leader } = await newCluster();
-    await done(cluster, leader.node.publish('k', 1));
-    await done(cluster, leader.node.stop());
-    const heard = listen(leader.node);
-    await done(cluster, leader.node.start());
+    const { cluster, leader } = await registryCluster();
+    await cluster.settle(leader.node.publish('k', 1));
+    await cluster.settle(leader.node.stop());
+    const calls = listen(leader.node);
+    await cluster.settle(leader.node.start());
     await cluster.advance(2 * L);
-    expect(heard).toEqual(['k=1@1']);
+    expect(calls).toEqual(['k=1@1']);
   });
 
   test('receives the changes made while its node was stopped, without duplicates', async () => {
-    const { cluster, leader, followers } = await newCluster();
+    const { cluster, leader, followers } = await registryCluster();
     const [follower] = followers;
-    await done(cluster, leader.node.publish('old', 1));
-    await done(cluster, leader.node.publish('gone', 1));
+    await cluster.settle(leader.node.publish('old', 1));
+    await cluster.settle(leader.node.publish('gone', 1));
     await cluster.advance(H);
-    const heard = listen(follower.node);
-    await done(cluster, follower.node.stop());
-    await done(cluster, leader.node.publish('new', 1));
-    await done(cluster, leader.node.remove('gone'));
-    await done(cluster, follower.node.start());
+    const calls = listen(follower.node);
+    await cluster.settle(follower.node.stop());
+    await cluster.settle(leader.node.publish('new', 1));
+    await cluster.settle(leader.node.remove('gone'));
+    await cluster.settle(follower.node.start());
     await cluster.advance(2 * L);
-    expect(heard).toEqual(['old=1@1', 'gone=1@1', 'new=1@1', 'gone gone']);
+    expect(calls).toEqual(['old=1@1', 'gone=1@1', 'new=1@1', 'gone gone']);
   });
 
   test('receives no duplicates if the store is behind what the listener has already seen', async () => {
-    const { cluster, leader, followers } = await newCluster();
+    const { cluster, leader, followers } = await registryCluster();
     const [follower] = followers;
     follower.store.fold = () => {};
-    const heard = listen(follower.node);
-    for (const value of [1, 2, 3]) await done(cluster, leader.node.publish('k', value));
-    await done(cluster, leader.node.remove('k'));
+    const calls = listen(follower.node);
+    for (const value of [1, 2, 3]) await cluster.settle(leader.node.publish('k', value));
+    await cluster.settle(leader.node.remove('k'));
     await cluster.advance(H);
-    await done(cluster, follower.node.stop());
-    await done(cluster, follower.node.start());
+    await cluster.settle(follower.node.stop());
+    await cluster.settle(follower.node.start());
     expect(follower.node.getDatum('k')).toBeNull();
     await cluster.advance(2 * L);
-    await done(cluster, leader.node.publish('k', 4));
+    await cluster.settle(leader.node.publish('k', 4));
     await cluster.advance(H);
-    expect(heard).toEqual(['k=1@1', 'k=2@2', 'k=3@3', 'k gone', 'k=4@4']);
+    expect(calls).toEqual(['k=1@1', 'k=2@2', 'k=3@3', 'k gone', 'k=4@4']);
   });
 
   test('receives a change whose first save failed', async () => {
-    const { cluster, leader, followers } = await newCluster();
+    const { cluster, leader, followers } = await registryCluster();
     const [follower] = followers;
-    const heard = listen(follower.node);
-    await done(cluster, leader.node.publish('k', 1));
+    const calls = listen(follower.node);
+    await cluster.settle(leader.node.publish('k', 1));
     await cluster.advance(H);
     follower.store.saveFault = { how: 'reject', cause: new Error('full') };
-    await done(cluster, leader.node.publish('k', 2));
+    await cluster.settle(leader.node.publish('k', 2));
     await cluster.advance(H);
     follower.store.saveFault = null;
-    await done(cluster, follower.node.start());
+    await cluster.settle(follower.node.start());
     await cluster.advance(2 * L);
-    expect(heard).toEqual(['k=1@1', 'k=2@2']);
+    expect(calls).toEqual(['k=1@1', 'k=2@2']);
   });
 
   test('misses no stored change, no matter when stop() interrupts the handling of a message', async () => {
     for (let steps = 0; steps < 25; steps++) {
       const cluster = new NodeCluster([A, B, C], { registry: true });
       const { node, transport } = cluster.peer(A);
-      const heard = listen(node);
-      await done(cluster, node.start());
+      const calls = listen(node);
+      await cluster.settle(node.start());
       void transport.receive?.(committing(), B);
       for (let step = 0; step < steps; step++) await null;
-      await done(cluster, node.stop());
-      await done(cluster, node.start());
+      await cluster.settle(node.stop());
+      await cluster.settle(node.start());
       void transport.receive?.(committing(), B);
       await cluster.advance(1);
-      expect([steps, ...heard]).toEqual([steps, 'k=1@1']);
-      await done(cluster, node.stop());
+      expect([steps, ...calls]).toEqual([steps, 'k=1@1']);
+      await cluster.settle(node.stop());
     }
   });
 
   test('receives only the differences after its node catches up from a snapshot', async () => {
-    const { cluster, leader, followers } = await newCluster({ registry: { maxHistorySize: 500 } });
+    const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
     const [follower] = followers;
-    const heard = listen(follower.node);
-    await done(cluster, leader.node.publish('gone', 1));
+    const calls = listen(follower.node);
+    await cluster.settle(leader.node.publish('gone', 1));
     await cluster.advance(H);
-    await done(cluster, follower.node.stop());
-    await done(cluster, leader.node.remove('gone'));
-    for (let number = 0; number < 20; number++) await done(cluster, leader.node.publish('k', number));
-    await done(cluster, follower.node.start());
+    await cluster.settle(follower.node.stop());
+    await cluster.settle(leader.node.remove('gone'));
+    for (let number = 0; number < 20; number++) await cluster.settle(leader.node.publish('k', number));
+    await cluster.settle(follower.node.start());
     await cluster.advance(2 * L);
     expect(cluster.sent(follower.ip, 'keys').length).toBeGreaterThan(0);
-    expect(heard).toEqual(['gone=1@1', 'gone gone', 'k=19@21']);
+    expect(calls).toEqual(['gone=1@1', 'gone gone', 'k=19@21']);
   });
 
   test('receives missed removals when a stale store is replaced by a snapshot', async () => {
-    const { cluster, leader, followers } = await newCluster({ registry: { maxHistorySize: 500 } });
+    const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
     const [follower] = followers;
     follower.store.fold = () => {};
-    const heard = listen(follower.node);
-    await done(cluster, leader.node.publish('gone', 1));
+    const calls = listen(follower.node);
+    await cluster.settle(leader.node.publish('gone', 1));
     await cluster.advance(H);
-    await done(cluster, follower.node.stop());
-    await done(cluster, leader.node.remove('gone'));
-    for (let number = 0; number < 20; number++) await done(cluster, leader.node.publish('k', number));
-    await done(cluster, follower.node.start());
+    await cluster.settle(follower.node.stop());
+    await cluster.settle(leader.node.remove('gone'));
+    for (let number = 0; number < 20; number++) await cluster.settle(leader.node.publish('k', number));
+    await cluster.settle(follower.node.start());
     await cluster.advance(2 * L);
     expect(cluster.sent(follower.ip, 'keys').length).toBeGreaterThan(0);
-    expect(heard).toEqual(['gone=1@1', 'gone gone', 'k=19@21']);
+    expect(calls).toEqual(['gone=1@1', 'gone gone', 'k=19@21']);
   });
 
   test.each([
     ['succeeded', (store: TestStore) => store.release()],
     ['failed', (store: TestStore) => store.fail(new Error('gone'))],
   ])("receives a snapshot once if the snapshot's save hung during stop() and then %s", async (_, end) => {
-    const { cluster, leader, followers } = await newCluster({ registry: { maxHistorySize: 500 } });
+    const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
     const [follower] = followers;
-    const heard = listen(follower.node);
-    await done(cluster, leader.node.publish('gone', 1));
+    const calls = listen(follower.node);
+    await cluster.settle(leader.node.publish('gone', 1));
     await cluster.advance(H);
-    await done(cluster, follower.node.stop());
-    await done(cluster, leader.node.remove('gone'));
-    for (let number = 0; number < 20; number++) await done(cluster, leader.node.publish('k', number));
-    await done(cluster, follower.node.start());
+    await cluster.settle(follower.node.stop());
+    await cluster.settle(leader.node.remove('gone'));
+    for (let number = 0; number < 20; number++) await cluster.settle(leader.node.publish('k', number));
+    await cluster.settle(follower.node.start());
     await cluster.until(() => cluster.sent(follower.ip, 'datums').length > 0);
     follower.store.hangs = true;
     await cluster.until(() => follower.node.getDatum('k') !== null);
-    expect(heard).toEqual(['gone=1@1']);
-    await done(cluster, follower.node.stop());
+    expect(calls).toEqual(['gone=1@1']);
+    await cluster.settle(follower.node.stop());
     end(follower.store);
-    await done(cluster, follower.node.start());
+    await cluster.settle(follower.node.start());
     await cluster.advance(2 * L);
-    await done(cluster, leader.node.publish('k', 20));
+    await cluster.settle(leader.node.publish('k', 20));
     await cluster.advance(H);
-    expect(heard).toEqual(['gone=1@1', 'gone gone', 'k=19@21', 'k=20@22']);
+    expect(calls).toEqual(['gone=1@1', 'gone gone', 'k=19@21', 'k=20@22']);
   });
 
   test('receives each change once, even if a change was visible to getDatum() but failed to save', async () => {
-    const { cluster, leader, followers } = await newCluster();
+    const { cluster, leader, followers } = await registryCluster();
     const [{ ip, node, store }] = followers;
-    const heard = listen(node);
-    await done(cluster, leader.node.publish('k', 1));
+    const calls = listen(node);
+    await cluster.settle(leader.node.publish('k', 1));
     await cluster.advance(H);
     const heal = cluster.network.isolate(ip);
-    await done(cluster, leader.node.publish('k', 2));
+    await cluster.settle(leader.node.publish('k', 2));
     store.hangs = true;
     heal();
     await cluster.until(() => node.getDatum('k')?.value === 2);
-    await done(cluster, node.stop());
+    await cluster.settle(node.stop());
     store.fail(new Error('full'));
-    for (const value of [3, 4]) await done(cluster, leader.node.publish('k', value));
-    await done(cluster, node.start());
+    for (const value of [3, 4]) await cluster.settle(leader.node.publish('k', value));
+    await cluster.settle(node.start());
     const late = listen(node);
     await cluster.advance(2 * L);
-    expect(heard).toEqual(['k=1@1', 'k=2@2', 'k=3@3', 'k=4@4']);
+    expect(calls).toEqual(['k=1@1', 'k=2@2', 'k=3@3', 'k=4@4']);
     expect(late).toEqual(['k=2@2', 'k=3@3', 'k=4@4']);
   });
 
@@ -348,15 +328,15 @@ describe('across restarts, a registry listener', () => {
     const cluster = new NodeCluster([A], { registry: true });
     const { node, store } = cluster.peer(A);
     await cluster.elect();
-    for (const key of ['a', 'b', 'c']) await done(cluster, node.publish(key, 1));
-    const heard = listen(node);
-    await done(cluster, node.stop());
+    for (const key of ['a', 'b', 'c']) await cluster.settle(node.publish(key, 1));
+    const calls = listen(node);
+    await cluster.settle(node.stop());
     store.state = null;
     store.kept = null;
-    await done(cluster, node.start());
+    await cluster.settle(node.start());
     await cluster.until(() => node.isLeader());
-    await done(cluster, node.publish('b', 2));
-    expect(heard.slice(3)).toEqual(['a gone', 'b gone', 'c gone', 'b=2@1']);
+    await cluster.settle(node.publish('b', 2));
+    expect(calls.slice(3)).toEqual(['a gone', 'b gone', 'c gone', 'b=2@1']);
     expect(node.keys()).toEqual(['b']);
   });
 });
@@ -366,23 +346,23 @@ describe('getDatum() and keys()', () => {
    * Stops a follower that has already returned `k` = 2, lets `spoil` modify its store, and restarts it. Returns every
    * distinct result of `getDatum()` and `keys()` from the stop onward.
    */
-  async function shownBy(spoil: (store: TestStore) => void) {
-    const { cluster, leader, followers } = await newCluster({ registry: { maxHistorySize: 500 } });
+  async function readsAcrossRestart(spoil: (store: TestStore) => void) {
+    const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
     const [{ node, store }] = followers;
     store.fold = () => {};
-    for (const value of [1, 2]) await done(cluster, leader.node.publish('k', value));
+    for (const value of [1, 2]) await cluster.settle(leader.node.publish('k', value));
     await cluster.advance(H);
     const shown = new Set<unknown>();
     const look = (): boolean => {
       shown.add(`${node.getDatum('k')?.value} ${node.keys()}`);
       return false;
     };
-    await done(cluster, node.stop());
+    await cluster.settle(node.stop());
     look();
     spoil(store);
-    await done(cluster, node.start());
+    await cluster.settle(node.start());
     await cluster.world.until(look, 3 * L);
-    await done(cluster, leader.node.publish('k', 3));
+    await cluster.settle(leader.node.publish('k', 3));
     await cluster.world.until(look, H);
     return [...shown];
   }
@@ -397,6 +377,6 @@ describe('getDatum() and keys()', () => {
       },
     ],
   ])('never return older data after a restart in which the store %s', async (_, spoil) => {
-    expect(await shownBy(spoil)).toEqual(['2 k', '3 k']);
+    expect(await readsAcrossRestart(spoil)).toEqual(['2 k', '3 k']);
   });
 });

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
 import { LOSE, type Treatment } from '../../support/virtual/network.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { NodeCluster, registryCluster } from '../../support/virtual/node-cluster.js';
 import { peer } from '../../support/virtual/requests.js';
 
 forbidUnhandledRejections();
@@ -12,10 +12,7 @@ const D = 'd:1';
 
 /** Returns a cluster and simulates a joining node, `d:1`. That node answers only `peer` requests, and adds the fields of `view` to its reply. */
 async function newCluster(view: object = {}) {
-  let draws = 0;
-  const cluster = new NodeCluster([A, B, C], { registry: true, random: () => (++draws % 1_000) / 1_000_000 });
-  const { leader, followers } = await cluster.elect();
-  await cluster.advance(H);
+  const { cluster, leader, followers } = await registryCluster();
   cluster.network.treat((_from, to, request): Treatment | null => {
     if (to !== D) return null;
     return request.type === 'peer' ? { does: 'answer', reply: { ...peer(D), ...view } } : LOSE;
@@ -23,19 +20,9 @@ async function newCluster(view: object = {}) {
   return { cluster, leader, follower: followers[0] };
 }
 
-/** Returns how `promise` ends: `done`, or the code of its error. */
-async function came(cluster: NodeCluster, promise: Promise<unknown>): Promise<string> {
-  let result: string | null = null;
-  promise.then(
-    () => {
-      result = 'done';
-    },
-    (error: unknown) => {
-      result = error instanceof RaftError ? error.code : String(error);
-    },
-  );
-  await cluster.until(() => result !== null);
-  return result as unknown as string;
+/** Advances time until `promise` settles. Returns `done`, or the code of its error. */
+function statusOf(cluster: NodeCluster, promise: Promise<unknown>): Promise<string> {
+  return cluster.resultOf(promise.then(() => 'done'));
 }
 
 const ipsOf = (cluster: NodeCluster, ip: string): readonly string[] =>
@@ -57,7 +44,7 @@ describe('addPeer()', () => {
     async (role) => {
       const { cluster, leader, follower } = await newCluster();
       const { node } = role === 'leader' ? leader : follower;
-      expect(await came(cluster, node.addPeer(D))).toBe('done');
+      expect(await statusOf(cluster, node.addPeer(D))).toBe('done');
       await cluster.advance(H);
       for (const ip of [A, B, C]) expect(ipsOf(cluster, ip)).toEqual([A, B, C, D]);
       expect(listed(cluster, leader.ip)).toEqual({ ip: D, priority: 1, voter: false });
@@ -70,7 +57,7 @@ describe('addPeer()', () => {
       [{ rejoinId: 6 }, 6],
     ] as const) {
       const { cluster, leader } = await newCluster(view);
-      expect(await came(cluster, leader.node.addPeer(D, { priority: 3 }))).toBe('done');
+      expect(await statusOf(cluster, leader.node.addPeer(D, { priority: 3 }))).toBe('done');
       expect(listed(cluster, leader.ip)).toEqual({ ip: D, priority: 3, voter: false, learner });
     }
   });
@@ -78,7 +65,7 @@ describe('addPeer()', () => {
   test('fails without a change if the new node does not respond', async () => {
     const { cluster, leader } = await newCluster();
     cluster.network.treat((_from, to) => (to === D ? LOSE : null));
-    expect(await came(cluster, leader.node.addPeer(D))).toBe('TIMEOUT');
+    expect(await statusOf(cluster, leader.node.addPeer(D))).toBe('TIMEOUT');
     expect(ipsOf(cluster, leader.ip)).toEqual([A, B, C]);
   });
 
@@ -87,20 +74,20 @@ describe('addPeer()', () => {
     cluster.network.treat((from, _to, request) =>
       from === leader.ip && request.type === 'beat' ? LOSE : null,
     );
-    expect(await came(cluster, leader.node.addPeer(D))).toBe('NO_LEADER');
+    expect(await statusOf(cluster, leader.node.addPeer(D))).toBe('NO_LEADER');
     expect(leader.node.members).toHaveLength(3);
   });
 
   test('rejects with OUTCOME_UNKNOWN if the leader loses its quorum after appending the change', async () => {
     const { cluster, leader } = await newCluster();
     cluster.network.treat((from) => (from === leader.ip && leader.node.members.length > 3 ? LOSE : null));
-    expect(await came(cluster, leader.node.addPeer(D))).toBe('OUTCOME_UNKNOWN');
+    expect(await statusOf(cluster, leader.node.addPeer(D))).toBe('OUTCOME_UNKNOWN');
   });
 
   test("rejects with OUTCOME_UNKNOWN if the leader's save fails", async () => {
     const { cluster, leader } = await newCluster();
     leader.store.saveFault = { how: 'reject', cause: new Error('full') };
-    expect(await came(cluster, leader.node.addPeer(D))).toBe('OUTCOME_UNKNOWN');
+    expect(await statusOf(cluster, leader.node.addPeer(D))).toBe('OUTCOME_UNKNOWN');
     expect(leader.errors).toMatchObject([{ code: 'STORE_FAILED' }]);
   });
 });
@@ -111,17 +98,17 @@ describe('membership changes', () => {
     async (role) => {
       const { cluster, leader, follower } = await newCluster();
       const { node } = role === 'leader' ? leader : follower;
-      expect(await came(cluster, node.promote(B))).toBe('BAD_TARGET');
-      expect(await came(cluster, node.removePeer(D))).toBe('BAD_TARGET');
-      expect(await came(cluster, node.addPeer(D))).toBe('done');
-      expect(await came(cluster, node.promote(D))).toBe('BUSY');
+      expect(await statusOf(cluster, node.promote(B))).toBe('BAD_TARGET');
+      expect(await statusOf(cluster, node.removePeer(D))).toBe('BAD_TARGET');
+      expect(await statusOf(cluster, node.addPeer(D))).toBe('done');
+      expect(await statusOf(cluster, node.promote(D))).toBe('BUSY');
     },
   );
 
   test('made with removePeer() take effect on all remaining nodes', async () => {
     const { cluster, leader, follower } = await newCluster();
     const others = [A, B, C].filter((ip) => ip !== follower.ip);
-    expect(await came(cluster, leader.node.removePeer(follower.ip))).toBe('done');
+    expect(await statusOf(cluster, leader.node.removePeer(follower.ip))).toBe('done');
     await cluster.advance(H);
     for (const ip of others) expect(ipsOf(cluster, ip)).toEqual(others);
   });
@@ -139,9 +126,9 @@ describe('membership changes', () => {
     const { cluster, leader, follower } = await newCluster();
     cluster.network.isolate(follower.ip);
     await cluster.advance(3 * L);
-    expect(await came(cluster, follower.node.promote(B))).toBe('NO_LEADER');
-    expect(await came(cluster, leader.node.stop())).toBe('done');
-    expect(await came(cluster, leader.node.promote(B))).toBe('NOT_RUNNING');
+    expect(await statusOf(cluster, follower.node.promote(B))).toBe('NO_LEADER');
+    expect(await statusOf(cluster, leader.node.stop())).toBe('done');
+    expect(await statusOf(cluster, leader.node.promote(B))).toBe('NOT_RUNNING');
   });
 
   test('get UNSUPPORTED from a node without a registry', async () => {
@@ -166,20 +153,20 @@ describe('when the leader rejects a forwarded write', () => {
   ];
 
   test.each([
-    ...certain.map((code) => ({ code, told: code })),
+    ...certain.map((code) => ({ code, reported: code })),
     ...(['NOT_RUNNING', 'STORE_FAILED', 'INTERNAL'] as const).map((code) => ({
       code,
-      told: 'OUTCOME_UNKNOWN',
+      reported: 'OUTCOME_UNKNOWN',
     })),
   ])(
-    '$code is reported as $told, whether it applies to one write or to the whole request',
-    async ({ code, told }) => {
+    '$code is reported as $reported, whether it applies to one write or to the whole request',
+    async ({ code, reported }) => {
       for (const reply of [{ outcomes: [{ code, message: 'no' }] }, { code, message: 'no' }]) {
         const { cluster, follower } = await newCluster();
         cluster.network.treat((_from, _to, { type }) =>
           type === 'writes' ? { does: 'answer', reply } : null,
         );
-        expect(await came(cluster, follower.node.publish('k', 1))).toBe(told);
+        expect(await statusOf(cluster, follower.node.publish('k', 1))).toBe(reported);
       }
     },
   );
@@ -190,14 +177,7 @@ describe('when the leader rejects a forwarded write', () => {
     cluster.network.treat((_from, _to, request) =>
       request.type === 'writes' ? { does: 'reject', cause } : null,
     );
-    await expect(
-      (async () => {
-        const published = follower.node.publish('k', 1);
-        published.catch(() => {});
-        await came(cluster, published);
-        return published;
-      })(),
-    ).rejects.toBe(cause);
+    await expect(cluster.settle(follower.node.publish('k', 1))).rejects.toBe(cause);
   });
 });
 
@@ -215,6 +195,6 @@ describe('a node with many concurrent callers', () => {
     await cluster.advance(2 * H);
     await settle();
     expect(await outcome(reads.at(-1) as Promise<unknown>)).toBe('resolved');
-    expect(await came(cluster, leader.node.publish('k', 1))).toBe('done');
+    expect(await statusOf(cluster, leader.node.publish('k', 1))).toBe('done');
   });
 });

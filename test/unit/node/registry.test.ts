@@ -1,59 +1,19 @@
-import { RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { MESSAGE_FRAME_BYTES } from '../../../src/wire/limits.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
 import { CARRY, HOLD, LOSE } from '../../support/virtual/network.js';
-import { NodeCluster, type NodeClusterOptions, type Peer } from '../../support/virtual/node-cluster.js';
+import { NodeCluster, type Peer, registryCluster } from '../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
-
-/** A deterministic random source that gives each process a distinct id. */
-function draws(): () => number {
-  let count = 0;
-  return () => (++count % 1_000) / 1_000_000;
-}
-
-async function newCluster(options: NodeClusterOptions = {}) {
-  const cluster = new NodeCluster([A, B, C], { registry: true, random: draws(), ...options });
-  const { leader, followers } = await cluster.elect();
-  await cluster.advance(H);
-  return { cluster, leader, followers };
-}
-
-/** Advances time until `promise` settles. Returns its value or its error code. */
-async function came<T>(cluster: NodeCluster, promise: Promise<T>, ms = 5 * L): Promise<T | string> {
-  let result: { readonly value: T | string } | null = null;
-  promise.then(
-    (value) => {
-      result = { value };
-    },
-    (error: unknown) => {
-      result = { value: error instanceof RaftError ? error.code : String(error) };
-    },
-  );
-  await cluster.until(() => result !== null, ms);
-  return (result as unknown as { readonly value: T | string }).value;
-}
-
-/** Applies `treatment` to every request of `type`. */
-function treat(
-  cluster: NodeCluster,
-  type: string,
-  treatment: Parameters<NodeCluster['network']['treat']>[0],
-) {
-  return cluster.network.treat((from, to, request) =>
-    request.type === type ? treatment(from, to, request) : null,
-  );
-}
 
 describe('publish()', () => {
   test.each(['leader', 'follower'])(
     'called on the %s resolves once a quorum has the write, which then reaches every node',
     async (role) => {
-      const { cluster, leader, followers } = await newCluster();
+      const { cluster, leader, followers } = await registryCluster();
       const { node } = role === 'leader' ? leader : followers[0];
-      expect(await came(cluster, node.publish('k', { a: [1, null] }))).toEqual({
+      expect(await cluster.resultOf(node.publish('k', { a: [1, null] }))).toEqual({
         key: 'k',
         timestamp: 1,
         revision: { term: 1, seq: 2 },
@@ -75,7 +35,7 @@ describe('publish()', () => {
     { who: 'both followers', hang: [false, true, true] },
     { who: 'the leader and a follower', hang: [true, true, false] },
   ])('stays pending, and the write stays invisible, until $who have saved it', async ({ hang }) => {
-    const { cluster, leader, followers } = await newCluster();
+    const { cluster, leader, followers } = await registryCluster();
     const hanging = [leader, ...followers].filter((_, at) => hang[at]);
     for (const { store } of hanging) store.hangs = true;
     const published = leader.node.publish('k', 1);
@@ -83,33 +43,33 @@ describe('publish()', () => {
     expect(await outcome(published)).toBe('pending');
     expect(cluster.peers.map(({ node }) => node.getDatum('k'))).toEqual([null, null, null]);
     for (const { store } of hanging) store.release();
-    expect(await came(cluster, published)).toMatchObject({ timestamp: 1 });
+    expect(await cluster.resultOf(published)).toMatchObject({ timestamp: 1 });
   });
 
   test('batches concurrent writes into one save', async () => {
-    const { cluster, leader } = await newCluster();
+    const { cluster, leader } = await registryCluster();
     const { length } = leader.store.asked;
     const all = Promise.all(Array.from({ length: 20 }, (_, at) => leader.node.publish(`k${at}`, at)));
-    await came(cluster, all);
+    await cluster.resultOf(all);
     expect(leader.store.asked.length - length).toBe(1);
   });
 
   test.each(['', 'raftbeat:members', undefined, 7])('rejects the key %j with BAD_REQUEST', async (key) => {
-    const { cluster, leader } = await newCluster();
-    expect(await came(cluster, leader.node.publish(key as string, 1))).toBe('BAD_REQUEST');
-    expect(await came(cluster, leader.node.remove(key as string))).toBe('BAD_REQUEST');
+    const { cluster, leader } = await registryCluster();
+    expect(await cluster.resultOf(leader.node.publish(key as string, 1))).toBe('BAD_REQUEST');
+    expect(await cluster.resultOf(leader.node.remove(key as string))).toBe('BAD_REQUEST');
   });
 
   test('accepts a key that ends with the reserved prefix', async () => {
-    const { cluster, leader } = await newCluster();
-    expect(await came(cluster, leader.node.publish('of-raftbeat:', 1))).toMatchObject({ timestamp: 1 });
+    const { cluster, leader } = await registryCluster();
+    expect(await cluster.resultOf(leader.node.publish('of-raftbeat:', 1))).toMatchObject({ timestamp: 1 });
   });
 
   test('rejects reserved and empty keys in forwarded writes too', async () => {
-    const { cluster, leader } = await newCluster();
+    const { cluster, leader } = await registryCluster();
     for (const key of ['raftbeat:members', '']) {
       const request = { type: 'writes', process: 1, term: 1, writes: [{ number: 1, key, value: '1' }] };
-      expect(await came(cluster, cluster.network.receive(leader.ip, request))).toMatchObject({
+      expect(await cluster.resultOf(cluster.network.receive(leader.ip, request))).toMatchObject({
         code: 'BAD_REQUEST',
       });
     }
@@ -120,12 +80,12 @@ describe('publish()', () => {
     { what: 'a function', value: () => 1 },
     { what: 'a bigint', value: 1n },
   ])('rejects $what with BAD_REQUEST, because it is not JSON-serializable', async ({ value }) => {
-    const { cluster, leader } = await newCluster();
-    expect(await came(cluster, leader.node.publish('k', value))).toBe('BAD_REQUEST');
+    const { cluster, leader } = await registryCluster();
+    expect(await cluster.resultOf(leader.node.publish('k', value))).toBe('BAD_REQUEST');
   });
 
   test('explains why a value cannot be serialized', async () => {
-    const { leader } = await newCluster();
+    const { leader } = await registryCluster();
     const cause = new Error('no text');
     const value = {
       toJSON: () => {
@@ -136,19 +96,19 @@ describe('publish()', () => {
   });
 
   test.each([-1, 1.5, Number.NaN, '1'])('rejects ifTimestamp %j with BAD_REQUEST', async (ifTimestamp) => {
-    const { cluster, leader } = await newCluster();
-    expect(await came(cluster, leader.node.publish('k', 1, { ifTimestamp: ifTimestamp as number }))).toBe(
+    const { cluster, leader } = await registryCluster();
+    expect(await cluster.resultOf(leader.node.publish('k', 1, { ifTimestamp: ifTimestamp as number }))).toBe(
       'BAD_REQUEST',
     );
   });
 
   test('rejects a large value with too many property names, on both the leader and a follower', async () => {
-    const { cluster, leader, followers } = await newCluster({ registry: { maxValueLength: 1_000_000 } });
+    const { cluster, leader, followers } = await registryCluster({ registry: { maxValueLength: 1_000_000 } });
     const named = (count: number) =>
       Object.fromEntries(Array.from({ length: count }, (_, at) => [`n${at}`, 1]));
     for (const { node } of [leader, followers[0]]) {
-      expect(await came(cluster, node.publish('k', named(30_000)))).toBe('TOO_LARGE');
-      expect(await came(cluster, node.publish('k', named(15_000)))).toMatchObject({ key: 'k' });
+      expect(await cluster.resultOf(node.publish('k', named(30_000)))).toBe('TOO_LARGE');
+      expect(await cluster.resultOf(node.publish('k', named(15_000)))).toMatchObject({ key: 'k' });
     }
   });
 
@@ -160,24 +120,24 @@ describe('publish()', () => {
     const cluster = new NodeCluster([A], { registry: true });
     Object.assign(cluster.peer(A).transport, { maxRequestBytes: MESSAGE_FRAME_BYTES + 1_000 });
     const { node } = (await cluster.elect()).leader;
-    expect(await came(cluster, node.publish('k', letter.repeat(most)))).toMatchObject({ key: 'k' });
-    expect(await came(cluster, node.publish('k', letter.repeat(most + 1)))).toBe('TOO_LARGE');
+    expect(await cluster.resultOf(node.publish('k', letter.repeat(most)))).toMatchObject({ key: 'k' });
+    expect(await cluster.resultOf(node.publish('k', letter.repeat(most + 1)))).toBe('TOO_LARGE');
   });
 
   test('rejects an oversized write with TOO_LARGE, locally and on the leader', async () => {
-    const { cluster, leader, followers } = await newCluster({
+    const { cluster, leader, followers } = await registryCluster({
       registry: { maxKeyLength: 5, maxValueLength: 10 },
     });
     for (const { node } of [leader, followers[0]]) {
-      expect(await came(cluster, node.publish('123456', 1))).toBe('TOO_LARGE');
-      expect(await came(cluster, node.publish('k', '123456789'))).toBe('TOO_LARGE');
-      expect(await came(cluster, node.publish('12345', '12345678'))).toMatchObject({ key: '12345' });
+      expect(await cluster.resultOf(node.publish('123456', 1))).toBe('TOO_LARGE');
+      expect(await cluster.resultOf(node.publish('k', '123456789'))).toBe('TOO_LARGE');
+      expect(await cluster.resultOf(node.publish('12345', '12345678'))).toMatchObject({ key: '12345' });
     }
     // The follower rejected the oversized writes itself, so it forwarded only the valid one.
     expect(cluster.sent(followers[0].ip, 'writes')).toHaveLength(1);
     const writes = ['123456', 'k'].map((key, at) => ({ number: at + 1, key, value: '1' }));
     const request = { type: 'writes', process: 1, term: 1, writes };
-    expect(await came(cluster, cluster.network.receive(leader.ip, request))).toMatchObject({
+    expect(await cluster.resultOf(cluster.network.receive(leader.ip, request))).toMatchObject({
       outcomes: [{ code: 'TOO_LARGE' }, { timestamp: 1 }],
     });
   });
@@ -185,72 +145,74 @@ describe('publish()', () => {
   test.each(['leader', 'follower'])(
     'rejects a failed compare-and-swap with CONFLICT on the %s',
     async (role) => {
-      const { cluster, leader, followers } = await newCluster();
+      const { cluster, leader, followers } = await registryCluster();
       const { node } = role === 'leader' ? leader : followers[0];
-      await came(cluster, node.publish('k', 1, { ifTimestamp: 0 }));
-      expect(await came(cluster, node.publish('k', 2, { ifTimestamp: 0 }))).toBe('CONFLICT');
-      expect(await came(cluster, node.publish('k', 2, { ifTimestamp: 1 }))).toMatchObject({ timestamp: 2 });
-      expect(await came(cluster, node.remove('k', { ifTimestamp: 1 }))).toBe('CONFLICT');
+      await cluster.resultOf(node.publish('k', 1, { ifTimestamp: 0 }));
+      expect(await cluster.resultOf(node.publish('k', 2, { ifTimestamp: 0 }))).toBe('CONFLICT');
+      expect(await cluster.resultOf(node.publish('k', 2, { ifTimestamp: 1 }))).toMatchObject({
+        timestamp: 2,
+      });
+      expect(await cluster.resultOf(node.remove('k', { ifTimestamp: 1 }))).toBe('CONFLICT');
     },
   );
 
   test('rejects with BUSY when too much data is uncommitted', async () => {
-    const { cluster, leader } = await newCluster({ registry: { maxTailSize: 500 } });
-    treat(cluster, 'beat', () => LOSE);
+    const { cluster, leader } = await registryCluster({ registry: { maxTailSize: 500 } });
+    cluster.network.treatType('beat', () => LOSE);
     const outcomes = Array.from({ length: 10 }, (_, at) => leader.node.publish(`k${at}`, 'x'.repeat(100)));
-    const codes = await Promise.all(outcomes.map((promise) => came(cluster, promise)));
+    const codes = await Promise.all(outcomes.map((promise) => cluster.resultOf(promise)));
     expect(new Set(codes)).toEqual(new Set(['OUTCOME_UNKNOWN', 'BUSY']));
   });
 
   test('rejects growth beyond maxDataSize, but accepts writes that do not grow the data', async () => {
-    const { cluster, leader } = await newCluster({ registry: { maxDataSize: 3_000 } });
+    const { cluster, leader } = await registryCluster({ registry: { maxDataSize: 3_000 } });
     const { node } = leader;
     const warnings: string[] = [];
     node.on('warning', ({ code }) => warnings.push(code));
     const value = 'x'.repeat(800);
-    await came(cluster, node.publish('a', value));
+    await cluster.resultOf(node.publish('a', value));
     expect(warnings).toEqual([]);
-    await came(cluster, node.publish('b', value));
-    await came(cluster, node.publish('c', value));
+    await cluster.resultOf(node.publish('b', value));
+    await cluster.resultOf(node.publish('c', value));
     expect(warnings).toEqual(['LARGE_REGISTRY']);
     await expect(Promise.race([node.publish('d', value), cluster.advance(L)])).rejects.toMatchObject({
       code: 'TOO_LARGE',
       message: expect.stringMatching(/registry\.maxDataSize.*3000 characters/),
     });
-    expect(await came(cluster, node.publish('a', `${value}${value}`))).toBe('TOO_LARGE');
-    expect(await came(cluster, node.publish('a', value.toUpperCase()))).toMatchObject({ timestamp: 2 });
-    expect(await came(cluster, node.remove('b'))).toBe(true);
-    expect(await came(cluster, node.publish('d', value))).toMatchObject({ key: 'd' });
+    expect(await cluster.resultOf(node.publish('a', `${value}${value}`))).toBe('TOO_LARGE');
+    expect(await cluster.resultOf(node.publish('a', value.toUpperCase()))).toMatchObject({ timestamp: 2 });
+    expect(await cluster.resultOf(node.remove('b'))).toBe(true);
+    expect(await cluster.resultOf(node.publish('d', value))).toMatchObject({ key: 'd' });
   });
 
   test('rejects with NO_LEADER if there is no leader', async () => {
-    const { cluster, followers } = await newCluster();
+    const { cluster, followers } = await registryCluster();
     const [follower] = followers;
     cluster.network.isolate(follower.ip);
     await cluster.until(() => follower.node.leader === null);
-    expect(await came(cluster, follower.node.publish('k', 1))).toBe('NO_LEADER');
-    expect(await came(cluster, follower.node.readDatum('k'))).toBe('NO_LEADER');
+    expect(await cluster.resultOf(follower.node.publish('k', 1))).toBe('NO_LEADER');
+    expect(await cluster.resultOf(follower.node.readDatum('k'))).toBe('NO_LEADER');
   });
 
   test('rejects with OUTCOME_UNKNOWN if the leader loses its quorum', async () => {
-    const { cluster, leader } = await newCluster();
+    const { cluster, leader } = await registryCluster();
     cluster.network.isolate(leader.ip);
-    expect(await came(cluster, leader.node.publish('k', 1))).toBe('OUTCOME_UNKNOWN');
+    expect(await cluster.resultOf(leader.node.publish('k', 1))).toBe('OUTCOME_UNKNOWN');
   });
 
   test('rejects with OUTCOME_UNKNOWN if the leader is stopped', async () => {
-    const { cluster, leader } = await newCluster();
-    treat(cluster, 'beat', () => LOSE);
+    const { cluster, leader } = await registryCluster();
+    cluster.network.treatType('beat', () => LOSE);
     const published = leader.node.publish('k', 1);
     await settle();
     const stopped = leader.node.stop();
-    expect(await came(cluster, published)).toBe('OUTCOME_UNKNOWN');
-    await came(cluster, stopped);
+    expect(await cluster.resultOf(published)).toBe('OUTCOME_UNKNOWN');
+    await cluster.resultOf(stopped);
   });
 
   test('saves each write on the leader without waiting for earlier writes to commit', async () => {
-    const { cluster, leader } = await newCluster();
-    const release = treat(cluster, 'beat', () => HOLD);
+    const { cluster, leader } = await registryCluster();
+    const release = cluster.network.treatType('beat', () => HOLD);
     const { length } = leader.store.asked;
     const writes: Promise<unknown>[] = [];
     for (const key of ['a', 'b', 'c', 'd']) {
@@ -260,49 +222,48 @@ describe('publish()', () => {
     expect(leader.store.asked.length - length).toBe(4);
     release();
     cluster.network.release();
-    for (const write of writes) expect(await came(cluster, write)).toMatchObject({ timestamp: 1 });
+    for (const write of writes) expect(await cluster.resultOf(write)).toMatchObject({ timestamp: 1 });
   });
 
   test('rejects with NOT_RUNNING on a stopped node', async () => {
     const cluster = new NodeCluster([A, B, C], { registry: true });
     const { node } = cluster.peer(A);
-    expect(await came(cluster, node.publish('k', 1))).toBe('NOT_RUNNING');
-    expect(await came(cluster, node.remove('k'))).toBe('NOT_RUNNING');
-    expect(await came(cluster, node.readDatum('k'))).toBe('NOT_RUNNING');
+    expect(await cluster.resultOf(node.publish('k', 1))).toBe('NOT_RUNNING');
+    expect(await cluster.resultOf(node.remove('k'))).toBe('NOT_RUNNING');
+    expect(await cluster.resultOf(node.readDatum('k'))).toBe('NOT_RUNNING');
     expect([node.getDatum('k'), node.keys()]).toEqual([null, []]);
   });
 
   test('rejects with UNSUPPORTED without a registry', async () => {
-    const { cluster, leader } = await newCluster({ registry: false });
-    expect(await came(cluster, leader.node.publish('k', 1))).toBe('UNSUPPORTED');
-    expect(await came(cluster, leader.node.readDatum('k'))).toBe('UNSUPPORTED');
+    const { cluster, leader } = await registryCluster({ registry: false });
+    expect(await cluster.resultOf(leader.node.publish('k', 1))).toBe('UNSUPPORTED');
+    expect(await cluster.resultOf(leader.node.readDatum('k'))).toBe('UNSUPPORTED');
   });
 
   test('gets UNSUPPORTED when forwarded to a node without a registry', async () => {
-    const { cluster, leader } = await newCluster({ registry: false });
+    const { cluster, leader } = await registryCluster({ registry: false });
     const writes = [{ number: 1, key: 'k', value: '1' }];
-    const refusal = { code: 'UNSUPPORTED' };
+    const unsupported = { code: 'UNSUPPORTED' };
     expect(
-      await came(
-        cluster,
+      await cluster.resultOf(
         cluster.network.receive(leader.ip, { type: 'writes', process: 1, term: 1, writes }),
       ),
-    ).toMatchObject({ outcomes: [refusal] });
+    ).toMatchObject({ outcomes: [unsupported] });
     for (const request of [
       { type: 'read', key: 'k' },
       { type: 'keys', from: 0 },
     ])
-      expect(await came(cluster, cluster.network.receive(leader.ip, request))).toMatchObject(refusal);
+      expect(await cluster.resultOf(cluster.network.receive(leader.ip, request))).toMatchObject(unsupported);
   });
 
   test('rejects with OUTCOME_UNKNOWN if a failed save stops the node, and a pending read fails too', async () => {
     // With releaseOnDisconnect, a read stays pending until other nodes have replied.
-    const { cluster, leader } = await newCluster({ releaseOnDisconnect: true });
+    const { cluster, leader } = await registryCluster({ releaseOnDisconnect: true });
     const read = leader.node.readDatum('k');
     read.catch(() => {});
     leader.store.saveFault = { how: 'reject', cause: new Error('full') };
-    expect(await came(cluster, leader.node.publish('k', 1))).toBe('OUTCOME_UNKNOWN');
-    expect(await came(cluster, read)).toBe('NOT_RUNNING');
+    expect(await cluster.resultOf(leader.node.publish('k', 1))).toBe('OUTCOME_UNKNOWN');
+    expect(await cluster.resultOf(read)).toBe('NOT_RUNNING');
     await settle();
     expect(leader.errors.map(({ code }) => code)).toEqual(['STORE_FAILED']);
   });
@@ -316,9 +277,9 @@ describe('forwarded writes', () => {
     });
 
   test('share one request when they are concurrent, but keep separate outcomes', async () => {
-    const { cluster, leader, followers } = await newCluster();
+    const { cluster, leader, followers } = await registryCluster();
     const [follower] = followers;
-    await came(cluster, leader.node.publish('b', 0));
+    await cluster.resultOf(leader.node.publish('b', 0));
     const { length } = leader.store.asked;
     const writes: readonly Promise<unknown>[] = [
       follower.node.publish('a', 1),
@@ -326,7 +287,7 @@ describe('forwarded writes', () => {
       follower.node.publish('c', 1),
       follower.node.remove('b'),
     ];
-    expect(await Promise.all(writes.map((write) => came(cluster, write)))).toEqual([
+    expect(await Promise.all(writes.map((write) => cluster.resultOf(write)))).toEqual([
       expect.objectContaining({ key: 'a', timestamp: 1 }),
       'CONFLICT',
       expect.objectContaining({ key: 'c', timestamp: 1 }),
@@ -337,9 +298,9 @@ describe('forwarded writes', () => {
   });
 
   test('are batched while two requests are in flight', async () => {
-    const { cluster, followers } = await newCluster();
+    const { cluster, followers } = await registryCluster();
     const [follower] = followers;
-    const release = treat(cluster, 'writes', () => HOLD);
+    const release = cluster.network.treatType('writes', () => HOLD);
     const writes: Promise<unknown>[] = [];
     for (const key of ['a', 'b', 'c', 'd']) {
       writes.push(follower.node.publish(key, 1));
@@ -348,88 +309,88 @@ describe('forwarded writes', () => {
     expect(sentBy(cluster, follower)).toEqual([['a'], ['b']]);
     release();
     cluster.network.release();
-    for (const write of writes) expect(await came(cluster, write)).toMatchObject({ timestamp: 1 });
+    for (const write of writes) expect(await cluster.resultOf(write)).toMatchObject({ timestamp: 1 });
     expect(sentBy(cluster, follower)).toEqual([['a'], ['b'], ['c', 'd']]);
   });
 
   test('share a request again when one reply resumes several writers', async () => {
-    const { cluster, followers } = await newCluster();
+    const { cluster, followers } = await registryCluster();
     const [follower] = followers;
     const writer = async (key: string): Promise<void> => {
       for (let count = 0; count < 3; count++) await follower.node.publish(key, count);
     };
-    await came(cluster, Promise.all(['a', 'b', 'c'].map(writer)));
+    await cluster.resultOf(Promise.all(['a', 'b', 'c'].map(writer)));
     expect(sentBy(cluster, follower)).toEqual(Array(3).fill(['a', 'b', 'c']));
   });
 
   test('are split into requests of at most 65,536 characters, unless a single write is larger', async () => {
-    const { cluster, followers } = await newCluster({ registry: { maxValueLength: 100_000 } });
+    const { cluster, followers } = await registryCluster({ registry: { maxValueLength: 100_000 } });
     const [follower] = followers;
     const MAX = 65_536;
     // The key and two quotes add to the size of each write. The last write alone exceeds the request limit.
     const lengths = [MAX / 2, MAX / 2, 4, MAX, 10, MAX + 10];
     const writes = lengths.map((length, at) => follower.node.publish(`${at}`, 'x'.repeat(length - 3)));
-    for (const write of writes) expect(await came(cluster, write)).toMatchObject({ timestamp: 1 });
+    for (const write of writes) expect(await cluster.resultOf(write)).toMatchObject({ timestamp: 1 });
     expect(sentBy(cluster, follower)).toEqual([['0', '1'], ['2'], ['3'], ['4'], ['5']]);
   });
 
   test('are split into requests of at most 1,000 writes', async () => {
-    const { cluster, followers } = await newCluster();
+    const { cluster, followers } = await registryCluster();
     const [follower] = followers;
     const writes = Array.from({ length: 1_500 }, (_, at) => follower.node.publish(`${at}`, 1));
-    expect(await came(cluster, Promise.all(writes))).toHaveLength(1_500);
+    expect(await cluster.resultOf(Promise.all(writes))).toHaveLength(1_500);
     expect(sentBy(cluster, follower).map(({ length }) => length)).toEqual([1_000, 500]);
   });
 
   test('fail with a definite error if the leader is lost while they are queued', async () => {
-    const { cluster, followers } = await newCluster();
+    const { cluster, followers } = await registryCluster();
     const [follower] = followers;
-    treat(cluster, 'writes', () => LOSE);
+    cluster.network.treatType('writes', () => LOSE);
     const writes: Promise<unknown>[] = [];
     for (const key of ['a', 'b', 'c']) {
       writes.push(follower.node.publish(key, 1));
       await settle();
     }
     cluster.network.isolate(follower.ip);
-    const codes = await Promise.all(writes.map((write) => came(cluster, write)));
+    const codes = await Promise.all(writes.map((write) => cluster.resultOf(write)));
     expect(codes).toEqual(['OUTCOME_UNKNOWN', 'OUTCOME_UNKNOWN', 'NO_LEADER']);
     expect(sentBy(cluster, follower)).toEqual([['a'], ['b']]);
   });
 
   test('are written locally if the node is elected while they are queued', async () => {
-    const { cluster, leader, followers } = await newCluster();
+    const { cluster, leader, followers } = await registryCluster();
     const [follower] = followers;
-    treat(cluster, 'writes', () => LOSE);
+    cluster.network.treatType('writes', () => LOSE);
     const lost = ['a', 'b'].map(async (key, at) => {
       for (let turns = 0; turns < at; turns++) await settle();
-      return came(cluster, follower.node.publish(key, 1));
+      return cluster.resultOf(follower.node.publish(key, 1));
     });
     await settle();
     await settle();
-    const waiting = came(cluster, follower.node.publish('c', 1));
-    await came(cluster, leader.node.resign(follower.ip));
+    const waiting = cluster.resultOf(follower.node.publish('c', 1));
+    await cluster.resultOf(leader.node.resign(follower.ip));
     expect(await Promise.all(lost)).toEqual(['OUTCOME_UNKNOWN', 'OUTCOME_UNKNOWN']);
     expect(await waiting).toMatchObject({ key: 'c', revision: { term: 2 } });
     expect(sentBy(cluster, follower)).toEqual([['a'], ['b']]);
   });
 
   test('fail with a definite error if the node stops while they are queued', async () => {
-    const { cluster, followers } = await newCluster();
+    const { cluster, followers } = await registryCluster();
     const [follower] = followers;
-    treat(cluster, 'writes', () => LOSE);
+    cluster.network.treatType('writes', () => LOSE);
     const writes: Promise<unknown>[] = [];
     for (const key of ['a', 'b', 'c']) {
-      writes.push(came(cluster, follower.node.publish(key, 1)));
+      writes.push(cluster.resultOf(follower.node.publish(key, 1)));
       await settle();
     }
-    await came(cluster, follower.node.stop());
+    await cluster.resultOf(follower.node.stop());
     expect(await Promise.all(writes)).toEqual(['OUTCOME_UNKNOWN', 'OUTCOME_UNKNOWN', 'NOT_RUNNING']);
   });
 
   test('are rejected with BUSY when 10,000 are queued', async () => {
-    const { cluster, followers } = await newCluster();
+    const { cluster, followers } = await registryCluster();
     const [follower] = followers;
-    treat(cluster, 'writes', () => HOLD);
+    cluster.network.treatType('writes', () => HOLD);
     for (let open = 0; open < 2; open++) {
       follower.node.publish('k', 1).catch(() => {});
       await settle();
@@ -443,9 +404,9 @@ describe('forwarded writes', () => {
 
 describe('a forwarded write', () => {
   test('is applied once if the network duplicates it', async () => {
-    const { cluster, followers } = await newCluster();
-    treat(cluster, 'writes', () => ({ ...CARRY, times: 3 }));
-    expect(await came(cluster, followers[0].node.publish('k', 1))).toMatchObject({ timestamp: 1 });
+    const { cluster, followers } = await registryCluster();
+    cluster.network.treatType('writes', () => ({ ...CARRY, times: 3 }));
+    expect(await cluster.resultOf(followers[0].node.publish('k', 1))).toMatchObject({ timestamp: 1 });
     await cluster.advance(H);
     expect(followers[0].node.getDatum('k')).toMatchObject({ timestamp: 1 });
   });
@@ -456,52 +417,52 @@ describe('a forwarded write', () => {
     { what: 'gets a malformed reply', treatment: { does: 'answer', reply: 7 } as const },
     { what: 'fails in the transport', treatment: { does: 'reject', cause: new Error('reset') } as const },
   ])('that $what is not retried, and rejects with OUTCOME_UNKNOWN', async ({ treatment }) => {
-    const { cluster, followers } = await newCluster();
-    treat(cluster, 'writes', () => treatment);
-    expect(await came(cluster, followers[0].node.publish('k', 1))).toBe('OUTCOME_UNKNOWN');
+    const { cluster, followers } = await registryCluster();
+    cluster.network.treatType('writes', () => treatment);
+    expect(await cluster.resultOf(followers[0].node.publish('k', 1))).toBe('OUTCOME_UNKNOWN');
     await cluster.advance(3 * L);
     expect(cluster.sent(followers[0].ip, 'writes')).toHaveLength(1);
   });
 
   test('that fails with OUTCOME_UNKNOWN names the leader and the cause', async () => {
-    const { cluster, leader, followers } = await newCluster();
+    const { cluster, leader, followers } = await registryCluster();
     const cause = new Error('reset');
-    treat(cluster, 'writes', () => ({ does: 'reject', cause }));
+    cluster.network.treatType('writes', () => ({ does: 'reject', cause }));
     const published = followers[0].node.publish('k', 1);
-    await came(cluster, published);
+    await cluster.resultOf(published);
     await expect(published).rejects.toMatchObject({ ip: leader.ip, cause: { code: 'UNREACHABLE', cause } });
   });
 
   test('rejects with OUTCOME_UNKNOWN if the node stops while it is in flight', async () => {
-    const { cluster, leader, followers } = await newCluster();
-    treat(cluster, 'writes', () => ({ ...CARRY, replyMs: L }));
+    const { cluster, leader, followers } = await registryCluster();
+    cluster.network.treatType('writes', () => ({ ...CARRY, replyMs: L }));
     const published = followers[0].node.publish('k', 1);
     await cluster.advance(H);
     expect(leader.node.getDatum('k')).toMatchObject({ value: 1 });
     const stopped = followers[0].node.stop();
-    expect(await came(cluster, published)).toBe('OUTCOME_UNKNOWN');
-    await came(cluster, stopped);
+    expect(await cluster.resultOf(published)).toBe('OUTCOME_UNKNOWN');
+    await cluster.resultOf(stopped);
   });
 
   test('gets a definite error from a former leader', async () => {
-    const { cluster, leader, followers } = await newCluster();
-    const release = treat(cluster, 'writes', () => HOLD);
+    const { cluster, leader, followers } = await registryCluster();
+    const release = cluster.network.treatType('writes', () => HOLD);
     const published = followers[0].node.publish('k', 1);
     await settle();
-    await came(cluster, leader.node.resign());
+    await cluster.resultOf(leader.node.resign());
     await cluster.until(() => cluster.leaders.length > 0);
     release();
     cluster.network.release();
-    expect(await came(cluster, published)).toBe('NO_LEADER');
+    expect(await cluster.resultOf(published)).toBe('NO_LEADER');
     await cluster.advance(L);
     expect(leader.node.getDatum('k')).toBeNull();
   });
 
   test("is not mistaken for another process's write with the same number", async () => {
-    const { cluster, followers } = await newCluster();
+    const { cluster, followers } = await registryCluster();
     const [one, other] = followers as readonly [Peer, Peer];
     const both = Promise.all([one.node.publish('k', 1), other.node.publish('k', 2)]);
-    const timestamps = ((await came(cluster, both)) as readonly { timestamp: number }[]).map(
+    const timestamps = ((await cluster.resultOf(both)) as readonly { timestamp: number }[]).map(
       ({ timestamp }) => timestamp,
     );
     expect(timestamps.sort()).toEqual([1, 2]);
@@ -510,10 +471,10 @@ describe('a forwarded write', () => {
 
 describe('remove()', () => {
   test('returns whether the key existed', async () => {
-    const { cluster, leader, followers } = await newCluster();
-    await came(cluster, leader.node.publish('k', 1));
-    expect(await came(cluster, followers[0].node.remove('k'))).toBe(true);
-    expect(await came(cluster, leader.node.remove('k'))).toBe(false);
+    const { cluster, leader, followers } = await registryCluster();
+    await cluster.resultOf(leader.node.publish('k', 1));
+    expect(await cluster.resultOf(followers[0].node.remove('k'))).toBe(true);
+    expect(await cluster.resultOf(leader.node.remove('k'))).toBe(false);
     await cluster.advance(H);
     expect(cluster.peers.map(({ node }) => node.keys())).toEqual([[], [], []]);
   });
@@ -521,39 +482,39 @@ describe('remove()', () => {
 
 describe('registry reads', () => {
   test('readDatum reflects acknowledged writes on every node, even where getDatum lags', async () => {
-    const { cluster, leader, followers } = await newCluster();
+    const { cluster, leader, followers } = await registryCluster();
     const [follower] = followers;
-    const heal = treat(cluster, 'beat', (_from, to) => (to === follower.ip ? LOSE : null));
-    await came(cluster, leader.node.publish('k', 'v'));
+    const heal = cluster.network.treatType('beat', (_from, to) => (to === follower.ip ? LOSE : null));
+    await cluster.resultOf(leader.node.publish('k', 'v'));
     expect(follower.node.getDatum('k')).toBeNull();
-    expect(await came(cluster, follower.node.readDatum('k'))).toMatchObject({
+    expect(await cluster.resultOf(follower.node.readDatum('k'))).toMatchObject({
       key: 'k',
       value: 'v',
       timestamp: 1,
     });
-    expect(await came(cluster, follower.node.readDatum('none'))).toBeNull();
+    expect(await cluster.resultOf(follower.node.readDatum('none'))).toBeNull();
     heal();
     await cluster.advance(2 * H);
     expect(follower.node.getDatum('k')).toMatchObject({ value: 'v' });
   });
 
   test('readDatum rejects on a leader whose lease has expired', async () => {
-    const { cluster, leader } = await newCluster();
+    const { cluster, leader } = await registryCluster();
     leader.host.stall();
     await cluster.advance(2 * L);
     leader.host.resume();
-    expect(['NOT_LEADER', 'NO_LEADER']).toContain(await came(cluster, leader.node.readDatum('k')));
+    expect(['NOT_LEADER', 'NO_LEADER']).toContain(await cluster.resultOf(leader.node.readDatum('k')));
   });
 
   test('readDatum rejects with TIMEOUT if the leader does not respond', async () => {
-    const { cluster, followers } = await newCluster();
-    treat(cluster, 'read', () => LOSE);
-    expect(await came(cluster, followers[0].node.readDatum('k'))).toBe('TIMEOUT');
+    const { cluster, followers } = await registryCluster();
+    cluster.network.treatType('read', () => LOSE);
+    expect(await cluster.resultOf(followers[0].node.readDatum('k'))).toBe('TIMEOUT');
   });
 
   test('keys() is sorted and can filter by prefix', async () => {
-    const { cluster, leader } = await newCluster();
-    for (const key of ['b/2', 'a/1', 'b/1']) await came(cluster, leader.node.publish(key, 1));
+    const { cluster, leader } = await registryCluster();
+    for (const key of ['b/2', 'a/1', 'b/1']) await cluster.resultOf(leader.node.publish(key, 1));
     expect([leader.node.keys(), leader.node.keys('b/')]).toEqual([
       ['a/1', 'b/1', 'b/2'],
       ['b/1', 'b/2'],
@@ -561,9 +522,9 @@ describe('registry reads', () => {
   });
 
   test('each caller gets its own copy of the value', async () => {
-    const { cluster, leader } = await newCluster();
+    const { cluster, leader } = await registryCluster();
     const value = { list: [1] };
-    await came(cluster, leader.node.publish('k', value));
+    await cluster.resultOf(leader.node.publish('k', value));
     value.list.push(2);
     const seen = leader.node.getDatum('k')?.value as typeof value;
     seen.list.push(3);
@@ -573,9 +534,9 @@ describe('registry reads', () => {
 
 describe('registry restarts', () => {
   test('acknowledged writes survive a full cluster restart', async () => {
-    const { cluster, leader } = await newCluster();
-    for (let at = 0; at < 5; at++) await came(cluster, leader.node.publish(`k${at}`, at));
-    await came(cluster, Promise.all(cluster.peers.map(({ node }) => node.stop())));
+    const { cluster, leader } = await registryCluster();
+    for (let at = 0; at < 5; at++) await cluster.resultOf(leader.node.publish(`k${at}`, at));
+    await cluster.resultOf(Promise.all(cluster.peers.map(({ node }) => node.stop())));
     expect(leader.node.getDatum('k1')).toMatchObject({ value: 1 });
     await cluster.elect();
     await cluster.advance(L);
@@ -585,10 +546,10 @@ describe('registry restarts', () => {
 
 describe('sendBeatOnly', () => {
   test('still allows writes and reads, while idle heartbeats carry no data', async () => {
-    const { cluster, leader, followers } = await newCluster({ sendBeatOnly: true });
+    const { cluster, leader, followers } = await registryCluster({ sendBeatOnly: true });
     await cluster.advance(L);
-    expect(await came(cluster, followers[0].node.readDatum('k'))).toBeNull();
-    expect(await came(cluster, followers[0].node.publish('k', 1))).toMatchObject({ timestamp: 1 });
+    expect(await cluster.resultOf(followers[0].node.readDatum('k'))).toBeNull();
+    expect(await cluster.resultOf(followers[0].node.publish('k', 1))).toMatchObject({ timestamp: 1 });
     await cluster.advance(H);
     const { length } = cluster.sent(leader.ip, 'beat');
     await cluster.advance(L);
@@ -597,13 +558,13 @@ describe('sendBeatOnly', () => {
   });
 
   test('is accepted and has no effect without a registry', async () => {
-    const { leader } = await newCluster({ registry: false });
+    const { leader } = await registryCluster({ registry: false });
     leader.node.sendBeatOnly = true;
     expect(leader.node.sendBeatOnly).toBe(true);
   });
 
   test('can be read and set at any time', async () => {
-    const { cluster, leader } = await newCluster();
+    const { cluster, leader } = await registryCluster();
     leader.node.sendBeatOnly = true;
     expect(leader.node.sendBeatOnly).toBe(true);
     const { length } = cluster.sent(leader.ip, 'beat');

@@ -39,8 +39,8 @@ describe('a hold request, which followers use to detect a disconnect,', () => {
       { code: 'UNSUPPORTED' },
       (it) => it.cluster.network.receive(it.leader.ip, hold(it.follower.ip)),
     ],
-  ])('is rejected when it is sent %s', async (_what, refusal, asked) => {
-    expect(await asked(await newCluster())).toMatchObject(refusal);
+  ])('is rejected when it is sent %s', async (_what, expected, asked) => {
+    expect(await asked(await newCluster())).toMatchObject(expected);
   });
 
   test('is rejected without releaseOnDisconnect', async () => {
@@ -84,17 +84,17 @@ describe('followers with releaseOnDisconnect', () => {
 
   test('send hold requests only while there is a leader', async () => {
     const cluster = new NodeCluster([A, B, C], { releaseOnDisconnect: true });
-    let isCut = false;
+    let isPartitioned = false;
     cluster.network.treat((_from, _to, { type }) => {
       if (type === 'hold') return held;
-      return isCut ? LOSE : null;
+      return isPartitioned ? LOSE : null;
     });
     const { leader, followers } = await cluster.elect();
     await cluster.advance(5 * H);
     const asked = (): readonly string[] =>
       cluster.network.sent.filter(isHold).map(({ from, to }) => `${from} ${to}`);
     expect(new Set(asked())).toEqual(new Set(followers.map(({ ip }) => `${ip} ${leader.ip}`)));
-    isCut = true;
+    isPartitioned = true;
     await cluster.until(() => cluster.peers.every(({ node }) => node.leader === null));
     const { length } = asked();
     await cluster.advance(5 * H);

@@ -3,14 +3,9 @@ import { describe, expect, test } from 'vitest';
 import { A, B, C, H, L, LATENCY } from '../../support/constants.js';
 import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
 import { NodeCluster, type Peer } from '../../support/virtual/node-cluster.js';
-import { beat, peer } from '../../support/virtual/requests.js';
+import { beat, vote } from '../../support/virtual/requests.js';
 
 forbidUnhandledRejections();
-
-/** A vote request of `ip` for `term`. */
-function vote(ip: string, term: number): unknown {
-  return { type: 'vote', peer: peer(ip, { state: 'CANDIDATE', term, voteFor: ip }) };
-}
 
 /** Returns a node that is past its startup wait, and can therefore vote. Its peers are not running. */
 async function voter(): Promise<{ readonly cluster: NodeCluster; readonly own: Peer }> {

@@ -10,7 +10,7 @@ import { TestStore } from '../../support/virtual/store.js';
 forbidUnhandledRejections();
 
 /** Stalls the leader until failover completes. */
-async function replace(cluster: NodeCluster, leader: Peer): Promise<Peer> {
+async function stallUntilFailover(cluster: NodeCluster, leader: Peer): Promise<Peer> {
   leader.host.stall();
   const others = cluster.peers.filter((peer) => peer !== leader);
   await cluster.until(() => others.some(({ node }) => node.isLeader()));
@@ -21,7 +21,7 @@ describe('a leader whose event loop was blocked', () => {
   test('returns false from isLeader() after its lease has expired, before any timer or I/O runs', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
-    await replace(cluster, leader);
+    await stallUntilFailover(cluster, leader);
     expect(leader.node.state).toBe('LEADER');
     expect([leader.node.isLeader(), leader.node.leader, leader.node.fencingToken]).toEqual([
       false,
@@ -40,7 +40,7 @@ describe('a leader whose event loop was blocked', () => {
     };
     ask();
     await cluster.advance(H);
-    await replace(cluster, leader);
+    await stallUntilFailover(cluster, leader);
     leader.host.resume();
     await cluster.advance(0);
     expect(answers.at(-1)).toBe(false);
@@ -50,7 +50,7 @@ describe('a leader whose event loop was blocked', () => {
   test('steps down and follows the leader that was elected in the meantime', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
-    const other = await replace(cluster, leader);
+    const other = await stallUntilFailover(cluster, leader);
     leader.host.resume();
     await cluster.advance(2 * H);
     expect(leader.node.isLeader()).toBe(false);
@@ -66,7 +66,7 @@ describe('a leader whose event loop was blocked', () => {
     const { leader } = await cluster.elect();
     await cluster.advance(H);
     const last = cluster.sent(leader.ip, 'beat').at(-1)!.at;
-    await replace(cluster, leader);
+    await stallUntilFailover(cluster, leader);
     leader.host.resume();
     await cluster.advance(L);
     expect(cluster.sent(leader.ip, 'beat').at(-1)!.at).toBe(last);
@@ -95,7 +95,7 @@ describe('a leader whose event loop was blocked', () => {
       signal = context.signal;
     });
     await settle();
-    await replace(cluster, leader);
+    await stallUntilFailover(cluster, leader);
     const aborted: (boolean | undefined)[] = [];
     leader.node.on('leaderLost', () => void aborted.push(signal?.aborted));
     leader.host.resume();

@@ -8,7 +8,7 @@ import { beat } from '../../support/virtual/requests.js';
 
 forbidUnhandledRejections();
 
-const refusal: ErrorReply = { code: 'OUT_OF_DATE', message: 'over', term: 1 };
+const OUT_OF_DATE: ErrorReply = { code: 'OUT_OF_DATE', message: 'over', term: 1 };
 
 type Failure = readonly [string, Treatment];
 
@@ -26,7 +26,7 @@ const IMMEDIATE_FAILURES: readonly Failure[] = [
   ['returns a list', { does: 'answer', reply: [] }],
   ['returns an empty object', { does: 'answer', reply: {} }],
   ['returns an incomplete reply', { does: 'answer', reply: { ip: B, term: 1 } }],
-  ['returns an error reply', { does: 'answer', reply: refusal }],
+  ['returns an error reply', { does: 'answer', reply: OUT_OF_DATE }],
   [
     'returns an unknown error code',
     { does: 'answer', reply: { code: 'TEAPOT', message: 'short and stout' } },
@@ -188,7 +188,7 @@ describe('a reply', () => {
       type === 'beat' &&
       to === cluster.peers.find((other) => other !== leader)!.ip &&
       late++ === 0
-        ? { does: 'carry', replyMs: DEADLINE, alter: () => ({ ...refusal, term: 50 }) }
+        ? { does: 'carry', replyMs: DEADLINE, alter: () => ({ ...OUT_OF_DATE, term: 50 }) }
         : null,
     );
     await cluster.advance(2 * L);
@@ -233,7 +233,7 @@ describe('a reply', () => {
   test('with a higher term deposes the leader, even if it is an error reply', async () => {
     for (const alter of [
       (reply: unknown) => ({ ...(reply as PeerSnapshot), term: 8 }),
-      () => ({ ...refusal, term: 8 }),
+      () => ({ ...OUT_OF_DATE, term: 8 }),
     ]) {
       const cluster = new NodeCluster();
       const { leader } = await cluster.elect();

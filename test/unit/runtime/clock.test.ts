@@ -3,41 +3,41 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { suspendAwareNow, systemClock } from '../../../src/runtime/clock.js';
 
 /** Returns a function that sets both clocks and reads `suspendAwareNow`, and a list of the jumps reported so far. */
-function host() {
+function manualClock() {
   const shown = { now: 1_000, wall: 50_000 };
   const clock = { ...systemClock, now: () => shown.now, wallNow: () => shown.wall };
-  const gained: number[] = [];
-  const time = suspendAwareNow(clock, (ms) => gained.push(ms));
-  const look = (now: number, wall: number): number => {
+  const jumps: number[] = [];
+  const time = suspendAwareNow(clock, (ms) => jumps.push(ms));
+  const readAt = (now: number, wall: number): number => {
     Object.assign(shown, { now, wall });
     return time();
   };
-  return { look, gained };
+  return { readAt, jumps };
 }
 
 describe('suspendAwareNow', () => {
   test('returns monotonic time, and reports no jump while both clocks agree', () => {
-    const { look, gained } = host();
-    expect([look(1_000, 50_000), look(1_500, 50_500)]).toEqual([1_000, 1_500]);
-    expect(gained).toEqual([]);
+    const { readAt, jumps } = manualClock();
+    expect([readAt(1_000, 50_000), readAt(1_500, 50_500)]).toEqual([1_000, 1_500]);
+    expect(jumps).toEqual([]);
   });
 
   test('reports a wall clock jump of more than 2 ms once', () => {
-    const { look, gained } = host();
-    look(1_000, 50_002);
-    expect(gained).toEqual([]);
-    look(1_000, 50_003);
-    expect(gained).toEqual([3]);
-    look(1_100, 50_103);
-    expect(gained).toEqual([3]);
+    const { readAt, jumps } = manualClock();
+    readAt(1_000, 50_002);
+    expect(jumps).toEqual([]);
+    readAt(1_000, 50_003);
+    expect(jumps).toEqual([3]);
+    readAt(1_100, 50_103);
+    expect(jumps).toEqual([3]);
   });
 
   test('accumulates small jumps until they exceed the threshold', () => {
-    const { look, gained } = host();
-    for (const ms of [1, 2, 3, 4]) look(1_000, 50_000 + ms);
-    expect(gained).toEqual([3]);
-    for (const ms of [5, 6]) look(1_000, 50_000 + ms);
-    expect(gained).toEqual([3, 3]);
+    const { readAt, jumps } = manualClock();
+    for (const ms of [1, 2, 3, 4]) readAt(1_000, 50_000 + ms);
+    expect(jumps).toEqual([3]);
+    for (const ms of [5, 6]) readAt(1_000, 50_000 + ms);
+    expect(jumps).toEqual([3, 3]);
   });
 
   test.each([
@@ -49,18 +49,18 @@ describe('suspendAwareNow', () => {
       shown.now += shown.pauseMs;
       return 49_000 + shown.now + shown.aheadMs;
     };
-    const gained: number[] = [];
-    const time = suspendAwareNow({ ...systemClock, now: () => shown.now, wallNow }, (ms) => gained.push(ms));
+    const jumps: number[] = [];
+    const time = suspendAwareNow({ ...systemClock, now: () => shown.now, wallNow }, (ms) => jumps.push(ms));
     Object.assign(shown, { pauseMs: 20, aheadMs });
     expect(time()).toBe(1_020);
-    expect(gained).toEqual(expected);
+    expect(jumps).toEqual(expected);
   });
 
   test('measures from the new wall clock time after a backward jump', () => {
-    const { look, gained } = host();
-    look(1_000, 40_000);
-    look(1_000, 40_010);
-    expect(gained).toEqual([10]);
+    const { readAt, jumps } = manualClock();
+    readAt(1_000, 40_000);
+    readAt(1_000, 40_010);
+    expect(jumps).toEqual([10]);
   });
 });
 
@@ -117,13 +117,13 @@ describe('the system clock', () => {
   });
 
   test('fires a timer once, unless it is cancelled', async () => {
-    const rung: string[] = [];
-    const takeBack = systemClock.setTimer(() => rung.push('never'), 1);
-    takeBack();
+    const fired: string[] = [];
+    const cancel = systemClock.setTimer(() => fired.push('never'), 1);
+    cancel();
     await new Promise<void>((resolve) => {
-      systemClock.setTimer(() => rung.push('first'), 2);
+      systemClock.setTimer(() => fired.push('first'), 2);
       systemClock.setTimer(resolve, 20);
     });
-    expect(rung).toEqual(['first']);
+    expect(fired).toEqual(['first']);
   });
 });

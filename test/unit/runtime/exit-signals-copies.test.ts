@@ -1,5 +1,6 @@
 import { RaftNode } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
+import { gate } from '../../support/promises.js';
 
 test('the process exits on a signal only after the nodes of every loaded copy of the package have stopped', async () => {
   const kill = vi.spyOn(process, 'kill').mockReturnValue(true);
@@ -7,10 +8,7 @@ test('the process exits on a signal only after the nodes of every loaded copy of
   await node.start();
   vi.resetModules();
   const copy = await import('raftbeat');
-  let close = (): void => {};
-  const closed = new Promise<void>((resolve) => {
-    close = resolve;
-  });
+  const { shut: closed, open: close } = gate();
   const transport = { start: async () => {}, request: vi.fn(), stop: () => closed };
   const slow = new copy.RaftNode({ ip: 'b', transport, stopOnSignals: ['SIGUSR2'] });
   await slow.start();

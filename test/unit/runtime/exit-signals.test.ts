@@ -18,17 +18,17 @@ function newProcess({ pid = 7 } = {}) {
   const done: string[] = [];
   // Keep the real `nextTick`, because the test runner may use and restore it while the fake process is installed.
   const { getBuiltinModule, nextTick } = process;
-  const own = Object.assign(new EventEmitter(), {
+  const fake = Object.assign(new EventEmitter(), {
     pid,
     getBuiltinModule,
     nextTick,
     kill: (_: number, signal: string) =>
-      void done.push(own.listenerCount(signal) === 0 ? `ended by ${signal}` : 'not ended'),
+      void done.push(fake.listenerCount(signal) === 0 ? `ended by ${signal}` : 'not ended'),
     exit: (code: number) => void done.push(`exit ${code}`),
   });
   const real = { process, setTimeout };
-  const putOwn = (): void => {
-    vi.stubGlobal('process', own);
+  const installFake = (): void => {
+    vi.stubGlobal('process', fake);
     vi.stubGlobal('setTimeout', (run: () => void, ms: number) => {
       if (ms !== 1_000) return void real.setTimeout(run, ms);
       done.push(`after ${ms} ms`);
@@ -36,11 +36,11 @@ function newProcess({ pid = 7 } = {}) {
     });
   };
   // Restore the real globals before the test runner resumes.
-  const putBack = (): void => {
+  const restoreGlobals = (): void => {
     vi.stubGlobal('process', real.process);
     vi.stubGlobal('setTimeout', real.setTimeout);
   };
-  putOwn();
+  installFake();
   const nodes = ['a', 'b'].map((name) => {
     const stop = async () => {
       signals.unlisten();
@@ -52,72 +52,77 @@ function newProcess({ pid = 7 } = {}) {
     signals.listen();
     return signals;
   });
-  putBack();
+  restoreGlobals();
   /** Sends the signal, waits for its effects, and returns them. */
   const signal = async () => {
-    putOwn();
-    own.emit('SIGTERM', 'SIGTERM');
+    installFake();
+    fake.emit('SIGTERM', 'SIGTERM');
     for (let turn = 0; turn < 20; turn++) await null;
-    putBack();
+    restoreGlobals();
     return done.splice(0);
   };
-  return { own, nodes, signal };
+  return { fake, nodes, signal };
 }
 
-type Own = ReturnType<typeof newProcess>['own'];
+type FakeProcess = ReturnType<typeof newProcess>['fake'];
 
 const countedBySignalExit = { count: 1 };
-const signalExit3 = (own: Own): void => {
-  Object.assign(own, { __signal_exit_emitter__: countedBySignalExit });
-  own.on('SIGTERM', () => {});
+const signalExit3 = (fake: FakeProcess): void => {
+  Object.assign(fake, { __signal_exit_emitter__: countedBySignalExit });
+  fake.on('SIGTERM', () => {});
 };
-const signalExit4 = (own: Own): void => {
+const signalExit4 = (fake: FakeProcess): void => {
   vi.stubGlobal(Symbol.for('signal-exit emitter'), countedBySignalExit);
-  own.on('SIGTERM', () => {});
+  fake.on('SIGTERM', () => {});
 };
 
 const ENDED = ['ended by SIGTERM'];
 const FORCED = ['not ended', 'after 1000 ms', 'exit 143'];
 
-test.each<[others: string, process: string, then: readonly string[], add: (own: Own) => unknown]>([
+test.each<[others: string, process: string, then: readonly string[], add: (fake: FakeProcess) => unknown]>([
   ['no other listener', 'ends', ENDED, () => {}],
-  ['an `on` listener', 'keeps running', [], (own) => own.on('SIGTERM', () => {})],
-  ['a `once` listener', 'keeps running', [], (own) => own.once('SIGTERM', () => {})],
-  ['a prepended `once` listener', 'keeps running', [], (own) => own.prependOnceListener('SIGTERM', () => {})],
+  ['an `on` listener', 'keeps running', [], (fake) => fake.on('SIGTERM', () => {})],
+  ['a `once` listener', 'keeps running', [], (fake) => fake.once('SIGTERM', () => {})],
+  [
+    'a prepended `once` listener',
+    'keeps running',
+    [],
+    (fake) => fake.prependOnceListener('SIGTERM', () => {}),
+  ],
   [
     'only a SIGINT listener that has since been removed',
     'ends',
     ENDED,
-    (own) => own.once('SIGINT', () => {}).emit('SIGINT'),
+    (fake) => fake.once('SIGINT', () => {}).emit('SIGINT'),
   ],
   ['signal-exit 3', 'ends', FORCED, signalExit3],
   ['signal-exit 4', 'ends', FORCED, signalExit4],
-  ['two versions of signal-exit', 'ends', FORCED, (own) => [signalExit3(own), signalExit4(own)]],
+  ['two versions of signal-exit', 'ends', FORCED, (fake) => [signalExit3(fake), signalExit4(fake)]],
   [
     'signal-exit and another listener',
     'keeps running',
     [],
-    (own) => signalExit4(own.on('SIGTERM', () => {})),
+    (fake) => signalExit4(fake.on('SIGTERM', () => {})),
   ],
 ])('on SIGTERM with %s, the process %s after the nodes stop', async (_, _process, then, add) => {
-  const { own, signal } = newProcess();
-  add(own);
+  const { fake, signal } = newProcess();
+  add(fake);
   expect(await signal()).toEqual(['a stopped', 'b stopped', ...then]);
 });
 
 test('a cleanup handler can exit by re-raising the signal, even after the nodes have stopped', async () => {
-  const { own, signal } = newProcess();
-  own.prependOnceListener('SIGTERM', () => {});
+  const { fake, signal } = newProcess();
+  fake.prependOnceListener('SIGTERM', () => {});
   expect(await signal()).toEqual(['a stopped', 'b stopped']);
   expect(await signal()).toEqual(ENDED);
 });
 
 test('the signal listeners are removed when the last node stops', async () => {
-  const { own, nodes } = newProcess();
+  const { fake, nodes } = newProcess();
   nodes[0]?.unlisten();
-  expect(own.listenerCount('SIGTERM')).toBe(1);
+  expect(fake.listenerCount('SIGTERM')).toBe(1);
   nodes[1]?.unlisten();
-  expect(own.eventNames()).toEqual([]);
+  expect(fake.eventNames()).toEqual([]);
 });
 
 test('PID 1 exits with 128 + the signal number', async () => {

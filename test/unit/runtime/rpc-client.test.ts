@@ -1,5 +1,4 @@
-import type { RequestOptions, Transport } from 'raftbeat';
-import { RaftError } from 'raftbeat';
+import { RaftError, type RequestOptions, type Transport } from 'raftbeat';
 import { expect, test } from 'vitest';
 import { systemClock } from '../../../src/runtime/clock.js';
 import { RpcStats } from '../../../src/runtime/health/rpc-stats.js';
@@ -79,18 +78,18 @@ test('RpcClient sets no timer for an infinite deadline', () => {
 });
 
 test('a broadcast settles once per peer, and is counted once per peer', () => {
-  let heard = (_from: string, _reply: unknown): void => {};
-  let ring = (): void => {};
+  let onReply = (_from: string, _reply: unknown): void => {};
+  let fireTimer = (): void => {};
   const transport: Transport = {
     ...silent().transport,
     broadcast: (_to, _request, { answered }) => {
-      heard = answered;
+      onReply = answered;
     },
   };
   const clock = {
     ...systemClock,
     setTimer: (run: () => void) => {
-      ring = run;
+      fireTimer = run;
       return () => {};
     },
   };
@@ -102,10 +101,10 @@ test('a broadcast settles once per peer, and is counted once per peer', () => {
     (reply, from) => void outcomes.push(`${from} ${reply}`),
     ({ code }, to) => void outcomes.push(`${to} ${code}`),
   );
-  for (const from of ['b:1', 'b:1', 'd:1']) heard(from, 'answers');
-  ring();
-  heard('c:1', 'answers');
-  ring();
+  for (const from of ['b:1', 'b:1', 'd:1']) onReply(from, 'answers');
+  fireTimer();
+  onReply('c:1', 'answers');
+  fireTimer();
   expect(outcomes).toEqual(['b:1 answers', 'c:1 TIMEOUT']);
   expect(traffic.metrics().sent.peer).toMatchObject({ timedOut: 1, failed: 0 });
 });

@@ -4,18 +4,18 @@ import { DuplicateIdDetector } from '../../../../src/runtime/health/duplicate-id
 import { settle } from '../../../support/promises.js';
 import { World } from '../../../support/virtual/time.js';
 
-type Question = Extract<RaftRequest, { readonly type: 'peer' }>;
+type Probe = Extract<RaftRequest, { readonly type: 'peer' }>;
 
 /** Returns a detector for the id `a`. `carry` receives each probe and returns the reply. */
-function looking(carry: (question: Question) => unknown) {
+function setUp(carry: (probe: Probe) => unknown) {
   const found: RaftError[] = [];
-  const asked: Question[] = [];
+  const asked: Probe[] = [];
   const transport = {
     start: async () => {},
     stop: async () => {},
     request: async (_: string, request: RaftRequest) => {
-      asked.push(request as Question);
-      return carry(request as Question);
+      asked.push(request as Probe);
+      return carry(request as Probe);
     },
   };
   const options = { ip: 'a', transport, clock: new World().host(), random: () => 0.5 };
@@ -36,8 +36,8 @@ test.each<
   ['reports nothing if the reply is empty', () => [], null, false],
   ['reports nothing if the reply is a string', () => [], 'ip', false],
 ])('DuplicateIdDetector %s', async (_, arrives, reply, isFound) => {
-  const { detector, found } = looking(({ id }) => {
-    for (const came of arrives(id ?? 0)) detector.onPeerRequest(came);
+  const { detector, found } = setUp(({ id }) => {
+    for (const requestId of arrives(id ?? 0)) detector.onPeerRequest(requestId);
     return reply;
   });
   await detector.check();
@@ -46,7 +46,7 @@ test.each<
 
 test('DuplicateIdDetector sends one probe at a time until it finds a duplicate', async () => {
   let reply: Promise<unknown> = Promise.reject(new Error('no node is listening'));
-  const { detector, found, asked } = looking(() => reply);
+  const { detector, found, asked } = setUp(() => reply);
   await Promise.all([detector.check(), detector.check()]);
   expect(asked).toMatchObject([{ type: 'peer', id: 2 ** 47 }]);
   reply = Promise.resolve(OTHER);
@@ -57,7 +57,7 @@ test('DuplicateIdDetector sends one probe at a time until it finds a duplicate',
 
 test('DuplicateIdDetector neither probes nor reports after stop()', async () => {
   let answer = (_: unknown): void => {};
-  const { detector, found, asked } = looking(() => new Promise((resolve) => (answer = resolve)));
+  const { detector, found, asked } = setUp(() => new Promise((resolve) => (answer = resolve)));
   void detector.check();
   await settle();
   detector.stop();

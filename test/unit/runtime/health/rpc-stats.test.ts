@@ -18,13 +18,13 @@ test('vote requests do not affect the round-trip time', () => {
 
 test('RpcStats counts each reply to a broadcast, and each peer that does not reply', () => {
   let now = 0;
-  let heard = (_from: string, _reply: unknown): void => {};
+  let onReply = (_from: string, _reply: unknown): void => {};
   const transport: Transport = {
     start: async () => {},
     stop: async () => {},
     request: () => new Promise(() => {}),
     broadcast: (_to, _request, options) => {
-      heard = options.answered;
+      onReply = options.answered;
     },
   };
   const traffic = new RpcStats();
@@ -37,8 +37,8 @@ test('RpcStats counts each reply to a broadcast, and each peer that does not rep
     () => {},
   );
   now = 3;
-  heard('b:1', { version: 1 });
-  heard('c:1', { code: 'BUSY', message: 'too many' });
+  onReply('b:1', { version: 1 });
+  onReply('c:1', { code: 'BUSY', message: 'too many' });
   requests.abortAll(new RaftError('NOT_RUNNING', 'over'));
   expect(traffic.metrics().sent).toEqual({ beats: { answered: 1, refused: 1, timedOut: 0, failed: 1 } });
   expect(traffic.linkTo('b:1', 5)).toMatchObject({ roundTripMs: 3, silentMs: 2 });
