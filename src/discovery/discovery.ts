@@ -3,13 +3,13 @@ import { Emitter } from '../core/emitter.js';
 import { checkOption, RaftError } from '../core/errors.js';
 import { findMember } from '../core/node-id.js';
 import { systemClock } from '../runtime/clock.js';
-import { createDebug } from '../runtime/debug/debug.js';
 import { StderrFallback } from '../runtime/health/stderr-fallback.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import type { WaitOptions } from '../runtime/jobs/job-runner.js';
 import { reasonOf } from '../runtime/reason.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import { Waiters } from '../runtime/waiters.js';
+import { createDebug } from '../workarounds/esbuild/debug.js';
 import { checkFound, type Find, type FoundPeer } from './find.js';
 
 const debug = createDebug('raftbeat:discovery');

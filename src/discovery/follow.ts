@@ -2,10 +2,10 @@ import { checkOption, RaftError } from '../core/errors.js';
 import type { MembersRequest } from '../core/messages.js';
 import { findMember } from '../core/node-id.js';
 import type { RaftNode } from '../node/node.js';
-import { createDebug } from '../runtime/debug/debug.js';
 import type { LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.js';
 import { reasonOf } from '../runtime/reason.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
+import { createDebug } from '../workarounds/esbuild/debug.js';
 import { type Discovery, STALLED_AFTER_MS } from './discovery.js';
 
 const debug = createDebug('raftbeat:discovery');

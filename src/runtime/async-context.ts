@@ -1,5 +1,7 @@
 /** Keeps the application's `AsyncLocalStorage` contexts out of the library. Browsers have no such contexts. */
 
+import { clearAsyncContext } from '../workarounds/clear-async-context.js';
+
 interface AsyncResource {
   runInAsyncScope<T>(work: () => T): T;
   emitDestroy(): unknown;
@@ -29,22 +31,9 @@ function captureContext(): AsyncResource | undefined {
   return resource;
 }
 
-/** The symbols under which a resource holds `AsyncLocalStorage` values: before Node 24, and since. */
-const CONTEXT_SYMBOLS = ['kResourceStore', 'context_frame'];
-
-/**
- * A lazy `import()` loads this module inside a request, whose trace every heartbeat would then join. Node has no API for an empty
- * context, so this empties a resource of our own. If Node renames the symbols, the resource keeps the importer's context.
- */
-function createEmptyContext(): AsyncResource | undefined {
-  const resource = captureContext();
-  if (resource === undefined) return undefined;
-  for (const symbol of Object.getOwnPropertySymbols(resource))
-    if (CONTEXT_SYMBOLS.includes(symbol.description ?? '')) Reflect.set(resource, symbol, undefined);
-  return resource;
-}
-
-const emptyContext = createEmptyContext();
+/** A lazy `import()` can load this module inside a request. Unless cleared, every heartbeat would join that request's trace. */
+const emptyContext = captureContext();
+if (emptyContext !== undefined) clearAsyncContext(emptyContext);
 
 /**
  * Calls `work` synchronously, in an empty async context. The timers, requests and listeners that it starts

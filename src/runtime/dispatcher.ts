@@ -4,7 +4,7 @@ import type { FetchPeerOutput, SendOutput } from '../core/outputs.js';
 import { decodeDatumsReply, decodeKeysReply } from '../wire/data.js';
 import { decodeBeatReply, decodePeerReply, decodeVoteReply } from '../wire/decode.js';
 import { decodeDoneReply, decodeNacosDatumsReply } from '../wire/nacos.js';
-import { createDebug } from './debug/debug.js';
+import { createDebug } from '../workarounds/esbuild/debug.js';
 import { toRaftError } from './errors.js';
 import type { Input, Mailbox } from './mailbox.js';
 import type { RpcClient } from './rpc-client.js';

@@ -4,6 +4,7 @@
  */
 
 import { RaftError } from '../core/errors.js';
+import { signalExitListeners } from '../workarounds/signal-exit.js';
 import { reasonOf } from './reason.js';
 
 type Stop = () => Promise<void>;
@@ -134,17 +135,4 @@ class SignalHandler {
     // Only signal-exit is left. Some of its versions defer to each other and never exit.
     if (this.#process.listeners(this.#name).length > 0) setTimeout(exit, 1_000);
   }
-}
-
-/**
- * The number of listeners per signal that belong to signal-exit, a dependency of packages such as `proper-lockfile`.
- * They exit only if there is no other listener, so they do not count as application handlers. Version 4 keeps its count
- * separately from versions 2 and 3.
- */
-function signalExitListeners(): number {
-  const { process, [Symbol.for('signal-exit emitter')]: v4Emitter } = globalThis as {
-    readonly process?: { readonly __signal_exit_emitter__?: { readonly count: number } };
-    readonly [v4Emitter: symbol]: { readonly count: number } | undefined;
-  };
-  return (process?.__signal_exit_emitter__?.count ?? 0) + (v4Emitter?.count ?? 0);
 }

@@ -1,5 +1,5 @@
+import { createDebug } from '../workarounds/esbuild/debug.js';
 import { detached } from './async-context.js';
-import { createDebug } from './debug/debug.js';
 import type { ExitSignals } from './exit-signals.js';
 import { Waiters } from './waiters.js';
 

@@ -19,7 +19,7 @@ const imports = new Map(
 
 /** From the bottom up, as in src/README.md. */
 const LAYERS = [
-  ['core'],
+  ['core', 'workarounds'],
   ['wire'],
   ['runtime'],
   ['node', 'host'],

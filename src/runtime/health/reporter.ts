@@ -1,7 +1,7 @@
 import type { RaftError } from '../../core/errors.js';
 import type { LeaderLostEvent, MakeLeaderEvent } from '../../core/events.js';
+import { createDebug } from '../../workarounds/esbuild/debug.js';
 import type { Clock } from '../clock.js';
-import { createDebug } from '../debug/debug.js';
 import { errorField } from '../errors.js';
 import { type LogFields, type Logger, LogWriter } from './logger.js';
 import { StderrFallback } from './stderr-fallback.js';

@@ -1,14 +1,15 @@
-import http, { type IncomingMessage } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import type { createConnection as createSocket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { RaftError, textOf } from '../../core/errors.js';
+import { WebSocket, WebSocketServer } from '../../workarounds/esbuild/ws.js';
+import { overConnection } from '../../workarounds/ws-connection.js';
 import { rejectUpgrade, type UpgradeHandler } from '../http/base-handler.js';
 import { foreignReply, unreachable } from '../http/client-errors.js';
 import type { HttpSettings } from '../http/options.js';
 import { CONTENT_TYPE, mediaType, parseEndpoint } from '../http/wire.js';
 import { connect, HANDSHAKE_MS } from '../shared/connect.js';
 import { aborted } from '../shared/rpc-channel.js';
-import { WebSocket, WebSocketServer } from '../ws.js';
 import type { Handshake, PeerIdentity } from './handshake.js';
 import { wsLimits } from './ws-limits.js';
 
@@ -71,25 +72,6 @@ export async function dial<T>(
       }
     });
   });
-}
-
-/**
- * Makes `ws` send its handshake over our connection, which may be encrypted. Its `createConnection` option is not enough: older versions
- * ignore it, and packages such as global-agent patch `node:http` to force their own agent. So the functions that `ws` calls are replaced
- * for the duration of its synchronous constructor.
- */
-function overConnection(connection: Duplex, create: () => WebSocket): WebSocket {
-  const { request, get } = http;
-  const open = (options: http.RequestOptions): http.ClientRequest =>
-    new http.ClientRequest({ ...options, createConnection: () => connection });
-  Reflect.set(http, 'request', open);
-  Reflect.set(http, 'get', (options: http.RequestOptions) => open(options).end());
-  try {
-    return create();
-  } finally {
-    Reflect.set(http, 'request', request);
-    Reflect.set(http, 'get', get);
-  }
 }
 
 /** Accepts an incoming WebSocket, or rejects it with an HTTP error response. */

@@ -1,5 +1,5 @@
 import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { WebSocketServer } from '../ws.js';
+import { WebSocketServer } from '../../workarounds/esbuild/ws.js';
 
 /** Limits on the fragments and packets of one message, because each takes memory, however small it is. Peers send a message as one frame, which the network splits into packets. */
 const MAX_FRAGMENTS = 1_024;

@@ -1,0 +1,3 @@
+import { lendRequire } from './lend-require.js';
+
+export const removeRequire: () => void = lendRequire();

@@ -1,0 +1,14 @@
+/**
+ * Returns how many listeners per signal belong to signal-exit, a dependency of packages such as `proper-lockfile`.
+ * Those listeners exit only if there is no other listener, so they do not count as application handlers.
+ *
+ * This reads private counters: one of versions 2 and 3, and one of version 4. If they change, a process may stay
+ * alive after a signal.
+ */
+export function signalExitListeners(): number {
+  const { process, [Symbol.for('signal-exit emitter')]: v4Emitter } = globalThis as {
+    readonly process?: { readonly __signal_exit_emitter__?: { readonly count: number } };
+    readonly [v4Emitter: symbol]: { readonly count: number } | undefined;
+  };
+  return (process?.__signal_exit_emitter__?.count ?? 0) + (v4Emitter?.count ?? 0);
+}
