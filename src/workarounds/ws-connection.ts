@@ -1,20 +1,45 @@
 import http from 'node:http';
+import type { createConnection, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { WebSocket } from 'ws';
 
 /**
- * Makes `ws` send its handshake over our connection, which may be encrypted. Its `createConnection` option is not enough: older versions
- * ignore it, and packages such as global-agent patch `node:http` to force their own agent. So the functions that `ws` calls are replaced
- * for the duration of its synchronous constructor.
+ * Makes `ws` send its handshake over our connection, which may be encrypted. Its `createConnection` option is not
+ * enough: older versions ignore it, and packages such as global-agent patch `node:http` to force their own agent. So
+ * `http.request` and `http.get` are replaced for the duration of the synchronous constructor.
+ *
+ * @param create calls the `WebSocket` constructor, with its argument as the `createConnection` option
+ * @returns null if `ws` did not use the connection. Both the WebSocket and the connection are then closed
  */
-export function overConnection(connection: Duplex, create: () => WebSocket): WebSocket {
+export function overConnection(
+  connection: Duplex,
+  create: (connect: typeof createConnection) => WebSocket,
+): WebSocket | null {
+  let isUsed = false;
+  const connect = (): Socket => {
+    isUsed = true;
+    return connection as Socket;
+  };
+  const socket = withHttpRequest(
+    (options) => {
+      isUsed = true;
+      return new http.ClientRequest({ ...options, createConnection: connect });
+    },
+    () => create(connect),
+  );
+  if (isUsed) return socket;
+  // Otherwise the handshake would go to a placeholder host, without TLS.
+  socket.on('error', () => {}).terminate();
+  connection.destroy();
+  return null;
+}
+
+function withHttpRequest<T>(open: (options: http.RequestOptions) => http.ClientRequest, work: () => T): T {
   const { request, get } = http;
-  const open = (options: http.RequestOptions): http.ClientRequest =>
-    new http.ClientRequest({ ...options, createConnection: () => connection });
   Reflect.set(http, 'request', open);
   Reflect.set(http, 'get', (options: http.RequestOptions) => open(options).end());
   try {
-    return create();
+    return work();
   } finally {
     Reflect.set(http, 'request', request);
     Reflect.set(http, 'get', get);

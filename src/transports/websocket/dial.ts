@@ -1,5 +1,4 @@
 import type { IncomingMessage } from 'node:http';
-import type { createConnection as createSocket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { RaftError, textOf } from '../../core/errors.js';
 import { WebSocket, WebSocketServer } from '../../workarounds/esbuild/ws.js';
@@ -19,6 +18,9 @@ export interface LinkingOptions extends Pick<HttpSettings, 'address' | 'tls'> {
   /** The maximum message size, in bytes. */
   readonly maxPayload: number;
 }
+
+const UNUSABLE_WS =
+  'this implementation of ws cannot use an existing connection; use the ws package on Node.js, or HttpTransport';
 
 /**
  * Opens a WebSocket to a peer. Calls `connected` synchronously on open, and resolves with its
@@ -41,10 +43,13 @@ export async function dial<T>(
     throw signal.aborted ? aborted(to, signal.reason) : unreachable(to, cause);
   });
   const { headers, complete } = handshake.call(to);
-  const createConnection = (() => connection) as typeof createSocket;
-  const options = { createConnection, headers: { ...headers, host }, ...wsLimits(maxPayload) };
+  const options = { headers: { ...headers, host }, ...wsLimits(maxPayload) };
   return new Promise((resolve, reject) => {
-    const socket = overConnection(connection, () => new WebSocket(`ws://peer${path}`, options));
+    const socket = overConnection(
+      connection,
+      (createConnection) => new WebSocket(`ws://peer${path}`, { ...options, createConnection }),
+    );
+    if (socket === null) throw unreachable(to, new Error(UNUSABLE_WS));
     const fail = (error: RaftError): void => {
       reject(error);
       socket.terminate();

@@ -67,7 +67,7 @@ function install(): void {
     mkdirSync(dirname(link), { recursive: true });
     symlinkSync(join(ROOT, 'node_modules', name), link);
   }
-  for (const name of ['program.mjs', 'page.mjs'])
+  for (const name of ['program.mjs', 'page.mjs', 'listeners.mjs'])
     copyFileSync(fileURLToPath(new URL(name, import.meta.url)), join(folder, name));
 }
 
@@ -136,6 +136,11 @@ async function checkAll(): Promise<void> {
   );
   const ips = await freeAddresses(3);
   await check('node, an election', () => run(process.execPath, ['program.mjs', ...ips]), 'elected');
+  await check(
+    'listeners, with the newest eventemitter3',
+    () => run(process.execPath, ['listeners.mjs']),
+    'on once on context',
+  );
   await check('the command', () => run('npx', ['raftbeat', '--version']), version);
   const tsc = [join(ROOT, 'node_modules/typescript/bin/tsc'), '--noEmit', '--strict', '--target', 'es2023'];
   // TypeScript 5 defaults to node10 resolution under "module": "commonjs".

@@ -1,0 +1,16 @@
+// raftbeat reads the private `_events` of eventemitter3. This runs against the newest release that npm installs.
+import { RaftNode } from 'raftbeat';
+
+const raft = new RaftNode({ ip: 'alone', members: ['alone'] });
+const calls = [];
+raft.on('warning', () => calls.push('on'));
+raft.once('warning', () => calls.push('once'));
+raft.on(
+  'stateChange',
+  function () {
+    calls.push(this.name);
+  },
+  { name: 'context' },
+);
+for (const name of ['warning', 'warning', 'stateChange']) raft.emit(name, { code: 'NO_LEADER', message: '' });
+console.log(calls.join(' '));
