@@ -13,8 +13,6 @@ import type { JobOptions, LeaderContext, WaitOptions } from './jobs/types.js';
  * - `elect()` starts a node or a replica, but does not start the host of a group.
  * - `resign()` rejects if a node or a group has no successor. On a lone replica, it resolves.
  * - Only a node keeps its `term` after a stop. A stopped group or replica reports 0.
- *
- * @category Everyday use
  */
 export interface Elector {
   /** The local Raft state. `LEADER` does not imply a valid lease, so guard leader-only work with `isLeader()`. */
