@@ -39,7 +39,7 @@ import type { Registry } from './registry/registry.js';
 import type { MembersWrite, Write } from './registry/writes.js';
 import { NO_REVISION, type Revision } from './revision.js';
 import type { SharedLease } from './shared-lease.js';
-import { type Core, type CoreState, type Elections, newCoreState } from './state.js';
+import { type CoreState, type Elections, newCoreState } from './state.js';
 import { acceptSteady, isSteady } from './steady-heartbeat.js';
 import { restoreTerm } from './term.js';
 import { resolveTiming, type Timing } from './timing.js';
@@ -55,7 +55,7 @@ import { applyMembers, votes } from './voting-rights.js';
  *
  * Node ids are accepted in any spelling and normalized here, before they reach the role modules.
  */
-export class RaftCore implements Core {
+export class RaftCore {
   readonly peers: RaftPeerSet;
   readonly timing: Timing;
   readonly nacosDatums: NacosDatums | null;

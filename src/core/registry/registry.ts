@@ -85,16 +85,8 @@ export class Registry {
   /** Outputs that must follow the save of this input. */
   #afterSave: Output[] = [];
 
-  constructor(
-    { peers, timing, lastSentAt }: RegistryHost,
-    {
-      stored = NO_DATA,
-      ownSize,
-      limits: given,
-      readmit = true,
-      requireElectable = false,
-    }: RegistryOptions = {},
-  ) {
+  constructor({ peers, timing, lastSentAt }: RegistryHost, options: RegistryOptions = {}) {
+    const { stored = NO_DATA, ownSize, limits: given, readmit = true, requireElectable = false } = options;
     const limits = { ...REGISTRY_LIMITS, ...given };
     this.datums = new Datums(stored, limits.maxHistorySize, ownSize);
     this.#limits = limits;

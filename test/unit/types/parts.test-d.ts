@@ -85,3 +85,9 @@ describe('The contracts', () => {
     }
   });
 });
+
+test('internal members are not in the published declarations', () => {
+  expectTypeOf<import('raftbeat').RaftCore>().not.toHaveProperty('state');
+  expectTypeOf<import('raftbeat').RaftPeerSet>().not.toHaveProperty('state');
+  expectTypeOf<import('raftbeat').MemoryNetwork>().not.toHaveProperty('attach');
+});
